@@ -75,6 +75,7 @@ stele_module(node
         controller/admission.c
         controller/cordon.c
         controller/log_inquiry.c
+        controller/mirror_states.c
         controller/node_watch.c
         controller/producer_ids.c
         controller/replica_list.c

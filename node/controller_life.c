@@ -163,6 +163,7 @@ static void join_quorum(struct stele_controller *control)
     if (stele_uuid_parse(cluster_id, strlen(cluster_id), &start.cluster_id) != STELE_OK)
         start.cluster_id = (struct stele_uuid){.bytes = {0}}; /* an id that is no uuid names no cluster */
     control->mlog.new_cluster_id = control->node->cluster_id;
+    stele_isr_wishes_begin(&control->broker.wishes, &control->broker);
     stele_metadata_log_run(&control->mlog, &control->begin, &start);
 }
 

@@ -76,6 +76,11 @@ static bool fill_topic(struct stele_arena *arena, const struct stele_image_topic
 {
     *out = (struct stele_described_topic){.topic_id = in->topic_id, .is_internal = in->is_internal};
     out->name = stele_arena_string(arena, in->name, strlen(in->name));
+    if (stele_image_mirror_state(in) != STELE_MIRROR_NONE) {
+        out->mirror = stele_arena_string(arena, in->binding->mirror, strlen(in->binding->mirror));
+        if (out->mirror == NULL)
+            return false;
+    }
     return out->name != NULL && fill_partitions(arena, in, out) && fill_settings(arena, &in->settings, out);
 }
 

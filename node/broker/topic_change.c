@@ -82,6 +82,6 @@ void stele_topic_change_drop(struct stele_topic_change *change)
 {
     if (change->broker == NULL)
         return;
-    stele_active_drop(change->is_removal ? &change->remove.turn : &change->make.turn);
+    stele_active_drop(change->is_removal ? &change->remove.turn : &change->make.own_turn);
     stele_reconcile_wait_drop(&change->wait);
 }

@@ -343,6 +343,8 @@ static enum stele_err add_unknown_loss(struct stele_active_turn *turn, const str
     if (known == NULL || state->unclean_epoch == known->state.unclean_epoch ||
         state->replicas.count - state->adding.count > 1)
         return STELE_OK;
+    if (state->mirror_state != known->state.mirror_state) /* a mirror's truncation records its own range */
+        return STELE_OK;
     return stele_active_add(turn, &(struct stele_metadata_record){.kind = STELE_METADATA_LOST_RANGE,
                                                                   .u.lost_range = {.topic_id = *topic_id,
                                                                                    .partition = number,

@@ -4,6 +4,7 @@
 #include "replication/guard.h"
 
 #include "base/check.h"
+#include "node/controller/mirror_states.h"
 #include "node/core/context.h"
 #include "replication/alter_partition.h"
 
@@ -150,6 +151,18 @@ static enum stele_err take_report(struct stele_partition_alter *alter, const str
     return err;
 }
 
+/* The leader repeats its report until the metadata shows the effect. */
+static enum stele_err take_mirror_report(struct stele_partition_alter *alter, struct stele_image_partition *partition,
+                                         const struct stele_altered_partition *asked)
+{
+    struct stele_partition_state next = partition->state;
+    if (partition->is_in_turn || !stele_mirror_state_report(&next, alter->request->node_id, asked))
+        return STELE_OK;
+    enum stele_err err = stele_active_add_partition(&alter->turn, &asked->topic_id, asked->partition, &next);
+    partition->is_in_turn = err == STELE_OK;
+    return err;
+}
+
 enum stele_err stele_active_settle(struct stele_active_turn *turn, const struct stele_image_topic *topic,
                                    const struct stele_topic_settled *settled)
 {
@@ -207,6 +220,8 @@ static enum stele_err change_all(struct stele_partition_alter *alter, struct ste
                                                            .partition_epoch = -1};
         if (partition == NULL)
             results[i].err = topic == NULL ? STELE_UNKNOWN_TOPIC_ID : STELE_UNKNOWN_TOPIC_OR_PARTITION;
+        else if (stele_is_mirror_report(asked->report))
+            err = take_mirror_report(alter, partition, asked);
         else if (asked->report != STELE_REPORT_NONE)
             err = take_report(alter, topic, asked);
         else
@@ -226,7 +241,7 @@ static enum stele_err work_out(struct stele_partition_alter *alter)
         return alter->response.err;
     if (!alter->is_admitted || alter->quorum_epoch != active->epoch)
         return STELE_NOT_CONTROLLER;
-    if (sender == NULL || sender->node_epoch != request->node_epoch)
+    if (!alter->is_of_single_node && (sender == NULL || sender->node_epoch != request->node_epoch))
         return STELE_STALE_BROKER_EPOCH;
     struct stele_alter_partition_result *results =
         stele_arena_array(alter->arena, request->partition_count, sizeof(*results));
@@ -268,8 +283,9 @@ void stele_partition_alter_take(struct stele_active *active, struct stele_partit
     /* Numbers are counted in one epoch of the quorum: what was meant for another may be an old copy. */
     if (active->is_active && active->registry.is_active &&
         (request->quorum_epoch == 0 || request->quorum_epoch == active->epoch)) {
-        alter->response.err =
-            stele_registry_admit(&active->registry, request->node_id, request->node_epoch, request->request_number);
+        if (!alter->is_of_single_node)
+            alter->response.err =
+                stele_registry_admit(&active->registry, request->node_id, request->node_epoch, request->request_number);
         alter->is_admitted = true;
         alter->quorum_epoch = active->epoch;
     }

@@ -17,7 +17,7 @@
 /* Step 2: the records are committed and in the image. */
 static void turn_done(struct stele_active_turn *turn, enum stele_err err)
 {
-    struct stele_topic_make *make = STELE_CONTAINER_OF(turn, struct stele_topic_make, turn);
+    struct stele_topic_make *make = STELE_CONTAINER_OF(turn, struct stele_topic_make, own_turn);
     if (err != STELE_OK)
         stele_active_explain(make->active, err, &make->error);
     make->done(make);
@@ -42,7 +42,7 @@ static enum stele_err check_one(struct stele_topic_make *make, size_t at)
 
 static enum stele_err drop_fixed_configs(struct stele_topic_make *make)
 {
-    struct stele_setting_pair *kept = stele_arena_array(&make->turn.arena, make->setting_count, sizeof(*kept));
+    struct stele_setting_pair *kept = stele_arena_array(&make->turn->arena, make->setting_count, sizeof(*kept));
     size_t count = 0;
     if (kept == NULL)
         return stele_error_set(&make->error, STELE_NO_MEMORY, "memory ran out");
@@ -59,8 +59,8 @@ static enum stele_err drop_fixed_configs(struct stele_topic_make *make)
 static enum stele_err check_settings(struct stele_topic_make *make)
 {
     struct stele_active *active = make->active;
-    const char **names = stele_arena_array(&make->turn.arena, make->setting_count, sizeof(*names));
-    const char **values = stele_arena_array(&make->turn.arena, make->setting_count, sizeof(*values));
+    const char **names = stele_arena_array(&make->turn->arena, make->setting_count, sizeof(*names));
+    const char **values = stele_arena_array(&make->turn->arena, make->setting_count, sizeof(*values));
     struct stele_settings *trial = NULL;
     struct stele_log_config config;
     if (make->setting_count > 0 && (names == NULL || values == NULL))
@@ -104,8 +104,8 @@ static enum stele_err shape_internal_topic(struct stele_topic_make *make)
         return stele_error_set(&make->error, STELE_INVALID_REQUEST,
                                "'%.249s' is not the name of an internal topic at feature level %d", make->name,
                                (int)level);
-    struct stele_setting_pair *pairs = stele_arena_array(&make->turn.arena, 4, sizeof(*pairs));
-    char *segment_bytes = stele_arena_alloc(&make->turn.arena, STELE_SETTING_NUMBER_BYTES);
+    struct stele_setting_pair *pairs = stele_arena_array(&make->turn->arena, 4, sizeof(*pairs));
+    char *segment_bytes = stele_arena_alloc(&make->turn->arena, STELE_SETTING_NUMBER_BYTES);
     if (pairs == NULL || segment_bytes == NULL)
         return stele_error_set(&make->error, STELE_NO_MEMORY, "memory ran out");
     (void)snprintf(segment_bytes, STELE_SETTING_NUMBER_BYTES, "%lld",
@@ -156,6 +156,11 @@ static enum stele_err check_growth(struct stele_topic_make *make, const struct s
         return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION,
                                "%s cannot get more partitions: their number decides where each %s is stored",
                                make->name, stele_internal_kind_of(make->name)->key);
+    if (make->source == NULL && stele_image_mirror_state(topic) != STELE_MIRROR_NONE)
+        return stele_error_set(error, STELE_POLICY_VIOLATION,
+                               "mirror %s copies topic '%s' with its partitions: add them at the source, or first "
+                               "run: stele mirror promote %s",
+                               topic->binding->mirror, make->name, topic->binding->mirror);
     make->topic_id = topic->topic_id;
     make->first = topic->partition_count;
     if (make->partition_count == make->first)
@@ -176,7 +181,7 @@ static enum stele_err check_growth(struct stele_topic_make *make, const struct s
 static enum stele_err add_setting(struct stele_topic_make *make, const char *name, const char *value)
 {
     return stele_active_add(
-        &make->turn,
+        make->turn,
         &(struct stele_metadata_record){
             .kind = STELE_METADATA_SETTING,
             .u.setting = {.scope = STELE_SUBJECT_TOPIC, .subject = make->name, .name = name, .value = value}});
@@ -205,29 +210,56 @@ static enum stele_err add_min_isr(struct stele_topic_make *make)
     const int32_t min_isr = implied_min_isr(make);
     if (min_isr == 0)
         return STELE_OK;
-    char *value = stele_arena_alloc(&make->turn.arena, 12);
+    char *value = stele_arena_alloc(&make->turn->arena, 12);
     if (value == NULL)
         return STELE_NO_MEMORY;
     (void)snprintf(value, 12, "%d", (int)min_isr);
     return add_setting(make, MIN_ISR, value);
 }
 
-static enum stele_err add_new(struct stele_topic_make *make)
+/* The id of a mirrored topic shows its origin. It differs from the source's, so that no client mistakes one for the
+ * other, and from that of every earlier copy. */
+static void draw_id(struct stele_topic_make *make)
 {
     struct stele_env *env = make->active->shard->env;
+    const struct stele_image *image = &make->active->mlog->image;
     bool is_usable = false;
     while (!is_usable) {
         uint64_t high = env->ops->random(env), low = env->ops->random(env);
         make->topic_id = stele_uuid_make(high, low, &is_usable);
+        if (make->source == NULL)
+            continue;
+        memcpy(make->topic_id.bytes, make->source->topic_id.bytes, STELE_MIRROR_ORIGIN_BYTES);
+        is_usable = !stele_uuid_equal(&make->topic_id, &make->source->topic_id) &&
+                    stele_image_topic_of(image, &make->topic_id) == NULL &&
+                    stele_image_removed_of(image, &make->topic_id, NULL) == NULL;
     }
-    enum stele_err err =
-        stele_active_add(&make->turn, &(struct stele_metadata_record){.kind = STELE_METADATA_TOPIC,
-                                                                      .u.topic = {.name = make->name,
-                                                                                  .topic_id = make->topic_id,
-                                                                                  .is_internal = make->is_internal}});
+}
+
+/* An empty topic lacks no tombstone. */
+static enum stele_err add_binding(struct stele_topic_make *make)
+{
+    return stele_active_add(make->turn,
+                            &(struct stele_metadata_record){
+                                .kind = STELE_METADATA_MIRRORED_TOPIC,
+                                .u.mirrored_topic = {.topic_id = make->topic_id,
+                                                     .mirror = make->source->mirror,
+                                                     .source_topic_id = make->source->topic_id,
+                                                     .caught_up_ms = stele_env_wall_ms(make->active->shard->env)}});
+}
+
+static enum stele_err add_new(struct stele_topic_make *make)
+{
+    draw_id(make);
+    enum stele_err err = stele_active_add(
+        make->turn, &(struct stele_metadata_record){
+                        .kind = STELE_METADATA_TOPIC,
+                        .u.topic = {.name = make->name, .topic_id = make->topic_id, .is_internal = make->is_internal}});
+    if (err == STELE_OK && make->source != NULL)
+        err = add_binding(make);
     for (size_t i = 0; i < make->setting_count && err == STELE_OK; i++) {
         const char *name = make->settings[i].name, *value = make->settings[i].value;
-        err = stele_node_setting_to_store(&make->turn.arena, make->active->mlog->image.level, true, name, &value,
+        err = stele_node_setting_to_store(&make->turn->arena, make->active->mlog->image.level, true, name, &value,
                                           &make->error);
         if (err != STELE_OK)
             return err;
@@ -256,13 +288,13 @@ static enum stele_err work_out(struct stele_topic_make *make)
     if (err == STELE_OK && !make->is_growth && add_min_isr(make) != STELE_OK)
         err = stele_error_set(&make->error, STELE_NO_MEMORY, "memory ran out");
     if (err == STELE_OK && !make->is_internal)
-        err = stele_admit_turn(&make->turn, make->client, &make->error);
+        err = stele_admit_turn(make->turn, make->client, &make->error);
     return err;
 }
 
 static void turn_begins(struct stele_active_turn *turn)
 {
-    struct stele_topic_make *make = STELE_CONTAINER_OF(turn, struct stele_topic_make, turn);
+    struct stele_topic_make *make = STELE_CONTAINER_OF(turn, struct stele_topic_make, own_turn);
     enum stele_err err = work_out(make);
     if (err == STELE_OK && !make->validate_only) {
         stele_active_write(turn);
@@ -277,6 +309,17 @@ void stele_topic_make(struct stele_topic_make *make)
 {
     make->error.text[0] = 0;
     make->error.err = STELE_OK;
-    make->turn = (struct stele_active_turn){.begin = turn_begins, .done = turn_done};
-    stele_active_take(make->active, &make->turn);
+    make->own_turn = (struct stele_active_turn){.begin = turn_begins, .done = turn_done};
+    make->turn = &make->own_turn;
+    stele_active_take(make->active, make->turn);
+}
+
+enum stele_err stele_topic_make_in(struct stele_topic_make *make, struct stele_active_turn *turn)
+{
+    const int count = turn->count;
+    make->turn = turn;
+    make->error.err = work_out(make);
+    if (make->error.err != STELE_OK)
+        turn->count = count;
+    return make->error.err;
 }

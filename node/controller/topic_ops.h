@@ -15,6 +15,14 @@ enum { STELE_PARTITIONS_MAX = 10000 }; /* of a topic */
 
 struct stele_assigned_partition;
 
+/** What a mirror adds to a topic that it creates or grows. */
+struct stele_topic_source {
+    const char *mirror;
+    struct stele_uuid topic_id;
+    const int32_t *leader_epochs; /* of all partitions; at most STELE_MIRROR_EPOCH_MAX */
+    bool may_lower_factor;        /* to the number of nodes that can have replicas */
+};
+
 /** Makes a topic, or more partitions of one that is there. */
 struct stele_topic_make {
     struct stele_active *active;
@@ -28,6 +36,7 @@ struct stele_topic_make {
     size_t setting_count;
     const struct stele_assigned_partition *assignments; /* of every new partition, or none: they are placed */
     size_t assignment_count;
+    const struct stele_topic_source *source;     /* NULL: producers write it */
     const char *client;                          /* for stele_budget_note, until `done`; may be NULL */
     void (*done)(struct stele_topic_make *make); /* on the control shard, never from inside the call */
 
@@ -35,10 +44,13 @@ struct stele_topic_make {
     struct stele_uuid topic_id;
 
     /* the maker's */
-    struct stele_active_turn turn;
+    struct stele_active_turn own_turn, *turn;
     int32_t first; /* new partition */
 };
 void stele_topic_make(struct stele_topic_make *make);
+/** Adds the records to the caller's turn, which has begun and has none of that topic; after an error it has none. The
+ * name, the settings and the source must live as long as the turn. `done` and `validate_only` are not used. */
+STELE_MUST_CHECK enum stele_err stele_topic_make_in(struct stele_topic_make *make, struct stele_active_turn *turn);
 
 /** Removes a topic. */
 struct stele_topic_remove {

@@ -1,6 +1,7 @@
 /* Which nodes get the partitions of a topic: as the request says, or striped over those that are registered. On a node
  * that is alone: itself. */
 #include "node/controller/cordon.h"
+#include "node/controller/mirror_states.h"
 #include "node/controller/replica_list.h"
 #include "node/controller/topic_ops.h"
 #include "node/core/context.h"
@@ -48,7 +49,7 @@ static enum stele_err find_candidates(struct stele_topic_make *make, bool is_ass
 {
     const struct stele_image_member *member = make->active->mlog->image.members;
     *out = (struct candidates){
-        .nodes = stele_arena_array(&make->turn.arena, STELE_NODES_MAX, sizeof(struct stele_placement_node))};
+        .nodes = stele_arena_array(&make->turn->arena, STELE_NODES_MAX, sizeof(struct stele_placement_node))};
     if (out->nodes == NULL)
         return no_memory(make);
     if (is_alone(make)) {
@@ -105,7 +106,9 @@ static enum stele_err add_partition(struct stele_topic_make *make, int32_t numbe
     if (err != STELE_OK)
         return stele_error_set(&make->error, err,
                                "partition %d: none of its replicas is online, so it would have no leader", (int)number);
-    err = stele_active_add_partition(&make->turn, &make->topic_id, number, &state);
+    if (make->source != NULL)
+        stele_mirror_state_copy(&state, make->source->leader_epochs[number]);
+    err = stele_active_add_partition(make->turn, &make->topic_id, number, &state);
     return err == STELE_OK ? STELE_OK : no_memory(make);
 }
 
@@ -138,7 +141,7 @@ static enum stele_err place_as_assigned(struct stele_topic_make *make)
     struct candidates candidates;
     enum stele_err err = find_candidates(make, true, &candidates);
     const struct stele_assigned_partition **by_number =
-        stele_arena_array(&make->turn.arena, (size_t)count, sizeof(*by_number));
+        stele_arena_array(&make->turn->arena, (size_t)count, sizeof(*by_number));
     if (err != STELE_OK)
         return err;
     if (by_number == NULL)
@@ -184,6 +187,10 @@ static enum stele_err check_factor(struct stele_topic_make *make, const struct c
             voters = stele_quorum_voters(&make->active->mlog->quorum)->count - candidates->controller_count;
     const int32_t known = candidates->count + candidates->cordoned_count;
     int32_t count = is_alone(make) || voters < known ? known : voters;
+    if (make->source != NULL && make->source->may_lower_factor) {
+        const int64_t most = stele_min_i64(count - candidates->cordoned_count, STELE_REPLICAS_MAX);
+        make->replication_factor = factor = (int32_t)stele_max_i64(1, stele_min_i64(factor, most));
+    }
     if (factor < 1 || factor > count || factor > STELE_REPLICAS_MAX)
         return stele_error_set(&make->error, STELE_INVALID_REPLICATION_FACTOR,
                                count == 1 ? "the cluster has %d node: the replication factor cannot be %d"
@@ -217,7 +224,7 @@ static enum stele_err stripe(struct stele_topic_make *make, const struct stele_i
 {
     struct stele_placement placement;
     struct candidates candidates;
-    struct stele_placement_rack *racks = stele_arena_array(&make->turn.arena, STELE_NODES_MAX, sizeof(*racks));
+    struct stele_placement_rack *racks = stele_arena_array(&make->turn->arena, STELE_NODES_MAX, sizeof(*racks));
     enum stele_err err = racks == NULL ? no_memory(make) : find_candidates(make, false, &candidates);
     if (err != STELE_OK)
         return err;

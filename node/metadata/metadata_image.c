@@ -218,7 +218,7 @@ void stele_image_deinit(struct stele_image *image)
     stele_image__settings_drop(image, &image->cluster);
     stele_image__cluster_drop(image);
     stele_image_security_deinit(&image->security, image->mem);
-    stele_mirrors_deinit(&image->mirrors);
+    stele_image__mirrors_drop(image);
     stele_mem_free(image->mem, image->cluster_id);
     stele_image_init(image, image->mem);
 }
@@ -404,6 +404,8 @@ static enum stele_err apply_removed(struct stele_image *image, const struct stel
     struct stele_image_topic *topic = stele_image_topic_of(image, topic_id);
     if (stele_uuid_is_zero(topic_id) || stele_image_removed_of(image, topic_id, NULL) != NULL)
         return STELE_CORRUPT;
+    if (topic != NULL && stele_image__retire_binding(image, topic) != STELE_OK)
+        return STELE_NO_MEMORY;
     struct stele_image_removed *removed = stele_mem_alloc(image->mem, STELE_MEM_METADATA, sizeof(*removed));
     if (removed == NULL)
         return STELE_NO_MEMORY;

@@ -153,6 +153,7 @@ struct stele_image {
     struct stele_image_tally tally;
     struct stele_image_security security;
     struct stele_mirrors mirrors;
+    struct stele_retired_binding *retired; /* oldest first */
 
     /* What was not looked at. */
     bool is_new; /* nothing was: the lists are not kept */

@@ -27,6 +27,16 @@ struct stele_metadata_record stele_mirror_record(const struct stele_mirror *mirr
                                                        .is_promoted = mirror->is_promoted}};
 }
 
+struct stele_metadata_record stele_binding_record(const struct stele_uuid *topic_id,
+                                                  const struct stele_mirror_binding *binding)
+{
+    return (struct stele_metadata_record){.kind = STELE_METADATA_MIRRORED_TOPIC,
+                                          .u.mirrored_topic = {.topic_id = *topic_id,
+                                                               .mirror = binding->mirror,
+                                                               .source_topic_id = binding->source_topic_id,
+                                                               .caught_up_ms = binding->caught_up_ms}};
+}
+
 struct stele_mirror *stele_mirror_ref(struct stele_mirror *mirror)
 {
     mirror->refs++;
@@ -71,6 +81,61 @@ bool stele_mirror_shares_origin(const struct stele_uuid *a, const struct stele_u
     return memcmp(a->bytes, b->bytes, STELE_MIRROR_ORIGIN_BYTES) == 0;
 }
 
+static bool is_binding_of(const struct stele_mirror_binding *binding, const char *mirror,
+                          const struct stele_uuid *source_topic_id)
+{
+    return stele_uuid_equal(&binding->source_topic_id, source_topic_id) && strcmp(binding->mirror, mirror) == 0;
+}
+
+bool stele_image_is_retired(const struct stele_image *image, const char *mirror,
+                            const struct stele_uuid *source_topic_id)
+{
+    const struct stele_retired_binding *at = image->retired;
+    while (at != NULL && !is_binding_of(&at->binding, mirror, source_topic_id))
+        at = at->next;
+    return at != NULL;
+}
+
+static enum stele_err retire(struct stele_image *image, const struct stele_mirror_binding *binding)
+{
+    struct stele_retired_binding **at = &image->retired;
+    while (*at != NULL && !is_binding_of(&(*at)->binding, binding->mirror, &binding->source_topic_id))
+        at = &(*at)->next;
+    if (*at == NULL)
+        *at = stele_mem_alloc(image->mem, STELE_MEM_METADATA, sizeof(**at));
+    if (*at == NULL)
+        return STELE_NO_MEMORY;
+    (*at)->binding = *binding;
+    return STELE_OK;
+}
+
+enum stele_err stele_image__retire_binding(struct stele_image *image, const struct stele_image_topic *topic)
+{
+    const enum stele_mirror_state state = stele_image_mirror_state(topic);
+    const bool is_promoted = topic->binding != NULL && (state == STELE_MIRROR_NONE || state == STELE_MIRROR_PROMOTING);
+    return is_promoted ? retire(image, topic->binding) : STELE_OK;
+}
+
+/* `mirror` NULL: those of all mirrors. */
+static void drop_retired(struct stele_image *image, const char *mirror)
+{
+    for (struct stele_retired_binding **at = &image->retired; *at != NULL;) {
+        struct stele_retired_binding *retired = *at;
+        if (mirror != NULL && strcmp(retired->binding.mirror, mirror) != 0) {
+            at = &retired->next;
+            continue;
+        }
+        *at = retired->next;
+        stele_mem_free(image->mem, retired);
+    }
+}
+
+void stele_image__mirrors_drop(struct stele_image *image)
+{
+    drop_retired(image, NULL);
+    stele_mirrors_deinit(&image->mirrors);
+}
+
 /* One block: the struct, then its strings. */
 static struct stele_mirror *mirror_new(struct stele_mem *mem, const struct stele_mirror_record *record)
 {
@@ -109,6 +174,7 @@ static void remove_mirror(struct stele_image *image, size_t at)
         topic->binding = NULL;
         stele_view_topic_drop(image->mem, topic);
     }
+    drop_retired(image, mirrors->all[at]->definition.name);
     stele_mirror_unref(mirrors->all[at]);
     mirrors->count--;
     memmove(&mirrors->all[at], &mirrors->all[at + 1], (mirrors->count - at) * sizeof(*mirrors->all));
@@ -141,15 +207,18 @@ static enum stele_err apply_definition(struct stele_image *image, const struct s
 static enum stele_err apply_binding(struct stele_image *image, const struct stele_mirrored_topic_record *record)
 {
     struct stele_image_topic *topic = stele_image_topic_of(image, &record->topic_id);
-    if (topic == NULL || stele_mirrors_find(&image->mirrors, record->mirror) == NULL)
+    struct stele_mirror_binding binding = {.source_topic_id = record->source_topic_id,
+                                           .caught_up_ms = record->caught_up_ms};
+    if (stele_mirrors_find(&image->mirrors, record->mirror) == NULL)
         return STELE_CORRUPT;
+    memcpy(binding.mirror, record->mirror, strlen(record->mirror));
+    if (topic == NULL)
+        return stele_uuid_is_zero(&record->topic_id) ? retire(image, &binding) : STELE_CORRUPT;
     if (topic->binding == NULL)
         topic->binding = stele_mem_alloc(image->mem, STELE_MEM_METADATA, sizeof(*topic->binding));
     if (topic->binding == NULL)
         return STELE_NO_MEMORY;
-    *topic->binding =
-        (struct stele_mirror_binding){.source_topic_id = record->source_topic_id, .caught_up_ms = record->caught_up_ms};
-    memcpy(topic->binding->mirror, record->mirror, strlen(record->mirror));
+    *topic->binding = binding;
     stele_view_topic_drop(image->mem, topic);
     return STELE_OK;
 }

@@ -41,10 +41,20 @@ struct stele_mirror_binding {
     int64_t caught_up_ms; /* wall time at which the topic lacked no tombstone of the source */
 };
 
+/** The binding of a topic that was promoted and then deleted. It keeps the mirror from copying that topic again. In a
+ * snapshot it is a MirroredTopicRecord without a topic id. */
+struct stele_retired_binding {
+    struct stele_retired_binding *next;
+    struct stele_mirror_binding binding;
+};
+
 /** Borrowed from `mirrors`, which is `image->mirrors` or `view->mirrors`. NULL: there is none of that name. */
 struct stele_mirror *stele_mirrors_find(const struct stele_mirrors *mirrors, const char *name);
 /** The record that creates it. It borrows from `mirror`. */
 struct stele_metadata_record stele_mirror_record(const struct stele_mirror *mirror);
+/** The record that stores a binding. It borrows from `binding`. */
+struct stele_metadata_record stele_binding_record(const struct stele_uuid *topic_id,
+                                                  const struct stele_mirror_binding *binding);
 /** From any thread. */
 struct stele_mirror *stele_mirror_ref(struct stele_mirror *mirror);
 /** From any thread. NULL is fine. */
@@ -52,6 +62,9 @@ void stele_mirror_unref(struct stele_mirror *mirror);
 
 /** The state of a topic's least advanced partition, in the order TRUNCATING, COPYING, PROMOTING, NONE. */
 enum stele_mirror_state stele_image_mirror_state(const struct stele_image_topic *topic);
+/** Takes time in proportion to the retired bindings. */
+bool stele_image_is_retired(const struct stele_image *image, const char *mirror,
+                            const struct stele_uuid *source_topic_id);
 /** Whether one topic is a copy of the other, or both are copies of a third. */
 bool stele_mirror_shares_origin(const struct stele_uuid *a, const struct stele_uuid *b);
 
@@ -60,6 +73,10 @@ bool stele_mirror_shares_origin(const struct stele_uuid *a, const struct stele_u
 /** Applies a MIRROR or MIRRORED_TOPIC record. Errors: NO_MEMORY, CORRUPT. */
 STELE_MUST_CHECK enum stele_err stele_image__apply_mirror(struct stele_image *image,
                                                           const struct stele_metadata_record *record);
+/** Before a topic is removed. Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_image__retire_binding(struct stele_image *image,
+                                                            const struct stele_image_topic *topic);
+void stele_image__mirrors_drop(struct stele_image *image);
 void stele_mirrors_copy(const struct stele_mirrors *mirrors, struct stele_mirrors *out_copy);
 void stele_mirrors_deinit(struct stele_mirrors *mirrors);
 

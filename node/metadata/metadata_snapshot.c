@@ -101,11 +101,7 @@ static enum stele_err add_topic(struct making *making, const struct stele_image_
         .u.topic = {.name = topic->name, .topic_id = topic->topic_id, .is_internal = topic->is_internal}};
     enum stele_err err = add(making, &record, making->now_ms);
     if (err == STELE_OK && topic->binding != NULL) {
-        record = (struct stele_metadata_record){.kind = STELE_METADATA_MIRRORED_TOPIC,
-                                                .u.mirrored_topic = {.topic_id = topic->topic_id,
-                                                                     .mirror = topic->binding->mirror,
-                                                                     .source_topic_id = topic->binding->source_topic_id,
-                                                                     .caught_up_ms = topic->binding->caught_up_ms}};
+        record = stele_binding_record(&topic->topic_id, topic->binding);
         err = add(making, &record, making->now_ms);
     }
     for (int32_t i = 0; i < topic->partition_count && err == STELE_OK; i++) {
@@ -239,6 +235,10 @@ static enum stele_err add_all(struct making *making, const struct stele_image *i
     }
     for (size_t i = 0; i < image->mirrors.count && err == STELE_OK; i++) {
         record = stele_mirror_record(image->mirrors.all[i]);
+        err = add(making, &record, making->now_ms);
+    }
+    for (const struct stele_retired_binding *at = image->retired; at != NULL && err == STELE_OK; at = at->next) {
+        record = stele_binding_record(&(struct stele_uuid){.bytes = {0}}, &at->binding);
         err = add(making, &record, making->now_ms);
     }
     for (const struct stele_image_topic *topic = image->by_name; topic != NULL && err == STELE_OK;

@@ -13,6 +13,7 @@ struct stele_isr_wish {
     struct stele_shard *shard; /* of the partition */
     struct stele_partition_key key;
     enum stele_replica_report report; /* unless NONE, only the leader epoch of `change` counts */
+    int32_t source_epoch;             /* with REPORT_SOURCE_EPOCH */
     struct stele_isr_change change;
     struct stele_isr_answer answer;
 };

@@ -239,7 +239,9 @@ static enum stele_err take_partitions(struct stele_image *image, int32_t node_id
                                                         .partition_epoch = old->partition_epoch + 1,
                                                         .replicas = self,
                                                         .isr = self,
-                                                        .unclean_epoch = old->unclean_epoch};
+                                                        .unclean_epoch = old->unclean_epoch,
+                                                        .mirror_state = old->mirror_state,
+                                                        .mirror_offset = old->mirror_offset};
             const struct stele_metadata_record record =
                 stele_partition_record(image->level, &topic->topic_id, number, &state);
             if (topic->partitions[number].is_known)
