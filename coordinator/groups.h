@@ -117,6 +117,12 @@ struct stele_groups_sink {
     void *arg;
 };
 
+/** How a partition is mirrored. */
+struct stele_group_mirroring {
+    int32_t period;  /* changes when a mirror adopts the topic; 0: it is not bound to a mirror */
+    bool is_copying; /* only then are offsets copied to it */
+};
+
 /** The cluster's topics, borrowed for one step. They are at least as new as those of the step before, but may
  * be older than a client's, and right after a load older than those of the previous coordinator. */
 struct stele_group_topics {
@@ -129,6 +135,8 @@ struct stele_group_topics {
      * whose topics are older does not take a new topic for a deleted one. */
     int64_t version;
     const void *arg;
+    /** NULL: no partition is mirrored. */
+    struct stele_group_mirroring (*mirroring)(const void *arg, const struct stele_uuid *topic_id, int32_t partition);
 };
 
 /** What every step is given, and what it returns besides a response. */
@@ -193,6 +201,9 @@ STELE_MUST_CHECK enum stele_err stele_groups_loaded(struct stele_groups *groups,
 STELE_MUST_CHECK enum stele_err stele_groups_heartbeat(struct stele_groups *groups, struct stele_group_step *step,
                                                        const struct stele_group_heartbeat_request *request,
                                                        struct stele_group_heartbeat_response *out_response);
+/** With `is_mirrored`, an offset that is unchanged is not written again before a quarter of its retention has passed.
+ * More errors of a partition then: POLICY_VIOLATION (a client has committed its offset since it became mirrored),
+ * UNSTABLE_OFFSET_COMMIT (an open transaction may do so), OPERATION_NOT_ATTEMPTED (the partition does not copy). */
 STELE_MUST_CHECK enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_group_step *step,
                                                     const struct stele_offset_commit_request *request,
                                                     struct stele_offset_commit_response *out_response);

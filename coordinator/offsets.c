@@ -332,9 +332,44 @@ static void store(struct stele_groups *groups, struct coord_group *group, const 
     stele_coord_emit_in(groups, group, record, admission);
 }
 
+static struct stele_group_mirroring mirroring_of(const struct stele_groups *groups,
+                                                 const struct stele_metadata_topic *topic, int32_t partition)
+{
+    const struct stele_group_topics *topics = &groups->step->topics;
+    return topics->mirroring != NULL ? topics->mirroring(topics->arg, &topic->topic_id, partition)
+                                     : (struct stele_group_mirroring){.period = 0};
+}
+
+/** Whether an offset from a mirror's source is to be written. If not, `error` is set, or the group has it already. */
+static bool takes_mirrored(const struct stele_groups *groups, const struct coord_group *group,
+                           const struct stele_metadata_topic *topic, const struct stele_commit_partition *commit,
+                           struct stele_error *error)
+{
+    const struct stele_group_mirroring mirroring = mirroring_of(groups, topic, commit->partition);
+    const struct coord_topic *known = stele_coord_topic_find(groups, topic->name);
+    const struct coord_offset *offset = find_offset(group, known, commit->partition);
+    const struct stele_offset_value *old =
+        offset != NULL && stele_uuid_equal(&offset->value.topic_id, &topic->topic_id) ? &offset->value : NULL;
+    if (!mirroring.is_copying && STELE_GUARD(311))
+        stele_error_set(error, STELE_OPERATION_NOT_ATTEMPTED, "%s-%d does not copy from a mirror's source now",
+                        topic->name, commit->partition);
+    else if (old != NULL && old->mirror_period == mirroring.period && STELE_GUARD(312))
+        stele_error_set(error, STELE_POLICY_VIOLATION, "a client of this cluster has committed an offset for %s-%d",
+                        topic->name, commit->partition);
+    else if (group != NULL && stele_coord_unstable_find(group, known, commit->partition) != NULL && STELE_GUARD(313))
+        stele_error_set(error, STELE_UNSTABLE_OFFSET_COMMIT, "an open transaction has an offset for %s-%d", topic->name,
+                        commit->partition);
+    else
+        return old == NULL || old->offset != commit->offset || old->leader_epoch != commit->leader_epoch ||
+               strcmp(old->metadata, coord_text(commit->metadata)) != 0 ||
+               old->commit_time_ms <= groups->step->wall_ms - groups->config.retention_ms / 4;
+    return false;
+}
+
 /** Creates the group with its first offset. */
 static enum stele_err commit_partition(struct stele_groups *groups, struct coord_group **inout_group, bool is_new_group,
-                                       const char *group_id, const struct stele_group_admission *admission,
+                                       const struct stele_offset_commit_request *request,
+                                       const struct stele_group_admission *admission,
                                        const struct stele_commit_partition *commit, struct stele_error *error)
 {
     const char *name = coord_text(commit->topic), *metadata = coord_text(commit->metadata);
@@ -355,16 +390,20 @@ static enum stele_err commit_partition(struct stele_groups *groups, struct coord
                                "the metadata for %s-%d has %zu bytes and the limit is %d; shorten it or raise "
                                "offset.metadata.max.bytes",
                                name, commit->partition, bytes, bytes_max);
+    if (request->is_mirrored && !takes_mirrored(groups, *inout_group, topic, commit, error))
+        return error->err;
     if (check_room(groups, *inout_group, is_new_group, admission, commit, error) != STELE_OK)
         return error->err;
-    if (*inout_group == NULL && (*inout_group = stele_coord_group_add(groups, group_id)) == NULL)
+    if (*inout_group == NULL && (*inout_group = stele_coord_group_add(groups, request->group_id)) == NULL)
         return STELE_OK;
+    const int32_t period = request->is_mirrored ? 0 : mirroring_of(groups, topic, commit->partition).period;
     struct stele_group_record record = {.type = STELE_GROUP_RECORD_OFFSET,
                                         .topic = name,
                                         .partition = commit->partition,
                                         .offset = {.offset = commit->offset,
                                                    .commit_time_ms = groups->step->wall_ms,
                                                    .leader_epoch = commit->leader_epoch,
+                                                   .mirror_period = period,
                                                    .metadata = metadata,
                                                    .topic_id = topic->topic_id,
                                                    .topics_version = groups->topics_version,
@@ -395,7 +434,7 @@ int64_t stele_coord_commit(struct stele_groups *groups, const struct stele_offse
             stele_coord_arena_alloc(groups, groups->step->arena, request->partition_count, sizeof *results);
         for (size_t i = 0; i < request->partition_count && !coord_has_failed(groups); i++) {
             const struct stele_commit_partition *commit = &request->partitions[i];
-            commit_partition(groups, &group, is_new_group, request->group_id, admission, commit, &error);
+            commit_partition(groups, &group, is_new_group, request, admission, commit, &error);
             if (error.err == STELE_COORDINATOR_LOAD_IN_PROGRESS) /* clients retry only a whole request */
                 break;
             set_result(groups, &results[i], commit->topic, commit->partition, &error);

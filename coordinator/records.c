@@ -20,6 +20,7 @@ enum {
     TAG_UNASSIGNED,
     TAG_TICKET_EPOCH,
     TAG_TICKET_OFFSET,
+    TAG_MIRROR_PERIOD,
 };
 
 /** A tagged field that a struct may have. It is of exactly one kind. Zero and NULL values are not written. */
@@ -179,11 +180,11 @@ static void write_set(struct stele_writer *writer, const struct stele_partition_
     }
 }
 
-#define OFFSET_TAGS(value, untrusted, ticket_epoch, ticket_offset)                                                     \
+#define OFFSET_TAGS(value, untrusted, ticket_epoch, ticket_offset, period)                                             \
     {                                                                                                                  \
         {TAG_TOPIC_ID, .uuid = &(value)->topic_id}, {TAG_TOPICS_VERSION, .integer = &(value)->topics_version},         \
             {TAG_TIME_UNTRUSTED, .integer = (untrusted)}, {TAG_TICKET_EPOCH, .integer = (ticket_epoch)},               \
-            {TAG_TICKET_OFFSET, .integer = (ticket_offset)},                                                           \
+            {TAG_TICKET_OFFSET, .integer = (ticket_offset)}, {TAG_MIRROR_PERIOD, .integer = (period)},                 \
     }
 #define EPOCH_TAGS(value, members, untrusted)                                                                          \
     {                                                                                                                  \
@@ -257,8 +258,8 @@ static void write_classic(struct stele_writer *writer, int16_t version, const st
 
 static void write_offset(struct stele_writer *writer, struct stele_offset_value value, struct stele_txn_ticket ticket)
 {
-    int64_t untrusted = value.is_time_untrusted, ticket_epoch = ticket.coordinator_epoch;
-    const struct tag tags[] = OFFSET_TAGS(&value, &untrusted, &ticket_epoch, &ticket.offset);
+    int64_t untrusted = value.is_time_untrusted, ticket_epoch = ticket.coordinator_epoch, period = value.mirror_period;
+    const struct tag tags[] = OFFSET_TAGS(&value, &untrusted, &ticket_epoch, &ticket.offset, &period);
     stele_write_i64(writer, value.offset);
     stele_write_i32(writer, value.leader_epoch);
     write_metadata(writer, value.metadata);
@@ -517,8 +518,8 @@ static void read_offset(struct decoder *decoder, int16_t version, struct stele_o
                         struct stele_txn_ticket *ticket)
 {
     struct stele_reader *reader = &decoder->reader;
-    int64_t untrusted = 0, ticket_epoch = 0;
-    const struct tag tags[] = OFFSET_TAGS(value, &untrusted, &ticket_epoch, &ticket->offset);
+    int64_t untrusted = 0, ticket_epoch = 0, period = 0;
+    const struct tag tags[] = OFFSET_TAGS(value, &untrusted, &ticket_epoch, &ticket->offset, &period);
     value->offset = stele_read_i64(reader);
     value->leader_epoch = version >= 3 ? stele_read_i32(reader) : -1;
     value->metadata = read_metadata(decoder, version);
@@ -528,6 +529,7 @@ static void read_offset(struct decoder *decoder, int16_t version, struct stele_o
     if (version >= 4)
         read_tags(decoder, tags, STELE_ARRAY_LEN(tags));
     value->is_time_untrusted = untrusted != 0;
+    value->mirror_period = (int32_t)period;
     ticket->coordinator_epoch = (int32_t)ticket_epoch;
 }
 

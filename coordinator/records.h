@@ -29,6 +29,7 @@
  * type  tag
  *   1   10000  the metadata version in which the coordinator saw the topic id
  *   1   10008  in a transaction: the coordinator epoch of its admission's ticket; 10009 the ticket's offset
+ *   1   10010  a client committed it for a topic that is bound to a mirror: a number for that binding
  *   2   10001  Unix time at which the rebalance began; 10002 cause; 10003 detail
  *   2   10007  1: the leader has not sent the generation's assignment yet
  *   3   10001  Unix time; 10002 cause; 10003 detail; 10004 member count
@@ -63,6 +64,7 @@ enum stele_member_state { STELE_MEMBER_STABLE = 0, STELE_MEMBER_UNREVOKED = 1, S
 struct stele_offset_value {
     int64_t offset, commit_time_ms;
     int32_t leader_epoch;
+    int32_t mirror_period;      /* a client committed it in this period (struct stele_group_mirroring); 0: in none */
     const char *metadata;       /* a NUL byte is held as STELE_HELD_NUL */
     struct stele_uuid topic_id; /* zero: not recorded */
     int64_t topics_version;     /* 0: not recorded */

@@ -4,6 +4,7 @@
 #include "node/coordinator/group_service.h"
 #include "node/coordinator/txn_service.h"
 #include "node/metadata/metadata_view.h"
+#include "node/mirror/orphan.h"
 #include "node/mirror/source.h"
 #include "node/net/connection_budget.h"
 #include "node/net/login.h"
@@ -145,6 +146,8 @@ void stele_node_free(struct stele_node *node)
     }
     stele_partitions_free(&node->context);
     stele_node_asks_free(node);
+    for (int i = 0; i < node->context.shard_count; i++)
+        stele_orphans_drop(&node->context.shards[i]);
     stele_controller_deinit(&node->control);
     for (int i = 0; i < node->context.shard_count; i++) {
         stele_partitions_deinit(&node->context.shards[i]);

@@ -143,6 +143,13 @@ static const struct stele_metadata_topic *topic_at(const void *arg, size_t index
     return &((const struct machine *)arg)->topics[index];
 }
 
+static struct stele_group_mirroring mirroring(const void *arg, const struct stele_uuid *topic_id, int32_t partition)
+{
+    (void)topic_id;
+    (void)partition;
+    return ((const struct machine *)arg)->mirroring;
+}
+
 struct stele_metadata_topic *machine_set_topic(struct machine *machine, const char *name, size_t partitions)
 {
     size_t i = topic_index(machine, name);
@@ -177,7 +184,7 @@ struct stele_group_step *machine_step(struct machine *machine)
         .wall_ms = machine->wall_ms,
         .is_wall_trusted = machine->is_wall_trusted,
         .committed_offset = machine->end_offset - machine->uncommitted_count,
-        .topics = {find_topic, topic_at, machine->topic_count, machine->version, machine},
+        .topics = {find_topic, topic_at, machine->topic_count, machine->version, machine, mirroring},
         .arena = &machine->arena,
         .has_old_nodes = machine->has_old_nodes,
         .policy = machine->policy,

@@ -39,7 +39,8 @@ struct machine {
     char names[MACHINE_TOPICS_MAX][250];
     size_t topic_count;
     int64_t version;
-    int64_t nonces; /* of member ids */
+    struct stele_group_mirroring mirroring; /* of every partition */
+    int64_t nonces;                         /* of member ids */
 
     struct stored_record *log;
     size_t log_count, log_capacity;

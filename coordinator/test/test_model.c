@@ -695,7 +695,7 @@ static enum stele_err run_script_step(struct machine *machine, struct consumer *
     switch (number) {
     case 21:
         return stele_groups_commit(machine->groups, step,
-                                   &(struct stele_offset_commit_request){"h", "", -1, NULL, &commit, 1}, &committed);
+                                   &(struct stele_offset_commit_request){"h", "", -1, NULL, &commit, 1, 0}, &committed);
     case 22:
         return stele_groups_describe(machine->groups, step, &(struct stele_describe_group_request){.group_id = "g"},
                                      &described);

@@ -111,7 +111,7 @@ static void test_each_partition_of_a_commit_has_its_own_result(void **state)
     assert_int_not_equal(machine_commit(machine, "g", "", -1, partitions[1]).results[0].err, STELE_OK);
     assert_int_equal(machine_describe(machine, "g").err, STELE_GROUP_ID_NOT_FOUND);
 
-    struct stele_offset_commit_request request = {"g", "", -1, NULL, partitions, STELE_ARRAY_LEN(partitions)};
+    struct stele_offset_commit_request request = {"g", "", -1, NULL, partitions, STELE_ARRAY_LEN(partitions), 0};
     struct stele_offset_commit_response response;
     assert_ok(stele_groups_commit(machine->groups, machine_step(machine), &request, &response));
     for (size_t i = 0; i < STELE_ARRAY_LEN(errors); i++) {
@@ -152,7 +152,7 @@ static void test_only_a_current_member_commits_to_an_active_group(void **state)
     response = machine_commit(machine, "g", "", -1, at("t", 0, 6));
     expect_error(response.err, response.message, STELE_UNKNOWN_MEMBER_ID, "stop the consumers");
     struct stele_offset_commit_request request = {
-        "g", "old", 2, "static", &(struct stele_commit_partition){.topic = "t"}, 1};
+        "g", "old", 2, "static", &(struct stele_commit_partition){.topic = "t"}, 1, 0};
     assert_ok(stele_groups_commit(machine->groups, machine_step(machine), &request, &response));
     expect_error(response.err, response.message, STELE_FENCED_INSTANCE_ID, "member b");
     assert_int_equal(response.result_count, 0);
@@ -187,7 +187,7 @@ static void test_an_older_epoch_commits_the_partitions_owned_since(void **state)
     struct stele_commit_partition both[] = {at("t", kept, 6), at("t", moved, 6)};
     struct stele_offset_commit_response response;
     assert_ok(stele_groups_commit(machine->groups, machine_step(machine),
-                                  &(struct stele_offset_commit_request){"g", "a", 1, NULL, both, 2}, &response));
+                                  &(struct stele_offset_commit_request){"g", "a", 1, NULL, both, 2, 0}, &response));
     assert_int_equal(response.err, STELE_STALE_MEMBER_EPOCH); /* it got one of them back later */
     assert_int_equal(machine_offset(machine, "g", "t", kept), 5);
 
@@ -353,7 +353,7 @@ static void test_the_largest_group_fits_in_one_batch(void **state)
     struct stele_commit_partition *partitions = test_calloc(STELE_GROUP_OFFSETS_MAX + 1, sizeof *partitions);
     for (int32_t i = 0; i <= STELE_GROUP_OFFSETS_MAX; i++)
         partitions[i] = at("t", i, i);
-    struct stele_offset_commit_request request = {"g", "", -1, NULL, partitions, STELE_GROUP_OFFSETS_MAX + 1};
+    struct stele_offset_commit_request request = {"g", "", -1, NULL, partitions, STELE_GROUP_OFFSETS_MAX + 1, 0};
     struct stele_offset_commit_response response;
     assert_ok(stele_groups_commit(machine->groups, machine_step(machine), &request, &response));
     expect_error(response.err, response.message, STELE_INVALID_COMMIT_OFFSET_SIZE, "split it");
@@ -623,6 +623,55 @@ static enum stele_err pend_as(struct machine *machine, const char *member_id, in
         (struct stele_offset_commit_request){"g", member_id, epoch, .instance_id = instance_id}, at("t", 0, 5));
 }
 
+static enum stele_err copy_offset(struct machine *machine, const char *group_id, int64_t offset)
+{
+    const struct stele_commit_partition partition = at("t", 0, offset);
+    const struct stele_offset_commit_request request = {.group_id = group_id,
+                                                        .member_id = "",
+                                                        .member_epoch = -1,
+                                                        .partitions = &partition,
+                                                        .partition_count = 1,
+                                                        .is_mirrored = 1};
+    struct stele_offset_commit_response response;
+    assert_int_equal(stele_groups_commit(machine->groups, machine_step(machine), &request, &response), STELE_OK);
+    return response.err != STELE_OK ? response.err : response.results[0].err;
+}
+
+static void test_a_mirror_replaces_only_offsets_from_before_its_period(void **state)
+{
+    struct machine *machine = *state;
+    machine_set_topic(machine, "t", 1);
+    commit(machine, "g", "t", 90);
+    assert_int_equal(copy_offset(machine, "g", 50), STELE_OPERATION_NOT_ATTEMPTED);
+    machine->mirroring = (struct stele_group_mirroring){.period = 7, .is_copying = true};
+    assert_int_equal(copy_offset(machine, "g", 50), STELE_OK);
+    assert_int_equal(copy_offset(machine, "g", 40), STELE_OK);
+    assert_int_equal(machine_offset(machine, "g", "t", 0), 40);
+
+    const int64_t end_offset = machine->end_offset;
+    assert_int_equal(copy_offset(machine, "g", 40), STELE_OK);
+    assert_int_equal(machine->end_offset, end_offset);
+    for (int i = 0; i < 4; i++) { /* it does not expire while the source has it */
+        machine_advance(machine, RETENTION_MS / 2);
+        assert_int_equal(machine_offset(machine, "g", "t", 0), 40);
+        assert_int_equal(copy_offset(machine, "g", 40), STELE_OK);
+    }
+
+    commit(machine, "g", "t", 45);
+    machine_reload(machine, NULL);
+    assert_int_equal(copy_offset(machine, "g", 60), STELE_POLICY_VIOLATION);
+    assert_int_equal(machine_offset(machine, "g", "t", 0), 45);
+    machine->mirroring.period = 8;
+    assert_int_equal(copy_offset(machine, "g", 30), STELE_OK);
+    assert_int_equal(machine_offset(machine, "g", "t", 0), 30);
+
+    assert_int_equal(pend(machine, 1, 0, 1, 70), STELE_OK);
+    assert_int_equal(copy_offset(machine, "g", 35), STELE_UNSTABLE_OFFSET_COMMIT);
+    assert_int_equal(machine_mark(machine, marker_of(1, 0, 2, true)), STELE_OK);
+    assert_int_equal(copy_offset(machine, "g", 35), STELE_POLICY_VIOLATION);
+    assert_int_equal(machine_offset(machine, "g", "t", 0), 70);
+}
+
 static void test_a_transaction_names_a_current_member_or_none(void **state)
 {
     struct machine *machine = *state;
@@ -709,6 +758,7 @@ int main(int argc, char **argv)
         TEST(test_a_late_marker_ends_no_transaction),
         TEST(test_hanging_transactions_are_aborted),
         TEST(test_idle_producers_are_forgotten_once_the_log_knows_them),
+        TEST(test_a_mirror_replaces_only_offsets_from_before_its_period),
         TEST(test_a_transaction_names_a_current_member_or_none),
         TEST(test_a_transaction_commits_while_a_classic_group_rebalances),
         TEST(test_pending_offsets_have_limits),

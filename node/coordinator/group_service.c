@@ -34,6 +34,16 @@ static const struct stele_metadata_topic *topic_at(const void *arg, size_t index
     return &view->topics[index]->topic;
 }
 
+static struct stele_group_mirroring mirroring(const void *view, const struct stele_uuid *topic_id, int32_t partition)
+{
+    const struct stele_mirror_binding *binding = stele_metadata_view_binding(view, topic_id);
+    if (binding == NULL)
+        return (struct stele_group_mirroring){.period = 0};
+    return (struct stele_group_mirroring){.period = (int32_t)((uint64_t)binding->adoption_offset % INT32_MAX) + 1,
+                                          .is_copying = stele_metadata_view_mirror_state(view, topic_id, partition) ==
+                                                        STELE_MIRROR_COPYING};
+}
+
 static void topics_changed(struct stele_task *task)
 {
     struct stele_group_service *service = STELE_CONTAINER_OF(task, struct stele_group_service, topics_task);
@@ -68,7 +78,8 @@ struct stele_group_step stele_group_step_now(struct stele_coordinator *coordinat
                                                 .at = topic_at,
                                                 .count = view->topic_count,
                                                 .version = service->topics_version,
-                                                .arg = view},
+                                                .arg = view,
+                                                .mirroring = mirroring},
                                      .arena = arena};
 }
 

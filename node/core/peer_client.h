@@ -19,6 +19,7 @@ enum stele_peer_lane {
     /* Admissions wait for markers, so they must not use up the markers' calls in flight. */
     STELE_LANE_ADMISSION,
     STELE_LANE_MARKER,
+    STELE_LANE_MIRROR, /* group offsets that a mirror copies */
     STELE_LANE_COUNT
 };
 
@@ -40,7 +41,7 @@ void stele_peer_link_init(struct stele_link *link, struct stele_shard *shard, en
 /** The shard's shared link to a node, for requests that the node does not hold. A call ends within about 2 s. The link
  * lives as long as the shard. NULL: no memory. */
 struct stele_link *stele_peer_client_link(struct stele_shard *shard, int32_t node_id);
-/** The same in the lane of admissions or of markers, where a call ends within about 4 s. */
+/** The same in the lane of admissions, markers or mirrors, where a call ends within about 4 s. */
 struct stele_link *stele_peer_lane_link(struct stele_shard *shard, enum stele_peer_lane lane, int32_t node_id);
 /** Closes the shared connections. Their calls must have ended or been cancelled. */
 void stele_peer_client_stop(struct stele_shard *shard);

@@ -18,6 +18,7 @@ enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node_con
     stele_list_init(&shard->sessions);
     stele_list_init(&shard->departures);
     stele_list_init(&shard->sources);
+    stele_list_init(&shard->orphans);
     stele_list_init(&shard->mirror_progress);
     stele_list_init(&shard->requests.waiting);
     stele_list_init(&shard->connections.probation);

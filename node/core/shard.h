@@ -111,6 +111,7 @@ struct stele_shard {
     struct stele_file_cache *cache;
     struct stele_peer_client peers;
     struct stele_list sources; /* node/mirror/source.h */
+    struct stele_list orphans; /* node/mirror/orphan.h */
 
     struct stele_partition *partitions; /* a table by topic id and number */
     struct stele_list opening;          /* partitions that wait for their turn to be opened */

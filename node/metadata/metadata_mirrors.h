@@ -38,7 +38,8 @@ struct stele_mirrors {
 struct stele_mirror_binding {
     char mirror[STELE_MIRROR_NAME_BYTES];
     struct stele_uuid source_topic_id;
-    int64_t caught_up_ms; /* wall time at which the topic lacked no tombstone of the source */
+    int64_t caught_up_ms;    /* wall time at which the topic lacked no tombstone of the source */
+    int64_t adoption_offset; /* differs from that of every earlier binding of the topic; 0: the mirror created it */
 };
 
 /** The binding of a topic that was promoted and then deleted. It keeps the mirror from copying that topic again. In a
