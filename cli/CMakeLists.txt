@@ -35,9 +35,7 @@ stele_module(cli
         commands.c
         common/connection.c
         common/document.c
-        common/foreign_properties.c
         common/format.c
-        common/jaas.c
         common/option_hints.c
         common/options.c
         common/password.c

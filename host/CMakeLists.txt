@@ -42,6 +42,8 @@ stele_module(host
     SOURCES
         $<TARGET_OBJECTS:stele_host_client>
         client/doctor_run.c
+        client/foreign_properties.c
+        client/jaas.c
         config/config.c
         config/config_dirs.c
         config/config_env.c
@@ -51,6 +53,7 @@ stele_module(host
         config/config_kraft.c
         config/config_sasl.c
         config/config_tls.c
+        config/mirror_clients.c
         disk/cache_id.c
         disk/dirty_files.c
         disk/io_errors.c

@@ -5,6 +5,7 @@
 #include "host/server.h"
 
 #include "base/check.h"
+#include "host/config/mirror_clients.h"
 #include "host/disk/cache_id.h"
 #include "host/disk/dirty_files.h"
 #include "host/disk/io_watch.h"
@@ -77,6 +78,7 @@ struct server {
     struct stele_listeners listeners;
     struct stele_tcp_sockets sockets[STELE_LISTENERS_MAX];
     struct stele_node_tls *tls;
+    struct stele_mirror_clients mirror_clients;
     struct stele_conn_limits *limits;
     struct stele_fd_needs needs;
     struct stele_conn_slots slots;
@@ -509,6 +511,7 @@ static bool make_node(struct server *server)
                                          .shard_count = server->shard_count,
                                          .settings = server->options->settings,
                                          .boot_id = cache_id(server),
+                                         .sources = &server->mirror_clients.host,
                                          .open = node_open,
                                          .ready = node_ready,
                                          .stopped = node_stopped,
@@ -521,7 +524,9 @@ static bool make_node(struct server *server)
                                          .control_blocked_ms = node_control_blocked_ms,
                                          .arg = server};
     server->control_io_us = stele_io_watch_own();
-    if (stele_node_new(&options, &server->node) != STELE_OK)
+    const char *mirror_dir = stele_settings_text(server->options->settings, "mirror.config.dir");
+    if (stele_mirror_clients_init(&server->mirror_clients, server->mem, mirror_dir) != STELE_OK ||
+        stele_node_new(&options, &server->node) != STELE_OK)
         return false;
     for (int i = 0; i < server->shard_count; i++) {
         struct stele_loop_core core = {.deadline = shard_deadline, .tick = shard_tick, .arg = &server->shards[i]};
@@ -719,6 +724,7 @@ static void tear_down(struct server *server)
         stele_tcp_free(server->shards[i].tcp);
     }
     stele_node_free(server->node);
+    stele_mirror_clients_deinit(&server->mirror_clients);
     stele_http_free(server->http);
     stele_http_console_free(server->console);
     stele_node_tls_free(server->tls);

@@ -151,6 +151,11 @@ stele_module(node
         metadata/metadata_snapshot.c
         metadata/metadata_tail.c
         metadata/metadata_view.c
+        mirror/acl_copier.c
+        mirror/bound_topics.c
+        mirror/group_reader.c
+        mirror/mirror_commit.c
+        mirror/offset_copier.c
         mirror/source.c
         mirror/source_brokers.c
         mirror/source_connection.c

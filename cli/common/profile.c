@@ -1,10 +1,10 @@
 #include "cli/common/profile.h"
 
 #include "base/properties.h"
-#include "cli/common/foreign_properties.h"
-#include "cli/common/jaas.h"
 #include "cli/common/options.h"
 #include "client/client_internal.h"
+#include "host/client/foreign_properties.h"
+#include "host/client/jaas.h"
 
 #include <errno.h>
 #include <limits.h>

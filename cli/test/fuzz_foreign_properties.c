@@ -1,5 +1,5 @@
 /* Any text as inline PEM and as a list: the results fit, and restoring PEM text a second time changes nothing. */
-#include "cli/common/foreign_properties.h"
+#include "host/client/foreign_properties.h"
 
 #include <stdint.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* sasl.jaas.config: an accepted text gives a user and a password. */
 #include "base/check.h"
-#include "cli/common/jaas.h"
+#include "host/client/jaas.h"
 
 #include <stdlib.h>
 #include <string.h>

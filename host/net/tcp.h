@@ -35,6 +35,11 @@ STELE_MUST_CHECK enum stele_err stele_tcp_look_up_aside(struct stele_tcp *tcp,
  * any data, if either side rejects the other. */
 void stele_tcp_connect_with(struct stele_tcp *tcp, struct stele_tls *tls);
 
+/** The net's `connect`, with `tls` in place of the net's own. It is borrowed until the connection is closed. */
+STELE_MUST_CHECK enum stele_err stele_tcp_connect_using(struct stele_net *net, struct stele_tls *tls,
+                                                        const char *address, const struct stele_conn_handler *handler,
+                                                        void *arg, struct stele_conn **out_conn);
+
 /** Makes a net that a child process has inherited safe to free. */
 void stele_tcp_after_fork(struct stele_tcp *tcp);
 

@@ -148,8 +148,9 @@ static enum stele_err dial(struct stele_conn *conn, const char *address)
     return stele_lookup_start(tcp->lookups, address, looked_up, conn, &conn->dial->lookup);
 }
 
-enum stele_err stele_tcp__connect(struct stele_net *net, const char *address, const struct stele_conn_handler *handler,
-                                  void *arg, struct stele_conn **out_conn)
+enum stele_err stele_tcp_connect_using(struct stele_net *net, struct stele_tls *tls, const char *address,
+                                       const struct stele_conn_handler *handler, void *arg,
+                                       struct stele_conn **out_conn)
 {
     struct stele_tcp *tcp = STELE_CONTAINER_OF(net, struct stele_tcp, net);
     struct stele_conn *conn = NULL;
@@ -162,8 +163,8 @@ enum stele_err stele_tcp__connect(struct stele_net *net, const char *address, co
     (void)strncpy(conn->peer, address, sizeof(conn->peer) - 1);
     conn->dial = stele_mem_alloc(tcp->mem, STELE_MEM_CONNECTION, sizeof(*conn->dial));
     err = conn->dial == NULL ? STELE_NO_MEMORY : STELE_OK;
-    if (err == STELE_OK && tcp->tls != NULL)
-        err = stele_tcp__tls_attach(conn, tcp->tls) == STELE_OK ? stele_tcp__tls_open(conn, address) : STELE_NO_MEMORY;
+    if (err == STELE_OK && tls != NULL)
+        err = stele_tcp__tls_attach(conn, tls) == STELE_OK ? stele_tcp__tls_open(conn, address) : STELE_NO_MEMORY;
     if (err == STELE_OK)
         err = dial(conn, address);
     if (err != STELE_OK) {
@@ -172,6 +173,13 @@ enum stele_err stele_tcp__connect(struct stele_net *net, const char *address, co
     }
     *out_conn = conn;
     return STELE_OK;
+}
+
+enum stele_err stele_tcp__connect(struct stele_net *net, const char *address, const struct stele_conn_handler *handler,
+                                  void *arg, struct stele_conn **out_conn)
+{
+    return stele_tcp_connect_using(net, STELE_CONTAINER_OF(net, struct stele_tcp, net)->tls, address, handler, arg,
+                                   out_conn);
 }
 
 enum stele_err stele_tcp_look_up_aside(struct stele_tcp *tcp,

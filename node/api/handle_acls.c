@@ -8,7 +8,6 @@
 #include <string.h>
 
 enum {
-    ACLS_MAX = 100000,
     CHANGED_MAX = 10000, /* by one request */
     CHANGED_BYTES_MAX = 2 << 20,
     COMPARISONS_MAX = 2000000, /* of one request's filters with stored bindings, which bounds its time on a shard */
@@ -177,7 +176,7 @@ static void create_one(struct change *change, const struct stele_acl_binding *ac
         result->err = STELE_INVALID_REQUEST;
     else if (stele_security_acl(tables_of(change), acl) == NULL)
         add_record(change, acl);
-    if (tables_of(change)->acls.count + (size_t)change->base.turn.count > ACLS_MAX)
+    if (tables_of(change)->acls.count + (size_t)change->base.turn.count > STELE_ACLS_MAX)
         refuse(change, STELE_POLICY_VIOLATION,
                "a cluster can have at most 100,000 ACLs; remove some, or use prefixed patterns");
 }

@@ -1,11 +1,447 @@
+/* DescribeMirrorSource and FetchMirrorSource read a mirror's source for a client that verifies the copy. They run on
+ * the connection's shard, and begin with the source's metadata of their topics. */
 #include "node/api/services.h"
+#include "node/mirror/bound_topics.h"
+#include "node/mirror/group_reader.h"
 
-void stele_handle_describe_mirror_source(struct stele_server_call *call)
+#include <string.h>
+
+enum { FETCH_BYTES_MAX = 16 << 20, LISTED_BYTES_MAX = 12 << 20, ENTRY_BYTES = 32 };
+enum { LATEST = -1, EARLIEST = -2 };
+
+struct reading {
+    struct stele_server_call *call;
+    const struct stele_mirror *mirror; /* in the view of `topics` */
+    struct stele_source *source;
+    struct stele_bound_topics topics;
+    struct stele_source_call source_call;
+    struct stele_error error;
+
+    /* DescribeMirrorSource. */
+    int64_t deadline_ms;
+    struct kafka_metadata_response metadata;
+    struct stele_group_reader groups;
+    struct stele_source_offset *offsets;
+    size_t offset_count, offset_capacity, listed_bytes;
+    struct stele_source_partition *partitions; /* those of a topic start at its `firsts` */
+    size_t partition_count, *firsts;
+    size_t listings; /* begun so far: two for each broker */
+};
+
+static struct reading *reading_of(struct stele_source_call *call)
 {
-    stele_server_call_fail(call, "mirrors are not supported");
+    return STELE_CONTAINER_OF(call, struct reading, source_call);
+}
+
+static void release(struct stele_server_call *call)
+{
+    struct reading *reading = call->state;
+    stele_source_cancel(&reading->source_call);
+    stele_group_reader_deinit(&reading->groups);
+    stele_bound_topics_deinit(&reading->topics);
+    stele_source_release(reading->source);
+    stele_mem_free(call->shard->env->mem, reading->offsets);
+}
+
+static void fail(struct reading *reading, const struct stele_error *error)
+{
+    struct stele_server_call *call = reading->call;
+    reading->error = *error;
+    stele_response_set_error(&call->response, call->request.header.api, reading->error.err, reading->error.text);
+    stele_server_call_done(call);
+}
+
+static void fail_for_memory(struct reading *reading)
+{
+    fail(reading, &(struct stele_error){.err = STELE_NO_MEMORY, .text = "out of memory"});
+}
+
+static void send_request(struct reading *reading, const union kafka_request *request)
+{
+    if (stele_source_call(reading->source, &reading->source_call, request) != STELE_OK)
+        fail_for_memory(reading);
+}
+
+static void begin(struct stele_server_call *call, const char *name, const char *const *topics, size_t topic_count,
+                  void (*described)(struct stele_source_call *, const struct stele_error *,
+                                    const struct stele_source_reply *))
+{
+    struct stele_metadata_view *view = stele_shard_view(call->shard);
+    struct reading *reading = stele_arena_alloc(&call->arena, sizeof(*reading));
+    struct stele_error error;
+    char shown[STELE_MIRROR_NAME_BYTES];
+    if (reading == NULL || view == NULL) {
+        stele_server_call_fail(call, "memory ran out");
+        return;
+    }
+    reading->call = call;
+    reading->mirror = stele_mirrors_find(&view->mirrors, name);
+    reading->source_call = (struct stele_source_call){.arena = &call->arena, .done = described};
+    call->state = reading;
+    call->release = release;
+    if (reading->mirror == NULL) {
+        (void)stele_error_set(&error, STELE_RESOURCE_NOT_FOUND, "there is no mirror %s; see: stele mirror list",
+                              stele_source_printable(name, shown, sizeof(shown)));
+        fail(reading, &error);
+        return;
+    }
+    if (stele_bound_topics_init(&reading->topics, &call->arena, view, name, topics, topic_count, &error) != STELE_OK) {
+        fail(reading, &error);
+        return;
+    }
+    const struct stele_source_params params = {.bootstrap = reading->mirror->definition.bootstrap,
+                                               .client_config = reading->mirror->definition.client_config,
+                                               .cluster_id = reading->mirror->source_cluster_id};
+    reading->source = stele_source_acquire(call->shard, &params);
+    if (reading->source == NULL ||
+        stele_bound_topics_request(&reading->topics, reading->source, &reading->source_call) != STELE_OK)
+        fail_for_memory(reading);
+}
+
+/* FetchMirrorSource. */
+
+/* A broker may end its records in the middle of a batch. */
+static size_t whole_batch_bytes(const struct kafka_records *records)
+{
+    enum { LENGTH_AT = 8, PREFIX_BYTES = 12 };
+    size_t at = 0;
+    while (records->count - at >= PREFIX_BYTES) {
+        const size_t length = (uint32_t)stele_get_i32(records->at + at + LENGTH_AT);
+        if (length > records->count - at - PREFIX_BYTES)
+            break;
+        at += PREFIX_BYTES + length;
+    }
+    return at;
+}
+
+static void fetched(struct stele_source_call *source_call, const struct stele_error *error,
+                    const struct stele_source_reply *reply)
+{
+    struct reading *reading = reading_of(source_call);
+    struct stele_server_call *call = reading->call;
+    struct stele_fetch_mirror_source_response *response = &call->response.body.fetch_mirror_source;
+    if (error != NULL) {
+        fail(reading, error);
+        return;
+    }
+    const struct kafka_fetch_response *body = &reply->response->fetch;
+    const struct kafka_fetch_response_partitions *partition =
+        body->responses_count == 1 && body->responses->partitions_count == 1 ? body->responses->partitions : NULL;
+    *response = (struct stele_fetch_mirror_source_response){
+        .message = reading->error.text,
+        .start_offset = partition != NULL ? partition->log_start_offset : -1,
+        .end_offset = partition != NULL ? partition->high_watermark : -1};
+    if (partition == NULL || partition->error_code != 0) {
+        response->err = stele_source_explain(reading->source, STELE_SOURCE_FETCH,
+                                             partition != NULL ? partition->error_code : body->error_code,
+                                             call->request.body.fetch_mirror_source.topic, &reading->error);
+    } else if (whole_batch_bytes(&partition->records) > 0) {
+        call->pieces = stele_arena_alloc(&call->arena, sizeof(*call->pieces));
+        if (call->pieces == NULL) {
+            fail_for_memory(reading);
+            return;
+        }
+        call->piece_bytes = whole_batch_bytes(&partition->records);
+        call->pieces[call->piece_count++] = (struct stele_piece){
+            .buf = stele_buf_ref(reply->frame), .at = partition->records.at, .bytes = call->piece_bytes};
+        response->records_bytes = (int32_t)call->piece_bytes;
+        stele_server_call_charge(call, reply->frame->capacity);
+    }
+    stele_server_call_done(call);
+}
+
+static enum stele_err find_leader(const struct reading *reading, int32_t number, int32_t *out_leader_id,
+                                  struct stele_error *error)
+{
+    const struct stele_bound_topic *topic = reading->topics.items;
+    if (stele_bound_topic_check(topic, reading->source, error) != STELE_OK)
+        return error->err;
+    for (size_t i = 0; i < topic->remote->partitions_count; i++) {
+        *out_leader_id = topic->remote->partitions[i].leader_id;
+        if (topic->remote->partitions[i].partition_index == number)
+            return *out_leader_id >= 0
+                       ? STELE_OK
+                       : stele_error_set(error, STELE_LEADER_NOT_AVAILABLE, "%s-%d has no leader at the source",
+                                         topic->local->topic.name, (int)number);
+    }
+    return stele_error_set(error, STELE_UNKNOWN_TOPIC_OR_PARTITION, "the source has no partition %s-%d",
+                           topic->local->topic.name, (int)number);
+}
+
+static void fetch_from_leader(struct stele_source_call *source_call, const struct stele_error *error,
+                              const struct stele_source_reply *reply)
+{
+    struct reading *reading = reading_of(source_call);
+    const struct stele_fetch_mirror_source_request *wanted = &reading->call->request.body.fetch_mirror_source;
+    const int32_t max_bytes = (int32_t)stele_min_i64(stele_max_i64(wanted->max_bytes, 1), FETCH_BYTES_MAX);
+    struct stele_error refusal;
+    union kafka_request request;
+    int32_t leader_id = -1;
+    if (error == NULL)
+        stele_bound_topics_match(&reading->topics, &reply->response->metadata);
+    if (error != NULL || find_leader(reading, wanted->partition, &leader_id, &refusal) != STELE_OK) {
+        fail(reading, error != NULL ? error : &refusal);
+        return;
+    }
+    stele_kafka_defaults(stele_kafka_api(STELE_SOURCE_FETCH)->request, &request);
+    if (!KAFKA_ARRAY(source_call->arena, request.fetch.topics, 1) ||
+        !KAFKA_ARRAY(source_call->arena, request.fetch.topics->partitions, 1)) {
+        fail_for_memory(reading);
+        return;
+    }
+    request.fetch.max_bytes = max_bytes;
+    request.fetch.topics->topic_id = reading->topics.items->remote->topic_id;
+    request.fetch.topics->partitions->partition = wanted->partition;
+    request.fetch.topics->partitions->fetch_offset = wanted->offset;
+    request.fetch.topics->partitions->partition_max_bytes = max_bytes;
+    *source_call = (struct stele_source_call){.api = STELE_SOURCE_FETCH, .broker_id = leader_id, .done = fetched};
+    send_request(reading, &request);
 }
 
 void stele_handle_fetch_mirror_source(struct stele_server_call *call)
 {
-    stele_server_call_fail(call, "mirrors are not supported");
+    const struct stele_fetch_mirror_source_request *request = &call->request.body.fetch_mirror_source;
+    begin(call, request->name, &request->topic, 1, fetch_from_leader);
+}
+
+/* DescribeMirrorSource reads the groups first, so that no offset of theirs is above the end that it reports. */
+
+static bool goes_on(struct reading *reading)
+{
+    struct stele_error error;
+    if (reading->listed_bytes > LISTED_BYTES_MAX)
+        (void)stele_error_set(&error, STELE_INVALID_REQUEST,
+                              "the source has too many offsets for one response; name fewer topics");
+    else if (stele_env_mono_ms(reading->call->shard->env) > reading->deadline_ms)
+        (void)stele_error_set(&error, STELE_REQUEST_TIMED_OUT,
+                              "the source could not be read in time; raise the timeout");
+    else
+        return true;
+    fail(reading, &error);
+    return false;
+}
+
+static void list_next(struct reading *reading);
+
+static void take_listed(struct reading *reading, const struct kafka_list_offsets_response_topics *listed)
+{
+    const struct stele_bound_topic *topic = stele_bound_topics_find(&reading->topics, listed->name);
+    const size_t *first = topic != NULL ? &reading->firsts[topic - reading->topics.items] : NULL;
+    for (size_t i = 0; first != NULL && i < listed->partitions_count; i++) {
+        const struct kafka_list_offsets_response_partitions *in = &listed->partitions[i];
+        if (in->partition_index < 0 || (size_t)in->partition_index >= first[1] - first[0])
+            continue;
+        struct stele_source_partition *out = &reading->partitions[first[0] + (size_t)in->partition_index];
+        if (in->error_code != 0)
+            out->err = stele_err_from_wire(in->error_code);
+        else
+            *(reading->listings % 2 == 1 ? &out->start_offset : &out->end_offset) = in->offset;
+    }
+}
+
+static void offsets_listed(struct stele_source_call *source_call, const struct stele_error *error,
+                           const struct stele_source_reply *reply)
+{
+    struct reading *reading = reading_of(source_call);
+    if (error != NULL) {
+        fail(reading, error);
+        return;
+    }
+    for (size_t i = 0; i < reply->response->list_offsets.topics_count; i++)
+        take_listed(reading, &reply->response->list_offsets.topics[i]);
+    list_next(reading);
+}
+
+/* False: no memory. */
+static bool add_led(struct stele_arena *arena, const struct kafka_metadata_response_topics *topic, int32_t broker_id,
+                    int64_t timestamp, struct kafka_list_offsets_request *request)
+{
+    struct kafka_list_offsets_request_topics *out = &request->topics[request->topics_count];
+    size_t count = 0;
+    for (size_t i = 0; i < topic->partitions_count; i++)
+        count += topic->partitions[i].leader_id == broker_id;
+    if (count == 0)
+        return true;
+    if (!KAFKA_ARRAY(arena, out->partitions, count))
+        return false;
+    out->name = topic->name;
+    request->topics_count++;
+    for (size_t i = 0, at = 0; i < topic->partitions_count; i++) {
+        if (topic->partitions[i].leader_id != broker_id)
+            continue;
+        out->partitions[at].partition_index = topic->partitions[i].partition_index;
+        out->partitions[at++].timestamp = timestamp;
+    }
+    return true;
+}
+
+static void respond_with_offsets(struct reading *reading)
+{
+    for (size_t i = 0; i < reading->partition_count; i++) {
+        struct stele_source_partition *partition = &reading->partitions[i];
+        if (partition->err == STELE_OK && (partition->start_offset < 0 || partition->end_offset < 0))
+            partition->err = STELE_LEADER_NOT_AVAILABLE;
+    }
+    reading->call->response.body.describe_mirror_source =
+        (struct stele_describe_mirror_source_response){.message = "",
+                                                       .partitions = reading->partitions,
+                                                       .partition_count = reading->partition_count,
+                                                       .offsets = reading->offsets,
+                                                       .offset_count = reading->offset_count};
+    stele_server_call_done(reading->call);
+}
+
+static void list_next(struct reading *reading)
+{
+    union kafka_request request;
+    struct stele_arena arena;
+    if (!goes_on(reading))
+        return;
+    if (reading->listings == 2 * reading->metadata.brokers_count) {
+        respond_with_offsets(reading);
+        return;
+    }
+    const int32_t broker_id = reading->metadata.brokers[reading->listings / 2].node_id;
+    const int64_t timestamp = reading->listings++ % 2 == 0 ? EARLIEST : LATEST;
+    stele_arena_init(&arena, reading->call->shard->env->mem, STELE_MEM_MIRRORS, 0);
+    stele_kafka_defaults(stele_kafka_api(STELE_SOURCE_LIST_OFFSETS)->request, &request);
+    bool has_memory = KAFKA_ARRAY(&arena, request.list_offsets.topics, reading->topics.count);
+    request.list_offsets.replica_id = -1;
+    request.list_offsets.topics_count = 0;
+    for (size_t i = 0; i < reading->topics.count && has_memory; i++) {
+        const struct stele_bound_topic *topic = &reading->topics.items[i];
+        if (stele_bound_topic_check(topic, reading->source, NULL) == STELE_OK)
+            has_memory = add_led(&arena, topic->remote, broker_id, timestamp, &request.list_offsets);
+    }
+    reading->source_call =
+        (struct stele_source_call){.api = STELE_SOURCE_LIST_OFFSETS, .broker_id = broker_id, .done = offsets_listed};
+    if (has_memory)
+        send_request(reading, &request);
+    else
+        fail_for_memory(reading);
+    stele_arena_deinit(&arena);
+}
+
+/* False: no memory. */
+static bool add_offset(struct reading *reading, struct stele_source_offset offset)
+{
+    if (reading->offset_count == reading->offset_capacity) {
+        const size_t capacity = 2 * reading->offset_capacity + 64;
+        struct stele_source_offset *offsets = stele_mem_resize(reading->call->shard->env->mem, STELE_MEM_REQUEST,
+                                                               reading->offsets, capacity * sizeof(*offsets));
+        if (offsets == NULL)
+            return false;
+        reading->offsets = offsets;
+        reading->offset_capacity = capacity;
+    }
+    reading->offsets[reading->offset_count++] = offset;
+    reading->listed_bytes += ENTRY_BYTES + strlen(offset.group_id) + strlen(offset.topic);
+    return true;
+}
+
+/* False: no memory. */
+static bool add_group(struct reading *reading, const struct kafka_offset_fetch_response_groups *group)
+{
+    const char *group_id = NULL;
+    for (size_t i = 0; i < group->topics_count; i++) {
+        const struct stele_bound_topic *topic = stele_bound_topics_find(&reading->topics, group->topics[i].name);
+        for (size_t k = 0; topic != NULL && k < group->topics[i].partitions_count; k++) {
+            const struct kafka_offset_fetch_response_groups_topics_partitions *in = &group->topics[i].partitions[k];
+            if (in->error_code != 0 || in->committed_offset < 0)
+                continue;
+            if (group_id == NULL)
+                group_id = stele_arena_string(&reading->call->arena, group->group_id, strlen(group->group_id));
+            if (group_id == NULL || !add_offset(reading, (struct stele_source_offset){.group_id = group_id,
+                                                                                      .topic = topic->local->topic.name,
+                                                                                      .partition = in->partition_index,
+                                                                                      .offset = in->committed_offset}))
+                return false;
+        }
+    }
+    return true;
+}
+
+static void take_groups(struct stele_group_reader *reader, const struct stele_source_group *groups, size_t count)
+{
+    struct reading *reading = STELE_CONTAINER_OF(reader, struct reading, groups);
+    for (size_t i = 0; i < count; i++) {
+        if (!add_group(reading, groups[i].offsets)) {
+            fail_for_memory(reading);
+            return;
+        }
+    }
+    if (goes_on(reading))
+        stele_group_reader_next(reader);
+}
+
+static void groups_read(struct stele_group_reader *reader)
+{
+    struct reading *reading = STELE_CONTAINER_OF(reader, struct reading, groups);
+    if (reader->error.err != STELE_OK)
+        fail(reading, &reader->error);
+    else
+        list_next(reading);
+}
+
+/* A topic that the source no longer has is reported with the partitions that it has here. False: no memory. */
+static bool prepare_partitions(struct reading *reading)
+{
+    struct stele_arena *arena = &reading->call->arena;
+    const struct stele_bound_topics *topics = &reading->topics;
+    size_t *firsts = reading->firsts = stele_arena_array(arena, topics->count + 1, sizeof(*firsts));
+    for (size_t i = 0; i < topics->count && firsts != NULL; i++) {
+        const struct stele_bound_topic *topic = &topics->items[i];
+        const bool is_there = stele_bound_topic_check(topic, reading->source, NULL) == STELE_OK;
+        reading->partition_count += is_there ? topic->remote->partitions_count : topic->local->topic.partition_count;
+        firsts[i + 1] = reading->partition_count;
+    }
+    reading->partitions = stele_arena_array(arena, reading->partition_count, sizeof(*reading->partitions));
+    if (firsts == NULL || reading->partitions == NULL)
+        return false;
+    for (size_t i = 0; i < topics->count; i++) {
+        const char *name = topics->items[i].local->topic.name;
+        const enum stele_err err = stele_bound_topic_check(&topics->items[i], reading->source, NULL);
+        reading->listed_bytes += (firsts[i + 1] - firsts[i]) * (ENTRY_BYTES + strlen(name));
+        for (size_t at = firsts[i]; at < firsts[i + 1]; at++)
+            reading->partitions[at] = (struct stele_source_partition){.topic = name,
+                                                                      .partition = (int32_t)(at - firsts[i]),
+                                                                      .err = err,
+                                                                      .start_offset = -1,
+                                                                      .end_offset = -1};
+    }
+    return true;
+}
+
+static void read_offsets(struct stele_source_call *source_call, const struct stele_error *error,
+                         const struct stele_source_reply *reply)
+{
+    struct reading *reading = reading_of(source_call);
+    const struct stele_server_call *call = reading->call;
+    const int32_t timeout_ms = call->request.body.describe_mirror_source.timeout_ms;
+    if (error != NULL) {
+        fail(reading, error);
+        return;
+    }
+    reading->deadline_ms = call->came_us / 1000 + (timeout_ms > 0 ? timeout_ms : STELE_SOURCE_TIMEOUT_MS);
+    reading->metadata = reply->response->metadata;
+    stele_bound_topics_match(&reading->topics, &reading->metadata);
+    reading->groups = (struct stele_group_reader){.mem = call->shard->env->mem,
+                                                  .source = reading->source,
+                                                  .pattern = reading->mirror->definition.groups,
+                                                  .brokers = reading->metadata.brokers,
+                                                  .broker_count = reading->metadata.brokers_count,
+                                                  .batch = take_groups,
+                                                  .done = groups_read};
+    if (!prepare_partitions(reading))
+        fail_for_memory(reading);
+    else if (reading->groups.pattern[0] != 0)
+        stele_group_reader_begin(&reading->groups);
+    else
+        list_next(reading);
+}
+
+void stele_handle_describe_mirror_source(struct stele_server_call *call)
+{
+    const struct stele_describe_mirror_source_request *request = &call->request.body.describe_mirror_source;
+    begin(call, request->name, request->topics, request->topic_count, read_offsets);
 }

@@ -11,6 +11,8 @@
 
 #include "node/controller/active.h"
 
+enum { STELE_ACLS_MAX = 100000 }; /* of a cluster */
+
 /** Checks the records that were added to a turn. `client` is for stele_budget_note. Takes time in proportion to the
  * records, and near the budget to all partitions. Errors, with a text: POLICY_VIOLATION. */
 STELE_MUST_CHECK enum stele_err stele_admit_turn(const struct stele_active_turn *turn, const char *client,

@@ -16,12 +16,7 @@ struct stele_acl_copy {
     struct stele_error error; /* OK: this cluster has all of the source's ACLs */
     int32_t added;
 
-    /* Private. */
-    struct stele_source_call call;
-    struct stele_active_turn turn;
-    struct stele_arena arena;
-    struct kafka_describe_acls_response response;
-    bool is_running;
+    struct stele_acl_work *work; /* private; NULL unless it is under way */
 };
 
 /** Errors, after which `done` is not called: NO_MEMORY. */

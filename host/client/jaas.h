@@ -1,6 +1,6 @@
 /* The sasl.jaas.config of a Java client, such as:  ...ScramLoginModule required username="a" password="b"; */
-#ifndef STELE_CLI_JAAS_H
-#define STELE_CLI_JAAS_H
+#ifndef STELE_HOST_CLIENT_JAAS_H
+#define STELE_HOST_CLIENT_JAAS_H
 
 #include "proto/sasl_client.h"
 

@@ -1,6 +1,6 @@
 /* Properties of Java and librdkafka clients that libstele does not have, but that their files often contain. Pure. */
-#ifndef STELE_CLI_FOREIGN_PROPERTIES_H
-#define STELE_CLI_FOREIGN_PROPERTIES_H
+#ifndef STELE_HOST_CLIENT_FOREIGN_PROPERTIES_H
+#define STELE_HOST_CLIENT_FOREIGN_PROPERTIES_H
 
 #include <stdbool.h>
 #include <stddef.h>

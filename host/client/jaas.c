@@ -1,4 +1,4 @@
-#include "cli/common/jaas.h"
+#include "host/client/jaas.h"
 
 #include <string.h>
 #include <strings.h>

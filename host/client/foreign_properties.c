@@ -1,4 +1,4 @@
-#include "cli/common/foreign_properties.h"
+#include "host/client/foreign_properties.h"
 
 #include "base/types.h"
 

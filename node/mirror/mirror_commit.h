@@ -1,0 +1,36 @@
+/* Sends the offsets of one group, copied from a source, to the group's coordinator on this node or another. A commit
+ * cannot be cancelled. Those for one coordinator arrive in order. */
+#ifndef STELE_NODE_MIRROR_MIRROR_COMMIT_H
+#define STELE_NODE_MIRROR_MIRROR_COMMIT_H
+
+#include "node/coordinator/group_service.h"
+
+enum stele_commit_outcome {
+    STELE_COMMIT_COPIED,
+    STELE_COMMIT_MOVED,  /* a client of this cluster has committed for some partitions; the others are copied */
+    STELE_COMMIT_IN_USE, /* the group has members or an open transaction here now */
+    STELE_COMMIT_RETRY,
+    STELE_COMMIT_FAILED,
+};
+
+/** Lives in the caller's memory until `done`. */
+struct stele_mirror_commit {
+    /* Set by the caller, and borrowed until `done`. */
+    struct stele_shard *home;
+    const char *group_id;
+    struct stele_commit_partition *partitions;
+    size_t partition_count;
+    void (*done)(struct stele_mirror_commit *commit); /* on `home`; perhaps from inside send */
+
+    enum stele_commit_outcome outcome;
+    struct stele_error error; /* with RETRY and FAILED */
+
+    /* Private. */
+    struct stele_call call;
+    struct stele_group_request local;
+};
+
+/** It may be sent again after `done`. */
+void stele_mirror_commit_send(struct stele_mirror_commit *commit);
+
+#endif

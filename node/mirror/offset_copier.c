@@ -1,0 +1,562 @@
+/* A round reads the source's metadata and the local high watermarks, and then copies batches of groups one after
+ * another. Each step is taken by the round's timer, so a callback never has to outlive the round. */
+#include "node/mirror/offset_copier.h"
+
+#include "base/guard.h"
+#include "node/controller/topic_ops.h"
+#include "node/coordinator/lag.h"
+#include "node/mirror/bound_topics.h"
+#include "node/mirror/group_reader.h"
+#include "node/mirror/mirror_commit.h"
+#include "node/mirror/orphan.h"
+
+#include <string.h>
+
+enum {
+    RETRY_MS = 100,
+    RETRIES_MAX = 30,  /* of one round */
+    RESEND_MS = 60000, /* unchanged offsets, in case they were deleted here or would expire */
+    IN_USE_RESEND_MS = 10000,
+    REMEMBERED_MAX = 200000, /* groups; the offsets of further ones are sent in every round */
+};
+
+/* What was last committed for a group. */
+struct remembered {
+    UT_hash_handle hh;
+    uint64_t digest;
+    int64_t resend_ms;
+    int64_t round_number; /* that last saw it */
+    bool is_skipped;
+    char group_id[];
+};
+
+struct stele_offset_copier {
+    struct stele_active *active;
+    struct remembered *groups;
+    int64_t round_number;
+    struct round *round; /* NULL: none is under way */
+};
+
+struct group_copy {
+    struct stele_mirror_commit commit;
+    struct round *round;
+    uint64_t digest;
+};
+
+enum step { STEP_DESCRIBE, STEP_READ, STEP_SETTLE, STEP_SEND, STEP_END };
+
+struct round {
+    struct stele_orphan orphan;
+    struct stele_offset_copier *copier; /* NULL: it is cancelled, and waits for what is pending */
+    struct stele_shard *shard;
+    struct stele_offset_copy copy;
+    struct stele_offset_copy_result result;
+    struct stele_arena arena, batch_arena;
+    struct stele_timer timer;
+    enum step step;
+    size_t pending; /* what cannot be cancelled: the measurement, commits, the creation of the offsets topic */
+    int retries;
+
+    struct stele_bound_topics topics;
+    struct stele_source_call call;
+    struct stele_lag_client lag;
+    struct stele_lag_query query; /* an entry for each local partition */
+    struct stele_group_reader reader;
+    struct stele_topic_make make;
+    struct group_copy *copies; /* of the batch, that are not settled */
+    size_t copy_count;
+    const char **active_groups;
+};
+
+static struct stele_mem *mem_of(const struct round *round)
+{
+    return round->shard->env->mem;
+}
+
+static int64_t now_ms(const struct round *round)
+{
+    return stele_env_mono_ms(round->shard->env);
+}
+
+static void note_error(struct round *round, const struct stele_error *error)
+{
+    if (round->result.error.err == STELE_OK)
+        round->result.error = *error;
+}
+
+static void note_no_memory(struct round *round)
+{
+    note_error(round, &(struct stele_error){.err = STELE_NO_MEMORY, .text = "out of memory"});
+}
+
+static void go_to(struct round *round, enum step step, int64_t delay_ms)
+{
+    round->step = step;
+    if (round->pending == 0)
+        stele_shard_arm(round->shard, &round->timer, now_ms(round) + delay_ms);
+}
+
+static void pending_ended(struct round *round)
+{
+    round->pending--;
+    go_to(round, round->step, 0);
+}
+
+static void free_round(struct stele_orphan *orphan)
+{
+    struct round *round = STELE_CONTAINER_OF(orphan, struct round, orphan);
+    stele_list_remove(&orphan->link);
+    stele_timer_cancel(round->shard->wheel, &round->timer);
+    stele_active_drop(&round->make.own_turn);
+    stele_lag_client_deinit(&round->lag);
+    stele_group_reader_deinit(&round->reader);
+    stele_bound_topics_deinit(&round->topics);
+    stele_arena_deinit(&round->batch_arena);
+    stele_arena_deinit(&round->arena);
+    stele_mem_free(mem_of(round), round->active_groups);
+    stele_mem_free(mem_of(round), round);
+}
+
+/* What is remembered. */
+
+static struct remembered *recall(const struct stele_offset_copier *copier, const char *group_id)
+{
+    struct remembered *group = NULL;
+    HASH_FIND(hh, copier->groups, group_id, strlen(group_id), group);
+    return group;
+}
+
+static void forget(struct stele_offset_copier *copier, struct remembered *group)
+{
+    struct stele_mem *uthash_mem = copier->active->shard->env->mem;
+    HASH_DELETE(hh, copier->groups, group);
+    stele_mem_free(uthash_mem, group);
+}
+
+static void forget_before(struct stele_offset_copier *copier, int64_t round_number)
+{
+    for (struct remembered *group = copier->groups, *next = NULL; group != NULL; group = next) {
+        next = group->hh.next;
+        if (group->round_number < round_number)
+            forget(copier, group);
+    }
+}
+
+static void remember(struct round *round, const struct group_copy *copy)
+{
+    struct stele_offset_copier *copier = round->copier;
+    struct stele_mem *uthash_mem = mem_of(round);
+    struct stele_env *env = round->shard->env;
+    const size_t bytes = strlen(copy->commit.group_id);
+    const int64_t wait_ms = copy->commit.outcome == STELE_COMMIT_IN_USE ? IN_USE_RESEND_MS : RESEND_MS;
+    if (round->copy.topic_count > 0 || HASH_COUNT(copier->groups) >= REMEMBERED_MAX ||
+        recall(copier, copy->commit.group_id) != NULL)
+        return;
+    struct remembered *group = stele_mem_alloc(uthash_mem, STELE_MEM_MIRRORS, sizeof(*group) + bytes + 1);
+    if (group == NULL)
+        return;
+    group->digest = copy->digest;
+    group->resend_ms = now_ms(round) + wait_ms / 2 + (int64_t)(env->ops->random(env) % (uint64_t)(wait_ms / 2));
+    group->round_number = copier->round_number;
+    group->is_skipped = copy->commit.outcome != STELE_COMMIT_COPIED;
+    memcpy(group->group_id, copy->commit.group_id, bytes);
+    HASH_ADD_KEYPTR(hh, copier->groups, group->group_id, bytes, group);
+    if (group->hh.tbl == NULL)
+        stele_mem_free(uthash_mem, group);
+}
+
+static uint64_t mix(uint64_t hash, uint64_t value)
+{
+    hash = (hash ^ value) * UINT64_C(0x9e3779b97f4a7c15);
+    return hash ^ hash >> 29;
+}
+
+static uint64_t digest_of(const struct stele_bound_topic *topic, const struct stele_commit_partition *partition)
+{
+    uint64_t id[2];
+    memcpy(id, partition->topic_id.bytes, sizeof(id));
+    uint64_t hash = mix(mix(mix(0, id[0]), id[1]), (uint64_t)topic->local->binding->adoption_offset);
+    hash = mix(mix(hash, (uint64_t)partition->partition), (uint64_t)partition->offset);
+    for (const char *at = partition->metadata; *at != 0; at++)
+        hash = mix(hash, (uint8_t)*at);
+    return mix(hash, 0);
+}
+
+/* Copying a batch. */
+
+static void count_group(struct round *round, bool is_skipped)
+{
+    round->result.groups_skipped += is_skipped;
+    round->result.groups_copied += !is_skipped;
+}
+
+static void note_active(struct round *round, const char *group_id)
+{
+    const size_t count = round->result.active_group_count;
+    const char **groups = round->active_groups;
+    if ((count & (count - 1)) == 0)
+        groups = stele_mem_resize(mem_of(round), STELE_MEM_MIRRORS, groups, (2 * count + 1) * sizeof(*groups));
+    const char *name = stele_arena_string(&round->arena, group_id, strnlen(group_id, STELE_GROUP_ID_BYTES_MAX));
+    if (groups != NULL)
+        round->result.active_groups = round->active_groups = groups;
+    if (groups == NULL || name == NULL)
+        note_no_memory(round);
+    else
+        groups[round->result.active_group_count++] = name;
+}
+
+/* False: this offset is not copied. */
+static bool translate(struct round *round, const struct stele_bound_topic *topic,
+                      const struct kafka_offset_fetch_response_groups_topics_partitions *in,
+                      struct stele_commit_partition *out)
+{
+    const struct stele_metadata_topic *local = &topic->local->topic;
+    const int32_t number = in->partition_index;
+    struct stele_error error;
+    if (in->error_code != 0 || in->committed_offset < 0 || number < 0 || (size_t)number >= local->partition_count ||
+        topic->local->mirror_states[number] != STELE_MIRROR_COPYING)
+        return false;
+    const int64_t high_watermark = round->query.offsets[topic->first + (size_t)number].high_watermark;
+    if (high_watermark < 0) {
+        (void)stele_error_set(&error, STELE_LEADER_NOT_AVAILABLE,
+                              "cannot copy the group offsets of %s-%d: it has no leader that responds", local->name,
+                              (int)number);
+        note_error(round, &error);
+        return false;
+    }
+    const bool is_clamped = in->committed_offset > high_watermark && STELE_GUARD(314);
+    round->result.offsets_clamped += is_clamped;
+    /* No leader epoch: the source's may be above the local one, or belong to a record after a clamped offset. A Java
+     * consumer would then wait for that epoch, or report a truncation. */
+    *out = (struct stele_commit_partition){.topic = local->name,
+                                           .topic_id = local->topic_id,
+                                           .partition = number,
+                                           .offset = is_clamped ? high_watermark : in->committed_offset,
+                                           .leader_epoch = -1,
+                                           .metadata = in->metadata != NULL ? in->metadata : ""};
+    return true;
+}
+
+static void committed(struct stele_mirror_commit *commit)
+{
+    pending_ended(STELE_CONTAINER_OF(commit, struct group_copy, commit)->round);
+}
+
+/* The offsets of another topic with the same name mean nothing in the copy. */
+static const struct stele_bound_topic *copied_topic(const struct round *round, const char *name)
+{
+    const struct stele_bound_topic *topic = stele_bound_topics_find(&round->topics, name);
+    return topic != NULL && stele_bound_topic_check(topic, round->copy.source, NULL) != STELE_INCONSISTENT_TOPIC_ID
+               ? topic
+               : NULL;
+}
+
+static void take_group(struct round *round, const struct stele_source_group *group)
+{
+    const struct kafka_offset_fetch_response_groups *in = group->offsets;
+    size_t count = 0;
+    uint64_t digest = 0;
+    for (size_t i = 0; i < in->topics_count; i++)
+        count += in->topics[i].partitions_count;
+    struct stele_commit_partition *partitions = stele_arena_array(&round->batch_arena, count, sizeof(*partitions));
+    if (partitions == NULL) {
+        note_no_memory(round);
+        return;
+    }
+    count = 0;
+    for (size_t i = 0; i < in->topics_count; i++) {
+        const struct stele_bound_topic *topic = copied_topic(round, in->topics[i].name);
+        for (size_t k = 0; topic != NULL && k < in->topics[i].partitions_count; k++) {
+            if (translate(round, topic, &in->topics[i].partitions[k], &partitions[count]))
+                digest += digest_of(topic, &partitions[count++]);
+        }
+    }
+    if (count == 0)
+        return;
+    if (group->has_members)
+        note_active(round, in->group_id);
+    struct remembered *known = recall(round->copier, in->group_id);
+    if (known != NULL && known->digest == digest && now_ms(round) < known->resend_ms && !round->copy.is_final) {
+        known->round_number = round->copier->round_number;
+        count_group(round, known->is_skipped);
+        return;
+    }
+    if (known != NULL)
+        forget(round->copier, known);
+    round->copies[round->copy_count++] = (struct group_copy){.commit = {.home = round->shard,
+                                                                        .group_id = in->group_id,
+                                                                        .partitions = partitions,
+                                                                        .partition_count = count,
+                                                                        .done = committed},
+                                                             .round = round,
+                                                             .digest = digest};
+}
+
+static void offsets_topic_made(struct stele_topic_make *make)
+{
+    struct round *round = STELE_CONTAINER_OF(make, struct round, make);
+    struct stele_error error;
+    if (make->error.err != STELE_OK && make->error.err != STELE_TOPIC_ALREADY_EXISTS) {
+        (void)stele_error_set(&error, make->error.err, "cannot create %s: %.400s", make->name, make->error.text);
+        note_error(round, &error);
+        round->step = STEP_END;
+    }
+    pending_ended(round);
+}
+
+static void send_copies(struct round *round)
+{
+    const struct stele_metadata_topic *topic = NULL;
+    struct stele_error error;
+    if (round->make.name == NULL && stele_offsets_topic(round->shard, &topic, &error) == STELE_NOT_COORDINATOR) {
+        round->make = (struct stele_topic_make){.active = round->copier->active,
+                                                .name = STELE_OFFSETS_TOPIC_NAME,
+                                                .is_internal = true,
+                                                .partition_count = -1,
+                                                .replication_factor = -1,
+                                                .done = offsets_topic_made};
+        round->step = STEP_SEND;
+        round->pending = 1;
+        stele_topic_make(&round->make);
+        return;
+    }
+    round->step = STEP_SETTLE;
+    round->pending = round->copy_count;
+    for (size_t i = 0; i < round->copy_count; i++)
+        stele_mirror_commit_send(&round->copies[i].commit);
+}
+
+/* Leaves out the partitions that have stopped copying since the round began. False: none is left. */
+static bool keep_copying(struct round *round, struct stele_mirror_commit *commit)
+{
+    const struct stele_metadata_view *view = stele_shard_view(round->shard);
+    size_t count = 0;
+    for (size_t i = 0; i < commit->partition_count; i++) {
+        const struct stele_commit_partition partition = commit->partitions[i];
+        if (stele_metadata_view_mirror_state(view, &partition.topic_id, partition.partition) == STELE_MIRROR_COPYING)
+            commit->partitions[count++] = partition;
+    }
+    commit->partition_count = count;
+    return count > 0;
+}
+
+static void settle_copies(struct round *round)
+{
+    size_t left = 0;
+    for (size_t i = 0; i < round->copy_count; i++) {
+        struct group_copy *copy = &round->copies[i];
+        const enum stele_commit_outcome outcome = copy->commit.outcome;
+        if (outcome == STELE_COMMIT_RETRY && !keep_copying(round, &copy->commit))
+            continue;
+        if (outcome == STELE_COMMIT_RETRY && round->retries < RETRIES_MAX) {
+            round->copies[left++] = *copy;
+        } else if (outcome == STELE_COMMIT_RETRY || outcome == STELE_COMMIT_FAILED) {
+            note_error(round, &copy->commit.error);
+        } else {
+            count_group(round, outcome != STELE_COMMIT_COPIED);
+            remember(round, copy);
+        }
+    }
+    round->copy_count = left;
+    round->retries += left > 0;
+    if (left > 0)
+        go_to(round, STEP_SEND, RETRY_MS);
+    else
+        stele_group_reader_next(&round->reader);
+}
+
+static void take_batch(struct stele_group_reader *reader, const struct stele_source_group *groups, size_t count)
+{
+    struct round *round = STELE_CONTAINER_OF(reader, struct round, reader);
+    stele_arena_reset(&round->batch_arena);
+    round->copy_count = 0;
+    round->copies = stele_arena_array(&round->batch_arena, count, sizeof(*round->copies));
+    if (round->copies == NULL)
+        note_no_memory(round);
+    for (size_t i = 0; i < count && round->copies != NULL; i++)
+        take_group(round, &groups[i]);
+    if (round->copy_count > 0)
+        send_copies(round);
+    else
+        stele_group_reader_next(reader);
+}
+
+static void all_read(struct stele_group_reader *reader)
+{
+    struct round *round = STELE_CONTAINER_OF(reader, struct round, reader);
+    if (reader->error.err != STELE_OK)
+        note_error(round, &reader->error);
+    else
+        forget_before(round->copier, round->copier->round_number);
+    go_to(round, STEP_END, 0);
+}
+
+/* The steps before the batches. */
+
+static void measured(struct stele_lag_query *query)
+{
+    pending_ended(STELE_CONTAINER_OF(query, struct round, query));
+}
+
+static void measure(struct round *round)
+{
+    struct stele_group_offset *offsets =
+        stele_arena_array(&round->arena, round->topics.partition_count, sizeof(*offsets));
+    if (offsets == NULL) {
+        note_no_memory(round);
+        go_to(round, STEP_END, 0);
+        return;
+    }
+    for (size_t i = 0; i < round->topics.count; i++) {
+        const struct stele_bound_topic *topic = &round->topics.items[i];
+        for (size_t k = 0; k < topic->local->topic.partition_count; k++)
+            offsets[topic->first + k] = (struct stele_group_offset){.topic = topic->local->topic.name,
+                                                                    .topic_id = topic->local->topic.topic_id,
+                                                                    .partition = (int32_t)k,
+                                                                    .offset = -1,
+                                                                    .high_watermark = -1};
+    }
+    round->query = (struct stele_lag_query){
+        .arena = &round->arena, .offsets = offsets, .count = round->topics.partition_count, .done = measured};
+    round->step = STEP_READ;
+    round->pending = 1;
+    stele_lag_measure(&round->lag, &round->query);
+}
+
+static void described(struct stele_source_call *call, const struct stele_error *error,
+                      const struct stele_source_reply *reply)
+{
+    struct round *round = STELE_CONTAINER_OF(call, struct round, call);
+    struct stele_error denial;
+    if (error != NULL) {
+        note_error(round, error);
+        go_to(round, STEP_END, 0);
+        return;
+    }
+    stele_bound_topics_match(&round->topics, &reply->response->metadata);
+    for (size_t i = 0; i < round->topics.count; i++) { /* OffsetFetch would silently leave such a topic out */
+        if (stele_bound_topic_check(&round->topics.items[i], round->copy.source, &denial) ==
+            STELE_TOPIC_AUTHORIZATION_FAILED)
+            note_error(round, &denial);
+    }
+    round->reader = (struct stele_group_reader){.mem = mem_of(round),
+                                                .source = round->copy.source,
+                                                .pattern = round->copy.groups,
+                                                .brokers = reply->response->metadata.brokers,
+                                                .broker_count = reply->response->metadata.brokers_count,
+                                                .batch = take_batch,
+                                                .done = all_read};
+    measure(round);
+}
+
+static bool has_copying_partition(const struct stele_bound_topics *topics)
+{
+    for (size_t i = 0; i < topics->count; i++) {
+        const struct stele_view_topic *local = topics->items[i].local;
+        if (memchr(local->mirror_states, STELE_MIRROR_COPYING, local->topic.partition_count) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static void describe(struct round *round)
+{
+    round->call = (struct stele_source_call){.arena = &round->arena, .done = described};
+    if (round->result.error.err != STELE_OK || round->copy.groups[0] == 0 || !has_copying_partition(&round->topics)) {
+        go_to(round, STEP_END, 0);
+    } else if (stele_bound_topics_request(&round->topics, round->copy.source, &round->call) != STELE_OK) {
+        note_no_memory(round);
+        go_to(round, STEP_END, 0);
+    }
+}
+
+static void take_step(struct stele_timer *timer)
+{
+    struct round *round = STELE_CONTAINER_OF(timer, struct round, timer);
+    if (round->copier == NULL) {
+        free_round(&round->orphan);
+        return;
+    }
+    switch (round->step) {
+    case STEP_DESCRIBE:
+        describe(round);
+        break;
+    case STEP_READ:
+        stele_group_reader_begin(&round->reader);
+        break;
+    case STEP_SEND:
+        send_copies(round);
+        break;
+    case STEP_SETTLE:
+        settle_copies(round);
+        break;
+    case STEP_END:
+        round->copier->round = NULL;
+        round->copy.done(round->copy.arg, &round->result);
+        free_round(&round->orphan);
+        break;
+    }
+}
+
+enum stele_err stele_offset_copier_begin(struct stele_offset_copier *copier, const struct stele_offset_copy *copy)
+{
+    struct stele_shard *shard = copier->active->shard;
+    stele_offset_copier_cancel(copier);
+    struct round *round = stele_mem_alloc(shard->env->mem, STELE_MEM_MIRRORS, sizeof(*round));
+    if (round == NULL)
+        return STELE_NO_MEMORY;
+    round->orphan.drop = free_round;
+    round->copier = copier;
+    round->shard = shard;
+    round->copy = *copy;
+    stele_list_init(&round->orphan.link);
+    stele_timer_init(&round->timer, take_step);
+    stele_arena_init(&round->arena, shard->env->mem, STELE_MEM_MIRRORS, 0);
+    stele_arena_init(&round->batch_arena, shard->env->mem, STELE_MEM_MIRRORS, 0);
+    stele_lag_client_init(&round->lag, shard);
+    round->copy.groups = stele_arena_string(&round->arena, copy->groups, strlen(copy->groups));
+    if (round->copy.groups == NULL) {
+        free_round(&round->orphan);
+        return STELE_NO_MEMORY;
+    }
+    if (stele_shard_view(shard) == NULL || shard->node->is_view_stale)
+        note_no_memory(round);
+    else
+        round->result.error.err = stele_bound_topics_init(&round->topics, &round->arena, shard->view, copy->mirror,
+                                                          copy->topics, copy->topic_count, &round->result.error);
+    copier->round = round;
+    copier->round_number++;
+    go_to(round, STEP_DESCRIBE, 0);
+    return STELE_OK;
+}
+
+void stele_offset_copier_cancel(struct stele_offset_copier *copier)
+{
+    struct round *round = copier->round;
+    if (round == NULL)
+        return;
+    copier->round = NULL;
+    round->copier = NULL;
+    stele_source_cancel(&round->call);
+    if (round->pending == 0 || round->shard->node->is_freeing)
+        free_round(&round->orphan);
+    else
+        stele_list_push(&round->shard->orphans, &round->orphan.link);
+}
+
+struct stele_offset_copier *stele_offset_copier_new(struct stele_active *active)
+{
+    struct stele_offset_copier *copier = stele_mem_alloc(active->shard->env->mem, STELE_MEM_MIRRORS, sizeof(*copier));
+    if (copier != NULL)
+        copier->active = active;
+    return copier;
+}
+
+void stele_offset_copier_free(struct stele_offset_copier *copier)
+{
+    if (copier == NULL)
+        return;
+    stele_offset_copier_cancel(copier);
+    forget_before(copier, INT64_MAX);
+    stele_mem_free(copier->active->shard->env->mem, copier);
+}
