@@ -11,6 +11,7 @@ stele_module(console
         api_acls.c
         api_cluster.c
         api_groups.c
+        api_mirrors.c
         api_records.c
         api_search.c
         api_topic_list.c

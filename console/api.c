@@ -23,6 +23,7 @@ static const struct stele_console_route routes[] = {
     {.path = "/api/positions", .run = stele_console_positions},
     {.path = "/api/transactions", .run = stele_console_transactions},
     {.path = "/api/blockers", .run = stele_console_blockers},
+    {.path = "/api/mirrors", .run = stele_console_mirrors},
     {.path = "/api/records", .shows_records = true, .run = stele_console_records},
     {.path = "/api/ranges", .shows_records = true, .run = stele_console_ranges},
     {.path = "/api/search", .shows_records = true, .is_scan = true, .run = stele_console_search},

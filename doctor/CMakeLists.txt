@@ -8,6 +8,7 @@ stele_module(doctor
         check_isr.c
         check_limits.c
         check_losses.c
+        check_mirrors.c
         check_nodes.c
         check_quorum.c
         check_rights.c

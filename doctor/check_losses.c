@@ -56,8 +56,8 @@ void stele_check_losses(struct stele_survey *survey)
     }
     if (known.topic != NULL)
         stele_rule_cause(survey, report(survey, &known, "records_lost", "lost records"),
-                         "An unclean election %s ago dropped offsets %lld to %lld of %s/%d. The log of the controller "
-                         "names each range.",
+                         "An unclean election or a mirror's truncation %s ago dropped offsets %lld to %lld of %s/%d. "
+                         "The log of the controller names each range.",
                          stele_rule_span(survey, known.latest->age_ms), (long long)known.latest->first_offset,
                          (long long)known.latest->end_offset - 1, known.topic, (int)known.latest->partition);
     if (unknown.topic == NULL)

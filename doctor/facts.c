@@ -46,6 +46,12 @@ bool stele_doctor_is_blocked(const struct stele_replica_health *replica)
     return replica->blocker_count > 0 && replica->blocked_ms >= STELE_DOCTOR_BLOCKED_MS;
 }
 
+bool stele_doctor_mirror_lags(const struct stele_mirror_partition *partition)
+{
+    return partition->state == STELE_MIRROR_COPYING && partition->stop == STELE_MIRROR_RUNNING &&
+           partition->lag_ms >= STELE_DOCTOR_MIRROR_LAG_MS;
+}
+
 bool stele_doctor_serves(const struct stele_doctor_node *node, enum stele_api api)
 {
     for (size_t i = 0; i < node->hello->api_count; i++) {

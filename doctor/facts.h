@@ -8,6 +8,8 @@
 
 /** A transaction that has blocked a partition for less time is not examined. */
 enum { STELE_DOCTOR_BLOCKED_MS = 10000 };
+/** A mirrored partition that has lagged for less time is not examined. */
+enum { STELE_DOCTOR_MIRROR_LAG_MS = 60000 };
 
 /** An address to which the doctor connected. */
 struct stele_doctor_endpoint {
@@ -40,6 +42,9 @@ struct stele_doctor_node {
     const struct stele_list_transactions_response *blocking;  /* the ids of the producers that block a partition */
     /* Of a node with blocked partitions, after all coordinators have responded. */
     const struct stele_replica_health_response *replicas_again;
+    const struct stele_mirror_progress_response *mirrored;
+    /* A second later, if some node has a partition that lags, or is being promoted or truncated. */
+    const struct stele_mirror_progress_response *mirrored_again;
 };
 
 struct stele_doctor_transaction {
@@ -65,6 +70,7 @@ struct stele_doctor_facts {
     const struct stele_describe_quorum_response *quorum;   /* the leader's view; NULL: no leader was found */
     const struct stele_describe_cluster_response *cluster; /* the most recent of the nodes' views */
     const struct stele_describe_topic_response *topics;    /* from the same node */
+    const struct stele_describe_mirrors_response *mirrors;
 };
 
 /** NULL: that node did not respond. */
@@ -80,6 +86,8 @@ const struct stele_doctor_transaction *stele_doctor_transaction_of(const struct 
                                                                    int64_t producer_id);
 /** Whether the replica leads, and a transaction has blocked it for STELE_DOCTOR_BLOCKED_MS. */
 bool stele_doctor_is_blocked(const struct stele_replica_health *replica);
+/** Whether the partition copies, and has lagged for STELE_DOCTOR_MIRROR_LAG_MS. */
+bool stele_doctor_mirror_lags(const struct stele_mirror_partition *partition);
 bool stele_doctor_serves(const struct stele_doctor_node *node, enum stele_api api);
 
 #endif

@@ -10,13 +10,15 @@ enum {
     LOOK_AGAIN_MS = 2000, /* the quorum's fetch timeout */
     RECENT_MS = 15 * 60 * 1000,
     FINISHING_MS = 1000,
+    MIRROR_WATCH_MS = 1000,
+    MIRROR_LEVEL = 6,
     BLOCKERS_MAX = 1000, /* producer ids to look up */
     TRANSACTIONS_MAX = 2 * BLOCKERS_MAX,
     GROUPS_IN_FLIGHT = 16,
     IN_FLIGHT_MAX = 32
 };
 
-enum phase { EXPLORING, WAITING, LOOKING_AGAIN, READING, DESCRIBING, CONFIRMING, ENDED };
+enum phase { EXPLORING, WAITING, LOOKING_AGAIN, READING, DESCRIBING, WATCHING, CONFIRMING, ENDED };
 
 enum txn_list { LIST_BLOCKING, LIST_FINISHING };
 
@@ -332,6 +334,10 @@ static void take(struct stele_doctor_gather *gather, const struct query *query, 
         *(query->index == LIST_BLOCKING ? &probe->node->blocking : &probe->node->finishing) = IF_OK(list_transactions);
     else if (api == STELE_API_DESCRIBE_TRANSACTION)
         gather->facts.transactions[query->index].description = IF_OK(describe_transaction);
+    else if (api == STELE_API_DESCRIBE_MIRRORS)
+        gather->facts.mirrors = IF_OK(describe_mirrors);
+    else if (api == STELE_API_MIRROR_PROGRESS)
+        *(gather->phase == CONFIRMING ? &probe->node->mirrored_again : &probe->node->mirrored) = IF_OK(mirror_progress);
     else if (api == STELE_API_LIST_GROUPS)
         probe->node->groups = IF_OK(list_groups);
     else if (api == STELE_API_DESCRIBE_TOPIC)
@@ -538,16 +544,58 @@ static void describe_transactions(struct stele_doctor_gather *gather)
 
 static void confirm_blockers(struct stele_doctor_gather *gather)
 {
-    const int64_t end_ms = gather->began_ms + 4 * gather->links.request_timeout_ms + LOOK_AGAIN_MS;
-    gather->phase_end_ms = stele_min_i64(gather->phase_end_ms, end_ms);
     for (size_t i = 0; i < gather->facts.endpoint_count; i++) {
         if (is_usable(&gather->probes[i]) && find_blockers(gather->probes[i].node, NULL, NULL) > 0)
             request_replicas(&gather->probes[i]);
     }
 }
 
+/* Mirrors */
+
+static bool may_mirror(const struct probe *probe)
+{
+    return is_usable(probe) && probe->node->cluster != NULL && probe->node->cluster->level >= MIRROR_LEVEL &&
+           stele_doctor_serves(probe->node, STELE_API_MIRROR_PROGRESS);
+}
+
+/* Only the controller is asked. Another node would wait for it, and hold up the requests behind this one. */
+static void describe_mirrors(struct stele_doctor_gather *gather)
+{
+    for (size_t i = 0; gather->facts.quorum != NULL && i < gather->facts.endpoint_count; i++) {
+        struct probe *probe = &gather->probes[i];
+        if (may_mirror(probe) && probe->node->id == gather->facts.quorum->leader_id)
+            send_request(probe, (struct stele_request){.header.api = STELE_API_DESCRIBE_MIRRORS,
+                                                       .body.describe_mirrors.name = ""});
+    }
+}
+
+static void request_progress(struct stele_doctor_gather *gather)
+{
+    if (gather->facts.mirrors != NULL && gather->facts.mirrors->mirror_count == 0)
+        return;
+    for (size_t i = 0; i < gather->facts.endpoint_count; i++) {
+        if (may_mirror(&gather->probes[i]))
+            send_request(&gather->probes[i], (struct stele_request){.header.api = STELE_API_MIRROR_PROGRESS,
+                                                                    .body.mirror_progress.name = ""});
+    }
+}
+
+static bool has_unsettled_mirror(const struct stele_doctor_facts *facts)
+{
+    for (size_t i = 0; i < facts->node_count; i++) {
+        const struct stele_mirror_progress_response *reports = facts->nodes[i].mirrored;
+        for (size_t k = 0; reports != NULL && k < reports->partition_count; k++) {
+            if (reports->partitions[k].state != STELE_MIRROR_COPYING ||
+                stele_doctor_mirror_lags(&reports->partitions[k]))
+                return true;
+        }
+    }
+    return false;
+}
+
 static void next_phase(struct stele_doctor_gather *gather)
 {
+    const int64_t end_ms = gather->began_ms + 4 * gather->links.request_timeout_ms + LOOK_AGAIN_MS;
     if (gather->phase != READING) /* describing the groups gets the rest of its time */
         gather->phase_end_ms = now_ms(gather) + gather->links.request_timeout_ms;
     if (gather->phase == EXPLORING && needs_second_look(gather)) {
@@ -558,15 +606,24 @@ static void next_phase(struct stele_doctor_gather *gather)
         look_again(gather);
     } else if (gather->phase < READING) {
         gather->phase = READING;
+        describe_mirrors(gather);
         read_rest(gather);
         list_transactions(gather);
     } else if (gather->phase == READING) {
         gather->phase = DESCRIBING;
         describe_transactions(gather);
+        request_progress(gather);
         describe_groups(gather);
-    } else if (gather->phase == DESCRIBING) {
+    } else if (gather->phase == DESCRIBING && has_unsettled_mirror(&gather->facts)) {
+        gather->phase = WATCHING;
+        gather->phase_end_ms = stele_min_i64(now_ms(gather) + MIRROR_WATCH_MS, end_ms);
+    } else if (gather->phase < CONFIRMING) {
+        const bool has_watched = gather->phase == WATCHING;
         gather->phase = CONFIRMING;
+        gather->phase_end_ms = stele_min_i64(gather->phase_end_ms, end_ms);
         confirm_blockers(gather);
+        if (has_watched)
+            request_progress(gather);
     } else {
         gather->phase = ENDED;
     }
@@ -593,7 +650,7 @@ int64_t stele_doctor_gather_tick(struct stele_doctor_gather *gather)
         int64_t deadline_ms = tick_links(gather);
         if (gather->pending > 0)
             return deadline_ms;
-        if (gather->phase == WAITING && now_ms(gather) < gather->phase_end_ms)
+        if ((gather->phase == WAITING || gather->phase == WATCHING) && now_ms(gather) < gather->phase_end_ms)
             return gather->phase_end_ms;
         next_phase(gather);
     }

@@ -3,9 +3,10 @@
  *  1. Explore: query the bootstrap addresses, and each advertised address as soon as a response names it.
  *  2. Look again, if something failed: by now an election may have ended, and the quorum's leader has noticed which
  *     nodes stopped fetching. That tells a dead node from one that only the doctor cannot reach.
- *  3. Read the topics, groups and transactions, and the leader's view through another node if the leader did not
- *     respond.
- *  4. Confirm: ask the leaders of blocked partitions again, because a transaction may have ended since step 1.
+ *  3. Read the topics, groups, transactions and mirrors, and the leader's view through another node if the leader did
+ * not respond.
+ *  4. Confirm: ask the leaders of blocked partitions again, because a transaction may have ended since step 1. If a
+ *     mirror lags or waits, ask its leaders again a second later, to see whether that passes.
  *
  * It ends after at most 4 times `timeout_ms`, plus 2 seconds. */
 #ifndef STELE_DOCTOR_GATHER_H

@@ -141,6 +141,7 @@ void stele_check_limits(struct stele_survey *survey);
 void stele_check_clocks(struct stele_survey *survey);
 void stele_check_groups(struct stele_survey *survey);
 void stele_check_transactions(struct stele_survey *survey);
+void stele_check_mirrors(struct stele_survey *survey);
 void stele_check_segments(struct stele_survey *survey);
 void stele_check_integrity(struct stele_survey *survey);
 void stele_check_tls(struct stele_survey *survey);

@@ -6,6 +6,7 @@ import { disksPage } from './disks.js';
 import { h, patch } from './dom.js';
 import { groupPage, groupsPage } from './groups.js';
 import { metricsPage } from './metrics.js';
+import { mirrorsPage } from './mirrors.js';
 import { overviewPage } from './overview.js';
 import { partitionPage } from './partition.js';
 import { recordsPage } from './records.js';
@@ -25,6 +26,7 @@ const SECTIONS = {
   partitions: 'Partitions',
   groups: 'Groups',
   transactions: 'Transactions',
+  mirrors: 'Mirrors',
   disks: 'Disks',
   acls: 'ACLs',
   metrics: 'Metrics',
@@ -57,6 +59,7 @@ function page(path) {
   if (section === 'partitions' && path.length === 1) return partitionsPage();
   if (section === 'groups' && path.length <= 2) return path.length === 1 ? groupsPage() : groupPage(name);
   if (section === 'transactions' && path.length === 1) return transactionsPage();
+  if (section === 'mirrors' && path.length === 1) return mirrorsPage();
   if (section === 'disks' && path.length === 1) return disksPage();
   if (section === 'acls' && path.length === 1) return aclsPage();
   if (section === 'metrics' && path.length === 1) return metricsPage();

@@ -240,6 +240,30 @@ export interface Blocker {
   reason: string;
 }
 
+export interface Lag {
+  lag_records: Known;
+  lag_bytes: Known;
+  lag_ms: Known;
+}
+export interface Mirror extends Lag {
+  name: string;
+  state: string;
+  source: string;
+  topic_pattern: string;
+  poll_error: string | null;
+  groups_copied: number;
+  partition_count: number;
+  topics: (Lag & { name: string; state: string; partition_count: number; message: string | null })[];
+  partitions: {
+    topic: string;
+    partition: number;
+    state: string;
+    message: string | null;
+    high_watermark: Known;
+    source_end_offset: Known;
+  }[];
+}
+
 export interface Responses {
   readyz: string;
   'api/cluster': Cluster;
@@ -254,6 +278,7 @@ export interface Responses {
   'api/group': Page & { groups: Group[]; rebalances: Rebalance[] };
   'api/transactions': Page & { transactions: Transaction[] };
   'api/blockers': Page & { blocks: Blocker[]; all_partitions_checked: boolean };
+  'api/mirrors': Page & { mirrors: Mirror[] };
   'api/records': Records;
   'api/ranges': { ranges: { partition: number; start: Known; end: Known; error: string | null }[] };
   'api/search': {

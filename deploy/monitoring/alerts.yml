@@ -196,6 +196,35 @@ groups:
         annotations:
           summary: "A transaction has long blocked read_committed consumers of {{ $labels.partition }}."
           description: stele doctor names it, says whether it hangs, and prints the command that ends it.
+      - alert: SteleMirrorStopped
+        expr: sum by (job, mirror) (stele_mirror_stopped_partitions) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} has stopped in {{ $value }} partitions."
+          description: They keep their records and copy nothing. stele doctor says why, and prints the commands.
+      # The lag in time grows while the source is unreachable, when the lag in records is not known. A first copy that
+      # gains on its source does not alert.
+      - alert: SteleMirrorLags
+        expr: >-
+          max by (job, mirror) (stele_mirror_lag_seconds) > 300
+          unless sum by (job, mirror) (stele_mirror_lag_records)
+          < sum by (job, mirror) (stele_mirror_lag_records offset 5m)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is over 5 minutes behind its source, and does not catch up."
+          description: A failover now would lose those records. stele doctor says whether the source can be read.
+      - alert: SteleMirrorPollsFail
+        expr: sum by (job) (increase(stele_mirror_poll_errors_total[3m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A mirror of {{ $labels.job }} cannot follow its source's topics, configs, group offsets or ACLs."
+          description: stele mirror list shows the error.
       - alert: SteleCertificateExpires
         expr: (stele_tls_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
         for: 15m

@@ -327,6 +327,35 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="SteleTransactionBlocksConsumers", alertstate="firing", severity="critical", job="stele", partition="stuck-0"}'
             value: 1
+  # The mirror "first" catches up with old records. The source of "dr" is unreachable from minute 5, and "old" stops.
+  - interval: 1m
+    input_series:
+      - series: stele_mirror_lag_seconds{job="stele", instance="a", mirror="first"}
+        values: 0+60x30
+      - series: stele_mirror_lag_records{job="stele", instance="a", mirror="first"}
+        values: 9000-100x30
+      - series: stele_mirror_lag_seconds{job="stele", instance="a", mirror="dr"}
+        values: 0x4 0+60x25
+      - series: stele_mirror_lag_records{job="stele", instance="a", mirror="dr"}
+        values: 0x30
+      - series: stele_mirror_poll_errors_total{job="stele", instance="b"}
+        values: 0x4 0+30x25
+      - series: stele_mirror_stopped_partitions{job="stele", instance="a", mirror="dr"}
+        values: 0x30
+      - series: stele_mirror_stopped_partitions{job="stele", instance="b", mirror="old"}
+        values: 0x14 2x15
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 14m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleMirrorLags", alertstate="firing", severity="warning", job="stele", mirror="dr"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleMirrorPollsFail", alertstate="firing", severity="warning", job="stele"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleMirrorStopped", alertstate="firing", severity="warning", job="stele", mirror="old"}'
+            value: 1
   # Time starts at 0. The certificate of a expires in 10 days and that of b in 20; c has no TLS.
   - interval: 1m
     input_series:

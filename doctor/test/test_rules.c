@@ -618,6 +618,112 @@ static void test_the_topic_of_transactions(void **state)
     expect("");
 }
 
+/* The mirror "old" copies "orders", and node 1 reports partition 0. */
+static struct {
+    struct stele_describe_mirrors_response list;
+    struct stele_described_mirror described;
+    struct stele_mirror_topic topic;
+    struct stele_mirror_partition before, now;
+    struct stele_mirror_progress_response none, first, second;
+} mirror;
+
+static void add_mirror(void)
+{
+    mirror.topic = (struct stele_mirror_topic){.name = "orders", .state = STELE_MIRROR_COPYING, .is_bound = true};
+    mirror.described =
+        (struct stele_described_mirror){.definition.name = "old", .topics = &mirror.topic, .topic_count = 1};
+    mirror.list = (struct stele_describe_mirrors_response){.mirrors = &mirror.described, .mirror_count = 1};
+    mirror.before = mirror.now = (struct stele_mirror_partition){.mirror = "old",
+                                                                 .topic = "orders",
+                                                                 .state = STELE_MIRROR_COPYING,
+                                                                 .message = "why\033",
+                                                                 .source_end_offset = 50};
+    mirror.first = (struct stele_mirror_progress_response){.partitions = &mirror.before, .partition_count = 1};
+    mirror.second = (struct stele_mirror_progress_response){.partitions = &mirror.now, .partition_count = 1};
+    sample.facts.mirrors = &mirror.list;
+    sample.nodes[0].mirrored = &mirror.first;
+    sample.nodes[1].mirrored = sample.nodes[2].mirrored = &mirror.none;
+}
+
+static void test_each_stop_of_a_mirror(void **state)
+{
+    static const char *const stops[][3] = {
+        {"w:mirrors.diverged", "stele mirror truncate old", "stele mirror failover --topics=orders old"},
+        {"w:mirrors.source_deleted", "stele mirror failover --topics=orders old", "stele topic delete orders"},
+        {"w:mirrors.source_recreated", "stele topic delete orders", "stele mirror failover --topics=orders old"},
+        {"w:mirrors.tombstones_missed", "stele topic delete orders",
+         "stele mirror resume --accept-gaps --topics=orders old"},
+        {"w:mirrors.bad_batch", "stele mirror status old", "stele mirror failover --topics=orders old"}};
+    (void)state;
+    add_mirror();
+    expect("");
+    assert_null(report.skipped);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(stops); i++) {
+        mirror.before.stop = (enum stele_mirror_stop)(STELE_MIRROR_DIVERGED + i);
+        expect(stops[i][0]);
+        assert_contains(report.findings[0]->cause, "orders/0: why\\");
+        assert_fix(0, 0, stops[i][1]);
+        assert_fix(0, 1, stops[i][2]);
+    }
+    sample.facts.mirrors = NULL;
+    expect("w:mirrors.bad_batch");
+    assert_skipped(STELE_CHECK_MIRRORS, "controller");
+}
+
+static void test_the_source_of_a_mirror(void **state)
+{
+    (void)state;
+    add_mirror();
+    mirror.before.stop = STELE_MIRROR_RETRYING;
+    mirror.described.err = STELE_GROUP_AUTHORIZATION_FAILED;
+    mirror.described.message = "add Describe on the group";
+    sample.nodes[2].mirrored = NULL;
+    expect("w:mirrors.poll_fails w:mirrors.retrying");
+    assert_contains(report.findings[0]->cause, "add Describe on the group");
+    assert_true(report.findings[1]->fixes[2].loses_data);
+    assert_skipped(STELE_CHECK_MIRRORS, "node 3");
+
+    add_mirror();
+    mirror.before.stop = STELE_MIRROR_PAUSED;
+    mirror.before.lag_ms = SAMPLE_HOUR_MS;
+    mirror.before.skipped_records = 7;
+    mirror.described.definition.is_paused = true;
+    mirror.topic =
+        (struct stele_mirror_topic){.name = "logs", .err = STELE_TOPIC_ALREADY_EXISTS, .message = "it exists"};
+    expect("w:mirrors.topic_refused i:mirrors.paused i:mirrors.records_skipped");
+    assert_fix(1, 0, "stele mirror resume old");
+}
+
+static void test_the_lag_of_a_mirror(void **state)
+{
+    (void)state;
+    add_mirror();
+    sample.nodes[0].mirrored_again = &mirror.second;
+    mirror.now.source_end_offset = 60;
+    mirror.now.lag_ms = STELE_DOCTOR_MIRROR_LAG_MS - 1;
+    expect("");
+    mirror.now.lag_ms++;
+    mirror.described.definition.bytes_per_s = 1024;
+    expect("w:mirrors.lag_grows");
+    assert_fix(0, 0, "stele mirror alter --throttle 0 old");
+    mirror.now.high_watermark = 11;
+    expect("i:mirrors.catching_up");
+}
+
+static void test_a_promotion_that_waits(void **state)
+{
+    (void)state;
+    add_mirror();
+    mirror.topic.state = mirror.before.state = mirror.now.state = STELE_MIRROR_PROMOTING;
+    sample.nodes[0].mirrored_again = &mirror.none;
+    expect("");
+    sample.nodes[0].mirrored_again = &mirror.second;
+    expect("c:mirrors.promotion_waits");
+    sample.partitions[SAMPLE_ORDERS][1].leader_id = -1;
+    expect("c:isr.offline c:mirrors.promotion_waits");
+    assert_contains(report.findings[1]->cause, "1 of them have no leader, and 1 wait");
+}
+
 static void test_names_stay_text(void **state)
 {
     (void)state;
@@ -833,6 +939,10 @@ int main(void)
         TEST(test_no_transaction_hangs_without_proof),
         TEST(test_a_transaction_that_cannot_finish),
         TEST(test_the_topic_of_transactions),
+        TEST(test_each_stop_of_a_mirror),
+        TEST(test_the_source_of_a_mirror),
+        TEST(test_the_lag_of_a_mirror),
+        TEST(test_a_promotion_that_waits),
         TEST(test_names_stay_text),
         TEST(test_every_cause_of_small_segments_is_named),
         TEST(test_segments_without_a_cause),
