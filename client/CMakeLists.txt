@@ -74,6 +74,7 @@ target_link_libraries(stele_client_peer PRIVATE stele_flags PUBLIC stele::client
 stele_test(test/test_admin.c DEPS stele_client_peer)
 stele_test(test/test_admin_cluster.c DEPS stele_client_peer)
 stele_test(test/test_admin_groups.c DEPS stele_client_peer)
+stele_test(test/test_admin_mirrors.c DEPS stele_client_peer)
 stele_test(test/test_admin_moves.c DEPS stele_client_peer)
 stele_test(test/test_client.c DEPS stele_client_peer)
 stele_test(test/test_cluster.c DEPS stele_client_peer)

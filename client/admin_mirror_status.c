@@ -104,6 +104,7 @@ static void make_mirror(struct stele_answer_memory *memory, const struct stele_d
                                             .poll_code = (int)from->err,
                                             .poll_text = stele_answer_error(memory, from->err, from->message),
                                             .poll_age_ms = from->poll_age_ms,
+                                            .is_promoted = from->is_promoted,
                                             .groups_copied = from->groups_copied,
                                             .groups_skipped = from->groups_skipped,
                                             .topic_count = from->topic_count,

@@ -86,6 +86,13 @@ static bool is_copied(const struct stele_mirror_topic_status *topic)
     return !is_in_state(topic, "pending") && !is_in_state(topic, "refused");
 }
 
+/* Whether the error of a source's partition means that its topic was deleted or re-created. */
+static bool is_gone(enum stele_err err)
+{
+    return err == STELE_UNKNOWN_TOPIC_OR_PARTITION || err == STELE_UNKNOWN_TOPIC_ID ||
+           err == STELE_INCONSISTENT_TOPIC_ID;
+}
+
 static const struct stele_mirror_topic_status *find_topic(const struct stele_mirror_description *mirror,
                                                           const char *name)
 {
@@ -211,8 +218,7 @@ static bool verify_topic(struct verification *verification, const struct stele_m
                                        .arg = verification,
                                        .is_promoted = is_promoted(topic),
                                        .slots_max = LEDGER_SLOTS};
-    if (first == NULL || first->err == STELE_UNKNOWN_TOPIC_OR_PARTITION || first->err == STELE_UNKNOWN_TOPIC_ID ||
-        first->err == STELE_INCONSISTENT_TOPIC_ID) {
+    if (first == NULL || is_gone(first->err)) {
         add_difference(verification, whole, "%s%s%s",
                        is_copied(topic)   ? "the source has deleted or re-created the topic"
                        : topic->code != 0 ? "it matches, but is not copied"
@@ -389,6 +395,24 @@ static bool is_wanted(const char *const *topics, const char *name)
     return topics == NULL;
 }
 
+/* Waits for the source's partitions that are between two leaders. */
+static struct stele_result view_source(struct verification *verification, const char *const *topics, size_t count)
+{
+    for (;;) {
+        const struct stele_result result = stele_client__view_source(verification->client, verification->mirror->name,
+                                                                     topics, count, &verification->view);
+        bool is_electing = false;
+        for (size_t i = 0; result.code == 0 && i < verification->view->partition_count; i++) {
+            const enum stele_err err = verification->view->partitions[i].err;
+            is_electing =
+                is_electing || (err != STELE_OK && !is_gone(err) && stele_err_class(err) != STELE_CLASS_FATAL);
+        }
+        if (!is_electing || !wait_a_moment(verification))
+            return result;
+        stele_answer_free(verification->view);
+    }
+}
+
 static struct stele_result verify(struct verification *verification, const char *const *topics, int wait_ms)
 {
     const struct stele_mirror_description *mirror = verification->mirror;
@@ -407,7 +431,7 @@ static struct stele_result verify(struct verification *verification, const char 
     }
     struct stele_result result = stele_client__result(STELE_OK, "");
     if (count > 0)
-        result = stele_client__view_source(verification->client, mirror->name, copied, count, &verification->view);
+        result = view_source(verification, copied, count);
     if (result.code != 0)
         return result;
     if (mirror->topic_count == 0)

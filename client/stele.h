@@ -1290,6 +1290,7 @@ struct stele_mirror_description {
     int poll_code; /* of the last read of the source's topics, configs, group offsets and ACLs */
     const char *poll_text;
     int64_t poll_age_ms;                   /* since the last one without an error */
+    bool is_promoted;                      /* as a whole, so it copies no new topic */
     int32_t groups_copied, groups_skipped; /* a skipped group has moved to this cluster */
     size_t topic_count, partition_count;
     const struct stele_mirror_topic_status *const *topics;         /* sorted */

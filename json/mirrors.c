@@ -129,6 +129,7 @@ static void add_mirror(struct stele_document *document, cJSON *row, const struct
     stele_document_text(document, row, "name", mirror->name);
     stele_document_text(document, row, "state",
                         mirror->partition_count > 0 ? states[all.urgency]
+                        : mirror->is_promoted       ? "promoted"
                         : mirror->is_paused         ? "paused"
                                                     : "empty");
     stele_document_text(document, row, "source", mirror->bootstrap);

@@ -110,7 +110,9 @@ static int act(struct mirror_command *command, int action, bool is_dry_run)
     const struct stele_result result = stele_mirror_act(command->client, command->name, action, command->topics,
                                                         is_dry_run ? STELE_MIRROR_DRY_RUN : 0, &outcome);
     int status = stele_mirror_command_report(command, &result, outcome);
-    if (status == STELE_CLI_DONE)
+    const bool has_begun =
+        !is_dry_run && result.code == STELE_REQUEST_TIMED_OUT && outcome != NULL && outcome->partition_count > 0;
+    if (status == STELE_CLI_DONE || has_begun) /* a repeated command could not report the transactions any more */
         say_outcome(command, outcome, action, !is_dry_run);
     if (status == STELE_CLI_DONE && !is_dry_run) {
         status = stele_mirror_command_await(command, outcome, is_closed, "the promotion");

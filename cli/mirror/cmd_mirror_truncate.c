@@ -63,7 +63,7 @@ static bool is_truncating(const struct stele_mirror_topic_status *topic,
 
 /* `reviewed` is what the user has agreed to give up, or NULL. The list is read again after each confirmation, because
  * more may have diverged while the user thought about it. */
-static int review(struct mirror_command *command, const struct stele_mirror_outcome *reviewed, bool *out_has_losses)
+static int review(struct mirror_command *command, const struct stele_mirror_outcome *reviewed, bool *out_has_diverged)
 {
     const struct mirror_line *line = command->line;
     struct stele_mirror_outcome *confirmed = NULL;
@@ -75,8 +75,8 @@ static int review(struct mirror_command *command, const struct stele_mirror_outc
         status = stele_mirror_command_report(command, &result, now);
         if (status == STELE_CLI_DONE) {
             const bool is_reviewed = reviewed != NULL && covers(reviewed, now);
-            *out_has_losses = count_losses(now) > 0;
-            is_settled = is_reviewed || !*out_has_losses || line->is_confirmed || line->is_dry_run;
+            *out_has_diverged = now->partition_count > 0;
+            is_settled = is_reviewed || count_losses(now) == 0 || line->is_confirmed || line->is_dry_run;
             if (!is_reviewed)
                 say_losses(command, now);
         }
@@ -92,11 +92,11 @@ static int review(struct mirror_command *command, const struct stele_mirror_outc
 static int truncate_reviewed(struct mirror_command *command, const struct stele_mirror_outcome *reviewed)
 {
     struct stele_mirror_outcome *outcome = NULL;
-    bool has_losses = false;
-    int status = review(command, reviewed, &has_losses);
+    bool has_diverged = false;
+    int status = review(command, reviewed, &has_diverged);
     if (status == STELE_CLI_DONE && command->line->is_dry_run)
         stele_mirror_command_say(command, "Dry run: nothing was changed.");
-    if (status != STELE_CLI_DONE || !has_losses || command->line->is_dry_run)
+    if (status != STELE_CLI_DONE || !has_diverged || command->line->is_dry_run)
         return status;
     const struct stele_result result =
         stele_mirror_act(command->client, command->name, STELE_MIRROR_DO_TRUNCATE, command->topics, 0, &outcome);
@@ -151,6 +151,24 @@ static bool is_undecided(const struct stele_mirror_topic_status *topic,
     return strcmp(partition->state, "copying") != 0 || partition->source_end_offset < partition->end_offset;
 }
 
+/* Other stops than a divergence need a decision of their own. */
+static int report_stops(const struct mirror_command *command)
+{
+    struct stele_mirror_descriptions *mirrors = NULL;
+    const struct stele_result result =
+        stele_mirror_describe(command->client, command->name, STELE_MIRROR_WITH_PARTITIONS, &mirrors);
+    int status = stele_cli_report(command->cli, &result);
+    for (size_t i = 0; mirrors != NULL && i < mirrors->mirrors[0]->partition_count && status == STELE_CLI_DONE; i++) {
+        const struct stele_mirror_partition_status *partition = mirrors->mirrors[0]->partitions[i];
+        if (partition->is_stopped)
+            status = stele_cli_fail(command->cli, STELE_CLI_FAILED,
+                                    "the mirror exists, but %s/%d has stopped: %s; stele doctor lists all that have",
+                                    partition->topic, (int)partition->partition, partition->text);
+    }
+    stele_mirror_descriptions_free(mirrors);
+    return status;
+}
+
 static int adopt(struct mirror_command *command, const struct stele_setting *settings,
                  const struct stele_mirror_outcome *reviewed)
 {
@@ -165,6 +183,8 @@ static int adopt(struct mirror_command *command, const struct stele_setting *set
     if (status != STELE_CLI_DONE && result.code == 0)
         (void)stele_cli_fail(command->cli, status,
                              "the topics are closed for writes; run this command again to finish");
+    if (status == STELE_CLI_DONE)
+        status = report_stops(command);
     if (status == STELE_CLI_DONE)
         stele_mirror_command_say(command, "The mirror copies back. Follow it with: stele mirror status %s --watch",
                                  command->name);

@@ -72,7 +72,7 @@ static int verify(struct mirror_command *command)
                                                            show_progress, &progress, &verdict);
     stele_progress_end(&progress);
     if (verdict == NULL)
-        return stele_cli_report(command->cli, &result);
+        return stele_mirror_command_fail(command, &result);
     const size_t count = verdict->difference_count;
     stele_json_mirror_verdict(&command->document, command->document.root, verdict);
     say_verdict(command, verdict);

@@ -92,11 +92,12 @@ int stele_mirror_command_run(const struct stele_cli *cli, const struct mirror_li
     struct mirror_command command = {
         .cli = cli, .line = line, .name = line->words.count > 0 ? line->words.items[0] : NULL};
     struct stele_mirror_descriptions *mirrors = NULL;
+    char timeout_ms[24];
+    const struct stele_setting patient[] = {{"client.id", "stele"}, {"request.timeout.ms", timeout_ms}, {NULL, NULL}};
     int status = STELE_CLI_DONE;
     if ((flags & MIRROR_ASKS) != 0 && stele_cli_is_json(cli) && !line->is_confirmed && !line->is_dry_run)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "-o json needs --yes or --dry-run");
-    static const struct stele_setting patient[] = {
-        {"client.id", "stele"}, {"request.timeout.ms", "40000"}, {NULL, NULL}};
+    (void)snprintf(timeout_ms, sizeof(timeout_ms), "%lld", (long long)stele_min_i64(line->wait_s + 10, 86400) * 1000);
     command.client =
         (flags & MIRROR_NEEDS_SOURCE) != 0 ? stele_cli_connect(cli, patient, &status) : stele_cli_client(cli, &status);
     if (command.client == NULL)
@@ -147,6 +148,13 @@ void stele_mirror_command_table(const struct mirror_command *command, const char
                          command->cli->is_exact);
 }
 
+int stele_mirror_command_fail(const struct mirror_command *command, const struct stele_result *result)
+{
+    if (stele_cli_exit_of(result->code) == STELE_CLI_UNREACHABLE && strstr(result->text, "is steled running") == NULL)
+        return stele_cli_fail(command->cli, STELE_CLI_FAILED, "%s", result->text);
+    return stele_cli_report(command->cli, result);
+}
+
 int stele_mirror_command_report(struct mirror_command *command, const struct stele_result *result,
                                 const struct stele_mirror_outcome *outcome)
 {
@@ -162,7 +170,7 @@ int stele_mirror_command_report(struct mirror_command *command, const struct ste
     stele_json_mirror_outcome(document, document->root, outcome);
     for (size_t i = 0; i < outcome->warning_count; i++)
         (void)stele_cli_fail(command->cli, STELE_CLI_DONE, "warning: %s", outcome->warnings[i]);
-    const int status = stele_cli_report(command->cli, result);
+    const int status = stele_mirror_command_fail(command, result);
     for (size_t i = 0; result->code != 0 && i < outcome->topic_count && shown < CAUSES_MAX; i++) {
         const struct stele_mirror_topic_status *topic = outcome->topics[i];
         if (topic->code != 0 && strstr(result->text, topic->text) == NULL) {

@@ -57,6 +57,8 @@ bool stele_mirror_command_talks(const struct mirror_command *command);
 /** Prints a line on standard output, unless JSON is asked for. */
 __attribute__((format(printf, 2, 3))) void stele_mirror_command_say(const struct mirror_command *command,
                                                                     const char *format, ...);
+/** Like stele_cli_report, but the exit code says that no node responded only if that is so, and not of the source. */
+int stele_mirror_command_fail(const struct mirror_command *command, const struct stele_result *result);
 /** Replaces the document with the outcome, if there is one. Prints its warnings and a refusal with its causes on
  * standard error. Returns the exit code of `result`. */
 int stele_mirror_command_report(struct mirror_command *command, const struct stele_result *result,
