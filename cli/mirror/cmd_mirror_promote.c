@@ -1,4 +1,5 @@
 /* mirror: promote, failover. */
+#include "base/err.h"
 #include "cli/common/format.h"
 #include "cli/mirror/mirror_line.h"
 
