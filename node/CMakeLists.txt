@@ -242,6 +242,7 @@ endif()
 # A node with its shards, jobs and connections in drawn order, for the tests.
 add_library(stele_node_world STATIC
     test/access_world.c
+    test/fake_source.c
     test/node_script.c
     test/node_world.c
     test/node_world_kafka.c
@@ -265,7 +266,7 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     endforeach()
     target_compile_definitions(stele_guarded PRIVATE STELE_MUTATIONS)
     target_link_libraries(stele_guarded PRIVATE stele_flags stele::node)
-    foreach(test node node_partition_txn)
+    foreach(test node node_source node_partition_txn)
         add_executable(node_${test}_guarded test/test_${test}.c)
         target_compile_definitions(node_${test}_guarded PRIVATE STELE_MUTATIONS)
         target_link_libraries(node_${test}_guarded PRIVATE stele_flags stele_guarded stele_node_world)
@@ -309,6 +310,8 @@ stele_test(test/test_node_budgets.c DEPS stele_node_world)
 stele_test(test/test_node_scrub.c DEPS stele_node_world)
 stele_test(test/test_node_session.c DEPS stele_node_world)
 stele_test(test/test_node_settings.c DEPS stele_node_world)
+stele_test(test/test_node_source.c DEPS stele_node_world)
+stele_fuzz(test/fuzz_source.c DEPS stele_node_world CORPUS test/corpus/source)
 stele_test(test/test_node_status.c DEPS stele_node_world)
 stele_test(test/test_node_stop.c DEPS stele_node_world)
 stele_test(test/test_node_stored_budgets.c DEPS stele_node_world)

@@ -246,6 +246,10 @@ table='
 243 group_offsets     1    quick
 244 group_offsets     1    quick
 229 group_offsets     1    quick
+310 node_source       1    quick
+311 group_offsets     1    quick
+312 group_offsets     1    quick
+313 group_offsets     1    quick
 245 partition_txn     1    quick
 246 partition_txn     1    quick
 247 partition_txn     1    quick
@@ -301,6 +305,7 @@ off() {
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
     membership_model | log_choice) "$bin/replication_$program" "$guard" ;;
     node_node) "$bin/node_node_guarded" "$guard" ;;
+    node_source) "$bin/node_node_source_guarded" "$guard" ;;
     partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
@@ -337,6 +342,7 @@ on() {
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
     membership_model | log_choice) "$bin/replication_$program" ;;
     node_node) "$bin/node_node_guarded" ;;
+    node_source) "$bin/node_node_source_guarded" ;;
     partition_txn) [ -e "$work/$program" ] || { "$bin/node_node_partition_txn_guarded" && touch "$work/$program"; } ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
     aborted | set_aside | rot | txn_service) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;

@@ -2,6 +2,7 @@
 #include "base/settings_scope.h"
 #include "base/test/support.h"
 #include "host/config/config.h"
+#include "host/config/mirror_clients.h"
 #include "node/core/settings.h"
 
 #include <netdb.h>
@@ -511,6 +512,59 @@ static int leave(void **state)
     return rmdir(work);
 }
 
+/* NULL: it is refused, with the reason in `reports`. */
+static struct stele_source_config *load_client(const struct stele_mirror_clients *clients, const char *text)
+{
+    struct stele_source_config *loaded = NULL;
+    struct stele_error error = {.text = ""};
+    FILE *file = text != NULL ? fopen("client", "we") : NULL;
+    if (text != NULL)
+        assert_true(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
+    const enum stele_err err = clients->host.load(&clients->host, "client", &loaded, &error);
+    assert_int_equal(err, loaded != NULL ? STELE_OK : STELE_INVALID_CONFIG);
+    assert_null(strstr(error.text, "hunter2"));
+    (void)snprintf(reports, sizeof(reports), "%s", error.text);
+    assert_true(text == NULL || unlink("client") == 0);
+    return loaded;
+}
+
+static void test_client_properties_of_mirrors(void **state)
+{
+    static const char java[] = "bootstrap.servers=a:1\nmax.poll.records=5\nsecurity.protocol=SASL_PLAINTEXT\n"
+                               "sasl.mechanism=PLAIN\nsasl.jaas.config=org.apache.kafka.common.security.plain."
+                               "PlainLoginModule required \\\n username=\"mirror\" password=\"hunter2\";\n";
+    static const char *const refused[][2] = {
+        {NULL, "./client: No such file"},
+        {"sasl.username=a\nsasl.password=hunter2", "set security.protocol to SASL_SSL"},
+        {"security.protocol=sasl_ssl\nsasl.username=a", "SASL needs"},
+        {"#\nsasl.mechanism=GSSAPI", "./client:2: sasl.mechanism=GSSAPI"},
+        {"sasl.pasword=hunter2", "./client:1: not a client property"},
+        {"sasl.jaas.config=hunter2", "./client:1: "},
+        {"security.protocol=SSL\nssl.truststore.location=ca.pem", "./ca.pem"},
+        {"ssl.key.pem=hunter2", "PEM text"}};
+    struct stele_mirror_clients clients;
+    (void)state;
+    assert_ok(stele_mirror_clients_init(&clients, &memory.mem, "."));
+    for (size_t i = 0; i < STELE_ARRAY_LEN(refused); i++) {
+        assert_null(load_client(&clients, refused[i][0]));
+        if (strstr(reports, refused[i][1]) == NULL)
+            fail_msg("%s", reports);
+    }
+    struct stele_source_config *first = load_client(&clients, java), *again = load_client(&clients, java);
+    struct stele_source_config *rotated = load_client(
+        &clients, "security.protocol=sasl_plaintext\nsasl.mechanisms=SCRAM-SHA-256\nsasl.username=b\nsasl.password=c");
+    assert_true(first != NULL && again == first && rotated != NULL && rotated != first && !first->has_tls);
+    assert_int_equal(first->credentials.mechanism, STELE_SASL_PLAIN);
+    assert_string_equal(first->credentials.user, "mirror");
+    assert_string_equal(first->credentials.password, "hunter2");
+    assert_int_equal(rotated->credentials.mechanism, STELE_SASL_SCRAM_SHA_256);
+    assert_string_equal(rotated->credentials.password, "c");
+    clients.host.unload(&clients.host, first);
+    clients.host.unload(&clients.host, again);
+    clients.host.unload(&clients.host, rotated);
+    stele_mirror_clients_deinit(&clients);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -528,6 +582,7 @@ int main(void)
         cmocka_unit_test(test_warnings_about_security),
         cmocka_unit_test(test_credentials_that_others_can_read),
         cmocka_unit_test(test_confluent_settings),
+        cmocka_unit_test(test_client_properties_of_mirrors),
         cmocka_unit_test(test_variables),
         cmocka_unit_test(test_variables_of_kafka_image),
         cmocka_unit_test(test_quorums_of_kafka_image),

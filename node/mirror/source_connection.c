@@ -278,16 +278,13 @@ static void begin_attempt(struct stele_source_connection *connection)
 {
     const struct stele_source *source = connection->source;
     const char *known = stele_source__broker_address(source, connection->broker_id);
-    char text[100];
     connection->expiry_ms = INT64_MAX;
     (void)snprintf(connection->address, sizeof(connection->address), "%s", known != NULL ? known : "");
     if (connection->broker_id == STELE_SOURCE_ANY_BROKER) {
         connection->address_index %= stele_source__address_count(source);
         stele_source__address_at(source, connection->address_index, connection->address);
     } else if (known == NULL) {
-        (void)snprintf(text, sizeof(text), "the source's metadata has no address for its broker %d",
-                       (int)connection->broker_id);
-        fail(connection, STELE_UNREACHABLE, text);
+        fail(connection, STELE_UNREACHABLE, "the source's metadata has no address for one of its brokers");
         return;
     }
     if (source->params.client_config[0] == 0) {
