@@ -156,6 +156,13 @@ stele_module(node
         mirror/group_reader.c
         mirror/mirror_commit.c
         mirror/offset_copier.c
+        mirror/fetch_copy.c
+        mirror/fetch_lookup.c
+        mirror/fetch_session.c
+        mirror/fetch_status.c
+        mirror/fetch_tables.c
+        mirror/mirror_fetcher.c
+        mirror/mirror_progress.c
         mirror/source.c
         mirror/source_brokers.c
         mirror/source_connection.c
@@ -176,11 +183,14 @@ stele_module(node
         observe/observe.c
         observe/observe_cluster.c
         observe/observe_groups.c
+        observe/observe_mirrors.c
         observe/samples.c
         partition/clean_queue.c
         partition/fetch_hold.c
         partition/internal_log.c
         partition/isr_wish.c
+        partition/mirrored_log.c
+        partition/partition_mirror.c
         partition/partition_check.c
         partition/partition_checkpoint.c
         partition/partition_clean.c

@@ -6,6 +6,8 @@
 #include "node/controller.h"
 #include "node/coordinator/group_service.h"
 #include "node/coordinator/txn_service.h"
+#include "node/mirror/mirror_fetcher.h"
+#include "node/mirror/mirror_progress.h"
 #include "node/mirror/source.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
@@ -559,6 +561,8 @@ static void stop_shard(struct stele_task *task)
     stele_group_service_stop(shard->groups);
     stele_txn_service_stop(shard->transactions);
     shard->is_stopping = true;
+    stele_mirror_fetchers_stop(shard);
+    stele_mirror_progress_stop(shard);
     stele_partitions_stop(shard);
     stele_peer_client_stop(shard);
     stele_sources_stop(shard);
@@ -624,6 +628,8 @@ void stele_controller_left(struct stele_broker *broker)
     stele_disk_monitor_stop(&control->broker.disks);
     stele_forward_stop(&control->forward);
     stele_sources_stop(control->shard);
+    stele_mirror_progress_stop(control->shard);
+    stele_peer_client_stop(control->shard);
     stele_timer_cancel(control->shard->wheel, &control->broker.settings_timer);
     control->stopping_shards = node->shard_count - 1;
     for (int i = STELE_SHARD_DATA; i < node->shard_count; i++) {

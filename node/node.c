@@ -4,6 +4,8 @@
 #include "node/coordinator/group_service.h"
 #include "node/coordinator/txn_service.h"
 #include "node/metadata/metadata_view.h"
+#include "node/mirror/mirror_fetcher.h"
+#include "node/mirror/mirror_progress.h"
 #include "node/mirror/orphan.h"
 #include "node/mirror/source.h"
 #include "node/net/connection_budget.h"
@@ -51,6 +53,8 @@ enum stele_err stele_node_new(const struct stele_node_options *options, struct s
         err = stele_shard_init(&node->context.shards[i], &node->context, i);
         if (err == STELE_OK && i >= STELE_SHARD_DATA)
             err = create_coordinators(node, &node->context.shards[i]);
+        if (err == STELE_OK && i >= STELE_SHARD_DATA)
+            err = stele_mirror_fetchers_new(&node->context.shards[i]);
     }
     if (err == STELE_OK)
         err = stele_controller_init(&node->control, &node->context);
@@ -132,6 +136,7 @@ void stele_node_free(struct stele_node *node)
     for (int i = 0; i < node->context.shard_count; i++) {
         node->context.shards[i].is_stopping = false; /* nothing below may go on with a stop */
         stele_peer_client_abandon(&node->context.shards[i]);
+        stele_mirror_fetchers_free(&node->context.shards[i]);
         stele_group_service_free(&node->context.shards[i]);
         stele_txn_service_unload(&node->context.shards[i]);
     }
@@ -150,6 +155,7 @@ void stele_node_free(struct stele_node *node)
         stele_orphans_drop(&node->context.shards[i]);
     stele_controller_deinit(&node->control);
     for (int i = 0; i < node->context.shard_count; i++) {
+        stele_mirror_progress_free_all(&node->context.shards[i]);
         stele_partitions_deinit(&node->context.shards[i]);
         stele_sources_free(&node->context.shards[i]);
         stele_shard_view_deinit(&node->context.shards[i]);

@@ -290,7 +290,7 @@ enum stele_err stele_control_read(const struct stele_record *record, struct stel
 
     if (key.failed || version < 0)
         return STELE_INVALID_RECORD;
-    if (type >= STELE_CONTROL_ABORT && type <= STELE_CONTROL_KRAFT_VOTERS)
+    if (type >= STELE_CONTROL_ABORT && type <= STELE_CONTROL_PRODUCER_RESET)
         control.type = (enum stele_control_type)type;
     if (control.type == STELE_CONTROL_ABORT || control.type == STELE_CONTROL_COMMIT) {
         int16_t value_version = stele_read_i16(&value);
@@ -306,11 +306,13 @@ void stele_marker_encode(uint8_t out[STELE_MARKER_BYTES], int64_t producer_id, i
                          const struct stele_control *control, int64_t timestamp_ms)
 {
     enum { RECORD_BYTES = STELE_MARKER_BYTES - STELE_BATCH_HEADER_BYTES, KEY_AT = 5, VALUE_AT = 10 };
-    STELE_ASSERT(control->type == STELE_CONTROL_ABORT || control->type == STELE_CONTROL_COMMIT);
+    const bool is_reset = control->type == STELE_CONTROL_PRODUCER_RESET;
+    STELE_ASSERT(control->type == STELE_CONTROL_ABORT || control->type == STELE_CONTROL_COMMIT || is_reset);
     const struct stele_batch_header header = {.length = STELE_MARKER_BYTES - STELE_BATCH_PREFIX_BYTES,
                                               .partition_leader_epoch = -1,
                                               .magic = STELE_BATCH_MAGIC,
-                                              .attributes = STELE_BATCH_TRANSACTIONAL | STELE_BATCH_CONTROL,
+                                              .attributes = is_reset ? STELE_BATCH_CONTROL
+                                                                     : STELE_BATCH_TRANSACTIONAL | STELE_BATCH_CONTROL,
                                               .base_timestamp = timestamp_ms,
                                               .max_timestamp = timestamp_ms,
                                               .producer_id = producer_id,

@@ -232,6 +232,7 @@ enum stele_control_type {
     STELE_CONTROL_SNAPSHOT_FOOTER = 4,
     STELE_CONTROL_KRAFT_VERSION = 5,
     STELE_CONTROL_KRAFT_VOTERS = 6,
+    STELE_CONTROL_PRODUCER_RESET = 7, /* a promotion: the producers before it are those of another cluster (KIP-1279) */
     STELE_CONTROL_UNKNOWN = -1,
 };
 
@@ -245,7 +246,8 @@ STELE_MUST_CHECK enum stele_err stele_control_read(const struct stele_record *re
                                                    struct stele_control *out_control);
 
 enum { STELE_MARKER_BYTES = 78 };
-/** Writes the control batch of an ABORT or COMMIT marker, with base offset 0 and leader epoch -1. */
+/** Writes the control batch of an ABORT or COMMIT marker, or of a PRODUCER_RESET, which has no producer. Its base
+ * offset is 0 and its leader epoch -1. */
 void stele_marker_encode(uint8_t out[STELE_MARKER_BYTES], int64_t producer_id, int16_t producer_epoch,
                          const struct stele_control *control, int64_t timestamp_ms);
 

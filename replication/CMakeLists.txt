@@ -11,6 +11,7 @@ stele_module(replication
         leader.c
         leader_isr.c
         log_choice.c
+        mirror.c
         node_life.c
         placement.c
         quorum.c

@@ -172,6 +172,15 @@ static void begin_epoch(struct stele_leader *leader, const struct stele_leader_e
     update->wakes_fetches = true;
 }
 
+void stele_leader_restart(struct stele_leader *leader, const struct stele_log_view *log, int64_t now_ms)
+{
+    STELE_ASSERT(leader->is_leading && log->start_offset == log->end_offset);
+    leader->now_ms = stele_max_i64(leader->now_ms, now_ms);
+    leader->log = *log;
+    leader->high_watermark = leader->epoch_start_offset = log->end_offset;
+    begin_followers(leader, false);
+}
+
 static void lead(struct stele_leader *leader, const struct stele_leader_event *event,
                  struct stele_leader_update *update)
 {

@@ -217,6 +217,8 @@ void stele_leader_init(struct stele_leader *leader, int32_t node_id, int64_t nod
                        const struct stele_leader_settings *settings);
 void stele_leader_step(struct stele_leader *leader, const struct stele_leader_event *event,
                        struct stele_leader_update *out_update);
+/** A mirror's leader has dropped its log and begins again with the empty `log`. It leads on. */
+void stele_leader_restart(struct stele_leader *leader, const struct stele_log_view *log, int64_t now_ms);
 /** Asserts the invariants. */
 void stele_leader_check(const struct stele_leader *leader);
 

@@ -233,8 +233,11 @@ static void print_record(struct dump *dump, const struct stele_batch_header *hea
     field_int(dump, "sequence", record->sequence);
     field_header_keys(dump, record);
     if ((header->attributes & STELE_BATCH_CONTROL) != 0) {
-        if (stele_control_read(record, &control) == STELE_OK &&
-            (control.type == STELE_CONTROL_ABORT || control.type == STELE_CONTROL_COMMIT)) {
+        if (stele_control_read(record, &control) != STELE_OK)
+            control.type = STELE_CONTROL_UNKNOWN;
+        if (control.type == STELE_CONTROL_PRODUCER_RESET) {
+            field_text(dump, "controlType", "PRODUCER_RESET");
+        } else if (control.type == STELE_CONTROL_ABORT || control.type == STELE_CONTROL_COMMIT) {
             field_text(dump, "endTxnMarker", control.type == STELE_CONTROL_ABORT ? "ABORT" : "COMMIT");
             field_int(dump, "coordinatorEpoch", control.coordinator_epoch);
         }

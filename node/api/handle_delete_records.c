@@ -104,6 +104,7 @@ static void release(struct stele_server_call *call)
     struct delete_records *all = call->state;
     stele_list_remove(&all->wait.link);
     for (size_t i = 0; i < all->count; i++) {
+        stele_mem_free(call->shard->env->mem, all->parts[i].trim.refusal);
         if (all->parts[i].trim.timer.fire != NULL)
             stele_timer_cancel(all->parts[i].trim.op.shard->wheel, &all->parts[i].trim.timer);
     }

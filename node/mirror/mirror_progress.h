@@ -30,6 +30,8 @@ const struct stele_mirror_partition *stele_mirror_progress_find(const struct ste
 /** At any time, also from `done` and while the node is freed. NULL is fine. */
 void stele_mirror_progress_free(struct stele_mirror_progress *progress);
 
+/** When the shard stops, before its peer client: collections that wait for other nodes end without them. */
+void stele_mirror_progress_stop(struct stele_shard *shard);
 /** When the node is freed, after the owners of collections: frees those whose messages never came back. */
 void stele_mirror_progress_free_all(struct stele_shard *shard);
 

@@ -217,6 +217,7 @@ static void take_data(struct stele_observation *observation, struct stele_shard 
     stele_partitions_visit(shard, take_partition, observation);
     stele_observe__groups(observation, shard);
     stele_observe__transactions(observation, shard);
+    stele_observe__mirrors(observation, shard);
     take_scrubber(views, shard);
     if (observation->with_slow)
         take_slow(observation, shard);

@@ -54,6 +54,11 @@ struct stele_blocked_view {
     char name[STELE_TOPIC_NAME_MAX + 16];
 };
 
+struct stele_mirror_view {
+    int64_t partitions, stopped, lag_records, lag_us;
+    char name[STELE_MIRROR_NAME_BYTES];
+};
+
 struct stele_observation {
     /* the asker's */
     struct stele_shard *home;
@@ -78,6 +83,8 @@ struct stele_observation {
     int group_count;
     struct stele_blocked_view blocked[STELE_BLOCKED_VIEWS_MAX]; /* those blocked longest, in no order */
     int blocked_count;
+    struct stele_mirror_view mirrors[STELE_MIRRORS_MAX];
+    int mirror_count;
     struct stele_slow_entry *slow; /* of all shards, the slowest first */
     int slow_count;
 };
@@ -123,6 +130,7 @@ void stele_observe__replica(struct stele_observation *observation, const struct 
 /** Of the consumer groups of a data shard; on that shard. */
 void stele_observe__groups(struct stele_observation *observation, const struct stele_shard *shard);
 void stele_observe__transactions(struct stele_observation *observation, const struct stele_shard *shard);
+void stele_observe__mirrors(struct stele_observation *observation, struct stele_shard *shard);
 /** Of the cluster and the metadata quorum; on the control shard. */
 void stele_observe__cluster(struct stele_observation *observation);
 

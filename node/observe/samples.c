@@ -82,7 +82,8 @@ enum source {
     FROM_DIRECTORIES,
     FROM_PEERS,
     FROM_GROUPS,
-    FROM_BLOCKED
+    FROM_BLOCKED,
+    FROM_MIRRORS
 };
 
 enum budget_member { BUDGET_LIMIT, BUDGET_USED, BUDGET_ACTIONS, BUDGET_CLIENTS };
@@ -95,6 +96,7 @@ struct labelled {
 };
 
 #define TOPIC(member) FROM_TOPICS, offsetof(struct stele_topic_view, member)
+#define MIRROR(member) FROM_MIRRORS, offsetof(struct stele_mirror_view, member)
 #define PEER(member) FROM_PEERS, offsetof(struct stele_peer_view, member)
 #define DIRECTORY(member) FROM_DIRECTORIES, offsetof(struct stele_directory_view, member)
 static const struct labelled all_labelled[] = {
@@ -111,6 +113,10 @@ static const struct labelled all_labelled[] = {
     {"stele_group_lag_records", FROM_GROUPS, offsetof(struct stele_group_view, lag_records)},
     {"stele_group_lag_seconds", FROM_GROUPS, offsetof(struct stele_group_view, lag_us)},
     {"stele_transaction_blocking_seconds", FROM_BLOCKED, 0},
+    {"stele_mirror_partitions", MIRROR(partitions)},
+    {"stele_mirror_stopped_partitions", MIRROR(stopped)},
+    {"stele_mirror_lag_records", MIRROR(lag_records)},
+    {"stele_mirror_lag_seconds", MIRROR(lag_us)},
     {"stele_topic_partitions", TOPIC(partitions)},
     {"stele_topic_bytes", TOPIC(bytes)},
     {"stele_topic_segments", TOPIC(segments)},
@@ -122,6 +128,7 @@ static const struct labelled all_labelled[] = {
     {"stele_directory_partitions", DIRECTORY(partitions)},
 };
 #undef TOPIC
+#undef MIRROR
 #undef PEER
 #undef DIRECTORY
 
@@ -196,6 +203,10 @@ static void put_labelled(struct walk *walk, const struct labelled *labelled)
     case FROM_BLOCKED:
         for (int i = 0; i < observation->blocked_count; i++)
             put_known(walk, observation->blocked[i].name, observation->blocked[i].blocked_us);
+        return;
+    case FROM_MIRRORS:
+        for (int i = 0; i < observation->mirror_count; i++)
+            put_known(walk, observation->mirrors[i].name, member_of(&observation->mirrors[i], labelled->member));
         return;
     case FROM_DIRECTORIES:
         for (int i = 0; i < observation->directory_count; i++) {

@@ -39,7 +39,7 @@ static void wish_arrived(struct stele_task *task)
 }
 
 static enum stele_err send(struct stele_partition *partition, const struct stele_isr_change *change,
-                           enum stele_replica_report report)
+                           enum stele_replica_report report, int32_t source_epoch)
 {
     struct stele_shard *shard = partition->shard;
     struct stele_isr_wish *wish = stele_mem_alloc(shard->env->mem, STELE_MEM_NODE, sizeof(*wish));
@@ -48,6 +48,7 @@ static enum stele_err send(struct stele_partition *partition, const struct stele
     wish->shard = shard;
     wish->key = partition->key;
     wish->report = report;
+    wish->source_epoch = source_epoch;
     wish->change = *change;
     stele_list_init(&wish->held);
     stele_list_push(&shard->wishes, &wish->link);
@@ -58,15 +59,25 @@ static enum stele_err send(struct stele_partition *partition, const struct stele
 
 enum stele_err stele_isr_wish_send(struct stele_partition *partition, const struct stele_isr_change *change)
 {
-    return send(partition, change, STELE_REPORT_NONE);
+    return send(partition, change, STELE_REPORT_NONE, 0);
 }
 
-void stele_replica_report_send(struct stele_partition *partition, enum stele_replica_report report)
+static void send_report(struct stele_partition *partition, enum stele_replica_report report, int32_t source_epoch)
 {
     /* A 0.3 controller ignores `report` and refuses this partition epoch. */
     const struct stele_isr_change change = {.leader_epoch = partition->replica.leader_epoch, .partition_epoch = -1};
     if (!partition->replica.is_reporting)
-        partition->replica.is_reporting = send(partition, &change, report) == STELE_OK;
+        partition->replica.is_reporting = send(partition, &change, report, source_epoch) == STELE_OK;
+}
+
+void stele_replica_report_send(struct stele_partition *partition, enum stele_replica_report report)
+{
+    send_report(partition, report, 0);
+}
+
+void stele_replica_report_epoch(struct stele_partition *partition, int32_t source_epoch)
+{
+    send_report(partition, STELE_REPORT_SOURCE_EPOCH, source_epoch);
 }
 
 void stele_isr_wishes_free(struct stele_shard *shard)

@@ -29,6 +29,8 @@ STELE_MUST_CHECK enum stele_err stele_isr_wish_send(struct stele_partition *part
 /** From the partition's shard. Does nothing while a report is in flight or memory is short: the caller repeats it until
  * the metadata changes. */
 void stele_replica_report_send(struct stele_partition *partition, enum stele_replica_report report);
+/** The same for REPORT_SOURCE_EPOCH. */
+void stele_replica_report_epoch(struct stele_partition *partition, int32_t source_epoch);
 /** At the end of the node. */
 void stele_isr_wishes_free(struct stele_shard *shard);
 

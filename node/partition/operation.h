@@ -179,7 +179,8 @@ struct stele_trim_op {
     struct stele_op op;
     int64_t offset;      /* the new start; -1: the high watermark */
     int32_t timeout_ms;  /* for which it may wait for the other replicas */
-    const char *message; /* a constant; NULL: none */
+    const char *message; /* a constant, or `refusal`; NULL: none */
+    char *refusal;       /* NULL, or of the tag REQUEST; the asker frees */
     int64_t low_watermark;
     int dir; /* whose checkpoints make it last */
 

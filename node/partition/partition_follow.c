@@ -198,7 +198,7 @@ static void go_on(struct stele_partition *partition)
     stele_partition_truncate(&replica->truncate.op);
 }
 
-static void begin_cut(struct stele_partition *partition, enum stele_replica_cut cut, int64_t offset)
+void stele_replica__begin_cut(struct stele_partition *partition, enum stele_replica_cut cut, int64_t offset)
 {
     struct stele_replica *replica = &partition->replica;
     if (cut == STELE_CUT_TRUNCATE && offset >= stele_log_end_offset(partition->log)) {
@@ -395,9 +395,9 @@ static bool carry_out(struct stele_partition *partition, const struct stele_foll
         return partition->state == STELE_PARTITION_OPEN && !stele_partition__has_hole(partition);
     }
     if (update->has_cut)
-        begin_cut(partition, STELE_CUT_TRUNCATE, update->cut_offset);
+        stele_replica__begin_cut(partition, STELE_CUT_TRUNCATE, update->cut_offset);
     else if (update->has_restart)
-        begin_cut(partition, STELE_CUT_RESTART, update->restart_offset);
+        stele_replica__begin_cut(partition, STELE_CUT_RESTART, update->restart_offset);
     else if (update->has_marks)
         stele_replica__await_marks(partition, &update->marks);
     return !update->has_cut && !update->has_restart && !update->has_marks;

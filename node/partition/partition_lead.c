@@ -87,7 +87,7 @@ static void carry_out(struct stele_partition *partition, const struct stele_lead
     struct stele_replica *replica = &partition->replica;
     struct stele_shard *shard = partition->shard;
     if (update->has_epoch_start)
-        replica->has_no_epoch_start = true;
+        replica->has_no_epoch_start = !stele_mirror_part_copies(&partition->mirror);
     begin_epoch(partition);
     if (update->has_high_watermark) {
         stele_log_set_high_watermark(partition->log, update->high_watermark);
@@ -239,6 +239,14 @@ void stele_replica__lead_anew(struct stele_partition *partition)
     stele_leader_init(&replica->leader, partition->shard->node->node_id, -1, &settings);
     replica->mark_count = 0;
     stele_replica__lead(partition, &replica->state);
+}
+
+void stele_replica__lead_restarted(struct stele_partition *partition)
+{
+    const struct stele_log_view log = stele_replica__view(partition);
+    stele_leader_restart(&partition->replica.leader, &log, stele_env_mono_ms(partition->shard->env));
+    partition->waiters.visible_bytes = partition->replica.appended_bytes;
+    stele_replica_watchers_wake(partition);
 }
 
 void stele_replica__resign(struct stele_partition *partition)

@@ -15,7 +15,7 @@ static void cancel_timers(struct stele_partition *partition)
     struct stele_timer *const timers[] = {&partition->flush.timer,     &partition->names.timer,
                                           &partition->retention.timer, &partition->retention.unlink_timer,
                                           &partition->replica.timer,   &partition->replica.fetch_timer,
-                                          &partition->refetch.timer};
+                                          &partition->refetch.timer,   &partition->mirror.timer};
     for (size_t i = 0; i < STELE_ARRAY_LEN(timers); i++)
         stele_timer_cancel(partition->shard->wheel, timers[i]);
 }
@@ -125,6 +125,7 @@ static void init_parts(struct stele_partition *partition, const struct stele_par
     stele_list_init(&partition->scrub.link);
     stele_list_init(&partition->txn_checking.reads);
     stele_replica__init(partition, &setup->state);
+    stele_partition__init_mirror(partition);
     stele_partition__init_flush(partition);
     stele_partition__init_names(partition);
     stele_partition__init_retention(partition);

@@ -38,9 +38,15 @@ static void mark_now(struct stele_op *op)
     const int64_t producer_id = marker->marker.producer_id;
     stele_op__begin(op);
     enum stele_err err = stele_produce__check(&marker->produce);
-    if (err == STELE_OK)
+    /* A mirrored partition has refused the transaction's records. An error would keep its coordinator retrying. */
+    const bool is_mirrored = partition->mirror.state != STELE_MIRROR_NONE;
+    if (err == STELE_OK && is_mirrored && marker->marker.is_forced)
+        err = stele_partition__check_writable(partition, &marker->produce.error);
+    else if (err == STELE_OK && !is_mirrored)
         err = prepare(partition, marker);
-    if (err == STELE_OK)
+    if (err == STELE_OK && is_mirrored)
+        stele_op__finish(op, STELE_OK);
+    else if (err == STELE_OK)
         stele_produce__internal(partition, &marker->produce);
     else
         refuse(&marker->produce, err);

@@ -133,6 +133,11 @@ enum stele_err stele_produce__check(struct stele_produce_op *produce)
         err = STELE_NOT_LEADER_OR_FOLLOWER;
     if (err != STELE_OK || produce->is_internal)
         return err;
+    err = stele_partition__check_writable(partition, &produce->error);
+    if (err != STELE_OK) {
+        set_message(produce, produce->error.text);
+        return err;
+    }
     /* A timestamp from a clock that is far behind would make the record expire at once. */
     if (stele_log_config(partition->log)->log_append_time && stele_partition__clock(partition).is_pending)
         return STELE_NOT_LEADER_OR_FOLLOWER;
@@ -306,7 +311,8 @@ void stele_partition_produce(struct stele_op *op)
         stele_op__finish(op, STELE_INVALID_TOPIC_EXCEPTION);
         return;
     }
-    if (stele_log_dirs_is_full(partition->shard->node->log_dirs, partition->dir) && needs_room(produce)) {
+    if (stele_log_dirs_is_full(partition->shard->node->log_dirs, partition->dir) && needs_room(produce) &&
+        partition->mirror.state == STELE_MIRROR_NONE) {
         refuse_full(produce);
         return;
     }

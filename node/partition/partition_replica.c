@@ -37,12 +37,29 @@ static bool awaits_marks(struct stele_partition *partition, const struct stele_p
     return true;
 }
 
+/* True: the state is taken when the log is truncated. Invariant 2 of partition_mirror.h. */
+static bool awaits_truncation(struct stele_partition *partition, const struct stele_partition_state *state)
+{
+    const int64_t offset = state->mirror_offset, end_offset = stele_log_end_offset(partition->log);
+    if (state->mirror_state != STELE_MIRROR_TRUNCATING || state->leader_id != partition->shard->node->node_id ||
+        is_old(&partition->replica, state) || end_offset <= offset)
+        return false;
+    if (partition->replica.role == STELE_REPLICA_LEADER)
+        stele_replica__resign(partition);
+    stele_replica__unfollow(partition);
+    partition->replica.role = STELE_REPLICA_NONE;
+    stele_trace(partition->shard->env, STELE_TRACE_MIRROR_TRUNCATED, partition->name, NULL, offset, end_offset, 0);
+    stele_replica__begin_cut(
+        partition, offset > stele_log_start_offset(partition->log) ? STELE_CUT_TRUNCATE : STELE_CUT_RESTART, offset);
+    return true;
+}
+
 void stele_replica__take_state(struct stele_partition *partition)
 {
     struct stele_replica *replica = &partition->replica;
     const struct stele_partition_state *state = &replica->state;
     if (!replica->has_state || partition->state != STELE_PARTITION_OPEN || replica->cut != STELE_CUT_NONE ||
-        stele_partition__is_held(partition) || awaits_marks(partition, state))
+        stele_partition__is_held(partition) || awaits_truncation(partition, state) || awaits_marks(partition, state))
         return;
     replica->has_state = false;
     if (is_old(replica, state))
@@ -51,6 +68,7 @@ void stele_replica__take_state(struct stele_partition *partition)
     replica->leader_epoch = state->leader_epoch;
     replica->partition_epoch = state->partition_epoch;
     replica->replica_count = state->replicas.count;
+    stele_partition__take_mirror_state(partition, state);
     stele_log_set_following(partition->log, state->leader_id != partition->shard->node->node_id);
     if (state->leader_id != partition->shard->node->node_id) {
         if (replica->role == STELE_REPLICA_LEADER)
@@ -100,6 +118,7 @@ void stele_replica__end(struct stele_partition *partition)
         stele_replica__resign(partition);
     stele_replica__unfollow(partition); /* also without a role, marks may wait */
     reset_machines(partition);
+    stele_partition__take_mirror_state(partition, NULL);
     if (partition->state == STELE_PARTITION_REMOVED)
         stele_replica_watchers_part(partition);
     else

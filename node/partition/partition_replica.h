@@ -128,6 +128,8 @@ void stele_replica__lead(struct stele_partition *partition, const struct stele_p
 void stele_replica__resign(struct stele_partition *partition);
 /** A leading partition was cut, which no metadata asks for: it leads anew. */
 void stele_replica__lead_anew(struct stele_partition *partition);
+/** The log of a mirror's leader was restarted: it leads on in the same epoch, with the ISR that it knows. */
+void stele_replica__lead_restarted(struct stele_partition *partition);
 /** In either role: counts the bytes towards what readers see, and wakes the followers' fetches. */
 void stele_replica__appended(struct stele_partition *partition, int64_t bytes);
 /** Shows the machine the log again; the second also answers what waits, and asks for the sync that it waits for. */
@@ -167,6 +169,8 @@ int64_t stele_replica__doubted_offset(const struct stele_partition *partition);
 void stele_replica__init_following(struct stele_partition *partition);
 /** Fetches again, unless it has a reason to wait: its leader's address may be known now, or its log free. */
 void stele_replica__follow_again(struct stele_partition *partition);
+/** Starts a truncation or a restart. A leader may only restart, and only as a mirror (replication/mirror.h). */
+void stele_replica__begin_cut(struct stele_partition *partition, enum stele_replica_cut cut, int64_t offset);
 /** Starts a cut of the kind MARKS. */
 void stele_replica__await_marks(struct stele_partition *partition, const struct stele_compaction_marks *marks);
 

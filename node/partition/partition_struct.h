@@ -10,6 +10,7 @@
 #include "node/partition/partition_clean.h"
 #include "node/partition/partition_flush.h"
 #include "node/partition/partition_life.h"
+#include "node/partition/partition_mirror.h"
 #include "node/partition/partition_move.h"
 #include "node/partition/partition_open.h"
 #include "node/partition/partition_owner.h"
@@ -44,6 +45,7 @@ struct stele_partition {
     struct stele_points points;
     struct stele_waiters waiters;
     struct stele_replica replica;
+    struct stele_mirror_part mirror;
     struct stele_txns txns;
     struct stele_flush flush;
     struct stele_names names;

@@ -11,6 +11,11 @@ static enum stele_err trim(struct stele_partition *partition, struct stele_trim_
 {
     struct stele_log *log = partition->log;
     const struct stele_log_config *config = stele_log_config(log);
+    struct stele_error error;
+    if (stele_partition__check_writable(partition, &error) != STELE_OK) {
+        trim->message = trim->refusal = stele_mem_string(partition->shard->env->mem, STELE_MEM_REQUEST, error.text);
+        return error.err;
+    }
     if (config->cleanup_compact && !config->cleanup_delete) {
         trim->message = "records cannot be deleted, because the topic's cleanup.policy does not include delete";
         return STELE_POLICY_VIOLATION;

@@ -33,6 +33,7 @@ static void cut(struct stele_partition *partition)
         truncate->waits_for_flush = true;
         return;
     }
+    const bool leads_on = partition->replica.leader.is_leading && partition->replica.cut == STELE_CUT_RESTART;
     if (err == STELE_OK)
         partition->replica.leader.is_leading = false; /* no leader's log is cut; one that was leads anew after it */
     if (err == STELE_OK)
@@ -44,6 +45,11 @@ static void cut(struct stele_partition *partition)
         (err == STELE_NO_MEMORY || err == STELE_NO_SPACE))
         stele_partition__set_state(partition, STELE_PARTITION_DRAINING); /* it is recovered as after a crash */
     stele_partition__check_log(partition);
+    if (leads_on && partition->state == STELE_PARTITION_OPEN) {
+        partition->replica.leader.is_leading = true;
+        if (err == STELE_OK)
+            stele_replica__lead_restarted(partition);
+    }
     end(truncate, err);
 }
 

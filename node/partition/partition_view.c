@@ -30,6 +30,11 @@ struct stele_log_view stele_replica__view(const struct stele_partition *partitio
 struct stele_epoch_end stele_replica__epoch_end(const struct stele_partition *partition, int32_t epoch)
 {
     struct stele_epoch_end end = {STELE_EPOCH_NONE, STELE_OFFSET_NONE};
+    const int32_t latest = stele_epoch_cache_latest(stele_log_epochs(partition->log));
+    /* Invariant 1 of partition_mirror.h. */
+    if (stele_mirror_part_copies(&partition->mirror) && partition->replica.role == STELE_REPLICA_LEADER &&
+        epoch > latest && epoch <= partition->replica.leader_epoch && STELE_GUARD(335))
+        return (struct stele_epoch_end){latest >= 0 ? latest : epoch, stele_log_end_offset(partition->log)};
     if (epoch >= 0)
         stele_epoch_cache_end_offset(stele_log_epochs(partition->log), epoch, stele_log_end_offset(partition->log),
                                      &end.epoch, &end.end_offset);

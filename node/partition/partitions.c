@@ -199,7 +199,7 @@ static void send_nodes(struct stele_shard *shard, struct stele_nodes *nodes)
 
 void stele_node_tell_nodes(struct stele_node_context *node, struct stele_nodes *nodes)
 {
-    for (int i = STELE_SHARD_DATA; i < node->shard_count; i++)
+    for (int i = 0; i < node->shard_count; i++)
         send_nodes(&node->shards[i], nodes);
 }
 

@@ -190,7 +190,7 @@ enum stele_err stele_verify__apply(struct stele_verifying *v, int64_t pos, const
                                    const struct stele_control *control)
 {
     struct stele_completed_txn txn;
-    if (header->producer_id < 0)
+    if (header->producer_id < 0 && control == NULL)
         return STELE_OK;
     enum stele_err err = stele_producers_reserve(v->producers, header->producer_id, 1);
     if (err != STELE_OK || !stele_producers_apply(v->producers, header, control, &txn))

@@ -333,6 +333,26 @@ static bool apply_marker(struct stele_producers *producers, struct stele_known_p
     return was_open;
 }
 
+/* The entries stay as if they were only reserved, because a later batch of the same append may have reserved one. They
+ * go with the next expiry. */
+static void reset_all(struct stele_producers *producers)
+{
+    for (struct stele_known_producer *producer = producers->table; producer != NULL; producer = producer->hh.next) {
+        if (producer->txn_first_offset >= 0) {
+            producer->txn_first_offset = -1;
+            producer->offset = producers->map_end;
+            stele_producers__unlink(producer);
+            stele_producers__touch(producer);
+        }
+        producer->is_new = true;
+        producer->epoch = -1;
+        producer->coordinator_epoch = -1;
+        producer->last_timestamp = -1;
+        producer->batch_count = 0;
+        producer->lacks_batches = false;
+    }
+}
+
 bool stele_producers_apply(struct stele_producers *producers, const struct stele_batch_header *header,
                            const struct stele_control *control, struct stele_completed_txn *out_txn)
 {
@@ -352,6 +372,8 @@ bool stele_producers_apply(struct stele_producers *producers, const struct stele
         producer->offset = stele_batch_last_offset(header);
         if (producer->txn_first_offset < 0)
             stele_producers__touch(producer);
+    } else if (control != NULL && control->type == STELE_CONTROL_PRODUCER_RESET) {
+        reset_all(producers);
     }
     producers->map_end = stele_batch_last_offset(header) + 1;
     return ended;

@@ -53,7 +53,7 @@ int stele_producers_forgotten(const struct stele_producers *producers, const str
 STELE_MUST_CHECK enum stele_err stele_producers_reserve(struct stele_producers *producers, int64_t producer_id,
                                                         int batches);
 /** Applies an appended (or replayed) batch; needs reserve. True and *out_txn set when a marker ended an open
- * transaction. */
+ * transaction. After a PRODUCER_RESET no producer is known. */
 bool stele_producers_apply(struct stele_producers *producers, const struct stele_batch_header *header,
                            const struct stele_control *control, struct stele_completed_txn *out_txn);
 /** Applies a batch below map_end that a replay skipped, unless its producer has written since. The batch must be

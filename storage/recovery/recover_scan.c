@@ -96,7 +96,7 @@ static enum stele_err apply_producer(struct stele_recovery *rec, struct stele_pr
     if (map_end < rec->start && header->base_offset > stele_max_i64(map_end, rec->log->compaction.state.gaps_below))
         stele_producers_clear(producers, map_end);
     /* A control batch without a record is what compaction leaves of a marker. */
-    if (header->producer_id != STELE_NO_PRODUCER_ID && !(is_control && header->record_count == 0)) {
+    if (is_control ? header->record_count > 0 : header->producer_id != STELE_NO_PRODUCER_ID) {
         struct stele_completed_txn txn;
         enum stele_err err = is_control ? read_control(rec, batch, &control) : STELE_OK;
         if (err == STELE_OK)

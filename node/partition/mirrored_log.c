@@ -1,0 +1,182 @@
+#include "node/partition/mirrored_log.h"
+
+#include "node/partition/isr_wish.h"
+#include "node/partition/partition_struct.h"
+#include "node/partition/replica_session.h"
+#include "storage/log/log_compaction.h"
+
+static bool is_mirrored_leader(const struct stele_partition *partition)
+{
+    return stele_replica__leads(partition) && partition->mirror.state != STELE_MIRROR_NONE;
+}
+
+struct stele_partition *stele_mirrored_find(const struct stele_shard *shard, const struct stele_partition_key *key)
+{
+    struct stele_partition *partition = stele_partition_find(shard, key);
+    return partition != NULL && is_mirrored_leader(partition) ? partition : NULL;
+}
+
+void stele_mirrored_announce(struct stele_shard *shard)
+{
+    for (const struct stele_partition *at = shard->partitions; at != NULL; at = at->hh.next) {
+        if (is_mirrored_leader(at))
+            shard->mirror_changed(shard, &at->key);
+    }
+}
+
+static enum stele_mirrored_obstacle obstacle_of(const struct stele_partition *partition)
+{
+    const struct stele_replica *replica = &partition->replica;
+    if (stele_log_dirs_is_full(partition->shard->node->log_dirs, partition->dir))
+        return STELE_MIRRORED_DISK_FULL;
+    if (stele_leader_blocking_follower(&replica->leader) != STELE_NO_NODE)
+        return STELE_MIRRORED_FOLLOWER_FULL;
+    if (stele_leader_admits(&replica->leader, -1) == STELE_NOT_ENOUGH_REPLICAS)
+        return STELE_MIRRORED_UNDER_MIN_ISR;
+    const bool are_followers_behind =
+        stele_log_high_watermark(partition->log) < stele_log_end_offset(partition->log) &&
+        replica->appended_bytes - partition->waiters.visible_bytes >= STELE_MIRRORED_UNCOMMITTED_BYTES_MAX;
+    return are_followers_behind || replica->cut != STELE_CUT_NONE || stele_partition__is_held(partition) ||
+                   partition->shard->is_stopping
+               ? STELE_MIRRORED_BUSY
+               : STELE_MIRRORED_FREE;
+}
+
+struct stele_mirrored_log stele_mirrored_log_of(const struct stele_partition *partition)
+{
+    const struct stele_log *log = partition->log;
+    const struct stele_log_config *config = stele_log_config(log);
+    const struct stele_compaction *compaction = stele_log_compaction(log);
+    const int64_t end_offset = stele_log_end_offset(log);
+    struct stele_producer_entry oldest;
+    int64_t timestamp_ms = -1;
+    return (struct stele_mirrored_log){
+        .topic = partition->topic,
+        .name = partition->name,
+        .state = partition->mirror.state,
+        .obstacle = obstacle_of(partition),
+        .log = {.leader_epoch = partition->replica.leader_epoch,
+                .last_epoch = stele_epoch_cache_latest(stele_log_epochs(log)),
+                .start_offset = stele_log_start_offset(log),
+                .end_offset = end_offset,
+                .batch_end_offset =
+                    end_offset > compaction->gaps_below ? end_offset : stele_log_trailing_gap_start(log),
+                .gaps_below = compaction->gaps_below,
+                .cleaned_offset = compaction->cleaned_offset,
+                .delete_retention_ms = config->cleanup_compact ? config->delete_retention_ms : -1,
+                .has_open_txn = stele_producers_oldest_open(stele_log_producers(log), &oldest, &timestamp_ms)},
+        .high_watermark = stele_log_high_watermark(log),
+        .stored_bytes = stele_log_bytes(log),
+        .stored_offsets = end_offset - stele_log_first_base(log)};
+}
+
+struct stele_epoch_end stele_mirrored_epoch_end(const struct stele_partition *partition, int32_t epoch)
+{
+    return stele_replica__epoch_end(partition, epoch);
+}
+
+struct open_list {
+    struct stele_mirror_transaction *items; /* NULL: they are only counted */
+    size_t count;
+};
+
+static void add_open(void *arg, const struct stele_producer_entry *entry)
+{
+    struct open_list *list = arg;
+    if (list->items != NULL)
+        list->items[list->count] = (struct stele_mirror_transaction){entry->producer_id, entry->txn_first_offset};
+    list->count++;
+}
+
+bool stele_mirrored_list_open(const struct stele_partition *partition, struct stele_arena *arena,
+                              struct stele_mirror_partition *out)
+{
+    struct open_list list = {.items = NULL};
+    stele_producers_visit(stele_log_producers(partition->log), true, add_open, &list);
+    if (list.count == 0)
+        return true;
+    list = (struct open_list){.items = stele_arena_array(arena, list.count, sizeof(*list.items))};
+    if (list.items == NULL)
+        return false;
+    stele_producers_visit(stele_log_producers(partition->log), true, add_open, &list);
+    out->transactions = list.items;
+    out->transaction_count = list.count;
+    return true;
+}
+
+static void grown(struct stele_partition *partition)
+{
+    stele_partition__check_log(partition);
+    partition->shard->is_changed = true;
+    if (partition->state != STELE_PARTITION_OPEN)
+        return;
+    stele_partition__write_back(partition);
+    stele_replica__lead_advance(partition);
+    stele_producer_budget_replayed(partition);
+    stele_partition__arm_flush(partition);
+}
+
+enum stele_err stele_mirrored_append(struct stele_partition *partition, const uint8_t *bytes, size_t count)
+{
+    struct stele_shard *shard = partition->shard;
+    enum stele_err err = STELE_OK;
+    for (size_t at = 0; at < count && err == STELE_OK;) {
+        struct stele_appended appended;
+        const struct stele_append in = {.bytes = (uint8_t *)(uintptr_t)(bytes + at), /* this origin stamps nothing */
+                                        .count = count - at,
+                                        .origin = STELE_ORIGIN_REPLICATION,
+                                        .leader_epoch = INT32_MAX,
+                                        .is_checked = true};
+        err = stele_log_append(partition->log, &in, &appended);
+        if (err != STELE_OK)
+            break;
+        const size_t from = at;
+        for (int i = 0; i < appended.batches; i++)
+            at += (size_t)stele_batch_size(bytes + at);
+        stele_partition__correct_mtime(partition);
+        stele_log_dirs_take(shard->node->log_dirs, partition->dir, (int64_t)(at - from));
+        STELE_METRIC_ADD(shard->env->metrics, mirror_bytes, at - from);
+        stele_replica__appended(partition, (int64_t)(at - from));
+        if (appended.wants_flush)
+            stele_partition__flush(partition);
+    }
+    if (err == STELE_NO_SPACE)
+        stele_log_dirs_take(shard->node->log_dirs, partition->dir, INT64_MAX);
+    grown(partition);
+    return err;
+}
+
+enum stele_err stele_mirrored_skip(struct stele_partition *partition, int64_t offset)
+{
+    const enum stele_err err = stele_log_skip_to(partition->log, offset);
+    if (err == STELE_OK)
+        stele_replica__appended(partition, 0);
+    grown(partition);
+    return err;
+}
+
+void stele_mirrored_store_gaps(struct stele_partition *partition, int64_t gaps_below)
+{
+    const struct stele_compaction_marks marks = {gaps_below, stele_log_compaction(partition->log)->tombstone_horizon};
+    stele_replica__await_marks(partition, &marks);
+}
+
+void stele_mirrored_restart(struct stele_partition *partition, int64_t offset)
+{
+    stele_replica__begin_cut(partition, STELE_CUT_RESTART, offset);
+}
+
+void stele_mirrored_raise_start(struct stele_partition *partition, int64_t offset)
+{
+    if (stele_log_set_start_offset(partition->log, offset) == STELE_OK)
+        stele_partition__raise(partition, STELE_EVENT_TRIMMED);
+    partition->shard->is_changed = true;
+    stele_partition__check_log(partition);
+}
+
+void stele_mirrored_report_epoch(struct stele_partition *partition, int32_t source_epoch)
+{
+    /* The controller acts only on an epoch above the partition's. */
+    const int32_t epoch = partition->replica.leader_epoch;
+    stele_replica_report_epoch(partition, source_epoch == epoch && epoch < INT32_MAX ? epoch + 1 : source_epoch);
+}
