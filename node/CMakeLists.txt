@@ -152,22 +152,37 @@ stele_module(node
         metadata/metadata_tail.c
         metadata/metadata_view.c
         mirror/acl_copier.c
+        mirror/action.c
+        mirror/action_adopt.c
+        mirror/action_define.c
+        mirror/action_promote.c
+        mirror/action_repair.c
+        mirror/action_steps.c
         mirror/bound_topics.c
-        mirror/group_reader.c
-        mirror/mirror_commit.c
-        mirror/offset_copier.c
+        mirror/caught_up.c
+        mirror/definition.c
         mirror/fetch_copy.c
         mirror/fetch_lookup.c
         mirror/fetch_session.c
         mirror/fetch_status.c
         mirror/fetch_tables.c
+        mirror/group_reader.c
+        mirror/mirror_commit.c
         mirror/mirror_fetcher.c
         mirror/mirror_progress.c
+        mirror/offset_copier.c
+        mirror/poll_report.c
+        mirror/poller.c
         mirror/source.c
         mirror/source_brokers.c
         mirror/source_connection.c
         mirror/source_errors.c
         mirror/source_setup.c
+        mirror/survey.c
+        mirror/survey_leaders.c
+        mirror/task.c
+        mirror/topic_configs.c
+        mirror/topic_sync.c
         net/connection_budget.c
         net/departure.c
         net/gate.c
@@ -257,7 +272,8 @@ add_library(stele_node_world STATIC
     test/node_world.c
     test/node_world_kafka.c
     test/node_world_requests.c
-    test/topic_life.c)
+    test/topic_life.c
+    test/world_pair.c)
 target_link_libraries(stele_node_world PRIVATE stele_flags PUBLIC stele_test_support stele::node stele::sim)
 
 # The sources of replication, coordinator and node that have guards (base/guard.h), built so that tests can switch them
@@ -276,7 +292,7 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     endforeach()
     target_compile_definitions(stele_guarded PRIVATE STELE_MUTATIONS)
     target_link_libraries(stele_guarded PRIVATE stele_flags stele::node)
-    foreach(test node node_source node_partition_txn)
+    foreach(test node node_mirrors node_source node_partition_txn)
         add_executable(node_${test}_guarded test/test_${test}.c)
         target_compile_definitions(node_${test}_guarded PRIVATE STELE_MUTATIONS)
         target_link_libraries(node_${test}_guarded PRIVATE stele_flags stele_guarded stele_node_world)
@@ -312,6 +328,7 @@ stele_test(test/test_node_kafka_memory.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_transactions.c DEPS stele_node_world)
 stele_test(test/test_node_log.c DEPS stele_node_world)
 stele_test(test/test_node_login.c DEPS stele_node_world)
+stele_test(test/test_node_mirrors.c DEPS stele_node_world)
 stele_test(test/test_node_moves.c DEPS stele_node_world)
 stele_test(test/test_node_partition_txn.c DEPS stele_node_world)
 stele_test(test/test_node_produce.c DEPS stele_node_world)

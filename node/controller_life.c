@@ -37,6 +37,12 @@ static void start_failed(struct stele_controller *control, enum stele_err err)
     node->options.ready(node->options.arg, err, &control->error);
 }
 
+static void look_at_mirrors(struct stele_controller *control)
+{
+    stele_mirror_pollers_look(&control->services.mirror_pollers);
+    stele_mirror_actions_look(&control->services.mirror_actions);
+}
+
 /* Step 5: everything that could be opened is open. */
 static void serve(struct stele_controller *control)
 {
@@ -52,6 +58,7 @@ static void serve(struct stele_controller *control)
     stele_setting_shadows_log(&control->broker);
     stele_reconcile_stir(&control->broker.reconcile);
     stele_moves_resume(&control->broker);
+    look_at_mirrors(control);
     node->options.ready(node->options.arg, STELE_OK, NULL);
     if (control->wants_stop)
         stele_controller_stop(control);
@@ -351,6 +358,7 @@ void stele_controller_metadata_changed(struct stele_controller *control)
         stele_broker_take_new_settings(&control->broker);
         stele_reconcile_stir(&control->broker.reconcile);
     }
+    look_at_mirrors(control);
     stele_forward_look(&control->forward); /* last: who is answered finds everything taken over */
     if (control->node->phase != STELE_PHASE_STARTING || control->is_formatted ||
         !stele_metadata_log_is_current(&control->mlog))
@@ -627,6 +635,7 @@ void stele_controller_left(struct stele_broker *broker)
     stele_timer_cancel(control->shard->wheel, &control->broker.checkpoint_timer);
     stele_disk_monitor_stop(&control->broker.disks);
     stele_forward_stop(&control->forward);
+    look_at_mirrors(control);
     stele_sources_stop(control->shard);
     stele_mirror_progress_stop(control->shard);
     stele_peer_client_stop(control->shard);

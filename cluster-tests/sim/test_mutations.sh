@@ -263,6 +263,15 @@ table='
 255 partition_txn     1    quick
 256 partition_txn     1    quick
 257 disks             1    quick
+340 node_mirrors      1    quick
+341 node_mirrors      1    quick
+342 node_mirrors      1    quick
+343 node_mirrors      1    quick
+344 node_mirrors      1    quick
+345 node_mirrors      1    quick
+346 node_mirrors      1    quick
+347 node_mirrors      1    quick
+348 node_mirrors      1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -307,6 +316,7 @@ off() {
     node_node) "$bin/node_node_guarded" "$guard" ;;
     node_source) "$bin/node_node_source_guarded" "$guard" ;;
     partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
+    node_mirrors) "$bin/node_node_mirrors_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
     aborted | set_aside | rot | txn_service) "$bin/${program}_guarded" "$guard" ;;
@@ -344,6 +354,7 @@ on() {
     node_node) "$bin/node_node_guarded" ;;
     node_source) "$bin/node_node_source_guarded" ;;
     partition_txn) [ -e "$work/$program" ] || { "$bin/node_node_partition_txn_guarded" && touch "$work/$program"; } ;;
+    node_mirrors) [ -e "$work/$program" ] || { "$bin/node_node_mirrors_guarded" && touch "$work/$program"; } ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
     aborted | set_aside | rot | txn_service) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;

@@ -133,12 +133,15 @@ void stele_services_init(struct stele_services *services, struct stele_broker *b
                                         .broker = broker,
                                         .forward = forward};
     stele_producer_ids_init(&services->producer_ids, broker->active);
+    stele_mirror_pollers_init(&services->mirror_pollers, broker->active);
+    stele_mirror_actions_init(&services->mirror_actions, &services->mirror_pollers);
     stele_list_init(&services->parked);
     stele_list_init(&services->finders);
 }
 
 void stele_services_deinit(struct stele_services *services)
 {
+    stele_mirror_pollers_deinit(&services->mirror_pollers);
     stele_producer_ids_deinit(&services->producer_ids);
 }
 

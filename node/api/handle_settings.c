@@ -9,6 +9,7 @@
 #include "node/core/internal_kinds.h"
 #include "node/core/setting_warnings.h"
 #include "node/core/settings.h"
+#include "node/mirror/topic_configs.h"
 #include "replication/min_isr.h"
 #include "replication/placement.h"
 
@@ -658,6 +659,9 @@ static void turn_begins(struct stele_active_turn *turn)
         err = check_alter(settings, &error);
     if (err == STELE_OK)
         err = respell_values(settings, &error);
+    for (size_t i = 0; i < request->setting_count && settings->topic != NULL && err == STELE_OK; i++)
+        err = stele_copied_config_check_change(settings->topic, request->settings[i].name, request->settings[i].value,
+                                               &error);
     if (err == STELE_OK && !find_shadows(settings, request->settings, request->setting_count))
         err = stele_error_set(&error, STELE_NO_MEMORY, "memory ran out");
     bool is_written = err == STELE_OK && !request->validate_only && request->setting_count > 0;

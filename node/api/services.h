@@ -8,6 +8,7 @@
 #include "node/broker/forward.h"
 #include "node/controller/producer_ids.h"
 #include "node/core/internal_kinds.h"
+#include "node/mirror/action.h"
 #include "node/net/session.h"
 #include "node/quorum/formation.h"
 
@@ -29,6 +30,8 @@ struct stele_services {
 
     /* The handlers' own state, on the control shard. */
     struct stele_producer_ids producer_ids;
+    struct stele_mirror_pollers mirror_pollers;
+    struct stele_mirror_actions mirror_actions;
     struct stele_voters_call *voters_call; /* the change of voters under way; NULL: none */
     bool is_creating[STELE_INTERNAL_COUNT];
     struct stele_list finders; /* FindCoordinator requests that wait while another creates __transaction_state */

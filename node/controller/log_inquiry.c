@@ -179,19 +179,19 @@ static bool is_asked_anything(const struct stele_log_inquiry *inquiry, int32_t n
     return false;
 }
 
-static void ask_node(struct stele_log_inquiry *inquiry, const struct stele_node_registration *node)
+static void ask_node(struct stele_log_inquiry *inquiry, int32_t node_id, int64_t node_epoch)
 {
     struct stele_active *active = inquiry->active;
-    bool is_self = node->node_id == active->node->node_id;
+    bool is_self = node_id == active->node->node_id;
     struct node_ask *ask = stele_arena_alloc(inquiry->arena, sizeof(*ask));
     if (ask == NULL) {
         inquiry->has_no_memory = true;
         return;
     }
     *ask = (struct node_ask){.inquiry = inquiry,
-                             .node_id = node->node_id,
-                             .node_epoch = node->node_epoch,
-                             .peer = is_self ? NULL : stele_peers_acquire(active->peers, node->node_id)};
+                             .node_id = node_id,
+                             .node_epoch = node_epoch,
+                             .peer = is_self ? NULL : stele_peers_acquire(active->peers, node_id)};
     stele_list_init(&ask->link);
     if (!is_self && (ask->peer == NULL || call_peer(ask) != STELE_OK))
         return; /* as one that does not answer */
@@ -220,8 +220,12 @@ void stele_log_inquiry_begin(struct stele_log_inquiry *inquiry)
     for (int32_t i = 0; i < registry->count; i++) {
         const struct stele_node_registration *node = stele_registry_at(registry, i);
         if (stele_registry_is_active_node(registry, node->node_id) && is_asked_anything(inquiry, node->node_id))
-            ask_node(inquiry, node);
+            ask_node(inquiry, node->node_id, node->node_epoch);
     }
+    const struct stele_node_context *self = inquiry->active->node;
+    if (!self->is_clustered && stele_registry_find(registry, self->node_id) == NULL &&
+        is_asked_anything(inquiry, self->node_id))
+        ask_node(inquiry, self->node_id, self->node_epoch); /* a single node does not register */
     finish_one(inquiry);
 }
 

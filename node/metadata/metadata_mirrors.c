@@ -34,7 +34,8 @@ struct stele_metadata_record stele_binding_record(const struct stele_uuid *topic
                                           .u.mirrored_topic = {.topic_id = *topic_id,
                                                                .mirror = binding->mirror,
                                                                .source_topic_id = binding->source_topic_id,
-                                                               .caught_up_ms = binding->caught_up_ms}};
+                                                               .caught_up_ms = binding->caught_up_ms,
+                                                               .adoption_offset = binding->adoption_offset}};
 }
 
 struct stele_mirror *stele_mirror_ref(struct stele_mirror *mirror)
@@ -208,7 +209,8 @@ static enum stele_err apply_binding(struct stele_image *image, const struct stel
 {
     struct stele_image_topic *topic = stele_image_topic_of(image, &record->topic_id);
     struct stele_mirror_binding binding = {.source_topic_id = record->source_topic_id,
-                                           .caught_up_ms = record->caught_up_ms};
+                                           .caught_up_ms = record->caught_up_ms,
+                                           .adoption_offset = record->adoption_offset};
     if (stele_mirrors_find(&image->mirrors, record->mirror) == NULL)
         return STELE_CORRUPT;
     memcpy(binding.mirror, record->mirror, strlen(record->mirror));

@@ -1,4 +1,5 @@
 /* Snapshots of the metadata: what they hold, what is made of damaged ones, and that the log becomes short. */
+#include "node/mirror/definition.h"
 #include "node/quorum/metadata_log.h"
 #include "node/test/topic_life.h"
 
@@ -77,6 +78,28 @@ static void fill_security(struct stele_image *image)
         {.kind = STELE_METADATA_QUOTA, .u.quota = {"", NULL, 1, 2}}};
     for (size_t i = 0; i < STELE_ARRAY_LEN(records); i++)
         apply(image, &records[i], 900);
+}
+
+/* Two topics of mirror m. The promoted one is deleted, and its binding stays. */
+static void fill_mirror(struct stele_image *image)
+{
+    static const int32_t id[] = {1};
+    static const struct stele_metadata_record records[] = {
+        {.kind = STELE_METADATA_MIRROR,
+         .u.mirror = {{"m", "h:1", "t.*", "g", "file", true, 5, true, 2}, "source", false, true}},
+        {.kind = STELE_METADATA_TOPIC, .u.topic = {.name = "copied", .topic_id = {{1}}}},
+        {.kind = STELE_METADATA_MIRRORED_TOPIC, .u.mirrored_topic = {{{1}}, "m", {{1, [15] = 1}}, 7, 8}},
+        {.kind = STELE_METADATA_PARTITION,
+         .u.partition = {.topic_id = {{1}},
+                         .replicas = id,
+                         .replica_count = 1,
+                         .mirror_state = STELE_MIRROR_TRUNCATING,
+                         .mirror_offset = 9}},
+        {.kind = STELE_METADATA_TOPIC, .u.topic = {.name = "promoted", .topic_id = {{2}}}},
+        {.kind = STELE_METADATA_MIRRORED_TOPIC, .u.mirrored_topic = {{{2}}, "m", {{2, [15] = 1}}, 7, 0}},
+        {.kind = STELE_METADATA_TOPIC_REMOVED, .u.topic_removed = {.topic_id = {{2}}, .name = "promoted"}}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(records); i++)
+        apply(image, &records[i], 950);
 }
 
 /* An image with some of everything. `topics` of it. */
@@ -224,6 +247,7 @@ static void test_round_trip(void **state)
     struct stele_error error;
     int64_t end = -1;
     fill(&f->image, 200);
+    fill_mirror(&f->image);
     for (int i = 0; i < 40; i++) { /* values that need batches of their own */
         static char value[60000];
         memset(value, 'x', sizeof(value) - 1);
@@ -246,6 +270,14 @@ static void test_round_trip(void **state)
     assert_string_equal(image.security.tables.acls.entries[0]->acl.principal, "User:a");
     assert_int_equal(stele_security_verifier(&image.security.tables, "a", STELE_SCRAM_SHA_512)->server_key[2], 2);
     assert_int_equal(stele_security_quota(&image.security.tables, "", NULL)->consumer_byte_rate, 2);
+    const struct stele_mirror *mirror = stele_mirrors_find(&image.mirrors, "m");
+    assert_true(stele_mirror_definition_equal(&mirror->definition, &f->image.mirrors.all[0]->definition));
+    assert_true(mirror->is_promoted && strcmp(mirror->source_cluster_id, "source") == 0);
+    const struct stele_image_topic *copied = stele_image_topic_named(&image, "copied");
+    assert_true(copied->binding->caught_up_ms == 7 && copied->binding->adoption_offset == 8);
+    assert_true(stele_image_mirror_state(copied) == STELE_MIRROR_TRUNCATING &&
+                copied->partitions[0].state.mirror_offset == 9);
+    assert_true(stele_image_is_retired(&image, "m", &(struct stele_uuid){{2, [15] = 1}}));
     stele_image_deinit(&image);
 }
 

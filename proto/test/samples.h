@@ -362,6 +362,8 @@ static const struct stele_slow_request sample_slow_request[] = {{.time_ms = 1930
 #include "proto/test/samples_sasl.h"
 #include "proto/test/samples_txn.h"
 
+#include "proto/test/samples_mirror.h"
+
 /* The samples give only the first fields of a request header. */
 #pragma GCC diagnostic ignored "-Wmissing-field-initializers"
 
@@ -485,6 +487,7 @@ static const struct sample_request sample_requests[] = {
     SAMPLE_GROUP_REQUESTS,
     SAMPLE_ACL_REQUESTS,
     SAMPLE_TXN_REQUESTS,
+    SAMPLE_MIRROR_REQUESTS,
     SAMPLE_PEER_REQUESTS};
 
 static const struct stele_quota_record sample_quotas[] = {{"alice", NULL, 1024, 5000000000}};
@@ -606,6 +609,7 @@ static const struct sample_response sample_responses[] = {
     SAMPLE_GROUP_RESPONSES,
     SAMPLE_ACL_RESPONSES,
     SAMPLE_TXN_RESPONSES,
+    SAMPLE_MIRROR_RESPONSES,
     SAMPLE_PEER_RESPONSES};
 
 static const struct stele_voter sample_voters[] = {{1, SAMPLE_ID, "node-1.example", 7836}, {2, {{0}}, "::1", 1}};
@@ -695,6 +699,7 @@ static const struct sample_record sample_records[] = {
                        .first_offset = 5000000000,
                        .end_offset = 5000000010}}},
     SAMPLE_SECURITY_RECORDS,
+    SAMPLE_MIRROR_RECORDS,
 };
 
 #endif

@@ -1,0 +1,369 @@
+/* Promotion and failover. A promotion reads the source twice, and goes on only if the source stood still in between and
+ * this cluster has committed all of it. A failover skips those checks. */
+#include "base/guard.h"
+#include "node/controller/mirror_states.h"
+#include "node/mirror/action_steps.h"
+#include "node/mirror/offset_copier.h"
+#include "node/mirror/topic_sync.h"
+
+enum { STILL_MS = 1000 };
+
+static bool is_whole(const struct stele_mirror_action_run *run)
+{
+    return run->request->topic_count == 0;
+}
+
+static bool is_failover(const struct stele_mirror_action_run *run)
+{
+    return run->request->action == STELE_MIRROR_FAILOVER;
+}
+
+static bool is_copying(const struct stele_chosen_topic *chosen)
+{
+    return stele_mirror_state_follows_source(chosen->shown.state);
+}
+
+/* The writes. */
+
+/* The poller or a truncation may have changed the topics since they were checked. */
+static void check_unchanged(struct stele_mirror_action_run *run)
+{
+    struct stele_mirror_task *task = &run->task;
+    struct stele_name_list truncating = {.count = 0};
+    size_t bound = 0;
+    bool has_changed = false;
+    for (size_t i = 0; i < run->chosen_count; i++) {
+        const struct stele_image_topic *topic = stele_action_local(run, &run->chosen[i]);
+        bound += topic != NULL;
+        has_changed = has_changed || (topic != NULL && topic->partition_count != run->chosen[i].shown.partition_count);
+        if (topic != NULL && stele_image_mirror_state(topic) == STELE_MIRROR_TRUNCATING)
+            stele_name_list_add(&truncating, topic->name, -1);
+    }
+    for (const struct stele_image_topic *topic = stele_mirror_task_image(task)->by_name; is_whole(run) && topic != NULL;
+         topic = topic->by_name.next)
+        bound -= stele_mirror_task_owns(task, topic);
+    if (truncating.count > 0)
+        stele_mirror_task_fail(
+            task, STELE_POLICY_VIOLATION,
+            "a truncation of %s is under way; repeat the command when it has finished, or name the other topics",
+            stele_name_list_text(task, &truncating));
+    if (!is_failover(run) && (has_changed || (is_whole(run) && bound != 0)))
+        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
+                               "the source has new topics or partitions; repeat the command when they are copied");
+}
+
+static void add_batch(struct stele_mirror_task *task, struct stele_active_turn *turn)
+{
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    struct stele_env *env = task->active->shard->env;
+    int32_t count = 0;
+    (void)turn;
+    if (run->cursor == 0 && is_failover(run)) /* it takes what the poller has created meanwhile */
+        stele_action_choose(run);
+    check_unchanged(run);
+    if (is_whole(run))
+        stele_action_add_mirror(task, true);
+    for (; run->cursor < run->chosen_count && task->error.err == STELE_OK; run->cursor++) {
+        const struct stele_image_topic *topic = stele_action_local(run, &run->chosen[run->cursor]);
+        if (topic == NULL || !is_copying(&run->chosen[run->cursor]) ||
+            stele_image_mirror_state(topic) != STELE_MIRROR_COPYING)
+            continue;
+        count += topic->partition_count;
+        if (count > STELE_MIRROR_BATCH_PARTITIONS && count > topic->partition_count)
+            break;
+        for (int32_t number = 0; number < topic->partition_count; number++) {
+            struct stele_partition_state state = topic->partitions[number].state;
+            if (state.mirror_state != STELE_MIRROR_COPYING)
+                continue;
+            stele_mirror_state_promote(&state, env->ops->random(env));
+            stele_mirror_task_add_partition(task, &topic->topic_id, number, &state);
+        }
+    }
+}
+
+static void batch_written(struct stele_mirror_task *task)
+{
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    struct stele_name_list promoted = {.count = 0};
+    if (run->cursor < run->chosen_count) {
+        stele_mirror_task_write(task, add_batch, batch_written);
+        return;
+    }
+    for (size_t i = 0; i < run->chosen_count; i++) {
+        if (is_copying(&run->chosen[i]))
+            stele_name_list_add(&promoted, run->chosen[i].shown.name, -1);
+    }
+    if (promoted.count > 0)
+        stele_action_log(run, stele_mirror_task_text(task, "%s %s", is_failover(run) ? "fails over" : "promotes",
+                                                     stele_name_list_text(task, &promoted)));
+    stele_poll_release(run->actions->pollers, &run->hold);
+    stele_action_await(run, STELE_MIRROR_PROMOTING);
+}
+
+static void write_promotion(struct stele_mirror_task *task)
+{
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    if (!run->request->validate_only) {
+        stele_mirror_task_write(task, add_batch, batch_written);
+        return;
+    }
+    check_unchanged(run);
+    stele_mirror_task_end(task);
+}
+
+static void list_partitions(struct stele_mirror_action_run *run)
+{
+    struct stele_name_list open = {.count = 0};
+    stele_action_list_partitions(run, NULL);
+    for (size_t i = 0; i < run->partition_count; i++) {
+        if (run->partitions[i].transaction_count > 0)
+            stele_name_list_add(&open, run->partitions[i].topic, run->partitions[i].partition);
+    }
+    if (open.count > 0)
+        stele_action_warn(run, stele_mirror_task_text(&run->task,
+                                                      "the source's open transactions in %s are aborted, even one "
+                                                      "whose commit was acknowledged before its markers were written",
+                                                      stele_name_list_text(&run->task, &open)));
+}
+
+/* Failover. */
+
+static void fail_over(struct stele_mirror_task *task)
+{
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    stele_action_choose(run);
+    list_partitions(run);
+    write_promotion(task);
+}
+
+void stele_action_failover(struct stele_mirror_task *task)
+{
+    stele_action_choose(stele_action_of(task));
+    stele_mirror_task_collect(task, fail_over);
+}
+
+/* Promotion, from its last step to its first. */
+
+static void offsets_copied(void *arg, const struct stele_offset_copy_result *result)
+{
+    struct stele_mirror_action_run *run = arg;
+    struct stele_mirror_task *task = &run->task;
+    struct stele_name_list active = {.count = 0};
+    for (size_t i = 0; i < result->active_group_count; i++)
+        stele_name_list_add(&active, result->active_groups[i], -1);
+    if (active.count > 0)
+        stele_action_warn(
+            run, stele_mirror_task_text(
+                     task, "these groups still have members at the source, whose later commits are not copied: %s",
+                     stele_name_list_text(task, &active)));
+    if (result->offsets_clamped > 0)
+        stele_action_warn(
+            run,
+            stele_mirror_task_text(
+                task,
+                "%d committed offsets at the source are beyond the end of their partitions, and are copied as the end",
+                (int)result->offsets_clamped));
+    if (result->error.err != STELE_OK)
+        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
+                               "nothing is promoted, because the group offsets cannot be copied: %.400s",
+                               result->error.text);
+    write_promotion(task);
+}
+
+/* A dry run copies them too, as the next poll would: only that shows whether they can be copied. */
+static void copy_offsets(struct stele_mirror_action_run *run)
+{
+    struct stele_mirror_task *task = &run->task;
+    const struct stele_offset_copy copy = {.source = task->source,
+                                           .mirror = task->definition.name,
+                                           .groups = STELE_GUARD(346) ? task->definition.groups : "",
+                                           .topics = run->request->topics,
+                                           .topic_count = run->request->topic_count,
+                                           .is_final = true,
+                                           .done = offsets_copied,
+                                           .arg = run};
+    stele_poll_hold(run->actions->pollers, &run->hold, task->definition.name);
+    task->doing = "copying the group offsets";
+    run->offsets = stele_offset_copier_new(task->active);
+    if (run->offsets == NULL || stele_offset_copier_begin(run->offsets, &copy) != STELE_OK) {
+        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
+        stele_mirror_task_end(task);
+    }
+}
+
+/* -1: the survey did not read it. */
+static int64_t source_end(const struct stele_mirror_survey *survey, const struct stele_mirror_partition *partition)
+{
+    const struct stele_surveyed_topic *topic = stele_survey_find(survey, partition->topic);
+    const bool is_read = topic != NULL && topic->questions != NULL && partition->partition < topic->partition_count;
+    return is_read ? topic->questions[partition->partition].offset : -1;
+}
+
+static void compare_ends(struct stele_mirror_action_run *run)
+{
+    struct stele_mirror_task *task = &run->task;
+    struct stele_name_list stopped = {.count = 0}, growing = stopped, lagging = stopped, ahead = stopped,
+                           waiting = stopped;
+    const char *stop_cause = "", *wait_cause = "";
+    int64_t lag = 0;
+    for (struct stele_mirror_partition *at = run->partitions; at < run->partitions + run->partition_count; at++) {
+        const int64_t end = source_end(task->survey, at);
+        if (at->state != STELE_MIRROR_COPYING)
+            continue;
+        at->source_end_offset = end;
+        if (at->stop >= STELE_MIRROR_DIVERGED) {
+            stop_cause = stopped.count == 0 ? at->message : stop_cause;
+            stele_name_list_add(&stopped, at->topic, at->partition);
+        } else if (STELE_GUARD(344) && end != source_end(run->first_survey, at)) {
+            stele_name_list_add(&growing, at->topic, at->partition);
+        } else if (at->stop != STELE_MIRROR_RUNNING || end < 0) {
+            wait_cause = waiting.count == 0 ? at->message : wait_cause;
+            stele_name_list_add(&waiting, at->topic, at->partition);
+        } else if (STELE_GUARD(345) && at->high_watermark < end) {
+            lag += stele_min_i64(end - stele_max_i64(at->high_watermark, 0), INT64_MAX - lag);
+            stele_name_list_add(&lagging, at->topic, at->partition);
+        } else if (at->end_offset > end) {
+            stele_name_list_add(&ahead, at->topic, at->partition);
+        }
+    }
+    if (stopped.count > 0)
+        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION, "mirroring has stopped for %s: %s",
+                               stele_name_list_text(task, &stopped), stop_cause);
+    else if (growing.count > 0)
+        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
+                               "the source still grows in %s; stop its producers, then repeat the command",
+                               stele_name_list_text(task, &growing));
+    else if (waiting.count > 0)
+        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION, "nothing is being copied for %s: %s",
+                               stele_name_list_text(task, &waiting), wait_cause);
+    else if (lagging.count > 0)
+        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
+                               "the copy lags by %lld offsets in %s; repeat the command when the lag is 0",
+                               (long long)lag, stele_name_list_text(task, &lagging));
+    else if (ahead.count > 0)
+        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
+                               "the copy has records beyond the source's end in %s; repeat the command, or keep them "
+                               "with stele mirror failover",
+                               stele_name_list_text(task, &ahead));
+}
+
+static void compare(struct stele_mirror_task *task)
+{
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    list_partitions(run);
+    compare_ends(run);
+    if (stele_mirror_task_continues(task))
+        copy_offsets(run);
+}
+
+static void second_ends_read(struct stele_mirror_task *task)
+{
+    stele_mirror_task_collect(task, compare);
+}
+
+static void open_questions(struct stele_mirror_action_run *run)
+{
+    struct stele_mirror_task *task = &run->task;
+    for (size_t i = 0; i < run->chosen_count; i++) {
+        struct stele_mirror_topic *shown = &run->chosen[i].shown;
+        struct stele_surveyed_topic *topic =
+            is_copying(&run->chosen[i]) ? stele_survey_find(task->survey, shown->name) : NULL;
+        if (topic == NULL)
+            continue;
+        shown->err = topic->shown.err;
+        shown->message = topic->shown.message;
+        shown->ignored_configs = topic->shown.ignored_configs;
+        shown->ignored_config_count = topic->shown.ignored_config_count;
+        if (shown->err != STELE_OK) {
+            stele_mirror_task_fail(task, STELE_POLICY_VIOLATION, "topic %s cannot be promoted: %s", shown->name,
+                                   shown->message);
+            continue;
+        }
+        if (topic->partition_count != shown->partition_count)
+            stele_mirror_task_fail(
+                task, STELE_POLICY_VIOLATION,
+                "topic %s has %d partitions at the source and %d here; repeat the command when they agree", shown->name,
+                (int)topic->partition_count, (int)shown->partition_count);
+        topic->questions = stele_mirror_task_array(task, (size_t)topic->partition_count, sizeof(*topic->questions));
+        for (int32_t number = 0; topic->questions != NULL && number < topic->partition_count; number++)
+            topic->questions[number].is_asked = true;
+    }
+}
+
+/* After a promotion of the whole mirror they would never be copied. That is accepted only for a name that is taken. */
+static void check_uncopied(struct stele_mirror_action_run *run)
+{
+    struct stele_mirror_task *task = &run->task;
+    struct stele_name_list taken = {.count = 0};
+    for (size_t i = 0; is_whole(run) && i < task->survey->count; i++) {
+        const struct stele_mirror_topic *topic = &task->survey->topics[i].shown;
+        if (topic->err == STELE_TOPIC_ALREADY_EXISTS)
+            stele_name_list_add(&taken, topic->name, -1);
+        else if (!topic->is_bound && STELE_GUARD(347))
+            stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
+                                   "the source's topic %s is not copied: %.250s. Wait for it, take it out of the "
+                                   "pattern, or name the topics to promote",
+                                   topic->name, topic->err != STELE_OK ? topic->message : "it is new");
+    }
+    if (taken.count > 0)
+        stele_action_warn(
+            run,
+            stele_mirror_task_text(
+                task,
+                "these topics of the source were not copied, because this cluster has others of the same names: %s",
+                stele_name_list_text(task, &taken)));
+}
+
+static void read_second_ends(struct stele_mirror_task *task)
+{
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    stele_action_choose(run);
+    open_questions(run);
+    check_uncopied(run);
+    stele_survey_ask_leaders(task, STELE_SOURCE_LIST_OFFSETS, second_ends_read);
+}
+
+static void sync_again(struct stele_mirror_task *task)
+{
+    stele_topic_sync(task, false, read_second_ends);
+}
+
+static void survey_again(struct stele_mirror_task *task)
+{
+    stele_action_of(task)->first_survey = task->survey;
+    stele_survey_read(task, (struct stele_survey_options){.adopts = false}, sync_again);
+}
+
+static void first_ends_read(struct stele_mirror_task *task)
+{
+    task->doing = "checking that the source stands still";
+    stele_mirror_task_sleep(task, STILL_MS, survey_again);
+}
+
+static void read_first_ends(struct stele_mirror_task *task)
+{
+    stele_action_choose(stele_action_of(task));
+    open_questions(stele_action_of(task));
+    stele_survey_ask_leaders(task, STELE_SOURCE_LIST_OFFSETS, first_ends_read);
+}
+
+static void sync_first(struct stele_mirror_task *task)
+{
+    stele_topic_sync(task, false, read_first_ends);
+}
+
+void stele_action_promote(struct stele_mirror_task *task)
+{
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    bool needs_source = is_whole(run) && !task->mirror->is_promoted;
+    stele_action_choose(run);
+    for (size_t i = 0; i < run->chosen_count; i++)
+        needs_source = needs_source || is_copying(&run->chosen[i]);
+    if (needs_source && task->definition.is_paused)
+        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION, "mirror %s is paused; resume it, and let it catch up",
+                               task->definition.name);
+    if (needs_source)
+        stele_survey_read(task, (struct stele_survey_options){.adopts = false}, sync_first);
+    else /* an earlier request has done the checks */
+        write_promotion(task);
+}

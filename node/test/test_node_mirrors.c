@@ -1,0 +1,704 @@
+/* What the controller does for mirrors, between two single nodes: definitions, polls, promotion and fail-back. */
+#include "base/guard.h"
+#include "node/controller/mirror_states.h"
+#include "node/mirror/topic_configs.h"
+#include "node/node_struct.h"
+#include "node/test/world_pair.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { POLL_MS = 2500 };
+
+#define PAIRS(...)                                                                                                     \
+    (struct stele_setting_pair[]){__VA_ARGS__}, STELE_ARRAY_LEN(((struct stele_setting_pair[]){__VA_ARGS__}))
+#define ONLY(name) .topics = (const char *[]){name}, .topic_count = 1
+#define ACT(side, what, ...) act(side, (struct stele_alter_mirror_request){.action = STELE_MIRROR_##what, __VA_ARGS__})
+
+static const struct stele_mirror_definition OF_OLD = {
+    .name = "m", .bootstrap = "old:1", .topics = ".*", .groups = ".*"};
+static const struct stele_mirror_definition OF_NEW = {
+    .name = "m", .bootstrap = "new:1", .topics = ".*", .groups = ".*"};
+
+struct test {
+    struct world_pair *pair;
+    struct pair_side *old, *new;
+};
+
+static struct test prepare(uint64_t seed)
+{
+    struct world_pair *pair = world_pair_new(seed);
+    return (struct test){pair, &pair->sides[PAIR_OLD], &pair->sides[PAIR_NEW]};
+}
+
+static struct test start(struct test test)
+{
+    pair_side_start(test.old);
+    pair_side_start(test.new);
+    return test;
+}
+
+static struct stele_metadata_log *log_of(const struct pair_side *side)
+{
+    return &side->world->node->control.mlog;
+}
+
+static const struct stele_image_topic *topic_of(const struct pair_side *side, const char *name)
+{
+    return stele_image_topic_named(&log_of(side)->image, name);
+}
+
+static enum stele_mirror_state state_of(const struct pair_side *side, const char *name)
+{
+    assert_non_null(topic_of(side, name));
+    return stele_image_mirror_state(topic_of(side, name));
+}
+
+/* "" without an override. */
+static const char *config_of(const struct pair_side *side, const char *topic, const char *name)
+{
+    const struct stele_image_change *change = stele_image_setting(&topic_of(side, topic)->settings, name);
+    return change != NULL ? change->value : "";
+}
+
+static void create_topic(struct pair_side *side, const char *name, int32_t partitions,
+                         const struct stele_setting_pair *settings, size_t count)
+{
+    node_conn_send_create(side->conn, name, partitions, settings, count);
+    assert_ok(pair_side_take(side).body.create_topic.err);
+}
+
+static void delete_topic(struct pair_side *side, const char *name)
+{
+    assert_ok(pair_side_ask(
+                  side, (struct stele_request){.header.api = STELE_API_DELETE_TOPIC, .body.delete_topic.name = name})
+                  .body.delete_topic.err);
+}
+
+static enum stele_err grow(struct pair_side *side, const char *name, int32_t count)
+{
+    return pair_side_ask(side, (struct stele_request){.header.api = STELE_API_CREATE_PARTITIONS,
+                                                      .body.create_partitions = {name, count}})
+        .body.create_partitions.err;
+}
+
+static enum stele_err set_config(struct pair_side *side, const char *topic, const char *name, const char *value)
+{
+    const struct stele_altered_setting setting = {.name = name, .value = value};
+    const struct stele_alter_settings_request body = {topic[0] != 0 ? STELE_SUBJECT_TOPIC : STELE_SUBJECT_CLUSTER,
+                                                      topic, &setting, 1, false};
+    return pair_side_ask(side,
+                         (struct stele_request){.header.api = STELE_API_ALTER_SETTINGS, .body.alter_settings = body})
+        .body.alter_settings.err;
+}
+
+static enum stele_err produce(struct pair_side *side, const char *topic, int32_t partition)
+{
+    world_pair_pass(side->pair, 0); /* a client would retry until the leader has applied the metadata */
+    (void)node_conn_put(side->conn, &topic_of(side, topic)->topic_id, partition,
+                        &(struct node_shape){.count = 1, .value_bytes = 16, .acks = -1});
+    return pair_side_take(side).body.produce.results[0].err;
+}
+
+static int64_t end_of(struct pair_side *side, const char *topic, int32_t partition)
+{
+    node_conn_send_list(side->conn, &topic_of(side, topic)->topic_id, partition, STELE_TIME_LATEST);
+    const struct stele_list_offsets_result result = pair_side_take(side).body.list_offsets.results[0];
+    assert_ok(result.err);
+    return result.offset;
+}
+
+static void commit(struct pair_side *side, const char *topic, int64_t offset)
+{
+    const struct stele_commit_partition partition = {.topic = topic, .offset = offset, .leader_epoch = -1};
+    assert_ok(pair_side_ask(side, (struct stele_request){.header.api = STELE_API_FIND_COORDINATOR,
+                                                         .body.find_coordinator.group_id = "g"})
+                  .body.find_coordinator.err);
+    world_pair_pass(side->pair, 10);
+    const struct stele_response response = pair_side_ask(
+        side, (struct stele_request){
+                  .header.api = STELE_API_OFFSET_COMMIT,
+                  .body.offset_commit = {
+                      .group_id = "g", .member_epoch = -1, .partitions = &partition, .partition_count = 1}});
+    assert_ok(response.body.offset_commit.err);
+    assert_ok(response.body.offset_commit.results[0].err);
+}
+
+static int64_t committed(struct pair_side *side)
+{
+    world_pair_pass(side->pair, 10); /* the coordinator loads */
+    const struct stele_response response = pair_side_ask(
+        side,
+        (struct stele_request){.header.api = STELE_API_OFFSET_FETCH,
+                               .body.offset_fetch = {.group_id = "g", .member_epoch = -1, .all_partitions = true}});
+    assert_ok(response.body.offset_fetch.err);
+    return response.body.offset_fetch.offset_count == 1 ? response.body.offset_fetch.offsets[0].offset : -1;
+}
+
+static void send_action(struct pair_side *side, struct stele_alter_mirror_request body)
+{
+    body.definition.name = body.definition.name != NULL ? body.definition.name : "m";
+    (void)node_conn_send(
+        side->conn, &(struct stele_request){.header.api = STELE_API_ALTER_MIRROR, .body.alter_mirror = body}, NULL, 0);
+}
+
+static struct stele_alter_mirror_response act(struct pair_side *side, struct stele_alter_mirror_request body)
+{
+    send_action(side, body);
+    return pair_side_take(side).body.alter_mirror;
+}
+
+#define assert_contains(text, part)                                                                                    \
+    do {                                                                                                               \
+        if (strstr(text, part) == NULL)                                                                                \
+            fail_msg("'%s' lacks '%s'", text, part);                                                                   \
+    } while (0)
+
+#define expect(response_, err_, part)                                                                                  \
+    do {                                                                                                               \
+        const struct stele_alter_mirror_response got = (response_);                                                    \
+        if (got.err != STELE_##err_)                                                                                   \
+            fail_msg("%s instead of " #err_ ": %s", stele_err_name(got.err), got.message);                             \
+        assert_contains(got.message, part);                                                                            \
+    } while (0)
+
+static struct stele_described_mirror describe(struct pair_side *side)
+{
+    const struct stele_response response = pair_side_ask(
+        side, (struct stele_request){.header.api = STELE_API_DESCRIBE_MIRRORS, .body.describe_mirrors.name = "m"});
+    assert_ok(response.body.describe_mirrors.err);
+    return response.body.describe_mirrors.mirrors[0];
+}
+
+static enum stele_mirror_stop stop_of(struct pair_side *side)
+{
+    const struct stele_response response =
+        pair_side_ask(side, (struct stele_request){.header.api = STELE_API_MIRROR_PROGRESS});
+    assert_true(response.body.mirror_progress.partition_count > 0);
+    return response.body.mirror_progress.partitions[0].stop;
+}
+
+/* The topics a and b, with two partitions each, are mirrored. a-0 has three records. */
+static struct test start_mirrored(struct test test)
+{
+    (void)start(test);
+    create_topic(test.old, "a", 2, NULL, 0);
+    create_topic(test.old, "b", 2, NULL, 0);
+    for (int i = 0; i < 3; i++)
+        assert_ok(produce(test.old, "a", 0));
+    expect(ACT(test.new, CREATE, .definition = OF_OLD), OK, "");
+    world_pair_pass(test.pair, 600);
+    assert_int_equal(end_of(test.new, "a", 0), 3);
+    return test;
+}
+
+/* States. */
+
+static bool report(struct stele_partition_state *state, int32_t sender, int32_t kind, int32_t leader_epoch,
+                   int32_t source_epoch)
+{
+    return stele_mirror_state_report(
+        state, sender,
+        &(struct stele_altered_partition){.report = kind, .leader_epoch = leader_epoch, .source_epoch = source_epoch});
+}
+
+static void test_reports_are_fenced(void **unused)
+{
+    struct stele_partition_state state = {.leader_id = 1, .leader_epoch = 3, .start_offset = 9};
+    (void)unused;
+    stele_mirror_state_copy(&state, 100);
+    assert_int_equal(state.leader_epoch, 116);
+    assert_false(report(&state, 2, STELE_REPORT_SOURCE_EPOCH, 116, 200));
+    assert_false(report(&state, 1, STELE_REPORT_SOURCE_EPOCH, 116, INT32_MAX));
+    assert_false(report(&state, 1, STELE_REPORT_PROMOTED, 116, 0));
+    assert_true(report(&state, 1, STELE_REPORT_SOURCE_EPOCH, 116, 200));
+    assert_int_equal(state.leader_epoch, 216);
+
+    stele_mirror_state_truncate(&state, 5);
+    assert_true(state.unclean_epoch == 217 && state.mirror_offset == 5 && state.start_offset == 5);
+    assert_true(report(&state, 1, STELE_REPORT_TRUNCATED, 217, 0));
+    stele_mirror_state_truncate(&state, 2);
+    assert_false(report(&state, 1, STELE_REPORT_TRUNCATED, 217, 0)); /* about the first truncation */
+    assert_true(report(&state, 1, STELE_REPORT_TRUNCATED, 219, 0));
+
+    assert_true(report(&state, 1, STELE_REPORT_SOURCE_EPOCH, 220, STELE_MIRROR_EPOCH_MAX));
+    stele_mirror_state_promote(&state, UINT64_MAX);
+    assert_true(state.leader_epoch >= STELE_MIRROR_EPOCH_MAX + STELE_MIRROR_EPOCH_GAP);
+    assert_true(report(&state, 1, STELE_REPORT_PROMOTED, state.leader_epoch, 0));
+    assert_int_equal(state.mirror_state, STELE_MIRROR_NONE);
+}
+
+static void test_elections_keep_the_state(void **unused)
+{
+    struct stele_partition_state state = {.leader_id = 1, .replicas = {{1, 2}, 2}, .isr = {{1}, 1}};
+    const struct stele_partition_view view = {
+        .nodes = {{.node_id = 2, .is_active = true}, {.node_id = 3, .is_active = true}}, .count = 2, .min_isr = 1};
+    const struct stele_partition_change changes[] = {{.mode = STELE_ELECT_ONLINE},
+                                                     {.mode = STELE_ELECT_UNCLEAN, .unclean_leader_id = 2},
+                                                     {.reassign = STELE_REASSIGN_START, .target = {{2, 3}, 2}}};
+    struct stele_partition_outcome outcome;
+    (void)unused;
+    stele_mirror_state_copy(&state, 0);
+    stele_mirror_state_truncate(&state, 5);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(changes); i++) {
+        assert_ok(stele_partition_change(&state, &changes[i], &view, &outcome));
+        state = outcome.next;
+        assert_true(outcome.changed != 0 && state.mirror_state == STELE_MIRROR_TRUNCATING && state.mirror_offset == 5);
+    }
+}
+
+/* What only a Kafka source sends. */
+static void test_configs_of_kafka(void **unused)
+{
+    enum { OF_TOPIC = 1, OF_DEFAULT = 5 };
+    struct kafka_describe_configs_response_configs configs[] = {
+        {.name = "cleanup.policy", .value = "compact, delete", .config_source = OF_TOPIC},
+        {.name = "retention.ms", .value = "604800000", .config_source = OF_DEFAULT},
+        {.name = "retention.bytes", .value = "-2", .config_source = OF_TOPIC},
+        {.name = "segment.bytes", .value = "14", .config_source = OF_TOPIC},
+        {.name = "message.timestamp.difference.max.ms", .value = "5", .config_source = OF_TOPIC},
+        {.name = "odd\033name", .config_source = OF_TOPIC},
+        {.name = "delete.retention.ms", .value = "86400000", .config_source = OF_DEFAULT}};
+    struct kafka_describe_configs_response_results source = {.configs = configs,
+                                                             .configs_count = STELE_ARRAY_LEN(configs)};
+    const char *const expected[STELE_COPIED_CONFIGS] = {[0] = "compact,delete", [2] = "-1", [11] = "5", [12] = "5"};
+    struct node_world *world = node_world_new(1, 1);
+    struct stele_config_defaults defaults;
+    struct stele_copied_configs copied;
+    struct stele_error error;
+    (void)unused;
+    stele_config_defaults_init(&defaults, world->settings);
+    assert_ok(stele_copied_configs_read(&defaults, &source, &world->arena, &copied, &error));
+    for (int at = 0; at < STELE_COPIED_CONFIGS; at++)
+        assert_string_equal(copied.overrides[at] != NULL ? copied.overrides[at] : "",
+                            expected[at] != NULL ? expected[at] : "");
+    assert_int_equal(copied.ignored_count, 2);
+    assert_string_equal(copied.ignored[0], "segment.bytes");
+    assert_string_equal(copied.ignored[1], "odd?name");
+    source.configs_count--;
+    assert_int_equal(stele_copied_configs_read(&defaults, &source, &world->arena, &copied, &error),
+                     STELE_INVALID_CONFIG);
+    assert_contains(error.text, "delete.retention.ms");
+    configs[0].value = "archive";
+    assert_int_equal(stele_copied_configs_read(&defaults, &source, &world->arena, &copied, &error),
+                     STELE_INVALID_CONFIG);
+    assert_contains(error.text, "cleanup.policy 'archive'");
+    node_world_free(world);
+}
+
+/* Creating and polling. */
+
+static void test_create_and_follow(void **unused)
+{
+    struct test test = prepare(1);
+    (void)unused;
+    node_world_set(test.old->world, "log.retention.ms", "-1");
+    (void)start(test);
+    create_topic(test.old, "a", 2, PAIRS({"segment.ms", "5000"}, {"flush.ms", "7"}));
+    create_topic(test.old, "taken", 3, NULL, 0);
+    create_topic(test.new, "taken", 1, NULL, 0);
+    commit(test.old, "a", 0);
+
+    int64_t offset = log_of(test.new)->applied_offset;
+    const struct stele_alter_mirror_response plan = ACT(test.new, CREATE, .definition = OF_OLD, .validate_only = true);
+    expect(plan, OK, "");
+    assert_string_equal(plan.source_cluster_id, log_of(test.old)->image.cluster_id);
+    assert_int_equal(plan.topic_count, 2);
+    assert_true(plan.topics[0].err == STELE_OK && !plan.topics[0].is_bound && plan.topics[0].partition_count == 2);
+    assert_int_equal(plan.topics[0].ignored_config_count, 1);
+    assert_string_equal(plan.topics[0].ignored_configs[0], "flush.ms");
+    assert_int_equal(plan.topics[1].err, STELE_TOPIC_ALREADY_EXISTS);
+    assert_int_equal(log_of(test.new)->applied_offset, offset);
+
+    assert_true(ACT(test.new, CREATE, .definition = OF_OLD).topics[0].is_bound);
+    assert_int_equal(state_of(test.new, "a"), STELE_MIRROR_COPYING);
+    assert_true(stele_mirror_shares_origin(&topic_of(test.new, "a")->topic_id, &topic_of(test.old, "a")->topic_id));
+    assert_false(stele_uuid_equal(&topic_of(test.new, "a")->topic_id, &topic_of(test.old, "a")->topic_id));
+    assert_string_equal(config_of(test.new, "a", "retention.ms"), "-1");
+    assert_string_equal(config_of(test.new, "a", "segment.ms"), "5000");
+    assert_int_equal(topic_of(test.new, "a")->settings.count, 2);
+    assert_int_equal(ACT(test.new, CREATE, .definition = OF_OLD).warning_count, 1);
+
+    world_pair_pass(test.pair, POLL_MS);
+    offset = log_of(test.new)->applied_offset;
+    world_pair_pass(test.pair, 2 * POLL_MS);
+    assert_int_equal(log_of(test.new)->applied_offset, offset);
+    assert_int_equal(committed(test.new), 0);
+    const struct stele_described_mirror mirror = describe(test.new);
+    assert_true(mirror.err == STELE_OK && mirror.poll_age_ms >= 0 && mirror.groups_copied == 1 &&
+                mirror.topic_count == 2);
+    assert_int_equal(mirror.topics[1].err, STELE_TOPIC_ALREADY_EXISTS);
+
+    assert_int_equal(grow(test.new, "a", 3), STELE_POLICY_VIOLATION);
+    assert_int_equal(set_config(test.new, "a", "retention.ms", NULL), STELE_POLICY_VIOLATION);
+    assert_ok(set_config(test.new, "a", "retention.ms", "-1"));
+    assert_ok(set_config(test.new, "a", "flush.ms", "9"));
+    assert_ok(grow(test.old, "a", 4));
+    assert_ok(set_config(test.old, "a", "segment.ms", NULL));
+    assert_ok(set_config(test.old, "a", "retention.ms", "90000"));
+    create_topic(test.old, "b", 1, NULL, 0);
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(topic_of(test.new, "a")->partition_count, 4);
+    assert_int_equal(topic_of(test.new, "a")->partitions[3].state.mirror_state, STELE_MIRROR_COPYING);
+    assert_string_equal(config_of(test.new, "a", "retention.ms"), "90000");
+    assert_string_equal(config_of(test.new, "a", "segment.ms"), "");
+    assert_string_equal(config_of(test.new, "a", "flush.ms"), "9");
+    assert_int_equal(state_of(test.new, "b"), STELE_MIRROR_COPYING);
+    assert_true(topic_of(test.new, "taken")->binding == NULL && topic_of(test.new, "taken")->partition_count == 1);
+
+    struct stele_mirror_definition second = OF_OLD;
+    second.name = "second";
+    assert_contains(ACT(test.new, CREATE, .definition = second, .validate_only = true).topics[0].message,
+                    "mirror m copies");
+    expect(ACT(test.new, CREATE, .definition = second), OK, "");
+    expect(ACT(test.new, ADOPT, .definition = second, ONLY("a")), POLICY_VIOLATION, "mirror m copies");
+    assert_string_equal(topic_of(test.new, "a")->binding->mirror, "m");
+    world_pair_free(test.pair);
+}
+
+static void test_bad_definitions(void **unused)
+{
+    static const struct {
+        struct stele_mirror_definition definition;
+        enum stele_err err;
+        const char *part;
+    } cases[] = {
+        {{.name = "a b", .bootstrap = "old:1", .topics = "a"}, STELE_INVALID_REQUEST, "invalid mirror name"},
+        {{.bootstrap = "old:1,", .topics = "a"}, STELE_INVALID_REQUEST, "address 2"},
+        {{.bootstrap = "u:secret@old:1", .topics = "a"}, STELE_INVALID_REQUEST, "address 1 of the source is not"},
+        {{.bootstrap = "old:1"}, STELE_INVALID_REQUEST, "is empty"},
+        {{.bootstrap = "old:1", .topics = "*"}, STELE_INVALID_REGULAR_EXPRESSION, "of topics"},
+        {{.bootstrap = "old:1", .topics = "a", .groups = "("}, STELE_INVALID_REGULAR_EXPRESSION, "of groups"},
+        {{.bootstrap = "old:1", .topics = "a", .client_config = "../x"}, STELE_INVALID_REQUEST, "without a directory"},
+        {{.bootstrap = "old:1", .topics = "a", .bytes_per_s = -1}, STELE_INVALID_REQUEST, "negative"},
+        {{.bootstrap = "old:1", .topics = "a", .replication_factor = 3}, STELE_INVALID_REPLICATION_FACTOR, "1 node"},
+        {{.bootstrap = "nobody:1", .topics = "a"}, STELE_BROKER_NOT_AVAILABLE, "nobody:1"},
+        {{.bootstrap = "new:1", .topics = "a"}, STELE_INVALID_CONFIG, "this cluster"},
+    };
+    struct test test = start(prepare(2));
+    (void)unused;
+    create_topic(test.old, "a", 1, NULL, 0);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        const struct stele_alter_mirror_response response = ACT(test.new, CREATE, .definition = cases[i].definition);
+        assert_contains(response.message, cases[i].part);
+        assert_int_equal(response.err, cases[i].err);
+        assert_int_equal(log_of(test.new)->image.mirrors.count, 0);
+    }
+    expect(ACT(test.new, PROMOTE), RESOURCE_NOT_FOUND, "no mirror 'm'");
+    char name[] = "a";
+    struct stele_mirror_definition definition = {.name = name, .bootstrap = "old:1", .topics = "none"};
+    for (; name[0] < 'a' + STELE_MIRRORS_MAX; name[0]++)
+        assert_contains(ACT(test.new, CREATE, .definition = definition).warnings[0], "no topic");
+    expect(ACT(test.new, CREATE, .definition = definition), POLICY_VIOLATION, "at most 16");
+    name[0] = 'a';
+    definition.topics = "other";
+    expect(ACT(test.new, CREATE, .definition = definition), DUPLICATE_RESOURCE, "another definition");
+    world_pair_free(test.pair);
+}
+
+static void test_missing_rights(void **unused)
+{
+    static const enum stele_operation operations[] = {STELE_OPERATION_DESCRIBE, STELE_OPERATION_READ,
+                                                      STELE_OPERATION_DESCRIBE_CONFIGS};
+    static const char *const messages[] = {"Read", "DescribeConfigs", ""};
+    struct test test = start(prepare(3));
+    (void)unused;
+    create_topic(test.old, "a", 1, NULL, 0);
+    pair_side_stop(test.old);
+    node_world_set(test.old->world, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    node_world_set(test.old->world, "allow.everyone.if.no.acl.found", "true");
+    pair_side_start(test.old);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(operations); i++) {
+        const struct stele_acl_binding acl = {
+            STELE_RESOURCE_TOPIC, "a", STELE_PATTERN_LITERAL, "User:*", "*", operations[i], STELE_PERMISSION_ALLOW};
+        assert_ok(pair_side_ask(test.old, (struct stele_request){.header.api = STELE_API_CREATE_ACLS,
+                                                                 .body.create_acls = {&acl, 1}})
+                      .body.create_acls.err);
+        const struct stele_alter_mirror_response response = ACT(test.new, CREATE, .definition = OF_OLD);
+        assert_contains(response.message, messages[i]);
+        assert_int_equal(response.err, messages[i][0] != 0 ? STELE_INVALID_CONFIG : STELE_OK);
+    }
+    world_pair_free(test.pair);
+}
+
+static void test_budget(void **unused)
+{
+    struct test test = start(prepare(4));
+    (void)unused;
+    create_topic(test.old, "large", 120, NULL, 0);
+    create_topic(test.old, "small", 1, NULL, 0);
+    assert_ok(set_config(test.new, "", "memory.budget.metadata", "1048576"));
+    const struct stele_alter_mirror_response response = ACT(test.new, CREATE, .definition = OF_OLD);
+    assert_contains(response.topics[0].message, "memory.budget.metadata");
+    assert_true(topic_of(test.new, "large") == NULL && topic_of(test.new, "small") != NULL);
+    expect(ACT(test.new, PROMOTE), POLICY_VIOLATION, "topic large is not copied");
+    expect(ACT(test.new, PROMOTE, ONLY("small")), OK, "");
+    world_pair_free(test.pair);
+}
+
+static void test_silent_source(void **unused)
+{
+    struct test test = start_mirrored(prepare(5));
+    struct stele_uuid id;
+    (void)unused;
+    test.old->is_silent = true;
+    world_pair_pass(test.pair, POLL_MS);
+    send_action(test.new, (struct stele_alter_mirror_request){.action = STELE_MIRROR_PROMOTE, .timeout_ms = 1000});
+    world_pair_pass(test.pair, 10);
+    assert_ok(node_conn_create_topic(node_world_greet(test.new->world, STELE_SHARD_DATA), "local", 1, &id));
+    expect(pair_side_take(test.new).body.alter_mirror, REQUEST_TIMED_OUT, "reading the source's topics");
+    world_pair_pass(test.pair, 11000);
+    assert_int_not_equal(describe(test.new).err, STELE_OK);
+
+    const char *const paused[] = {"is_paused"}, *const name[] = {"name"};
+    expect(ACT(test.new, ALTER, .changed = name, .changed_count = 1), INVALID_REQUEST, "no field 'name'");
+    expect(ACT(test.new, ALTER, .definition.is_paused = true, .changed = paused, .changed_count = 1), OK, "");
+    expect(ACT(test.new, PROMOTE), POLICY_VIOLATION, "is paused");
+    expect(ACT(test.new, ALTER, .changed = paused, .changed_count = 1), OK, "");
+    assert_string_equal(describe(test.new).definition.topics, ".*");
+
+    send_action(test.new, (struct stele_alter_mirror_request){.action = STELE_MIRROR_PROMOTE});
+    world_pair_pass(test.pair, 10);
+    pair_side_stop(test.new); /* neither the poll nor the action delays it */
+    world_pair_free(test.pair);
+}
+
+static void test_deleted_and_recreated(void **unused)
+{
+    struct test test = start_mirrored(prepare(6));
+    (void)unused;
+    delete_topic(test.old, "a");
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(describe(test.new).topics[0].err, STELE_UNKNOWN_TOPIC_OR_PARTITION);
+    create_topic(test.old, "a", 5, PAIRS({"retention.ms", "1"}));
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(describe(test.new).topics[0].err, STELE_UNKNOWN_TOPIC_ID);
+    assert_true(topic_of(test.new, "a")->partition_count == 2 && topic_of(test.new, "a")->settings.count == 0);
+    assert_int_equal(end_of(test.new, "a", 0), 3);
+    expect(ACT(test.new, PROMOTE), POLICY_VIOLATION, "created another");
+    delete_topic(test.new, "a");
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(topic_of(test.new, "a")->partition_count, 5);
+    assert_ok(describe(test.new).topics[0].err);
+    world_pair_free(test.pair);
+}
+
+static void test_caught_up_is_renewed(void **unused)
+{
+    struct test test = start_mirrored(prepare(7));
+    (void)unused;
+    create_topic(test.old, "c", 1, PAIRS({"cleanup.policy", "compact"}, {"delete.retention.ms", "40000"}));
+    world_pair_pass(test.pair, POLL_MS);
+    const int64_t offset = log_of(test.new)->applied_offset;
+    world_pair_pass(test.pair, 20000);
+    assert_in_range(log_of(test.new)->applied_offset - offset, 2, 4);
+    assert_in_range(test.new->world->wall_ms - topic_of(test.new, "c")->binding->caught_up_ms, 0, 9000);
+    test.new->holds_fetches = true;
+    const int64_t held_ms = test.new->world->wall_ms;
+    world_pair_pass(test.pair, 20000);
+    assert_true(topic_of(test.new, "c")->binding->caught_up_ms <= held_ms);
+    world_pair_free(test.pair);
+}
+
+/* Promotion. */
+
+static void test_promote_refusals(void **unused)
+{
+    struct test test = start_mirrored(prepare(8));
+    (void)unused;
+    send_action(test.new, (struct stele_alter_mirror_request){.action = STELE_MIRROR_PROMOTE});
+    world_pair_pass(test.pair, 300);
+    assert_ok(produce(test.old, "b", 1));
+    expect(pair_side_take(test.new).body.alter_mirror, POLICY_VIOLATION, "still grows in b-1;");
+
+    send_action(test.new, (struct stele_alter_mirror_request){.action = STELE_MIRROR_PROMOTE});
+    world_pair_pass(test.pair, 300);
+    create_topic(test.old, "late", 1, NULL, 0);
+    expect(pair_side_take(test.new).body.alter_mirror, POLICY_VIOLATION, "late-0");
+
+    world_pair_pass(test.pair, 600);
+    test.new->holds_fetches = true;
+    assert_ok(produce(test.old, "a", 1));
+    const struct stele_alter_mirror_response response = ACT(test.new, PROMOTE);
+    expect(response, POLICY_VIOLATION, "lags by 1 offsets in a-1;");
+    assert_true(response.partitions[1].high_watermark == 0 && response.partitions[1].source_end_offset == 1);
+    expect(ACT(test.new, PROMOTE, ONLY("other")), RESOURCE_NOT_FOUND, "does not copy other");
+    expect(ACT(test.new, DELETE), POLICY_VIOLATION, "still copies a, b, late");
+    test.new->holds_fetches = false;
+    expect(ACT(test.new, PROMOTE, .validate_only = true), OK, "");
+    assert_int_equal(state_of(test.new, "a"), STELE_MIRROR_COPYING);
+    assert_false(describe(test.new).is_promoted);
+    world_pair_free(test.pair);
+}
+
+static void test_promote(void **unused)
+{
+    struct test test = prepare(9);
+    (void)unused;
+    node_world_set(test.new->world, "mirror.poll.interval.ms", "60000");
+    node_world_set(test.new->world, "metadata.log.max.record.bytes.between.snapshots", "1024");
+    (void)start_mirrored(test);
+    expect(ACT(test.new, PROMOTE, ONLY("b")), OK, "");
+    assert_true(state_of(test.new, "b") == STELE_MIRROR_NONE && state_of(test.new, "a") == STELE_MIRROR_COPYING);
+    assert_ok(produce(test.new, "b", 0));
+    assert_ok(grow(test.old, "b", 3));
+    assert_ok(set_config(test.old, "b", "retention.ms", "1"));
+    pair_side_stop(test.new); /* it polls when it starts */
+    pair_side_start(test.new);
+    world_pair_pass(test.pair, 100);
+    assert_true(topic_of(test.new, "b")->partition_count == 2 && topic_of(test.new, "b")->settings.count == 0);
+    delete_topic(test.new, "b");
+    create_topic(test.new, "fills-a-snapshot", 40, NULL, 0);
+    pair_side_stop(test.new);
+    pair_side_start(test.new);
+    world_pair_pass(test.pair, 600);
+    assert_null(topic_of(test.new, "b"));
+
+    /* No poll sees these. */
+    commit(test.old, "a", 2);
+    assert_ok(grow(test.old, "a", 3));
+    assert_ok(produce(test.old, "a", 2));
+    const int32_t epoch = topic_of(test.new, "a")->partitions[0].state.leader_epoch;
+    expect(ACT(test.new, PROMOTE), OK, "");
+    assert_int_equal(state_of(test.new, "a"), STELE_MIRROR_NONE);
+    assert_true(topic_of(test.new, "a")->partitions[0].state.leader_epoch > epoch + STELE_MIRROR_EPOCH_GAP);
+    assert_int_equal(committed(test.new), 2);
+    assert_true(end_of(test.new, "a", 2) >= 1);
+    assert_ok(produce(test.new, "a", 0));
+    assert_ok(grow(test.new, "a", 4));
+
+    pair_side_kill(test.old);
+    expect(ACT(test.new, PROMOTE), OK, "");
+    expect(ACT(test.new, CREATE, .definition = OF_OLD), DUPLICATE_RESOURCE, "is promoted");
+    expect(ACT(test.new, DELETE), OK, "");
+    assert_true(topic_of(test.new, "a")->binding == NULL && log_of(test.new)->image.retired == NULL);
+    world_pair_free(test.pair);
+}
+
+static void test_a_promoted_mirror_creates_no_topic(void **unused)
+{
+    struct test test = start_mirrored(prepare(10));
+    (void)unused;
+    expect(ACT(test.new, PROMOTE), OK, "");
+    expect(ACT(test.new, ADOPT, ONLY("b")), OK, ""); /* so that it still polls */
+    create_topic(test.old, "c", 1, NULL, 0);
+    world_pair_pass(test.pair, POLL_MS);
+    assert_in_range(describe(test.new).poll_age_ms, 0, POLL_MS);
+    assert_null(topic_of(test.new, "c"));
+    world_pair_free(test.pair);
+}
+
+/* Runs a promotion, and interrupts it after `steps` movements of its last phase. False: it had ended. */
+static bool interrupt_promotion(struct test *test, int steps, bool is_kill)
+{
+    struct node_answer answer;
+    send_action(test->new, (struct stele_alter_mirror_request){.action = STELE_MIRROR_PROMOTE});
+    world_pair_pass(test->pair, 990);
+    for (; steps > 0; steps--) {
+        if (node_conn_poll(test->new->conn, &answer))
+            return false;
+        if (!world_pair_step(test->pair))
+            (void)world_pair_advance(test->pair, 1000);
+    }
+    (is_kill ? pair_side_kill : pair_side_stop)(test->new);
+    pair_side_start(test->new);
+    return true;
+}
+
+static void test_an_interrupted_promotion_is_repeated(void **unused)
+{
+    bool is_interrupted = true, was_promoting = false;
+    (void)unused;
+    for (int steps = 1; is_interrupted; steps += 13) {
+        struct test test = start_mirrored(prepare((uint64_t)steps));
+        commit(test.old, "a", 2);
+        is_interrupted = interrupt_promotion(&test, steps, steps % 2 == 1);
+        was_promoting = was_promoting || state_of(test.new, "a") == STELE_MIRROR_PROMOTING;
+        expect(ACT(test.new, PROMOTE), OK, "");
+        assert_true(state_of(test.new, "a") == STELE_MIRROR_NONE && state_of(test.new, "b") == STELE_MIRROR_NONE);
+        assert_ok(produce(test.new, "a", 0));
+        assert_int_equal(committed(test.new), 2);
+        world_pair_free(test.pair);
+    }
+    assert_true(was_promoting);
+}
+
+static void test_failover_and_back(void **unused)
+{
+    struct test test = start_mirrored(prepare(11));
+    (void)unused;
+    create_topic(test.new, "unrelated", 1, NULL, 0);
+    create_topic(test.old, "unrelated", 1, NULL, 0);
+    assert_contains(ACT(test.old, ADOPT, .definition = OF_NEW, .validate_only = true).warnings[0],
+                    "not seem to have promoted a, b");
+    test.new->holds_fetches = true;
+    assert_ok(produce(test.old, "a", 0));
+    assert_ok(produce(test.old, "a", 0));
+    pair_side_kill(test.old);
+    test.new->holds_fetches = false;
+    const struct stele_alter_mirror_response failover = ACT(test.new, FAILOVER);
+    expect(failover, OK, "");
+    assert_true(failover.partition_count == 4 && failover.partitions[0].end_offset == 3);
+    for (int i = 0; i < 5; i++)
+        assert_ok(produce(test.new, "a", 0));
+    assert_ok(grow(test.new, "b", 3));
+
+    pair_side_start(test.old);
+    const struct stele_alter_mirror_response plan = ACT(test.old, ADOPT, .definition = OF_NEW, .validate_only = true);
+    expect(plan, OK, "");
+    assert_true(plan.partition_count == 4 && plan.warning_count == 0 && log_of(test.old)->image.mirrors.count == 0);
+    assert_true(plan.partitions[0].diverged_offset == 3 && plan.partitions[0].end_offset == 5);
+    assert_int_equal(plan.partitions[1].diverged_offset, -1);
+    assert_int_equal(plan.topics[2].err, STELE_TOPIC_ALREADY_EXISTS);
+    expect(ACT(test.old, ADOPT, .definition = OF_NEW, ONLY("unrelated")), POLICY_VIOLATION, "not a copy");
+
+    expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
+    expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
+    assert_int_not_equal(produce(test.old, "a", 0), STELE_OK);
+    assert_ok(produce(test.old, "unrelated", 0));
+    assert_true(topic_of(test.old, "a")->binding->adoption_offset > 0);
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(stop_of(test.old), STELE_MIRROR_DIVERGED);
+    expect(ACT(test.old, PROMOTE), POLICY_VIOLATION, "has stopped for a-0:");
+    assert_int_equal(ACT(test.old, TRUNCATE, .validate_only = true).partitions[0].diverged_offset, 3);
+    assert_int_equal(end_of(test.old, "a", 0), 5);
+
+    assert_int_equal(ACT(test.old, TRUNCATE).partition_count, 1);
+    const struct stele_image *image = &log_of(test.old)->image;
+    assert_true(image->lost_count == 1 && image->lost->first_offset == 3 && image->lost->end_offset == 5);
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(end_of(test.old, "a", 0), end_of(test.new, "a", 0));
+    assert_int_equal(topic_of(test.old, "b")->partition_count, 3);
+    assert_int_equal(ACT(test.old, TRUNCATE).partition_count, 0);
+    expect(ACT(test.old, PROMOTE), OK, "");
+    assert_ok(produce(test.old, "a", 0));
+    world_pair_free(test.pair);
+}
+
+int main(int argc, char **argv)
+{
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_reports_are_fenced),
+        cmocka_unit_test(test_elections_keep_the_state),
+        cmocka_unit_test(test_configs_of_kafka),
+        cmocka_unit_test(test_create_and_follow),
+        cmocka_unit_test(test_bad_definitions),
+        cmocka_unit_test(test_missing_rights),
+        cmocka_unit_test(test_budget),
+        cmocka_unit_test(test_silent_source),
+        cmocka_unit_test(test_deleted_and_recreated),
+        cmocka_unit_test(test_caught_up_is_renewed),
+        cmocka_unit_test(test_promote_refusals),
+        cmocka_unit_test(test_promote),
+        cmocka_unit_test(test_a_promoted_mirror_creates_no_topic),
+        cmocka_unit_test(test_an_interrupted_promotion_is_repeated),
+        cmocka_unit_test(test_failover_and_back),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
