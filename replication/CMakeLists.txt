@@ -48,6 +48,9 @@ target_compile_definitions(replication_log_choice PRIVATE STELE_MUTATIONS)
 stele_test(test/test_membership_model.c DEPS stele::replication)
 target_sources(replication_membership_model PRIVATE node_life.c) # built anew, with the guards that can be off
 target_compile_definitions(replication_membership_model PRIVATE STELE_MUTATIONS)
+stele_test(test/test_mirror.c DEPS stele::replication)
+target_sources(replication_mirror PRIVATE mirror.c) # built anew, with the guards that can be off
+target_compile_definitions(replication_mirror PRIVATE STELE_MUTATIONS)
 stele_test(test/test_node_life.c DEPS stele::replication)
 target_sources(replication_node_life PRIVATE node_life.c) # built anew, with the guards that can be off
 target_compile_definitions(replication_node_life PRIVATE STELE_MUTATIONS)

@@ -63,7 +63,8 @@ static void follow(struct stele_follower *follower, const struct stele_follower_
     follower->partition_epoch = state->partition_epoch;
     follower->unclean_epoch = state->unclean_epoch;
     follower->is_relied_on =
-        stele_node_set_has(&state->isr, follower->node_id) || stele_node_set_has(&state->elr, follower->node_id);
+        (stele_node_set_has(&state->isr, follower->node_id) || stele_node_set_has(&state->elr, follower->node_id)) &&
+        (state->mirror_state != STELE_FOLLOWER_MIRROR_TRUNCATING || !STELE_GUARD(327));
     if (state->leader_epoch == follower->leader_epoch) {
         STELE_REACHED(follower, STELE_FOLLOWER_REACHED_SAME_EPOCH); /* the fetcher goes on (2.10.2) */
         return;

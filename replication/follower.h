@@ -35,6 +35,9 @@ enum stele_follower_state { STELE_FOLLOWER_IDLE, STELE_FOLLOWER_FETCHING, STELE_
  * once: a leader that is a moment behind would hold acks=all back by a second after a failover). */
 enum { STELE_FOLLOWER_BACKOFF_FIRST_MS = 20 };
 
+/** The protocol's MIRROR_TRUNCATING, which acts like an unclean election that keeps the ISR. */
+enum { STELE_FOLLOWER_MIRROR_TRUNCATING = 2 };
+
 struct stele_follower_settings {
     int32_t fetch_backoff_ms; /* replica.fetch.backoff.ms */
     bool is_flush_before_ack;
@@ -78,7 +81,7 @@ struct stele_follower {
     int64_t reported_synced_offset; /* in the last fetch of this leader epoch; -1: none */
     bool is_read_from;
     int64_t all_cleaned_offset; /* as the leader last sent it in this generation; 0: not known */
-    bool is_relied_on;          /* the last metadata has it in the ISR or the ELR */
+    bool is_relied_on;          /* the last metadata has it in the ISR or the ELR, and no mirror truncates it */
     bool has_agreed;            /* with this leader, on what is below the log's end: since the last cut or restart */
     uint64_t reached;           /* bits of enum stele_follower_reached, for tests */
 };

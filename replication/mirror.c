@@ -151,11 +151,14 @@ void stele_copy_reject(struct stele_copy *copy)
     (void)stop(copy, STELE_COPY_BAD_BATCH);
 }
 
-/* The cleaner may have removed records in favour of those that are given up. Only a new copy brings them back. */
+int64_t stele_copy_truncation_offset(int64_t offset, int64_t start_offset, int64_t gaps_below)
+{
+    return gaps_below > offset && STELE_GUARD(322) ? stele_min_i64(offset, start_offset) : offset;
+}
+
 static struct stele_copy_update diverge(struct stele_copy *copy, const struct stele_copy_log *log, int64_t offset)
 {
-    const bool is_cleaned_past = log->cleaned_offset > offset && STELE_GUARD(322);
-    copy->diverged_offset = is_cleaned_past ? stele_min_i64(offset, log->start_offset) : offset;
+    copy->diverged_offset = stele_copy_truncation_offset(offset, log->start_offset, log->gaps_below);
     return stop(copy, STELE_COPY_DIVERGED);
 }
 

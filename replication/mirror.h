@@ -36,7 +36,7 @@ struct stele_copy_log {
     int32_t last_epoch; /* the latest of the epoch index; -1: none */
     int64_t start_offset, end_offset;
     int64_t batch_end_offset; /* below end_offset if the log ends in a gap */
-    int64_t gaps_below, cleaned_offset;
+    int64_t gaps_below;
     int64_t delete_retention_ms; /* -1: it is not compacted */
     bool has_open_txn;
 };
@@ -128,6 +128,9 @@ int32_t stele_copy_parting_epoch(const struct stele_copy_ticket *ticket, const s
 struct stele_copy_update stele_copy_step(struct stele_copy *copy, const struct stele_copy_log *log,
                                          const struct stele_copy_response *response);
 
+/** Where a log is truncated that must give up its records from `offset` on. If compaction may have removed earlier
+ * records in favour of those, only a new copy brings them back, so the whole log goes. */
+int64_t stele_copy_truncation_offset(int64_t offset, int64_t start_offset, int64_t gaps_below);
 /** The log has refused the records of an APPEND as invalid. */
 void stele_copy_reject(struct stele_copy *copy);
 

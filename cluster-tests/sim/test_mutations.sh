@@ -246,6 +246,14 @@ table='
 243 group_offsets     1    quick
 244 group_offsets     1    quick
 229 group_offsets     1    quick
+320 mirror            1    quick
+321 mirror            1    quick
+322 mirror            1    quick
+323 mirror            1    quick
+324 mirror            1    quick
+325 mirror            1    quick
+326 mirror            1    quick
+327 compaction_rules  1    quick
 310 node_source       1    quick
 311 group_offsets     1    quick
 312 group_offsets     1    quick
@@ -312,7 +320,7 @@ off() {
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" "$guard" ;;
     partition_sim) "$bin/partition_sim" --mutation "$guard" --seeds 1 "$seeds" ;;
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
-    membership_model | log_choice) "$bin/replication_$program" "$guard" ;;
+    membership_model | log_choice | mirror) "$bin/replication_$program" "$guard" ;;
     node_node) "$bin/node_node_guarded" "$guard" ;;
     node_source) "$bin/node_node_source_guarded" "$guard" ;;
     partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
@@ -350,7 +358,7 @@ on() {
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" ;;
     partition_sim) "$bin/partition_sim" --seed "$seed" ;;
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
-    membership_model | log_choice) "$bin/replication_$program" ;;
+    membership_model | log_choice | mirror) "$bin/replication_$program" ;;
     node_node) "$bin/node_node_guarded" ;;
     node_source) "$bin/node_node_source_guarded" ;;
     partition_txn) [ -e "$work/$program" ] || { "$bin/node_node_partition_txn_guarded" && touch "$work/$program"; } ;;

@@ -62,7 +62,6 @@ struct stele_mirrored_log stele_mirrored_log_of(const struct stele_partition *pa
                 .batch_end_offset =
                     end_offset > compaction->gaps_below ? end_offset : stele_log_trailing_gap_start(log),
                 .gaps_below = compaction->gaps_below,
-                .cleaned_offset = compaction->cleaned_offset,
                 .delete_retention_ms = config->cleanup_compact ? config->delete_retention_ms : -1,
                 .has_open_txn = stele_producers_oldest_open(stele_log_producers(log), &oldest, &timestamp_ms)},
         .high_watermark = stele_log_high_watermark(log),

@@ -7,6 +7,8 @@
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_struct.h"
 
+_Static_assert((int)STELE_FOLLOWER_MIRROR_TRUNCATING == (int)STELE_MIRROR_TRUNCATING, "one number");
+
 enum { WAIT_MS_MIN = 2, WAIT_MS_MAX = 200, REPORT_AGAIN_MS = 500 };
 
 enum stele_err stele_partition__check_writable(const struct stele_partition *partition, struct stele_error *error)
@@ -98,7 +100,9 @@ static bool has_isr_truncated(const struct stele_leader *leader)
 {
     for (int32_t i = 0; i < leader->replicas.count && STELE_GUARD(334); i++) {
         const int32_t node_id = leader->replicas.ids[i];
-        if (node_id != leader->node_id && stele_leader_is_in_sync(leader, node_id) && !leader->followers[i].has_fetched)
+        const struct stele_leader_replica *follower = &leader->followers[i];
+        if (node_id != leader->node_id && stele_leader_is_in_sync(leader, node_id) &&
+            (!follower->has_fetched || follower->end_offset < leader->log.end_offset))
             return false;
     }
     return true;

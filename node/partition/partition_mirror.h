@@ -5,7 +5,7 @@
  *  1. In COPYING and TRUNCATING the leader enters no epoch of its own into the index, because the next batch has an
  *     older one. Towards followers and consumers it acts as if its epoch began at the log's end.
  *  2. In TRUNCATING a replica leads only once its log ends at or below mirror_offset. It reports when every member of
- *     the ISR has fetched in this leader epoch without diverging.
+ *     the ISR has fetched up to its end in this leader epoch without diverging.
  *  3. In PROMOTING the leader aborts every open transaction and then appends the batch that resets the producers. It
  *     reports when that batch would be acknowledged with acks=all, and is synced if no other replica has it. */
 #ifndef STELE_NODE_PARTITION_PARTITION_MIRROR_H

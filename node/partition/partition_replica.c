@@ -4,6 +4,8 @@
 #include "node/partition/partition_struct.h"
 #include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
+#include "replication/mirror.h"
+#include "storage/log/log_compaction.h"
 
 static struct stele_leader_settings leader_settings(const struct stele_partition *partition)
 {
@@ -40,17 +42,20 @@ static bool awaits_marks(struct stele_partition *partition, const struct stele_p
 /* True: the state is taken when the log is truncated. Invariant 2 of partition_mirror.h. */
 static bool awaits_truncation(struct stele_partition *partition, const struct stele_partition_state *state)
 {
-    const int64_t offset = state->mirror_offset, end_offset = stele_log_end_offset(partition->log);
+    const struct stele_log *log = partition->log;
+    const int64_t end_offset = stele_log_end_offset(log);
     if (state->mirror_state != STELE_MIRROR_TRUNCATING || state->leader_id != partition->shard->node->node_id ||
-        is_old(&partition->replica, state) || end_offset <= offset)
+        is_old(&partition->replica, state) || end_offset <= state->mirror_offset)
         return false;
+    const int64_t offset = stele_copy_truncation_offset(state->mirror_offset, stele_log_start_offset(log),
+                                                        stele_log_compaction(log)->gaps_below);
     if (partition->replica.role == STELE_REPLICA_LEADER)
         stele_replica__resign(partition);
     stele_replica__unfollow(partition);
     partition->replica.role = STELE_REPLICA_NONE;
     stele_trace(partition->shard->env, STELE_TRACE_MIRROR_TRUNCATED, partition->name, NULL, offset, end_offset, 0);
-    stele_replica__begin_cut(
-        partition, offset > stele_log_start_offset(partition->log) ? STELE_CUT_TRUNCATE : STELE_CUT_RESTART, offset);
+    stele_replica__begin_cut(partition, offset > stele_log_start_offset(log) ? STELE_CUT_TRUNCATE : STELE_CUT_RESTART,
+                             offset);
     return true;
 }
 

@@ -196,6 +196,12 @@ static void test_refill_after_an_unclean_election(void **state)
     it.state.isr = (struct stele_node_set){{A, C}, 2};
     follow(&it);
     assert_int_equal(receive(&it, 30, 100, 0).refill, STELE_REFILL_NONE);
+
+    it = after_unclean_election(150, 100); /* a mirror's truncation keeps the ISR */
+    it.state.isr = (struct stele_node_set){{A, C}, 2};
+    it.state.mirror_state = STELE_FOLLOWER_MIRROR_TRUNCATING;
+    follow(&it);
+    assert_int_equal(diverge(&it, 99, 0).refill, STELE_REFILL_UNCLEAN);
 }
 
 static void test_refill_if_the_election_may_have_lost_a_marker(void **state)

@@ -457,6 +457,46 @@ static void loaded_indexes_stay_within_their_budget(void **state)
     }
 }
 
+static void a_reset_clears_the_producers_also_on_replay(void **state)
+{
+    struct log_world *w = &((struct clean_world *)*state)->w;
+    const struct stele_control reset = {.type = STELE_CONTROL_PRODUCER_RESET};
+    const struct stele_batch_options first = world_options(3, 0, 0);
+    struct stele_appended appended;
+    uint8_t bytes[2 * STELE_MARKER_BYTES];
+    assert_ok(world_put(w, world_build(w, &first, 0), STELE_ORIGIN_CLIENT, 0));
+    world_append_txn(w, 4, 0);
+    world_append_abort(w, 4);
+    /* As on a follower, one append has the reset and a batch of a producer that was known before it. */
+    const int64_t reset_offset = stele_log_end_offset(w->log);
+    stele_marker_encode(bytes, STELE_NO_PRODUCER_ID, -1, &reset, 1);
+    stele_batch_stamp(bytes, reset_offset, 9);
+    stele_marker_encode(bytes + STELE_MARKER_BYTES, 4, 7, &(struct stele_control){STELE_CONTROL_ABORT, 0}, 1);
+    stele_batch_stamp(bytes + STELE_MARKER_BYTES, reset_offset + 1, 9);
+    const struct stele_append both = {
+        .bytes = bytes, .count = sizeof(bytes), .origin = STELE_ORIGIN_REPLICATION, .leader_epoch = 9};
+    assert_ok(stele_log_append(w->log, &both, &appended));
+    const enum life lives[] = {CRASH, CLEAN_STOP, RUNNING};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(lives); i++) {
+        const int64_t end_offset = stele_log_end_offset(w->log);
+        assert_false(stele_producers_has(stele_log_producers(w->log), 3));
+        assert_int_equal(stele_producers_get(stele_log_producers(w->log), 4).producer_epoch, 7);
+        assert_ok(world_put(w, world_build(w, &first, end_offset), STELE_ORIGIN_CLIENT, 9));
+        assert_true(stele_log_end_offset(w->log) > end_offset); /* it is no duplicate */
+        assert_ok(stele_log_truncate(w->log, end_offset));
+        assert_false(stele_producers_has(stele_log_producers(w->log), 3));
+        commit_all(w);
+        go_down(w, lives[i]);
+        if (lives[i] == CRASH)
+            world_reopen(w, 0, 0);
+        else
+            come_up(w, lives[i]);
+        assert_true(is_aborted(w, reset_offset - 2, 4));
+    }
+    assert_ok(stele_log_truncate(w->log, reset_offset));
+    assert_true(stele_producers_has(stele_log_producers(w->log), 3));
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, clean_set_up, clean_tear_down)
 
 int main(int argc, char **argv)
@@ -488,6 +528,7 @@ int main(int argc, char **argv)
         CASE(a_log_without_transactions_is_never_checked),
         CASE(a_read_needs_few_indexes),
         CASE(a_cleaned_segment_is_not_replayed),
+        CASE(a_reset_clears_the_producers_also_on_replay),
         CASE(loaded_indexes_stay_within_their_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
