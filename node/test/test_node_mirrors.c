@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { POLL_MS = 2500 };
+enum { POLL_MS = 2500, STRIDE = 1 };
 
 #define PAIRS(...)                                                                                                     \
     (struct stele_setting_pair[]){__VA_ARGS__}, STELE_ARRAY_LEN(((struct stele_setting_pair[]){__VA_ARGS__}))
@@ -126,11 +126,11 @@ static void commit(struct pair_side *side, const char *topic, int64_t offset)
 
 static int64_t committed(struct pair_side *side)
 {
-    world_pair_pass(side->pair, 10); /* the coordinator loads */
-    const struct stele_response response = pair_side_ask(
-        side,
-        (struct stele_request){.header.api = STELE_API_OFFSET_FETCH,
-                               .body.offset_fetch = {.group_id = "g", .member_epoch = -1, .all_partitions = true}});
+    const struct stele_request request = {
+        .header.api = STELE_API_OFFSET_FETCH,
+        .body.offset_fetch = {.group_id = "g", .member_epoch = -1, .all_partitions = true}};
+    world_pair_pass(side->pair, 1000); /* after a start, the coordinator loads */
+    const struct stele_response response = pair_side_ask(side, request);
     assert_ok(response.body.offset_fetch.err);
     return response.body.offset_fetch.offset_count == 1 ? response.body.offset_fetch.offsets[0].offset : -1;
 }
@@ -500,6 +500,35 @@ static void test_caught_up_is_renewed(void **unused)
     world_pair_free(test.pair);
 }
 
+static void test_accept_gaps(void **unused)
+{
+    struct test test = start_mirrored(prepare(12));
+    (void)unused;
+    assert_int_equal(ACT(test.new, ACCEPT_GAPS).partition_count, 0);
+    test.new->holds_fetches = true;
+    world_pair_pass(test.pair, 11000); /* the fetch that was waiting times out */
+    for (int i = 0; i < 3; i++)
+        assert_ok(produce(test.old, "a", 0));
+    assert_ok(set_config(test.old, "a", "cleanup.policy", "compact,delete"));
+    assert_ok(set_config(test.old, "a", "delete.retention.ms", "1000"));
+    const struct stele_delete_records_partition trimmed = {topic_of(test.old, "a")->topic_id, 0, -1, 5};
+    const struct stele_request trim = {
+        .header.api = STELE_API_DELETE_RECORDS,
+        .body.delete_records = {.timeout_ms = 1000, .partitions = &trimmed, .partition_count = 1}};
+    assert_ok(pair_side_ask(test.old, trim).body.delete_records.results[0].err);
+    world_pair_pass(test.pair, POLL_MS);
+    test.new->holds_fetches = false;
+    world_pair_pass(test.pair, 2 * POLL_MS);
+    assert_int_equal(ACT(test.new, ACCEPT_GAPS, .validate_only = true).partition_count, 1);
+    world_pair_pass(test.pair, 2 * POLL_MS);
+    assert_int_equal(stop_of(test.new), STELE_MIRROR_TOMBSTONES_MISSED); /* no poll has vouched for it */
+    assert_int_equal(ACT(test.new, ACCEPT_GAPS, ONLY("b")).partition_count, 0);
+    assert_int_equal(ACT(test.new, ACCEPT_GAPS).partition_count, 1);
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(end_of(test.new, "a", 0), 6);
+    world_pair_free(test.pair);
+}
+
 /* Promotion. */
 
 static void test_promote_refusals(void **unused)
@@ -675,6 +704,46 @@ static void test_failover_and_back(void **unused)
     world_pair_free(test.pair);
 }
 
+/* Runs an action in which one allocation fails, and then repeats it. False: it took fewer allocations. */
+static bool act_without_memory(struct pair_side *side, struct stele_alter_mirror_request body, int64_t allocation)
+{
+    struct node_answer answer;
+    stele_test_mem_fail(&side->world->mem, allocation, false);
+    send_action(side, body);
+    while (side->conn->is_up && !node_conn_poll(side->conn, &answer)) {
+        if (!world_pair_step(side->pair))
+            (void)world_pair_advance(side->pair, 1000);
+    }
+    const bool has_failed = side->world->mem.has_failed;
+    stele_test_mem_fail(&side->world->mem, 0, false);
+    world_pair_pass(side->pair, POLL_MS);
+    side->conn = node_world_greet(side->world, STELE_SHARD_DATA);
+    expect(act(side, body), OK, "");
+    return has_failed;
+}
+
+static void test_no_memory(void **unused)
+{
+    bool has_failed = true;
+    (void)unused;
+    for (int64_t allocation = 1; has_failed; allocation += STRIDE) {
+        struct test test = start(prepare(13));
+        create_topic(test.old, "a", 1, PAIRS({"retention.ms", "-1"}));
+        commit(test.old, "a", 0);
+        has_failed =
+            act_without_memory(test.new, (struct stele_alter_mirror_request){.definition = OF_OLD}, allocation);
+        assert_string_equal(config_of(test.new, "a", "retention.ms"), "-1");
+        has_failed |= act_without_memory(test.new, (struct stele_alter_mirror_request){.action = STELE_MIRROR_PROMOTE},
+                                         allocation);
+        assert_int_equal(committed(test.new), 0);
+        has_failed |= act_without_memory(test.old,
+                                         (struct stele_alter_mirror_request){
+                                             .action = STELE_MIRROR_ADOPT, .definition = OF_NEW, .validate_only = true},
+                                         allocation);
+        world_pair_free(test.pair);
+    }
+}
+
 int main(int argc, char **argv)
 {
 #ifdef STELE_MUTATIONS
@@ -694,11 +763,13 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_silent_source),
         cmocka_unit_test(test_deleted_and_recreated),
         cmocka_unit_test(test_caught_up_is_renewed),
+        cmocka_unit_test(test_accept_gaps),
         cmocka_unit_test(test_promote_refusals),
         cmocka_unit_test(test_promote),
         cmocka_unit_test(test_a_promoted_mirror_creates_no_topic),
         cmocka_unit_test(test_an_interrupted_promotion_is_repeated),
         cmocka_unit_test(test_failover_and_back),
+        cmocka_unit_test(test_no_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
