@@ -78,6 +78,13 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_txns.c
     sim/cluster/cluster_watch.c
     sim/cluster/cluster_world.c
+    sim/mirror/mirror_audit.c
+    sim/mirror/mirror_cases.c
+    sim/mirror/mirror_clients.c
+    sim/mirror/mirror_faults.c
+    sim/mirror/mirror_log.c
+    sim/mirror/mirror_operator.c
+    sim/mirror/mirror_world.c
     sim/node/node_admin.c
     sim/node/node_faults.c
     sim/node/node_model.c

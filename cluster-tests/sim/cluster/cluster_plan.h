@@ -8,6 +8,7 @@
 
 #include "base/prng.h"
 #include "cluster-tests/sim/cluster/cluster_script.h"
+#include "cluster-tests/sim/mirror/sim_mirror.h"
 
 #include <stdio.h>
 
@@ -168,7 +169,8 @@ struct cluster_plan {
     int node_count, client_count;
     uint64_t no_classes; /* bits of those that never come */
     struct cluster_frame frame;
-    struct cluster_line *lines; /* in the order of their times */
+    const struct mirror_case *mirror; /* not NULL: a run of two clusters, which uses only the seed */
+    struct cluster_line *lines;       /* in the order of their times */
     int64_t count, capacity;
 };
 

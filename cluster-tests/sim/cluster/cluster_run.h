@@ -356,6 +356,7 @@ struct cluster_result {
     int64_t events, simulated_us, acknowledged;
     int64_t reached[CLUSTER_POINT_COUNT], faults[CLUSTER_CLASS_COUNT], world[SIM_POINT_COUNT];
     int64_t excused[CLUSTER_EXCUSE_COUNT], excused_seeds[CLUSTER_EXCUSE_COUNT];
+    int64_t mirror[MIRROR_POINT_COUNT];
 };
 
 /* cluster_world.c */

@@ -60,7 +60,10 @@ void cluster_try(const struct cluster_plan *plan, bool is_verbose, bool is_quiet
             int null = open("/dev/null", O_WRONLY);
             STELE_ASSERT(null >= 0 && dup2(null, STDERR_FILENO) >= 0);
         }
-        cluster_run(&copy, is_verbose, failed, out_try, &out_try->result);
+        if (plan->mirror != NULL)
+            mirror_run(plan->mirror, plan->seed, is_verbose, failed, out_try, &out_try->result);
+        else
+            cluster_run(&copy, is_verbose, failed, out_try, &out_try->result);
         out_try->is_fine = true;
         exit(0);
     }

@@ -4,6 +4,7 @@
  *             [--reach-all] [--acknowledged N] [--script-out FILE] [--config FILE] [--strict | --half-strict]
  *   stele-sim --script FILE [--seeds N] [--failures N] [--verbose]
  *   stele-sim --seed S | --script FILE  --shrink [--seconds N]
+ *   stele-sim --mirror CASE ...         two clusters, see mirror_run.h
  *   stele-sim --one-node ...            a node alone, see sim_node.c
  *   stele-sim-mutations --mutation N ...  with a guard off (replication/guard.h), see test_mutations.sh
  *
@@ -32,7 +33,7 @@ struct wish {
     uint64_t first, seeds;
     int64_t jobs, failures_max;
     int seconds, node_count;
-    const char *script, *script_out, *config_path;
+    const char *script, *script_out, *config_path, *mirror;
     struct cluster_config config;
     int64_t acknowledged_min; /* by half of the seeds; -1: it is not looked at */
     bool is_verbose, shrinks, checks_determinism, must_reach_all, is_strict, is_half_strict;
@@ -45,15 +46,26 @@ struct sum {
     int64_t acknowledged[];         /* by seed */
 };
 
+static void plan_seed(const struct wish *wish, uint64_t seed, bool is_strict, struct cluster_plan *out_plan)
+{
+    struct cluster_config config = wish->config;
+    config.frame.is_strict = is_strict;
+    if (wish->mirror != NULL)
+        *out_plan = (struct cluster_plan){.seed = seed, .mirror = mirror_case_named(wish->mirror)};
+    else
+        cluster_config_plan(&config, out_plan, seed, wish->node_count);
+}
+
 static bool try_seed(const struct wish *wish, uint64_t seed, bool is_strict, bool is_twice, struct cluster_try *try)
 {
     struct cluster_plan plan;
-    struct cluster_config config = wish->config;
-    config.frame.is_strict = is_strict;
-    cluster_config_plan(&config, &plan, seed, wish->node_count);
+    plan_seed(wish, seed, is_strict, &plan);
     cluster_try(&plan, false, false, try);
     bool is_fine = try->is_fine;
-    if (!is_fine)
+    if (!is_fine && wish->mirror != NULL)
+        (void)fprintf(stderr, "seed %llu: %s\n  stele-sim --mirror %s --seed %llu --verbose\n",
+                      (unsigned long long)seed, try->failure, wish->mirror, (unsigned long long)seed);
+    else if (!is_fine)
         (void)fprintf(stderr, "seed %llu: %s\n  stele-sim%s --seed %llu%s%s --shrink\n", (unsigned long long)seed,
                       try->failure, is_strict ? " --strict" : "", (unsigned long long)seed,
                       wish->config_path != NULL ? " --config " : "",
@@ -81,6 +93,8 @@ static void add(struct cluster_result *total, const struct cluster_result *resul
         total->faults[i] += result->faults[i];
     for (int i = 0; i < SIM_POINT_COUNT; i++)
         total->world[i] += result->world[i];
+    for (int i = 0; i < MIRROR_POINT_COUNT; i++)
+        total->mirror[i] += result->mirror[i];
     for (int i = 0; i < CLUSTER_EXCUSE_COUNT; i++) {
         total->excused[i] += result->excused[i];
         total->excused_seeds[i] += result->excused_seeds[i];
@@ -206,6 +220,18 @@ static bool is_all_reached(const struct wish *wish, const struct sum *sum)
     return is_all;
 }
 
+/* Prints what runs of two clusters have reached, and returns whether that is everything. */
+static bool print_mirror(const struct cluster_result *total)
+{
+    bool is_all = true;
+    for (int i = 0; i < MIRROR_POINT_COUNT; i++) {
+        (void)printf("%s: %s: %lld\n", total->mirror[i] > 0 ? "reached" : "never reached",
+                     mirror_point_text((enum mirror_point)i), (long long)total->mirror[i]);
+        is_all = is_all && total->mirror[i] > 0;
+    }
+    return is_all;
+}
+
 static int run_many(const struct wish *wish)
 {
     size_t bytes = sizeof(struct sum) + (size_t)wish->seeds * sizeof(int64_t);
@@ -237,7 +263,9 @@ static int run_many(const struct wish *wish)
     print_sum(all);
     (void)printf("acknowledged a seed: median %lld, least %lld\n", (long long)median, (long long)all->acknowledged[0]);
     bool is_fine = all->failures == 0 && all->ended == (int64_t)wish->seeds;
-    if (wish->must_reach_all)
+    if (wish->mirror != NULL)
+        is_fine = (print_mirror(&all->total[false]) || !wish->must_reach_all) && is_fine;
+    else if (wish->must_reach_all)
         is_fine = is_all_reached(wish, all) && is_fine;
     if (median < wish->acknowledged_min) {
         (void)fprintf(stderr, "too little is acknowledged: half of the seeds are to have %lld records\n",
@@ -337,11 +365,17 @@ static bool read_arguments(int argc, char **argv, struct wish *out_wish)
             out_wish->script = argv[++i];
         else if (has_value && strcmp(argv[i], "--config") == 0)
             out_wish->config_path = argv[++i];
+        else if (has_value && strcmp(argv[i], "--mirror") == 0)
+            out_wish->mirror = argv[++i];
         else if (has_value && strcmp(argv[i], "--script-out") == 0)
             out_wish->script_out = argv[++i];
         else
             return false;
     }
+    if (out_wish->mirror != NULL) /* its faults are not a plan, and are always within the budget */
+        return mirror_case_named(out_wish->mirror) != NULL && out_wish->seeds > 0 && out_wish->script == NULL &&
+               out_wish->script_out == NULL && out_wish->config_path == NULL && out_wish->node_count == 0 &&
+               !out_wish->shrinks && !out_wish->is_strict && !out_wish->is_half_strict;
     return out_wish->node_count >= 0 && out_wish->node_count <= CLUSTER_NODES_MAX &&
            !(out_wish->is_strict && out_wish->is_half_strict);
 }
@@ -371,6 +405,7 @@ int main(int argc, char **argv)
             "                 [--check-determinism] [--reach-all] [--acknowledged N] [--strict | --half-strict]\n"
             "                 [--script-out FILE] [--config FILE] [--shrink [--seconds N]]\n"
             "       stele-sim --script FILE [--seeds N] [--verbose] [--check-determinism] [--shrink] [--strict]\n"
+            "       stele-sim --mirror faults|unclean|collision|crashes {--seed S | --seeds N}... [--verbose]\n"
             "       stele-sim --one-node [--seed S] [--seeds N] [--jobs N] [--verbose]\n");
         return 2;
     }
@@ -391,7 +426,7 @@ int main(int argc, char **argv)
         return code;
     }
     if (wish.seeds == 1) {
-        cluster_config_plan(&wish.config, &plan, wish.first, wish.node_count);
+        plan_seed(&wish, wish.first, wish.config.frame.is_strict, &plan);
         int code = run_plan(&wish, &plan);
         cluster_plan_free(&plan);
         return code;

@@ -1,0 +1,326 @@
+/* What the operator does in each case. */
+#include "cluster-tests/sim/mirror/mirror_run.h"
+
+#include "base/check.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { FAULTS_AFTER_US = 5 * MIRROR_SECOND_US };
+
+static void pass(struct mirror_run *run, int64_t low_s, int64_t high_s)
+{
+    sim_client_pause(&run->operator, mirror_draw(run, low_s * MIRROR_SECOND_US, high_s * MIRROR_SECOND_US));
+}
+
+static void pass_with_faults(struct mirror_run *run, int64_t low_s, int64_t high_s)
+{
+    mirror_faults_for(run, high_s * MIRROR_SECOND_US + FAULTS_AFTER_US);
+    pass(run, low_s, high_s);
+}
+
+static void must_write(struct mirror_writer *writer, int topic, int32_t partition, int64_t count)
+{
+    if (!mirror_write(writer, topic, partition, count))
+        sim_world_fail(&writer->run->world, "MR5: %s-%d refuses a record in era %d: %s",
+                       writer->run->topics[topic].name, (int)partition, writer->era, writer->failure.text);
+}
+
+/* A new producer writes batches of one record, and the group commits after them. */
+static void write_batches(struct mirror_run *run, int era, int topic, int32_t partition, int64_t count)
+{
+    struct mirror_writer writer;
+    mirror_writer_open(&writer, run, &run->operator, era, NULL);
+    for (int64_t i = 0; i < count; i++)
+        must_write(&writer, topic, partition, 1);
+    mirror_commit(&writer, topic, partition);
+    mirror_writer_close(&writer);
+}
+
+/* The copy of an era refuses a record with a message that names the command. */
+static void try_the_copy(struct mirror_run *run, int era)
+{
+    struct mirror_writer writer;
+    mirror_writer_open(&writer, run, &run->operator, era + 1, NULL);
+    if (mirror_write(&writer, 0, 0, 1) || strstr(writer.failure.text, "stele mirror promote") == NULL)
+        sim_world_fail(&run->world, "MR1: the copy does not refuse a record as a mirror: %s", writer.failure.text);
+    run->reached[MIRROR_POINT_REFUSED]++;
+    mirror_writer_close(&writer);
+}
+
+/* Every partition of the promoted side takes a record, and then all is checked. */
+static void finish_era(struct mirror_run *run, int era, bool was_failover)
+{
+    struct mirror_writer writer;
+    mirror_faults_end(run);
+    mirror_await_markers(run, mirror_source_of(era));
+    mirror_writer_open(&writer, run, &run->operator, era + 1, NULL);
+    for (int topic = 0; topic < run->topic_count; topic++) {
+        for (int32_t partition = 0; partition < run->topics[topic].partition_count; partition++)
+            must_write(&writer, topic, partition, 1);
+    }
+    mirror_writer_close(&writer);
+    mirror_audit(run, era, was_failover);
+}
+
+/* Seeded runs. */
+
+/* The promotion must notice a topic or a partition that the mirror has not polled yet. */
+static void change_at_the_last_moment(struct mirror_run *run)
+{
+    if (mirror_one_in(run, 2)) {
+        write_batches(
+            run, 0,
+            mirror_topic_create(run, &(struct mirror_topic){.name = "last", .partition_count = 1}, MIRROR_NODES), 0, 2);
+    } else {
+        mirror_faults_end(run); /* a producer gives up on a partition that a lagging node does not know */
+        mirror_topic_grow(run, 0);
+        (void)mirror_leader(run, 0, 0, run->topics[0].partition_count - 1);
+        write_batches(run, 0, 0, run->topics[0].partition_count - 1, 2);
+    }
+}
+
+static void promote(struct mirror_run *run, int era)
+{
+    mirror_writers_stop(run, era);
+    mirror_await_markers(run, mirror_source_of(era));
+    if (era == 0 && mirror_one_in(run, 2))
+        change_at_the_last_moment(run);
+    mirror_faults_for(run, FAULTS_AFTER_US);
+    mirror_promote(run, era, -1, false);
+}
+
+/* The source's writers go on, so that the clusters diverge. */
+static void fail_over(struct mirror_run *run)
+{
+    mirror_await_topics(run, 0);
+    mirror_faults_separate(run, true);
+    for (int i = mirror_one_in(run, 2) ? 0 : MIRROR_NODES; i < MIRROR_NODES; i++)
+        mirror_node_kill(&run->nodes[0][i], SIM_DEATH_KILL, 3 * MIRROR_SECOND_US);
+    mirror_faults_for(run, FAULTS_AFTER_US);
+    mirror_promote(run, 0, -1, true);
+    mirror_faults_separate(run, false);
+}
+
+static void write_after_promotion(struct mirror_run *run, int era, bool was_failover)
+{
+    mirror_watcher_stop(run);
+    mirror_writers_start(run, era + 1);
+    pass_with_faults(run, 2, 5);
+    mirror_faults_end(run);
+    mirror_writers_stop(run, era + 1);
+    if (was_failover)
+        mirror_writers_stop(run, era);
+    finish_era(run, era, was_failover);
+}
+
+static void fail_back(struct mirror_run *run)
+{
+    mirror_writers_start(run, 1);
+    mirror_faults_for(run, FAULTS_AFTER_US);
+    run->may_stop = true;
+    mirror_create(run, 1);
+    mirror_truncate(run, 1);
+    mirror_watcher_start(run, 1);
+    pass_with_faults(run, 1, 4);
+    promote(run, 1);
+    write_after_promotion(run, 1, false);
+    run->reached[MIRROR_POINT_FAILED_BACK]++;
+}
+
+static void play_faults(struct mirror_run *run)
+{
+    static const struct mirror_topic topics[] = {{.name = "plain", .partition_count = 1},
+                                                 {.name = "keyed", .partition_count = 1, .is_compacted = true},
+                                                 {.name = "txn", .partition_count = 2, .has_txns = true}};
+    static const struct mirror_topic later = {
+        .name = "later", .partition_count = 1, .is_compacted = true, .has_txns = true};
+    const bool is_failover = mirror_one_in(run, 2), fails_back = mirror_one_in(run, 2);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(topics); i++)
+        (void)mirror_topic_create(run, &topics[i], MIRROR_NODES);
+    mirror_writers_start(run, 0);
+    pass_with_faults(run, 0, 6);
+    mirror_create(run, 0);
+    mirror_watcher_start(run, 0);
+    pass_with_faults(run, 1, 5);
+    (void)mirror_topic_create(run, &later, MIRROR_NODES);
+    mirror_await_topics(run, 0);
+    try_the_copy(run, 0);
+    pass_with_faults(run, 3, 10);
+    if (is_failover)
+        fail_over(run);
+    else
+        promote(run, 0);
+    write_after_promotion(run, 0, is_failover);
+    if (fails_back)
+        fail_back(run);
+}
+
+/* An unclean election at the source. */
+
+static void await_copied(struct mirror_run *run, int64_t end_offset)
+{
+    for (const int64_t since_us = run->world.now_us;
+         mirror_await_stop(run, 0, 0, 0, STELE_MIRROR_RUNNING).high_watermark < end_offset;)
+        mirror_retry(run, &run->operator, since_us, "the copy to catch up", "it lags");
+}
+
+static void await_kept(struct mirror_run *run, int64_t diverged_offset, int64_t end_offset)
+{
+    const struct stele_mirror_partition stopped = mirror_await_stop(run, 0, 0, 0, STELE_MIRROR_DIVERGED);
+    if (stopped.diverged_offset != diverged_offset || stopped.end_offset != end_offset ||
+        mirror_log_holders(run, 1, 0, 0, end_offset - 1) != MIRROR_NODES)
+        sim_world_fail(&run->world, "MR8: the copy should keep %lld to %lld, and reports %lld to %lld",
+                       (long long)diverged_offset, (long long)end_offset, (long long)stopped.diverged_offset,
+                       (long long)stopped.end_offset);
+}
+
+static void force_election(struct mirror_run *run)
+{
+    const struct stele_partition_choice choice = {run->topics[0].name, 0};
+    for (const int64_t since_us = run->world.now_us;;) {
+        struct stele_partition_results *outcomes = NULL;
+        const struct stele_result result = stele_partitions_elect(run->admins[0], true, &choice, 1, &outcomes);
+        const bool is_done = result.code == 0 && outcomes->outcomes[0]->code == 0;
+        stele_partition_results_free(outcomes);
+        if (is_done)
+            return;
+        mirror_retry(run, &run->operator, since_us, "an unclean election", result.text);
+    }
+}
+
+static struct mirror_node *follower_of(struct mirror_run *run, const struct mirror_node *leader)
+{
+    struct stele_topic_descriptions *topics = NULL;
+    const char *const names[] = {run->topics[0].name, NULL};
+    STELE_ASSERT(stele_topic_describe(run->admins[0], names, &topics).code == 0);
+    const int32_t *ids = topics->topics[0]->partitions[0]->replicas;
+    struct mirror_node *first = &run->nodes[0][ids[0] - 1], *second = &run->nodes[0][ids[1] - 1];
+    stele_topic_descriptions_free(topics);
+    return first == leader ? second : first;
+}
+
+/* The source's only in-sync replica dies with records that the copy has. The new leader then writes none, fewer or more
+ * than were lost, before or after the copy can see it. */
+static void play_unclean(struct mirror_run *run)
+{
+    const int64_t kept = mirror_draw(run, 1, 5), lost = mirror_draw(run, 2, 6);
+    const int64_t rewritten = (int64_t)(run->world.seed % 3) * (lost - 1) + (run->world.seed % 3 == 2);
+    const bool is_unseen = run->world.seed % 2 == 1;
+    (void)mirror_topic_create(run, &(struct mirror_topic){.name = "plain", .partition_count = 1}, 2);
+    mirror_create(run, 0);
+    write_batches(run, 0, 0, 0, kept);
+    struct mirror_node *leader = mirror_leader(run, 0, 0, 0), *follower = follower_of(run, leader);
+    mirror_node_kill(follower, SIM_DEATH_KILL, -1);
+    write_batches(run, 0, 0, 0, lost);
+    await_copied(run, kept + lost);
+    pass(run, 3, 4); /* the group's offset is copied too */
+    for (int64_t tag = kept; tag < kept + lost; tag++)
+        run->records[tag].is_given_up = true;
+    if (is_unseen)
+        mirror_faults_separate(run, true);
+    run->may_stop = true;
+    mirror_node_kill(leader, SIM_DEATH_KILL, -1);
+    mirror_node_start(follower);
+    force_election(run);
+    write_batches(run, 0, 0, 0, rewritten);
+    if (is_unseen)
+        mirror_faults_separate(run, false);
+    await_kept(run, kept, kept + lost);
+
+    mirror_node_start(leader);
+    mirror_node_kill(mirror_leader(run, 1, 0, 0), SIM_DEATH_KILL, MIRROR_SECOND_US);
+    write_batches(run, 0, 0, 0, 2 * lost);
+    mirror_faults_end(run);
+    await_kept(run, kept, kept + lost);
+
+    run->topics[0].partitions[0].own_offset = kept;
+    mirror_truncate(run, 0);
+    write_batches(run, 0, 0, 0, 2);
+    mirror_promote(run, 0, -1, false);
+    finish_era(run, 0, false);
+}
+
+/* Colliding producer ids. The first producer of each cluster gets the same id, and both send the same sequences. The
+ * leader that takes the second one has written the reset, has replicated it, or has replayed it. */
+static void play_collision(struct mirror_run *run)
+{
+    (void)mirror_topic_create(run, &(struct mirror_topic){.name = "plain", .partition_count = 1}, MIRROR_NODES);
+    write_batches(run, 0, 0, 0, 3);
+    mirror_create(run, 0);
+    mirror_promote(run, 0, -1, false);
+    const struct mirror_node *leader = mirror_leader(run, 1, 0, 0);
+    const uint64_t way = run->world.seed % 4;
+    for (int i = 0; i < MIRROR_NODES; i++) {
+        struct mirror_node *node = &run->nodes[1][i];
+        if (way == 3)
+            sim_server_stop(&node->server); /* which leaves a snapshot of the producers */
+        else if (way == 2 || (way == 1 && node == leader))
+            mirror_node_kill(node, SIM_DEATH_KILL, MIRROR_SECOND_US);
+    }
+    mirror_faults_end(run);
+    write_batches(run, 1, 0, 0, 5);
+    finish_era(run, 0, false);
+    if (run->reached[MIRROR_POINT_COLLIDED] == 0)
+        sim_world_fail(&run->world, "the case tests nothing: no producer id has collided");
+}
+
+/* A crash at each step of a promotion. */
+
+static void write_txns(struct mirror_writer *writer, int topic)
+{
+    for (int i = 0; i < 2; i++) {
+        STELE_ASSERT(mirror_txn_begin(writer));
+        must_write(writer, topic, 0, 2);
+        STELE_ASSERT(i == 1 || mirror_txn_end(writer, true));
+    }
+}
+
+/* Returns whether the victim has crashed. */
+static bool promote_with_crash(struct mirror_run *run, int64_t call)
+{
+    struct mirror_topic shape = {.partition_count = 1};
+    struct mirror_writer writer;
+    (void)snprintf(shape.name, sizeof(shape.name), "step%d", (int)call);
+    const int topic = mirror_topic_create(run, &shape, MIRROR_NODES);
+    mirror_writer_open(&writer, run, &run->operator, 0, shape.name);
+    write_txns(&writer, topic);
+    mirror_await_topics(run, 0);
+    (void)mirror_await_stop(run, 0, topic, 0, STELE_MIRROR_RUNNING);
+    mirror_commit(&writer, topic, 0); /* the promotion itself has to copy it */
+    mirror_writer_close(&writer);
+
+    const uint64_t way = run->world.seed % 3;
+    struct mirror_node *victim = way == 0 ? mirror_controller(run, 1) : mirror_leader(run, 1, topic, 0);
+    const int64_t crashes = victim->crashes;
+    victim->takes_others = way == 2;
+    mirror_faults_arm(victim, call);
+    mirror_promote(run, 0, topic, false);
+    mirror_faults_end(run);
+    return victim->crashes > crashes;
+}
+
+/* One topic after the other is promoted, each with an open transaction. The controller, the leader, or with the leader
+ * every node crashes in its first write or sync of the first promotion, in its second of the next, and so on, until a
+ * promotion needs fewer. */
+static void play_crashes(struct mirror_run *run)
+{
+    int64_t call = 1;
+    mirror_create(run, 0);
+    while (promote_with_crash(run, call))
+        call++;
+    finish_era(run, 0, false);
+    if (call < 5 || run->reached[MIRROR_POINT_ABORTED] == 0)
+        sim_world_fail(&run->world, "the case tests too little: %lld crashes", (long long)call - 1);
+}
+
+const struct mirror_case *mirror_case_named(const char *name)
+{
+    static const struct mirror_case cases[] = {
+        {"faults", play_faults}, {"unclean", play_unclean}, {"collision", play_collision}, {"crashes", play_crashes}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        if (strcmp(cases[i].name, name) == 0)
+            return &cases[i];
+    }
+    return NULL;
+}
