@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs a pinned client or suite from its registry into build/compat/NAME, unless it is there.
 #   install.sh franz-go|franz-secure|go|go-readers|go-transactions|librdkafka|kafkajs|kafka-python|python|
-#              java-VERSION|tools-VERSION|rsyslog|streams|flink
+#              java-VERSION|tools-VERSION|broker-VERSION|rsyslog|streams|flink
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 name=${1:?usage: install.sh NAME}
@@ -82,6 +82,7 @@ maven() { # "GROUP:ARTIFACT:VERSION..." OPTION...
 }
 install_streams() { maven "org.apache.kafka:kafka-streams:$1" -DincludeArtifactIds=kafka-streams,rocksdbjni; }
 install_java() { maven "org.apache.kafka:kafka-clients:$1"; }
+install_broker() { maven "org.apache.kafka:kafka_2.13:$1"; }
 install_tools() { maven "org.apache.kafka:kafka-tools:$1" -DexcludeTransitive; }
 install_flink() { # CONNECTOR_FLINK
     local flink=org.apache.flink:flink
@@ -96,7 +97,7 @@ librdkafka) version=1.10.1 ;;
 kafkajs) version=2.2.4 ;;
 streams) version=4.4.0 ;;
 flink) version=5.0.0-2.2_2.2.1 ;;
-java-* | tools-*) version=${name#*-} name=${name%%-*} ;;
+java-* | tools-* | broker-*) version=${name#*-} name=${name%%-*} ;;
 go) version=$({ echo "${GO_CLIENTS[@]}" && cat "$here/go_clients.go"; } | cksum | tr ' ' -) ;;
 go-readers | go-transactions)
     version=$({ echo "${GO_CLIENTS[@]}" $FRANZ_GO && cat "$here/${name/-/_}.go"; } | cksum | tr ' ' -)
