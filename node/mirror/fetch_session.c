@@ -15,6 +15,8 @@ enum {
     RESPONSE_BYTES_MAX = 4 << 20,
     SHARD_BYTES_MAX = 32 << 20, /* of all responses that a shard has asked for; a batch is never split */
     THROTTLED_FETCHES_PER_S = 10,
+    LIST_ENDS_MS = 1000,
+    LATEST_TIMESTAMP = -1,
     EARLIEST_TIMESTAMP = -2
 };
 
@@ -103,83 +105,6 @@ static void go_on(struct stele_fetch_entry *entry, int32_t rest_ms)
     raise_start(entry);
 }
 
-/* ListOffsets. Kafka sends no offsets with OFFSET_OUT_OF_RANGE. */
-
-static void fail_listed(struct stele_fetch_session *session, enum stele_err err)
-{
-    while (!stele_list_is_empty(&session->listed)) {
-        struct stele_fetch_entry *entry = ENTRY_AT(session->listed.next, start);
-        rest(entry, stele_fetch__fail(entry, stele_err_wire(err)));
-    }
-}
-
-static void take_start(struct stele_fetch_entry *entry, const struct kafka_list_offsets_response_partitions *in)
-{
-    const struct kafka_fetch_response_partitions out_of_range = {.error_code = STELE_OFFSET_OUT_OF_RANGE,
-                                                                 .diverging_epoch = {-1, -1}};
-    if (in->error_code != 0 || in->offset < 0 || in->offset > INT64_MAX - UINT32_MAX)
-        rest(entry, stele_fetch__fail(entry, in->error_code != 0 ? in->error_code : out_of_range.error_code));
-    else
-        go_on(entry, stele_fetch__take(entry, &out_of_range, in->offset, stele_fetch__now(entry->topic->feed)));
-}
-
-static void listed(struct stele_source_call *call, const struct stele_error *error,
-                   const struct stele_source_reply *reply)
-{
-    struct stele_fetch_session *session = STELE_CONTAINER_OF(call, struct stele_fetch_session, list);
-    for (size_t i = 0; error == NULL && i < reply->response->list_offsets.topics_count; i++) {
-        const struct kafka_list_offsets_response_topics *in = &reply->response->list_offsets.topics[i];
-        const struct stele_fetch_topic *topic = stele_fetch__named_topic(session->feed, in->name);
-        for (size_t k = 0; k < in->partitions_count; k++) {
-            struct stele_fetch_entry *entry = stele_fetch__entry(topic, in->partitions[k].partition_index);
-            if (entry != NULL && entry->session == session && entry->is_listed && !stele_list_is_empty(&entry->start))
-                take_start(entry, &in->partitions[k]);
-        }
-    }
-    fail_listed(session, STELE_OFFSET_OUT_OF_RANGE);
-    stele_fetch__kick(session);
-}
-
-static size_t count_of(const struct stele_list *list)
-{
-    size_t count = 0;
-    for (const struct stele_list *at = list->next; at != list; at = at->next)
-        count++;
-    return count;
-}
-
-static void list_starts(struct stele_fetch_session *session, struct stele_arena *arena)
-{
-    const size_t count = count_of(&session->starts);
-    union kafka_request request = {.list_offsets = {.replica_id = -1}};
-    struct kafka_list_offsets_request *list = &request.list_offsets;
-    struct kafka_list_offsets_request_partitions *out = stele_arena_array(arena, count, sizeof(*out));
-    list->topics = stele_arena_array(arena, count, sizeof(*list->topics));
-    const bool has_memory = out != NULL && list->topics != NULL;
-    while (!stele_list_is_empty(&session->starts)) {
-        struct stele_fetch_entry *entry = ENTRY_AT(session->starts.next, start);
-        move_to(&session->listed, &entry->start);
-        entry->is_listed = true;
-        if (!has_memory)
-            continue;
-        if (list->topics_count == 0 || list->topics[list->topics_count - 1].name != entry->topic->name)
-            list->topics[list->topics_count++] =
-                (struct kafka_list_offsets_request_topics){.name = entry->topic->name, .partitions = out};
-        list->topics[list->topics_count - 1].partitions_count++;
-        *out++ = (struct kafka_list_offsets_request_partitions){.partition_index = entry->key.number,
-                                                                .current_leader_epoch = entry->source_epoch,
-                                                                .timestamp = EARLIEST_TIMESTAMP};
-    }
-    session->list =
-        (struct stele_source_call){.api = STELE_SOURCE_LIST_OFFSETS, .broker_id = session->broker_id, .done = listed};
-    if (!has_memory || stele_source_call(session->feed->source, &session->list, &request) != STELE_OK)
-        fail_listed(session, STELE_OFFSET_OUT_OF_RANGE);
-}
-
-/* Responses. */
-
-static void send_due(struct stele_fetch_session *session);
-
 static void fail(struct stele_fetch_session *session, const struct stele_error *error)
 {
     struct stele_fetch_feed *feed = session->feed;
@@ -193,6 +118,120 @@ static void fail(struct stele_fetch_session *session, const struct stele_error *
         stele_fetch__mark_stale(ENTRY_AT(at, member)->topic);
     stele_fetch__kick(session);
 }
+
+/* ListOffsets: after OFFSET_OUT_OF_RANGE, with which Kafka sends no offsets, and under a throttle. */
+
+static void fail_listed(struct stele_fetch_session *session)
+{
+    while (!stele_list_is_empty(&session->listed)) {
+        struct stele_fetch_entry *entry = ENTRY_AT(session->listed.next, start);
+        rest(entry, stele_fetch__fail(entry, STELE_OFFSET_OUT_OF_RANGE));
+    }
+}
+
+static void take_start(struct stele_fetch_entry *entry, const struct kafka_list_offsets_response_partitions *in)
+{
+    const struct kafka_fetch_response_partitions out_of_range = {.error_code = STELE_OFFSET_OUT_OF_RANGE,
+                                                                 .diverging_epoch = {-1, -1}};
+    if (in->error_code != 0 || in->offset < 0 || in->offset > INT64_MAX - UINT32_MAX)
+        rest(entry, stele_fetch__fail(entry, in->error_code != 0 ? in->error_code : out_of_range.error_code));
+    else
+        go_on(entry, stele_fetch__take(entry, &out_of_range, in->offset, stele_fetch__now(entry->topic->feed)));
+}
+
+static void take_end(struct stele_fetch_entry *entry, const struct kafka_list_offsets_response_partitions *in)
+{
+    if (in->error_code != 0 || in->offset < 0) {
+        stele_fetch__mark_stale(entry->topic);
+        return;
+    }
+    stele_fetch__note_quiet(entry);
+    stele_copy_heard(&entry->copy, entry->is_heard ? entry->heard_end_offset : STELE_OFFSET_NONE, in->offset,
+                     stele_fetch__now(entry->topic->feed));
+}
+
+static void listed(struct stele_source_call *call, const struct stele_error *error,
+                   const struct stele_source_reply *reply)
+{
+    struct stele_fetch_session *session = STELE_CONTAINER_OF(call, struct stele_fetch_session, list);
+    for (size_t i = 0; error == NULL && i < reply->response->list_offsets.topics_count; i++) {
+        const struct kafka_list_offsets_response_topics *in = &reply->response->list_offsets.topics[i];
+        const struct stele_fetch_topic *topic = stele_fetch__named_topic(session->feed, in->name);
+        for (size_t k = 0; k < in->partitions_count; k++) {
+            struct stele_fetch_entry *entry = stele_fetch__entry(topic, in->partitions[k].partition_index);
+            if (entry == NULL || entry->session != session)
+                continue;
+            if (session->list_timestamp == LATEST_TIMESTAMP)
+                take_end(entry, &in->partitions[k]);
+            else if (entry->is_listed && !stele_list_is_empty(&entry->start))
+                take_start(entry, &in->partitions[k]);
+        }
+    }
+    fail_listed(session);
+    if (error != NULL)
+        fail(session, error);
+    else if (session->list_timestamp == LATEST_TIMESTAMP)
+        session->error.err = STELE_OK;
+    stele_fetch__kick(session);
+}
+
+static size_t count_of(const struct stele_list *list)
+{
+    size_t count = 0;
+    for (const struct stele_list *at = list->next; at != list; at = at->next)
+        count++;
+    return count;
+}
+
+/* Asks for one offset of each entry whose link at `link_offset` is in `entries`. */
+static enum stele_err list_offsets(struct stele_fetch_session *session, struct stele_list *entries, size_t link_offset,
+                                   int64_t timestamp)
+{
+    struct stele_arena *arena = &session->feed->shard->mirror_fetchers->arena;
+    const size_t count = count_of(entries);
+    union kafka_request request = {.list_offsets = {.replica_id = -1}};
+    struct kafka_list_offsets_request *list = &request.list_offsets;
+    struct kafka_list_offsets_request_partitions *out = stele_arena_array(arena, count, sizeof(*out));
+    list->topics = stele_arena_array(arena, count, sizeof(*list->topics));
+    if (out == NULL || list->topics == NULL)
+        return STELE_NO_MEMORY;
+    for (const struct stele_list *at = entries->next; at != entries; at = at->next) {
+        const struct stele_fetch_entry *entry = (const void *)((const char *)at - link_offset);
+        if (list->topics_count == 0 || list->topics[list->topics_count - 1].name != entry->topic->name)
+            list->topics[list->topics_count++] =
+                (struct kafka_list_offsets_request_topics){.name = entry->topic->name, .partitions = out};
+        list->topics[list->topics_count - 1].partitions_count++;
+        *out++ = (struct kafka_list_offsets_request_partitions){
+            .partition_index = entry->key.number, .current_leader_epoch = entry->source_epoch, .timestamp = timestamp};
+    }
+    session->list =
+        (struct stele_source_call){.api = STELE_SOURCE_LIST_OFFSETS, .broker_id = session->broker_id, .done = listed};
+    session->list_timestamp = timestamp;
+    return stele_source_call(session->feed->source, &session->list, &request);
+}
+
+static void list_starts(struct stele_fetch_session *session)
+{
+    while (!stele_list_is_empty(&session->starts)) {
+        struct stele_fetch_entry *entry = ENTRY_AT(session->starts.next, start);
+        move_to(&session->listed, &entry->start);
+        entry->is_listed = true;
+    }
+    if (list_offsets(session, &session->listed, offsetof(struct stele_fetch_entry, start), EARLIEST_TIMESTAMP) !=
+        STELE_OK)
+        fail_listed(session);
+}
+
+/* One large batch can put a slow throttle in debt for minutes, during which the lag must still be true. */
+static void list_ends(struct stele_fetch_session *session)
+{
+    session->list_ends_ms = stele_fetch__now(session->feed) + LIST_ENDS_MS;
+    (void)list_offsets(session, &session->members, offsetof(struct stele_fetch_entry, member), LATEST_TIMESTAMP);
+}
+
+/* Responses. */
+
+static void send_due(struct stele_fetch_session *session);
 
 static void take_partition(struct stele_fetch_entry *entry, const struct kafka_fetch_response_partitions *in,
                            int64_t at_ms)
@@ -374,6 +413,7 @@ static enum stele_err fetch(struct stele_fetch_session *session, struct stele_ar
     request->session_id = session->id;
     request->session_epoch = session->epoch;
     session->deadline_ms = now_ms + request->max_wait_ms;
+    session->list_ends_ms = now_ms + LIST_ENDS_MS;
     session->fetch = (struct stele_source_call){
         .api = STELE_SOURCE_FETCH, .broker_id = session->broker_id, .is_long_poll = true, .done = fetched};
     return stele_source_call(feed->source, &session->fetch, &all);
@@ -386,13 +426,16 @@ static void send_due(struct stele_fetch_session *session)
     if (stele_fetch__is_paused(feed))
         return;
     if (!stele_list_is_empty(&session->starts) && session->list.exchange == NULL)
-        list_starts(session, arena);
+        list_starts(session);
     if (session->fetch.exchange == NULL && session->wanted_count > 0) {
         const int64_t now_ms = stele_fetch__now(feed);
-        const int64_t due_ms = stele_max_i64(session->retry_ms, now_ms + stele_fetch__throttle_ms(feed, 0));
+        const int64_t throttle_ms = stele_fetch__throttle_ms(feed, 0);
+        const int64_t due_ms = stele_max_i64(session->retry_ms, now_ms + throttle_ms);
         struct stele_error error;
+        if (throttle_ms > 0 && now_ms >= session->list_ends_ms && session->list.exchange == NULL)
+            list_ends(session);
         if (due_ms > now_ms)
-            stele_shard_arm(feed->shard, &session->timer, due_ms);
+            stele_shard_arm(feed->shard, &session->timer, stele_min_i64(due_ms, now_ms + LIST_ENDS_MS));
         else if (fetch(session, arena, max_bytes_of(feed)) != STELE_OK &&
                  stele_error_set(&error, STELE_NO_MEMORY, "there is no memory for a fetch") != STELE_OK)
             fail(session, &error);

@@ -76,6 +76,8 @@ struct stele_fetch_session {
     int64_t deadline_ms;    /* until when the broker may hold the request under way */
     int64_t responded_ms;   /* what `is_heard` entries know was true then */
     int64_t hurry_until_ms; /* an entry will be wanted again by then, so requests are held only briefly */
+    int64_t list_timestamp; /* of the ListOffsets under way */
+    int64_t list_ends_ms;   /* no fetch was sent for a while by then, so the source's ends are listed */
     int64_t retry_ms;
     int32_t backoff_ms;
     struct stele_error error; /* of the last fetch; OK: none */

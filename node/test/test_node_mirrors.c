@@ -3,7 +3,11 @@
 #include "node/controller/mirror_states.h"
 #include "node/mirror/topic_configs.h"
 #include "node/node_struct.h"
+#include "node/partition/partition_struct.h"
+#include "node/test/keyed_log.h"
+#include "node/test/node_world_kafka.h"
 #include "node/test/world_pair.h"
+#include "storage/log/log_compaction.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -744,6 +748,229 @@ static void test_no_memory(void **unused)
     }
 }
 
+/* The records. Each case has the one partition t-0. */
+
+static struct stele_partition *partition_of(const struct pair_side *side)
+{
+    const struct stele_partition_key key = {.topic_id = topic_of(side, "t")->topic_id};
+    struct stele_partition *partition =
+        stele_partition_find(stele_shard_of(&side->world->node->context, &key.topic_id, 0), &key);
+    stele_partition_check(partition);
+    return partition;
+}
+
+static struct stele_produce_result send_batch(struct pair_side *side, struct stele_buf *batch, const char *txn_id)
+{
+    const struct stele_produce_partition part = {topic_of(side, "t")->topic_id, 0, (uint32_t)batch->count};
+    struct stele_request request = {.header.api = STELE_API_PRODUCE, .body.produce = {-1, 5000, &part, 1, txn_id}};
+    world_pair_pass(side->pair, 0);
+    (void)node_conn_send(side->conn, &request, batch->bytes, batch->count);
+    stele_buf_unref(batch);
+    return pair_side_take(side).body.produce.results[0];
+}
+
+static struct stele_produce_result put(struct pair_side *side, struct node_shape shape)
+{
+    return send_batch(side, node_world_batch(side->world, &shape, 1), shape.is_transactional ? "id" : NULL);
+}
+
+static int64_t open_transaction(struct pair_side *side)
+{
+    const struct stele_request find = {.header.api = STELE_API_FIND_COORDINATOR,
+                                       .body.find_coordinator = {.transactional_id = "id"}};
+    assert_ok(pair_side_ask(side, find).body.find_coordinator.err);
+    world_pair_pass(side->pair, 100);
+    const struct stele_init_transactions_response init =
+        pair_side_ask(side, (struct stele_request){.header.api = STELE_API_INIT_TRANSACTIONS,
+                                                   .body.init_transactions = {"id", 900000, -1, -1}})
+            .body.init_transactions;
+    assert_ok(init.err);
+    struct stele_buf *batch = node_world_batch(side->world, &(struct node_shape){.count = 1}, 1);
+    node_batch_join_transaction(batch, init.producer_id, (int16_t)init.producer_epoch, 0);
+    assert_ok(send_batch(side, batch, "id").err);
+    return init.producer_id;
+}
+
+static struct stele_delete_records_result trim(struct pair_side *side, int64_t offset)
+{
+    const struct stele_delete_records_partition part = {topic_of(side, "t")->topic_id, 0, -1, offset};
+    return pair_side_ask(side, (struct stele_request){.header.api = STELE_API_DELETE_RECORDS,
+                                                      .body.delete_records = {&part, 1, 5000}})
+        .body.delete_records.results[0];
+}
+
+static struct stele_mirror_partition progress_of(struct pair_side *side)
+{
+    const struct stele_response response =
+        pair_side_ask(side, (struct stele_request){.header.api = STELE_API_MIRROR_PROGRESS});
+    assert_int_equal(response.body.mirror_progress.partition_count, 1);
+    return response.body.mirror_progress.partitions[0];
+}
+
+static void steer(struct test *test, bool is_paused, int64_t bytes_per_s)
+{
+    expect(ACT(test->new, ALTER, .definition = {.is_paused = is_paused, .bytes_per_s = bytes_per_s},
+               .changed = (const char *[]){"is_paused", "bytes_per_s"}, .changed_count = 2),
+           OK, "");
+    world_pair_pass(test->pair, 1000);
+}
+
+static struct test start_with_topic(uint64_t seed, const struct stele_setting_pair *settings, size_t count)
+{
+    struct test test = prepare(seed);
+    node_world_set(test.old->world, "transaction.state.log.num.partitions", "1");
+    node_world_set(test.old->world, "log.cleaner.backoff.ms", "100");
+    (void)start(test);
+    create_topic(test.old, "t", 1, settings, count);
+    return test;
+}
+
+static void begin_copy(struct test *test)
+{
+    expect(ACT(test->new, CREATE, .definition = OF_OLD), OK, "");
+    world_pair_pass(test->pair, 1000);
+}
+
+static void assert_range(const struct pair_side *side, int64_t start_offset, int64_t end_offset)
+{
+    assert_int_equal(stele_log_start_offset(partition_of(side)->log), start_offset);
+    assert_int_equal(stele_log_high_watermark(partition_of(side)->log), end_offset);
+}
+
+static void test_the_source_deletes_records(void **unused)
+{
+    struct test test = start_with_topic(20, NULL, 0);
+    const struct node_shape ten = {.count = 10};
+    (void)unused;
+    assert_ok(put(test.old, ten).err);
+    assert_ok(put(test.old, ten).err);
+    assert_ok(trim(test.old, 15).err);
+    begin_copy(&test);
+    assert_range(test.new, 15, 20);
+    assert_int_equal(stele_log_compaction(partition_of(test.new)->log)->gaps_below, 0);
+    assert_contains(trim(test.new, 16).message, "`stele mirror promote m`");
+    assert_contains(put(test.new, ten).message, "`stele mirror promote m`");
+
+    for (int64_t start_offset = 35; start_offset <= 60; start_offset += 25) { /* inside a batch, then at the end */
+        steer(&test, true, 0);
+        assert_ok(put(test.old, ten).err);
+        assert_ok(put(test.old, ten).err);
+        assert_ok(trim(test.old, start_offset).err);
+        assert_int_equal(progress_of(test.new).stop, STELE_MIRROR_PAUSED);
+        steer(&test, false, 0);
+        assert_range(test.new, 15, end_of(test.old, "t", 0));
+    }
+    assert_int_equal(progress_of(test.new).skipped_records, 15 + 20);
+    pair_side_kill(test.new);
+    pair_side_start(test.new);
+    (void)open_transaction(test.old);
+    world_pair_pass(test.pair, 1000);
+    assert_range(test.new, 15, 61);
+
+    steer(&test, true, 0);
+    assert_ok(put(test.old, ten).err);
+    assert_ok(put(test.old, ten).err);
+    assert_ok(trim(test.old, 71).err);
+    steer(&test, false, 0);
+    assert_range(test.new, 71, 81);
+    assert_int_equal(progress_of(test.new).transaction_count, 0);
+    world_pair_free(test.pair);
+}
+
+static void write_keys(struct test *test, int32_t value)
+{
+    for (int i = 0; i < 12; i++) {
+        struct node_world *world = test->old->world;
+        assert_ok(send_batch(test->old, keyed_batch(&world->own.mem, world->wall_ms, i % 3, value), NULL).err);
+    }
+    world_pair_pass(test->pair, 3000);
+    assert_true(stele_log_compaction(partition_of(test->old)->log)->gaps_below > end_of(test->old, "t", 0) - 8);
+}
+
+static void test_a_compacted_topic(void **unused)
+{
+    struct test test =
+        start_with_topic(21, PAIRS({"cleanup.policy", "compact"}, {"segment.bytes", "1024"},
+                                   {"min.cleanable.dirty.ratio", "0.01"}, {"delete.retention.ms", "2000"}));
+    (void)unused;
+    write_keys(&test, 1);
+    begin_copy(&test);
+    assert_range(test.new, 0, 12);
+    assert_int_equal(stele_log_compaction(partition_of(test.new)->log)->gaps_below, 12);
+    pair_side_kill(test.new);
+    write_keys(&test, 2);
+    pair_side_start(test.new);
+    world_pair_pass(test.pair, 1000);
+    assert_int_equal(progress_of(test.new).stop, STELE_MIRROR_TOMBSTONES_MISSED);
+    assert_range(test.new, 0, 12);
+    expect(ACT(test.new, ACCEPT_GAPS), OK, "");
+    world_pair_pass(test.pair, 1000);
+    assert_range(test.new, 0, 24);
+    assert_int_equal(
+        keyed_view_of(&test.new->world->own.mem, test.new->world->disk, partition_of(test.new)->log).values[2], 2);
+    world_pair_free(test.pair);
+}
+
+static struct stele_epoch_end epoch_end_of(struct pair_side *side, int32_t epoch)
+{
+    struct stele_fetch_partition part = node_fetch_at(&topic_of(side, "t")->topic_id, 0, INT64_MAX);
+    part.last_fetched_epoch = epoch;
+    node_conn_send_fetch(
+        side->conn, &(struct stele_fetch_request){STELE_FETCH_OF_CONSUMER, .partitions = &part, .partition_count = 1});
+    const struct stele_fetch_result result = pair_side_take(side).body.fetch.results[0];
+    return (struct stele_epoch_end){result.diverging_epoch, result.diverging_end_offset};
+}
+
+static void test_epochs_and_producers_across_a_promotion(void **unused)
+{
+    struct test test = start_with_topic(22, NULL, 0);
+    const struct node_shape idempotent = {.count = 3, .producer_id = 77};
+    (void)unused;
+    assert_ok(put(test.old, idempotent).err);
+    const int64_t producer_id = open_transaction(test.old);
+    begin_copy(&test);
+    assert_int_equal(progress_of(test.new).transactions[0].producer_id, producer_id);
+    const int32_t source_epoch = partition_of(test.old)->replica.leader_epoch;
+    const int32_t local_epoch = partition_of(test.new)->replica.leader_epoch;
+    assert_int_equal(stele_epoch_cache_latest(stele_log_epochs(partition_of(test.new)->log)), source_epoch);
+    for (int promoted = 0; promoted < 2; promoted++) {
+        const struct stele_epoch_end end = epoch_end_of(test.new, local_epoch);
+        assert_true(end.epoch == source_epoch && end.end_offset == 4);
+        expect(ACT(test.new, FAILOVER), OK, "");
+    }
+    pair_side_kill(test.new);
+    sim_disk_crash(test.new->world->disk, SIM_DISK_ADVERSARIAL);
+    pair_side_start(test.new);
+    assert_int_equal(stele_log_last_stable_offset(partition_of(test.new)->log), 6);
+    assert_int_equal(put(test.new, idempotent).base_offset, 6);
+    assert_range(test.new, 0, 9);
+    world_pair_free(test.pair);
+}
+
+static void test_a_throttled_copy_knows_its_lag(void **unused)
+{
+    struct test test = start_with_topic(23, NULL, 0);
+    const struct node_shape large = {.count = 1, .value_bytes = 10000};
+    (void)unused;
+    begin_copy(&test);
+    assert_int_equal(progress_of(test.new).lag_ms, 0);
+    steer(&test, false, 1000);
+    for (int i = 0; i < 3; i++)
+        assert_ok(put(test.old, large).err);
+    world_pair_pass(test.pair, 3000);
+    const struct stele_mirror_partition behind = progress_of(test.new);
+    assert_true(behind.stop == STELE_MIRROR_RUNNING && behind.high_watermark == 1 && behind.source_end_offset == 3);
+    assert_true(behind.lag_ms >= 2500 && behind.lag_bytes > 20000);
+    world_pair_pass(test.pair, 8000);
+    assert_range(test.new, 0, 2);
+    steer(&test, false, 0);
+    assert_range(test.new, 0, 3);
+    pair_side_kill(test.old);
+    world_pair_pass(test.pair, 1000);
+    assert_true(progress_of(test.new).stop == STELE_MIRROR_RETRYING && progress_of(test.new).lag_ms >= 1000);
+    world_pair_free(test.pair);
+}
+
 int main(int argc, char **argv)
 {
 #ifdef STELE_MUTATIONS
@@ -769,6 +996,10 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_promoted_mirror_creates_no_topic),
         cmocka_unit_test(test_an_interrupted_promotion_is_repeated),
         cmocka_unit_test(test_failover_and_back),
+        cmocka_unit_test(test_the_source_deletes_records),
+        cmocka_unit_test(test_a_compacted_topic),
+        cmocka_unit_test(test_epochs_and_producers_across_a_promotion),
+        cmocka_unit_test(test_a_throttled_copy_knows_its_lag),
         cmocka_unit_test(test_no_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
