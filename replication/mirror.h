@@ -136,7 +136,7 @@ void stele_copy_reject(struct stele_copy *copy);
 
 /** At `at_ms` the source ended at `source_end_offset` and agreed with the log, which ends at `end_offset` now. */
 void stele_copy_heard(struct stele_copy *copy, int64_t end_offset, int64_t source_end_offset, int64_t at_ms);
-/** The metadata says that the topic lacked no tombstone at `at_ms`. `is_news`: it has just changed. A time after the
+/** The log lacks no tombstone from before `at_ms`. `is_news`: the metadata has just begun to say so. A time after the
  * stop then means that an operator accepts the gaps. True: it should fetch again now. */
 bool stele_copy_vouched(struct stele_copy *copy, int64_t at_ms, bool is_news);
 

@@ -61,9 +61,22 @@ bool stele_fetch__raise_start(struct stele_fetch_entry *entry)
     return true;
 }
 
+/* A broker stamps a control batch, so whatever follows it is younger. That is what lets a fail-back pass the gaps of
+ * the promoted side, whose first batch is one. */
+static void note_control(struct stele_fetch_entry *entry, const struct stele_batch_header *header,
+                         const struct stele_copy_log *log, const struct stele_copy_records *records)
+{
+    const bool lacks_nothing_before = records->base_offset == log->end_offset && records->gaps_below == 0;
+    if ((header->attributes & STELE_BATCH_CONTROL) != 0 && log->delete_retention_ms >= 0 && lacks_nothing_before &&
+        header->max_timestamp > 0)
+        (void)stele_copy_vouched(&entry->copy, stele_fetch__monotonic(entry->topic->feed, header->max_timestamp),
+                                 false);
+}
+
 /* Returns the bytes of the batches that may be appended. The last batch of a response may be cut off. */
-static size_t take_batches(const struct stele_copy_ticket *ticket, const struct stele_copy_log *log,
-                           const struct kafka_records *in, struct stele_copy_records *records)
+static size_t take_batches(struct stele_fetch_entry *entry, const struct stele_copy_ticket *ticket,
+                           const struct stele_copy_log *log, const struct kafka_records *in,
+                           struct stele_copy_records *records)
 {
     size_t at = 0;
     while (in->count - at > STELE_BATCH_POS_MAGIC) {
@@ -85,6 +98,7 @@ static size_t take_batches(const struct stele_copy_ticket *ticket, const struct 
                                                  header.partition_leader_epoch, header.record_count};
         if (!stele_copy_takes(ticket, log, &offered, records))
             break;
+        note_control(entry, &header, log, records);
         at += (size_t)bytes;
     }
     return at;
@@ -146,7 +160,7 @@ int32_t stele_fetch__take(struct stele_fetch_entry *entry, const struct kafka_fe
                                            .high_watermark = in->high_watermark,
                                            .diverging = {in->diverging_epoch.epoch, in->diverging_epoch.end_offset},
                                            .records = stele_copy_records_begin(&ticket)};
-    const size_t bytes = take_batches(&ticket, &local.log, &in->records, &response.records);
+    const size_t bytes = take_batches(entry, &ticket, &local.log, &in->records, &response.records);
     if (response.records.base_offset < 0 || response.diverging.epoch >= 0)
         response.own_end = stele_mirrored_epoch_end(partition, stele_copy_parting_epoch(&ticket, &response));
     const enum stele_copy_stop was = entry->copy.stop;

@@ -36,9 +36,9 @@ const char *stele_fetch__explain_stop(const struct stele_fetch_entry *entry, str
             (long long)copy->diverged_offset, mirror, mirror);
     else if (copy->stop == STELE_COPY_TOMBSTONES_MISSED)
         (void)stele_error_set(why, STELE_OK,
-                              "the copy was behind for longer than delete.retention.ms, so the source may have removed "
-                              "tombstones or markers that it lacks; delete the local topic so that it is copied anew, "
-                              "or run `stele mirror resume %s --accept-gaps`",
+                              "nothing shows that the copy was caught up within delete.retention.ms, so the source may "
+                              "have removed tombstones or markers that it lacks; delete the local topic so that it is "
+                              "copied anew, or run `stele mirror resume %s --accept-gaps`",
                               mirror);
     else
         (void)stele_error_set(why, STELE_OK,

@@ -129,6 +129,13 @@ static inline int64_t stele_fetch__now(const struct stele_fetch_feed *feed)
     return stele_env_mono_ms(feed->shard->env);
 }
 
+/** The monotonic time of a positive Unix time, but at most now. */
+static inline int64_t stele_fetch__monotonic(const struct stele_fetch_feed *feed, int64_t wall_ms)
+{
+    const int64_t now_ms = stele_node_clock(feed->shard->node, feed->shard->env).timestamp_ms;
+    return stele_fetch__now(feed) - stele_max_i64(now_ms - wall_ms, 0);
+}
+
 /** Doubles `*backoff_ms` within the bounds, and returns it. */
 static inline int32_t stele_fetch__back_off(int32_t *backoff_ms, int32_t first_ms, int32_t max_ms)
 {

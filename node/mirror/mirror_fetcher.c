@@ -84,10 +84,9 @@ static bool is_bound_as(const struct stele_fetch_topic *topic, const struct stel
 
 static void vouch(struct stele_fetch_entry *entry, bool is_news)
 {
-    const struct stele_fetch_feed *feed = entry->topic->feed;
-    const int64_t wall_ms = stele_node_clock(feed->shard->node, feed->shard->env).timestamp_ms;
-    const int64_t at_ms = stele_fetch__now(feed) - stele_max_i64(wall_ms - entry->topic->caught_up_ms, 0);
-    if (entry->topic->caught_up_ms > 0 && stele_copy_vouched(&entry->copy, at_ms, is_news))
+    const struct stele_fetch_topic *topic = entry->topic;
+    if (topic->caught_up_ms > 0 &&
+        stele_copy_vouched(&entry->copy, stele_fetch__monotonic(topic->feed, topic->caught_up_ms), is_news))
         stele_fetch__want(entry);
 }
 

@@ -820,6 +820,7 @@ static struct test start_with_topic(uint64_t seed, const struct stele_setting_pa
     struct test test = prepare(seed);
     node_world_set(test.old->world, "transaction.state.log.num.partitions", "1");
     node_world_set(test.old->world, "log.cleaner.backoff.ms", "100");
+    node_world_set(test.new->world, "log.cleaner.backoff.ms", "100");
     (void)start(test);
     create_topic(test.old, "t", 1, settings, count);
     return test;
@@ -911,6 +912,23 @@ static void test_a_compacted_topic(void **unused)
     world_pair_free(test.pair);
 }
 
+static void test_a_compacted_topic_fails_back(void **unused)
+{
+    struct test test = start_with_topic(
+        24, PAIRS({"cleanup.policy", "compact"}, {"segment.bytes", "1024"}, {"min.cleanable.dirty.ratio", "0.01"}));
+    struct test back = {test.pair, test.new, test.old};
+    (void)unused;
+    write_keys(&test, 1);
+    begin_copy(&test);
+    expect(ACT(test.new, PROMOTE), OK, "");
+    write_keys(&back, 2);
+    expect(ACT(test.old, CREATE, .definition = OF_NEW), OK, "");
+    expect(ACT(test.old, ADOPT), OK, "");
+    world_pair_pass(test.pair, 1000);
+    assert_range(test.old, 0, 25);
+    world_pair_free(test.pair);
+}
+
 static struct stele_epoch_end epoch_end_of(struct pair_side *side, int32_t epoch)
 {
     struct stele_fetch_partition part = node_fetch_at(&topic_of(side, "t")->topic_id, 0, INT64_MAX);
@@ -998,6 +1016,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_failover_and_back),
         cmocka_unit_test(test_the_source_deletes_records),
         cmocka_unit_test(test_a_compacted_topic),
+        cmocka_unit_test(test_a_compacted_topic_fails_back),
         cmocka_unit_test(test_epochs_and_producers_across_a_promotion),
         cmocka_unit_test(test_a_throttled_copy_knows_its_lag),
         cmocka_unit_test(test_no_memory),
