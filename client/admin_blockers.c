@@ -281,6 +281,28 @@ static void check_leader(struct search *search, struct blocker *blocker)
     stele_leaders__free(&leaders);
 }
 
+/* The coordinator of a mirrored transaction is at the source, and its producer id means nothing here. */
+static void excuse_mirrored(struct search *search)
+{
+    struct stele_topic_descriptions *described = NULL;
+    for (size_t i = 0; i < search->count; i++) {
+        struct stele_txn_blocker *shown = &search->blockers[i].shown;
+        const char *const topics[] = {shown->topic, NULL};
+        if (shown->status != STELE_BLOCKER_HANGING)
+            continue;
+        if (described == NULL || described->topic_count != 1 || strcmp(described->topics[0]->name, shown->topic) != 0) {
+            stele_topic_descriptions_free(described);
+            described = NULL;
+            (void)stele_topic_describe(search->client, topics, &described);
+        }
+        if (described != NULL && described->topic_count == 1 && described->topics[0]->mirror != NULL) {
+            shown->transactional_id = NULL;
+            set_status(search, shown, STELE_BLOCKER_UNVERIFIED, "it is mirrored: the source or a promotion ends it");
+        }
+    }
+    stele_topic_descriptions_free(described);
+}
+
 static enum stele_err confirm_suspects(struct search *search, struct stele_error *error)
 {
     size_t kept = 0;
@@ -314,6 +336,7 @@ static enum stele_err run(struct search *search, struct stele_error *error)
     if (err == STELE_OK && search->count > 0) {
         ask_coordinators(search);
         stele_sort(search->blockers, search->count, sizeof(search->blockers[0]), compare_blockers);
+        excuse_mirrored(search);
         err = confirm_suspects(search, error);
     }
     const struct stele_txn_blocker **list = stele_answer_list(stele_answer_of(search->answer), search->count);

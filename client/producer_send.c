@@ -142,6 +142,7 @@ static bool is_refusal(enum stele_err err)
                                               STELE_INVALID_TIMESTAMP,
                                               STELE_INVALID_REQUEST,
                                               STELE_INVALID_RECORD,
+                                              STELE_POLICY_VIOLATION,
                                               STELE_UNSUPPORTED_FOR_MESSAGE_FORMAT,
                                               STELE_UNSUPPORTED_COMPRESSION_TYPE,
                                               STELE_UNSUPPORTED_VERSION,

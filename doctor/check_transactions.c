@@ -176,6 +176,23 @@ static void report_hanging(struct stele_survey *survey, const struct blocker *bl
                    (int)replica->partition, (long long)blocker->producer->txn_first_offset);
 }
 
+static void report_mirrored(struct stele_survey *survey, const struct blocker *blocker, const char *mirror)
+{
+    const struct stele_replica_health *replica = blocker->replica;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_TRANSACTIONS, "mirrored", severity_of(replica->blocked_ms), -1,
+                           "A transaction of the source of mirror %s has blocked %s for %s", mirror,
+                           place_of(survey, blocker), stele_rule_span(survey, replica->blocked_ms));
+    finding->weight = replica->blocked_ms;
+    stele_rule_cause(survey, finding,
+                     "Its producer, with id %lld, has not ended it at the source, or its marker is not copied yet. A "
+                     "promotion would abort it.",
+                     (long long)blocker->producer->producer_id);
+    stele_rule_subject(survey, finding, stele_rule_text(survey, "%s/%d", replica->topic, (int)replica->partition));
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "If this shows no lag, end the transaction at the source.",
+                   "mirror status %s", stele_rule_argument(survey, mirror));
+}
+
 static void report_unverified(struct stele_survey *survey, const struct blocker *oldest,
                               const struct stele_subjects *all, const char *doubt)
 {
@@ -275,7 +292,10 @@ static void check_producer(struct stele_survey *survey, struct blocker *blockers
         stele_doctor_transaction_of(facts, blockers->producer->producer_id);
     for (struct blocker *blocker = blockers; blocker < blockers + count; blocker++) {
         blocker->transaction = transaction;
-        if (is_live(blocker)) {
+        const struct stele_described_topic *topic = stele_survey_topic(survey, blocker->replica->topic);
+        if (topic != NULL && topic->mirror != NULL) {
+            report_mirrored(survey, blocker, topic->mirror);
+        } else if (is_live(blocker)) {
             oldest_live = oldest_live != NULL ? oldest_live : blocker;
             stele_subjects_add(survey, &live, blocker->replica->topic, blocker->replica->partition);
         } else if (doubt != NULL || !blocker->is_confirmed) {

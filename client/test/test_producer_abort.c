@@ -97,10 +97,26 @@ static void test_abort_gives_up_on_a_silent_node(void **state)
     stele_client_free(client);
 }
 
+static void test_a_mirrored_topic_leaves_no_doubt(void **state)
+{
+    struct producer_world *world = *state;
+    struct stele_client *client = peer_client(&world->peer, NULL);
+    struct stele_producer *producer = world_producer(world, client, NULL);
+    world->peer.produce_errs[world->peer.produce_err_count++] = STELE_POLICY_VIOLATION;
+    world_send(client, producer, 0, 0, 1);
+    assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+    assert_int_equal(world->told.failed, 1);
+    assert_false(world->told.is_in_doubt[0]);
+    stele_producer_free(producer);
+    stele_client_free(client);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_outcomes_are_exact),
                                        cmocka_unit_test_setup_teardown(test_abort_gives_up_on_a_silent_node,
+                                                                       producer_world_set_up, producer_world_tear_down),
+                                       cmocka_unit_test_setup_teardown(test_a_mirrored_topic_leaves_no_doubt,
                                                                        producer_world_set_up,
                                                                        producer_world_tear_down)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -17,6 +17,7 @@ enum { PID = 500, NODES = 3 };
 enum cause { BY_INIT, BY_COMMIT, BY_ABORT, BY_TIMEOUT, BY_OWN_INIT };
 
 struct world {
+    struct stele_described_topic topic;
     struct peer_group *group;
     struct peer *peer;
     void (*coordinate_groups)(struct peer *peer, const struct stele_request *request, struct stele_response *response);
@@ -206,6 +207,9 @@ static void coordinate(struct peer *peer, const struct stele_request *request, s
         on_offsets(&request->body.txn_offset_commit, &response->body.txn_offset_commit);
     else if (api == STELE_API_REPLICA_HEALTH)
         on_health(&response->body.replica_health);
+    else if (api == STELE_API_DESCRIBE_TOPIC)
+        response->body.describe_topic =
+            (struct stele_describe_topic_response){.topics = &world.topic, .topic_count = 1};
     else if (api == STELE_API_LIST_TRANSACTIONS)
         on_list(&response->body.list_transactions);
     else if (api == STELE_API_DESCRIBE_TRANSACTION)
@@ -792,6 +796,9 @@ static void test_only_a_transaction_that_nobody_will_end_hangs(void **state)
     expect_blocker(2, STELE_BLOCKER_HANGING, "finished");
     world.is_listed = false;
     expect_blocker(2, STELE_BLOCKER_HANGING, "no coordinator knows");
+    world.topic = (struct stele_described_topic){.name = "t", .mirror = "old"};
+    expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "it is mirrored");
+    world.topic.mirror = NULL;
     world.blocker_node = 2;
     expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "leader is changing");
     world.has_hidden = true;

@@ -533,6 +533,9 @@ static void test_a_hanging_transaction(void **state)
     sample.facts.transaction_count = 0;
     expect("c:transactions.hanging");
     assert_contains(report.findings[0]->summary, "of producer id 7");
+    sample.topics[SAMPLE_ORDERS].mirror = "old";
+    expect("i:transactions.mirrored");
+    assert_fix(0, 0, "stele mirror status old");
 }
 
 static void test_no_transaction_hangs_without_proof(void **state)
