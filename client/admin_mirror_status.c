@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { ATTEMPT_MS = 3000, PARTITIONS_MAX = 1 << 22 };
+enum { ATTEMPT_MS = 3000, FRESH_MS = 5000, PARTITIONS_MAX = 1 << 22 };
 
 static const char *state_name(enum stele_mirror_state state, enum stele_mirror_stop stop)
 {
@@ -29,7 +29,10 @@ static void make_transaction(struct stele_answer_memory *memory, const struct st
 void stele_client__mirror_partition(struct stele_answer_memory *memory, const struct stele_mirror_partition *from,
                                     struct stele_mirror_partition_status *to)
 {
-    const bool is_known = from->source_end_offset >= 0 && from->high_watermark >= 0;
+    /* An old response proves a lag, but not that there is none. */
+    const bool is_fresh = from->stop == STELE_MIRROR_RUNNING && from->contact_age_ms < FRESH_MS;
+    const bool is_known = from->source_end_offset >= 0 && from->high_watermark >= 0 &&
+                          (is_fresh || from->source_end_offset > from->high_watermark);
     *to = (struct stele_mirror_partition_status){
         .topic = stele_answer_text(memory, from->topic),
         .partition = from->partition,
@@ -43,7 +46,7 @@ void stele_client__mirror_partition(struct stele_answer_memory *memory, const st
         .source_end_offset = from->source_end_offset,
         .contact_age_ms = from->contact_age_ms,
         .lag_records = is_known ? stele_max_i64(from->source_end_offset - from->high_watermark, 0) : -1,
-        .lag_bytes = from->lag_bytes,
+        .lag_bytes = is_known ? from->lag_bytes : -1,
         .lag_ms = from->lag_ms,
         .diverged_offset = from->diverged_offset,
         .skipped_records = from->skipped_records,

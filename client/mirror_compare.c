@@ -6,7 +6,6 @@
 
 #include "base/guard.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -43,16 +42,16 @@ static const char *name_of(unsigned side)
     return side == STELE_SIDE_SOURCE ? "source" : "copy";
 }
 
-static STELE_PRINTF(3, 4) enum stele_err differ(struct pass *pass, int64_t offset, const char *format, ...)
+static enum stele_err differ_at(struct pass *pass, int64_t offset)
 {
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(pass->result->text, sizeof(pass->result->text), format, arguments);
-    va_end(arguments);
     pass->result->likeness = STELE_LOGS_DIFFER;
     pass->result->offset = offset;
     return STELE_END;
 }
+
+/* Notes a difference, with a printf format that describes it. */
+#define DIFFER(pass, offset, ...)                                                                                      \
+    ((void)snprintf((pass)->result->text, sizeof((pass)->result->text), __VA_ARGS__), differ_at(pass, offset))
 
 /* Batches */
 
@@ -85,11 +84,11 @@ static enum stele_err take_batch(struct pass *pass, struct cursor *cursor, size_
     const uint8_t *batch = cursor->range.bytes + cursor->at;
     const enum stele_err err = stele_batch_check(batch, bytes, &cursor->header);
     if (err != STELE_OK)
-        return differ(pass, cursor->next, "the %s's batch %s", name_of(cursor->side),
+        return DIFFER(pass, cursor->next, "the %s's batch %s", name_of(cursor->side),
                       err == STELE_CORRUPT_MESSAGE ? "fails its CRC" : "has an unknown format");
     if (header->base_offset < 0 || header->last_offset_delta < 0 || header->base_offset >= INT64_MAX - INT32_MAX ||
         (cursor->next > cursor->read_at && cursor->next > pass->from && header->base_offset < cursor->next))
-        return differ(pass, cursor->next, "the %s's next batch has the offset %lld", name_of(cursor->side),
+        return DIFFER(pass, cursor->next, "the %s's next batch has the offset %lld", name_of(cursor->side),
                       (long long)header->base_offset);
     cursor->at += bytes;
     if (header->record_count > 0 && last_offset(cursor) >= cursor->next && header->base_offset < until) {
@@ -115,7 +114,7 @@ static enum stele_err peek(struct pass *pass, struct cursor *cursor, int64_t unt
         else if (cursor->read_at != cursor->next)
             err = read_range(pass, cursor);
         else if (cursor->at < cursor->range.count)
-            err = differ(pass, cursor->next, "the %s's batch is incomplete", name_of(cursor->side));
+            err = DIFFER(pass, cursor->next, "the %s's batch is incomplete", name_of(cursor->side));
         else
             break;
     }
@@ -143,7 +142,7 @@ static enum stele_err check_walk(struct pass *pass, const struct cursor *cursor,
 {
     if (err == STELE_OK || err == STELE_NO_MEMORY)
         return err;
-    return differ(pass, cursor->header.base_offset, "the records of the %s's batch cannot be decoded",
+    return DIFFER(pass, cursor->header.base_offset, "the records of the %s's batch cannot be decoded",
                   name_of(cursor->side));
 }
 
@@ -197,22 +196,23 @@ static enum stele_err account(struct pass *pass, const struct walk *walk, unsign
     if ((holding & lacking) == 0 || !STELE_GUARD(356))
         return STELE_OK;
     pass->may_be_race = true;
-    return differ(pass, walk->record.offset, "the %s lacks this transaction marker, but has records of its transaction",
+    return DIFFER(pass, walk->record.offset, "the %s lacks this transaction marker, but has records of its transaction",
                   name_of(lacking));
 }
 
 static bool are_equal(const uint8_t *left, size_t left_bytes, const uint8_t *right, size_t right_bytes)
 {
-    return left_bytes == right_bytes && (left_bytes == 0 || memcmp(left, right, left_bytes) == 0);
+    if (left == NULL || right == NULL)
+        return left == right;
+    return left_bytes == right_bytes && memcmp(left, right, left_bytes) == 0;
 }
 
 /* NULL: nothing. */
 static const char *what_differs(const struct stele_record *a, const struct stele_record *b)
 {
-    if ((a->key == NULL) != (b->key == NULL) || !are_equal(a->key, (size_t)a->key_bytes, b->key, (size_t)b->key_bytes))
+    if (!are_equal(a->key, (size_t)a->key_bytes, b->key, (size_t)b->key_bytes))
         return "key differs";
-    if ((a->value == NULL) != (b->value == NULL) ||
-        !are_equal(a->value, (size_t)a->value_bytes, b->value, (size_t)b->value_bytes))
+    if (!are_equal(a->value, (size_t)a->value_bytes, b->value, (size_t)b->value_bytes))
         return "value differs";
     if (a->header_count != b->header_count || !are_equal(a->headers, a->headers_bytes, b->headers, b->headers_bytes))
         return "headers differ";
@@ -228,10 +228,10 @@ static enum stele_err compare_record(struct pass *pass, struct walk *source, str
     const struct walk *walk = in_source ? source : copy;
     const char *difference = lacking == 0 ? what_differs(&source->record, &copy->record) : NULL;
     if (difference != NULL)
-        return differ(pass, walk->record.offset, "the %s's %s",
+        return DIFFER(pass, walk->record.offset, "the %s's %s",
                       is_control(&walk->cursor->header) ? "transaction marker" : "record", difference);
     if (lacking != 0 && !pass->logs->is_compacted)
-        return differ(pass, walk->record.offset, "the %s lacks this %s, and the topic is not compacted",
+        return DIFFER(pass, walk->record.offset, "the %s lacks this %s, and the topic is not compacted",
                       name_of(lacking), is_control(&walk->cursor->header) ? "transaction marker" : "record");
     enum stele_err err = pass->logs->is_compacted ? account(pass, walk, STELE_SIDES_BOTH, lacking) : STELE_OK;
     if (err == STELE_OK && in_source)
@@ -270,7 +270,7 @@ static enum stele_err compare_headers(struct pass *pass)
         {"attributes", a->attributes & ~STELE_BATCH_DELETE_HORIZON, b->attributes & ~STELE_BATCH_DELETE_HORIZON}};
     for (size_t i = 0; i < STELE_ARRAY_LEN(fields); i++) {
         if (fields[i].source != fields[i].copy)
-            return differ(pass, stele_max_i64(stele_min_i64(a->base_offset, b->base_offset), pass->from),
+            return DIFFER(pass, stele_max_i64(stele_min_i64(a->base_offset, b->base_offset), pass->from),
                           "the batch's %s is %lld at the source and %lld in the copy", fields[i].name,
                           (long long)fields[i].source, (long long)fields[i].copy);
     }
@@ -289,7 +289,7 @@ static enum stele_err compare_batches(struct pass *pass)
     if (err == STELE_OK)
         err = compare_records(pass, source, copy);
     if (err == STELE_OK && !pass->logs->is_compacted)
-        return differ(pass, source->header.base_offset, "the batches have the same records, but not the same bytes");
+        return DIFFER(pass, source->header.base_offset, "the batches have the same records, but not the same bytes");
     return err;
 }
 
@@ -303,19 +303,14 @@ static bool is_at_promotion(const struct pass *pass)
            (int64_t)copy->header.partition_leader_epoch - source->header.partition_leader_epoch >= PROMOTION_EPOCHS;
 }
 
-static enum stele_err written_after_promotion(struct pass *pass, int64_t offset)
-{
-    return differ(pass, offset,
-                  "the source's offsets %lld to %lld are not in the copy, which was promoted without them; if they are "
-                  "new, a producer still writes to the source",
-                  (long long)offset, (long long)pass->source.range.end_offset - 1);
-}
-
 static enum stele_err compare_next(struct pass *pass)
 {
     struct cursor *source = &pass->source, *copy = &pass->copy;
-    if (is_at_promotion(pass))
-        return written_after_promotion(pass, stele_max_i64(copy->header.base_offset, pass->from));
+    if (is_at_promotion(pass)) {
+        pass->until = copy->header.base_offset;
+        source->batch = copy->batch = NULL;
+        return STELE_OK;
+    }
     const bool in_source =
         source->batch != NULL && (copy->batch == NULL || source->header.base_offset <= last_offset(copy));
     const bool in_copy =
@@ -380,7 +375,7 @@ static enum stele_err visit_older(struct pass *pass, const struct walk *walk)
                                ? -1
                                : stele_ledger_tombstone_of(&pass->ledger, &walk->record, side);
     return offset < 0 ? STELE_OK
-                      : differ(pass, offset, "the %s lacks this tombstone, and still has its key at offset %lld",
+                      : DIFFER(pass, offset, "the %s lacks this tombstone, and still has its key at offset %lld",
                                name_of(side), (long long)walk->record.offset);
 }
 
@@ -405,7 +400,7 @@ static enum stele_err settle(struct pass *pass)
     pass->may_be_race = true;
     if (entry == NULL || (err != STELE_OK && (err != STELE_END || pass->result->offset < entry->offset)))
         return err;
-    return differ(pass, entry->offset, "the %s lacks this record, and no later record or tombstone has its key%s",
+    return DIFFER(pass, entry->offset, "the %s lacks this record, and no later record or tombstone has its key%s",
                   name_of(entry->lacking),
                   entry->lacking == STELE_SIDE_SOURCE ? "; the copy may have missed its tombstone"
                   : pass->logs->is_promoted           ? "; its key may have been deleted since the promotion"
@@ -414,17 +409,32 @@ static enum stele_err settle(struct pass *pass)
 
 /* A pass */
 
+/* The source aborts its open transactions when they time out, as the promotion has done. */
+static enum stele_err visit_late(struct pass *pass, const struct walk *walk)
+{
+    struct stele_control control;
+    const bool is_marker = is_control(&walk->cursor->header) && stele_control_read(&walk->record, &control) == STELE_OK;
+    if (is_marker && control.type != STELE_CONTROL_COMMIT)
+        return STELE_OK;
+    if (is_marker)
+        return DIFFER(pass, walk->record.offset, "the source commits a transaction that the promotion has aborted");
+    return DIFFER(pass, walk->record.offset,
+                  "the copy was promoted without the source's records from here to offset %lld; if they are new, a "
+                  "producer still writes to the source",
+                  (long long)pass->source.range.end_offset - 1);
+}
+
 static enum stele_err compare_ends(struct pass *pass, int64_t source_end, int64_t copy_end)
 {
     const struct stele_compared_logs *logs = pass->logs;
-    if (!logs->is_promoted && copy_end > source_end)
-        return differ(pass, source_end, "the source ends here, but the copy continues to offset %lld",
+    if (logs->is_promoted)
+        return walk_one(pass, &pass->source, pass->until, logs->until, visit_late);
+    if (copy_end > source_end)
+        return DIFFER(pass, source_end, "the source ends here, but the copy continues to offset %lld",
                       (long long)copy_end - 1);
     if (copy_end >= logs->until)
         return STELE_OK;
-    if (logs->is_promoted)
-        return written_after_promotion(pass, copy_end);
-    (void)differ(pass, copy_end, "the copy ends here, %lld offsets behind the source",
+    (void)DIFFER(pass, copy_end, "the copy ends here, %lld offsets behind the source",
                  (long long)(logs->until - copy_end));
     pass->result->likeness = STELE_COPY_IS_BEHIND;
     return STELE_END;

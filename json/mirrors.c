@@ -17,13 +17,14 @@ static enum urgency urgency_of(const struct stele_mirror_partition_status *parti
 
 static int64_t add_known(int64_t sum, int64_t value)
 {
-    return sum < 0 || value < 0 ? -1 : sum > INT64_MAX - value ? INT64_MAX : sum + value;
+    return value < 0 ? sum : sum > INT64_MAX - value ? INT64_MAX : sum + value;
 }
 
 struct totals {
     enum urgency urgency;
     int64_t lag_records, lag_bytes, lag_ms, skipped_records, stopped_count;
-    bool has_lag; /* some partition is not promoted */
+    bool is_copying;              /* some partition is */
+    bool lacks_count, lacks_time; /* of some partition */
 };
 
 static void add_to(struct totals *totals, const struct stele_mirror_partition_status *partition)
@@ -34,18 +35,26 @@ static void add_to(struct totals *totals, const struct stele_mirror_partition_st
     totals->skipped_records = add_known(totals->skipped_records, partition->skipped_records);
     if (urgency == PROMOTED || urgency == PROMOTING)
         return;
-    totals->has_lag = true;
+    totals->is_copying = true;
+    totals->lacks_count = totals->lacks_count || partition->lag_records < 0;
+    totals->lacks_time = totals->lacks_time || partition->lag_ms < 0;
     totals->lag_records = add_known(totals->lag_records, partition->lag_records);
     totals->lag_bytes = add_known(totals->lag_bytes, partition->lag_bytes);
-    if (totals->lag_ms >= 0 && (partition->lag_ms < 0 || partition->lag_ms > totals->lag_ms))
-        totals->lag_ms = partition->lag_ms;
+    totals->lag_ms = partition->lag_ms > totals->lag_ms ? partition->lag_ms : totals->lag_ms;
+}
+
+/* A total over the partitions that know theirs is still worth showing, unless it claims that there is no lag. */
+static int64_t shown_lag(const struct totals *totals, int64_t lag, bool is_partial)
+{
+    return !totals->is_copying || (is_partial && lag == 0) ? -1 : lag;
 }
 
 static void add_totals(struct stele_document *document, cJSON *to, const struct totals *totals)
 {
-    stele_document_known(document, to, "lag_records", totals->has_lag ? totals->lag_records : -1);
-    stele_document_known(document, to, "lag_bytes", totals->has_lag ? totals->lag_bytes : -1);
-    stele_document_known(document, to, "lag_ms", totals->has_lag ? totals->lag_ms : -1);
+    stele_document_known(document, to, "lag_records", shown_lag(totals, totals->lag_records, totals->lacks_count));
+    stele_document_known(document, to, "lag_bytes",
+                         shown_lag(totals, totals->lag_bytes, totals->lacks_count || totals->lag_records > 0));
+    stele_document_known(document, to, "lag_ms", shown_lag(totals, totals->lag_ms, totals->lacks_time));
     stele_document_known(document, to, "skipped_records", totals->skipped_records);
     stele_document_number(document, to, "stopped_partitions", totals->stopped_count);
 }

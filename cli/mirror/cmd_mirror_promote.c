@@ -105,21 +105,35 @@ static void say_next_step(const struct mirror_command *command, const struct ste
             command->name, command->name);
 }
 
-static int act(struct mirror_command *command, int action, bool is_dry_run)
+static bool shows_the_same(const struct stele_mirror_outcome *plan, const struct stele_mirror_outcome *outcome)
+{
+    bool is_same =
+        plan != NULL && plan->topic_count == outcome->topic_count && plan->partition_count == outcome->partition_count;
+    for (size_t i = 0; is_same && i < outcome->partition_count; i++) {
+        const struct stele_mirror_partition_status *before = plan->partitions[i], *now = outcome->partitions[i];
+        is_same = before->end_offset == now->end_offset && before->source_end_offset == now->source_end_offset &&
+                  before->transaction_count == now->transaction_count;
+    }
+    return is_same;
+}
+
+/* `plan` is what the user has confirmed, or NULL. */
+static int carry_out(struct mirror_command *command, int action, const struct stele_mirror_outcome *plan)
 {
     struct stele_mirror_outcome *outcome = NULL;
-    const struct stele_result result = stele_mirror_act(command->client, command->name, action, command->topics,
-                                                        is_dry_run ? STELE_MIRROR_DRY_RUN : 0, &outcome);
+    const struct stele_result result =
+        stele_mirror_act(command->client, command->name, action, command->topics, 0, &outcome);
     int status = stele_mirror_command_report(command, &result, outcome);
-    const bool has_begun =
-        !is_dry_run && result.code == STELE_REQUEST_TIMED_OUT && outcome != NULL && outcome->partition_count > 0;
-    if (status == STELE_CLI_DONE || has_begun) /* a repeated command could not report the transactions any more */
-        say_outcome(command, outcome, action, !is_dry_run);
-    if (status == STELE_CLI_DONE && !is_dry_run) {
+    if (outcome == NULL)
+        return status;
+    /* After a timeout it may have begun, and a repeated command could not report the transactions any more. */
+    const bool may_have_begun = result.code == STELE_REQUEST_TIMED_OUT && outcome->partition_count > 0;
+    if ((status == STELE_CLI_DONE || may_have_begun) && !shows_the_same(plan, outcome))
+        say_outcome(command, outcome, action, true);
+    if (status == STELE_CLI_DONE)
         status = stele_mirror_command_await(command, outcome, is_closed, "the promotion");
-        stele_document_flag(&command->document, command->document.root, "finished", status == STELE_CLI_DONE);
-    }
-    if (status == STELE_CLI_DONE && !is_dry_run)
+    stele_document_flag(&command->document, command->document.root, "finished", status == STELE_CLI_DONE);
+    if (status == STELE_CLI_DONE)
         say_next_step(command, outcome, action);
     stele_mirror_outcome_free(outcome);
     return status;
@@ -128,16 +142,25 @@ static int act(struct mirror_command *command, int action, bool is_dry_run)
 static int ask_and_act(struct mirror_command *command, int action, const char *word)
 {
     const struct mirror_line *line = command->line;
-    int status = line->is_dry_run || !line->is_confirmed ? act(command, action, true) : STELE_CLI_DONE;
-    if (status == STELE_CLI_DONE && line->is_dry_run)
-        stele_mirror_command_say(command, "\nDry run: these topics can be promoted. Nothing was changed.");
-    if (status != STELE_CLI_DONE || line->is_dry_run)
-        return status;
-    if (!line->is_confirmed) {
-        stele_mirror_command_say(command, "\nThis stops copying these topics for good, and opens them for writes.");
-        status = stele_cli_confirm(command->cli, word);
+    struct stele_mirror_outcome *plan = NULL;
+    if (line->is_confirmed && !line->is_dry_run)
+        return carry_out(command, action, NULL);
+    const struct stele_result result =
+        stele_mirror_act(command->client, command->name, action, command->topics, STELE_MIRROR_DRY_RUN, &plan);
+    int status = stele_mirror_command_report(command, &result, plan);
+    if (status == STELE_CLI_DONE && plan != NULL) {
+        say_outcome(command, plan, action, false);
+        stele_mirror_command_say(command, "\n%s",
+                                 line->is_dry_run
+                                     ? "Dry run: these topics can be promoted, but none was."
+                                     : "This stops copying these topics for good, and opens them for writes.");
     }
-    return status == STELE_CLI_DONE ? act(command, action, false) : status;
+    if (status == STELE_CLI_DONE && !line->is_dry_run)
+        status = stele_cli_confirm(command->cli, word);
+    if (status == STELE_CLI_DONE && !line->is_dry_run)
+        status = carry_out(command, action, plan);
+    stele_mirror_outcome_free(plan);
+    return status;
 }
 
 static int promote(struct mirror_command *command)

@@ -199,13 +199,14 @@ const struct stele_cli_command stele_cmd_mirror_status = {
     .name = "mirror status",
     .arguments = "[MIRROR]",
     .summary = "show the state of a mirror's topics, and their lag in records, bytes and time",
-    .details = "The lag is measured against the source's last response, so it says nothing about what an unreachable "
-               "source has got since. The bytes are an estimate. The time counts from when a partition last had all of "
-               "the source's records. A lag is left out if it is not known for some partition.\n\n"
-               "A partition is copying, paused, retrying, truncating, promoting or promoted, or has no-leader or "
-               "no-report. It is stopped until you act if it is diverged, source-deleted, source-recreated, "
-               "tombstones-missed or bad-batch; 'stele doctor' gives the command. SKIPPED counts the offsets that the "
-               "source deleted before they were copied.",
+    .details =
+        "The lag in records is measured against the source's last response, and the bytes are estimated from it. "
+        "The time counts from when a partition last had all of the source's records. A lag is 0 only if that is "
+        "known for every partition, and is left out if nothing is known.\n\n"
+        "A partition is copying, paused, retrying, truncating, promoting or promoted, or has no-leader or "
+        "no-report. It is stopped until you act if it is diverged, source-deleted, source-recreated, "
+        "tombstones-missed or bad-batch; 'stele doctor' gives the command. SKIPPED counts the offsets that the "
+        "source deleted before they were copied.",
     .options = status_options,
     MIRROR_COMMAND_FIELDS,
     .run = run_status,

@@ -163,6 +163,12 @@ static void test_changes(void **state)
     assert_int_equal(script.changes, 1);
     assert_int_equal(outcome->partitions[0]->lag_records, 5);
     stele_mirror_outcome_free(outcome);
+
+    script.reports[0].source_end_offset = script.reports[1].source_end_offset = 10;
+    script.reports[0].contact_age_ms = 60000;
+    (void)stele_mirror_act(client, "m", STELE_MIRROR_DO_PROMOTE, topics, 0, &outcome);
+    assert_true(outcome->partitions[0]->lag_records == -1 && outcome->partitions[1]->lag_records == -1);
+    stele_mirror_outcome_free(outcome);
 }
 
 static void expect_states(const char *expected)

@@ -322,7 +322,13 @@ static void test_after_a_promotion(void **state)
     expect(-1, "");
     given("a b cde", "a b x", false);
     promote(2);
-    expect(2, "offsets 2 to 4 are not in the copy, which was promoted without them");
+    expect(2, "promoted without the source's records from here to offset 4");
+    given("1:a 1-", "1:a 1- x", false);
+    promote(1);
+    expect(-1, "");
+    given("1:a 2:b 1- 2+", "1:a 2:b 1- 2- x", false);
+    promote(2);
+    expect(3, "commits a transaction that the promotion has aborted");
     given("a b", "a c x", false);
     promote(2);
     expect(1, "key differs");

@@ -36,9 +36,9 @@ function mirrorsCard(mirrors) {
     table(
       mirrors,
       [
-        ['Mirror', (row) => row.name, 'name'],
+        ['Mirror', (row) => row.name],
         ['State', stateBadge],
-        ['Source', (row) => row.source, 'name'],
+        ['Source', (row) => row.source.split(',').map((address) => h('div', {}, address))],
         ['Topics', (row) => h('code', {}, row.topic_pattern), 'name'],
         ['Partitions', (row) => format.count(row.partition_count), 'number'],
         ['Groups', (row) => format.count(row.groups_copied), 'number'],
@@ -80,12 +80,8 @@ function topicsTable(mirrors, isFiltered) {
   return table(
     mirrors.flatMap(({ name, topics }) => topics.map((topic) => ({ ...topic, mirror: name }))),
     [
-      [
-        'Topic',
-        ({ name, state }) => (['pending', 'refused'].includes(state) ? name : link(name, ['topics', name])),
-        'name',
-      ],
-      ['Mirror', (row) => row.mirror, 'name'],
+      ['Topic', ({ name, state }) => (['pending', 'refused'].includes(state) ? name : link(name, ['topics', name]))],
+      ['Mirror', (row) => row.mirror],
       ['State', (row) => [stateBadge(row), row.message && h('span.muted', {}, ` ${row.message}`)], 'name'],
       ['Partitions', (row) => format.count(row.partition_count), 'number'],
       ...LAG_COLUMNS,
