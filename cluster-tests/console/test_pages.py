@@ -207,6 +207,36 @@ def transactions(cluster: Cluster, page: Browser) -> None:
     page.see("includes the records of aborted and open transactions")
 
 
+def mirrors(cluster: Cluster, page: Browser) -> None:
+    page.open(cluster[1], "mirrors")
+    page.see("There are no mirrors")
+    pattern = f"copied|gone|paid|{MARKUP}"
+    with Cluster(cluster.programs, 1) as source:
+        source.start()
+        for topic in ["copied", "gone", "paid"]:
+            source.stele("topic", "create", topic)
+        source.stele("produce", "copied", stdin="a\nb\n")
+        cluster.stele("mirror", "create", "old", "--from", source.bootstrap, "--topics", "copied|gone")
+        cluster.stele("mirror", "alter", "old", "--topics", pattern)
+        page.column("Mirrored topics", 0, ["copied", "gone", "paid"])
+        page.column("Mirrors", 3, [pattern])
+        page.column("Mirrors", 6, ["0"])
+        assert page.rows("Mirrored topics")[2][2].startswith("Refused ")
+        assert_markup_stayed_text(page)
+        cluster.stele("mirror", "pause", "old")
+        assert cluster.json("mirror", "list")["mirrors"][0]["paused"]
+        cluster.stele("mirror", "resume", "old")
+        source.stele("topic", "delete", "gone")
+        page.column("Partitions that need attention", 1, ["Source deleted"])
+        page.column("Mirrors", 1, ["Stopped"])
+        page.click("Show the fixes")
+        page.see("Mirror old has stopped in 1 partition: the source has deleted the topic", ".finding")
+        cluster.stele("mirror", "pause", "old")
+    for topic in ["copied", "gone"]:
+        cluster.stele("topic", "delete", topic)
+    cluster.stele("mirror", "delete", "old")
+
+
 def outages(cluster: Cluster, page: Browser) -> None:
     page.open(cluster[1])
     page.see("3 of 3")
@@ -236,8 +266,15 @@ def outages(cluster: Cluster, page: Browser) -> None:
 
 def pages(cluster: Cluster) -> None:
     with browser(cluster) as page:
-        for part in [lists, records, search, groups_and_segments, charts, transactions, outages]:
+        for part in [lists, records, search, groups_and_segments, charts, transactions, mirrors, outages]:
             part(cluster, page)
 
 
-run_test(pages, settings={"offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 1})
+run_test(
+    pages,
+    settings={
+        "offsets.topic.num.partitions": 3,
+        "transaction.state.log.num.partitions": 1,
+        "mirror.poll.interval.ms": 200,
+    },
+)
