@@ -50,6 +50,12 @@ configs() { # what feature level 6 stores
     "$bin/stele" config describe --topic many | grep -oE 'min.cleanable.dirty.ratio +[^ ]+' | tr -s ' '
     "$bin/stele" cluster status -o json | python3 -c 'import json, sys; print("cordoned", [n["node"] for n in json.load(sys.stdin)["nodes"] if n.get("cordoned")])'
 }
+mirrors() { # the definitions, and the state of each topic
+    "$bin/stele" mirror status old -o json | python3 -c '
+import json, sys
+for m in json.load(sys.stdin)["mirrors"]:
+    print(m["name"], m["source"], m["source_cluster_id"], m["state"], [(t["name"], t["state"]) for t in m["topics"]])'
+}
 transactions() { # the committed records, and every transactional id with its producer id
     "$bin/stele" consume ledger --isolation-level read_committed --from beginning --to end -f '%o %s\n'
     "$bin/stele" txn list --all -o json | grep -oE '"(transactional_id|producer_id)": ?[^,}]*'

@@ -18,6 +18,7 @@ expected() { # STATE
     security >"$work/expected/$1/security"
     configs >"$work/expected/$1/configs"
     transactions >"$work/expected/$1/transactions"
+    mirrors >"$work/expected/$1/mirrors"
 }
 # ACLs, SCRAM verifiers and quotas, and the removal of one of each.
 secure() {
@@ -93,6 +94,29 @@ trim() {
     "$bin/stele" topic trim trimmed/0 --before 2500 >/dev/null
 }
 
+# A paused mirror with a topic that it copies, a promoted one, and a promoted one that is deleted.
+mirror() {
+    local own=$STELE_BOOTSTRAP topic deadline=$((SECONDS + 60))
+    start_with "$(mktemp -d -p "$work")" --listen 127.61.7.4:27091
+    wait_ready
+    for topic in copied promoted retired; do
+        "$bin/stele" topic create $topic -p 2 --config retention.ms=-1
+        seq 1 100 | "$bin/stele" produce $topic
+    done
+    "$bin/stele" consume copied --group moved --count 10 >/dev/null
+    STELE_BOOTSTRAP=$own
+    "$bin/stele" mirror create old --from 127.61.7.4:27091 --topics '.*' >/dev/null
+    until "$bin/stele" mirror promote old --dry-run >/dev/null; do
+        [ $SECONDS -lt $deadline ] || { echo "the mirror did not catch up" >&2 && exit 1; }
+    done
+    "$bin/stele" mirror promote old --topics promoted,retired --yes >/dev/null
+    seq 101 110 | "$bin/stele" produce promoted
+    "$bin/stele" topic delete retired
+    "$bin/stele" mirror pause old >/dev/null
+    kill -TERM "${nodes[-1]}" && wait "${nodes[-1]}"
+    unset 'nodes[-1]'
+}
+
 start "$work/clean"
 for codec in none gzip snappy lz4 zstd; do
     "$bin/stele" topic create "codec-$codec" --config segment.bytes=20000
@@ -106,6 +130,7 @@ secure
 compact_and_commit
 mix_groups
 transact
+mirror
 expected clean
 stop -TERM
 cp -a "$work/clean" "$work/crashed"
@@ -130,6 +155,7 @@ secure
 compact_and_commit
 mix_groups
 transact
+mirror
 "$bin/stele" node cordon 1
 expected cluster-clean
 kill -TERM "${nodes[2]}" && wait "${nodes[2]}" # the quorum records the last leader of this node's single replica

@@ -30,6 +30,7 @@ for golden in "$root"/cluster-tests/golden/v*.tar.zst; do
         [ ! -f "$expected/security" ] || security | cmp - "$expected/security" || die "$version/$state: ACLs, users and quotas"
         [ ! -f "$expected/configs" ] || configs | cmp - "$expected/configs" || die "$version/$state: configs and cordons"
         [ ! -f "$expected/transactions" ] || transactions | cmp - "$expected/transactions" || die "$version/$state: transactions"
+        [ ! -f "$expected/mirrors" ] || mirrors | cmp - "$expected/mirrors" || die "$version/$state: mirrors"
         echo more | "$bin/stele" produce many || die "$version/$state: produce"
         stop -TERM
         [ "$failed" = 0 ] || die "$version/$state: $failed nodes failed as they stopped"

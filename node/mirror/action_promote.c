@@ -120,10 +120,11 @@ static void list_partitions(struct stele_mirror_action_run *run)
             stele_name_list_add(&open, run->partitions[i].topic, run->partitions[i].partition);
     }
     if (open.count > 0)
-        stele_action_warn(run, stele_mirror_task_text(&run->task,
-                                                      "the source's open transactions in %s are aborted, even one "
-                                                      "whose commit was acknowledged before its markers were written",
-                                                      stele_name_list_text(&run->task, &open)));
+        stele_action_warn(run,
+                          stele_mirror_task_text(&run->task,
+                                                 "a promotion aborts the source's open transactions in %s, even one "
+                                                 "whose commit was acknowledged before its markers were written",
+                                                 stele_name_list_text(&run->task, &open)));
 }
 
 /* Failover. */
@@ -204,7 +205,7 @@ static void compare_ends(struct stele_mirror_action_run *run)
     struct stele_mirror_task *task = &run->task;
     struct stele_name_list stopped = {.count = 0}, growing = stopped, lagging = stopped, ahead = stopped,
                            waiting = stopped;
-    const char *stop_cause = "", *wait_cause = "";
+    const char *stop_cause = "", *wait_cause = "its leader has not reached the source yet; repeat the command";
     int64_t lag = 0;
     for (struct stele_mirror_partition *at = run->partitions; at < run->partitions + run->partition_count; at++) {
         const int64_t end = source_end(task->survey, at);
@@ -216,8 +217,8 @@ static void compare_ends(struct stele_mirror_action_run *run)
             stele_name_list_add(&stopped, at->topic, at->partition);
         } else if (STELE_GUARD(344) && end != source_end(run->first_survey, at)) {
             stele_name_list_add(&growing, at->topic, at->partition);
-        } else if (at->stop != STELE_MIRROR_RUNNING || end < 0) {
-            wait_cause = waiting.count == 0 ? at->message : wait_cause;
+        } else if (at->stop != STELE_MIRROR_RUNNING || at->contact_age_ms < 0 || end < 0) {
+            wait_cause = waiting.count == 0 && at->message[0] != 0 ? at->message : wait_cause;
             stele_name_list_add(&waiting, at->topic, at->partition);
         } else if (STELE_GUARD(345) && at->high_watermark < end) {
             lag += stele_min_i64(end - stele_max_i64(at->high_watermark, 0), INT64_MAX - lag);

@@ -77,10 +77,8 @@ static enum stele_err check_pattern(struct stele_mem *mem, const char *text, con
     stele_pattern_free(pattern);
     if (err == STELE_OK)
         return STELE_OK;
-    return stele_error_set(error, err,
-                           "the pattern of %s is not valid: %.300s. It is a regular expression for whole names, such "
-                           "as 'orders|clicks-.*'",
-                           what, reason.text);
+    return stele_error_set(error, err, "%s: %.300s. Write a pattern for whole names, such as 'orders|clicks-.*'", what,
+                           reason.text);
 }
 
 enum stele_err stele_mirror_definition_check(struct stele_mem *mem, const struct stele_mirror_definition *definition,

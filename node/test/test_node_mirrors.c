@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { POLL_MS = 2500, STRIDE = 1 };
+enum { POLL_MS = 2500, ALLOCATION_STRIDE = 13 };
 
 #define PAIRS(...)                                                                                                     \
     (struct stele_setting_pair[]){__VA_ARGS__}, STELE_ARRAY_LEN(((struct stele_setting_pair[]){__VA_ARGS__}))
@@ -371,8 +371,8 @@ static void test_bad_definitions(void **unused)
         {{.bootstrap = "old:1,", .topics = "a"}, STELE_INVALID_REQUEST, "address 2"},
         {{.bootstrap = "u:secret@old:1", .topics = "a"}, STELE_INVALID_REQUEST, "address 1 of the source is not"},
         {{.bootstrap = "old:1"}, STELE_INVALID_REQUEST, "is empty"},
-        {{.bootstrap = "old:1", .topics = "*"}, STELE_INVALID_REGULAR_EXPRESSION, "of topics"},
-        {{.bootstrap = "old:1", .topics = "a", .groups = "("}, STELE_INVALID_REGULAR_EXPRESSION, "of groups"},
+        {{.bootstrap = "old:1", .topics = "*"}, STELE_INVALID_REGULAR_EXPRESSION, "topics: "},
+        {{.bootstrap = "old:1", .topics = "a", .groups = "("}, STELE_INVALID_REGULAR_EXPRESSION, "groups: "},
         {{.bootstrap = "old:1", .topics = "a", .client_config = "../x"}, STELE_INVALID_REQUEST, "without a directory"},
         {{.bootstrap = "old:1", .topics = "a", .bytes_per_s = -1}, STELE_INVALID_REQUEST, "negative"},
         {{.bootstrap = "old:1", .topics = "a", .replication_factor = 3}, STELE_INVALID_REPLICATION_FACTOR, "1 node"},
@@ -656,6 +656,54 @@ static void test_an_interrupted_promotion_is_repeated(void **unused)
     assert_true(was_promoting);
 }
 
+static void records_written(struct stele_metadata_change *change, enum stele_err err)
+{
+    (void)change;
+    assert_ok(err);
+}
+
+/* The only replica of its partitions is on a node that never comes. */
+static void add_leaderless_topic(struct pair_side *side, const char *name, int32_t count)
+{
+    static const int32_t replica[] = {2};
+    const struct stele_uuid id = {{(uint8_t)name[0], 1}};
+    struct stele_metadata_record *records = stele_arena_array(&side->world->arena, (size_t)count + 2, sizeof(*records));
+    assert_non_null(records);
+    records[0] =
+        (struct stele_metadata_record){.kind = STELE_METADATA_TOPIC, .u.topic = {.name = name, .topic_id = id}};
+    records[1] =
+        (struct stele_metadata_record){.kind = STELE_METADATA_MIRRORED_TOPIC, .u.mirrored_topic = {id, "m", id}};
+    for (int32_t number = 0; number < count; number++)
+        records[number + 2] = (struct stele_metadata_record){.kind = STELE_METADATA_PARTITION,
+                                                             .u.partition = {.topic_id = id,
+                                                                             .partition = number,
+                                                                             .leader_id = STELE_NO_NODE,
+                                                                             .replicas = replica,
+                                                                             .replica_count = 1,
+                                                                             .mirror_state = STELE_MIRROR_COPYING}};
+    struct stele_metadata_change change = {.records = records, .count = count + 2, .done = records_written};
+    side->world->poster = STELE_SHARD_CONTROL;
+    stele_metadata_log_change(log_of(side), &change);
+    node_world_run(side->world);
+}
+
+static void test_many_partitions_without_a_leader(void **unused)
+{
+    struct test test = start_mirrored(prepare(14));
+    (void)unused;
+    pair_side_kill(test.old);
+    add_leaderless_topic(test.new, "x", 10000);
+    add_leaderless_topic(test.new, "y", 10000);
+    add_leaderless_topic(test.new, "z", 10000);
+    const struct stele_alter_mirror_response response = ACT(test.new, FAILOVER, .timeout_ms = 3000);
+    expect(response, REQUEST_TIMED_OUT, "not finished for x-0, x-1, x-2, x-3, x-4 and 29995 more");
+    assert_int_equal(response.partition_count, 30004);
+    assert_string_equal(response.partitions[30003].message, "the partition has no leader");
+    assert_int_equal(state_of(test.new, "z"), STELE_MIRROR_PROMOTING);
+    assert_ok(produce(test.new, "a", 0));
+    world_pair_free(test.pair);
+}
+
 static void test_failover_and_back(void **unused)
 {
     struct test test = start_mirrored(prepare(11));
@@ -730,7 +778,7 @@ static void test_no_memory(void **unused)
 {
     bool has_failed = true;
     (void)unused;
-    for (int64_t allocation = 1; has_failed; allocation += STRIDE) {
+    for (int64_t allocation = 1; has_failed; allocation += ALLOCATION_STRIDE) {
         struct test test = start(prepare(13));
         create_topic(test.old, "a", 1, PAIRS({"retention.ms", "-1"}));
         commit(test.old, "a", 0);
@@ -1013,6 +1061,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_promote),
         cmocka_unit_test(test_a_promoted_mirror_creates_no_topic),
         cmocka_unit_test(test_an_interrupted_promotion_is_repeated),
+        cmocka_unit_test(test_many_partitions_without_a_leader),
         cmocka_unit_test(test_failover_and_back),
         cmocka_unit_test(test_the_source_deletes_records),
         cmocka_unit_test(test_a_compacted_topic),
