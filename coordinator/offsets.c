@@ -239,7 +239,8 @@ static enum stele_err admit_commit(struct stele_groups *groups, const struct coo
         return stele_coord_admit_member(groups, group, request, error);
     if (group == NULL)
         return stele_coord_check_room(groups, request->group_id, error);
-    if (is_empty || !STELE_GUARD(56))
+    /* Members may read other topics, or be left from before a fail-back. takes_mirrored protects what they commit. */
+    if (is_empty || request->is_mirrored || !STELE_GUARD(56))
         return STELE_OK;
     return stele_error_set(error, STELE_UNKNOWN_MEMBER_ID,
                            "group %s has active members (%zu), so only they can commit its offsets; stop the consumers "

@@ -657,7 +657,13 @@ static void test_a_mirror_replaces_only_offsets_from_before_its_period(void **st
         assert_int_equal(copy_offset(machine, "g", 40), STELE_OK);
     }
 
-    commit(machine, "g", "t", 45);
+    struct consumer member = consumer_of("a", "t");
+    consumers_settle(machine, &member, 1);
+    assert_int_equal(copy_offset(machine, "g", 41), STELE_OK);
+    assert_ok(machine_commit(machine, "g", "a", 1, at("t", 0, 45)).err);
+    assert_int_equal(copy_offset(machine, "g", 60), STELE_POLICY_VIOLATION);
+    machine_advance(machine, 2 * (int64_t)SESSION_MS);
+    assert_int_equal(machine_describe(machine, "g").member_count, 0);
     machine_reload(machine, NULL);
     assert_int_equal(copy_offset(machine, "g", 60), STELE_POLICY_VIOLATION);
     assert_int_equal(machine_offset(machine, "g", "t", 0), 45);

@@ -133,7 +133,7 @@ static void fetched(struct stele_source_call *source_call, const struct stele_er
         .end_offset = partition != NULL ? partition->high_watermark : -1};
     if (partition == NULL || partition->error_code != 0) {
         response->err = stele_source_explain(reading->source, STELE_SOURCE_FETCH,
-                                             partition != NULL ? partition->error_code : body->error_code,
+                                             (int16_t)(partition != NULL ? partition->error_code : body->error_code),
                                              call->request.body.fetch_mirror_source.topic, &reading->error);
     } else if (whole_batch_bytes(&partition->records) > 0) {
         call->pieces = stele_arena_alloc(&call->arena, sizeof(*call->pieces));

@@ -149,7 +149,7 @@ static void described(struct stele_source_call *call, const struct stele_error *
                       const struct stele_source_reply *reply)
 {
     struct stele_acl_work *work = STELE_CONTAINER_OF(call, struct stele_acl_work, call);
-    const int16_t code = error == NULL ? reply->response->describe_acls.error_code : 0;
+    const int16_t code = (int16_t)(error == NULL ? reply->response->describe_acls.error_code : 0);
     if (error != NULL)
         work->error = *error;
     else if (code != 0 && code != STELE_SECURITY_DISABLED) /* a source without an authorizer has no ACLs */

@@ -16,8 +16,8 @@ static void set_error(struct stele_mirror_commit *commit, enum stele_err err, co
 
 static void take_response(struct stele_mirror_commit *commit, const struct stele_offset_commit_response *response)
 {
-    commit->outcome = response->err == STELE_UNKNOWN_MEMBER_ID ? STELE_COMMIT_IN_USE : STELE_COMMIT_COPIED;
-    if (response->err != STELE_OK && response->err != STELE_UNKNOWN_MEMBER_ID)
+    commit->outcome = STELE_COMMIT_COPIED;
+    if (response->err != STELE_OK)
         set_error(commit, response->err, response->message);
     for (size_t i = 0; i < response->result_count && commit->outcome < STELE_COMMIT_RETRY; i++) {
         const enum stele_err err = response->results[i].err;

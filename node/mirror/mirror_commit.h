@@ -8,7 +8,7 @@
 enum stele_commit_outcome {
     STELE_COMMIT_COPIED,
     STELE_COMMIT_MOVED,  /* a client of this cluster has committed for some partitions; the others are copied */
-    STELE_COMMIT_IN_USE, /* the group has members or an open transaction here now */
+    STELE_COMMIT_IN_USE, /* an open transaction has offsets for some partitions; the others are copied */
     STELE_COMMIT_RETRY,
     STELE_COMMIT_FAILED,
 };

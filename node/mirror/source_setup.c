@@ -188,7 +188,7 @@ static void take_token(struct stele_source_connection *connection, const struct 
     login->challenge.count = body->auth_bytes.count;
     if (body->auth_bytes.count > 0)
         memcpy(login->challenge.bytes, body->auth_bytes.at, body->auth_bytes.count);
-    if (stele_sasl_is_scram(login->credentials.mechanism) && !login->client.has_sent_proof) {
+    if (login->credentials.mechanism != STELE_SASL_PLAIN && !login->client.has_sent_proof) {
         step->kind = STELE_SOURCE_STEP_DERIVE;
         return;
     }

@@ -60,8 +60,8 @@ static enum stele_err connect_to(struct stele_net *net, const struct stele_sourc
 static void list_versions(const struct fake_source *fake, struct kafka_api_versions_response *out)
 {
     assert_true(KAFKA_ARRAY(&fake->world->arena, out->api_keys, SASL_AUTHENTICATE + 1));
-    for (int16_t key = 0; key <= SASL_AUTHENTICATE; key++) {
-        out->api_keys[key].api_key = key;
+    for (int key = 0; key <= SASL_AUTHENTICATE; key++) {
+        out->api_keys[key].api_key = (int16_t)key;
         out->api_keys[key].max_version = 12;
     }
     out->api_keys[STELE_SOURCE_FETCH].max_version = fake->fetch_version_max;
