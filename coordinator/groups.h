@@ -201,9 +201,10 @@ STELE_MUST_CHECK enum stele_err stele_groups_loaded(struct stele_groups *groups,
 STELE_MUST_CHECK enum stele_err stele_groups_heartbeat(struct stele_groups *groups, struct stele_group_step *step,
                                                        const struct stele_group_heartbeat_request *request,
                                                        struct stele_group_heartbeat_response *out_response);
-/** With `is_mirrored`, the group may have members, and an unchanged offset is written again only after a quarter of its retention.
- * More errors of a partition then: POLICY_VIOLATION (a client has committed its offset since it became mirrored),
- * UNSTABLE_OFFSET_COMMIT (an open transaction may do so), OPERATION_NOT_ATTEMPTED (the partition does not copy). */
+/** With `is_mirrored`, the group may have members, and an unchanged offset is written again only after a quarter of its
+ * retention. More errors of a partition then: POLICY_VIOLATION (a client has committed its offset since it became
+ * mirrored), UNSTABLE_OFFSET_COMMIT (an open transaction may do so), OPERATION_NOT_ATTEMPTED (the partition does not
+ * copy). */
 STELE_MUST_CHECK enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_group_step *step,
                                                     const struct stele_offset_commit_request *request,
                                                     struct stele_offset_commit_response *out_response);

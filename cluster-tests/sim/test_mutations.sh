@@ -258,6 +258,7 @@ table='
 311 group_offsets     1    quick
 312 group_offsets     1    quick
 313 group_offsets     1    quick
+314 node_mirrors      1    quick
 245 partition_txn     1    quick
 246 partition_txn     1    quick
 247 partition_txn     1    quick

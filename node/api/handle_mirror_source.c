@@ -47,7 +47,12 @@ static void fail(struct reading *reading, const struct stele_error *error)
 {
     struct stele_server_call *call = reading->call;
     reading->error = *error;
-    stele_response_set_error(&call->response, call->request.header.api, reading->error.err, reading->error.text);
+    if (call->request.header.api == STELE_API_FETCH_MIRROR_SOURCE)
+        call->response.body.fetch_mirror_source = (struct stele_fetch_mirror_source_response){
+            .err = error->err, .message = reading->error.text, .start_offset = -1, .end_offset = -1};
+    else
+        call->response.body.describe_mirror_source =
+            (struct stele_describe_mirror_source_response){.err = error->err, .message = reading->error.text};
     stele_server_call_done(call);
 }
 

@@ -7,6 +7,7 @@
 #include "node/test/keyed_log.h"
 #include "node/test/node_world_kafka.h"
 #include "node/test/world_pair.h"
+#include "proto/acl.h"
 #include "storage/log/log_compaction.h"
 
 #include <stdlib.h>
@@ -1037,6 +1038,160 @@ static void test_a_throttled_copy_knows_its_lag(void **unused)
     world_pair_free(test.pair);
 }
 
+/* Group offsets and ACLs. */
+
+static int64_t offsets_written(struct pair_side *side)
+{
+    int64_t sum = 0;
+    for (int32_t i = 0; i < topic_of(side, STELE_OFFSETS_TOPIC_NAME)->partition_count; i++)
+        sum += end_of(side, STELE_OFFSETS_TOPIC_NAME, i);
+    return sum;
+}
+
+static void test_offsets_are_clamped_and_written_once(void **unused)
+{
+    struct test test = start_mirrored(prepare(20));
+    (void)unused;
+    commit(test.old, "a", 5);
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(committed(test.new), 3);
+    for (int i = 0; i < 4; i++)
+        assert_ok(produce(test.old, "a", 0));
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(committed(test.new), 5);
+    const int64_t written = offsets_written(test.new);
+    pair_side_kill(test.new);
+    pair_side_start(test.new);
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(describe(test.new).groups_copied, 1);
+    assert_int_equal(offsets_written(test.new), written);
+
+    const struct stele_describe_mirror_source_response source =
+        pair_side_ask(test.new, (struct stele_request){.header.api = STELE_API_DESCRIBE_MIRROR_SOURCE,
+                                                       .body.describe_mirror_source = {.name = "m", ONLY("a")}})
+            .body.describe_mirror_source;
+    assert_true(source.partition_count == 2 && source.partitions[0].end_offset == 7 && source.offset_count == 1);
+    assert_int_equal(source.offsets[0].offset, 5);
+
+    delete_topic(test.old, "a");
+    create_topic(test.old, "a", 2, NULL, 0);
+    commit(test.old, "a", 0);
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(committed(test.new), 5);
+    assert_int_equal(pair_side_ask(test.new, (struct stele_request){.header.api = STELE_API_FETCH_MIRROR_SOURCE,
+                                                                    .body.fetch_mirror_source = {"m", "a", 0, 0, 1}})
+                         .body.fetch_mirror_source.err,
+                     STELE_INCONSISTENT_TOPIC_ID);
+    world_pair_free(test.pair);
+}
+
+static void test_local_offsets_stay_until_the_next_adoption(void **unused)
+{
+    struct test test = start_mirrored(prepare(21));
+    (void)unused;
+    commit(test.new, "a", 1);
+    commit(test.old, "a", 3);
+    pair_side_kill(test.new);
+    pair_side_start(test.new);
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(describe(test.new).groups_skipped, 1);
+    expect(ACT(test.new, PROMOTE), OK, "");
+    assert_int_equal(committed(test.new), 1);
+
+    expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
+    world_pair_pass(test.pair, POLL_MS);
+    expect(ACT(test.old, PROMOTE), OK, "");
+    assert_int_equal(committed(test.old), 1);
+
+    commit(test.old, "a", 2);
+    expect(ACT(test.new, DELETE), OK, "");
+    expect(ACT(test.new, ADOPT, .definition = OF_OLD), OK, "");
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(committed(test.new), 2);
+    world_pair_free(test.pair);
+}
+
+static struct test prepare_with_acls(uint64_t seed)
+{
+    struct test test = prepare(seed);
+    for (int i = 0; i < PAIR_SIDES; i++) {
+        struct node_world *world = test.pair->sides[i].world;
+        node_world_set(world, "authorizer.class.name", STELE_AUTHORIZER_CLASS);
+        node_world_set(world, "super.users", "User:ANONYMOUS");
+        node_world_set(world, "offsets.topic.num.partitions", "2");
+    }
+    return test;
+}
+
+static void add_acl(struct pair_side *side, const char *principal)
+{
+    const struct stele_acl_binding acl = {
+        STELE_RESOURCE_TOPIC, "a", STELE_PATTERN_PREFIXED, principal, "*", STELE_OPERATION_READ, STELE_PERMISSION_DENY};
+    assert_ok(
+        pair_side_ask(side, (struct stele_request){.header.api = STELE_API_CREATE_ACLS, .body.create_acls = {&acl, 1}})
+            .body.create_acls.err);
+}
+
+static struct stele_alter_mirror_request alter_acls(bool copies_acls)
+{
+    static const char *const changed[] = {"copies_acls"};
+    return (struct stele_alter_mirror_request){.action = STELE_MIRROR_ALTER,
+                                               .definition = {.copies_acls = copies_acls},
+                                               .changed = changed,
+                                               .changed_count = 1};
+}
+
+static void test_acls_are_added_on_request(void **unused)
+{
+    struct test test = start_mirrored(prepare_with_acls(22));
+    const struct stele_security_table *acls = &log_of(test.new)->image.security.tables.acls;
+    (void)unused;
+    add_acl(test.old, "User:both");
+    add_acl(test.old, "User:old");
+    add_acl(test.new, "User:both");
+    add_acl(test.new, "User:new");
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(acls->count, 2);
+    expect(act(test.new, alter_acls(true)), OK, "");
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(acls->count, 3);
+    assert_int_equal(
+        stele_acl_compare(&acls->entries[2]->acl, &log_of(test.old)->image.security.tables.acls.entries[1]->acl), 0);
+    const int64_t offset = log_of(test.new)->applied_offset;
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(log_of(test.new)->applied_offset, offset);
+    world_pair_free(test.pair);
+}
+
+/* The worlds check that nothing leaks. Each ending hits the first copy, with its turns and its commit, at another step.
+ */
+static void test_a_copy_of_offsets_and_acls_ends_at_any_step(void **unused)
+{
+    bool is_copied = false;
+    (void)unused;
+    for (int steps = 0; !is_copied; steps += 17) {
+        struct test test = start_mirrored(prepare_with_acls(23));
+        commit(test.old, "a", 2);
+        add_acl(test.old, "User:old");
+        expect(act(test.new, alter_acls(true)), OK, "");
+        for (int i = 0; i < steps; i++) {
+            if (!world_pair_step(test.pair))
+                (void)world_pair_advance(test.pair, 1000);
+        }
+        is_copied = log_of(test.new)->image.security.tables.acls.count > 0;
+        if (steps % 3 == 0) {
+            expect(act(test.new, alter_acls(true)), OK, "");
+            expect(ACT(test.new, PROMOTE), OK, "");
+        } else {
+            (steps % 3 == 1 ? pair_side_kill : pair_side_stop)(test.new);
+            pair_side_start(test.new);
+            world_pair_pass(test.pair, POLL_MS);
+        }
+        assert_int_equal(committed(test.new), 2);
+        world_pair_free(test.pair);
+    }
+}
+
 int main(int argc, char **argv)
 {
 #ifdef STELE_MUTATIONS
@@ -1068,6 +1223,10 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_compacted_topic_fails_back),
         cmocka_unit_test(test_epochs_and_producers_across_a_promotion),
         cmocka_unit_test(test_a_throttled_copy_knows_its_lag),
+        cmocka_unit_test(test_offsets_are_clamped_and_written_once),
+        cmocka_unit_test(test_local_offsets_stay_until_the_next_adoption),
+        cmocka_unit_test(test_acls_are_added_on_request),
+        cmocka_unit_test(test_a_copy_of_offsets_and_acls_ends_at_any_step),
         cmocka_unit_test(test_no_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
