@@ -8,6 +8,7 @@
 #include "node/coordinator/txn_service.h"
 #include "node/mirror/mirror_fetcher.h"
 #include "node/mirror/mirror_progress.h"
+#include "node/mirror/orphan.h"
 #include "node/mirror/source.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
@@ -638,6 +639,7 @@ void stele_controller_left(struct stele_broker *broker)
     look_at_mirrors(control);
     stele_sources_stop(control->shard);
     stele_mirror_progress_stop(control->shard);
+    stele_orphans_stop(control->shard);
     stele_peer_client_stop(control->shard);
     stele_timer_cancel(control->shard->wheel, &control->broker.settings_timer);
     control->stopping_shards = node->shard_count - 1;

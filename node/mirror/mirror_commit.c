@@ -68,6 +68,7 @@ static void ended_here(struct stele_coordinator_request *request)
 static void ended_there(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
 {
     struct stele_mirror_commit *commit = STELE_CONTAINER_OF(call, struct stele_mirror_commit, call);
+    commit->link = NULL;
     if (err != STELE_OK)
         set_error(commit, err, NULL);
     else
@@ -80,9 +81,13 @@ static enum stele_err send_there(struct stele_mirror_commit *commit, int32_t nod
     struct stele_request request = {.header.api = STELE_API_OFFSET_COMMIT, .body.offset_commit = body_of(commit)};
     if (node_id == STELE_NO_NODE)
         return STELE_COORDINATOR_NOT_AVAILABLE;
+    if (commit->home->node->phase >= STELE_PHASE_STOPPING)
+        return STELE_CANCELLED;
     struct stele_link *link = stele_peer_lane_link(commit->home, STELE_LANE_MIRROR, node_id);
     commit->call = (struct stele_call){.done = ended_there};
-    return link != NULL ? stele_link_call(link, &commit->call, &request, NULL) : STELE_NO_MEMORY;
+    const enum stele_err err = link != NULL ? stele_link_call(link, &commit->call, &request, NULL) : STELE_NO_MEMORY;
+    commit->link = err == STELE_OK ? link : NULL;
+    return err;
 }
 
 void stele_mirror_commit_send(struct stele_mirror_commit *commit)
@@ -112,4 +117,12 @@ void stele_mirror_commit_send(struct stele_mirror_commit *commit)
         set_error(commit, err, error.text);
         commit->done(commit);
     }
+}
+
+void stele_mirror_commit_stop(struct stele_mirror_commit *commit)
+{
+    if (commit->link == NULL)
+        return;
+    stele_link_cancel(commit->link, &commit->call);
+    ended_there(&commit->call, STELE_CANCELLED, NULL);
 }

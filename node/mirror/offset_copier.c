@@ -105,6 +105,8 @@ static void pending_ended(struct round *round)
 static void free_round(struct stele_orphan *orphan)
 {
     struct round *round = STELE_CONTAINER_OF(orphan, struct round, orphan);
+    if (round->copier != NULL)
+        round->copier->round = NULL;
     stele_list_remove(&orphan->link);
     stele_timer_cancel(round->shard->wheel, &round->timer);
     stele_active_drop(&round->make.own_turn);
@@ -115,6 +117,15 @@ static void free_round(struct stele_orphan *orphan)
     stele_arena_deinit(&round->arena);
     stele_mem_free(mem_of(round), round->active_groups);
     stele_mem_free(mem_of(round), round);
+}
+
+static void stop_round(struct stele_orphan *orphan)
+{
+    struct round *round = STELE_CONTAINER_OF(orphan, struct round, orphan);
+    round->retries = RETRIES_MAX;
+    stele_lag_client_stop(&round->lag);
+    for (size_t i = 0; i < round->copy_count; i++)
+        stele_mirror_commit_stop(&round->copies[i].commit);
 }
 
 /* What is remembered. */
@@ -492,6 +503,7 @@ static void take_step(struct stele_timer *timer)
         break;
     case STEP_END:
         round->copier->round = NULL;
+        round->copier = NULL;
         round->copy.done(round->copy.arg, &round->result);
         free_round(&round->orphan);
         break;
@@ -505,11 +517,11 @@ enum stele_err stele_offset_copier_begin(struct stele_offset_copier *copier, con
     struct round *round = stele_mem_alloc(shard->env->mem, STELE_MEM_MIRRORS, sizeof(*round));
     if (round == NULL)
         return STELE_NO_MEMORY;
-    round->orphan.drop = free_round;
+    round->orphan = (struct stele_orphan){.drop = free_round, .stop = stop_round};
     round->copier = copier;
     round->shard = shard;
     round->copy = *copy;
-    stele_list_init(&round->orphan.link);
+    stele_list_push(&shard->orphans, &round->orphan.link);
     stele_timer_init(&round->timer, take_step);
     stele_arena_init(&round->arena, shard->env->mem, STELE_MEM_MIRRORS, 0);
     stele_arena_init(&round->batch_arena, shard->env->mem, STELE_MEM_MIRRORS, 0);
@@ -540,8 +552,6 @@ void stele_offset_copier_cancel(struct stele_offset_copier *copier)
     stele_source_cancel(&round->call);
     if (round->pending == 0 || round->shard->node->is_freeing)
         free_round(&round->orphan);
-    else
-        stele_list_push(&round->shard->orphans, &round->orphan.link);
 }
 
 struct stele_offset_copier *stele_offset_copier_new(struct stele_active *active)

@@ -1,5 +1,5 @@
-/* Work whose owner has cancelled it while something that cannot be cancelled, such as a turn or a task on another
- * shard, still points into it. It frees itself when that has ended. Its shard lists it in case the node ends first. */
+/* Work that may outlive its owner: when it is cancelled, a turn or a task on another shard can still point into it, and
+ * it frees itself when that has ended. Its shard lists it, by then at the latest, in case the node ends first. */
 #ifndef STELE_NODE_MIRROR_ORPHAN_H
 #define STELE_NODE_MIRROR_ORPHAN_H
 
@@ -9,7 +9,19 @@ struct stele_orphan {
     struct stele_list link; /* in the shard's `orphans` */
     /** Unlinks and frees it. */
     void (*drop)(struct stele_orphan *orphan);
+    /** Ends its calls to other nodes, and frees nothing. May be NULL. */
+    void (*stop)(struct stele_orphan *orphan);
 };
+
+/** When the shard stops, before its peer client does. */
+static inline void stele_orphans_stop(struct stele_shard *shard)
+{
+    for (struct stele_list *at = shard->orphans.next; at != &shard->orphans; at = at->next) {
+        struct stele_orphan *orphan = STELE_CONTAINER_OF(at, struct stele_orphan, link);
+        if (orphan->stop != NULL)
+            orphan->stop(orphan);
+    }
+}
 
 /** When the node is freed: after its coordinators and partitions, and before the active controller. */
 static inline void stele_orphans_drop(struct stele_shard *shard)

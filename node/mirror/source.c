@@ -58,7 +58,8 @@ static struct stele_source *new_source(struct stele_shard *shard, const struct s
     if (source == NULL)
         return NULL;
     source->shard = shard;
-    source->is_stopped = shard->is_stopping;
+    source->is_stopped =
+        shard->index == STELE_SHARD_CONTROL ? shard->node->phase >= STELE_PHASE_STOPPING : shard->is_stopping;
     source->params = *params;
     const char **texts[] = {&source->params.bootstrap, &source->params.client_config, &source->params.cluster_id};
     char *at = source->texts;
