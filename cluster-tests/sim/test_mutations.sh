@@ -254,6 +254,11 @@ table='
 325 mirror            1    quick
 326 mirror            1    quick
 327 compaction_rules  1    quick
+330 node_mirrors      1    quick
+331 node_mirrors      1    quick
+332 node_mirrors      1    quick
+333 node_mirrors      1    quick
+335 node_mirrors      1    quick
 310 node_source       1    quick
 311 group_offsets     1    quick
 312 group_offsets     1    quick

@@ -241,7 +241,17 @@ static struct stele_fetch_entry *new_entry(struct stele_fetch_topic *topic, cons
 
 /* Following leadership. */
 
-static void take_epoch(struct stele_fetch_entry *entry, const struct stele_mirrored_log *local)
+/* An adopted topic has no caught_up_ms at first, and an earlier leader may have copied the batch that stands in for it
+ * (note_control in fetch_copy.c). */
+static void vouch_by_log(struct stele_fetch_entry *entry, struct stele_partition *partition)
+{
+    const int64_t wall_ms = stele_mirrored_promotion_ms(partition);
+    if (wall_ms > 0)
+        (void)stele_copy_vouched(&entry->copy, stele_fetch__monotonic(entry->topic->feed, wall_ms), false);
+}
+
+static void take_epoch(struct stele_fetch_entry *entry, struct stele_partition *partition,
+                       const struct stele_mirrored_log *local)
 {
     if (entry->leader_epoch == local->log.leader_epoch)
         return;
@@ -251,6 +261,8 @@ static void take_epoch(struct stele_fetch_entry *entry, const struct stele_mirro
     entry->state = local->state;
     entry->awaited_epoch = entry->backoff_ms = 0;
     stele_copy_lead_anew(&entry->copy);
+    if (entry->state == STELE_MIRROR_COPYING && local->log.delete_retention_ms >= 0 && entry->topic->caught_up_ms == 0)
+        vouch_by_log(entry, partition);
     if (entry->state != STELE_MIRROR_COPYING)
         stele_fetch__detach(entry);
     else if (entry->session != NULL)
@@ -262,7 +274,7 @@ static void take_epoch(struct stele_fetch_entry *entry, const struct stele_mirro
 /* False: there is no memory, or the view does not have the topic's binding yet. */
 static bool take_change(struct stele_mirror_fetchers *fetchers, const struct stele_partition_key *key)
 {
-    const struct stele_partition *partition = stele_mirrored_find(fetchers->shard, key);
+    struct stele_partition *partition = stele_mirrored_find(fetchers->shard, key);
     struct stele_fetch_topic *topic = stele_fetch__topic(fetchers, &key->topic_id);
     struct stele_fetch_entry *entry = stele_fetch__entry(topic, key->number);
     if (partition == NULL) {
@@ -285,7 +297,7 @@ static bool take_change(struct stele_mirror_fetchers *fetchers, const struct ste
     if (topic != NULL && entry == NULL)
         entry = new_entry(topic, key);
     if (entry != NULL)
-        take_epoch(entry, &local);
+        take_epoch(entry, partition, &local);
     return entry != NULL;
 }
 

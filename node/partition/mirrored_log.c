@@ -74,6 +74,35 @@ struct stele_epoch_end stele_mirrored_epoch_end(const struct stele_partition *pa
     return stele_replica__epoch_end(partition, epoch);
 }
 
+static bool read_header(struct stele_log *log, int64_t offset, struct stele_batch_header *out_header)
+{
+    const struct stele_read in = {
+        .offset = offset, .bound = stele_log_end_offset(log), .max_bytes = STELE_BATCH_HEADER_BYTES, .min_one = true};
+    struct stele_slice slice = {.file = NULL};
+    uint8_t bytes[STELE_BATCH_HEADER_BYTES];
+    const bool is_read =
+        stele_log_read(log, &in, &slice) == STELE_OK && slice.bytes >= sizeof(bytes) &&
+        stele_file_read(stele_cached_file_send(slice.file)->file, bytes, sizeof(bytes), slice.pos) == STELE_OK &&
+        stele_batch_header_read(bytes, sizeof(bytes), out_header) == STELE_OK;
+    stele_slice_release(&slice);
+    return is_read;
+}
+
+int64_t stele_mirrored_promotion_ms(struct stele_partition *partition)
+{
+    enum { EPOCHS_MAX = 16 };
+    const struct stele_epoch_cache *epochs = stele_log_epochs(partition->log);
+    struct stele_batch_header header;
+    int64_t at_ms = 0;
+    for (int i = epochs->count - 1; i >= 0 && i >= epochs->count - EPOCHS_MAX && at_ms == 0; i--) {
+        if (read_header(partition->log, epochs->entries[i].start_offset, &header) &&
+            (header.attributes & STELE_BATCH_CONTROL) != 0)
+            at_ms = stele_max_i64(header.max_timestamp, 0);
+    }
+    stele_partition__check_log(partition);
+    return at_ms;
+}
+
 struct open_list {
     struct stele_mirror_transaction *items; /* NULL: they are only counted */
     size_t count;

@@ -971,10 +971,18 @@ static void test_a_compacted_topic_fails_back(void **unused)
     begin_copy(&test);
     expect(ACT(test.new, PROMOTE), OK, "");
     write_keys(&back, 2);
-    expect(ACT(test.old, CREATE, .definition = OF_NEW), OK, "");
-    expect(ACT(test.old, ADOPT), OK, "");
+    assert_ok(set_config(test.old, "", "mirror.poll.interval.ms", "60000"));
+    expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
     world_pair_pass(test.pair, 1000);
     assert_range(test.old, 0, 25);
+
+    /* The metadata has no caught_up_ms yet, so the next leader finds the promotion in its log. */
+    assert_int_equal(topic_of(test.old, "t")->binding->caught_up_ms, 0);
+    pair_side_stop(test.old);
+    write_keys(&back, 3);
+    pair_side_start(test.old);
+    world_pair_pass(test.pair, 1000);
+    assert_range(test.old, 0, 37);
     world_pair_free(test.pair);
 }
 
