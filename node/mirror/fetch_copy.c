@@ -193,7 +193,8 @@ int32_t stele_fetch__take(struct stele_fetch_entry *entry, const struct kafka_fe
         stele_mirrored_report_epoch(partition, response.records.refused_epoch);
         return RETRY_MS_MAX / 2; /* the new epoch ends the rest */
     case STELE_COPY_RETRY:
-        return stele_fetch__fail(entry, response.is_out_of_range ? in->error_code : (int16_t)STELE_CORRUPT_MESSAGE);
+        return stele_fetch__fail(
+            entry, stele_err_wire(response.is_out_of_range ? STELE_OFFSET_OUT_OF_RANGE : STELE_CORRUPT_MESSAGE));
     case STELE_COPY_STOP:
         stele_fetch__mark_stale(entry->topic);
         break;

@@ -16,6 +16,7 @@ enum {
     SHARD_BYTES_MAX = 32 << 20, /* of all responses that a shard has asked for; a batch is never split */
     THROTTLED_FETCHES_PER_S = 10,
     LIST_ENDS_MS = 1000,
+    QUOTA_WAIT_MS_MAX = 30000,
     LATEST_TIMESTAMP = -1,
     EARLIEST_TIMESTAMP = -2
 };
@@ -134,7 +135,8 @@ static void take_start(struct stele_fetch_entry *entry, const struct kafka_list_
     const struct kafka_fetch_response_partitions out_of_range = {.error_code = STELE_OFFSET_OUT_OF_RANGE,
                                                                  .diverging_epoch = {-1, -1}};
     if (in->error_code != 0 || in->offset < 0 || in->offset > INT64_MAX - UINT32_MAX)
-        rest(entry, stele_fetch__fail(entry, in->error_code != 0 ? in->error_code : out_of_range.error_code));
+        rest(entry,
+             stele_fetch__fail(entry, (int16_t)(in->error_code != 0 ? in->error_code : out_of_range.error_code)));
     else
         go_on(entry, stele_fetch__take(entry, &out_of_range, in->offset, stele_fetch__now(entry->topic->feed)));
 }
@@ -288,6 +290,13 @@ static void take_response(struct stele_fetch_session *session, const struct kafk
     (void)stele_fetch__throttle_ms(session->feed, bytes);
 }
 
+/* Over a quota, Kafka sends an empty response. It says nothing of the partitions that it leaves out. */
+static void send_again(struct stele_fetch_session *session)
+{
+    while (!stele_list_is_empty(&session->sent))
+        move_to(&session->changed, session->sent.next);
+}
+
 static void fetched(struct stele_source_call *call, const struct stele_error *error,
                     const struct stele_source_reply *reply)
 {
@@ -310,8 +319,11 @@ static void fetched(struct stele_source_call *call, const struct stele_error *er
     session->epoch = session->id == 0 ? 0 : session->epoch == INT32_MAX ? 1 : session->epoch + 1;
     if (response->error_code != 0 || stele_fetch__is_paused(session->feed))
         session->is_reset = true;
+    else if (response->throttle_time_ms > 0 && response->responses_count == 0)
+        send_again(session);
     else
         take_response(session, response);
+    session->retry_ms = stele_fetch__now(session->feed) + stele_min_i64(response->throttle_time_ms, QUOTA_WAIT_MS_MAX);
     send_due(session);
 }
 

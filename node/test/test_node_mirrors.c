@@ -811,7 +811,8 @@ static struct stele_partition *partition_of(const struct pair_side *side)
 static struct stele_produce_result send_batch(struct pair_side *side, struct stele_buf *batch, const char *txn_id)
 {
     const struct stele_produce_partition part = {topic_of(side, "t")->topic_id, 0, (uint32_t)batch->count};
-    struct stele_request request = {.header.api = STELE_API_PRODUCE, .body.produce = {-1, 5000, &part, 1, txn_id}};
+    struct stele_request request = {.header.api = STELE_API_PRODUCE,
+                                    .body.produce = {-1, 5000, &part, 1, txn_id, false}};
     world_pair_pass(side->pair, 0);
     (void)node_conn_send(side->conn, &request, batch->bytes, batch->count);
     stele_buf_unref(batch);
@@ -1200,6 +1201,24 @@ static void test_a_copy_of_offsets_and_acls_ends_at_any_step(void **unused)
     }
 }
 
+static void test_the_source_has_a_quota(void **unused)
+{
+    struct test test = start_with_topic(25, NULL, 0);
+    const struct stele_request quota = {.header.api = STELE_API_ALTER_QUOTA,
+                                        .body.alter_quota = {NULL, "", -1, 2000, false}};
+    (void)unused;
+    begin_copy(&test);
+    assert_ok(pair_side_ask(test.old, quota).body.alter_quota.err);
+    for (int i = 0; i < 3; i++)
+        assert_ok(put(test.old, (struct node_shape){.count = 1, .value_bytes = 30000}).err);
+    world_pair_pass(test.pair, 5000);
+    const struct stele_mirror_partition behind = progress_of(test.new);
+    assert_true(behind.stop == STELE_MIRROR_RUNNING && behind.high_watermark < 3 && behind.lag_ms > 0);
+    world_pair_pass(test.pair, 60000);
+    assert_range(test.new, 0, 3);
+    world_pair_free(test.pair);
+}
+
 int main(int argc, char **argv)
 {
 #ifdef STELE_MUTATIONS
@@ -1231,6 +1250,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_compacted_topic_fails_back),
         cmocka_unit_test(test_epochs_and_producers_across_a_promotion),
         cmocka_unit_test(test_a_throttled_copy_knows_its_lag),
+        cmocka_unit_test(test_the_source_has_a_quota),
         cmocka_unit_test(test_offsets_are_clamped_and_written_once),
         cmocka_unit_test(test_local_offsets_stay_until_the_next_adoption),
         cmocka_unit_test(test_acls_are_added_on_request),
