@@ -364,7 +364,7 @@ void stele_action_promote(struct stele_mirror_task *task)
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION, "mirror %s is paused; resume it, and let it catch up",
                                task->definition.name);
     if (needs_source)
-        stele_survey_read(task, (struct stele_survey_options){.adopts = false}, sync_first);
+        stele_survey_read(task, (struct stele_survey_options){.is_quick = true}, sync_first);
     else /* an earlier request has done the checks */
         write_promotion(task);
 }

@@ -75,7 +75,8 @@ struct stele_mirror_topic stele_mirror_topic_of(const struct stele_image_topic *
 static bool needs_configs(const struct stele_mirror_survey *survey, const struct stele_surveyed_topic *topic)
 {
     const struct stele_mirror_topic *shown = &topic->shown;
-    if (!topic->is_readable)
+    if (!topic->is_readable ||
+        (survey->options.is_quick && shown->is_bound && shown->partition_count == topic->partition_count))
         return false;
     return survey->options.adopts ||
            (shown->err == STELE_OK && (!shown->is_bound || stele_mirror_state_follows_source(shown->state)));

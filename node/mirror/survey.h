@@ -28,6 +28,7 @@ struct stele_surveyed_topic {
 
 struct stele_survey_options {
     bool checks_rights; /* the source is asked whether the topics may be read */
+    bool is_quick;      /* no configs are read for a topic that is copied with all its partitions */
     bool adopts;        /* configs are also read for local topics that the mirror does not copy yet */
 };
 
