@@ -218,15 +218,21 @@ static void check_definition(struct stele_survey *survey, const struct mirror *m
 static void check_lag(struct stele_survey *survey, const struct mirror *mirror)
 {
     const int64_t throttle = mirror->described != NULL ? mirror->described->definition.bytes_per_s : 0;
-    const bool shrinks = mirror->lag_now < mirror->lag_before;
+    /* Under a throttle, more than a second can pass between two fetches. */
+    const bool is_fine =
+        mirror->lag_now < mirror->lag_before || (throttle > 0 && mirror->lag_now == mirror->lag_before);
     if (mirror->lagging.first != NULL) {
         struct stele_finding *finding =
-            report(survey, mirror, shrinks ? "catching_up" : "lag_grows",
-                   shrinks ? STELE_SEVERITY_INFO : STELE_SEVERITY_WARNING, &mirror->lagging.subjects,
+            report(survey, mirror, is_fine ? "catching_up" : "lag_grows",
+                   is_fine ? STELE_SEVERITY_INFO : STELE_SEVERITY_WARNING, &mirror->lagging.subjects,
                    stele_rule_text(survey, "is %lld records behind, and %s", (long long)mirror->lag_now,
-                                   shrinks ? "catches up" : "does not catch up"));
-        stele_rule_cause(survey, finding, "It has lagged for %s, and was %lld records behind a second earlier. %s",
-                         stele_rule_span(survey, mirror->lag_ms), (long long)mirror->lag_before,
+                                   !is_fine       ? "does not catch up"
+                                   : throttle > 0 ? "is throttled"
+                                                  : "catches up"));
+        stele_rule_cause(survey, finding, "It has lagged %s, and was %lld records behind a second earlier. %s",
+                         mirror->lag_ms > 0 ? stele_rule_text(survey, "for %s", stele_rule_span(survey, mirror->lag_ms))
+                                            : "since its leaders began to copy",
+                         (long long)mirror->lag_before,
                          throttle > 0 ? stele_rule_text(survey, "Each node copies at most %s a second.",
                                                         stele_rule_size(survey, throttle))
                                       : "The network, a quota at the source or the disks here may limit it.");

@@ -48,8 +48,9 @@ bool stele_doctor_is_blocked(const struct stele_replica_health *replica)
 
 bool stele_doctor_mirror_lags(const struct stele_mirror_partition *partition)
 {
+    const bool never_caught_up = partition->lag_ms < 0 && partition->source_end_offset > partition->end_offset;
     return partition->state == STELE_MIRROR_COPYING && partition->stop == STELE_MIRROR_RUNNING &&
-           partition->lag_ms >= STELE_DOCTOR_MIRROR_LAG_MS;
+           (never_caught_up || partition->lag_ms >= STELE_DOCTOR_MIRROR_LAG_MS);
 }
 
 bool stele_doctor_serves(const struct stele_doctor_node *node, enum stele_api api)

@@ -86,7 +86,7 @@ const struct stele_doctor_transaction *stele_doctor_transaction_of(const struct 
                                                                    int64_t producer_id);
 /** Whether the replica leads, and a transaction has blocked it for STELE_DOCTOR_BLOCKED_MS. */
 bool stele_doctor_is_blocked(const struct stele_replica_health *replica);
-/** Whether the partition copies, and has lagged for STELE_DOCTOR_MIRROR_LAG_MS. */
+/** Whether the partition copies, and has lagged for STELE_DOCTOR_MIRROR_LAG_MS or ever since its leader began. */
 bool stele_doctor_mirror_lags(const struct stele_mirror_partition *partition);
 bool stele_doctor_serves(const struct stele_doctor_node *node, enum stele_api api);
 

@@ -711,6 +711,12 @@ static void test_the_lag_of_a_mirror(void **state)
     assert_fix(0, 0, "stele mirror alter --throttle 0 old");
     mirror.now.high_watermark = 11;
     expect("i:mirrors.catching_up");
+    mirror.now.lag_ms = -1;
+    mirror.now.high_watermark = 10;
+    expect("i:mirrors.catching_up");
+    mirror.described.definition.bytes_per_s = 0;
+    expect("w:mirrors.lag_grows");
+    assert_contains(report.findings[0]->cause, "since its leaders began");
 }
 
 static void test_a_promotion_that_waits(void **state)
