@@ -172,7 +172,8 @@ static enum stele_err add_rows(struct stele_answer_memory *memory, struct stele_
                                                                  .lag_records = -1,
                                                                  .lag_bytes = -1,
                                                                  .lag_ms = -1,
-                                                                 .diverged_offset = -1};
+                                                                 .diverged_offset = -1,
+                                                                 .skipped_records = -1};
             list[mirror->partition_count++] = &row->status;
         }
     }

@@ -57,6 +57,11 @@ static void say_missing(const struct mirror_command *command, const struct stele
     int64_t count = 0, oldest_ms = -1;
     char age[STELE_FORMAT_BYTES];
     stele_mirror_command_say(command, "\nWhat may be missing:");
+    if (outcome->partition_count == 0) {
+        stele_mirror_command_say(command, "  only the command that began the promotion could tell; if the source "
+                                          "returns, stele mirror verify shows it");
+        return;
+    }
     for (size_t i = 0; i < outcome->partition_count; i++) {
         const struct stele_mirror_partition_status *partition = outcome->partitions[i];
         oldest_ms = stele_max_i64(oldest_ms, stele_min_i64(partition->contact_age_ms, INT64_MAX / 1000));
