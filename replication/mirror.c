@@ -156,6 +156,18 @@ int64_t stele_copy_truncation_offset(int64_t offset, int64_t start_offset, int64
     return gaps_below > offset && STELE_GUARD(322) ? stele_min_i64(offset, start_offset) : offset;
 }
 
+bool stele_copy_has_isr_truncated(const struct stele_leader *leader)
+{
+    for (int32_t i = 0; i < leader->replicas.count && STELE_GUARD(334); i++) {
+        const int32_t node_id = leader->replicas.ids[i];
+        const struct stele_leader_replica *follower = &leader->followers[i];
+        if (node_id != leader->node_id && stele_leader_is_in_sync(leader, node_id) &&
+            (!follower->has_fetched || follower->end_offset < leader->log.end_offset))
+            return false;
+    }
+    return true;
+}
+
 static struct stele_copy_update diverge(struct stele_copy *copy, const struct stele_copy_log *log, int64_t offset)
 {
     copy->diverged_offset = stele_copy_truncation_offset(offset, log->start_offset, log->gaps_below);

@@ -15,7 +15,7 @@
 #define STELE_REPLICATION_MIRROR_H
 
 #include "base/err.h"
-#include "replication/fetch.h"
+#include "replication/leader.h"
 
 /** How often the source must refuse an offset, or send a bad batch, before the partition stops for it. */
 enum { STELE_COPY_STRIKES = 3 };
@@ -131,6 +131,8 @@ struct stele_copy_update stele_copy_step(struct stele_copy *copy, const struct s
 /** Where a log is truncated that must give up its records from `offset` on. If compaction may have removed earlier
  * records in favour of those, only a new copy brings them back, so the whole log goes. */
 int64_t stele_copy_truncation_offset(int64_t offset, int64_t start_offset, int64_t gaps_below);
+/** Whether every member of the ISR has fetched up to the end of a truncated leader, in its present epoch. */
+bool stele_copy_has_isr_truncated(const struct stele_leader *leader);
 /** The log has refused the records of an APPEND as invalid. */
 void stele_copy_reject(struct stele_copy *copy);
 

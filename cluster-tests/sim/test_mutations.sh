@@ -253,6 +253,7 @@ table='
 324 mirror            1    quick
 325 mirror            1    quick
 326 mirror            1    quick
+334 mirror            1    quick
 327 compaction_rules  1    quick
 330 node_mirrors      1    quick
 331 node_mirrors      1    quick

@@ -6,6 +6,7 @@
 #include "node/metadata/metadata_view.h"
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_struct.h"
+#include "replication/mirror.h"
 
 _Static_assert((int)STELE_FOLLOWER_MIRROR_TRUNCATING == (int)STELE_MIRROR_TRUNCATING, "one number");
 
@@ -94,21 +95,8 @@ static bool promote(struct stele_partition *partition)
            !stele_partition__await_flush(partition, mirror->reset_end_offset);
 }
 
-/* Truncation. */
-
-static bool has_isr_truncated(const struct stele_leader *leader)
-{
-    for (int32_t i = 0; i < leader->replicas.count && STELE_GUARD(334); i++) {
-        const int32_t node_id = leader->replicas.ids[i];
-        const struct stele_leader_replica *follower = &leader->followers[i];
-        if (node_id != leader->node_id && stele_leader_is_in_sync(leader, node_id) &&
-            (!follower->has_fetched || follower->end_offset < leader->log.end_offset))
-            return false;
-    }
-    return true;
-}
-
-/* Both are short, so they look again after a growing wait instead of adding a test to every step of the leader. */
+/* A promotion and a truncation are short, so they look again after a growing wait instead of adding a test to every
+ * step of the leader. */
 static void timer_fired(struct stele_timer *timer)
 {
     struct stele_partition *partition = STELE_CONTAINER_OF(timer, struct stele_partition, mirror.timer);
@@ -117,7 +105,7 @@ static void timer_fired(struct stele_timer *timer)
     if (!stele_replica__leads(partition) || shard->is_stopping)
         return;
     const bool is_promoting = mirror->state == STELE_MIRROR_PROMOTING;
-    const bool is_done = is_promoting ? promote(partition) : has_isr_truncated(&partition->replica.leader);
+    const bool is_done = is_promoting ? promote(partition) : stele_copy_has_isr_truncated(&partition->replica.leader);
     if (is_done)
         stele_replica_report_send(partition, is_promoting ? STELE_REPORT_PROMOTED : STELE_REPORT_TRUNCATED);
     mirror->wait_ms = is_done ? REPORT_AGAIN_MS : (int32_t)stele_min_i64(2 * (int64_t)mirror->wait_ms, WAIT_MS_MAX);

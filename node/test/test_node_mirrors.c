@@ -1023,6 +1023,13 @@ static void test_epochs_and_producers_across_a_promotion(void **unused)
     world_pair_free(test.pair);
 }
 
+static void keep_text(void *arg, struct stele_buf *text)
+{
+    char **out = arg;
+    *out = strndup((const char *)text->bytes, text->count);
+    stele_buf_unref(text);
+}
+
 static void test_a_throttled_copy_knows_its_lag(void **unused)
 {
     struct test test = start_with_topic(23, NULL, 0);
@@ -1037,6 +1044,14 @@ static void test_a_throttled_copy_knows_its_lag(void **unused)
     const struct stele_mirror_partition behind = progress_of(test.new);
     assert_true(behind.stop == STELE_MIRROR_RUNNING && behind.high_watermark == 1 && behind.source_end_offset == 3);
     assert_true(behind.lag_ms >= 2500 && behind.lag_bytes > 20000);
+    char *text = NULL;
+    assert_ok(stele_node_metrics(test.new->world->node, keep_text, &text));
+    node_world_run(test.new->world);
+    assert_contains(text, "stele_mirror_partitions{mirror=\"m\"} 1\n");
+    assert_contains(text, "stele_mirror_stopped_partitions{mirror=\"m\"} 0\n");
+    assert_contains(text, "stele_mirror_lag_records{mirror=\"m\"} 2\n");
+    assert_contains(text, "stele_mirror_lag_seconds{mirror=\"m\"} 3");
+    free(text);
     world_pair_pass(test.pair, 8000);
     assert_range(test.new, 0, 2);
     steer(&test, false, 0);

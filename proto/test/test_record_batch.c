@@ -486,7 +486,8 @@ static void test_control(void **state)
         {"", "", STELE_INVALID_RECORD, STELE_CONTROL_UNKNOWN, 0},
         {"00000002", "", STELE_OK, STELE_CONTROL_LEADER_CHANGE, -1},
         {"00000006", "", STELE_OK, STELE_CONTROL_KRAFT_VOTERS, -1},
-        {"00000007", "", STELE_OK, STELE_CONTROL_UNKNOWN, -1},
+        {"00000007", "", STELE_OK, STELE_CONTROL_PRODUCER_RESET, -1},
+        {"00000008", "", STELE_OK, STELE_CONTROL_UNKNOWN, -1},
         {"0000ffff", "", STELE_OK, STELE_CONTROL_UNKNOWN, -1},
     };
     for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {

@@ -270,6 +270,21 @@ static void test_bad_batches_stop_the_copy_after_retries(void **state)
     assert_int_equal(it.log.end_offset, 100);
 }
 
+static void test_a_truncation_waits_for_the_isr(void **state)
+{
+    (void)state;
+    struct stele_leader leader = {.node_id = 1,
+                                  .log.end_offset = 90,
+                                  .replicas = {{1, 2, 3}, 3},
+                                  .isr = {{1, 2}, 2},
+                                  .followers[1].end_offset = 100};
+    assert_false(stele_copy_has_isr_truncated(&leader)); /* that is what it had in the epoch before */
+    leader.followers[1] = (struct stele_leader_replica){.has_fetched = true, .end_offset = 0};
+    assert_false(stele_copy_has_isr_truncated(&leader)); /* it refills */
+    leader.followers[1].end_offset = 90;
+    assert_true(stele_copy_has_isr_truncated(&leader));
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -283,6 +298,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_divergence_that_the_source_cannot_name),
         cmocka_unit_test(test_a_log_cleaned_past_the_divergence_is_given_up_whole),
         cmocka_unit_test(test_gaps_stop_a_copy_that_was_behind_for_too_long),
+        cmocka_unit_test(test_a_truncation_waits_for_the_isr),
         cmocka_unit_test(test_a_steady_lag_is_measured_by_marks),
         cmocka_unit_test(test_bad_batches_stop_the_copy_after_retries),
     };
