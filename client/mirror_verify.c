@@ -352,7 +352,7 @@ static bool compare_offsets(struct verification *verification, const struct stel
         add_difference(verification, where, "it has committed %lld at the source and %s here%s",
                        (long long)source->offset, here,
                        was_promoted ? ", and offsets are not copied after a promotion"
-                       : is_here    ? ", and is not copied because it has members here"
+                       : is_here    ? ", and has members here, whose commits the mirror does not replace"
                                     : "");
         may_catch_up = may_catch_up || (!was_promoted && !is_here && !verification->mirror->is_paused);
     }

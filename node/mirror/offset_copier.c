@@ -14,6 +14,7 @@
 
 enum {
     RETRY_MS = 100,
+    MEASURE_RETRIES_MAX = 5,
     RETRIES_MAX = 30,  /* of one round */
     RESEND_MS = 60000, /* unchanged offsets, in case they were deleted here or would expire */
     IN_USE_RESEND_MS = 10000,
@@ -43,7 +44,7 @@ struct group_copy {
     uint64_t digest;
 };
 
-enum step { STEP_DESCRIBE, STEP_READ, STEP_SETTLE, STEP_SEND, STEP_END };
+enum step { STEP_DESCRIBE, STEP_MEASURE, STEP_READ, STEP_SETTLE, STEP_SEND, STEP_END };
 
 struct round {
     struct stele_orphan orphan;
@@ -434,6 +435,26 @@ static void measure(struct round *round)
     stele_lag_measure(&round->lag, &round->query);
 }
 
+static bool lacks_high_watermark(const struct round *round)
+{
+    for (size_t i = 0; i < round->query.count; i++) {
+        if (round->query.offsets[i].high_watermark < 0)
+            return true;
+    }
+    return false;
+}
+
+/* A partition that the same poll has created needs a moment to open. */
+static void read_groups(struct round *round)
+{
+    if (round->retries < MEASURE_RETRIES_MAX && lacks_high_watermark(round)) {
+        round->retries++;
+        go_to(round, STEP_MEASURE, RETRY_MS);
+    } else {
+        stele_group_reader_begin(&round->reader);
+    }
+}
+
 static void described(struct stele_source_call *call, const struct stele_error *error,
                       const struct stele_source_reply *reply)
 {
@@ -492,8 +513,11 @@ static void take_step(struct stele_timer *timer)
     case STEP_DESCRIBE:
         describe(round);
         break;
+    case STEP_MEASURE:
+        measure(round);
+        break;
     case STEP_READ:
-        stele_group_reader_begin(&round->reader);
+        read_groups(round);
         break;
     case STEP_SEND:
         send_copies(round);

@@ -83,7 +83,7 @@ static void delete_topic(struct pair_side *side, const char *name)
 static enum stele_err grow(struct pair_side *side, const char *name, int32_t count)
 {
     return pair_side_ask(side, (struct stele_request){.header.api = STELE_API_CREATE_PARTITIONS,
-                                                      .body.create_partitions = {name, count}})
+                                                      .body.create_partitions = {name, .partition_count = count}})
         .body.create_partitions.err;
 }
 
@@ -672,8 +672,8 @@ static void add_leaderless_topic(struct pair_side *side, const char *name, int32
     assert_non_null(records);
     records[0] =
         (struct stele_metadata_record){.kind = STELE_METADATA_TOPIC, .u.topic = {.name = name, .topic_id = id}};
-    records[1] =
-        (struct stele_metadata_record){.kind = STELE_METADATA_MIRRORED_TOPIC, .u.mirrored_topic = {id, "m", id}};
+    records[1] = (struct stele_metadata_record){.kind = STELE_METADATA_MIRRORED_TOPIC,
+                                                .u.mirrored_topic = {id, "m", .source_topic_id = id}};
     for (int32_t number = 0; number < count; number++)
         records[number + 2] = (struct stele_metadata_record){.kind = STELE_METADATA_PARTITION,
                                                              .u.partition = {.topic_id = id,
