@@ -35,9 +35,7 @@ stele_module(cli
         commands.c
         common/connection.c
         common/document.c
-        common/foreign_properties.c
         common/format.c
-        common/jaas.c
         common/option_hints.c
         common/options.c
         common/password.c
@@ -55,6 +53,12 @@ stele_module(cli
         inspect/cmd_stats.c
         inspect/doctor_text.c
         line.c
+        mirror/cmd_mirror.c
+        mirror/cmd_mirror_promote.c
+        mirror/cmd_mirror_status.c
+        mirror/cmd_mirror_truncate.c
+        mirror/cmd_mirror_verify.c
+        mirror/mirror_line.c
         records/bench.c
         records/cmd_bench.c
         records/cmd_bench_consume.c

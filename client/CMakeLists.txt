@@ -9,6 +9,8 @@ stele_module(client
         admin_groups.c
         admin_listing.c
         admin_logs.c
+        admin_mirror_status.c
+        admin_mirrors.c
         admin_moves.c
         admin_node.c
         admin_offsets.c
@@ -34,6 +36,10 @@ stele_module(client
         group_rebalance.c
         group_requests.c
         leaders.c
+        mirror_compare.c
+        mirror_ledger.c
+        mirror_reader.c
+        mirror_verify.c
         nodes.c
         partition_set.c
         partitioner.c
@@ -69,6 +75,7 @@ target_link_libraries(stele_client_peer PRIVATE stele_flags PUBLIC stele::client
 stele_test(test/test_admin.c DEPS stele_client_peer)
 stele_test(test/test_admin_cluster.c DEPS stele_client_peer)
 stele_test(test/test_admin_groups.c DEPS stele_client_peer)
+stele_test(test/test_admin_mirrors.c DEPS stele_client_peer)
 stele_test(test/test_admin_moves.c DEPS stele_client_peer)
 stele_test(test/test_client.c DEPS stele_client_peer)
 stele_test(test/test_cluster.c DEPS stele_client_peer)
@@ -89,3 +96,7 @@ target_compile_definitions(client_producer_once PRIVATE STELE_MUTATIONS)
 stele_test(test/test_transactor.c DEPS stele_client_peer)
 target_sources(client_transactor PRIVATE admin_blockers.c group_requests.c transactor_offsets.c transactor_steps.c)
 target_compile_definitions(client_transactor PRIVATE STELE_MUTATIONS)
+
+stele_test(test/test_mirror_compare.c DEPS stele::client)
+target_sources(client_mirror_compare PRIVATE mirror_compare.c mirror_ledger.c)
+target_compile_definitions(client_mirror_compare PRIVATE STELE_MUTATIONS)

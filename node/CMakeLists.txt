@@ -29,6 +29,9 @@ stele_module(node
         api/handle_log.c
         api/handle_log_dirs.c
         api/handle_metadata.c
+        api/handle_mirror_progress.c
+        api/handle_mirror_source.c
+        api/handle_mirrors.c
         api/handle_nodes.c
         api/handle_offset_lag.c
         api/handle_produce.c
@@ -73,6 +76,7 @@ stele_module(node
         controller/admission.c
         controller/cordon.c
         controller/log_inquiry.c
+        controller/mirror_states.c
         controller/node_watch.c
         controller/producer_ids.c
         controller/replica_list.c
@@ -141,11 +145,44 @@ stele_module(node
         metadata/metadata_image.c
         metadata/metadata_image_cluster.c
         metadata/metadata_image_settings.c
+        metadata/metadata_mirrors.c
         metadata/metadata_replay.c
         metadata/metadata_security.c
         metadata/metadata_snapshot.c
         metadata/metadata_tail.c
         metadata/metadata_view.c
+        mirror/acl_copier.c
+        mirror/action.c
+        mirror/action_adopt.c
+        mirror/action_define.c
+        mirror/action_promote.c
+        mirror/action_repair.c
+        mirror/action_steps.c
+        mirror/bound_topics.c
+        mirror/caught_up.c
+        mirror/definition.c
+        mirror/fetch_copy.c
+        mirror/fetch_lookup.c
+        mirror/fetch_session.c
+        mirror/fetch_status.c
+        mirror/fetch_tables.c
+        mirror/group_reader.c
+        mirror/mirror_commit.c
+        mirror/mirror_fetcher.c
+        mirror/mirror_progress.c
+        mirror/offset_copier.c
+        mirror/poll_report.c
+        mirror/poller.c
+        mirror/source.c
+        mirror/source_brokers.c
+        mirror/source_connection.c
+        mirror/source_errors.c
+        mirror/source_setup.c
+        mirror/survey.c
+        mirror/survey_leaders.c
+        mirror/task.c
+        mirror/topic_configs.c
+        mirror/topic_sync.c
         net/connection_budget.c
         net/departure.c
         net/gate.c
@@ -161,12 +198,15 @@ stele_module(node
         observe/observe.c
         observe/observe_cluster.c
         observe/observe_groups.c
+        observe/observe_mirrors.c
         observe/samples.c
         partition/clean_queue.c
         partition/fetch_hold.c
         partition/fetch_watch.c
         partition/internal_log.c
         partition/isr_wish.c
+        partition/mirrored_log.c
+        partition/partition_mirror.c
         partition/partition_check.c
         partition/partition_checkpoint.c
         partition/partition_clean.c
@@ -228,11 +268,13 @@ endif()
 # A node with its shards, jobs and connections in drawn order, for the tests.
 add_library(stele_node_world STATIC
     test/access_world.c
+    test/fake_source.c
     test/node_script.c
     test/node_world.c
     test/node_world_kafka.c
     test/node_world_requests.c
-    test/topic_life.c)
+    test/topic_life.c
+    test/world_pair.c)
 target_link_libraries(stele_node_world PRIVATE stele_flags PUBLIC stele_test_support stele::node stele::sim)
 
 # The sources of replication, coordinator and node that have guards (base/guard.h), built so that tests can switch them
@@ -251,11 +293,12 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     endforeach()
     target_compile_definitions(stele_guarded PRIVATE STELE_MUTATIONS)
     target_link_libraries(stele_guarded PRIVATE stele_flags stele::node)
-    foreach(test node node_fetch node_partition_txn)
+    foreach(test node node_fetch node_mirrors node_source node_partition_txn)
         add_executable(node_${test}_guarded test/test_${test}.c)
         target_compile_definitions(node_${test}_guarded PRIVATE STELE_MUTATIONS)
         target_link_libraries(node_${test}_guarded PRIVATE stele_flags stele_guarded stele_node_world)
     endforeach()
+    target_sources(node_node_mirrors_guarded PRIVATE test/keyed_log.c)
 endif()
 
 stele_test(test/test_access_table.c DEPS stele_node_world)
@@ -287,6 +330,8 @@ stele_test(test/test_node_kafka_memory.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_transactions.c DEPS stele_node_world)
 stele_test(test/test_node_log.c DEPS stele_node_world)
 stele_test(test/test_node_login.c DEPS stele_node_world)
+stele_test(test/test_node_mirrors.c DEPS stele_node_world)
+target_sources(node_node_mirrors PRIVATE test/keyed_log.c)
 stele_test(test/test_node_moves.c DEPS stele_node_world)
 stele_test(test/test_node_partition_txn.c DEPS stele_node_world)
 stele_test(test/test_node_produce.c DEPS stele_node_world)
@@ -295,6 +340,8 @@ stele_test(test/test_node_budgets.c DEPS stele_node_world)
 stele_test(test/test_node_scrub.c DEPS stele_node_world)
 stele_test(test/test_node_session.c DEPS stele_node_world)
 stele_test(test/test_node_settings.c DEPS stele_node_world)
+stele_test(test/test_node_source.c DEPS stele_node_world)
+stele_fuzz(test/fuzz_source.c DEPS stele_node_world CORPUS test/corpus/source)
 stele_test(test/test_node_status.c DEPS stele_node_world)
 stele_test(test/test_node_stop.c DEPS stele_node_world)
 stele_test(test/test_node_stored_budgets.c DEPS stele_node_world)

@@ -6,6 +6,10 @@
 #include "node/controller.h"
 #include "node/coordinator/group_service.h"
 #include "node/coordinator/txn_service.h"
+#include "node/mirror/mirror_fetcher.h"
+#include "node/mirror/mirror_progress.h"
+#include "node/mirror/orphan.h"
+#include "node/mirror/source.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
 #include "node/quorum/quorum_recovery.h"
@@ -34,6 +38,12 @@ static void start_failed(struct stele_controller *control, enum stele_err err)
     node->options.ready(node->options.arg, err, &control->error);
 }
 
+static void look_at_mirrors(struct stele_controller *control)
+{
+    stele_mirror_pollers_look(&control->services.mirror_pollers);
+    stele_mirror_actions_look(&control->services.mirror_actions);
+}
+
 /* Step 5: everything that could be opened is open. */
 static void serve(struct stele_controller *control)
 {
@@ -49,6 +59,7 @@ static void serve(struct stele_controller *control)
     stele_setting_shadows_log(&control->broker);
     stele_reconcile_stir(&control->broker.reconcile);
     stele_moves_resume(&control->broker);
+    look_at_mirrors(control);
     node->options.ready(node->options.arg, STELE_OK, NULL);
     if (control->wants_stop)
         stele_controller_stop(control);
@@ -162,6 +173,7 @@ static void join_quorum(struct stele_controller *control)
     if (stele_uuid_parse(cluster_id, strlen(cluster_id), &start.cluster_id) != STELE_OK)
         start.cluster_id = (struct stele_uuid){.bytes = {0}}; /* an id that is no uuid names no cluster */
     control->mlog.new_cluster_id = control->node->cluster_id;
+    stele_isr_wishes_begin(&control->broker.wishes, &control->broker);
     stele_metadata_log_run(&control->mlog, &control->begin, &start);
 }
 
@@ -347,6 +359,7 @@ void stele_controller_metadata_changed(struct stele_controller *control)
         stele_broker_take_new_settings(&control->broker);
         stele_reconcile_stir(&control->broker.reconcile);
     }
+    look_at_mirrors(control);
     stele_forward_look(&control->forward); /* last: who is answered finds everything taken over */
     if (control->node->phase != STELE_PHASE_STARTING || control->is_formatted ||
         !stele_metadata_log_is_current(&control->mlog))
@@ -557,8 +570,11 @@ static void stop_shard(struct stele_task *task)
     stele_group_service_stop(shard->groups);
     stele_txn_service_stop(shard->transactions);
     shard->is_stopping = true;
+    stele_mirror_fetchers_stop(shard);
+    stele_mirror_progress_stop(shard);
     stele_partitions_stop(shard);
     stele_peer_client_stop(shard);
+    stele_sources_stop(shard);
     struct stele_list *at = shard->sessions.next;
     while (at != &shard->sessions) {
         struct stele_session *session = STELE_CONTAINER_OF(at, struct stele_session, link);
@@ -620,6 +636,11 @@ void stele_controller_left(struct stele_broker *broker)
     stele_timer_cancel(control->shard->wheel, &control->broker.checkpoint_timer);
     stele_disk_monitor_stop(&control->broker.disks);
     stele_forward_stop(&control->forward);
+    look_at_mirrors(control);
+    stele_sources_stop(control->shard);
+    stele_mirror_progress_stop(control->shard);
+    stele_orphans_stop(control->shard);
+    stele_peer_client_stop(control->shard);
     stele_timer_cancel(control->shard->wheel, &control->broker.settings_timer);
     control->stopping_shards = node->shard_count - 1;
     for (int i = STELE_SHARD_DATA; i < node->shard_count; i++) {

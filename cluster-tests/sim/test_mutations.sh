@@ -201,6 +201,9 @@ table='
 279 transactor        1    quick
 305 producer_once     1    quick
 306 producer_once     1    quick
+355 mirror_compare    1    quick
+356 mirror_compare    1    quick
+357 mirror_compare    1    quick
 180 salvage           1    quick
 181 salvage           1    quick
 182 salvage           1    quick
@@ -245,6 +248,25 @@ table='
 243 group_offsets     1    quick
 244 group_offsets     1    quick
 229 group_offsets     1    quick
+320 mirror            1    quick
+321 mirror            1    quick
+322 mirror            1    quick
+323 mirror            1    quick
+324 mirror            1    quick
+325 mirror            1    quick
+326 mirror            1    quick
+334 mirror            1    quick
+327 compaction_rules  1    quick
+330 node_mirrors      1    quick
+331 node_mirrors      1    quick
+332 node_mirrors      1    quick
+333 node_mirrors      1    quick
+335 node_mirrors      1    quick
+310 node_source       1    quick
+311 group_offsets     1    quick
+312 group_offsets     1    quick
+313 group_offsets     1    quick
+314 node_mirrors      1    quick
 245 partition_txn     1    quick
 246 partition_txn     1    quick
 247 partition_txn     1    quick
@@ -276,6 +298,15 @@ table='
 286 fetch_session     1    quick
 287 fetch_limits      1    quick
 288 fetch_limits      1    quick
+340 node_mirrors      1    quick
+341 node_mirrors      1    quick
+342 node_mirrors      1    quick
+343 node_mirrors      1    quick
+344 node_mirrors      1    quick
+345 node_mirrors      1    quick
+346 node_mirrors      1    quick
+347 node_mirrors      1    quick
+348 node_mirrors      1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -316,14 +347,16 @@ off() {
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" "$guard" ;;
     partition_sim) "$bin/partition_sim" --mutation "$guard" --seeds 1 "$seeds" ;;
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
-    membership_model | log_choice | fetch_session) "$bin/replication_$program" "$guard" ;;
+    membership_model | log_choice | fetch_session | mirror) "$bin/replication_$program" "$guard" ;;
     node_node) "$bin/node_node_guarded" "$guard" ;;
     node_fetch) "$bin/node_node_fetch_guarded" "$guard" ;;
+    node_source) "$bin/node_node_source_guarded" "$guard" ;;
     partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
+    node_mirrors) "$bin/node_node_mirrors_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
     aborted | set_aside | rot | txn_service | fetch_limits) "$bin/${program}_guarded" "$guard" ;;
-    transactor | producer_once) "$bin/client_$program" "$guard" ;;
+    transactor | producer_once | mirror_compare) "$bin/client_$program" "$guard" ;;
     salvage) "$bin/storage_salvage" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
@@ -353,14 +386,16 @@ on() {
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" ;;
     partition_sim) "$bin/partition_sim" --seed "$seed" ;;
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
-    membership_model | log_choice | fetch_session) "$bin/replication_$program" ;;
+    membership_model | log_choice | fetch_session | mirror) "$bin/replication_$program" ;;
     node_node) "$bin/node_node_guarded" ;;
     node_fetch) [ -e "$work/$program" ] || { "$bin/node_node_fetch_guarded" && touch "$work/$program"; } ;;
+    node_source) "$bin/node_node_source_guarded" ;;
     partition_txn) [ -e "$work/$program" ] || { "$bin/node_node_partition_txn_guarded" && touch "$work/$program"; } ;;
+    node_mirrors) [ -e "$work/$program" ] || { "$bin/node_node_mirrors_guarded" && touch "$work/$program"; } ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
     aborted | set_aside | rot | txn_service | fetch_limits) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
-    transactor | producer_once) "$bin/client_$program" ;;
+    transactor | producer_once | mirror_compare) "$bin/client_$program" ;;
     salvage) [ -e "$work/salvage" ] || { "$bin/storage_salvage" && touch "$work/salvage"; } ;;
     compaction_rules) "$bin/replication_compaction" ;;
     compaction) [ -e "$work/compaction" ] || { "$bin/compaction_guarded" && touch "$work/compaction"; } ;;
