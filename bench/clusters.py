@@ -16,12 +16,13 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+import link
 from harness import BIN, ROOT, TIMEOUT_S, BenchError, Result, log, number, run, wait_for
 from workloads import FAILOVER, Workload, jit_share
 
 KAFKA_HOME = Path(os.environ.get("KAFKA_PEER", ROOT / "build/kafka-peer"))
 NATS_HOME = Path(os.environ.get("NATS_PEER", ROOT / "build/nats-peer")).resolve()
-CLUSTERS_MAX = 4
+CLUSTERS_MAX = 5
 PORTS_PER_CLUSTER = 100
 PEER_PORT_OFFSET = 10000  # as in kafka.sh
 
@@ -63,6 +64,7 @@ class Cluster(ABC):
     name: str
     library: Library
     has_jit = False
+    is_distant = False  # the nodes reach each other over the link of link.py
     volume_share = 1.0  # of --mb
     replica_directories = "node*/data"
 
@@ -246,7 +248,9 @@ class Kafka(Cluster):
         return f"Kafka {kafka} on {' '.join(run('java', '--version').split()[:2])} (1 GiB heap, G1)"
 
     def start(self) -> None:
-        (self.dir / "settings").write_text("\n".join(BROKER + self.SETTINGS) + "\n")
+        distant = link.listener_settings("{port}", "{peer.port}")
+        distant[0] += ",CONTROLLER://127.0.0.1:{controller.port}"
+        (self.dir / "settings").write_text("\n".join(BROKER + self.SETTINGS + distant * self.is_distant) + "\n")
         self.script("install", timeout=None)
         self.script("start", str(len(self.nodes)), timeout=2 * TIMEOUT_S)
 
@@ -294,18 +298,24 @@ class ChildCluster(Cluster):
 class Stele(ChildCluster):
     name = "Stele"
     library = LIBSTELE
+    program = BIN / "steled"
+    settings: list[str] = []
 
     def version(self) -> str:
-        steled = BIN / "steled"
-        return f"Stele {run(steled, '--version').split()[1]} (`steled` is {steled.stat().st_size / 1e6:.1f} MB)"
+        megabytes = self.program.stat().st_size / 1e6
+        return f"{self.name} {run(self.program, '--version').split()[1]} (`steled` is {megabytes:.1f} MB)"
 
     def command(self, node: int, home: Path) -> list[str]:
-        command = [str(BIN / "steled"), "--data", str(home / "data"), "--listen", f"127.0.0.1:{self.port + node}"]
+        port, peers, settings = self.port + node, self.servers, [*BROKER, *self.settings]
+        command = [str(self.program), "--data", str(home / "data")]
+        if self.is_distant:
+            settings += link.listener_settings(port, port + link.PEER_PORTS)
+            peers = ",".join(f"{link.FAR}:{self.port + peer + link.PEER_PORTS}" for peer in self.nodes)
+        else:
+            command += ["--listen", f"127.0.0.1:{port}"]
         if len(self.nodes) > 1:
-            command += ["--peers", self.servers, "--node", str(node)]
-        for setting in BROKER:
-            command += ["--set", setting]
-        return command
+            command += ["--peers", peers, "--node", str(node)]
+        return command + [word for setting in settings for word in ("--set", setting)]
 
 
 class SteleWithLibrdkafka(Stele):

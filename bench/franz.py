@@ -35,12 +35,13 @@ def connected_load(cluster: Cluster, **flags: str | float) -> Iterator[Callable[
     Yields a function that runs the measured part and adds the servers' CPU seconds to its result.
     """
     cluster.topic_count += 1
-    flags = {
+    defaults: dict[str, str | float] = {
         "servers": cluster.servers,
         "topic": f"franz{cluster.topic_count}",
         "replicas": len(cluster.nodes),
         "configs": ",".join(cluster.topic_settings),
-    } | flags
+    }
+    flags = defaults | flags
     command = ["timeout", str(4 * TIMEOUT_S), str(LOAD), *(f"-{name}={value}" for name, value in flags.items())]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
 

@@ -41,12 +41,6 @@ def create_keystore(directory: Path) -> list[str]:
 
 class Plain(SteleWithLibrdkafka):
     name = "Plaintext"
-    program = BIN / "steled"
-    settings: list[str] = []
-
-    def command(self, node: int, home: Path) -> list[str]:
-        options = [word for setting in self.settings for word in ("--set", setting)]
-        return [str(self.program), *super().command(node, home)[1:], *options]
 
 
 class Before(Plain):

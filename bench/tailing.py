@@ -37,8 +37,8 @@ def new_cluster(system: type[Cluster], options: argparse.Namespace) -> Iterator[
         cluster = system(work, free_port_base(), options)
         cleanup.callback(cluster.kill_all)
         cluster.start()
-        probe = [BIN / "stele", "-b", cluster.servers, "topic", "create", "probe", "-p", "1", "-r", "3", "--if-missing"]
-        wait_for("three nodes", lambda: run(*probe) is not None)
+        probe = ["-b", cluster.servers, "topic", "create", "probe", "-p", "1", "-r", "3", "--if-missing"]
+        wait_for("three nodes", lambda: run(BIN / "stele", *probe) is not None)
         yield cluster
 
 
