@@ -207,6 +207,14 @@ endforeach()
 add_test(NAME sim_migration COMMAND sim_cluster --config ${CMAKE_CURRENT_SOURCE_DIR}/sim/migration.conf --seeds 8)
 set_tests_properties(sim_migration PROPERTIES LABELS sim TIMEOUT 600)
 
+# Two clusters and a mirror.
+foreach(arguments "faults --seeds 20 --reach-all" "unclean --seeds 6" "collision --seeds 4" "crashes --seeds 6")
+    string(REPLACE " " ";" arguments ${arguments})
+    list(GET arguments 0 name)
+    add_test(NAME sim_mirror_${name} COMMAND sim_cluster --jobs 1 --mirror ${arguments})
+    set_tests_properties(sim_mirror_${name} PROPERTIES LABELS sim TIMEOUT 600)
+endforeach()
+
 # A coordinator acknowledges a commit after its node's metadata log has failed, which oracle G1 must accept.
 add_test(NAME sim_commit_after_metadata_failure COMMAND sim_cluster --seed 25000274)
 set_tests_properties(sim_commit_after_metadata_failure PROPERTIES LABELS sim TIMEOUT 600)

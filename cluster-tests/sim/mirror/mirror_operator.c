@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "client/admin_internal.h"
 
-#include <stdio.h>
 #include <string.h>
 
 enum { UNBOUND = -1 };
@@ -266,6 +265,9 @@ void mirror_truncate(struct mirror_run *run, int era)
                 const struct stele_mirror_partition *it = &status.partitions[topic][number];
                 has_caught_up[topic][number] = has_caught_up[topic][number] || reports(it, STELE_MIRROR_RUNNING);
                 is_done = is_done && has_caught_up[topic][number];
+                if (it->stop > STELE_MIRROR_DIVERGED)
+                    sim_world_fail(&run->world, "MR8: %s-%d stops without a cause, for the MirrorStop %d",
+                                   run->topics[topic].name, (int)number, (int)it->stop);
                 if (!reports(it, STELE_MIRROR_DIVERGED))
                     continue;
                 has_diverged = true;
