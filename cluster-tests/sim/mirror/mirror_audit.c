@@ -43,7 +43,20 @@ struct extent {
     int64_t later_offset; /* where the first epoch above the given one begins; -1: there is none */
 };
 
-/* Waits until all of the leader's records are committed, so that its high watermark is not that of a new leader. */
+/* The end of the records that were acknowledged on a side. */
+static int64_t acknowledged_end(const struct mirror_run *run, int side, int topic, int32_t partition)
+{
+    int64_t end_offset = 0;
+    for (int64_t tag = 0; tag < run->record_count; tag++) {
+        const struct mirror_record *it = &run->records[tag];
+        if (it->topic == topic && it->partition == partition && mirror_source_of(it->era) == side &&
+            it->is_acknowledged && !it->is_given_up)
+            end_offset = stele_max_i64(end_offset, it->offset + 1);
+    }
+    return end_offset;
+}
+
+/* A new leader's high watermark lags, and a deposed one lacks its successor's records, so it accepts neither. */
 static struct extent describe(struct mirror_run *run, int side, int topic, int32_t partition, int32_t epoch)
 {
     for (const int64_t since_us = run->world.now_us;;) {
@@ -52,7 +65,8 @@ static struct extent describe(struct mirror_run *run, int side, int topic, int32
         const struct stele_result result =
             stele_topic_logs(run->admins[side], run->topics[topic].name, partition, STELE_LOG_WITH_EPOCHS, &logs);
         const struct stele_log_description *log = result.code == 0 && logs->log_count == 1 ? logs->logs[0] : NULL;
-        if (log != NULL && log->code == 0 && log->high_watermark == log->log_end_offset) {
+        if (log != NULL && log->code == 0 && log->high_watermark == log->log_end_offset &&
+            log->log_end_offset >= acknowledged_end(run, side, topic, partition)) {
             extent.leader_epoch = log->leader_epoch;
             extent.end_offset = log->log_end_offset;
             for (size_t i = log->epoch_count; i > 0 && log->epochs[i - 1]->epoch > epoch; i--)
@@ -61,7 +75,8 @@ static struct extent describe(struct mirror_run *run, int side, int topic, int32
         stele_log_descriptions_free(logs);
         if (extent.end_offset >= 0)
             return extent;
-        mirror_retry(run, &run->operator, since_us, "a committed log", run->topics[topic].name);
+        mirror_retry(run, &run->operator, since_us, "MR5: a log with all that it has acknowledged",
+                     run->topics[topic].name);
     }
 }
 

@@ -200,6 +200,35 @@ static struct mirror_node *follower_of(struct mirror_run *run, const struct mirr
     return first == leader ? second : first;
 }
 
+static bool is_in_sync(struct mirror_run *run, const struct mirror_node *node)
+{
+    struct stele_log_descriptions *logs = NULL;
+    bool is_so = false;
+    (void)mirror_leader(run, node->side, 0, 0);
+    STELE_ASSERT(stele_topic_logs(run->admins[node->side], run->topics[0].name, 0, 0, &logs).code == 0);
+    for (size_t i = 0; i < logs->logs[0]->replica_count; i++) {
+        const struct stele_replica_description *replica = logs->logs[0]->replicas[i];
+        is_so = is_so || (replica->is_in_sync && &run->nodes[node->side][replica->node_id - 1] == node);
+    }
+    stele_log_descriptions_free(logs);
+    return is_so;
+}
+
+/* A follower that cannot truncate must leave the ISR before the command ends, or it could lead with the old records. */
+static void truncate_without_a_follower(struct mirror_run *run)
+{
+    const struct mirror_node *leader = mirror_leader(run, 1, 0, 0), *controller = mirror_controller(run, 1);
+    struct mirror_node *follower = run->nodes[1];
+    while (follower == leader || follower == controller)
+        follower++;
+    mirror_faults_isolate(follower, true);
+    mirror_truncate_once(run, 0);
+    if (is_in_sync(run, follower))
+        sim_world_fail(&run->world, "MR4: the truncation has ended, and %s is in the ISR with the old records",
+                       follower->server.address);
+    mirror_faults_isolate(follower, false);
+}
+
 /* The source's only in-sync replica dies with records that the copy has. The new leader then writes none, fewer or more
  * than were lost, before or after the copy can see it. */
 static void play_unclean(struct mirror_run *run)
@@ -235,6 +264,8 @@ static void play_unclean(struct mirror_run *run)
     await_kept(run, kept, kept + lost);
 
     run->topics[0].partitions[0].own_offset = kept;
+    if (run->world.seed % 4 < 2)
+        truncate_without_a_follower(run);
     mirror_truncate(run, 0);
     write_batches(run, 0, 0, 0, 2);
     mirror_promote(run, 0, -1, false);

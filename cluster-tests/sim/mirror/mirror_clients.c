@@ -205,7 +205,7 @@ static bool write_anywhere(struct mirror_actor *self, struct mirror_writer *writ
     while (writer->transactor != NULL && !run->topics[topic].has_txns);
     const int32_t partition = (int32_t)mirror_draw(run, 0, run->topics[topic].partition_count - 1);
     const bool is_written = mirror_write(writer, topic, partition, mirror_draw(run, 1, 8));
-    if (self->number == COMMITTER)
+    if (self->number == COMMITTER && (self->committed_topics >> topic & 1) != 0)
         mirror_commit(writer, topic, partition);
     sim_client_pause(&self->sim, mirror_draw(run, 1, THINK_US_MAX));
     return is_written;
@@ -241,6 +241,7 @@ void mirror_writers_start(struct mirror_run *run, int era)
     for (int i = 0; i < MIRROR_WRITERS; i++) {
         const char name[] = {'w', (char)('a' + mirror_source_of(era)), (char)('1' + i), 0};
         run->writers[era][i] = (struct mirror_actor){.run = run, .era = era, .number = i};
+        run->writers[era][i].committed_topics = era == 0 ? UINT64_MAX : stele_prng_u64(&run->prng);
         start_actor(&run->writers[era][i], name, run_writer);
     }
 }

@@ -35,6 +35,12 @@ void mirror_faults_separate(struct mirror_run *run, bool is_on)
     block(run, hosts_of(run, 1), hosts_of(run, 0), is_on);
 }
 
+void mirror_faults_isolate(struct mirror_node *node, bool is_on)
+{
+    block(node->run, 1u << node->host, hosts_of(node->run, node->side), is_on);
+    block(node->run, hosts_of(node->run, node->side), 1u << node->host, is_on);
+}
+
 static void run_mend(struct sim_event *event)
 {
     const struct mirror_cut *cut = STELE_CONTAINER_OF(event, struct mirror_cut, end);
@@ -161,7 +167,8 @@ static bool is_calm(const struct mirror_run *run)
     }
     for (int i = 0; i < MIRROR_SIDES * MIRROR_NODES; i++) {
         const struct sim_server *server = &run->nodes[i / MIRROR_NODES][i % MIRROR_NODES].server;
-        if (server->state != SIM_SERVER_SERVING || server->end.slot != 0)
+        if (server->state != SIM_SERVER_SERVING || server->end.slot != 0 ||
+            server->process.paused_us > run->world.now_us)
             return false;
     }
     return true;

@@ -253,6 +253,14 @@ static void check_diverged(struct mirror_run *run, int topic, const struct stele
                        (int)reported->partition, (long long)expected, (long long)reported->diverged_offset);
 }
 
+void mirror_truncate_once(struct mirror_run *run, int era)
+{
+    struct status status = {.run = run};
+    run->may_truncate = true;
+    for (const int64_t since_us = run->world.now_us; !alter(&status, era, STELE_MIRROR_TRUNCATE, -1);)
+        retry(run, since_us, "a truncation", status.error.text);
+}
+
 void mirror_truncate(struct mirror_run *run, int era)
 {
     bool has_caught_up[MIRROR_TOPICS_MAX][MIRROR_PARTITIONS_MAX] = {{false}};

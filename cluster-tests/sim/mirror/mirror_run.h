@@ -87,6 +87,7 @@ struct mirror_actor {
     struct sim_client sim;
     struct mirror_run *run;
     int era, number;
+    uint64_t committed_topics; /* bits; the others keep the offsets that were copied */
     bool must_stop;
 };
 
@@ -191,6 +192,8 @@ void mirror_faults_for(struct mirror_run *run, int64_t us);
 void mirror_faults_end(struct mirror_run *run);
 /** Cuts the network between the clusters, or restores it. */
 void mirror_faults_separate(struct mirror_run *run, bool is_on);
+/** Likewise between a node and the others of its cluster. */
+void mirror_faults_isolate(struct mirror_node *node, bool is_on);
 /** The node crashes in its `call`-th write or sync from now; 0 disarms it. */
 void mirror_faults_arm(struct mirror_node *node, int64_t call);
 
@@ -233,6 +236,8 @@ void mirror_await_topics(struct mirror_run *run, int era);
 /** Waits until the leader of a mirrored partition reports `stop`; with RUNNING, until it has caught up. */
 struct stele_mirror_partition mirror_await_stop(struct mirror_run *run, int era, int topic, int32_t partition,
                                                 enum stele_mirror_stop stop);
+/** Gives the command until the controller responds that the truncation has finished. */
+void mirror_truncate_once(struct mirror_run *run, int era);
 /** Truncates the partitions that have diverged, which they must have at own_offset, until all of them copy. */
 void mirror_truncate(struct mirror_run *run, int era);
 /** Promotes or fails over a topic, or with -1 the whole mirror, and waits until that is complete. */
