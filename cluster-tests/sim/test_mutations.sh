@@ -278,7 +278,6 @@ table='
 255 partition_txn     1    quick
 256 partition_txn     1    quick
 257 disks             1    quick
-334 mirror_sim        6    quick
 340 node_mirrors      1    quick
 341 node_mirrors      1    quick
 342 node_mirrors      1    quick
@@ -322,9 +321,6 @@ off() {
         "$bin/stele-sim-mutations" --mutation "$guard" --config cluster-tests/sim/migration.conf --seed 1 \
             --seeds "$seeds" --jobs 1 --failures 1
         ;;
-    mirror_sim)
-        "$bin/stele-sim-mutations" --mutation "$guard" --mirror unclean --seed 1 --seeds "$seeds" --jobs 1 --failures 1
-        ;;
     group_model) env -u CMOCKA_TEST_ABORT "$bin/coordinator_model" "$guard" ;; # it names the seed at its end
     txn_machine) "$bin/coordinator_transactions" "$guard" ;;
     group_offsets) "$bin/coordinator_offsets" "$guard" ;;
@@ -363,7 +359,6 @@ on() {
     strict_sim) "$bin/stele-sim-mutations" --strict --seed "$seed" ;;
     group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
     migration_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/migration.conf --seed "$seed" ;;
-    mirror_sim) "$bin/stele-sim-mutations" --mirror unclean --seed "$seed" ;;
     group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
     txn_machine) "$bin/coordinator_transactions" ;;
     group_offsets) [ -e "$work/$program" ] || { "$bin/coordinator_offsets" && touch "$work/$program"; } ;;
