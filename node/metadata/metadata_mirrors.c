@@ -178,7 +178,7 @@ static void remove_mirror(struct stele_image *image, size_t at)
     drop_retired(image, mirrors->all[at]->definition.name);
     stele_mirror_unref(mirrors->all[at]);
     mirrors->count--;
-    memmove(&mirrors->all[at], &mirrors->all[at + 1], (mirrors->count - at) * sizeof(*mirrors->all));
+    memmove(&mirrors->all[at], &mirrors->all[at + 1], (mirrors->count - at) * sizeof(struct stele_mirror *));
 }
 
 static enum stele_err apply_definition(struct stele_image *image, const struct stele_mirror_record *record)
