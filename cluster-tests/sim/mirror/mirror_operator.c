@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "client/admin_internal.h"
 
-#include <stdio.h>
 #include <string.h>
 
 enum { UNBOUND = -1 };
@@ -254,6 +253,14 @@ static void check_diverged(struct mirror_run *run, int topic, const struct stele
                        (int)reported->partition, (long long)expected, (long long)reported->diverged_offset);
 }
 
+void mirror_truncate_once(struct mirror_run *run, int era)
+{
+    struct status status = {.run = run};
+    run->may_truncate = true;
+    for (const int64_t since_us = run->world.now_us; !alter(&status, era, STELE_MIRROR_TRUNCATE, -1);)
+        retry(run, since_us, "a truncation", status.error.text);
+}
+
 void mirror_truncate(struct mirror_run *run, int era)
 {
     bool has_caught_up[MIRROR_TOPICS_MAX][MIRROR_PARTITIONS_MAX] = {{false}};
@@ -266,6 +273,9 @@ void mirror_truncate(struct mirror_run *run, int era)
                 const struct stele_mirror_partition *it = &status.partitions[topic][number];
                 has_caught_up[topic][number] = has_caught_up[topic][number] || reports(it, STELE_MIRROR_RUNNING);
                 is_done = is_done && has_caught_up[topic][number];
+                if (it->stop > STELE_MIRROR_DIVERGED)
+                    sim_world_fail(&run->world, "MR8: %s-%d stops without a cause, for the MirrorStop %d",
+                                   run->topics[topic].name, (int)number, (int)it->stop);
                 if (!reports(it, STELE_MIRROR_DIVERGED))
                     continue;
                 has_diverged = true;
