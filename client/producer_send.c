@@ -191,6 +191,12 @@ static void unstamp(struct part_queue *queue)
 {
     for (struct stele_list *at = queue->sealed.next; at != &queue->sealed; at = at->next) {
         struct sealed *sealed = sealed_of(at);
+        /* The first batch may be stored again, and its older values must not be the last. */
+        if (sealed->is_acked && !queue->producer->is_idempotent && stele_producer__first(queue)->is_doubtful) {
+            sealed->is_acked = false;
+            sealed->is_doubtful = true;
+            queue->acked_count--;
+        }
         if (keeps_sequence(sealed) || sealed->is_acked || !sealed->is_stamped)
             continue;
         STELE_ASSERT(!sealed->is_calling);
