@@ -340,7 +340,7 @@ struct stele_fetch_answer stele_replica__look(struct stele_partition *partition,
     return answer;
 }
 
-void stele_replica__fetched(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
+bool stele_replica__fetched(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
                             const struct stele_fetch_line *line)
 {
     struct stele_leader_update update;
@@ -353,4 +353,5 @@ void stele_replica__fetched(struct stele_partition *partition, int32_t node_id, 
     lead_step(partition, &event, &update);
     if (line->is_disk_full)
         stele_partition__retain_soon(partition);
+    return update.answer.err == STELE_OK && !stele_epoch_end_is_known(&update.answer.diverging);
 }

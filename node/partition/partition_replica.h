@@ -136,8 +136,8 @@ void stele_replica__lead_advance(struct stele_partition *partition);
 void stele_replica__lead_configured(struct stele_partition *partition, struct stele_leader_settings settings);
 void stele_replica__lead_nodes_changed(struct stele_partition *partition);
 void stele_replica__wish_answered(struct stele_partition *partition, const struct stele_isr_answer *answer);
-/** A follower's fetch, the first time it is looked at. */
-void stele_replica__fetched(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
+/** A follower's fetch, the first time it is looked at. False: it was refused, or it diverges. */
+bool stele_replica__fetched(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
                             const struct stele_fetch_line *line);
 /** A follower's fetch that waits, looked at again. `*out_is_due`: it is answered even without records. */
 struct stele_fetch_answer stele_replica__look(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,

@@ -137,11 +137,11 @@ static enum stele_err take_line(struct stele_replica_part *part, const struct st
     entry->entry.max_bytes = in->max_bytes;
     if (!STELE_GUARD(280)) /* invariant 1 of fetch_stream.h */
         line = predicted_line(entry);
-    if (stele_replica__leads(partition)) {
-        stele_replica__fetched(partition, part->question.node_id, part->question.node_epoch, &line);
-        if (in->doubted_offset >= 0)
-            stele_partition_doubt(partition, in->doubted_offset);
-    }
+    const bool leads = stele_replica__leads(partition);
+    entry->is_counted =
+        leads && stele_replica__fetched(partition, part->question.node_id, part->question.node_epoch, &line);
+    if (leads && in->doubted_offset >= 0)
+        stele_partition_doubt(partition, in->doubted_offset);
     return STELE_OK;
 }
 
@@ -343,6 +343,11 @@ static struct look look_at(struct stele_replica_part *part, struct stele_replica
                                       &look.has_reason);
     if (look.answer.err != STELE_OK || stele_epoch_end_is_known(&look.answer.diverging))
         return look;
+    if (!entry->is_counted) { /* it has become valid since it came, and a follower repeats no line without an error */
+        look.answer = answer_with(STELE_UNKNOWN_LEADER_EPOCH);
+        look.has_reason = true;
+        return look;
+    }
     read(part, &look, bytes_left, is_first);
     look.has_reason = look.has_reason || look.answer.err != STELE_OK || look.hold != NULL ||
                       look.answer.gap_end_offset > 0 ||

@@ -41,6 +41,7 @@ struct stele_replica_entry {
     enum stele_err load_err;
     struct stele_list in_loading;
     bool is_loading, is_loaded, is_dropped;
+    bool is_counted; /* the leader machine has accepted its latest line */
 };
 
 struct stele_replica_result {
