@@ -23,7 +23,9 @@
  *     connection of now: a node that is started anew forgets whom it holds no record of.
  *  7. The batches of a queue that are under way went to one node: where another one leads, nothing goes to it before
  *     they have ended.
- *  8. A transactional producer never changes its epoch by itself: a batch that fails, fails the transaction. */
+ *  8. A transactional producer never changes its epoch by itself: a batch that fails, fails the transaction.
+ *  9. Without idempotence, the batches behind one that is stored again go again too, even if they were acknowledged.
+ *     The last copies of the records are therefore in order. */
 #include "client/producer_internal.h"
 #include "client/transactor_internal.h"
 
@@ -186,17 +188,34 @@ static bool keeps_sequence(const struct sealed *sealed)
     return sealed->is_doubtful && sealed->queue->producer->is_idempotent;
 }
 
+/* An acknowledged batch goes again (invariant 9). If that fails, its delivery is in doubt. */
+static void unack(struct sealed *sealed)
+{
+    sealed->is_acked = false;
+    sealed->is_doubtful = true;
+    sealed->queue->acked_count--;
+}
+
+/* A log that has forgotten the producer stores a retry again, also under its old sequence. */
+static void repeat_overtaken(const struct sealed *stored)
+{
+    struct part_queue *queue = stored->queue;
+    if (queue->producer->is_idempotent || queue->acked_count == 0)
+        return;
+    for (struct stele_list *at = stored->link.next; at != &queue->sealed; at = at->next) {
+        struct sealed *later = sealed_of(at);
+        if (later->is_acked && later->acked_offset < stored->acked_offset)
+            unack(later);
+    }
+}
+
 /* The batches that may get new sequences get them when they are sent. */
 static void unstamp(struct part_queue *queue)
 {
     for (struct stele_list *at = queue->sealed.next; at != &queue->sealed; at = at->next) {
         struct sealed *sealed = sealed_of(at);
-        /* The first batch may be stored again, and its older values must not be the last. */
-        if (sealed->is_acked && !queue->producer->is_idempotent && stele_producer__first(queue)->is_doubtful) {
-            sealed->is_acked = false;
-            sealed->is_doubtful = true;
-            queue->acked_count--;
-        }
+        if (sealed->is_acked && !queue->producer->is_idempotent)
+            unack(sealed); /* the first batch will be stored after it */
         if (keeps_sequence(sealed) || sealed->is_acked || !sealed->is_stamped)
             continue;
         STELE_ASSERT(!sealed->is_calling);
@@ -337,6 +356,7 @@ static void produce_done(struct stele_call *call, enum stele_err err, const stru
         sealed->is_acked = true;
         sealed->acked_offset = result == NULL ? -1 : result->base_offset;
         sealed->acked_durability = result == NULL ? STELE_DURABILITY_NONE : result->durability;
+        repeat_overtaken(sealed);
         queue->acked_count++;
         /* The batch may be from before the producer had sequences, or the answer of a topic that was made anew. */
         queue->has_footing = (sealed->is_stamped || !STELE_GUARD(305)) && result != NULL &&

@@ -273,6 +273,25 @@ static int64_t check_first_copies(struct peer *peer, int count)
     return peer->logs[0].end_offset - count;
 }
 
+/* The same for the last copy of each record, which is the one that compaction keeps. */
+static void check_last_copies(struct peer *peer, int count)
+{
+    int next = count - 1;
+    for (int64_t offset = peer->logs[0].end_offset - 1; offset >= 0; offset--) {
+        char value[16];
+        int number = next < 0 ? 0 : next;
+        for (; number < count; number++) {
+            (void)snprintf(value, sizeof(value), "v%d", number);
+            if (peer_has(peer, 0, offset, value))
+                break;
+        }
+        if (number == count)
+            fail_msg("the record at offset %lld follows the last copy of record %d", (long long)offset, next);
+        next -= number == next;
+    }
+    assert_int_equal(next, -1);
+}
+
 /* Without idempotence a retry may duplicate, but nothing overtakes it, also with more batches in flight than a log
  * remembers. */
 static void test_pipelined_order(void **state)
@@ -287,6 +306,12 @@ static void test_pipelined_order(void **state)
         world->peer.chunk_max = 1 + (size_t)stele_prng_below(&world->peer.prng, 3000);
         world->peer.fault_percent = 5;
         for (int at = 0; at < COUNT; at += 30) {
+            if (seed % 4 >= 2) { /* one of the next batches fails after it was stored */
+                const int late = (int)stele_prng_below(&world->peer.prng, PEER_SCRIPT);
+                for (int n = 0; n <= late; n++)
+                    world->peer.late_errs[n] = n == late ? STELE_REQUEST_TIMED_OUT : STELE_OK;
+                world->peer.late_err_count = late + 1;
+            }
             world_send(client, producer, 0, at, at + 30);
             (void)stele_client_poll(client, (int)stele_prng_below(&world->peer.prng, 10));
         }
@@ -294,10 +319,57 @@ static void test_pipelined_order(void **state)
         assert_int_equal(world->told.failed, 0);
         world_check_stored(world, COUNT);
         duplicates += check_first_copies(&world->peer, COUNT);
+        check_last_copies(&world->peer, COUNT);
         stele_producer_free(producer);
         stele_client_free(client);
     }
     assert_true(duplicates > SEEDS);
+}
+
+/* A batch is stored but fails, and those behind it are acknowledged. They go again only if it is stored again. */
+static void test_batches_behind_a_duplicate(void **state)
+{
+    enum { FIRST = 20 };
+    static const struct {
+        enum stele_err err;
+        int count;
+        bool is_forgotten;
+        int duplicates; /* the record after them may go with the retry, and be one too */
+    } cases[] = {{STELE_NOT_LEADER_OR_FOLLOWER, 12, false, 13},
+                 {STELE_REQUEST_TIMED_OUT, 6, false, 7},
+                 {STELE_REQUEST_TIMED_OUT, 5, false, 0}, /* the log remembers it */
+                 {STELE_REQUEST_TIMED_OUT, 5, true, 5}};
+    struct producer_world *world = *state;
+    struct peer *peer = &world->peer;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        const int end = FIRST + cases[i].count;
+        struct stele_client *client;
+        struct stele_producer *producer = pipelined(world, "all", "1000", &client);
+        world_send(client, producer, 0, 0, FIRST);
+        assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+        peer->holds_produces = true;
+        world_send(client, producer, 0, FIRST, end);
+        for (int n = 0; n < 100; n++)
+            (void)stele_client_poll(client, 1);
+        peer->late_errs[0] = cases[i].err;
+        peer->late_err_count = 1;
+        peer->holds_produces = false;
+        for (int n = 0; n < 20; n++) /* less than retry.backoff.ms */
+            (void)stele_client_poll(client, 1);
+        assert_int_equal(peer->logs[0].end_offset, end);
+        assert_int_equal(world->told.count, FIRST);
+        if (cases[i].is_forgotten)
+            peer_forget_producers(peer, 0, true);
+        world_send(client, producer, 0, end, end + 1);
+        assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+        assert_int_equal(world->told.count, end + 1);
+        assert_int_equal(world->told.failed, 0);
+        world_check_stored(world, end + 1);
+        check_last_copies(peer, end + 1);
+        assert_int_equal(check_first_copies(peer, end + 1), cases[i].duplicates);
+        stele_producer_free(producer);
+        stele_client_free(client);
+    }
 }
 
 /* The response to a batch without a sequence comes after the producer id, so the log does not know the producer yet. */
@@ -681,6 +753,7 @@ int main(int argc, char **argv)
         WORLD_TEST(test_forgotten_while_idle),
         WORLD_TEST(test_window),
         WORLD_TEST(test_pipelined_order),
+        WORLD_TEST(test_batches_behind_a_duplicate),
         WORLD_TEST(test_pipelining_begins_with_one_batch),
         WORLD_TEST(test_pipelining_adds_no_failure),
         WORLD_TEST(test_unknown_fate),
