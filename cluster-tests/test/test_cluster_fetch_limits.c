@@ -281,6 +281,150 @@ static void test_lone_writes_and_idleness_cost_one_exchange(void **unused)
     end();
 }
 
+/* Fetches that the test sends in a follower's name, on one connection. */
+
+static struct {
+    struct cluster_ask *asked;
+    struct stele_fetch_partition line;
+    struct stele_request queued[2];
+    int queued_count;
+    size_t early_results; /* in responses before the last one */
+} raw;
+
+static void raw_responded(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+{
+    (void)call;
+    assert_ok(err);
+    raw.early_results += answer->response->body.fetch.result_count;
+}
+
+static void raw_send(struct sim_event *event)
+{
+    struct cluster_ask *asked = raw.asked;
+    (void)event;
+    for (int i = 0; i < raw.queued_count; i++) {
+        if (asked->is_done)
+            assert_ok(stele_link_call(&asked->link, &asked->call, &raw.queued[i], NULL));
+        else
+            assert_ok(stele_link_renew(&asked->link, &asked->call, &raw.queued[i]));
+        asked->is_done = false;
+    }
+    raw.queued_count = 0;
+}
+
+/* Returns the only result of the last response. */
+static const struct stele_fetch_result *raw_result(void)
+{
+    cluster_nodes_run(&cluster, SECOND_US / 100);
+    assert_true(raw.asked->is_done);
+    assert_ok(raw.asked->err);
+    assert_ok(raw.asked->response.body.fetch.err);
+    assert_int_equal(raw.asked->response.body.fetch.result_count, 1);
+    return raw.asked->response.body.fetch.results;
+}
+
+/* Opens a session with a fetch from the start of the log. */
+static const struct stele_fetch_result *raw_open(int32_t from, int32_t to)
+{
+    static const struct sim_net_rates rates = {
+        .latency_us_min = 20, .latency_us_max = 20, .pipe_bytes_min = 1 << 20, .pipe_bytes_max = 1 << 20};
+    const struct stele_registry *registry = &cluster_nodes_control(&cluster, controller)->active.registry;
+    const struct stele_request request = {
+        .header.api = STELE_API_FETCH,
+        .body.fetch = {.replica_id = from,
+                       .replica_epoch = stele_registry_find(registry, from)->node_epoch,
+                       .max_bytes = 1000,
+                       .partitions = &raw.line,
+                       .partition_count = 1,
+                       .cluster_id = "",
+                       .rack = "",
+                       .stream_window_bytes = 1 << 20}};
+    raw.line = (struct stele_fetch_partition){.topic_id = topic_id,
+                                              .max_bytes = 1000,
+                                              .current_leader_epoch = partition()->leader_epoch,
+                                              .last_fetched_epoch = -1,
+                                              .known_high_watermark = -1,
+                                              .damaged_offset = -1,
+                                              .doubted_offset = -1,
+                                              .may_stream = true};
+    raw.early_results = 0;
+    sim_net_set_rates(&cluster.world, &rates);
+    cluster.group.role = STELE_ROLE_NODE;
+    raw.asked = cluster_nodes_send(&cluster, to, &request);
+    raw.asked->call.responded = raw_responded;
+    const struct stele_fetch_result *result = raw_result();
+    raw.asked->request.body.fetch.session_id = raw.asked->response.body.fetch.session_id;
+    sim_event_init(&raw.asked->send, "fetch", &cluster.env, raw_send);
+    return result;
+}
+
+/* The requests that are queued go out together when the cluster next runs. */
+static void raw_queue(int32_t session_epoch, bool has_line, int32_t wait_ms)
+{
+    struct stele_request *request = &raw.queued[raw.queued_count++];
+    *request = raw.asked->request;
+    request->body.fetch.session_epoch = session_epoch;
+    request->body.fetch.partition_count = has_line;
+    request->body.fetch.max_wait_ms = wait_ms;
+    sim_event_after(&cluster.world, &raw.asked->send, 1);
+}
+
+static bool second_other_leads(struct cluster_nodes *nodes)
+{
+    return is_led(nodes) && partition()->leader_id == others[1];
+}
+
+/* The follower knows the next leader epoch before its leader does, and the request that says so is replaced. The one
+ * that replaces it has a wrong session epoch, which puts the next round off until the leader has been elected. */
+static void test_fetch_from_before_the_election_must_be_repeated(void **unused)
+{
+    (void)unused;
+    begin(1, (const int[]){1, 2, 0}, 3, NULL);
+    assert_int_equal(raw_open(controller, others[1])->err, STELE_UNKNOWN_LEADER_EPOCH);
+    raw_queue(1, false, 5000);
+    cluster_nodes_run(&cluster, SECOND_US / 100);
+    raw.line.current_leader_epoch++;
+    raw_queue(2, true, 5000);
+    raw_queue(99, false, 5000);
+    cluster_nodes_run(&cluster, SECOND_US / 100);
+    assert_true(raw.asked->is_done);
+    assert_int_equal(raw.asked->response.body.fetch.err, STELE_INVALID_FETCH_SESSION_EPOCH);
+    assert_int_equal(raw.early_results, 0);
+    sim_server_stop(&cluster.nodes[others[0] - 1]);
+    cluster_nodes_until(&cluster, second_other_leads, "the next leader is elected");
+    assert_int_equal(partition()->leader_epoch, raw.line.current_leader_epoch);
+    raw_queue(3, false, 0);
+    assert_int_equal(raw_result()->err, STELE_UNKNOWN_LEADER_EPOCH);
+    raw_queue(4, true, 0);
+    assert_ok(raw_result()->err);
+    end();
+}
+
+/* The follower is outside the ISR, and what it acknowledges is deleted. The records that it needs next are there. */
+static void test_stream_goes_on_above_a_deleted_fetch_offset(void **unused)
+{
+    (void)unused;
+    begin(1, (const int[]){1, 2}, 2, "1");
+    kill_node(others[1], SIM_DEATH_KILL);
+    assert_ok(put(1, 3));
+    cluster_nodes_until(&cluster, lacks_second_other, "the follower has left the ISR");
+    assert_int_equal(raw_open(others[1], others[0])->stream_next_offset, 3);
+    cluster.group.role = STELE_ROLE_ADMIN;
+    const struct stele_delete_records_partition all = {.topic_id = topic_id, .current_leader_epoch = -1, .offset = -1};
+    const struct stele_request trim = {
+        .header.api = STELE_API_DELETE_RECORDS,
+        .body.delete_records = {.partitions = &all, .partition_count = 1, .timeout_ms = 100}};
+    (void)cluster_nodes_ask(&cluster, others[0], &trim);
+    assert_int_equal(stele_log_start_offset(replica(others[0])->log), 3);
+    assert_ok(put(1, 2));
+    raw.line.continues_stream = true;
+    raw_queue(1, true, 0);
+    const struct stele_fetch_result *result = raw_result();
+    assert_ok(result->err);
+    assert_int_equal(result->stream_next_offset, 5);
+    end();
+}
+
 /* Consumers. */
 
 static void test_consumers_move_to_their_partition_while_shards_stay_balanced(void **unused)
@@ -371,6 +515,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_catching_up_needs_no_rewind),
         cmocka_unit_test(test_lone_writes_and_idleness_cost_one_exchange),
         cmocka_unit_test(test_writes_share_responses_on_a_fast_network),
+        cmocka_unit_test(test_fetch_from_before_the_election_must_be_repeated),
+        cmocka_unit_test(test_stream_goes_on_above_a_deleted_fetch_offset),
         cmocka_unit_test(test_consumers_move_to_their_partition_while_shards_stay_balanced),
         cmocka_unit_test(test_an_idle_session_remains_a_reader_of_its_follower),
     };

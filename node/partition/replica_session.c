@@ -343,7 +343,9 @@ static struct look look_at(struct stele_replica_part *part, struct stele_replica
                                       &look.has_reason);
     if (look.answer.err != STELE_OK || stele_epoch_end_is_known(&look.answer.diverging))
         return look;
-    if (!entry->is_counted) { /* it has become valid since it came, and a follower repeats no line without an error */
+    /* The line has become valid since it came. A follower repeats it only after an error, or after records that are
+     * already on their way. */
+    if (!entry->is_counted && entry->stream.offset == in->line.fetch_offset) {
         look.answer = answer_with(STELE_UNKNOWN_LEADER_EPOCH);
         look.has_reason = true;
         return look;
