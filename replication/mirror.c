@@ -33,6 +33,12 @@ void stele_copy_lead_anew(struct stele_copy *copy)
     copy->mark_ms = INT64_MIN;
 }
 
+void stele_copy_truncated(struct stele_copy *copy)
+{
+    copy->complete_ms = copy->caught_up_ms; /* which only the source's agreement sets */
+    copy->accepted_below = copy->start_to_raise = 0;
+}
+
 static bool is_empty(const struct stele_copy_log *log)
 {
     return log->start_offset == log->end_offset;

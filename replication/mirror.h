@@ -116,6 +116,8 @@ struct stele_copy_update {
 void stele_copy_init(struct stele_copy *copy);
 /** The local leader epoch has changed, so the log may be another. What is known of the source's end stays. */
 void stele_copy_lead_anew(struct stele_copy *copy);
+/** The log may have lost its tail. Forgets what was vouched or accepted for it, so the caller vouches again. */
+void stele_copy_truncated(struct stele_copy *copy);
 struct stele_copy_ticket stele_copy_ticket(const struct stele_copy *copy, const struct stele_copy_log *log);
 bool stele_copy_ticket_equal(const struct stele_copy_ticket *a, const struct stele_copy_ticket *b);
 

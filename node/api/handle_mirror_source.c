@@ -96,7 +96,8 @@ static void begin(struct stele_server_call *call, const char *name, const char *
     }
     const struct stele_source_params params = {.bootstrap = reading->mirror->definition.bootstrap,
                                                .client_config = reading->mirror->definition.client_config,
-                                               .cluster_id = reading->mirror->source_cluster_id};
+                                               .cluster_id = reading->mirror->source_cluster_id,
+                                               .fetcher = ""};
     reading->source = stele_source_acquire(call->shard, &params);
     if (reading->source == NULL ||
         stele_bound_topics_request(&reading->topics, reading->source, &reading->source_call) != STELE_OK)

@@ -116,7 +116,7 @@ static void connect_source(struct stele_fetch_feed *feed)
     if (mirror == NULL)
         return;
     const struct stele_source_params params = {mirror->definition.bootstrap, mirror->definition.client_config,
-                                               mirror->source_cluster_id};
+                                               mirror->source_cluster_id, feed->name};
     if (feed->source != NULL && stele_source_has_params(feed->source, &params))
         return;
     for (struct stele_fetch_topic *topic = feed->topics; topic != NULL; topic = topic->by_source_id.next) {
@@ -256,6 +256,10 @@ static void take_epoch(struct stele_fetch_entry *entry, struct stele_partition *
     if (entry->leader_epoch == local->log.leader_epoch)
         return;
     stele_fetch__note_quiet(entry);
+    if (local->unclean_epoch > entry->leader_epoch) {
+        stele_copy_truncated(&entry->copy);
+        vouch(entry, false);
+    }
     entry->is_heard = false;
     entry->leader_epoch = local->log.leader_epoch;
     entry->state = local->state;

@@ -48,12 +48,14 @@ bool stele_source_has_params(const struct stele_source *source, const struct ste
 {
     return strcmp(source->params.bootstrap, params->bootstrap) == 0 &&
            strcmp(source->params.client_config, params->client_config) == 0 &&
-           strcmp(source->params.cluster_id, params->cluster_id) == 0;
+           strcmp(source->params.cluster_id, params->cluster_id) == 0 &&
+           strcmp(source->params.fetcher, params->fetcher) == 0;
 }
 
 static struct stele_source *new_source(struct stele_shard *shard, const struct stele_source_params *params)
 {
-    const size_t bytes = strlen(params->bootstrap) + strlen(params->client_config) + strlen(params->cluster_id) + 3;
+    const size_t bytes = strlen(params->bootstrap) + strlen(params->client_config) + strlen(params->cluster_id) +
+                         strlen(params->fetcher) + 4;
     struct stele_source *source = stele_mem_alloc(shard->env->mem, STELE_MEM_MIRRORS, sizeof(*source) + bytes);
     if (source == NULL)
         return NULL;
@@ -61,7 +63,8 @@ static struct stele_source *new_source(struct stele_shard *shard, const struct s
     source->is_stopped =
         shard->index == STELE_SHARD_CONTROL ? shard->node->phase >= STELE_PHASE_STOPPING : shard->is_stopping;
     source->params = *params;
-    const char **texts[] = {&source->params.bootstrap, &source->params.client_config, &source->params.cluster_id};
+    const char **texts[] = {&source->params.bootstrap, &source->params.client_config, &source->params.cluster_id,
+                            &source->params.fetcher};
     char *at = source->texts;
     for (size_t i = 0; i < STELE_ARRAY_LEN(texts); i++) {
         const size_t count = strlen(*texts[i]) + 1;

@@ -44,6 +44,7 @@ struct stele_source_params {
     const char *bootstrap;     /* HOST:PORT, with commas between them */
     const char *client_config; /* the name of a file in mirror.config.dir; "": none */
     const char *cluster_id;    /* that the source must have; "": that of the first broker that responds */
+    const char *fetcher; /* the mirror whose long polls it carries, which would delay another mirror's; "": none */
 };
 
 struct stele_source;

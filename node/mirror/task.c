@@ -193,7 +193,8 @@ void stele_mirror_task_call(struct stele_mirror_task *task, enum stele_source_ap
     const struct stele_source_params params = {.bootstrap = task->definition.bootstrap,
                                                .client_config = task->definition.client_config,
                                                .cluster_id =
-                                                   task->mirror != NULL ? task->mirror->source_cluster_id : ""};
+                                                   task->mirror != NULL ? task->mirror->source_cluster_id : "",
+                                               .fetcher = ""};
     struct call *call = task->error.err == STELE_OK ? stele_mirror_task_array(task, 1, sizeof(*call)) : NULL;
     if (call == NULL)
         return;

@@ -64,6 +64,7 @@ struct stele_mirrored_log stele_mirrored_log_of(const struct stele_partition *pa
                 .gaps_below = compaction->gaps_below,
                 .delete_retention_ms = config->cleanup_compact ? config->delete_retention_ms : -1,
                 .has_open_txn = stele_producers_oldest_open(stele_log_producers(log), &oldest, &timestamp_ms)},
+        .unclean_epoch = partition->replica.state.unclean_epoch,
         .high_watermark = stele_log_high_watermark(log),
         .stored_bytes = stele_log_bytes(log),
         .stored_offsets = end_offset - stele_log_first_base(log)};
@@ -88,17 +89,29 @@ static bool read_header(struct stele_log *log, int64_t offset, struct stele_batc
     return is_read;
 }
 
+/* A promotion writes abort markers, and then the only control batch without a producer. Markers alone prove nothing: an
+ * old source writes them when it returns, however long it was away. */
+static int64_t promotion_ms_at(struct stele_log *log, int64_t offset)
+{
+    enum { MARKERS_MAX = 64 };
+    struct stele_batch_header header;
+    for (int i = 0; i <= MARKERS_MAX; i++) {
+        if (!read_header(log, offset, &header) || (header.attributes & STELE_BATCH_CONTROL) == 0)
+            break;
+        if (header.producer_id == STELE_NO_PRODUCER_ID)
+            return stele_max_i64(header.max_timestamp, 0);
+        offset = header.base_offset + header.last_offset_delta + 1;
+    }
+    return 0;
+}
+
 int64_t stele_mirrored_promotion_ms(struct stele_partition *partition)
 {
     enum { EPOCHS_MAX = 16 };
     const struct stele_epoch_cache *epochs = stele_log_epochs(partition->log);
-    struct stele_batch_header header;
     int64_t at_ms = 0;
-    for (int i = epochs->count - 1; i >= 0 && i >= epochs->count - EPOCHS_MAX && at_ms == 0; i--) {
-        if (read_header(partition->log, epochs->entries[i].start_offset, &header) &&
-            (header.attributes & STELE_BATCH_CONTROL) != 0)
-            at_ms = stele_max_i64(header.max_timestamp, 0);
-    }
+    for (int i = epochs->count - 1; i >= 0 && i >= epochs->count - EPOCHS_MAX && at_ms == 0; i--)
+        at_ms = promotion_ms_at(partition->log, epochs->entries[i].start_offset);
     stele_partition__check_log(partition);
     return at_ms;
 }

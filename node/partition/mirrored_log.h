@@ -23,6 +23,7 @@ struct stele_mirrored_log {
     enum stele_mirror_state state;
     enum stele_mirrored_obstacle obstacle; /* unless FREE, the log must not be changed */
     struct stele_copy_log log;
+    int32_t unclean_epoch; /* no truncation or unclean election began a later leader epoch */
     int64_t high_watermark;
     int64_t stored_bytes, stored_offsets;
 };
@@ -34,8 +35,8 @@ void stele_mirrored_announce(struct stele_shard *shard);
 
 struct stele_mirrored_log stele_mirrored_log_of(const struct stele_partition *partition);
 struct stele_epoch_end stele_mirrored_epoch_end(const struct stele_partition *partition, int32_t epoch);
-/** The time of the latest control batch that begins one of the log's last epochs, as that of a promotion does; 0: there
- * is none. It reads a few batch headers, which blocks. After it the partition must be looked up again. */
+/** The time of the latest promotion that begins one of the log's last epochs; 0: none is found. It reads a few batch
+ * headers, which blocks. After it the partition must be looked up again. */
 int64_t stele_mirrored_promotion_ms(struct stele_partition *partition);
 /** Puts the open transactions into `out`, in the arena. False: no memory. */
 STELE_MUST_CHECK bool stele_mirrored_list_open(const struct stele_partition *partition, struct stele_arena *arena,

@@ -39,8 +39,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
         return 0;
     struct run run = {.fake = fake_source_new(0)};
     struct stele_shard *shard = fake_source_shard(run.fake);
-    struct stele_source *source =
-        stele_source_acquire(shard, &(struct stele_source_params){"seed:1", bytes[0] % 2 == 0 ? "" : "file", "old"});
+    struct stele_source *source = stele_source_acquire(
+        shard, &(struct stele_source_params){"seed:1", bytes[0] % 2 == 0 ? "" : "file", "old", ""});
     struct stele_source_call call = {
         .api = STELE_SOURCE_METADATA, .broker_id = STELE_SOURCE_ANY_BROKER, .done = described};
     run.fake->file = &file;

@@ -28,7 +28,7 @@ static int tear_down(void **state)
 static struct stele_source *acquire(struct fake_source *fake, const char *bootstrap, const char *file, const char *id)
 {
     struct stele_source *source =
-        stele_source_acquire(fake_source_shard(fake), &(struct stele_source_params){bootstrap, file, id});
+        stele_source_acquire(fake_source_shard(fake), &(struct stele_source_params){bootstrap, file, id, ""});
     assert_non_null(source);
     return source;
 }
