@@ -1,6 +1,7 @@
 /* Promotion and failover. A promotion reads the source twice, and goes on only if the source stood still in between and
  * this cluster has committed all of it. A failover skips those checks. */
 #include "base/guard.h"
+#include "node/controller/active_partitions.h"
 #include "node/controller/mirror_states.h"
 #include "node/mirror/action_steps.h"
 #include "node/mirror/offset_copier.h"
@@ -23,7 +24,34 @@ static bool is_copying(const struct stele_chosen_topic *chosen)
     return stele_mirror_state_follows_source(chosen->shown.state);
 }
 
+static void fail_for_truncation(struct stele_mirror_task *task, const struct stele_name_list *truncating)
+{
+    stele_mirror_task_fail(
+        task, STELE_POLICY_VIOLATION,
+        "a truncation of %s is under way; repeat the command when it has finished, or name the other topics",
+        stele_name_list_text(task, truncating));
+}
+
 /* The writes. */
+
+/* The lag check says nothing of a log that has lost records since. A clean election loses none. */
+static void check_nothing_lost(struct stele_mirror_action_run *run)
+{
+    struct stele_mirror_task *task = &run->task;
+    struct stele_name_list shortened = {.count = 0};
+    for (const struct stele_mirror_partition *at = run->partitions; at < run->partitions + run->partition_count; at++) {
+        const struct stele_image_partition *known =
+            stele_image_partition_of(stele_image_topic_named(stele_mirror_task_image(task), at->topic), at->partition);
+        if (known != NULL && known->state.mirror_state == STELE_MIRROR_COPYING &&
+            known->state.unclean_epoch > at->leader_epoch)
+            stele_name_list_add(&shortened, at->topic, at->partition);
+    }
+    if (shortened.count > 0)
+        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
+                               "a truncation or an unclean election has changed %s since the lag was checked; repeat "
+                               "the command when the lag is 0",
+                               stele_name_list_text(task, &shortened));
+}
 
 /* The poller or a truncation may have changed the topics since they were checked. */
 static void check_unchanged(struct stele_mirror_action_run *run)
@@ -43,13 +71,12 @@ static void check_unchanged(struct stele_mirror_action_run *run)
          topic = topic->by_name.next)
         bound -= stele_mirror_task_owns(task, topic);
     if (truncating.count > 0)
-        stele_mirror_task_fail(
-            task, STELE_POLICY_VIOLATION,
-            "a truncation of %s is under way; repeat the command when it has finished, or name the other topics",
-            stele_name_list_text(task, &truncating));
+        fail_for_truncation(task, &truncating);
     if (!is_failover(run) && (has_changed || (is_whole(run) && bound != 0)))
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
                                "the source has new topics or partitions; repeat the command when they are copied");
+    if (!is_failover(run) && run->partition_count > 0)
+        check_nothing_lost(run);
 }
 
 static void add_batch(struct stele_mirror_task *task, struct stele_active_turn *turn)
@@ -204,11 +231,13 @@ static void compare_ends(struct stele_mirror_action_run *run)
 {
     struct stele_mirror_task *task = &run->task;
     struct stele_name_list stopped = {.count = 0}, growing = stopped, lagging = stopped, ahead = stopped,
-                           waiting = stopped;
+                           waiting = stopped, truncating = stopped;
     const char *stop_cause = "", *wait_cause = "its leader has not reached the source yet; repeat the command";
     int64_t lag = 0;
     for (struct stele_mirror_partition *at = run->partitions; at < run->partitions + run->partition_count; at++) {
         const int64_t end = source_end(task->survey, at);
+        if (at->state == STELE_MIRROR_TRUNCATING)
+            stele_name_list_add(&truncating, at->topic, at->partition);
         if (at->state != STELE_MIRROR_COPYING)
             continue;
         at->source_end_offset = end;
@@ -230,6 +259,8 @@ static void compare_ends(struct stele_mirror_action_run *run)
     if (stopped.count > 0)
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION, "mirroring has stopped for %s: %s",
                                stele_name_list_text(task, &stopped), stop_cause);
+    else if (truncating.count > 0)
+        fail_for_truncation(task, &truncating);
     else if (growing.count > 0)
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
                                "the source still grows in %s; stop its producers, then repeat the command",
