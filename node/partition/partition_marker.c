@@ -1,4 +1,5 @@
 /* Transaction markers (struct stele_marker_op). They take their turn with produces. */
+#include "node/metadata/metadata_view.h"
 #include "node/partition/partition_produce.h"
 #include "node/partition/partition_struct.h"
 
@@ -31,6 +32,20 @@ static enum stele_err prepare(struct stele_partition *partition, struct stele_ma
     return STELE_OK;
 }
 
+static void warn_of_dropped_commit(const struct stele_partition *partition, int64_t producer_id)
+{
+    const struct stele_metadata_view *view = stele_shard_view(partition->shard);
+    const struct stele_mirror_binding *binding =
+        view != NULL ? stele_metadata_view_binding(view, &partition->key.topic_id) : NULL;
+    struct stele_error why;
+    (void)stele_error_set(&why, STELE_OK,
+                          "the commit marker of producer %lld is dropped, so a transaction that was open at the "
+                          "fail-back is committed only in its topics that are not mirrored, and not in %s",
+                          (long long)producer_id, partition->name);
+    stele_trace(partition->shard->env, STELE_TRACE_MIRROR_FAILED, binding != NULL ? binding->mirror : "?", why.text, 0,
+                0, 0);
+}
+
 static void mark_now(struct stele_op *op)
 {
     struct stele_marker_op *marker = STELE_CONTAINER_OF(op, struct stele_marker_op, produce.op);
@@ -38,12 +53,15 @@ static void mark_now(struct stele_op *op)
     const int64_t producer_id = marker->marker.producer_id;
     stele_op__begin(op);
     enum stele_err err = stele_produce__check(&marker->produce);
-    /* A mirrored partition has refused the transaction's records. An error would keep its coordinator retrying. */
+    /* A mirrored partition takes no marker, and an error would keep the coordinator retrying. It has refused the
+     * transaction's records, unless they came before its adoption. */
     const bool is_mirrored = partition->mirror.state != STELE_MIRROR_NONE;
     if (err == STELE_OK && is_mirrored && marker->marker.is_forced)
         err = stele_partition__check_writable(partition, &marker->produce.error);
     else if (err == STELE_OK && !is_mirrored)
         err = prepare(partition, marker);
+    if (err == STELE_OK && is_mirrored && marker->marker.is_commit)
+        warn_of_dropped_commit(partition, producer_id);
     if (err == STELE_OK && is_mirrored)
         stele_op__finish(op, STELE_OK);
     else if (err == STELE_OK)
