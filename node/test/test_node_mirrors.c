@@ -688,6 +688,65 @@ static void add_leaderless_topic(struct pair_side *side, const char *name, int32
     node_world_run(side->world);
 }
 
+/* Of partition 0. */
+static void write_state(struct pair_side *side, const char *topic, const struct stele_partition_state *state)
+{
+    const struct stele_metadata_record record =
+        stele_partition_record(STELE_FEATURE_REPLICA_EVIDENCE, &topic_of(side, topic)->topic_id, 0, state);
+    struct stele_metadata_change change = {.records = &record, .count = 1, .done = records_written};
+    side->world->poster = STELE_SHARD_CONTROL;
+    stele_metadata_log_change(log_of(side), &change);
+    node_world_run(side->world);
+}
+
+/* Runs until the only action waits between its two surveys, or until it copies the offsets or has ended. */
+static void run_promotion_until(struct test *test, bool is_checked)
+{
+    const struct stele_list *running = &test->new->world->node->control.services.mirror_actions.running;
+    while (!stele_list_is_empty(running)) {
+        const struct stele_mirror_action_run *run =
+            STELE_CONTAINER_OF(running->next, struct stele_mirror_action_run, link);
+        if (is_checked ? run->offsets != NULL : run->first_survey != NULL)
+            return;
+        if (!world_pair_step(test->pair))
+            (void)world_pair_advance(test->pair, 1000);
+    }
+}
+
+/* The truncation begins before or after the check of the lag, and ends while the offsets are copied. */
+static void test_a_promotion_notices_lost_records(void **unused)
+{
+    enum { EARLY_TRUNCATION, LATE_TRUNCATION, UNCLEAN_ELECTION, CLEAN_ELECTION, CASES };
+    (void)unused;
+    for (int kind = 0; kind < CASES; kind++) {
+        struct test test = start_mirrored(prepare(15));
+        struct stele_partition_state state = topic_of(test.new, "a")->partitions[0].state;
+        if (kind <= LATE_TRUNCATION) {
+            stele_mirror_state_truncate(&state, 1);
+        } else {
+            state.partition_epoch++;
+            state.leader_epoch++;
+            state.unclean_epoch = kind == UNCLEAN_ELECTION ? state.leader_epoch : state.unclean_epoch;
+        }
+        send_action(test.new, (struct stele_alter_mirror_request){.action = STELE_MIRROR_PROMOTE});
+        world_pair_pass(test.pair, 10);
+        run_promotion_until(&test, kind != EARLY_TRUNCATION);
+        test.new->holds_fetches = true;
+        write_state(test.new, "a", &state);
+        run_promotion_until(&test, true);
+        test.old->is_silent = true;
+        world_pair_pass(test.pair, 1000);
+        assert_int_equal(state_of(test.new, "a"), STELE_MIRROR_COPYING);
+        test.old->is_silent = false;
+        if (kind == CLEAN_ELECTION)
+            expect(pair_side_take(test.new).body.alter_mirror, OK, "");
+        else
+            expect(pair_side_take(test.new).body.alter_mirror, POLICY_VIOLATION, "a-0");
+        assert_int_equal(state_of(test.new, "b"), kind == CLEAN_ELECTION ? STELE_MIRROR_NONE : STELE_MIRROR_COPYING);
+        world_pair_free(test.pair);
+    }
+}
+
 static void test_many_partitions_without_a_leader(void **unused)
 {
     struct test test = start_mirrored(prepare(14));
@@ -824,18 +883,23 @@ static struct stele_produce_result put(struct pair_side *side, struct node_shape
     return send_batch(side, node_world_batch(side->world, &shape, 1), shape.is_transactional ? "id" : NULL);
 }
 
-static int64_t open_transaction(struct pair_side *side)
+/* It aborts the open transaction, if there is one. */
+static struct stele_init_transactions_response init_transactions(struct pair_side *side)
 {
     const struct stele_request find = {.header.api = STELE_API_FIND_COORDINATOR,
                                        .body.find_coordinator = {.transactional_id = "id"}};
     assert_ok(pair_side_ask(side, find).body.find_coordinator.err);
     world_pair_pass(side->pair, 100);
-    const struct stele_init_transactions_response init =
-        pair_side_ask(side, (struct stele_request){.header.api = STELE_API_INIT_TRANSACTIONS,
-                                                   .body.init_transactions = {"id", 900000, -1, -1}})
-            .body.init_transactions;
+    return pair_side_ask(side, (struct stele_request){.header.api = STELE_API_INIT_TRANSACTIONS,
+                                                      .body.init_transactions = {"id", 900000, -1, -1}})
+        .body.init_transactions;
+}
+
+static int64_t open_transaction(struct pair_side *side)
+{
+    const struct stele_init_transactions_response init = init_transactions(side);
     assert_ok(init.err);
-    struct stele_buf *batch = node_world_batch(side->world, &(struct node_shape){.count = 1}, 1);
+    struct stele_buf *batch = keyed_batch(&side->world->own.mem, side->world->wall_ms, 9, 1);
     node_batch_join_transaction(batch, init.producer_id, (int16_t)init.producer_epoch, 0);
     assert_ok(send_batch(side, batch, "id").err);
     return init.producer_id;
@@ -984,6 +1048,139 @@ static void test_a_compacted_topic_fails_back(void **unused)
     pair_side_start(test.old);
     world_pair_pass(test.pair, 1000);
     assert_range(test.old, 0, 37);
+    world_pair_free(test.pair);
+}
+
+static void test_a_truncated_promotion_vouches_for_nothing(void **unused)
+{
+    struct test test =
+        start_with_topic(26, PAIRS({"cleanup.policy", "compact"}, {"segment.bytes", "1024"},
+                                   {"min.cleanable.dirty.ratio", "0.01"}, {"delete.retention.ms", "2000"}));
+    (void)unused;
+    write_keys(&test, 1);
+    begin_copy(&test);
+    pair_side_kill(test.new);
+    write_keys(&test, 2);
+    pair_side_start(test.new);
+    expect(ACT(test.new, FAILOVER), OK, "");
+    expect(ACT(test.new, DELETE), OK, "");
+    expect(ACT(test.new, ADOPT, .definition = OF_OLD), OK, "");
+    world_pair_pass(test.pair, 300);
+    assert_int_equal(ACT(test.new, TRUNCATE).partition_count, 1);
+    world_pair_pass(test.pair, 1000);
+    assert_int_equal(progress_of(test.new).stop, STELE_MIRROR_TOMBSTONES_MISSED);
+    assert_range(test.new, 0, 12);
+    world_pair_free(test.pair);
+}
+
+/* The old source writes a marker when it returns. If the other side has deleted those offsets, no truncation follows.
+ */
+static void test_a_late_marker_vouches_for_nothing(void **unused)
+{
+    (void)unused;
+    for (int is_trimmed = 1; is_trimmed >= 0; is_trimmed--) {
+        struct test test =
+            start_with_topic(27, PAIRS({"cleanup.policy", "compact,delete"}, {"segment.bytes", "1024"},
+                                       {"min.cleanable.dirty.ratio", "0.01"}, {"delete.retention.ms", "2000"}));
+        struct test back = {test.pair, test.new, test.old};
+        (void)open_transaction(test.old);
+        begin_copy(&test);
+        pair_side_kill(test.old);
+        expect(ACT(test.new, FAILOVER), OK, "");
+        write_keys(&back, 2);
+        if (is_trimmed)
+            assert_ok(trim(test.new, 10).err);
+        pair_side_start(test.old);
+        struct stele_partition_state elected = topic_of(test.old, "t")->partitions[0].state;
+        elected.leader_epoch++; /* as in a cluster of several nodes */
+        elected.partition_epoch++;
+        write_state(test.old, "t", &elected);
+        (void)init_transactions(test.old);
+        world_pair_pass(test.pair, 100);
+        assert_range(test.old, 0, 2);
+        expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
+        world_pair_pass(test.pair, 300);
+        expect(ACT(test.old, TRUNCATE), OK, "");
+        world_pair_pass(test.pair, 1000);
+        assert_int_equal(progress_of(test.old).stop, STELE_MIRROR_TOMBSTONES_MISSED);
+        world_pair_free(test.pair);
+    }
+}
+
+static void test_a_dropped_commit_is_logged(void **unused)
+{
+    struct test test = start_with_topic(28, NULL, 0);
+    const int64_t *warnings = &test.old->world->traces[STELE_TRACE_MIRROR_FAILED];
+    (void)unused;
+    begin_copy(&test);
+    expect(ACT(test.new, FAILOVER), OK, "");
+    const struct stele_request end = {
+        .header.api = STELE_API_END_TXN,
+        .body.end_txn = {.transactional_id = "id", .producer_id = open_transaction(test.old), .is_commit = true}};
+    expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
+    world_pair_pass(test.pair, 100);
+    assert_int_equal(*warnings, 0);
+    assert_ok(pair_side_ask(test.old, end).body.end_txn.err);
+    world_pair_pass(test.pair, 100);
+    assert_int_equal(*warnings, 1);
+    world_pair_free(test.pair);
+}
+
+static void test_two_mirrors_of_one_source(void **unused)
+{
+    struct test test = start_with_topic(29, NULL, 0);
+    struct stele_mirror_definition idle = OF_OLD;
+    (void)unused;
+    begin_copy(&test);
+    expect(ACT(test.new, ALTER, .definition.topics = "t", .changed = (const char *[]){"topics"}, .changed_count = 1),
+           OK, "");
+    create_topic(test.old, "idle", 1, NULL, 0);
+    idle.name = idle.topics = "idle";
+    expect(ACT(test.new, CREATE, .definition = idle), OK, "");
+    world_pair_pass(test.pair, 1000);
+    for (int64_t end_offset = 1; end_offset <= 5; end_offset++) {
+        assert_ok(produce(test.old, "t", 0));
+        world_pair_pass(test.pair, 20); /* far less than a long poll waits */
+        assert_range(test.new, 0, end_offset);
+    }
+    world_pair_free(test.pair);
+}
+
+static void assert_copy_waits(struct test *test, int64_t end_offset, const char *cause)
+{
+    world_pair_pass(test->pair, 3000);
+    assert_ok(produce(test->old, "t", 0));
+    world_pair_pass(test->pair, 3000);
+    const struct stele_mirror_partition progress = progress_of(test->new);
+    assert_int_equal(progress.end_offset, end_offset);
+    assert_int_equal(progress.stop, STELE_MIRROR_RETRYING);
+    assert_contains(progress.message, cause);
+}
+
+static void test_a_copy_waits_for_room_and_replicas(void **unused)
+{
+    struct test test = prepare(30);
+    struct sim_disk *disk = test.new->world->disk;
+    (void)unused;
+    node_world_set(test.new->world, "log.dir.reserve.bytes", "500000");
+    (void)start(test);
+    create_topic(test.old, "t", 1, NULL, 0);
+    begin_copy(&test);
+    sim_disk_set_quota(disk, sim_disk_used_bytes(disk) + 400000);
+    assert_copy_waits(&test, 0, "disk is full");
+    sim_disk_set_quota(disk, sim_disk_used_bytes(disk) + 50000000);
+    world_pair_pass(test.pair, 5000);
+    assert_range(test.new, 0, 1);
+
+    assert_ok(set_config(test.new, "t", "min.insync.replicas", "2"));
+    struct stele_partition_state state = topic_of(test.new, "t")->partitions[0].state;
+    state.replicas = (struct stele_node_set){{state.leader_id, 2}, 2}; /* that node never comes */
+    state.partition_epoch++;
+    write_state(test.new, "t", &state);
+    assert_copy_waits(&test, 1, "min.insync.replicas");
+    assert_ok(set_config(test.new, "t", "min.insync.replicas", "1"));
+    world_pair_pass(test.pair, 3000);
+    assert_range(test.new, 0, 2);
     world_pair_free(test.pair);
 }
 
@@ -1258,11 +1455,17 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_promote),
         cmocka_unit_test(test_a_promoted_mirror_creates_no_topic),
         cmocka_unit_test(test_an_interrupted_promotion_is_repeated),
+        cmocka_unit_test(test_a_promotion_notices_lost_records),
         cmocka_unit_test(test_many_partitions_without_a_leader),
         cmocka_unit_test(test_failover_and_back),
         cmocka_unit_test(test_the_source_deletes_records),
         cmocka_unit_test(test_a_compacted_topic),
         cmocka_unit_test(test_a_compacted_topic_fails_back),
+        cmocka_unit_test(test_a_truncated_promotion_vouches_for_nothing),
+        cmocka_unit_test(test_a_late_marker_vouches_for_nothing),
+        cmocka_unit_test(test_a_dropped_commit_is_logged),
+        cmocka_unit_test(test_two_mirrors_of_one_source),
+        cmocka_unit_test(test_a_copy_waits_for_room_and_replicas),
         cmocka_unit_test(test_epochs_and_producers_across_a_promotion),
         cmocka_unit_test(test_a_throttled_copy_knows_its_lag),
         cmocka_unit_test(test_the_source_has_a_quota),
