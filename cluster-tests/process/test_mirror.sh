@@ -101,6 +101,7 @@ says '^41$' "$stele" consume orders --group billing -n 1
 
 start 1
 on "$a"
+await holds orders "$(seq 110)" # its partitions have leaders again
 says 'orders/0: 100 to 109' "$stele" mirror create back --from "$b" --topics '.*' --fail-back --dry-run
 holds orders "$(seq 110)" || die "the dry run has changed the old source"
 says 'orders/0: 100 to 109' "$stele" mirror create back --from "$b" --topics '.*' --fail-back --yes

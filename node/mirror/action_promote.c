@@ -4,7 +4,7 @@
 #include "node/controller/active_partitions.h"
 #include "node/controller/mirror_states.h"
 #include "node/mirror/action_steps.h"
-#include "node/mirror/offset_copier.h"
+#include "node/mirror/poller_offsets.h"
 #include "node/mirror/topic_sync.h"
 
 enum { STILL_MS = 1000 };
@@ -176,7 +176,7 @@ static void offsets_copied(void *arg, const struct stele_offset_copy_result *res
 {
     struct stele_mirror_action_run *run = arg;
     struct stele_mirror_task *task = &run->task;
-    struct stele_name_list active = {.count = 0};
+    struct stele_name_list active = {.count = 0}, moved = active;
     for (size_t i = 0; i < result->active_group_count; i++)
         stele_name_list_add(&active, result->active_groups[i], -1);
     if (active.count > 0)
@@ -184,6 +184,15 @@ static void offsets_copied(void *arg, const struct stele_offset_copy_result *res
             run, stele_mirror_task_text(
                      task, "these groups still have members at the source, whose later commits are not copied: %s",
                      stele_name_list_text(task, &active)));
+    for (size_t i = 0; i < result->moved_group_count; i++)
+        stele_name_list_add(&moved, result->moved_groups[i], -1);
+    if (moved.count > 0)
+        stele_action_warn(run, stele_mirror_task_text(
+                                   task,
+                                   "these groups keep the offsets that they have committed here, instead of the "
+                                   "source's: %s. If one has not moved here yet, run `stele group delete GROUP "
+                                   "--offsets TOPIC` before the promotion, or `stele group reset-offsets` after it",
+                                   stele_name_list_text(task, &moved)));
     if (result->offsets_clamped > 0)
         stele_action_warn(
             run,
@@ -208,6 +217,8 @@ static void copy_offsets(struct stele_mirror_action_run *run)
                                            .topics = run->request->topics,
                                            .topic_count = run->request->topic_count,
                                            .is_final = true,
+                                           .earlier =
+                                               stele_poller_offsets(run->actions->pollers, task->definition.name),
                                            .done = offsets_copied,
                                            .arg = run};
     stele_poll_hold(run->actions->pollers, &run->hold, task->definition.name);

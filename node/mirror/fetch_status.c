@@ -141,8 +141,12 @@ static void describe_lag(const struct stele_fetch_entry *entry, const struct ste
     out->contact_age_ms = copy->contact_ms == INT64_MIN ? -1 : now_ms - copy->contact_ms;
     if (copy->source_end_offset >= 0)
         out->lag_bytes = lag_bytes_of(local, stele_max_i64(copy->source_end_offset - local->high_watermark, 0));
-    if (copy->caught_up_ms == INT64_MIN)
+    if (copy->caught_up_ms == INT64_MIN) {
+        /* The first contact counts once it has shown whether the logs agree. Group offsets wait for that. */
+        if (copy->stop == STELE_COPY_RUNS && (stele_epoch_end_is_known(&copy->probe) || copy->strikes > 0))
+            out->contact_age_ms = -1;
         return;
+    }
     const bool has_all = out->stop == STELE_MIRROR_RUNNING && copy->caught_up_ms >= copy->contact_ms &&
                          out->contact_age_ms <= SILENT_MS_MAX;
     out->lag_ms = has_all ? 0 : now_ms - copy->caught_up_ms;

@@ -1,5 +1,5 @@
-/* A round reads the source's metadata and the local high watermarks, and then copies batches of groups one after
- * another. Each step is taken by the round's timer, so a callback never has to outlive the round. */
+/* A round reads the source's metadata, the leaders' progress and the local high watermarks, and then copies batches of
+ * groups one after another. Each step is taken by the round's timer, so a callback never has to outlive the round. */
 #include "node/mirror/offset_copier.h"
 
 #include "base/guard.h"
@@ -8,6 +8,7 @@
 #include "node/mirror/bound_topics.h"
 #include "node/mirror/group_reader.h"
 #include "node/mirror/mirror_commit.h"
+#include "node/mirror/mirror_progress.h"
 #include "node/mirror/orphan.h"
 
 #include <string.h>
@@ -44,7 +45,7 @@ struct group_copy {
     uint64_t digest;
 };
 
-enum step { STEP_DESCRIBE, STEP_MEASURE, STEP_READ, STEP_SETTLE, STEP_SEND, STEP_END };
+enum step { STEP_DESCRIBE, STEP_COLLECT, STEP_MEASURE, STEP_READ, STEP_SETTLE, STEP_SEND, STEP_END };
 
 struct round {
     struct stele_orphan orphan;
@@ -60,13 +61,14 @@ struct round {
 
     struct stele_bound_topics topics;
     struct stele_source_call call;
+    struct stele_mirror_progress *progress;
     struct stele_lag_client lag;
     struct stele_lag_query query; /* an entry for each local partition */
     struct stele_group_reader reader;
     struct stele_topic_make make;
     struct group_copy *copies; /* of the batch, that are not settled */
     size_t copy_count;
-    const char **active_groups;
+    const char **active_groups, **moved_groups;
 };
 
 static struct stele_mem *mem_of(const struct round *round)
@@ -111,12 +113,14 @@ static void free_round(struct stele_orphan *orphan)
     stele_list_remove(&orphan->link);
     stele_timer_cancel(round->shard->wheel, &round->timer);
     stele_active_drop(&round->make.own_turn);
+    stele_mirror_progress_free(round->progress);
     stele_lag_client_deinit(&round->lag);
     stele_group_reader_deinit(&round->reader);
     stele_bound_topics_deinit(&round->topics);
     stele_arena_deinit(&round->batch_arena);
     stele_arena_deinit(&round->arena);
     stele_mem_free(mem_of(round), round->active_groups);
+    stele_mem_free(mem_of(round), round->moved_groups);
     stele_mem_free(mem_of(round), round);
 }
 
@@ -154,27 +158,67 @@ static void forget_before(struct stele_offset_copier *copier, int64_t round_numb
     }
 }
 
+/* NULL: no memory. */
+static struct remembered *add_group(struct stele_offset_copier *copier, const char *group_id)
+{
+    struct stele_mem *uthash_mem = copier->active->shard->env->mem;
+    const size_t bytes = strlen(group_id);
+    struct remembered *group = stele_mem_alloc(uthash_mem, STELE_MEM_MIRRORS, sizeof(*group) + bytes + 1);
+    if (group == NULL)
+        return NULL;
+    memcpy(group->group_id, group_id, bytes);
+    HASH_ADD_KEYPTR(hh, copier->groups, group->group_id, bytes, group);
+    if (group->hh.tbl != NULL)
+        return group;
+    stele_mem_free(uthash_mem, group);
+    return NULL;
+}
+
 static void remember(struct round *round, const struct group_copy *copy)
 {
     struct stele_offset_copier *copier = round->copier;
-    struct stele_mem *uthash_mem = mem_of(round);
     struct stele_env *env = round->shard->env;
-    const size_t bytes = strlen(copy->commit.group_id);
     const int64_t wait_ms = copy->commit.outcome == STELE_COMMIT_IN_USE ? IN_USE_RESEND_MS : RESEND_MS;
-    if (round->copy.topic_count > 0 || HASH_COUNT(copier->groups) >= REMEMBERED_MAX ||
-        recall(copier, copy->commit.group_id) != NULL)
+    if (round->copy.topic_count > 0)
         return;
-    struct remembered *group = stele_mem_alloc(uthash_mem, STELE_MEM_MIRRORS, sizeof(*group) + bytes + 1);
+    struct remembered *group = recall(copier, copy->commit.group_id);
+    if (group == NULL && HASH_COUNT(copier->groups) < REMEMBERED_MAX)
+        group = add_group(copier, copy->commit.group_id);
     if (group == NULL)
         return;
     group->digest = copy->digest;
     group->resend_ms = now_ms(round) + wait_ms / 2 + (int64_t)(env->ops->random(env) % (uint64_t)(wait_ms / 2));
     group->round_number = copier->round_number;
     group->is_skipped = copy->commit.outcome != STELE_COMMIT_COPIED;
-    memcpy(group->group_id, copy->commit.group_id, bytes);
-    HASH_ADD_KEYPTR(hh, copier->groups, group->group_id, bytes, group);
-    if (group->hh.tbl == NULL)
-        stele_mem_free(uthash_mem, group);
+}
+
+static void inherit_groups(struct round *round, const struct stele_offset_copier *earlier)
+{
+    for (const struct remembered *group = earlier->groups; group != NULL; group = group->hh.next) {
+        if (recall(round->copier, group->group_id) == NULL && add_group(round->copier, group->group_id) == NULL)
+            note_no_memory(round);
+    }
+}
+
+/* The groups that an earlier round has seen, and this one has not. */
+static size_t list_missed(struct stele_group_reader *reader, const char *const **out_group_ids)
+{
+    struct round *round = STELE_CONTAINER_OF(reader, struct round, reader);
+    const struct stele_offset_copier *copier = round->copier;
+    const char **group_ids = stele_arena_array(&round->arena, HASH_COUNT(copier->groups), sizeof(*group_ids));
+    size_t count = 0;
+    for (const struct remembered *group = copier->groups; group != NULL; group = group->hh.next) {
+        if (group->round_number == copier->round_number)
+            continue;
+        const char *group_id = stele_arena_string(&round->arena, group->group_id, strlen(group->group_id));
+        if (group_ids == NULL || group_id == NULL) {
+            note_no_memory(round);
+            break;
+        }
+        group_ids[count++] = group_id;
+    }
+    *out_group_ids = group_ids;
+    return count;
 }
 
 static uint64_t mix(uint64_t hash, uint64_t value)
@@ -202,31 +246,52 @@ static void count_group(struct round *round, bool is_skipped)
     round->result.groups_copied += !is_skipped;
 }
 
-static void note_active(struct round *round, const char *group_id)
+static void note_group(struct round *round, const char ***inout_groups, size_t *inout_count, const char *group_id)
 {
-    const size_t count = round->result.active_group_count;
-    const char **groups = round->active_groups;
+    const size_t count = *inout_count;
+    const char **groups = *inout_groups;
     if ((count & (count - 1)) == 0)
         groups = stele_mem_resize(mem_of(round), STELE_MEM_MIRRORS, groups, (2 * count + 1) * sizeof(*groups));
     const char *name = stele_arena_string(&round->arena, group_id, strnlen(group_id, STELE_GROUP_ID_BYTES_MAX));
     if (groups != NULL)
-        round->result.active_groups = round->active_groups = groups;
+        *inout_groups = groups;
     if (groups == NULL || name == NULL)
         note_no_memory(round);
     else
-        groups[round->result.active_group_count++] = name;
+        groups[(*inout_count)++] = name;
+}
+
+/* NULL: the leader has not heard from the source, or has not reported. */
+static const struct stele_mirror_partition *compared(const struct round *round,
+                                                     const struct stele_metadata_topic *topic, int32_t number)
+{
+    const struct stele_mirror_partition *partition = stele_mirror_progress_find(round->progress, topic->name, number);
+    return partition != NULL && partition->leader_epoch >= topic->partitions[number].leader_epoch &&
+                   partition->contact_age_ms >= 0
+               ? partition
+               : NULL;
 }
 
 /* False: this offset is not copied. */
-static bool translate(struct round *round, const struct stele_bound_topic *topic,
+static bool translate(struct round *round, const char *group_id, const struct stele_bound_topic *topic,
                       const struct kafka_offset_fetch_response_groups_topics_partitions *in,
                       struct stele_commit_partition *out)
 {
     const struct stele_metadata_topic *local = &topic->local->topic;
     const int32_t number = in->partition_index;
     struct stele_error error;
-    if (in->error_code != 0 || in->committed_offset < 0 || number < 0 || (size_t)number >= local->partition_count ||
+    char shown[100];
+    if (number < 0 || (size_t)number >= local->partition_count ||
         topic->local->mirror_states[number] != STELE_MIRROR_COPYING)
+        return false;
+    if (in->error_code == STELE_UNSTABLE_OFFSET_COMMIT) {
+        (void)stele_error_set(&error, STELE_UNSTABLE_OFFSET_COMMIT,
+                              "group %s has an offset for %s-%d in an open transaction at the source; repeat the "
+                              "command when that has ended",
+                              stele_source_printable(group_id, shown, sizeof(shown)), local->name, (int)number);
+        note_error(round, &error);
+    }
+    if (in->error_code != 0 || in->committed_offset < 0)
         return false;
     const int64_t high_watermark = round->query.offsets[topic->first + (size_t)number].high_watermark;
     if (high_watermark < 0) {
@@ -234,6 +299,16 @@ static bool translate(struct round *round, const struct stele_bound_topic *topic
                               "cannot copy the group offsets of %s-%d: it has no leader that responds", local->name,
                               (int)number);
         note_error(round, &error);
+        return false;
+    }
+    /* In a log that differs from the source's, the same offset stands for another record. */
+    const struct stele_mirror_partition *progress = compared(round, local, number);
+    if (progress == NULL || progress->stop == STELE_MIRROR_DIVERGED) {
+        (void)stele_error_set(&error, STELE_LEADER_NOT_AVAILABLE,
+                              "%s-%d is not known to agree with the source; repeat the command", local->name,
+                              (int)number);
+        if (round->copy.is_final)
+            note_error(round, &error);
         return false;
     }
     const bool is_clamped = in->committed_offset > high_watermark && STELE_GUARD(314);
@@ -279,22 +354,26 @@ static void take_group(struct round *round, const struct stele_source_group *gro
     for (size_t i = 0; i < in->topics_count; i++) {
         const struct stele_bound_topic *topic = copied_topic(round, in->topics[i].name);
         for (size_t k = 0; topic != NULL && k < in->topics[i].partitions_count; k++) {
-            if (translate(round, topic, &in->topics[i].partitions[k], &partitions[count]))
+            if (translate(round, in->group_id, topic, &in->topics[i].partitions[k], &partitions[count]))
                 digest += digest_of(topic, &partitions[count++]);
         }
     }
-    if (count == 0)
-        return;
-    if (group->has_members)
-        note_active(round, in->group_id);
+    if (count > 0 && group->has_members)
+        note_group(round, &round->active_groups, &round->result.active_group_count, in->group_id);
     struct remembered *known = recall(round->copier, in->group_id);
-    if (known != NULL && known->digest == digest && now_ms(round) < known->resend_ms && !round->copy.is_final) {
+    if (known != NULL && count == 0)
+        forget(round->copier, known);
+    else if (known != NULL && known->digest == digest && now_ms(round) < known->resend_ms && !round->copy.is_final) {
         known->round_number = round->copier->round_number;
         count_group(round, known->is_skipped);
         return;
     }
-    if (known != NULL)
-        forget(round->copier, known);
+    if (count == 0)
+        return;
+    if (known != NULL) { /* its name outlasts a commit that fails or is cancelled */
+        known->round_number = round->copier->round_number;
+        known->resend_ms = 0;
+    }
     round->copies[round->copy_count++] = (struct group_copy){.commit = {.home = round->shard,
                                                                         .group_id = in->group_id,
                                                                         .partitions = partitions,
@@ -352,11 +431,24 @@ static bool keep_copying(struct round *round, struct stele_mirror_commit *commit
     return count > 0;
 }
 
+/* If the transaction aborts, the group has neither its offset nor the source's, and no round follows the final one. */
+static void insist(struct stele_mirror_commit *commit)
+{
+    char shown[100];
+    commit->outcome = STELE_COMMIT_RETRY;
+    (void)stele_error_set(&commit->error, STELE_UNSTABLE_OFFSET_COMMIT,
+                          "group %s has offsets in an open transaction of this cluster; repeat the command when that "
+                          "has ended",
+                          stele_source_printable(commit->group_id, shown, sizeof(shown)));
+}
+
 static void settle_copies(struct round *round)
 {
     size_t left = 0;
     for (size_t i = 0; i < round->copy_count; i++) {
         struct group_copy *copy = &round->copies[i];
+        if (copy->commit.outcome == STELE_COMMIT_IN_USE && round->copy.is_final)
+            insist(&copy->commit);
         const enum stele_commit_outcome outcome = copy->commit.outcome;
         if (outcome == STELE_COMMIT_RETRY && !keep_copying(round, &copy->commit))
             continue;
@@ -367,6 +459,8 @@ static void settle_copies(struct round *round)
         } else {
             count_group(round, outcome != STELE_COMMIT_COPIED);
             remember(round, copy);
+            if (outcome == STELE_COMMIT_MOVED && round->copy.is_final)
+                note_group(round, &round->moved_groups, &round->result.moved_group_count, copy->commit.group_id);
         }
     }
     round->copy_count = left;
@@ -404,6 +498,28 @@ static void all_read(struct stele_group_reader *reader)
 }
 
 /* The steps before the batches. */
+
+static void collected(void *arg)
+{
+    struct round *round = arg;
+    struct stele_mirror_partition *partitions = NULL;
+    size_t count = 0;
+    const bool has_result = stele_mirror_progress_result(round->progress, &partitions, &count) == STELE_OK;
+    if (!has_result)
+        note_no_memory(round);
+    go_to(round, has_result ? STEP_MEASURE : STEP_END, 0);
+}
+
+static void collect(struct round *round)
+{
+    stele_mirror_progress_free(round->progress);
+    round->progress =
+        stele_mirror_progress_start(round->shard, round->copy.mirror, STELE_PROGRESS_CLUSTER, collected, round);
+    if (round->progress == NULL) {
+        note_no_memory(round);
+        go_to(round, STEP_END, 0);
+    }
+}
 
 static void measured(struct stele_lag_query *query)
 {
@@ -444,12 +560,25 @@ static bool lacks_high_watermark(const struct round *round)
     return false;
 }
 
-/* A partition that the same poll has created needs a moment to open. */
+static bool awaits_source(const struct round *round)
+{
+    for (size_t i = 0; i < round->query.count; i++) {
+        const struct stele_group_offset *at = &round->query.offsets[i];
+        const struct stele_mirror_partition *progress =
+            stele_mirror_progress_find(round->progress, at->topic, at->partition);
+        if (progress != NULL && progress->state == STELE_MIRROR_COPYING && progress->stop == STELE_MIRROR_RUNNING &&
+            progress->contact_age_ms < 0)
+            return true;
+    }
+    return false;
+}
+
+/* A partition that the same poll has created needs a moment to open, and to reach the source. */
 static void read_groups(struct round *round)
 {
-    if (round->retries < MEASURE_RETRIES_MAX && lacks_high_watermark(round)) {
+    if (round->retries < MEASURE_RETRIES_MAX && (lacks_high_watermark(round) || awaits_source(round))) {
         round->retries++;
-        go_to(round, STEP_MEASURE, RETRY_MS);
+        go_to(round, STEP_COLLECT, RETRY_MS);
     } else {
         stele_group_reader_begin(&round->reader);
     }
@@ -476,9 +605,11 @@ static void described(struct stele_source_call *call, const struct stele_error *
                                                 .pattern = round->copy.groups,
                                                 .brokers = reply->response->metadata.brokers,
                                                 .broker_count = reply->response->metadata.brokers_count,
+                                                .is_final = round->copy.is_final,
+                                                .missed = list_missed,
                                                 .batch = take_batch,
                                                 .done = all_read};
-    measure(round);
+    collect(round);
 }
 
 static bool has_copying_partition(const struct stele_bound_topics *topics)
@@ -513,6 +644,9 @@ static void take_step(struct stele_timer *timer)
     case STEP_DESCRIBE:
         describe(round);
         break;
+    case STEP_COLLECT:
+        collect(round);
+        break;
     case STEP_MEASURE:
         measure(round);
         break;
@@ -528,6 +662,8 @@ static void take_step(struct stele_timer *timer)
     case STEP_END:
         round->copier->round = NULL;
         round->copier = NULL;
+        round->result.active_groups = round->active_groups;
+        round->result.moved_groups = round->moved_groups;
         round->copy.done(round->copy.arg, &round->result);
         free_round(&round->orphan);
         break;
@@ -551,7 +687,8 @@ enum stele_err stele_offset_copier_begin(struct stele_offset_copier *copier, con
     stele_arena_init(&round->batch_arena, shard->env->mem, STELE_MEM_MIRRORS, 0);
     stele_lag_client_init(&round->lag, shard);
     round->copy.groups = stele_arena_string(&round->arena, copy->groups, strlen(copy->groups));
-    if (round->copy.groups == NULL) {
+    round->copy.mirror = stele_arena_string(&round->arena, copy->mirror, strlen(copy->mirror));
+    if (round->copy.groups == NULL || round->copy.mirror == NULL) {
         free_round(&round->orphan);
         return STELE_NO_MEMORY;
     }
@@ -560,6 +697,8 @@ enum stele_err stele_offset_copier_begin(struct stele_offset_copier *copier, con
     else
         round->result.error.err = stele_bound_topics_init(&round->topics, &round->arena, shard->view, copy->mirror,
                                                           copy->topics, copy->topic_count, &round->result.error);
+    if (copy->earlier != NULL)
+        inherit_groups(round, copy->earlier);
     copier->round = round;
     copier->round_number++;
     go_to(round, STEP_DESCRIBE, 0);
@@ -574,6 +713,8 @@ void stele_offset_copier_cancel(struct stele_offset_copier *copier)
     copier->round = NULL;
     round->copier = NULL;
     stele_source_cancel(&round->call);
+    stele_mirror_progress_free(round->progress);
+    round->progress = NULL;
     if (round->pending == 0 || round->shard->node->is_freeing)
         free_round(&round->orphan);
 }

@@ -2,7 +2,8 @@
  * of the active controller, and reads the mirror's topics and their states from the shard's view.
  *
  * Invariants
- *  1. A round copies offsets only for partitions in MIRROR_COPYING, and none above the local high watermark.
+ *  1. A round copies offsets only for partitions in MIRROR_COPYING whose leader has compared its log with the source's
+ *     and has not found it diverged. It copies none above the local high watermark.
  *  2. It never replaces an offset that a client of this cluster has committed since the partition became mirrored. The
  *     coordinator decides that from its log, so it holds across controllers. */
 #ifndef STELE_NODE_MIRROR_OFFSET_COPIER_H
@@ -24,6 +25,9 @@ struct stele_offset_copy_result {
     /* The groups with offsets in the round's topics that have members at the source. The names are untrusted. */
     const char *const *active_groups;
     size_t active_group_count;
+    /* Of a final round: the groups that keep an offset which a client of this cluster has committed. */
+    const char *const *moved_groups;
+    size_t moved_group_count;
 };
 
 /** The copier copies what it needs. */
@@ -34,7 +38,8 @@ struct stele_offset_copy {
     /* For a promotion: only these topics, and every offset is sent again, whatever the copier remembers. */
     const char *const *topics;
     size_t topic_count; /* 0: all topics of the mirror */
-    bool is_final;
+    bool is_final;      /* it is an error if an offset is in an open transaction, or a partition has to be left out */
+    const struct stele_offset_copier *earlier; /* may be NULL; its groups are read even if no broker lists them */
     void (*done)(void *arg, const struct stele_offset_copy_result *result); /* never from inside begin */
     void *arg;
 };

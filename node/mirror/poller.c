@@ -4,6 +4,7 @@
 #include "node/mirror/caught_up.h"
 #include "node/mirror/offset_copier.h"
 #include "node/mirror/poll_report.h"
+#include "node/mirror/poller_offsets.h"
 #include "node/mirror/topic_sync.h"
 
 #include <stdio.h>
@@ -210,6 +211,12 @@ static struct poller *find(const struct stele_mirror_pollers *pollers, const cha
             return poller;
     }
     return NULL;
+}
+
+const struct stele_offset_copier *stele_poller_offsets(const struct stele_mirror_pollers *pollers, const char *name)
+{
+    const struct poller *poller = find(pollers, name);
+    return poller != NULL ? poller->offsets : NULL;
 }
 
 static bool add_poller(struct stele_mirror_pollers *pollers, struct stele_mirror *mirror)

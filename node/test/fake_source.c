@@ -122,6 +122,28 @@ static void fetch_offsets(const struct fake_source *fake, const struct kafka_off
     }
 }
 
+static void find_coordinators(const struct fake_source *fake, const struct kafka_find_coordinator_request *in,
+                              struct kafka_find_coordinator_response *out)
+{
+    assert_true(KAFKA_ARRAY(&fake->world->arena, out->coordinators, in->coordinator_keys_count));
+    for (size_t i = 0; i < out->coordinators_count; i++)
+        out->coordinators[i] =
+            (struct kafka_find_coordinator_response_coordinators){.key = in->coordinator_keys[i],
+                                                                  .node_id = FAKE_SOURCE_BROKER,
+                                                                  .host = fake->host_name,
+                                                                  .port = 9092,
+                                                                  .error_code = fake->coordinator_error};
+}
+
+static void describe_offsets_topic(const struct fake_source *fake, struct kafka_metadata_response *out)
+{
+    struct stele_arena *arena = &fake->world->arena;
+    assert_true(KAFKA_ARRAY(arena, out->topics, 1) && KAFKA_ARRAY(arena, out->topics->partitions, 1));
+    out->topics->name = STELE_OFFSETS_TOPIC_NAME;
+    out->topics->partitions->leader_id = FAKE_SOURCE_BROKER;
+    out->topics->partitions->leader_epoch = fake->requests[STELE_SOURCE_METADATA];
+}
+
 static void respond(struct fake_source *fake, struct fake_source_conn *at, const struct kafka_header *header,
                     const union kafka_request *request)
 {
@@ -141,8 +163,12 @@ static void respond(struct fake_source *fake, struct fake_source_conn *at, const
         *response.metadata.brokers = (struct kafka_metadata_response_brokers){
             .node_id = FAKE_SOURCE_BROKER, .host = fake->host_name, .port = 9092};
         response.metadata.cluster_id = fake->cluster_id;
+        if (fake->moves_groups)
+            describe_offsets_topic(fake, &response.metadata);
     } else if (fake->is_silent) {
         return;
+    } else if (header->api_key == STELE_SOURCE_FIND_COORDINATOR) {
+        find_coordinators(fake, &request->find_coordinator, &response.find_coordinator);
     } else if (header->api_key == STELE_SOURCE_LIST_GROUPS) {
         list_groups(fake, &response.list_groups);
     } else if (header->api_key == STELE_SOURCE_OFFSET_FETCH) {

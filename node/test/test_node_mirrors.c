@@ -326,7 +326,7 @@ static void test_create_and_follow(void **unused)
 
     world_pair_pass(test.pair, POLL_MS);
     offset = log_of(test.new)->applied_offset;
-    world_pair_pass(test.pair, 2 * POLL_MS);
+    world_pair_pass(test.pair, (int64_t)2 * POLL_MS);
     assert_int_equal(log_of(test.new)->applied_offset, offset);
     assert_int_equal(committed(test.new), 0);
     const struct stele_described_mirror mirror = describe(test.new);
@@ -523,9 +523,9 @@ static void test_accept_gaps(void **unused)
     assert_ok(pair_side_ask(test.old, trim).body.delete_records.results[0].err);
     world_pair_pass(test.pair, POLL_MS);
     test.new->holds_fetches = false;
-    world_pair_pass(test.pair, 2 * POLL_MS);
+    world_pair_pass(test.pair, (int64_t)2 * POLL_MS);
     assert_int_equal(ACT(test.new, ACCEPT_GAPS, .validate_only = true).partition_count, 1);
-    world_pair_pass(test.pair, 2 * POLL_MS);
+    world_pair_pass(test.pair, (int64_t)2 * POLL_MS);
     assert_int_equal(stop_of(test.new), STELE_MIRROR_TOMBSTONES_MISSED); /* no poll has vouched for it */
     assert_int_equal(ACT(test.new, ACCEPT_GAPS, ONLY("b")).partition_count, 0);
     assert_int_equal(ACT(test.new, ACCEPT_GAPS).partition_count, 1);
@@ -663,7 +663,7 @@ static void records_written(struct stele_metadata_change *change, enum stele_err
     assert_ok(err);
 }
 
-/* The only replica of its partitions is on a node that never comes. */
+/* The only replica of its partitions is on a node that never comes. It is bound to the side's mirror, if any. */
 static void add_leaderless_topic(struct pair_side *side, const char *name, int32_t count)
 {
     static const int32_t replica[] = {2};
@@ -672,17 +672,19 @@ static void add_leaderless_topic(struct pair_side *side, const char *name, int32
     assert_non_null(records);
     records[0] =
         (struct stele_metadata_record){.kind = STELE_METADATA_TOPIC, .u.topic = {.name = name, .topic_id = id}};
+    const bool is_bound = log_of(side)->image.mirrors.count > 0;
     records[1] = (struct stele_metadata_record){.kind = STELE_METADATA_MIRRORED_TOPIC,
                                                 .u.mirrored_topic = {id, "m", .source_topic_id = id}};
     for (int32_t number = 0; number < count; number++)
-        records[number + 2] = (struct stele_metadata_record){.kind = STELE_METADATA_PARTITION,
-                                                             .u.partition = {.topic_id = id,
-                                                                             .partition = number,
-                                                                             .leader_id = STELE_NO_NODE,
-                                                                             .replicas = replica,
-                                                                             .replica_count = 1,
-                                                                             .mirror_state = STELE_MIRROR_COPYING}};
-    struct stele_metadata_change change = {.records = records, .count = count + 2, .done = records_written};
+        records[number + 1 + is_bound] = (struct stele_metadata_record){
+            .kind = STELE_METADATA_PARTITION,
+            .u.partition = {.topic_id = id,
+                            .partition = number,
+                            .leader_id = STELE_NO_NODE,
+                            .replicas = replica,
+                            .replica_count = 1,
+                            .mirror_state = is_bound ? STELE_MIRROR_COPYING : STELE_MIRROR_NONE}};
+    struct stele_metadata_change change = {.records = records, .count = count + 1 + is_bound, .done = records_written};
     side->world->poster = STELE_SHARD_CONTROL;
     stele_metadata_log_change(log_of(side), &change);
     node_world_run(side->world);
@@ -1384,6 +1386,109 @@ static void test_acls_are_added_on_request(void **unused)
     world_pair_free(test.pair);
 }
 
+static void test_a_promotion_names_the_groups_that_keep_their_offsets(void **unused)
+{
+    struct test test = start_mirrored(prepare(40));
+    const struct stele_group_partition partition = {.topic = "a"};
+    const struct stele_request forget = {.header.api = STELE_API_OFFSET_DELETE,
+                                         .body.offset_delete = {"g", &partition, 1}};
+    (void)unused;
+    commit(test.new, "a", 1);
+    commit(test.old, "a", 3);
+    const struct stele_alter_mirror_response plan = ACT(test.new, PROMOTE, .validate_only = true);
+    assert_int_equal(plan.warning_count, 1);
+    assert_contains(plan.warnings[0], "instead of the source's: g.");
+    assert_ok(pair_side_ask(test.new, forget).body.offset_delete.results[0].err);
+    assert_int_equal(ACT(test.new, PROMOTE).warning_count, 0);
+    assert_int_equal(committed(test.new), 3);
+    world_pair_free(test.pair);
+}
+
+/* Commits an offset for t-0 in a transaction that stays open for 20 seconds. */
+static void commit_in_transaction(struct pair_side *side, int64_t offset)
+{
+    const struct stele_commit_partition partition = {.topic = "t", .offset = offset, .leader_epoch = -1};
+    const struct stele_request find = {.header.api = STELE_API_FIND_COORDINATOR,
+                                       .body.find_coordinator = {.transactional_id = "id"}};
+    assert_ok(pair_side_ask(side, find).body.find_coordinator.err);
+    world_pair_pass(side->pair, 100);
+    const struct stele_init_transactions_response init =
+        pair_side_ask(side, (struct stele_request){.header.api = STELE_API_INIT_TRANSACTIONS,
+                                                   .body.init_transactions = {"id", 20000, -1, -1}})
+            .body.init_transactions;
+    const struct stele_request request = {.header.api = STELE_API_TXN_OFFSET_COMMIT,
+                                          .body.txn_offset_commit = {.transactional_id = "id",
+                                                                     .producer_id = init.producer_id,
+                                                                     .producer_epoch = init.producer_epoch,
+                                                                     .group_id = "g",
+                                                                     .member_epoch = -1,
+                                                                     .partitions = &partition,
+                                                                     .partition_count = 1}};
+    const struct stele_txn_offset_commit_response response = pair_side_ask(side, request).body.txn_offset_commit;
+    assert_ok(response.err);
+    assert_ok(response.results[0].err);
+}
+
+static void promote_during_a_transaction(bool is_at_source, const char *words)
+{
+    struct test test = start_with_topic(41, NULL, 0);
+    create_topic(test.old, "other", 1, NULL, 0);
+    assert_ok(produce(test.old, "t", 0));
+    commit(test.old, "t", 0);
+    begin_copy(&test);
+    assert_int_equal(committed(test.new), 0);
+    commit_in_transaction(is_at_source ? test.old : test.new, 1);
+    expect(ACT(test.new, PROMOTE), POLICY_VIOLATION, words);
+    expect(ACT(test.new, PROMOTE, ONLY("other")), OK, "");
+    world_pair_pass(test.pair, 35000);
+    expect(ACT(test.new, PROMOTE), OK, "");
+    world_pair_free(test.pair);
+}
+
+static void test_a_promotion_waits_for_offsets_in_a_transaction_here(void **unused)
+{
+    (void)unused;
+    promote_during_a_transaction(false, "group g has offsets in an open transaction of this cluster");
+}
+
+static void test_a_promotion_waits_for_offsets_in_a_transaction_at_the_source(void **unused)
+{
+    (void)unused;
+    promote_during_a_transaction(true, "group g has an offset for t-0 in an open transaction at the source");
+}
+
+static void test_a_promotion_needs_every_coordinator_of_the_source(void **unused)
+{
+    struct test test = start_mirrored(prepare(42));
+    (void)unused;
+    add_leaderless_topic(test.old, STELE_OFFSETS_TOPIC_NAME, 1);
+    expect(ACT(test.new, PROMOTE), POLICY_VIOLATION, "__consumer_offsets-0 has no leader");
+    world_pair_free(test.pair);
+}
+
+static void test_a_diverged_partition_keeps_its_offsets(void **unused)
+{
+    struct test test = start_mirrored(prepare(43));
+    (void)unused;
+    expect(ACT(test.new, FAILOVER), OK, "");
+    for (int i = 0; i < 5; i++)
+        assert_ok(produce(i < 2 ? test.old : test.new, "a", 0));
+    commit(test.old, "a", 3);
+    commit(test.new, "a", 7);
+    test.old->holds_fetches = true;
+    expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
+    world_pair_pass(test.pair, POLL_MS);
+    assert_int_equal(committed(test.old), 3);
+    test.old->holds_fetches = false;
+    world_pair_pass(test.pair, (int64_t)2 * POLL_MS);
+    assert_int_equal(stop_of(test.old), STELE_MIRROR_DIVERGED);
+    assert_int_equal(committed(test.old), 3);
+    expect(ACT(test.old, TRUNCATE), OK, "");
+    world_pair_pass(test.pair, (int64_t)2 * POLL_MS);
+    assert_int_equal(committed(test.old), 7);
+    world_pair_free(test.pair);
+}
+
 /* The worlds check that nothing leaks. Each ending hits the first copy, with its turns and its commit, at another step.
  */
 static void test_a_copy_of_offsets_and_acls_ends_at_any_step(void **unused)
@@ -1471,6 +1576,11 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_the_source_has_a_quota),
         cmocka_unit_test(test_offsets_are_clamped_and_written_once),
         cmocka_unit_test(test_local_offsets_stay_until_the_next_adoption),
+        cmocka_unit_test(test_a_promotion_names_the_groups_that_keep_their_offsets),
+        cmocka_unit_test(test_a_promotion_waits_for_offsets_in_a_transaction_here),
+        cmocka_unit_test(test_a_promotion_waits_for_offsets_in_a_transaction_at_the_source),
+        cmocka_unit_test(test_a_promotion_needs_every_coordinator_of_the_source),
+        cmocka_unit_test(test_a_diverged_partition_keeps_its_offsets),
         cmocka_unit_test(test_acls_are_added_on_request),
         cmocka_unit_test(test_a_copy_of_offsets_and_acls_ends_at_any_step),
         cmocka_unit_test(test_no_memory),

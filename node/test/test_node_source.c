@@ -285,6 +285,47 @@ static void test_groups_are_read_in_batches_and_a_missing_right_shows(void **sta
     stele_source_release(source);
 }
 
+static size_t name_missed(struct stele_group_reader *reader, const char *const **out_group_ids)
+{
+    static const char *const missed[] = {"g10", "other", "g12"};
+    (void)reader;
+    *out_group_ids = missed;
+    return STELE_ARRAY_LEN(missed);
+}
+
+static int count_final_groups(struct fake_source *fake, struct stele_source *source, enum stele_err err)
+{
+    const struct kafka_metadata_response_brokers broker = {.node_id = FAKE_SOURCE_BROKER};
+    struct tally tally = {.reader = {.mem = &fake->world->mem.mem,
+                                     .source = source,
+                                     .pattern = "g.*",
+                                     .brokers = &broker,
+                                     .broker_count = 1,
+                                     .is_final = true,
+                                     .missed = name_missed,
+                                     .batch = count_batch,
+                                     .done = all_counted}};
+    stele_group_reader_begin(&tally.reader);
+    fake_source_pass(fake, 60000, &tally.is_done);
+    assert_true(tally.is_done);
+    assert_int_equal(tally.reader.error.err, err);
+    stele_group_reader_deinit(&tally.reader);
+    return tally.count;
+}
+
+static void test_a_group_that_no_broker_lists_is_read_or_is_an_error(void **state)
+{
+    struct fake_source *fake = *state;
+    struct stele_source *source = acquire(fake, "seed:1", "", "old");
+    fake->group_count = 3;
+    assert_int_equal(count_final_groups(fake, source, STELE_OK), 5);
+    fake->moves_groups = true;
+    assert_int_equal(count_final_groups(fake, source, STELE_NOT_COORDINATOR), 5);
+    fake->coordinator_error = STELE_COORDINATOR_NOT_AVAILABLE;
+    assert_int_equal(count_final_groups(fake, source, STELE_COORDINATOR_NOT_AVAILABLE), 3);
+    stele_source_release(source);
+}
+
 int main(int argc, char **argv)
 {
 #ifdef STELE_MUTATIONS
@@ -302,6 +343,7 @@ int main(int argc, char **argv)
         TEST(test_sasl_outlasts_its_session_and_follows_the_file),
         cmocka_unit_test(test_the_node_ends_at_any_step_of_a_login),
         TEST(test_groups_are_read_in_batches_and_a_missing_right_shows),
+        TEST(test_a_group_that_no_broker_lists_is_read_or_is_an_error),
     };
     return cmocka_run_group_tests_name("node_source", tests, NULL, NULL);
 }
