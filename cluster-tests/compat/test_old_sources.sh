@@ -26,8 +26,8 @@ grep 'Kafka 3\.1' "$work/mirror.errors" || die "the refusal does not name the ol
 kill -KILL "${started[1]}"
 
 start_kafka 3.9.1
+timeout 120 kcat -b "$source" -G billing -qe -X auto.offset.reset=earliest orders >"$work/read"
 seq 101 200 | kcat -b "$source" -P -t orders -X transactional.id=writer 2>"$work/kcat.errors"
-timeout 120 kcat -b "$source" -G billing -q -c 150 -X auto.offset.reset=earliest orders >"$work/read"
 mirror create old --from "$source" --topics orders || die "Kafka 3.9 is refused"
 mirror verify old || die "the copy differs"
 mirror promote old --yes || die "the promotion fails"
