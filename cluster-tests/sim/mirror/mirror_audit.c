@@ -285,10 +285,10 @@ static void check_latest(const struct audit *audit, const char *rule, const int6
 /* MR4 without compaction. A coordinator may still be sending markers that end no transaction. */
 static void check_equal(const struct audit *audit, const struct mirror_log *log, const struct mirror_log *first)
 {
-    for (int64_t i = 0; i < stele_max_i64(log->count, first->count); i++) {
-        const struct mirror_entry *entry = i < log->count ? &log->entries[i] : NULL;
-        const struct mirror_entry *other = i < first->count ? &first->entries[i] : NULL;
-        if (entry != NULL && other != NULL ? !is_same(audit, entry, other) : (entry != NULL ? entry : other)->tag >= 0)
+    const struct mirror_log *longer = log->count > first->count ? log : first;
+    const int64_t shared = stele_min_i64(log->count, first->count);
+    for (int64_t i = 0; i < longer->count; i++) {
+        if (i < shared ? !is_same(audit, &log->entries[i], &first->entries[i]) : longer->entries[i].tag >= 0)
             fail(audit, "MR4", i, "the replica or its files differ from the first replica");
     }
 }
