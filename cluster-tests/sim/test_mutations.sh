@@ -287,6 +287,7 @@ table='
 346 node_mirrors      1    quick
 347 node_mirrors      1    quick
 348 node_mirrors      1    quick
+349 mirror_sim        6    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -320,6 +321,9 @@ off() {
     migration_sim)
         "$bin/stele-sim-mutations" --mutation "$guard" --config cluster-tests/sim/migration.conf --seed 1 \
             --seeds "$seeds" --jobs 1 --failures 1
+        ;;
+    mirror_sim)
+        "$bin/stele-sim-mutations" --mutation "$guard" --mirror deposed --seed 1 --seeds "$seeds" --jobs 1 --failures 1
         ;;
     group_model) env -u CMOCKA_TEST_ABORT "$bin/coordinator_model" "$guard" ;; # it names the seed at its end
     txn_machine) "$bin/coordinator_transactions" "$guard" ;;
@@ -359,6 +363,7 @@ on() {
     strict_sim) "$bin/stele-sim-mutations" --strict --seed "$seed" ;;
     group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
     migration_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/migration.conf --seed "$seed" ;;
+    mirror_sim) "$bin/stele-sim-mutations" --mirror deposed --seed "$seed" ;;
     group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
     txn_machine) "$bin/coordinator_transactions" ;;
     group_offsets) [ -e "$work/$program" ] || { "$bin/coordinator_offsets" && touch "$work/$program"; } ;;

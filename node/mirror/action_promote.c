@@ -299,9 +299,17 @@ static void compare(struct stele_mirror_task *task)
         copy_offsets(run);
 }
 
-static void second_ends_read(struct stele_mirror_task *task)
+static void leaders_confirmed(struct stele_mirror_task *task)
 {
     stele_mirror_task_collect(task, compare);
+}
+
+static void second_ends_read(struct stele_mirror_task *task)
+{
+    if (STELE_GUARD(349))
+        stele_survey_confirm_leaders(task, leaders_confirmed);
+    else
+        leaders_confirmed(task);
 }
 
 static void open_questions(struct stele_mirror_action_run *run)

@@ -26,6 +26,9 @@ struct stele_surveyed_topic {
     bool is_adopted, is_changed; /* by the task: the topic is to be adopted; its records are written */
 };
 
+/** How many brokers stele_survey_confirm_leaders asks. */
+enum { STELE_SURVEY_WITNESSES = 3 };
+
 struct stele_survey_options {
     bool checks_rights; /* the source is asked whether the topics may be read */
     bool is_quick;      /* no configs are read for a topic that is copied with all its partitions */
@@ -41,6 +44,8 @@ struct stele_mirror_survey {
     struct stele_config_defaults defaults;
     size_t cursor;
     stele_mirror_step *next;
+    int32_t witness_ids[STELE_SURVEY_WITNESSES];
+    size_t witness_count;
     /* node/mirror/topic_sync.h */
     bool is_dry_run;
     int64_t new_partitions;
@@ -66,5 +71,8 @@ static inline bool stele_mirror_state_follows_source(enum stele_mirror_state sta
 /** A wait of the task: sends the survey's open questions to the leaders, by LIST_OFFSETS or OFFSET_FOR_LEADER_EPOCH.
  * The task fails unless each gets a result. */
 void stele_survey_ask_leaders(struct stele_mirror_task *task, enum stele_source_api api, stele_mirror_step *next);
+/** A wait of the task. A broker that is cut off from its cluster still names itself as a leader, and reports old
+ * offsets. The task fails if another broker knows a later leader epoch of a topic that has questions. */
+void stele_survey_confirm_leaders(struct stele_mirror_task *task, stele_mirror_step *next);
 
 #endif

@@ -164,3 +164,55 @@ void stele_survey_ask_leaders(struct stele_mirror_task *task, enum stele_source_
     }
     stele_mirror_task_await_calls(task, check_closed);
 }
+
+/* Confirming the leaders. */
+
+static void take_brokers(struct stele_mirror_task *task, const union kafka_response *response)
+{
+    struct stele_mirror_survey *survey = task->survey;
+    survey->witness_count = stele_min_size(response->metadata.brokers_count, STELE_SURVEY_WITNESSES);
+    for (size_t i = 0; i < survey->witness_count; i++)
+        survey->witness_ids[i] = response->metadata.brokers[i].node_id;
+}
+
+static void take_witness(struct stele_mirror_task *task, const union kafka_response *response)
+{
+    for (size_t i = 0; i < response->metadata.topics_count; i++) {
+        const struct kafka_metadata_response_topics *seen = &response->metadata.topics[i];
+        const struct stele_surveyed_topic *topic =
+            seen->name != NULL ? stele_survey_find(task->survey, seen->name) : NULL;
+        for (size_t k = 0; topic != NULL && topic->questions != NULL && k < seen->partitions_count; k++) {
+            const int32_t number = seen->partitions[k].partition_index;
+            if (number >= topic->partition_count ||
+                (number >= 0 && seen->partitions[k].leader_epoch > topic->leader_epochs[number]))
+                stele_mirror_task_fail(task, STELE_LEADER_NOT_AVAILABLE,
+                                       "the source's brokers disagree on the leader of %s-%d, so its end is not known; "
+                                       "repeat the command when they agree",
+                                       topic->shown.name, (int)number);
+        }
+    }
+}
+
+static void ask_witnesses(struct stele_mirror_task *task)
+{
+    const struct stele_mirror_survey *survey = task->survey;
+    struct kafka_metadata_request_topics *asked = stele_mirror_task_array(task, survey->count + 1, sizeof(*asked));
+    union kafka_request request = {.metadata = {.topics = asked}};
+    for (size_t i = 0; asked != NULL && i < survey->count; i++) {
+        if (survey->topics[i].questions != NULL)
+            asked[request.metadata.topics_count++].name = survey->topics[i].shown.name;
+    }
+    for (size_t i = 0; asked != NULL && i < survey->witness_count; i++)
+        stele_mirror_task_call(task, STELE_SOURCE_METADATA, survey->witness_ids[i], &request, take_witness);
+    stele_mirror_task_await_calls(task, survey->next);
+}
+
+void stele_survey_confirm_leaders(struct stele_mirror_task *task, stele_mirror_step *next)
+{
+    struct kafka_metadata_request_topics none = {.name = ""}; /* an empty list, unlike a null one, asks for no topic */
+    const union kafka_request request = {.metadata = {.topics = &none}};
+    task->survey->next = next;
+    task->doing = "comparing the leaders that the source's brokers know";
+    stele_mirror_task_call(task, STELE_SOURCE_METADATA, STELE_SOURCE_ANY_BROKER, &request, take_brokers);
+    stele_mirror_task_await_calls(task, ask_witnesses);
+}

@@ -296,6 +296,25 @@ static void play_collision(struct mirror_run *run)
         sim_world_fail(&run->world, "the case tests nothing: no producer id has collided");
 }
 
+/* The source's leader is cut off from its cluster, and still serves the mirror, while its successor takes records. */
+static void play_deposed(struct mirror_run *run)
+{
+    (void)mirror_topic_create(run, &(struct mirror_topic){.name = "plain", .partition_count = 1}, MIRROR_NODES);
+    write_batches(run, 0, 0, 0, 3);
+    struct mirror_node *leader = mirror_leader(run, 0, 0, 0);
+    run->bootstrap = leader->server.address;
+    mirror_create(run, 0);
+    await_copied(run, 3);
+    struct mirror_writer writer;
+    mirror_faults_isolate_for(leader, 20 * MIRROR_SECOND_US);
+    pass(run, 5, 6);
+    mirror_writer_open(&writer, run, &run->operator, 0, NULL);
+    must_write(&writer, 0, 0, 3);
+    mirror_writer_close(&writer);
+    mirror_promote(run, 0, -1, false);
+    finish_era(run, 0, false);
+}
+
 /* A crash at each step of a promotion. */
 
 static void write_txns(struct mirror_writer *writer, int topic)
@@ -347,8 +366,11 @@ static void play_crashes(struct mirror_run *run)
 
 const struct mirror_case *mirror_case_named(const char *name)
 {
-    static const struct mirror_case cases[] = {
-        {"faults", play_faults}, {"unclean", play_unclean}, {"collision", play_collision}, {"crashes", play_crashes}};
+    static const struct mirror_case cases[] = {{"faults", play_faults},
+                                               {"unclean", play_unclean},
+                                               {"collision", play_collision},
+                                               {"deposed", play_deposed},
+                                               {"crashes", play_crashes}};
     for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
         if (strcmp(cases[i].name, name) == 0)
             return &cases[i];

@@ -66,6 +66,11 @@ static void cut_both(struct mirror_run *run, uint32_t a, uint32_t b, int64_t us)
     cut(run, b, a, us);
 }
 
+void mirror_faults_isolate_for(struct mirror_node *node, int64_t us)
+{
+    cut_both(node->run, 1u << node->host, hosts_of(node->run, node->side), us);
+}
+
 static enum sim_death draw_death(struct mirror_run *run)
 {
     return run->flushes ? (enum sim_death)draw(run, SIM_DEATH_KILL, SIM_DEATH_POWER_ADVERSARIAL) : SIM_DEATH_KILL;
@@ -106,7 +111,7 @@ static void strike(struct mirror_run *run, enum kind kind, struct mirror_node *n
             sim_process_pause(&node->server.process, us);
         break;
     case ISOLATE: /* a deposed leader still reaches the other cluster and the clients */
-        cut_both(run, 1u << node->host, hosts_of(run, node->side), us);
+        mirror_faults_isolate_for(node, us);
         break;
     case SEPARATE:
         cut_both(run, hosts_of(run, 0), hosts_of(run, 1), us);

@@ -175,17 +175,17 @@ static bool alter(struct status *status, int era, enum stele_mirror_action actio
 {
     struct mirror_run *run = status->run;
     const char *name = topic < 0 ? NULL : run->topics[topic].name;
-    const struct stele_alter_mirror_request body = {.action = action,
-                                                    .definition = {.name = MIRROR_NAME,
-                                                                   .bootstrap = run->addresses[mirror_source_of(era)],
-                                                                   .topics = ".*",
-                                                                   .groups = ".*",
-                                                                   .client_config = "",
-                                                                   .replication_factor = MIRROR_NODES},
-                                                    .topics = &name,
-                                                    .topic_count = topic < 0 ? 0 : 1,
-                                                    .timeout_ms =
-                                                        stele_client__timeout_ms(run->admins[mirror_copy_of(era)])};
+    const struct stele_alter_mirror_request body = {
+        .action = action,
+        .definition = {.name = MIRROR_NAME,
+                       .bootstrap = run->bootstrap != NULL ? run->bootstrap : run->addresses[mirror_source_of(era)],
+                       .topics = ".*",
+                       .groups = ".*",
+                       .client_config = "",
+                       .replication_factor = MIRROR_NODES},
+        .topics = &name,
+        .topic_count = topic < 0 ? 0 : 1,
+        .timeout_ms = stele_client__timeout_ms(run->admins[mirror_copy_of(era)])};
     const bool is_done =
         call(status, era, -1, (struct stele_request){.header.api = STELE_API_ALTER_MIRROR, .body.alter_mirror = body});
     sim_world_log(&run->world, "operator: ACTION %d: %s", (int)action, is_done ? "done" : status->error.text);

@@ -139,6 +139,7 @@ struct mirror_run {
     bool flushes; /* every log has flush.before.ack, so any node may lose power */
     struct mirror_node nodes[MIRROR_SIDES][MIRROR_NODES];
     char addresses[MIRROR_SIDES][64];
+    const char *bootstrap; /* of a new mirror; NULL: all nodes of its source */
     struct mirror_cut cuts[MIRROR_CUTS_MAX];
     struct sim_event fault;
     int64_t faults_until_us;
@@ -194,6 +195,7 @@ void mirror_faults_end(struct mirror_run *run);
 void mirror_faults_separate(struct mirror_run *run, bool is_on);
 /** Likewise between a node and the others of its cluster. */
 void mirror_faults_isolate(struct mirror_node *node, bool is_on);
+void mirror_faults_isolate_for(struct mirror_node *node, int64_t us);
 /** The node crashes in its `call`-th write or sync from now; 0 disarms it. */
 void mirror_faults_arm(struct mirror_node *node, int64_t call);
 
