@@ -1,9 +1,10 @@
 /* Promotion and failover. A promotion reads the source twice, and goes on only if the source stood still in between and
  * this cluster has committed all of it. A failover skips those checks. */
 #include "base/guard.h"
+#include "node/controller/active_partitions.h"
 #include "node/controller/mirror_states.h"
 #include "node/mirror/action_steps.h"
-#include "node/mirror/offset_copier.h"
+#include "node/mirror/poller_offsets.h"
 #include "node/mirror/topic_sync.h"
 
 enum { STILL_MS = 1000 };
@@ -23,7 +24,34 @@ static bool is_copying(const struct stele_chosen_topic *chosen)
     return stele_mirror_state_follows_source(chosen->shown.state);
 }
 
+static void fail_for_truncation(struct stele_mirror_task *task, const struct stele_name_list *truncating)
+{
+    stele_mirror_task_fail(
+        task, STELE_POLICY_VIOLATION,
+        "a truncation of %s is under way; repeat the command when it has finished, or name the other topics",
+        stele_name_list_text(task, truncating));
+}
+
 /* The writes. */
+
+/* The lag check says nothing of a log that has lost records since. A clean election loses none. */
+static void check_nothing_lost(struct stele_mirror_action_run *run)
+{
+    struct stele_mirror_task *task = &run->task;
+    struct stele_name_list shortened = {.count = 0};
+    for (const struct stele_mirror_partition *at = run->partitions; at < run->partitions + run->partition_count; at++) {
+        const struct stele_image_partition *known =
+            stele_image_partition_of(stele_image_topic_named(stele_mirror_task_image(task), at->topic), at->partition);
+        if (known != NULL && known->state.mirror_state == STELE_MIRROR_COPYING &&
+            known->state.unclean_epoch > at->leader_epoch)
+            stele_name_list_add(&shortened, at->topic, at->partition);
+    }
+    if (shortened.count > 0)
+        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
+                               "a truncation or an unclean election has changed %s since the lag was checked; repeat "
+                               "the command when the lag is 0",
+                               stele_name_list_text(task, &shortened));
+}
 
 /* The poller or a truncation may have changed the topics since they were checked. */
 static void check_unchanged(struct stele_mirror_action_run *run)
@@ -43,13 +71,12 @@ static void check_unchanged(struct stele_mirror_action_run *run)
          topic = topic->by_name.next)
         bound -= stele_mirror_task_owns(task, topic);
     if (truncating.count > 0)
-        stele_mirror_task_fail(
-            task, STELE_POLICY_VIOLATION,
-            "a truncation of %s is under way; repeat the command when it has finished, or name the other topics",
-            stele_name_list_text(task, &truncating));
+        fail_for_truncation(task, &truncating);
     if (!is_failover(run) && (has_changed || (is_whole(run) && bound != 0)))
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
                                "the source has new topics or partitions; repeat the command when they are copied");
+    if (!is_failover(run) && run->partition_count > 0)
+        check_nothing_lost(run);
 }
 
 static void add_batch(struct stele_mirror_task *task, struct stele_active_turn *turn)
@@ -149,7 +176,7 @@ static void offsets_copied(void *arg, const struct stele_offset_copy_result *res
 {
     struct stele_mirror_action_run *run = arg;
     struct stele_mirror_task *task = &run->task;
-    struct stele_name_list active = {.count = 0};
+    struct stele_name_list active = {.count = 0}, moved = active;
     for (size_t i = 0; i < result->active_group_count; i++)
         stele_name_list_add(&active, result->active_groups[i], -1);
     if (active.count > 0)
@@ -157,6 +184,15 @@ static void offsets_copied(void *arg, const struct stele_offset_copy_result *res
             run, stele_mirror_task_text(
                      task, "these groups still have members at the source, whose later commits are not copied: %s",
                      stele_name_list_text(task, &active)));
+    for (size_t i = 0; i < result->moved_group_count; i++)
+        stele_name_list_add(&moved, result->moved_groups[i], -1);
+    if (moved.count > 0)
+        stele_action_warn(run, stele_mirror_task_text(
+                                   task,
+                                   "these groups keep the offsets that they have committed here, instead of the "
+                                   "source's: %s. If one has not moved here yet, run `stele group delete GROUP "
+                                   "--offsets TOPIC` before the promotion, or `stele group reset-offsets` after it",
+                                   stele_name_list_text(task, &moved)));
     if (result->offsets_clamped > 0)
         stele_action_warn(
             run,
@@ -181,6 +217,8 @@ static void copy_offsets(struct stele_mirror_action_run *run)
                                            .topics = run->request->topics,
                                            .topic_count = run->request->topic_count,
                                            .is_final = true,
+                                           .earlier =
+                                               stele_poller_offsets(run->actions->pollers, task->definition.name),
                                            .done = offsets_copied,
                                            .arg = run};
     stele_poll_hold(run->actions->pollers, &run->hold, task->definition.name);
@@ -204,11 +242,13 @@ static void compare_ends(struct stele_mirror_action_run *run)
 {
     struct stele_mirror_task *task = &run->task;
     struct stele_name_list stopped = {.count = 0}, growing = stopped, lagging = stopped, ahead = stopped,
-                           waiting = stopped;
+                           waiting = stopped, truncating = stopped;
     const char *stop_cause = "", *wait_cause = "its leader has not reached the source yet; repeat the command";
     int64_t lag = 0;
     for (struct stele_mirror_partition *at = run->partitions; at < run->partitions + run->partition_count; at++) {
         const int64_t end = source_end(task->survey, at);
+        if (at->state == STELE_MIRROR_TRUNCATING)
+            stele_name_list_add(&truncating, at->topic, at->partition);
         if (at->state != STELE_MIRROR_COPYING)
             continue;
         at->source_end_offset = end;
@@ -230,6 +270,8 @@ static void compare_ends(struct stele_mirror_action_run *run)
     if (stopped.count > 0)
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION, "mirroring has stopped for %s: %s",
                                stele_name_list_text(task, &stopped), stop_cause);
+    else if (truncating.count > 0)
+        fail_for_truncation(task, &truncating);
     else if (growing.count > 0)
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
                                "the source still grows in %s; stop its producers, then repeat the command",
@@ -257,9 +299,17 @@ static void compare(struct stele_mirror_task *task)
         copy_offsets(run);
 }
 
-static void second_ends_read(struct stele_mirror_task *task)
+static void leaders_confirmed(struct stele_mirror_task *task)
 {
     stele_mirror_task_collect(task, compare);
+}
+
+static void second_ends_read(struct stele_mirror_task *task)
+{
+    if (STELE_GUARD(349))
+        stele_survey_confirm_leaders(task, leaders_confirmed);
+    else
+        leaders_confirmed(task);
 }
 
 static void open_questions(struct stele_mirror_action_run *run)
