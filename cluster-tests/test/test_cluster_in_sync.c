@@ -61,7 +61,7 @@ static void test_a_restarted_node_is_in_sync_only_once_it_is_in_the_isr(void **s
         assert_true(is_in_sync(controller) && is_in_sync(others[0]));
         assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "leader.replication.throttled.rate", NULL));
         cluster_nodes_until(&cluster, all_in_sync, "all in sync");
-        assert_true(is_whole(&cluster));
+        assert_int_equal(partition()->isr.count, 3);
         end();
     }
 }
