@@ -38,7 +38,7 @@ static void fail(const struct audit *audit, const char *rule, int64_t offset, co
 /* Reading. */
 
 struct extent {
-    int32_t leader_epoch;
+    int32_t leader_epoch; /* the last of the log; a node's metadata may be older */
     int64_t end_offset;
     int64_t later_offset; /* where the first epoch above the given one begins; -1: there is none */
 };
@@ -67,7 +67,7 @@ static struct extent describe(struct mirror_run *run, int side, int topic, int32
         const struct stele_log_description *log = result.code == 0 && logs->log_count == 1 ? logs->logs[0] : NULL;
         if (log != NULL && log->code == 0 && log->high_watermark == log->log_end_offset &&
             log->log_end_offset >= acknowledged_end(run, side, topic, partition)) {
-            extent.leader_epoch = log->leader_epoch;
+            extent.leader_epoch = log->epoch_count > 0 ? log->epochs[log->epoch_count - 1]->epoch : log->leader_epoch;
             extent.end_offset = log->log_end_offset;
             for (size_t i = log->epoch_count; i > 0 && log->epochs[i - 1]->epoch > epoch; i--)
                 extent.later_offset = log->epochs[i - 1]->start_offset;

@@ -19,6 +19,13 @@ static void pass_with_faults(struct mirror_run *run, int64_t low_s, int64_t high
     pass(run, low_s, high_s);
 }
 
+/* A node that has just come back may still have old metadata, and a producer takes its refusal as final. */
+static void await_metadata(struct mirror_run *run)
+{
+    mirror_faults_end(run);
+    pass(run, 5, 5);
+}
+
 static void must_write(struct mirror_writer *writer, int topic, int32_t partition, int64_t count)
 {
     if (!mirror_write(writer, topic, partition, count))
@@ -52,7 +59,7 @@ static void try_the_copy(struct mirror_run *run, int era)
 static void finish_era(struct mirror_run *run, int era, bool was_failover)
 {
     struct mirror_writer writer;
-    mirror_faults_end(run);
+    await_metadata(run);
     mirror_await_markers(run, mirror_source_of(era));
     mirror_writer_open(&writer, run, &run->operator, era + 1, NULL);
     for (int topic = 0; topic < run->topic_count; topic++) {
@@ -73,9 +80,9 @@ static void change_at_the_last_moment(struct mirror_run *run)
             run, 0,
             mirror_topic_create(run, &(struct mirror_topic){.name = "last", .partition_count = 1}, MIRROR_NODES), 0, 2);
     } else {
-        mirror_faults_end(run); /* a producer gives up on a partition that a lagging node does not know */
+        mirror_faults_end(run);
         mirror_topic_grow(run, 0);
-        (void)mirror_leader(run, 0, 0, run->topics[0].partition_count - 1);
+        await_metadata(run);
         write_batches(run, 0, 0, run->topics[0].partition_count - 1, 2);
     }
 }
