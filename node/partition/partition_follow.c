@@ -420,6 +420,7 @@ static void raise(struct stele_partition *partition, const struct stele_follower
         stele_partition__check_log(partition);
         stele_partition__wake_reads(partition); /* the last stable offset may have moved with the start */
     }
+    stele_partition__report_changes(partition); /* or fallen, if a deleted transaction has written again */
 }
 
 /* A follower that cannot append still takes the leader's log start offset: nothing else frees its full disk. */
