@@ -24,6 +24,7 @@ import (
 
 var (
 	servers     = flag.String("servers", "", "HOST:PORT, comma separated")
+	copies      = flag.String("copies", "", "the consumers read a mirror's copy from these servers instead")
 	topic       = flag.String("topic", "", "the topic to create")
 	configs     = flag.String("configs", "", "NAME=VALUE, comma separated")
 	partitions  = flag.Int("partitions", 1, "records go to them in turn")
@@ -51,8 +52,8 @@ func check(err error) {
 }
 
 func connect(options ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(*servers, ",")...),
-		kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(strings.Split(*servers, ",")...),
+		kgo.MetadataMinAge(250 * time.Millisecond), kgo.UnknownTopicRetries(-1)}, options...)...)
 	check(err)
 	return client
 }
@@ -73,7 +74,11 @@ func createTopic(client *kgo.Client) {
 
 // Appends the time from when each record was due until it was read. The producer reads that when nothing is unread.
 func consume(assigned map[int32]kgo.Offset, latencies *[]time.Duration) {
-	client := connect(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{*topic: assigned}))
+	options := []kgo.Opt{kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{*topic: assigned})}
+	if *copies != "" { // the topic appears there later
+		options = append(options, kgo.SeedBrokers(strings.Split(*copies, ",")...), kgo.MetadataMaxAge(5*time.Second))
+	}
+	client := connect(options...)
 	next := map[int32]int64{}
 	for {
 		fetches := client.PollFetches(ctx)
