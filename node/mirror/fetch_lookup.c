@@ -46,23 +46,51 @@ static void take_leaders(struct stele_fetch_topic *topic, const struct kafka_met
     }
 }
 
-/* True: every partition that is being copied has a session. */
-static bool take_topic(struct stele_fetch_topic *topic, const struct kafka_metadata_response_topics *in)
+static void add_witness(struct stele_fetch_topic *topic, int32_t broker_id)
 {
-    const int64_t now_ms = stele_fetch__now(topic->feed);
-    topic->source_error = in->error_code;
-    if (in->error_code == STELE_UNKNOWN_TOPIC_OR_PARTITION) {
-        topic->missing_ms = stele_min_i64(topic->missing_ms, now_ms);
-        if (now_ms - topic->missing_ms >= DELETED_AFTER_MS)
-            set_stop(topic, STELE_MIRROR_SOURCE_DELETED);
+    for (size_t i = 0; i < topic->witness_count; i++) {
+        if (topic->witness_ids[i] == broker_id)
+            return;
     }
+    if (broker_id == STELE_SOURCE_ANY_BROKER || topic->witness_count == STELE_FETCH_WITNESSES)
+        return;
+    topic->witness_ids[topic->witness_count++] = broker_id;
+    topic->feed->lookup_backoff_ms = 0;
+}
+
+/* A broker that is cut off from its cluster serves old metadata for as long as that lasts. So the other brokers are
+ * asked in turn, and the copy stops only when they agree. */
+static void take_denial(struct stele_fetch_topic *topic, enum stele_mirror_stop stop,
+                        const struct stele_source_reply *reply)
+{
+    struct stele_fetch_feed *feed = topic->feed;
+    const size_t needed = stele_min_size(reply->response->metadata.brokers_count, STELE_FETCH_WITNESSES);
+    topic->missing_ms = stele_min_i64(topic->missing_ms, stele_fetch__now(feed));
+    if (stop == STELE_MIRROR_SOURCE_RECREATED || stele_fetch__now(feed) - topic->missing_ms >= DELETED_AFTER_MS)
+        add_witness(topic, reply->broker_id);
+    if (topic->stop != STELE_MIRROR_RUNNING || (needed > 0 && topic->witness_count >= needed))
+        set_stop(topic, stop);
+    else
+        feed->asks_witness = needed > 0;
+}
+
+/* True: every partition that is being copied has a session. */
+static bool take_topic(struct stele_fetch_topic *topic, const struct kafka_metadata_response_topics *in,
+                       const struct stele_source_reply *reply)
+{
+    topic->source_error = in->error_code;
+    if (in->error_code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
+        take_denial(topic, STELE_MIRROR_SOURCE_DELETED, reply);
     if (in->error_code != 0)
         return false;
-    topic->missing_ms = INT64_MAX;
-    const bool is_same = stele_uuid_equal(&in->topic_id, &topic->source_id);
-    set_stop(topic, is_same ? STELE_MIRROR_RUNNING : STELE_MIRROR_SOURCE_RECREATED);
-    if (!is_same)
+    if (!stele_uuid_equal(&in->topic_id, &topic->source_id)) {
+        topic->source_error = STELE_UNKNOWN_TOPIC_ID;
+        take_denial(topic, STELE_MIRROR_SOURCE_RECREATED, reply);
         return false;
+    }
+    topic->missing_ms = INT64_MAX;
+    topic->witness_count = 0;
+    set_stop(topic, STELE_MIRROR_RUNNING);
     take_leaders(topic, in);
     bool is_complete = true;
     for (int32_t i = 0; i < topic->capacity; i++) {
@@ -95,13 +123,18 @@ static void looked_up(struct stele_source_call *call, const struct stele_error *
 {
     struct stele_fetch_feed *feed = STELE_CONTAINER_OF(call, struct stele_fetch_feed, lookup);
     feed->error.err = STELE_OK;
+    feed->asks_witness = false;
     if (error != NULL)
         feed->error = *error;
     for (size_t i = 0; error == NULL && i < reply->response->metadata.topics_count; i++) {
         const struct kafka_metadata_response_topics *in = &reply->response->metadata.topics[i];
         struct stele_fetch_topic *topic = stele_fetch__named_topic(feed, in->name);
-        if (topic != NULL && !stele_list_is_empty(&topic->lookup) && take_topic(topic, in))
+        if (topic != NULL && !stele_list_is_empty(&topic->lookup) && take_topic(topic, in, reply))
             stele_list_remove(&topic->lookup);
+    }
+    if (error == NULL && feed->asks_witness) {
+        const struct kafka_metadata_response *response = &reply->response->metadata;
+        feed->witness_id = response->brokers[feed->witness_turn++ % response->brokers_count].node_id;
     }
     end_round(feed);
 }
@@ -122,8 +155,10 @@ void stele_fetch__lookup_fired(struct stele_timer *timer)
         stele_list_push(&feed->asked, &topic->lookup);
         request->topics[request->topics_count++].name = topic->name;
     }
-    feed->lookup = (struct stele_source_call){
-        .api = STELE_SOURCE_METADATA, .broker_id = STELE_SOURCE_ANY_BROKER, .done = looked_up};
+    feed->lookup =
+        (struct stele_source_call){.api = STELE_SOURCE_METADATA,
+                                   .broker_id = feed->asks_witness ? feed->witness_id : STELE_SOURCE_ANY_BROKER,
+                                   .done = looked_up};
     if (request->topics == NULL || stele_source_call(feed->source, &feed->lookup, &all) != STELE_OK)
         end_round(feed);
     stele_arena_reset(arena);
@@ -138,6 +173,7 @@ void stele_fetch__look_up_all(struct stele_fetch_feed *feed)
 void stele_fetch__cancel_lookup(struct stele_fetch_feed *feed)
 {
     stele_source_cancel(&feed->lookup);
+    feed->asks_witness = false;
     feed->lookup_backoff_ms = 0;
     feed->error.err = STELE_OK;
     end_round(feed);

@@ -21,6 +21,9 @@
 #include "node/mirror/source.h"
 #include "node/partition/mirrored_log.h"
 
+/** How many of the source's brokers must lack a topic before its copy stops. */
+enum { STELE_FETCH_WITNESSES = 3 };
+
 struct stele_fetch_entry {
     struct stele_fetch_topic *topic;
     struct stele_partition_key key;
@@ -55,11 +58,13 @@ struct stele_fetch_topic {
     struct stele_uuid id, source_id;
     struct stele_fetch_entry **entries; /* by partition number; NULL: not led here */
     int32_t capacity, count;
-    int64_t caught_up_ms;        /* of the binding */
-    struct stele_list lookup;    /* in the feed's `stale` or `asked` */
-    enum stele_mirror_stop stop; /* RUNNING, SOURCE_DELETED or SOURCE_RECREATED */
-    int16_t source_error;        /* of the last lookup */
-    int64_t missing_ms;          /* since when the source has not had it; INT64_MAX: it has */
+    int64_t caught_up_ms;                       /* of the binding */
+    struct stele_list lookup;                   /* in the feed's `stale` or `asked` */
+    enum stele_mirror_stop stop;                /* RUNNING, SOURCE_DELETED or SOURCE_RECREATED */
+    int16_t source_error;                       /* of the last lookup */
+    int64_t missing_ms;                         /* since when the source has not had it; INT64_MAX: it has */
+    int32_t witness_ids[STELE_FETCH_WITNESSES]; /* the brokers that have denied it since one last had it */
+    size_t witness_count;
     char name[];
 };
 
@@ -99,6 +104,9 @@ struct stele_fetch_feed {
     struct stele_timer lookup_timer;
     int64_t lookup_after_ms;
     int32_t lookup_backoff_ms;
+    bool asks_witness; /* the next lookup goes to `witness_id`, because a broker has denied a topic */
+    int32_t witness_id;
+    size_t witness_turn;
     struct stele_error error; /* of the last lookup; OK: none */
 };
 

@@ -284,6 +284,15 @@ static bool translate(struct round *round, const char *group_id, const struct st
     if (number < 0 || (size_t)number >= local->partition_count ||
         topic->local->mirror_states[number] != STELE_MIRROR_COPYING)
         return false;
+    /* The offsets of another topic with the same name mean nothing in the copy. A promotion has found the right topic
+     * just before, so its broker may be stale, and the offsets must not be left out silently. */
+    if (stele_bound_topic_check(topic, round->copy.source, NULL) == STELE_INCONSISTENT_TOPIC_ID) {
+        (void)stele_error_set(&error, STELE_INCONSISTENT_TOPIC_ID,
+                              "a broker of the source has another topic named %s; repeat the command", local->name);
+        if (round->copy.is_final)
+            note_error(round, &error);
+        return false;
+    }
     if (in->error_code == STELE_UNSTABLE_OFFSET_COMMIT) {
         (void)stele_error_set(&error, STELE_UNSTABLE_OFFSET_COMMIT,
                               "group %s has an offset for %s-%d in an open transaction at the source; repeat the "
@@ -329,15 +338,6 @@ static void committed(struct stele_mirror_commit *commit)
     pending_ended(STELE_CONTAINER_OF(commit, struct group_copy, commit)->round);
 }
 
-/* The offsets of another topic with the same name mean nothing in the copy. */
-static const struct stele_bound_topic *copied_topic(const struct round *round, const char *name)
-{
-    const struct stele_bound_topic *topic = stele_bound_topics_find(&round->topics, name);
-    return topic != NULL && stele_bound_topic_check(topic, round->copy.source, NULL) != STELE_INCONSISTENT_TOPIC_ID
-               ? topic
-               : NULL;
-}
-
 static void take_group(struct round *round, const struct stele_source_group *group)
 {
     const struct kafka_offset_fetch_response_groups *in = group->offsets;
@@ -352,7 +352,7 @@ static void take_group(struct round *round, const struct stele_source_group *gro
     }
     count = 0;
     for (size_t i = 0; i < in->topics_count; i++) {
-        const struct stele_bound_topic *topic = copied_topic(round, in->topics[i].name);
+        const struct stele_bound_topic *topic = stele_bound_topics_find(&round->topics, in->topics[i].name);
         for (size_t k = 0; topic != NULL && k < in->topics[i].partitions_count; k++) {
             if (translate(round, in->group_id, topic, &in->topics[i].partitions[k], &partitions[count]))
                 digest += digest_of(topic, &partitions[count++]);

@@ -215,12 +215,24 @@ static void take_topic(struct stele_mirror_task *task, struct stele_surveyed_top
 }
 
 /* Step 2: a list of all topics may be stale, and leaves out those that may not be described. So a copied topic that it
- * lacks, or has with another id, is asked for by name. */
+ * lacks, or has with another id, is asked for by name: first from several brokers, because one that is cut off
+ * from its cluster stays stale. It counts as deleted only if none of them has it. */
 
 static bool is_unconfirmed(const struct stele_surveyed_topic *topic)
 {
     return topic->shown.is_bound && stele_mirror_state_follows_source(topic->shown.state) && !topic->is_readable &&
            topic->shown.err == STELE_OK;
+}
+
+static void take_witness(struct stele_mirror_task *task, const union kafka_response *response)
+{
+    for (size_t i = 0; i < response->metadata.topics_count; i++) {
+        const struct kafka_metadata_response_topics *source = &response->metadata.topics[i];
+        struct stele_surveyed_topic *topic = stele_survey_find(task->survey, source->name);
+        if (topic != NULL && is_unconfirmed(topic) && source->error_code == 0 &&
+            stele_uuid_equal(&source->topic_id, &topic->shown.source_topic_id))
+            take_topic(task, topic, source);
+    }
 }
 
 static void take_confirmation(struct stele_mirror_task *task, const union kafka_response *response)
@@ -238,17 +250,18 @@ static void take_confirmation(struct stele_mirror_task *task, const union kafka_
     }
 }
 
-static void call_metadata(struct stele_mirror_task *task, struct kafka_metadata_request_topics *topics, size_t count,
-                          stele_mirror_reply *reply)
+static void call_metadata(struct stele_mirror_task *task, int32_t broker_id,
+                          struct kafka_metadata_request_topics *topics, size_t count, stele_mirror_reply *reply)
 {
     const union kafka_request request = {
         .metadata = {.topics = topics,
                      .topics_count = count,
                      .include_topic_authorized_operations = task->survey->options.checks_rights}};
-    stele_mirror_task_call(task, STELE_SOURCE_METADATA, STELE_SOURCE_ANY_BROKER, &request, reply);
+    stele_mirror_task_call(task, STELE_SOURCE_METADATA, broker_id, &request, reply);
 }
 
-static void confirm(struct stele_mirror_task *task)
+static void ask_for_unconfirmed(struct stele_mirror_task *task, const int32_t *broker_ids, size_t broker_count,
+                                stele_mirror_reply *reply)
 {
     const struct stele_mirror_survey *survey = task->survey;
     struct kafka_metadata_request_topics *topics = stele_mirror_task_array(task, survey->count, sizeof(*topics));
@@ -257,9 +270,20 @@ static void confirm(struct stele_mirror_task *task)
         if (is_unconfirmed(&survey->topics[i]))
             topics[count++].name = survey->topics[i].shown.name;
     }
-    if (count > 0)
-        call_metadata(task, topics, count, take_confirmation);
+    for (size_t i = 0; count > 0 && i < broker_count; i++)
+        call_metadata(task, broker_ids[i], topics, count, reply);
+}
+
+static void confirm(struct stele_mirror_task *task)
+{
+    ask_for_unconfirmed(task, &(int32_t){STELE_SOURCE_ANY_BROKER}, 1, take_confirmation);
     stele_mirror_task_await_calls(task, read_configs);
+}
+
+static void ask_witnesses(struct stele_mirror_task *task)
+{
+    ask_for_unconfirmed(task, task->survey->witness_ids, task->survey->witness_count, take_witness);
+    stele_mirror_task_await_calls(task, confirm);
 }
 
 /* Step 1: all topics. */
@@ -348,6 +372,7 @@ static void list_topics(struct stele_mirror_task *task, const struct kafka_metad
 
 static void take_metadata(struct stele_mirror_task *task, const union kafka_response *response)
 {
+    stele_survey_choose_witnesses(task, response);
     list_topics(task, &response->metadata);
     for (size_t i = 0; i < response->metadata.topics_count && task->error.err == STELE_OK; i++) {
         const struct kafka_metadata_response_topics *source = &response->metadata.topics[i];
@@ -373,6 +398,6 @@ void stele_survey_read(struct stele_mirror_task *task, struct stele_survey_optio
     survey->next = next;
     stele_config_defaults_init(&survey->defaults, task->active->node->settings);
     task->doing = "reading the source's topics";
-    call_metadata(task, NULL, 0, take_metadata);
-    stele_mirror_task_await_calls(task, confirm);
+    call_metadata(task, STELE_SOURCE_ANY_BROKER, NULL, 0, take_metadata);
+    stele_mirror_task_await_calls(task, ask_witnesses);
 }

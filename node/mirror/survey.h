@@ -26,7 +26,7 @@ struct stele_surveyed_topic {
     bool is_adopted, is_changed; /* by the task: the topic is to be adopted; its records are written */
 };
 
-/** How many brokers stele_survey_confirm_leaders asks. */
+/** How many brokers are asked where the metadata of one may be stale. */
 enum { STELE_SURVEY_WITNESSES = 3 };
 
 struct stele_survey_options {
@@ -71,6 +71,8 @@ static inline bool stele_mirror_state_follows_source(enum stele_mirror_state sta
 /** A wait of the task: sends the survey's open questions to the leaders, by LIST_OFFSETS or OFFSET_FOR_LEADER_EPOCH.
  * The task fails unless each gets a result. */
 void stele_survey_ask_leaders(struct stele_mirror_task *task, enum stele_source_api api, stele_mirror_step *next);
+/** Notes some brokers of a Metadata response as the survey's witnesses. */
+void stele_survey_choose_witnesses(struct stele_mirror_task *task, const union kafka_response *response);
 /** A wait of the task. A broker that is cut off from its cluster still names itself as a leader, and reports old
  * offsets. The task fails if another broker knows a later leader epoch of a topic that has questions. */
 void stele_survey_confirm_leaders(struct stele_mirror_task *task, stele_mirror_step *next);

@@ -167,7 +167,7 @@ void stele_survey_ask_leaders(struct stele_mirror_task *task, enum stele_source_
 
 /* Confirming the leaders. */
 
-static void take_brokers(struct stele_mirror_task *task, const union kafka_response *response)
+void stele_survey_choose_witnesses(struct stele_mirror_task *task, const union kafka_response *response)
 {
     struct stele_mirror_survey *survey = task->survey;
     survey->witness_count = stele_min_size(response->metadata.brokers_count, STELE_SURVEY_WITNESSES);
@@ -213,6 +213,7 @@ void stele_survey_confirm_leaders(struct stele_mirror_task *task, stele_mirror_s
     const union kafka_request request = {.metadata = {.topics = &none}};
     task->survey->next = next;
     task->doing = "comparing the leaders that the source's brokers know";
-    stele_mirror_task_call(task, STELE_SOURCE_METADATA, STELE_SOURCE_ANY_BROKER, &request, take_brokers);
+    stele_mirror_task_call(task, STELE_SOURCE_METADATA, STELE_SOURCE_ANY_BROKER, &request,
+                           stele_survey_choose_witnesses);
     stele_mirror_task_await_calls(task, ask_witnesses);
 }
