@@ -1,12 +1,13 @@
 /* Committed offsets: storing, committing, deleting and expiring them. */
 #include "base/guard.h"
 #include "coordinator/admission.h"
+#include "coordinator/mirror_commits.h"
 #include "coordinator/pending.h"
 
 #include <inttypes.h>
 
 /** At least what a commit's record takes in a batch, besides its strings. */
-enum { RECORD_OVERHEAD_BYTES = 96, COMMIT_BYTES_MAX = 30 << 20 };
+enum { RECORD_OVERHEAD_BYTES = 96, COMMIT_BYTES_MAX = 30 << 20, LOWERING_BYTES_MAX = 1 << 20 };
 
 #undef uthash_malloc
 #define uthash_malloc(bytes) stele_mem_raw(groups->mem, STELE_MEM_OFFSETS, (bytes))
@@ -448,6 +449,77 @@ int64_t stele_coord_commit(struct stele_groups *groups, const struct stele_offse
     return STELE_GUARD(55) ? stele_coord_group_end(groups, group) : 0;
 }
 
+/** The offset to which `request` lowers `value`; -1: it stays. */
+static int64_t lowered(const struct stele_offset_commit_request *request, const char *topic, int32_t partition,
+                       const struct stele_offset_value *value)
+{
+    size_t low = 0, high = request->partition_count;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        const struct stele_commit_partition *limit = &request->partitions[middle];
+        const int order = strcmp(topic, coord_text(limit->topic));
+        if (order == 0 && partition == limit->partition) {
+            const bool is_same =
+                stele_uuid_is_zero(&value->topic_id) || stele_uuid_equal(&value->topic_id, &limit->topic_id);
+            return is_same && value->offset > limit->offset ? limit->offset : -1;
+        }
+        if (order < 0 || (order == 0 && partition < limit->partition))
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return -1;
+}
+
+static void check_pending_below(const struct coord_group *group, const struct stele_offset_commit_request *request,
+                                struct stele_error *error)
+{
+    for (const struct coord_unstable *unstable = group->unstable; unstable != NULL; unstable = unstable->hh.next) {
+        const int32_t partition = (int32_t)unstable->key.partition;
+        for (struct stele_list *at = unstable->pending.next; at != &unstable->pending; at = at->next) {
+            const struct coord_pending *pending = STELE_CONTAINER_OF(at, struct coord_pending, link);
+            if (!pending->is_superseded && lowered(request, unstable->topic->name, partition, &pending->value) >= 0)
+                stele_error_set(error, STELE_UNSTABLE_OFFSET_COMMIT,
+                                "group %.100s has an offset for %.249s-%d in an open transaction", group->id,
+                                unstable->topic->name, partition);
+        }
+    }
+}
+
+static void lower_group(struct stele_groups *groups, struct coord_group *group,
+                        const struct stele_offset_commit_request *request, struct stele_error *error)
+{
+    for (const struct coord_offset *offset = group->offsets; offset != NULL && !coord_has_failed(groups);
+         offset = offset->hh.next) {
+        struct stele_group_record record = {.type = STELE_GROUP_RECORD_OFFSET,
+                                            .topic = offset->topic->name,
+                                            .partition = (int32_t)offset->key.partition,
+                                            .offset = offset->value};
+        record.offset.offset = lowered(request, record.topic, record.partition, &offset->value);
+        record.offset.leader_epoch = -1;
+        if (record.offset.offset < 0)
+            continue;
+        if (groups->step_work >= LOWERING_BYTES_MAX) {
+            stele_error_set(error, STELE_COORDINATOR_LOAD_IN_PROGRESS, "more offsets remain");
+            return;
+        }
+        store(groups, group, NULL, &record);
+    }
+}
+
+/** STELE_COMMIT_LOWERS. */
+static int64_t lower_offsets(struct stele_groups *groups, const struct stele_offset_commit_request *request,
+                             struct stele_offset_commit_response *out_response)
+{
+    struct stele_error error = {0};
+    for (struct coord_group *group = groups->groups; group != NULL && error.err == STELE_OK; group = group->hh.next)
+        check_pending_below(group, request, &error);
+    for (struct coord_group *group = groups->groups; group != NULL && error.err == STELE_OK; group = group->hh.next)
+        lower_group(groups, group, request, &error);
+    stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
+    return groups->end_offset;
+}
+
 enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_group_step *step,
                                    const struct stele_offset_commit_request *request,
                                    struct stele_offset_commit_response *out_response)
@@ -455,6 +527,8 @@ enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_gro
     *out_response = (struct stele_offset_commit_response){.message = ""};
     if (!stele_coord_begin(groups, step))
         return stele_coord_end(groups, 0);
+    if (request->is_mirrored == STELE_COMMIT_LOWERS)
+        return stele_coord_end(groups, lower_offsets(groups, request, out_response));
     return stele_coord_end(groups, stele_coord_commit(groups, request, NULL, out_response));
 }
 

@@ -381,6 +381,8 @@ static bool guard_group_heartbeat(struct stele_server_call *call)
 
 static bool guard_offset_commit(struct stele_server_call *call)
 {
+    if (call->request.body.offset_commit.is_mirrored != 0 && !REQUIRE_CLUSTER(offset_commit, CLUSTER_ACTION))
+        return false;
     return REQUIRE_GROUP(offset_commit, READ) && CHECK_NAMES(offset_commit, READ) &&
            with_filter(call, stele_filter_offset_commit);
 }

@@ -3,6 +3,7 @@
 #include "node/controller/active_partitions.h"
 #include "node/controller/mirror_states.h"
 #include "node/mirror/action_steps.h"
+#include "node/mirror/offset_copier.h"
 
 /* Lists the partitions that `keeps` wants, and warns of those about which nothing is known. */
 static void list_stopped(struct stele_mirror_action_run *run,
@@ -81,12 +82,44 @@ static void write_truncations(struct stele_mirror_task *task)
         stele_action_await(run, STELE_MIRROR_TRUNCATING);
 }
 
+static void offsets_lowered(void *arg, const struct stele_offset_copy_result *result)
+{
+    struct stele_mirror_task *task = arg;
+    if (result->error.err != STELE_OK)
+        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
+                               "nothing is truncated, because the group offsets cannot be set back: %.400s; repeat the "
+                               "command",
+                               result->error.text);
+    write_truncations(task);
+}
+
+/* A group that has read the records that are given up would skip those that take their offsets. This comes first,
+ * because a repeated command no longer finds a partition that is truncated. */
+static void lower_offsets(struct stele_mirror_action_run *run)
+{
+    struct stele_mirror_task *task = &run->task;
+    const struct stele_offset_copy copy = {.mirror = task->definition.name,
+                                           .groups = "",
+                                           .truncated = run->partitions,
+                                           .truncated_count = run->partition_count,
+                                           .done = offsets_lowered,
+                                           .arg = task};
+    task->doing = "setting the group offsets back";
+    run->offsets = stele_offset_copier_new(task->active);
+    if (run->offsets == NULL || stele_offset_copier_begin(run->offsets, &copy) != STELE_OK) {
+        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
+        stele_mirror_task_end(task);
+    }
+}
+
 static void list_diverged(struct stele_mirror_task *task)
 {
     struct stele_mirror_action_run *run = stele_action_of(task);
     list_stopped(run, has_diverged);
     if (run->request->validate_only || task->error.err != STELE_OK)
         stele_mirror_task_end(task);
+    else if (run->partition_count > 0)
+        lower_offsets(run);
     else
         write_truncations(task);
 }

@@ -1,5 +1,6 @@
 #include "node/mirror/mirror_commit.h"
 
+#include "coordinator/mirror_commits.h"
 #include "node/metadata/metadata_view.h"
 #include "node/mirror/source.h"
 
@@ -8,10 +9,13 @@ static void set_error(struct stele_mirror_commit *commit, enum stele_err err, co
     char group[100], text[360];
     const bool may_pass = stele_err_class(err) == STELE_CLASS_RETRIABLE;
     commit->outcome = may_pass ? STELE_COMMIT_RETRY : STELE_COMMIT_FAILED;
-    (void)stele_error_set(
-        &commit->error, err, "cannot commit the offsets of group %s: %s",
-        stele_source_printable(commit->group_id, group, sizeof(group)),
-        stele_source_printable(message != NULL && message[0] != 0 ? message : stele_err_text(err), text, sizeof(text)));
+    (void)stele_source_printable(message != NULL && message[0] != 0 ? message : stele_err_text(err), text,
+                                 sizeof(text));
+    if (commit->lowers)
+        (void)stele_error_set(&commit->error, err, "%s", text);
+    else
+        (void)stele_error_set(&commit->error, err, "cannot commit the offsets of group %s: %s",
+                              stele_source_printable(commit->group_id, group, sizeof(group)), text);
 }
 
 static void take_response(struct stele_mirror_commit *commit, const struct stele_offset_commit_response *response)
@@ -37,7 +41,8 @@ static struct stele_offset_commit_request body_of(const struct stele_mirror_comm
                                                 .member_epoch = -1,
                                                 .partitions = commit->partitions,
                                                 .partition_count = commit->partition_count,
-                                                .is_mirrored = 1};
+                                                .is_mirrored =
+                                                    commit->lowers ? STELE_COMMIT_LOWERS : STELE_COMMIT_COPIES};
 }
 
 /* On the coordinator's shard. */

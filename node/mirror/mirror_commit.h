@@ -20,6 +20,7 @@ struct stele_mirror_commit {
     const char *group_id;
     struct stele_commit_partition *partitions;
     size_t partition_count;
+    bool lowers;                                      /* STELE_COMMIT_LOWERS of coordinator/mirror_commits.h */
     void (*done)(struct stele_mirror_commit *commit); /* on `home`; perhaps from inside send */
 
     enum stele_commit_outcome outcome;

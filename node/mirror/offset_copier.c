@@ -45,7 +45,7 @@ struct group_copy {
     uint64_t digest;
 };
 
-enum step { STEP_DESCRIBE, STEP_COLLECT, STEP_MEASURE, STEP_READ, STEP_SETTLE, STEP_SEND, STEP_END };
+enum step { STEP_DESCRIBE, STEP_COLLECT, STEP_MEASURE, STEP_READ, STEP_SETTLE, STEP_SEND, STEP_LOWER, STEP_END };
 
 struct round {
     struct stele_orphan orphan;
@@ -68,6 +68,7 @@ struct round {
     struct stele_topic_make make;
     struct group_copy *copies; /* of the batch, that are not settled */
     size_t copy_count;
+    struct stele_commit_partition *limits; /* for `copy.truncated`; NULL: the round copies */
     const char **active_groups, **moved_groups;
 };
 
@@ -179,7 +180,7 @@ static void remember(struct round *round, const struct group_copy *copy)
     struct stele_offset_copier *copier = round->copier;
     struct stele_env *env = round->shard->env;
     const int64_t wait_ms = copy->commit.outcome == STELE_COMMIT_IN_USE ? IN_USE_RESEND_MS : RESEND_MS;
-    if (round->copy.topic_count > 0)
+    if (round->copy.topic_count > 0 || round->limits != NULL)
         return;
     struct remembered *group = recall(copier, copy->commit.group_id);
     if (group == NULL && HASH_COUNT(copier->groups) < REMEMBERED_MAX)
@@ -450,7 +451,7 @@ static void settle_copies(struct round *round)
         if (copy->commit.outcome == STELE_COMMIT_IN_USE && round->copy.is_final)
             insist(&copy->commit);
         const enum stele_commit_outcome outcome = copy->commit.outcome;
-        if (outcome == STELE_COMMIT_RETRY && !keep_copying(round, &copy->commit))
+        if (outcome == STELE_COMMIT_RETRY && round->limits == NULL && !keep_copying(round, &copy->commit))
             continue;
         if (outcome == STELE_COMMIT_RETRY && round->retries < RETRIES_MAX) {
             round->copies[left++] = *copy;
@@ -467,6 +468,8 @@ static void settle_copies(struct round *round)
     round->retries += left > 0;
     if (left > 0)
         go_to(round, STEP_SEND, RETRY_MS);
+    else if (round->limits != NULL)
+        go_to(round, STEP_END, 0);
     else
         stele_group_reader_next(&round->reader);
 }
@@ -495,6 +498,70 @@ static void all_read(struct stele_group_reader *reader)
     else
         forget_before(round->copier, round->copier->round_number);
     go_to(round, STEP_END, 0);
+}
+
+/* Lowering the offsets before a truncation. */
+
+static void take_limits(struct round *round, const struct stele_offset_copy *copy)
+{
+    round->limits = stele_arena_array(&round->arena, copy->truncated_count, sizeof(*round->limits));
+    if (round->limits == NULL)
+        note_no_memory(round);
+    for (size_t i = 0; i < copy->truncated_count && round->result.error.err == STELE_OK; i++) {
+        const struct stele_mirror_partition *partition = &copy->truncated[i];
+        const struct stele_bound_topic *topic = stele_bound_topics_find(&round->topics, partition->topic);
+        if (topic == NULL) {
+            note_error(round, &(struct stele_error){.err = STELE_UNKNOWN_TOPIC_OR_PARTITION,
+                                                    .text = "a topic has been deleted meanwhile"});
+            return;
+        }
+        round->limits[i] = (struct stele_commit_partition){.topic = topic->local->topic.name,
+                                                           .topic_id = topic->local->topic.topic_id,
+                                                           .partition = partition->partition,
+                                                           .offset = partition->diverged_offset,
+                                                           .leader_epoch = -1,
+                                                           .metadata = ""};
+    }
+}
+
+/* A commit finds its coordinator by a group id. These ids have consecutive hashes, so they soon reach every one. */
+static const char *numbered_group_id(struct round *round, int number)
+{
+    enum { HASH_BASE = 31 };
+    char id[] = "mirror-AAAA";
+    for (size_t at = sizeof(id) - 2; number > 0 && id[at] == 'A'; at--, number /= HASH_BASE)
+        id[at] = (char)('A' + number % HASH_BASE);
+    return stele_arena_string(&round->arena, id, sizeof(id) - 1);
+}
+
+static void lower(struct round *round)
+{
+    const struct stele_metadata_topic *topic = NULL;
+    struct stele_error error;
+    if (round->result.error.err != STELE_OK || stele_offsets_topic(round->shard, &topic, &error) != STELE_OK) {
+        go_to(round, STEP_END, 0); /* without that topic there are no groups */
+        return;
+    }
+    round->copies = stele_arena_array(&round->arena, topic->partition_count, sizeof(*round->copies));
+    for (size_t number = 0, found = 0; found < topic->partition_count; number++) {
+        const char *group_id = numbered_group_id(round, (int)number);
+        if (round->copies == NULL || group_id == NULL) {
+            note_no_memory(round);
+            go_to(round, STEP_END, 0);
+            return;
+        }
+        struct group_copy *copy = &round->copies[stele_group_partition(group_id, (int32_t)topic->partition_count)];
+        found += copy->round == NULL;
+        *copy = (struct group_copy){.commit = {.home = round->shard,
+                                               .group_id = group_id,
+                                               .partitions = round->limits,
+                                               .partition_count = round->copy.truncated_count,
+                                               .lowers = true,
+                                               .done = committed},
+                                    .round = round};
+    }
+    round->copy_count = topic->partition_count;
+    send_copies(round);
 }
 
 /* The steps before the batches. */
@@ -659,6 +726,9 @@ static void take_step(struct stele_timer *timer)
     case STEP_SETTLE:
         settle_copies(round);
         break;
+    case STEP_LOWER:
+        lower(round);
+        break;
     case STEP_END:
         round->copier->round = NULL;
         round->copier = NULL;
@@ -699,9 +769,11 @@ enum stele_err stele_offset_copier_begin(struct stele_offset_copier *copier, con
                                                           copy->topics, copy->topic_count, &round->result.error);
     if (copy->earlier != NULL)
         inherit_groups(round, copy->earlier);
+    if (copy->truncated_count > 0)
+        take_limits(round, copy);
     copier->round = round;
     copier->round_number++;
-    go_to(round, STEP_DESCRIBE, 0);
+    go_to(round, copy->truncated_count > 0 ? STEP_LOWER : STEP_DESCRIBE, 0);
     return STELE_OK;
 }
 

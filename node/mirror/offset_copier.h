@@ -40,6 +40,10 @@ struct stele_offset_copy {
     size_t topic_count; /* 0: all topics of the mirror */
     bool is_final;      /* it is an error if an offset is in an open transaction, or a partition has to be left out */
     const struct stele_offset_copier *earlier; /* may be NULL; its groups are read even if no broker lists them */
+    /* For a truncation: the round reads no source. It sets every local group that is beyond the `diverged_offset` of
+     * one of these partitions back to it. They are of the mirror's topics, and sorted by topic name and number. */
+    const struct stele_mirror_partition *truncated;
+    size_t truncated_count;
     void (*done)(void *arg, const struct stele_offset_copy_result *result); /* never from inside begin */
     void *arg;
 };

@@ -1535,6 +1535,74 @@ static void test_a_diverged_partition_keeps_its_offsets(void **unused)
     world_pair_free(test.pair);
 }
 
+/* The other side has no offset that would replace the group's. */
+static void test_a_truncation_lowers_group_offsets(void **unused)
+{
+    (void)unused;
+    for (int64_t offset = 2; offset <= 5; offset += 3) {
+        struct test test = prepare(45);
+        node_world_set(test.old->world, "offsets.topic.num.partitions", offset == 5 ? "31" : "1");
+        (void)start_mirrored(test);
+        expect(ACT(test.new, FAILOVER), OK, "");
+        for (int i = 0; i < 7; i++)
+            assert_ok(produce(i < 2 ? test.old : test.new, "a", 0));
+        commit(test.old, "a", offset);
+        expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
+        world_pair_pass(test.pair, 300);
+        assert_int_equal(ACT(test.old, TRUNCATE, .validate_only = true).partition_count, 1);
+        assert_int_equal(committed(test.old), offset);
+        expect(ACT(test.old, TRUNCATE), OK, "");
+        pair_side_kill(test.old);
+        pair_side_start(test.old);
+        assert_int_equal(committed(test.old), stele_min_i64(offset, 3));
+        world_pair_free(test.pair);
+    }
+}
+
+static void test_a_truncation_waits_for_offsets_in_a_transaction(void **unused)
+{
+    struct test test = start_with_topic(46, NULL, 0);
+    (void)unused;
+    commit(test.old, "t", 0);
+    begin_copy(&test);
+    expect(ACT(test.new, FAILOVER), OK, "");
+    assert_ok(produce(test.old, "t", 0));
+    commit_in_transaction(test.old, 1);
+    expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
+    world_pair_pass(test.pair, 300);
+    expect(ACT(test.old, TRUNCATE), POLICY_VIOLATION, "group g has an offset for t-0 in an open transaction");
+    assert_range(test.old, 0, 1);
+    world_pair_pass(test.pair, 35000);
+    assert_int_equal(ACT(test.old, TRUNCATE).partition_count, 1);
+    world_pair_free(test.pair);
+}
+
+static void test_only_a_node_commits_for_a_mirror(void **unused)
+{
+    struct test test = start(prepare(47));
+    const struct stele_commit_partition partition = {.topic = "a", .leader_epoch = -1};
+    const struct stele_acl_binding acl = {
+        STELE_RESOURCE_CLUSTER,   "kafka-cluster",       STELE_PATTERN_LITERAL, "User:*", "*",
+        STELE_OPERATION_DESCRIBE, STELE_PERMISSION_ALLOW};
+    const struct stele_request lower = {
+        .header.api = STELE_API_OFFSET_COMMIT,
+        .body.offset_commit = {
+            .group_id = "other", .member_epoch = -1, .partitions = &partition, .partition_count = 1, .is_mirrored = 2}};
+    (void)unused;
+    create_topic(test.old, "a", 1, NULL, 0);
+    commit(test.old, "a", 1);
+    pair_side_stop(test.old);
+    node_world_set(test.old->world, "authorizer.class.name", STELE_AUTHORIZER_CLASS);
+    node_world_set(test.old->world, "allow.everyone.if.no.acl.found", "true");
+    pair_side_start(test.old);
+    assert_ok(pair_side_ask(test.old,
+                            (struct stele_request){.header.api = STELE_API_CREATE_ACLS, .body.create_acls = {&acl, 1}})
+                  .body.create_acls.err);
+    assert_int_equal(pair_side_ask(test.old, lower).body.offset_commit.err, STELE_CLUSTER_AUTHORIZATION_FAILED);
+    assert_int_equal(committed(test.old), 1);
+    world_pair_free(test.pair);
+}
+
 /* The worlds check that nothing leaks. Each ending hits the first copy, with its turns and its commit, at another step.
  */
 static void test_a_copy_of_offsets_and_acls_ends_at_any_step(void **unused)
@@ -1628,6 +1696,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_promotion_waits_for_offsets_in_a_transaction_at_the_source),
         cmocka_unit_test(test_a_promotion_needs_every_coordinator_of_the_source),
         cmocka_unit_test(test_a_diverged_partition_keeps_its_offsets),
+        cmocka_unit_test(test_a_truncation_lowers_group_offsets),
+        cmocka_unit_test(test_a_truncation_waits_for_offsets_in_a_transaction),
+        cmocka_unit_test(test_only_a_node_commits_for_a_mirror),
         cmocka_unit_test(test_acls_are_added_on_request),
         cmocka_unit_test(test_a_copy_of_offsets_and_acls_ends_at_any_step),
         cmocka_unit_test(test_no_memory),
