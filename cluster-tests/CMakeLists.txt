@@ -176,7 +176,7 @@ foreach(scenario
     "s61-cleaned-and-forced 0 -"
     "s62-late-marker 251 ST5|ST6 1"
     "s63-late-admission 245 ST5|ST9 1"
-    "s64-lost-decision 201 ST5 1"
+    "s64-lost-decision 60 ST5 1"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})
