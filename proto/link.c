@@ -141,8 +141,8 @@ static void link_down_with(struct stele_link *link, enum stele_err why, const ch
         if (STELE_CONTAINER_OF(at, struct stele_call, link)->may_queue)
             start_timeout(link, STELE_CONTAINER_OF(at, struct stele_call, link));
     }
-    /* Those of now only: `done` may start others. */
-    for (int32_t count = link->sent_count; count > 0; count--) {
+    /* Those of now only: `done` may start others. If it cancels one, that ends the rest. */
+    for (int32_t count = link->sent_count; count > 0 && link->sent_count > 0; count--) {
         struct stele_call *call = first_call(link);
         STELE_ASSERT(call != NULL);
         STELE_ASSERT(call->is_sent);

@@ -199,6 +199,37 @@ static void test_calls_wait_for_the_exchange(void **state)
     end("sshmmsshm");
 }
 
+static void cancel_other(struct stele_call *first, enum stele_err err, const struct stele_answer *answer)
+{
+    (void)first;
+    (void)answer;
+    w.result = err;
+    stele_link_cancel(&w.link, &w.call);
+}
+
+static void test_a_failed_call_may_cancel_another(void **state)
+{
+    struct stele_call first = {.done = cancel_other}, *const calls[] = {&first, &w.call};
+    (void)state;
+    begin(STELE_SASL_SCRAM_SHA_256, PASSWORD);
+    w.group.in_flight_max = 2;
+    assert_ok(call());
+    w.call = (struct stele_call){.done = done};
+    w.is_done = false;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(calls); i++) {
+        stele_list_init(&calls[i]->link);
+        assert_ok(stele_link_call(&w.link, calls[i], &(struct stele_request){.header.api = STELE_API_METADATA}, NULL));
+        stele_link_tick(&w.link, w.env.mono_us / 1000);
+        assert_true(calls[i]->is_sent);
+        stele_buf_unref(w.conns[0].frame); /* the node never responds */
+        w.conns[0].frame = NULL;
+    }
+    stele_link_drop(&w.link);
+    assert_true(w.result == STELE_CLOSED && !w.is_done);
+    assert_ok(call());
+    end(NULL);
+}
+
 static void test_a_wrong_password_fails_calls_until_the_next_attempt(void **state)
 {
     (void)state;
@@ -286,6 +317,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_calls_wait_for_the_exchange),
+        cmocka_unit_test(test_a_failed_call_may_cancel_another),
         cmocka_unit_test(test_a_wrong_password_fails_calls_until_the_next_attempt),
         cmocka_unit_test(test_nodes_and_starting_nodes_are_retried),
         cmocka_unit_test(test_an_impostor_gets_no_request),
