@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
+#include "node/controller/mirror_states.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -263,14 +264,31 @@ static bool is_stored(struct mirror_run *run, int side, int topic, int32_t parti
     return end_offset == 0 || mirror_log_holders(run, side, topic, partition, end_offset - 1) >= holders;
 }
 
+/* A follower that is out of the ISR serves the old source's tail until it hears of the truncation, as after any unclean
+ * election. The audit checks that no replica keeps it. */
+static bool has_given_up_records(const struct mirror_partition *partition, const struct mirror_log *log)
+{
+    for (const struct mirror_entry *entry = log->entries; log->count > 0 && entry < log->entries + log->count;
+         entry++) {
+        if (entry->offset >= partition->own_offset && entry->batch.partition_leader_epoch < STELE_MIRROR_EPOCH_GAP)
+            return true;
+    }
+    return false;
+}
+
 static void watch_records(struct mirror_actor *self, struct cluster_kafka *kafkas, struct mirror_log *log)
 {
     struct mirror_run *run = self->run;
     struct mirror_topic *topic = &run->topics[log->topic];
     struct mirror_partition *partition = &topic->partitions[log->partition];
     const int side = mirror_copy_of(self->era), node = (int)mirror_draw(run, 0, MIRROR_NODES - 1);
+    const int64_t fetch_offset = log->end_offset;
     log->count = 0;
     (void)mirror_log_fetch(run, &kafkas[node], &run->nodes[side][node], false, log);
+    if (self->era > 0 && has_given_up_records(partition, log)) {
+        log->end_offset = fetch_offset;
+        return;
+    }
     for (int64_t i = 0; i < log->count; i++) {
         if (log->entries[i].tag >= 0)
             partition->seen_end = log->entries[i].offset + 1;
