@@ -54,6 +54,7 @@ start --set log.dir.reserve.bytes=0 --set log.segment.bytes=1048576
 "$bin/stele" topic create t
 fills t
 stop -KILL
+cat /dev/zero >"$work/disk/rest" 2>/dev/null && die "the disk has no end"
 start --set log.dir.reserve.bytes=0 --set log.segment.bytes=1048576
 "$bin/stele" consume t --from beginning --to end | sed -n "1,${acked}p" | cmp - <(head -n "$acked" "$work/big") || die "reads after a start on a full disk"
 stop -TERM
