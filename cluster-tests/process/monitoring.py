@@ -63,7 +63,11 @@ def metrics_exist(cluster: Cluster) -> None:
             raise Failure(f"/metrics lacks {sorted(missing)}")
         return True
 
-    wait_for("every metric", has_all, timeout=30)
+    with Cluster(cluster.programs, 1) as source:
+        source.start()
+        source.stele("topic", "create", "copied")
+        cluster.stele("mirror", "create", "old", "--from", source.bootstrap, "--topics", "copied")
+        wait_for("every metric", has_all, timeout=30)
 
 
 SETTINGS = {"group.lag.interval.ms": 100, "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1}
