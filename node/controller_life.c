@@ -396,19 +396,6 @@ static void open_done(struct stele_job *job)
         join_quorum(control);
 }
 
-/* Makes the metadata log's partition.metadata durable. On a full disk, the file that is there has to do. */
-static enum stele_err sync_topic_id(struct stele_env *env, const char *path)
-{
-    const struct stele_uuid topic_id = stele_metadata_topic_id();
-    struct stele_uuid stored;
-    enum stele_err err = stele_partition_metadata_write(env->vfs, path, &topic_id, true);
-    if (err != STELE_NO_SPACE || stele_partition_metadata_read(env->vfs, env->mem, path, &stored) != STELE_OK ||
-        !stele_uuid_equal(&stored, &topic_id))
-        return err;
-    err = stele_partition_metadata_step(env->vfs, path, &topic_id, STELE_METADATA_SYNC_OLD);
-    return err == STELE_OK ? stele_partition_metadata_step(env->vfs, path, &topic_id, STELE_METADATA_SYNC_DIR) : err;
-}
-
 /* Step 1 */
 static enum stele_err open_metadata(struct stele_controller *control)
 {
@@ -435,7 +422,7 @@ static enum stele_err open_metadata(struct stele_controller *control)
             : stele_log_dirs_create(control->node->log_dirs, 0, STELE_METADATA_TOPIC_NAME, 0, &topic_id, path);
     stele_metadata_log_config(&open.config);
     if (err == STELE_OK && !is_named) /* before a recovery point says so */
-        err = sync_topic_id(control->shard->env, path);
+        err = stele_partition_metadata_write(control->shard->env->vfs, path, &topic_id, true);
     if (err == STELE_OK)
         err = stele_formation_load(&control->formation, control->shard->env, path, &control->error);
     if (err == STELE_OK && control->formation.file.stage == STELE_FORM_FORMED)

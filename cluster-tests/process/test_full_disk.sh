@@ -54,7 +54,9 @@ start --set log.dir.reserve.bytes=0 --set log.segment.bytes=1048576
 "$bin/stele" topic create t
 fills t
 stop -KILL
+# A start writes a few small files. Without a reserve, the last append leaves room for them only by chance.
 cat /dev/zero >"$work/disk/rest" 2>/dev/null && die "the disk has no end"
+mount -o remount,size=$((24 * 1024 + 64))k "$work/disk"
 start --set log.dir.reserve.bytes=0 --set log.segment.bytes=1048576
 "$bin/stele" consume t --from beginning --to end | sed -n "1,${acked}p" | cmp - <(head -n "$acked" "$work/big") || die "reads after a start on a full disk"
 stop -TERM
