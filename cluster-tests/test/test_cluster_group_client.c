@@ -38,9 +38,9 @@ static void on_rebalance(void *arg, const struct stele_rebalance *event)
     member->losses += event->kind == STELE_REBALANCE_LOST;
     revocations += event->kind == STELE_REBALANCE_REVOKED;
     for (size_t i = 0; i < event->partition_count; i++) {
-        struct member **owner = &owners[event->partitions[i].partition];
         if (strcmp(event->partitions[i].topic, "a") != 0)
             continue;
+        struct member **owner = &owners[event->partitions[i].partition];
         assert_ptr_equal(*owner, event->kind == STELE_REBALANCE_ASSIGNED ? NULL : member);
         *owner = event->kind == STELE_REBALANCE_ASSIGNED ? member : NULL;
     }
