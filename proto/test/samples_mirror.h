@@ -21,7 +21,7 @@ static const struct stele_mirror_topic sample_mirror_topic[] = {{"orders",
                                                                  true,
                                                                  sample_mirror_names + 1,
                                                                  1,
-                                                                 SAMPLE_ID,
+                                                                 SAMPLE_TOPIC_ID,
                                                                  {{9}}}};
 static const struct stele_mirror_partition sample_mirror_partition[] = {
     {"old", "orders", 1, 2, 19, STELE_MIRROR_COPYING, STELE_MIRROR_DIVERGED, "diverged", 100, 101, 95, 40, 800, 30, 92,
@@ -60,11 +60,11 @@ static const struct stele_source_offset sample_source_offset[] = {{"billing", "o
 
 #define SAMPLE_MIRROR_RECORDS                                                                                          \
     SAMPLE_MIRROR_RECORD("record_mirror", MIRROR, mirror, SAMPLE_MIRROR, "MkU3OEVBNTcwNTJENDM2Qk", false, true),       \
-        SAMPLE_MIRROR_RECORD("record_mirrored_topic", MIRRORED_TOPIC, mirrored_topic, SAMPLE_ID, "old", {{9}},         \
+        SAMPLE_MIRROR_RECORD("record_mirrored_topic", MIRRORED_TOPIC, mirrored_topic, SAMPLE_TOPIC_ID, "old", {{9}},   \
                              1700000000000, 77),                                                                       \
-        SAMPLE_MIRROR_RECORD("record_partition_mirrored", PARTITION, partition, .topic_id = SAMPLE_ID, .leader_id = 2, \
-                             .leader_epoch = 19, .replicas = sample_mirror_replica, .replica_count = 1,                \
-                             .isr = sample_mirror_replica, .isr_count = 1, .mirror_state = STELE_MIRROR_TRUNCATING,    \
-                             .mirror_offset = 92)
+        SAMPLE_MIRROR_RECORD("record_partition_mirrored", PARTITION, partition, .topic_id = SAMPLE_TOPIC_ID,           \
+                             .leader_id = 2, .leader_epoch = 19, .replicas = sample_mirror_replica,                    \
+                             .replica_count = 1, .isr = sample_mirror_replica, .isr_count = 1,                         \
+                             .mirror_state = STELE_MIRROR_TRUNCATING, .mirror_offset = 92)
 
 #endif
