@@ -248,6 +248,8 @@ enum stele_err stele_txn_record_read(struct stele_arena *arena, const uint8_t *k
     if (stele_read_i16(&decoder.reader) != KEY_TYPE)
         return STELE_OK;
     out_record->id = read_string(&decoder);
+    if (!decoder.is_out_of_memory && stele_reader_left(&decoder.reader) > 0)
+        return STELE_CORRUPT; /* compaction would not match this key with the id's later records */
     if (value != NULL && !decoder.reader.failed) {
         decoder.reader = stele_reader_of(value, value_bytes);
         read_value(&decoder, out_record);
