@@ -634,6 +634,7 @@ void stele_controller_left(struct stele_broker *broker)
     struct stele_node_context *node = control->node;
     control->node->phase = STELE_PHASE_STOPPING;
     stele_timer_cancel(control->shard->wheel, &control->broker.checkpoint_timer);
+    stele_timer_cancel(control->shard->wheel, &control->broker.pause_timer);
     stele_disk_monitor_stop(&control->broker.disks);
     stele_forward_stop(&control->forward);
     look_at_mirrors(control);

@@ -5,6 +5,7 @@
 #include "cluster-tests/test/cluster_nodes.h"
 #include "node/partition/partition_struct.h"
 #include "storage/files/checkpoint.h"
+#include "storage/files/replica_checkpoint.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -488,12 +489,55 @@ static void test_anything(void **state)
     assert_true(made > 30 && removed > 15);
 }
 
+static bool is_recorded(int32_t node_id, const char *name)
+{
+    static uint8_t bytes[1 << 18];
+    struct stele_replica_checkpoint checkpoint = {.mem = cluster_nodes_control(&nodes, node_id)->node->mem};
+    const size_t count =
+        sim_disk_peek(nodes.nodes[node_id - 1].disk, "a/" STELE_REPLICA_CHECKPOINT_FILE, bytes, sizeof(bytes), 0);
+    assert_ok(stele_replica_checkpoint_parse(&checkpoint, bytes, count));
+    const bool is_known = stele_replica_checkpoint_find(&checkpoint, &topic_of(name)->topic_id, 0).is_known;
+    stele_mem_free(checkpoint.mem, checkpoint.entries);
+    return is_known;
+}
+
+/* New replicas share checkpoint rounds, which pause in proportion to their size. The last one is still recorded long
+ * before the periodic round. */
+static void test_checkpoints_are_paced(void **state)
+{
+    (void)state;
+    enum { PARTITIONS = 800, PAUSE_US = PARTITIONS * 250, TOPICS = 30, FILES_MAX = 4 };
+    char name[16];
+    begin(1);
+    cluster_nodes_set(&nodes, "replica.high.watermark.checkpoint.interval.ms", "60000");
+    start();
+    assert_ok(create_plain(1, "large", PARTITIONS));
+    settle();
+    const struct sim_disk_stats *stats = sim_disk_stats(nodes.nodes[0].disk);
+    const int64_t renames = stats->calls[SIM_DISK_RENAME], begun_us = nodes.world.now_us;
+    for (int i = 0; i < TOPICS; i++) {
+        (void)snprintf(name, sizeof(name), "t%d", i);
+        assert_ok(create_plain(1, name, 1));
+    }
+    const int64_t rounds_max = (nodes.world.now_us - begun_us) / PAUSE_US + 1;
+    assert_in_range(stats->calls[SIM_DISK_RENAME] - renames, 1, rounds_max * FILES_MAX);
+    cluster_nodes_run(&nodes, 2 * PAUSE_US);
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+        assert_true(is_recorded(id, name));
+    cluster_nodes_deinit(&nodes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_placed),   cmocka_unit_test(test_refused), cmocka_unit_test(test_removed_meanwhile),
-        cmocka_unit_test(test_nameless), cmocka_unit_test(test_moved),   cmocka_unit_test(test_slow_disk),
+        cmocka_unit_test(test_placed),
+        cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_removed_meanwhile),
+        cmocka_unit_test(test_nameless),
+        cmocka_unit_test(test_moved),
+        cmocka_unit_test(test_slow_disk),
         cmocka_unit_test(test_anything),
+        cmocka_unit_test(test_checkpoints_are_paced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

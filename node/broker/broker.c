@@ -17,6 +17,11 @@ static void await_checkpoint(void *arg, struct stele_checkpoint_wait *wait)
     stele_broker_await_checkpoint(arg, wait);
 }
 
+static void checkpoint_soon(void *arg)
+{
+    stele_broker_checkpoint_soon(arg);
+}
+
 enum stele_err stele_broker_init(struct stele_broker *broker, struct stele_active *active,
                                  const struct stele_peer_list *founders, void (*left)(struct stele_broker *broker))
 {
@@ -31,6 +36,7 @@ enum stele_err stele_broker_init(struct stele_broker *broker, struct stele_activ
     node->hooks = (struct stele_cluster_hooks){.connection_closed = connection_closed,
                                                .config_outdated = config_outdated,
                                                .await_checkpoint = await_checkpoint,
+                                               .checkpoint_soon = checkpoint_soon,
                                                .arg = broker};
     stele_list_init(&broker->waits);
     stele_broker_init_rounds(broker); /* they begin late, and a stop may come before */

@@ -46,7 +46,9 @@ struct stele_broker {
     struct stele_timer settings_timer; /* retries after an allocation failure */
 
     /* broker_rounds.c */
-    struct stele_timer checkpoint_timer;
+    struct stele_timer checkpoint_timer, pause_timer;
+    int64_t pause_end_ms;         /* monotonic; a round that nobody waits for does not begin before */
+    bool is_round_wanted;         /* stele_broker_checkpoint_soon was called since the last round began */
     struct stele_round *round;    /* under way, or NULL */
     struct stele_list waits;      /* for the next round */
     struct stele_dir_note *notes; /* one for each directory and shard; each is sent once */
@@ -91,7 +93,10 @@ void stele_broker_init_rounds(struct stele_broker *broker);
 void stele_broker_begin_rounds(struct stele_broker *broker);
 /** A round of checkpoints over all logs; `done` (may be NULL) on the control shard. False when one is under way. */
 bool stele_broker_checkpoint(struct stele_broker *broker, void (*done)(struct stele_broker *broker, enum stele_err));
-/** `done` comes on the control shard, perhaps inside the call. */
+/** Requests a round that nobody waits for. It begins after a pause since the last round, of 0.25 s per 1,000 logs,
+ * unless another round begins earlier. A stopping node leaves it to its last round. */
+void stele_broker_checkpoint_soon(struct stele_broker *broker);
+/** Does not pause. `done` comes on the control shard, perhaps inside the call. */
 void stele_broker_await_checkpoint(struct stele_broker *broker, struct stele_checkpoint_wait *wait);
 /** After an error of a job on the directories: tells the shards of those that failed; `what` is said when
  * the node cannot go on without the one that did. */

@@ -6,6 +6,10 @@
 
 #include <string.h>
 
+/* A round rewrites the entries of all logs. Pausing in proportion to them bounds the share of time that rounds take
+ * while replicas are being created, however many there are. */
+enum { LOGS_PER_PAUSE_MS = 4 };
+
 /* One shard's part of a checkpoint round. */
 struct gather {
     struct stele_task task;
@@ -63,6 +67,27 @@ static void end_waits(struct stele_list *waits, enum stele_err err, bool has_wri
     }
 }
 
+static void begin_wanted_round(struct stele_broker *broker)
+{
+    if (!broker->is_round_wanted || broker->round != NULL || broker->node->phase >= STELE_PHASE_STOPPING)
+        return;
+    if (stele_env_mono_ms(broker->shard->env) < broker->pause_end_ms)
+        stele_shard_arm(broker->shard, &broker->pause_timer, broker->pause_end_ms);
+    else
+        (void)stele_broker_checkpoint(broker, NULL);
+}
+
+static void pause_fired(struct stele_timer *timer)
+{
+    begin_wanted_round(STELE_CONTAINER_OF(timer, struct stele_broker, pause_timer));
+}
+
+void stele_broker_checkpoint_soon(struct stele_broker *broker)
+{
+    broker->is_round_wanted = true;
+    begin_wanted_round(broker);
+}
+
 static void round_end(struct stele_round *round)
 {
     struct stele_broker *broker = round->broker;
@@ -70,12 +95,14 @@ static void round_end(struct stele_round *round)
     bool has_written = round->has_written;
     struct stele_list waits;
     void (*done)(struct stele_broker *, enum stele_err) = round->done;
+    broker->pause_end_ms = stele_env_mono_ms(broker->shard->env) + round->count / LOGS_PER_PAUSE_MS;
     take_waits(&round->waits, &waits);
     stele_broker_round_free(broker);
     stele_removals_go_on(broker);
     end_waits(&waits, err, has_written);
     if (!stele_list_is_empty(&broker->waits) && broker->round == NULL)
         (void)stele_broker_checkpoint(broker, NULL);
+    begin_wanted_round(broker);
     if (done != NULL)
         done(broker, err);
     else
@@ -197,6 +224,8 @@ bool stele_broker_checkpoint(struct stele_broker *broker, void (*done)(struct st
     struct stele_mem *mem = broker->shard->env->mem;
     if (broker->round != NULL)
         return false;
+    broker->is_round_wanted = false;
+    stele_timer_cancel(broker->shard->wheel, &broker->pause_timer);
     int count = node->shard_count - 1;
     struct stele_round *round = stele_mem_alloc(mem, STELE_MEM_NODE, sizeof(*round));
     struct gather *gathers = stele_mem_array(mem, STELE_MEM_NODE, (size_t)count, sizeof(*gathers));
@@ -255,6 +284,7 @@ static void checkpoint_fired(struct stele_timer *timer)
 void stele_broker_init_rounds(struct stele_broker *broker)
 {
     stele_timer_init(&broker->checkpoint_timer, checkpoint_fired);
+    stele_timer_init(&broker->pause_timer, pause_fired);
 }
 
 void stele_broker_begin_rounds(struct stele_broker *broker)

@@ -105,6 +105,8 @@ struct stele_cluster_hooks {
     void (*config_outdated)(void *arg, struct stele_partition *partition);
     /** Calls `wait->done` after a checkpoint round that starts after this call. Never NULL. */
     void (*await_checkpoint)(void *arg, struct stele_checkpoint_wait *wait);
+    /** Requests a checkpoint round that nobody waits for; such rounds are paced. Never NULL. */
+    void (*checkpoint_soon)(void *arg);
     void *arg;
 };
 

@@ -28,7 +28,12 @@ static void ask_arrived(struct stele_task *task)
 {
     struct stele_checkpoint_ask *ask = STELE_CONTAINER_OF(task, struct stele_checkpoint_ask, task);
     const struct stele_cluster_hooks *hooks = &ask->partition->shard->node->hooks;
-    hooks->await_checkpoint(hooks->arg, &ask->wait);
+    if (ask->done != NULL) {
+        hooks->await_checkpoint(hooks->arg, &ask->wait);
+    } else {
+        hooks->checkpoint_soon(hooks->arg);
+        written(&ask->wait, STELE_OK); /* the pause must not delay a removal or a stop */
+    }
 }
 
 void stele_checkpoint_ask(struct stele_checkpoint_ask *ask, struct stele_partition *partition,

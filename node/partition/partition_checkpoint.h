@@ -31,7 +31,8 @@ struct stele_checkpoint_ask {
     struct stele_checkpoint_wait wait;
 };
 
-/** Calls `done`, unless it is NULL, after a round that begins after this call. It counts as a job. */
+/** Calls `done` after a round that begins after this call. With NULL, it only requests a round, which may begin after a
+ * pause. It counts as a job. */
 void stele_checkpoint_ask(struct stele_checkpoint_ask *ask, struct stele_partition *partition,
                           void (*done)(struct stele_partition *partition, enum stele_err err));
 /** At the end of the node. */
