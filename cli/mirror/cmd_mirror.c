@@ -98,9 +98,10 @@ static int run_create(const struct stele_cli *cli, void *arg)
 #define DEFINITION_OPTIONS                                                                                             \
     MIRROR_OPTION("--from", "ADDRESSES", STELE_CLI_TEXT, from,                                                         \
                   "the source's Kafka listeners, as HOST:PORT with commas between them"),                              \
-        MIRROR_OPTION("--topics", "REGEX", STELE_CLI_TEXT, topics, "copy the topics whose whole name matches"),        \
+        MIRROR_OPTION("--topics", "REGEX", STELE_CLI_TEXT, topics,                                                     \
+                      "copy these topics: names or patterns, with commas between them"),                               \
         MIRROR_OPTION("--groups", "REGEX", STELE_CLI_TEXT, groups,                                                     \
-                      "copy the offsets of the groups whose whole id matches; '' for none (all)"),                     \
+                      "copy the offsets of these groups, given as for --topics; '' for none (all)"),                   \
         MIRROR_OPTION("--source-config", "CONFIG", STELE_CLI_TEXT, source_config,                                      \
                       "the name of a client properties file in every node's mirror.config.dir, for TLS and SASL"),     \
         {.name = "--throttle",                                                                                         \

@@ -21,73 +21,125 @@ const char *stele_mirror_plural(int64_t count)
     return count == 1 ? "" : "s";
 }
 
-/* Selecting topics */
+/* Lists with commas */
 
-static bool is_listed(const char *list, const char *name)
+/* Where the first item ends. A comma in brackets of any kind, or after a backslash, belongs to a pattern. */
+static const char *end_of_item(const char *at)
 {
-    for (const char *at = list; *at != 0; at += *at == ',') {
-        const size_t bytes = strcspn(at, ",");
-        if (bytes == strlen(name) && strncmp(at, name, bytes) == 0)
-            return true;
-        at += bytes;
+    for (int depth = 0; *at != 0 && (*at != ',' || depth > 0); at++) {
+        if (*at == '\\' && at[1] != 0)
+            at++;
+        else if (*at == '[' && strchr(at, ']') != NULL)
+            at = strchr(at, ']');
+        else
+            depth += (*at == '(' || *at == '{') - (*at == ')' || *at == '}');
     }
-    return false;
+    return at;
 }
 
-/* Text that consists only of topic names is a list of them: a dot is then no wildcard, and every name must exist. */
-static bool is_name_list(const char *text)
+struct item {
+    const char *at; /* without the spaces around it */
+    int bytes;
+    bool is_name; /* it has only the characters of a topic name, so a dot is no wildcard */
+};
+
+/* Sets *inout_list to NULL after the last item. */
+static struct item take_item(const char **inout_list)
 {
-    return text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-,")] == 0;
+    const char *at = *inout_list + strspn(*inout_list, " "), *end = end_of_item(at);
+    *inout_list = *end == ',' ? end + 1 : NULL;
+    while (end > at && end[-1] == ' ')
+        end--;
+    const size_t plain = strspn(at, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
+    return (struct item){.at = at, .bytes = (int)(end - at), .is_name = at + plain >= end};
 }
 
-static int check_listed(const struct mirror_command *command)
+/* Writes at most twice the item's bytes, and a NUL, which it returns the place of. */
+static char *put_item(char *out, struct item item, bool is_pattern)
 {
-    for (const char *at = command->line->topics; *at != 0; at += *at == ',') {
-        const size_t bytes = strcspn(at, ",");
-        const char **topic = command->topics;
-        while (*topic != NULL && (strlen(*topic) != bytes || strncmp(*topic, at, bytes) != 0))
-            topic++;
-        if (*topic == NULL)
-            return stele_cli_fail(command->cli, STELE_CLI_MISSING,
-                                  "the mirror has no topic '%.*s'; see stele mirror status %s", (int)bytes, at,
-                                  command->name);
-        at += bytes;
+    for (int i = 0; i < item.bytes; i++) {
+        if (is_pattern && item.is_name && item.at[i] == '.')
+            *out++ = '\\';
+        *out++ = item.at[i];
     }
+    *out = 0;
+    return out;
+}
+
+/* Replaces a list, unless it is NULL or empty, with one pattern or with addresses. The caller frees *out_text. */
+static int join_list(const struct stele_cli *cli, const char *option, bool is_pattern, const char **inout_list,
+                     char **out_text)
+{
+    if (*inout_list == NULL || **inout_list == 0)
+        return STELE_CLI_DONE;
+    char *out = *out_text = malloc(2 * strlen(*inout_list) + 1);
+    if (out == NULL)
+        return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
+    for (const char *rest = *inout_list; rest != NULL;) {
+        const struct item item = take_item(&rest);
+        if (item.bytes == 0)
+            return stele_cli_fail(cli, STELE_CLI_USAGE, "%s has an empty item; remove the extra comma", option);
+        out = put_item(out, item, is_pattern);
+        if (rest != NULL)
+            *out++ = is_pattern ? '|' : ',';
+    }
+    *inout_list = *out_text;
     return STELE_CLI_DONE;
 }
 
-/* The names point into `mirror`. */
-static int select_topics(struct mirror_command *command, const struct stele_mirror_description *mirror)
+/* Selecting topics */
+
+/* Puts each topic that matches at its index in `mirror`. */
+static int select_item(struct mirror_command *command, const struct stele_mirror_description *mirror, struct item item)
 {
-    const char *text = command->line->topics;
-    const bool is_list = is_name_list(text);
     struct stele_error error = {.text = "out of memory"};
     struct stele_pattern *pattern = NULL;
     struct stele_mem mem;
+    bool has_match = false;
+    char *text = malloc(2 * (size_t)item.bytes + 1);
+    if (text == NULL)
+        return stele_cli_fail(command->cli, STELE_CLI_FAILED, "out of memory");
+    (void)put_item(text, item, true);
+    stele_mem_init(&mem, stele_heap_source(), 0);
+    enum stele_err err = stele_pattern_new(&mem, text, &pattern, &error);
+    for (size_t i = 0; i < mirror->topic_count && err == STELE_OK; i++) {
+        bool is_match = false;
+        err = stele_pattern_match(pattern, mirror->topics[i]->name, &is_match, &error);
+        if (is_match)
+            command->topics[i] = mirror->topics[i]->name;
+        has_match = has_match || is_match;
+    }
+    stele_pattern_free(pattern);
+    free(text);
+    if (err != STELE_OK)
+        return stele_cli_fail(command->cli, STELE_CLI_USAGE, "--topics: %s", error.text);
+    if (!has_match)
+        return stele_cli_fail(command->cli, STELE_CLI_MISSING, "%s '%.*s'; see stele mirror status %s",
+                              item.is_name ? "the mirror has no topic" : "no topic of the mirror matches", item.bytes,
+                              item.at, command->name);
+    return STELE_CLI_DONE;
+}
+
+/* Every item must match a topic. The names point into `mirror`. */
+static int select_topics(struct mirror_command *command, const struct stele_mirror_description *mirror)
+{
+    int status = STELE_CLI_DONE;
     size_t count = 0;
     command->topics = calloc(mirror->topic_count + 1, sizeof(*command->topics));
     if (command->topics == NULL)
         return stele_cli_fail(command->cli, STELE_CLI_FAILED, "out of memory");
-    stele_mem_init(&mem, stele_heap_source(), 0);
-    enum stele_err err = is_list ? STELE_OK : stele_pattern_new(&mem, text, &pattern, &error);
-    for (size_t i = 0; i < mirror->topic_count && err == STELE_OK; i++) {
-        bool is_match = is_list && is_listed(text, mirror->topics[i]->name);
-        if (!is_list)
-            err = stele_pattern_match(pattern, mirror->topics[i]->name, &is_match, &error);
-        if (is_match)
-            command->topics[count++] = mirror->topics[i]->name;
+    for (const char *rest = command->line->topics; rest != NULL && status == STELE_CLI_DONE;)
+        status = select_item(command, mirror, take_item(&rest));
+    for (size_t i = 0; i < mirror->topic_count; i++) {
+        if (command->topics[i] != NULL)
+            command->topics[count++] = command->topics[i];
     }
-    stele_pattern_free(pattern);
-    if (err != STELE_OK)
-        return stele_cli_fail(command->cli, STELE_CLI_USAGE, "--topics: %s", error.text);
-    if (count == 0)
-        return stele_cli_fail(command->cli, STELE_CLI_MISSING,
-                              "no topic of the mirror matches '%s'; see stele mirror status %s", text, command->name);
-    return is_list ? check_listed(command) : STELE_CLI_DONE;
+    command->topics[count] = NULL;
+    return status;
 }
 
-int stele_mirror_command_run(const struct stele_cli *cli, const struct mirror_line *line, unsigned flags,
-                             int (*run)(struct mirror_command *command))
+static int connect_and_run(const struct stele_cli *cli, const struct mirror_line *line, unsigned flags,
+                           int (*run)(struct mirror_command *command))
 {
     struct mirror_command command = {
         .cli = cli, .line = line, .name = line->words.count > 0 ? line->words.items[0] : NULL};
@@ -115,6 +167,26 @@ int stele_mirror_command_run(const struct stele_cli *cli, const struct mirror_li
     free((void *)command.topics);
     stele_mirror_descriptions_free(mirrors);
     stele_client_free(command.client);
+    return status;
+}
+
+int stele_mirror_command_run(const struct stele_cli *cli, const struct mirror_line *line, unsigned flags,
+                             int (*run)(struct mirror_command *command))
+{
+    struct mirror_line joined = *line;
+    char *from = NULL, *groups = NULL, *topics = NULL;
+    int status = join_list(cli, "--from", false, &joined.from, &from);
+    if (status == STELE_CLI_DONE)
+        status = join_list(cli, "--groups", true, &joined.groups, &groups);
+    if (status == STELE_CLI_DONE)
+        status = join_list(cli, "--topics", true, &joined.topics, &topics);
+    if ((flags & MIRROR_SELECTS_TOPICS) != 0) /* it is resolved item by item */
+        joined.topics = line->topics;
+    if (status == STELE_CLI_DONE)
+        status = connect_and_run(cli, &joined, flags, run);
+    free(from);
+    free(groups);
+    free(topics);
     return status;
 }
 

@@ -25,7 +25,7 @@ extern const struct mirror_line stele_mirror_line_initial;
 #define MIRROR_FLAG(name_, member, help_) MIRROR_OPTION(name_, NULL, STELE_CLI_FLAG, member, help_)
 #define MIRROR_TOPICS_OPTION                                                                                           \
     MIRROR_OPTION("--topics", "REGEX", STELE_CLI_TEXT, topics,                                                         \
-                  "only the mirror's topics whose whole name matches, or a list with commas (all)")
+                  "only these topics of the mirror: names or patterns, with commas between them (all)")
 #define MIRROR_YES_OPTION MIRROR_FLAG("--yes", is_confirmed, "do not ask first")
 #define MIRROR_WAIT_OPTION(help_) MIRROR_OPTION("--wait", "SECONDS", STELE_CLI_NUMBER, wait_s, help_)
 /** The fields of a command's row that all mirror commands have in common. */
@@ -48,7 +48,8 @@ enum {
     MIRROR_NEEDS_SOURCE = 4 /* a node waits for the source, so requests get more time */
 };
 
-/** Connects, resolves --topics with MIRROR_SELECTS_TOPICS, and calls `run`. With -o json it then prints the document,
+/** Turns the lists of --groups and --topics into one pattern each, or with MIRROR_SELECTS_TOPICS resolves --topics.
+ * Connects, and calls `run`. With -o json it then prints the document,
  * also after a failure, unless it is empty. Returns the exit code. */
 int stele_mirror_command_run(const struct stele_cli *cli, const struct mirror_line *line, unsigned flags,
                              int (*run)(struct mirror_command *command));
