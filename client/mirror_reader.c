@@ -28,29 +28,56 @@ int stele_source_offset_compare(const void *a, const void *b)
     return order != 0 ? order : compare_places(left->topic, left->partition, right->topic, right->partition);
 }
 
-static void take_view(struct stele_waited *waited, const struct stele_response *response)
+struct paging {
+    struct stele_source_view *view;
+    size_t offset_capacity;
+    int64_t cursor;
+};
+
+static void take_offsets(struct paging *paging, const struct stele_source_offset *offsets, size_t count)
+{
+    struct stele_source_view *view = paging->view;
+    struct stele_answer_memory *memory = stele_answer_of(view);
+    if (view->offset_count + count >= paging->offset_capacity) {
+        paging->offset_capacity = 2 * view->offset_count + count + 1;
+        struct stele_source_offset *grown = stele_answer_alloc(memory, paging->offset_capacity * sizeof(*grown));
+        for (size_t i = 0; grown != NULL && i < view->offset_count; i++)
+            grown[i] = view->offsets[i];
+        view->offsets = grown;
+    }
+    struct stele_source_offset last = {.group_id = "", .topic = ""};
+    for (size_t i = 0; i < count && !memory->is_out_of_memory; i++) {
+        struct stele_source_offset next = offsets[i];
+        next.group_id =
+            strcmp(next.group_id, last.group_id) == 0 ? last.group_id : stele_answer_text(memory, next.group_id);
+        next.topic = strcmp(next.topic, last.topic) == 0 ? last.topic : stele_answer_text(memory, next.topic);
+        view->offsets[view->offset_count++] = last = next;
+    }
+}
+
+static void take_page(struct stele_waited *waited, const struct stele_response *response)
 {
     const struct stele_describe_mirror_source_response *from = &response->body.describe_mirror_source;
-    struct stele_source_view *view = waited->arg;
+    struct paging *paging = waited->arg;
+    struct stele_source_view *view = paging->view;
     struct stele_answer_memory *memory = stele_answer_of(view);
+    if (from->next_cursor != 0 && from->next_cursor <= paging->cursor) {
+        stele_waited_end(waited, STELE_MALFORMED, NULL);
+        return;
+    }
     stele_client__end_mirror_call(waited, from->err, from->message);
     if (from->err != STELE_OK)
         return;
+    paging->cursor = from->next_cursor;
+    take_offsets(paging, from->offsets, from->offset_count);
     view->partitions = stele_answer_alloc(memory, (from->partition_count + 1) * sizeof(*view->partitions));
-    view->offsets = stele_answer_alloc(memory, (from->offset_count + 1) * sizeof(*view->offsets));
     for (size_t i = 0; i < from->partition_count && !memory->is_out_of_memory; i++) {
         view->partitions[i] = from->partitions[i];
         view->partitions[i].topic = stele_answer_text(memory, from->partitions[i].topic);
     }
-    for (size_t i = 0; i < from->offset_count && !memory->is_out_of_memory; i++) {
-        view->offsets[i] = from->offsets[i];
-        view->offsets[i].group_id = stele_answer_text(memory, from->offsets[i].group_id);
-        view->offsets[i].topic = stele_answer_text(memory, from->offsets[i].topic);
-    }
-    if (memory->is_out_of_memory)
+    if (memory->is_out_of_memory || paging->cursor != 0)
         return;
     view->partition_count = from->partition_count;
-    view->offset_count = from->offset_count;
     stele_sort(view->partitions, view->partition_count, sizeof(*view->partitions), compare_partitions);
     stele_sort(view->offsets, view->offset_count, sizeof(*view->offsets), stele_source_offset_compare);
 }
@@ -60,16 +87,21 @@ struct stele_result stele_client__view_source(struct stele_client *client, const
                                               struct stele_source_view **out_view)
 {
     struct stele_error error = {.text = ""};
-    struct stele_source_view *view = stele_answer_new(client, sizeof(*view));
-    struct stele_waited waited = {.take = take_view, .error = &error, .arg = view};
-    struct stele_request request = {.header.api = STELE_API_DESCRIBE_MIRROR_SOURCE,
-                                    .body.describe_mirror_source = {.name = mirror,
-                                                                    .topics = topics,
-                                                                    .topic_count = topic_count,
-                                                                    .timeout_ms = stele_client__timeout_ms(client)}};
+    struct paging paging = {.view = stele_answer_new(client, sizeof(*paging.view))};
+    enum stele_err err = paging.view == NULL ? STELE_NO_MEMORY : STELE_OK;
+    for (bool has_more = err == STELE_OK; has_more;) {
+        struct stele_waited waited = {.take = take_page, .error = &error, .arg = &paging};
+        struct stele_request request = {.header.api = STELE_API_DESCRIBE_MIRROR_SOURCE,
+                                        .body.describe_mirror_source = {.name = mirror,
+                                                                        .topics = topics,
+                                                                        .topic_count = topic_count,
+                                                                        .timeout_ms = stele_client__timeout_ms(client),
+                                                                        .cursor = paging.cursor}};
+        err = stele_client__wait_for(client, &waited, &request);
+        has_more = err == STELE_OK && paging.cursor != 0 && !stele_answer_of(paging.view)->is_out_of_memory;
+    }
     void *made = NULL;
-    const enum stele_err err = view == NULL ? STELE_NO_MEMORY : stele_client__wait_for(client, &waited, &request);
-    const struct stele_result result = stele_answer_finish(err, &error, view, &made);
+    const struct stele_result result = stele_answer_finish(err, &error, paging.view, &made);
     *out_view = made;
     return result;
 }

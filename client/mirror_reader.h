@@ -6,14 +6,14 @@
 #include "client/admin_internal.h"
 #include "client/mirror_compare.h"
 
-/** The source's offsets at one moment. Free it with stele_answer_free. */
+/** The source's offsets. Those of its partitions are read after those of its groups. Free it with stele_answer_free. */
 struct stele_source_view {
     struct stele_source_partition *partitions; /* sorted by topic and partition */
     struct stele_source_offset *offsets;       /* sorted by group, topic and partition */
     size_t partition_count, offset_count;
 };
 
-/** With no topics it describes all of the mirror's. */
+/** With no topics it describes all of the mirror's, and has a partition -1 for each other topic that matches. */
 struct stele_result stele_client__view_source(struct stele_client *client, const char *mirror,
                                               const char *const *topics, size_t topic_count,
                                               struct stele_source_view **out_view);

@@ -4,6 +4,8 @@
  * whatever is newer is only counted. */
 #include "client/mirror_reader.h"
 
+#include "base/guard.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +16,8 @@ struct verification {
     struct stele_client *client;
     const struct stele_mirror_description *mirror;
     struct stele_source_view *view; /* from the start, with each start_offset as compared; NULL: no topic is copied */
+    const char **named;             /* the topics of the view; none: all */
+    size_t named_count;
     struct stele_mirror_verdict *verdict;
     size_t capacity; /* of its differences */
     int64_t wait_left_ms;
@@ -93,6 +97,13 @@ static bool is_gone(enum stele_err err)
            err == STELE_INCONSISTENT_TOPIC_ID;
 }
 
+/* Whether the error of a view means that groups of the source are between two coordinators. */
+static bool is_failing_over(int code)
+{
+    return code == STELE_COORDINATOR_NOT_AVAILABLE || code == STELE_COORDINATOR_LOAD_IN_PROGRESS ||
+           code == STELE_NOT_COORDINATOR;
+}
+
 static const struct stele_mirror_topic_status *find_topic(const struct stele_mirror_description *mirror,
                                                           const char *name)
 {
@@ -124,6 +135,19 @@ static enum stele_err read_side(void *arg, unsigned side, int64_t offset, struct
     return err;
 }
 
+/* NULL: the partition has not stopped. */
+static const struct stele_mirror_partition_status *find_stop(const struct verification *verification, const char *topic,
+                                                             int32_t partition)
+{
+    const struct stele_mirror_description *mirror = verification->mirror;
+    for (size_t i = 0; i < mirror->partition_count; i++) {
+        const struct stele_mirror_partition_status *status = mirror->partitions[i];
+        if (status->is_stopped && status->partition == partition && strcmp(status->topic, topic) == 0)
+            return status;
+    }
+    return NULL;
+}
+
 /* Returns false if the source cannot be read. */
 static bool verify_partition(struct verification *verification, struct stele_source_partition *source,
                              struct stele_compared_logs logs)
@@ -152,23 +176,17 @@ static bool verify_partition(struct verification *verification, struct stele_sou
     verdict->compacted_records += found.compacted_records;
     verdict->expired_offsets += found.expired_offsets;
     verdict->newer_offsets += stele_max_i64(found.source_end_offset - source->end_offset, 0);
-    if (found.likeness != STELE_LOGS_AGREE)
+    /* The cause of a stop can be below the source's log start, where nothing is compared. */
+    const struct stele_mirror_partition_status *stop = find_stop(verification, source->topic, source->partition);
+    if (found.likeness == STELE_LOGS_AGREE && stop != NULL && STELE_GUARD(382))
+        add_difference(verification, place("records", source->topic, source->partition, -1),
+                       "the partition has stopped as %s%s%s", stop->state, stop->text[0] != 0 ? ": " : "", stop->text);
+    else if (found.likeness != STELE_LOGS_AGREE)
         add_difference(verification,
                        place(found.likeness == STELE_LOGS_DIFFER ? "records" : "behind", source->topic,
                              source->partition, found.offset),
                        "%s", found.text);
     return true;
-}
-
-static bool will_catch_up(const struct verification *verification, const char *topic, int32_t partition)
-{
-    const struct stele_mirror_description *mirror = verification->mirror;
-    for (size_t i = 0; i < mirror->partition_count; i++) {
-        const struct stele_mirror_partition_status *status = mirror->partitions[i];
-        if (status->is_stopped && status->partition == partition && strcmp(status->topic, topic) == 0)
-            return false;
-    }
-    return !mirror->is_paused;
 }
 
 /* Returns the number of the copy's partitions, or -1 after it has noted why that is not known. */
@@ -187,8 +205,8 @@ static int64_t await_copy(struct verification *verification, const struct stele_
         const size_t copy_count = ends->partition_count;
         bool is_behind = copy_count < count && !verification->mirror->is_paused;
         for (size_t i = 0; i < count && i < copy_count && !is_behind; i++)
-            is_behind = ends->partitions[i]->offset < sources[i].end_offset &&
-                        will_catch_up(verification, topic->name, (int32_t)i);
+            is_behind = ends->partitions[i]->offset < sources[i].end_offset && !verification->mirror->is_paused &&
+                        find_stop(verification, topic->name, (int32_t)i) == NULL;
         stele_offsets_free(ends);
         if (!is_behind || is_promoted(topic) || !wait_a_moment(verification))
             return (int64_t)copy_count;
@@ -220,7 +238,8 @@ static bool verify_topic(struct verification *verification, const struct stele_m
                                        .slots_max = LEDGER_SLOTS};
     if (first == NULL || is_gone(first->err)) {
         add_difference(verification, whole, "%s%s%s",
-                       is_copied(topic)   ? "the source has deleted or re-created the topic"
+                       is_copied(topic)
+                           ? "the source has deleted or re-created the topic, or hides it from the mirror's user"
                        : topic->code != 0 ? "it matches, but is not copied"
                                           : "it is not copied yet",
                        topic->text[0] != 0 ? ": " : "", topic->text);
@@ -360,7 +379,7 @@ static bool compare_offsets(struct verification *verification, const struct stel
 }
 
 /* The offsets here are read before the source's, so that a running group cannot put them ahead. */
-static void verify_groups(struct verification *verification, const char *const *topics, size_t topic_count)
+static void verify_groups(struct verification *verification)
 {
     struct stele_mirror_verdict *verdict = verification->verdict;
     struct stele_answer_memory *memory = stele_answer_of(verification->view);
@@ -374,12 +393,13 @@ static void verify_groups(struct verification *verification, const char *const *
         verdict->group_offset_count = verdict->moved_offsets = 0;
         if (!read_copied(verification, choices, copied))
             return;
-        const struct stele_result result =
-            stele_client__view_source(verification->client, verification->mirror->name, topics, topic_count, &now);
+        const struct stele_result result = stele_client__view_source(
+            verification->client, verification->mirror->name, verification->named, verification->named_count, &now);
         if (now == NULL)
             add_difference(verification, place("unchecked", "", -1, -1),
                            "the source's group offsets cannot be read: %s", result.text);
-        goes_on = now != NULL && compare_offsets(verification, now, copied) && wait_a_moment(verification);
+        goes_on = (now != NULL ? compare_offsets(verification, now, copied) : is_failing_over(result.code)) &&
+                  wait_a_moment(verification);
         stele_answer_free(now);
     }
 }
@@ -395,51 +415,100 @@ static bool is_wanted(const char *const *topics, const char *name)
     return topics == NULL;
 }
 
-/* Waits for the source's partitions that are between two leaders. */
-static struct stele_result view_source(struct verification *verification, const char *const *topics, size_t count)
+static size_t count_topics(const char *const *topics)
+{
+    size_t count = 0;
+    while (topics != NULL && topics[count] != NULL)
+        count++;
+    return count;
+}
+
+/* Whether this entry of the view is the first of a topic that the mirror's description lacks. */
+static bool is_unknown_topic(const struct verification *verification, const struct stele_source_partition *source)
+{
+    return source->partition <= 0 && find_topic(verification->mirror, source->topic) == NULL && STELE_GUARD(381);
+}
+
+/* Whether the mirror is about to create a topic, or a partition of the source is between two leaders. */
+static bool is_unsettled(const struct verification *verification, const char *const *topics)
+{
+    const struct stele_mirror_description *mirror = verification->mirror;
+    const bool creates_topics = !mirror->is_paused && !mirror->is_promoted;
+    for (size_t i = 0; i < mirror->topic_count && creates_topics; i++) {
+        if (is_in_state(mirror->topics[i], "pending") && is_wanted(topics, mirror->topics[i]->name))
+            return true;
+    }
+    for (size_t i = 0; verification->view != NULL && i < verification->view->partition_count; i++) {
+        const struct stele_source_partition *source = &verification->view->partitions[i];
+        if (creates_topics && is_unknown_topic(verification, source))
+            return true;
+        if (source->err != STELE_OK && !is_gone(source->err) && stele_err_class(source->err) != STELE_CLASS_FATAL)
+            return true;
+    }
+    return false;
+}
+
+/* Without `topics`, the source is also asked for the topics that the mirror does not know. */
+static struct stele_result view_source(struct verification *verification, const char *const *topics)
+{
+    const struct stele_mirror_description *mirror = verification->mirror;
+    verification->named = stele_answer_list(stele_answer_of(verification->verdict), count_topics(topics));
+    verification->named_count = 0;
+    if (verification->named == NULL)
+        return stele_client__result(STELE_NO_MEMORY, "");
+    for (const char *const *at = topics; at != NULL && *at != NULL; at++) {
+        const struct stele_mirror_topic_status *topic = find_topic(mirror, *at);
+        if (topic == NULL)
+            return stele_client__failure(STELE_UNKNOWN_TOPIC_OR_PARTITION,
+                                         "the mirror does not have the topic '%.250s'", *at);
+        if (is_copied(topic))
+            verification->named[verification->named_count++] = *at;
+    }
+    if (topics != NULL && verification->named_count == 0)
+        return stele_client__result(STELE_OK, "");
+    return stele_client__view_source(verification->client, mirror->name, verification->named, verification->named_count,
+                                     &verification->view);
+}
+
+/* Describes the mirror and its source. The caller frees both descriptions, also after an error. */
+static struct stele_result describe_settled(struct verification *verification, const char *name,
+                                            const char *const *topics, struct stele_mirror_descriptions **out_mirrors)
 {
     for (;;) {
-        const struct stele_result result = stele_client__view_source(verification->client, verification->mirror->name,
-                                                                     topics, count, &verification->view);
-        bool is_electing = false;
-        for (size_t i = 0; result.code == 0 && i < verification->view->partition_count; i++) {
-            const enum stele_err err = verification->view->partitions[i].err;
-            is_electing =
-                is_electing || (err != STELE_OK && !is_gone(err) && stele_err_class(err) != STELE_CLASS_FATAL);
-        }
-        if (!is_electing || !wait_a_moment(verification))
+        struct stele_result result =
+            stele_mirror_describe(verification->client, name, STELE_MIRROR_WITH_PARTITIONS, out_mirrors);
+        if (result.code != 0)
+            return result;
+        verification->mirror = (*out_mirrors)->mirrors[0];
+        result = view_source(verification, topics);
+        if (!(result.code == 0 ? is_unsettled(verification, topics) : is_failing_over(result.code)) ||
+            !wait_a_moment(verification))
             return result;
         stele_answer_free(verification->view);
+        verification->view = NULL;
+        stele_mirror_descriptions_free(*out_mirrors);
+        *out_mirrors = NULL;
     }
 }
 
-static struct stele_result verify(struct verification *verification, const char *const *topics, int wait_ms)
+static void verify(struct verification *verification, const char *const *topics, int wait_ms)
 {
     const struct stele_mirror_description *mirror = verification->mirror;
-    const char **copied = stele_answer_list(stele_answer_of(verification->verdict), mirror->topic_count);
-    size_t count = 0;
-    if (copied == NULL)
-        return stele_client__result(STELE_NO_MEMORY, "");
-    for (const char *const *at = topics; at != NULL && *at != NULL; at++) {
-        if (find_topic(mirror, *at) == NULL)
-            return stele_client__failure(STELE_UNKNOWN_TOPIC_OR_PARTITION,
-                                         "the mirror does not have the topic '%.250s'", *at);
+    const struct stele_source_view *view = verification->view;
+    for (size_t i = 0; view != NULL && i < view->partition_count; i++) {
+        if (is_unknown_topic(verification, &view->partitions[i]))
+            add_difference(verification, place("topic", view->partitions[i].topic, -1, -1),
+                           "it matches, but is not copied%s",
+                           mirror->is_promoted ? ": the mirror is promoted"
+                           : mirror->is_paused ? ": the mirror is paused"
+                                               : "");
     }
-    for (size_t i = 0; i < mirror->topic_count; i++) {
-        if (is_copied(mirror->topics[i]) && is_wanted(topics, mirror->topics[i]->name))
-            copied[count++] = mirror->topics[i]->name;
-    }
-    struct stele_result result = stele_client__result(STELE_OK, "");
-    if (count > 0)
-        result = view_source(verification, copied, count);
-    if (result.code != 0)
-        return result;
     if (mirror->topic_count == 0)
         add_difference(verification, place("unchecked", "", -1, -1),
                        "the mirror has no topics, so nothing is compared");
     else if (mirror->poll_code != 0 && topics == NULL)
-        add_difference(verification, place("unchecked", "", -1, -1),
-                       "the source may have further topics, because its last poll failed: %s", mirror->poll_text);
+        add_difference(verification, place("unchecked", "", -1, -1), "the mirror's last poll failed: %s",
+                       mirror->poll_text);
     bool is_readable = true;
     for (size_t i = 0; i < mirror->topic_count; i++) {
         const struct stele_mirror_topic_status *topic = mirror->topics[i];
@@ -449,30 +518,8 @@ static struct stele_result verify(struct verification *verification, const char 
             add_difference(verification, place("unchecked", topic->name, -1, -1), "skipped, since the source failed");
     }
     verification->wait_left_ms = wait_ms;
-    if (count > 0 && is_readable)
-        verify_groups(verification, copied, count);
-    stele_answer_free(verification->view);
-    return result;
-}
-
-/* Waits until the mirror has created the topics that it knows of. */
-static struct stele_result describe_settled(struct verification *verification, const char *name,
-                                            struct stele_mirror_descriptions **out_mirrors)
-{
-    for (;;) {
-        const struct stele_result result =
-            stele_mirror_describe(verification->client, name, STELE_MIRROR_WITH_PARTITIONS, out_mirrors);
-        if (result.code != 0)
-            return result;
-        const struct stele_mirror_description *mirror = (*out_mirrors)->mirrors[0];
-        bool is_pending = mirror->poll_age_ms < 0 && mirror->topic_count == 0;
-        for (size_t i = 0; i < mirror->topic_count; i++)
-            is_pending = is_pending || is_in_state(mirror->topics[i], "pending");
-        if (!is_pending || mirror->is_paused || !wait_a_moment(verification))
-            return result;
-        stele_mirror_descriptions_free(*out_mirrors);
-        *out_mirrors = NULL;
-    }
+    if (view != NULL && is_readable)
+        verify_groups(verification);
 }
 
 struct stele_result stele_mirror_verify(struct stele_client *client, const char *name, const char *const *topics,
@@ -491,11 +538,10 @@ struct stele_result stele_mirror_verify(struct stele_client *client, const char 
                                         .arg = arg};
     if (verification.verdict == NULL)
         return stele_client__result(STELE_NO_MEMORY, "");
-    struct stele_result result = describe_settled(&verification, name, &mirrors);
-    if (result.code == 0) {
-        verification.mirror = mirrors->mirrors[0];
-        result = verify(&verification, topics, wait_ms);
-    }
+    struct stele_result result = describe_settled(&verification, name, topics, &mirrors);
+    if (result.code == 0)
+        verify(&verification, topics, wait_ms);
+    stele_answer_free(verification.view);
     stele_mirror_descriptions_free(mirrors);
     if (result.code == 0 && stele_answer_of(verification.verdict)->is_out_of_memory)
         result = stele_client__result(STELE_NO_MEMORY, "");

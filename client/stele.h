@@ -1380,8 +1380,9 @@ struct stele_mirror_verdict {
 
 /** Compares `topics` (as in stele_mirror_act) and their group offsets with the source, as it was at the start of the
  * call. It waits at most wait_ms for the mirror to catch up with that, and again for the group offsets. It reads every
- * batch of both sides, and keeps at most about 200 MiB. Each request has its own request.timeout.ms. `on_progress` may
- * be NULL; it sees the counts so far, and must not use the client. Differences are no error of the call. */
+ * batch of both sides, and keeps at most about 200 MiB besides the group offsets. Each request has its own
+ * request.timeout.ms. `on_progress` may be NULL; it sees the counts so far, and must not use the client. Differences
+ * are no error of the call. */
 STELE_EXPORT struct stele_result
 stele_mirror_verify(struct stele_client *client, const char *name, const char *const *topics, int wait_ms,
                     void (*on_progress)(void *arg, const struct stele_mirror_verdict *so_far), void *arg,

@@ -1,8 +1,12 @@
 /* The admin calls on mirrors, against the mirror "m" of the topic "t". test_mirror_compare.c covers the batches. */
+#include "base/guard.h"
 #include "client/test/peer.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+int stele_mutation;
 
 static const struct stele_setting quick[] = {{"request.timeout.ms", "2000"}, {NULL, NULL}};
 
@@ -53,7 +57,7 @@ static void admin(struct peer *self, const struct stele_request *request, struct
             (struct stele_describe_mirrors_response){.mirrors = &script.mirror, .mirror_count = 1};
     } else if (api == STELE_API_MIRROR_PROGRESS) {
         response->body.mirror_progress = (struct stele_mirror_progress_response){
-            .partitions = script.reports, .partition_count = self->last_admin_node == 1 ? 2 : 0};
+            .partitions = script.reports, .partition_count = self->last_admin_node <= 1 ? 2 : 0};
     } else if (api == STELE_API_DESCRIBE_TOPIC) {
         response->body.describe_topic =
             (struct stele_describe_topic_response){.topics = &script.topic, .topic_count = 1};
@@ -217,12 +221,21 @@ static void test_verify_topics(void **state)
     expect_verdict("");
     script.mirror.topic_count = 2;
     expect_verdict("topic: it matches, but is not copied: it exists");
-    script.mirror.topic_count = 0;
+    script.mirror.topic_count = script.source_count = 0;
     expect_verdict("unchecked: the mirror has no topics");
     script.mirror.topic_count = 1;
     script.source_count = 2;
     expect_verdict("topic: it has 2 partitions at the source and 1 in the copy");
+    script.sources[1] =
+        (struct stele_source_partition){.topic = "v", .partition = -1, .err = STELE_UNKNOWN_TOPIC_OR_PARTITION};
+    expect_verdict("topic: it matches, but is not copied");
+    script.mirror.definition.is_paused = true;
+    expect_verdict("topic: it matches, but is not copied: the mirror is paused");
+    script.mirror.definition.is_paused = false;
     script.source_count = 1;
+    script.reports[0].stop = STELE_MIRROR_DIVERGED;
+    expect_verdict("records: the partition has stopped as diverged");
+    script.reports[0].stop = STELE_MIRROR_RUNNING;
     script.refusal = STELE_TOPIC_AUTHORIZATION_FAILED;
     expect_verdict("unchecked: the source cannot be read");
     script.refusal = STELE_OK;
@@ -276,7 +289,7 @@ static void test_memory(void **state)
     }
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_changes, set_up, tear_down),
@@ -285,5 +298,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_verify_group_offsets, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_memory, set_up, tear_down),
     };
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

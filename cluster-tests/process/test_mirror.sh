@@ -113,6 +113,24 @@ holds orders "$(seq 100 && seq 201 220 && seq 301 310)" || die "wrong records af
 says '^42$' "$stele" consume orders --group billing -n 1
 "$stele" mirror delete back >/dev/null
 
+# Lists with commas, and more group offsets than one response holds: 150 groups * 200 partitions * 500 bytes of names.
+wide=$(printf 'w%.0s' {1..240}) group=$(printf 'g%.0s' {1..250})
+for topic in a.1 ax1 b22; do "$stele" topic create $topic >/dev/null; done
+"$stele" topic create "$wide" -p 200 >/dev/null
+for k in {1..150}; do "$stele" group reset-offsets "$group$k" "$wide" --to 0 --create >/dev/null; done
+for id in one t,wo other; do "$stele" group reset-offsets $id a.1 --to 0 --create >/dev/null; done
+on "$b"
+refuses 'empty item' "$stele" mirror create lists --from "$a" --topics a.1,
+says 'copies 3 topics' "$stele" mirror create lists --from "$a, $a" --topics 'a.1, b2{1,2},w+' --groups 'one,t\,wo,g+[0-9]+'
+says 'in 202 partitions, and 30002 group offsets' "$stele" mirror verify lists
+says 'in 2 partitions, and 2 group offsets' "$stele" mirror verify lists --topics 'a.1, b.*'
+refuses "matches 'c.+'" "$stele" mirror verify lists --topics 'b.*|a.1,c.+'
+"$stele" mirror pause lists >/dev/null
+STELE_BOOTSTRAP=$a "$stele" topic create b2 >/dev/null
+refuses 'b2: it matches, but is not copied: the mirror is paused' "$stele" mirror verify lists
+"$stele" mirror resume lists >/dev/null
+says 'in 203 partitions' "$stele" mirror verify lists
+
 for k in 1 2; do end $k TERM; done
 no_races
 echo "$name: ok"

@@ -204,6 +204,9 @@ table='
 355 mirror_compare    1    quick
 356 mirror_compare    1    quick
 357 mirror_compare    1    quick
+380 node_mirrors      1    quick
+381 admin_mirrors     1    quick
+382 admin_mirrors     1    quick
 180 salvage           1    quick
 181 salvage           1    quick
 182 salvage           1    quick
@@ -360,7 +363,7 @@ off() {
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
     aborted | set_aside | rot | txn_service | fetch_limits) "$bin/${program}_guarded" "$guard" ;;
-    transactor | producer_once | mirror_compare) "$bin/client_$program" "$guard" ;;
+    transactor | producer_once | mirror_compare | admin_mirrors) "$bin/client_$program" "$guard" ;;
     salvage) "$bin/storage_salvage" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
@@ -400,7 +403,7 @@ on() {
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
     aborted | set_aside | rot | txn_service | fetch_limits) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
-    transactor | producer_once | mirror_compare) "$bin/client_$program" ;;
+    transactor | producer_once | mirror_compare | admin_mirrors) "$bin/client_$program" ;;
     salvage) [ -e "$work/salvage" ] || { "$bin/storage_salvage" && touch "$work/salvage"; } ;;
     compaction_rules) "$bin/replication_compaction" ;;
     compaction) [ -e "$work/compaction" ] || { "$bin/compaction_guarded" && touch "$work/compaction"; } ;;

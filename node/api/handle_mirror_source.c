@@ -1,12 +1,16 @@
 /* DescribeMirrorSource and FetchMirrorSource read a mirror's source for a client that verifies the copy. They run on
  * the connection's shard, and begin with the source's metadata of their topics. */
+#include "base/crc32c.h"
+#include "base/guard.h"
+#include "coordinator/pattern.h"
 #include "node/api/services.h"
 #include "node/mirror/bound_topics.h"
 #include "node/mirror/group_reader.h"
+#include "node/mirror/survey.h"
 
 #include <string.h>
 
-enum { FETCH_BYTES_MAX = 16 << 20, LISTED_BYTES_MAX = 12 << 20, ENTRY_BYTES = 32 };
+enum { FETCH_BYTES_MAX = 16 << 20, PAGE_BYTES = 2 << 20, LISTED_BYTES_MAX = 12 << 20, ENTRY_BYTES = 32 };
 enum { LATEST = -1, EARLIEST = -2 };
 
 struct reading {
@@ -16,13 +20,15 @@ struct reading {
     struct stele_bound_topics topics;
     struct stele_source_call source_call;
     struct stele_error error;
+    struct stele_buf *records; /* of FetchMirrorSource: a reference to the source's response */
 
     /* DescribeMirrorSource. */
     int64_t deadline_ms;
     struct kafka_metadata_response metadata;
     struct stele_group_reader groups;
     struct stele_source_offset *offsets;
-    size_t offset_count, offset_capacity, listed_bytes;
+    size_t offset_count, offset_capacity, offset_bytes, partition_bytes;
+    int64_t last_hash;                         /* of the page's group ids; the first is the request's cursor */
     struct stele_source_partition *partitions; /* those of a topic start at its `firsts` */
     size_t partition_count, *firsts;
     size_t listings; /* begun so far: two for each broker */
@@ -40,6 +46,7 @@ static void release(struct stele_server_call *call)
     stele_group_reader_deinit(&reading->groups);
     stele_bound_topics_deinit(&reading->topics);
     stele_source_release(reading->source);
+    stele_buf_unref(reading->records);
     stele_mem_free(call->shard->env->mem, reading->offsets);
 }
 
@@ -99,9 +106,14 @@ static void begin(struct stele_server_call *call, const char *name, const char *
                                                .cluster_id = reading->mirror->source_cluster_id,
                                                .fetcher = ""};
     reading->source = stele_source_acquire(call->shard, &params);
-    if (reading->source == NULL ||
-        stele_bound_topics_request(&reading->topics, reading->source, &reading->source_call) != STELE_OK)
+    if (reading->source != NULL && topic_count == 0) {
+        reading->source_call.api = STELE_SOURCE_METADATA;
+        reading->source_call.broker_id = STELE_SOURCE_ANY_BROKER;
+        send_request(reading, &(union kafka_request){.metadata.topics = NULL}); /* all */
+    } else if (reading->source == NULL ||
+               stele_bound_topics_request(&reading->topics, reading->source, &reading->source_call) != STELE_OK) {
         fail_for_memory(reading);
+    }
 }
 
 /* FetchMirrorSource. */
@@ -148,8 +160,9 @@ static void fetched(struct stele_source_call *source_call, const struct stele_er
             return;
         }
         call->piece_bytes = whole_batch_bytes(&partition->records);
-        call->pieces[call->piece_count++] = (struct stele_piece){
-            .buf = stele_buf_ref(reply->frame), .at = partition->records.at, .bytes = call->piece_bytes};
+        reading->records = stele_buf_ref(reply->frame);
+        call->pieces[call->piece_count++] =
+            (struct stele_piece){.buf = reading->records, .at = partition->records.at, .bytes = call->piece_bytes};
         response->records_bytes = (int32_t)call->piece_bytes;
         stele_server_call_charge(call, reply->frame->capacity);
     }
@@ -215,9 +228,9 @@ void stele_handle_fetch_mirror_source(struct stele_server_call *call)
 static bool goes_on(struct reading *reading)
 {
     struct stele_error error;
-    if (reading->listed_bytes > LISTED_BYTES_MAX)
+    if (reading->offset_bytes + reading->partition_bytes > LISTED_BYTES_MAX)
         (void)stele_error_set(&error, STELE_INVALID_REQUEST,
-                              "the source has too many offsets for one response; name fewer topics");
+                              "the topics have too many partitions for one response; name fewer topics");
     else if (stele_env_mono_ms(reading->call->shard->env) > reading->deadline_ms)
         (void)stele_error_set(&error, STELE_REQUEST_TIMED_OUT,
                               "the source could not be read in time; raise the timeout");
@@ -288,12 +301,14 @@ static void respond_with_offsets(struct reading *reading)
         if (partition->err == STELE_OK && (partition->start_offset < 0 || partition->end_offset < 0))
             partition->err = STELE_LEADER_NOT_AVAILABLE;
     }
+    const bool is_last = reading->last_hash == UINT32_MAX;
     reading->call->response.body.describe_mirror_source =
         (struct stele_describe_mirror_source_response){.message = "",
                                                        .partitions = reading->partitions,
-                                                       .partition_count = reading->partition_count,
+                                                       .partition_count = is_last ? reading->partition_count : 0,
                                                        .offsets = reading->offsets,
-                                                       .offset_count = reading->offset_count};
+                                                       .offset_count = reading->offset_count,
+                                                       .next_cursor = is_last ? 0 : reading->last_hash + 1};
     stele_server_call_done(reading->call);
 }
 
@@ -303,7 +318,7 @@ static void list_next(struct reading *reading)
     struct stele_arena arena;
     if (!goes_on(reading))
         return;
-    if (reading->listings == 2 * reading->metadata.brokers_count) {
+    if (reading->last_hash < UINT32_MAX || reading->listings == 2 * reading->metadata.brokers_count) {
         respond_with_offsets(reading);
         return;
     }
@@ -328,6 +343,48 @@ static void list_next(struct reading *reading)
     stele_arena_deinit(&arena);
 }
 
+static size_t bytes_of(const struct stele_source_offset *offset)
+{
+    return ENTRY_BYTES + strlen(offset->group_id) + strlen(offset->topic);
+}
+
+static int64_t hash_of(const char *group_id)
+{
+    return stele_crc32c(0, group_id, strlen(group_id));
+}
+
+static bool is_on_page(struct stele_group_reader *reader, const char *group_id)
+{
+    const struct reading *reading = STELE_CONTAINER_OF(reader, struct reading, groups);
+    const int64_t hash = hash_of(group_id);
+    return hash >= reading->call->request.body.describe_mirror_source.cursor && hash <= reading->last_hash;
+}
+
+/* Leaves the upper half of the hashes to later pages, until the page fits or has only one hash. Unlike a position in a
+ * broker's list, a hash stays the same when a group changes its coordinator between two pages. */
+static void shrink_page(struct reading *reading)
+{
+    while (reading->offset_bytes > PAGE_BYTES) {
+        int64_t lowest = UINT32_MAX, highest = 0;
+        size_t count = 0;
+        for (size_t i = 0; i < reading->offset_count; i++) {
+            const int64_t hash = hash_of(reading->offsets[i].group_id);
+            lowest = stele_min_i64(lowest, hash);
+            highest = stele_max_i64(highest, hash);
+        }
+        if (lowest == highest)
+            return;
+        reading->last_hash = (lowest + highest) / 2;
+        for (size_t i = 0; i < reading->offset_count; i++) {
+            if (hash_of(reading->offsets[i].group_id) <= reading->last_hash)
+                reading->offsets[count++] = reading->offsets[i];
+            else
+                reading->offset_bytes -= bytes_of(&reading->offsets[i]);
+        }
+        reading->offset_count = count;
+    }
+}
+
 /* False: no memory. */
 static bool add_offset(struct reading *reading, struct stele_source_offset offset)
 {
@@ -341,7 +398,7 @@ static bool add_offset(struct reading *reading, struct stele_source_offset offse
         reading->offset_capacity = capacity;
     }
     reading->offsets[reading->offset_count++] = offset;
-    reading->listed_bytes += ENTRY_BYTES + strlen(offset.group_id) + strlen(offset.topic);
+    reading->offset_bytes += bytes_of(&offset);
     return true;
 }
 
@@ -371,10 +428,11 @@ static void take_groups(struct stele_group_reader *reader, const struct stele_so
 {
     struct reading *reading = STELE_CONTAINER_OF(reader, struct reading, groups);
     for (size_t i = 0; i < count; i++) {
-        if (!add_group(reading, groups[i].offsets)) {
+        if (is_on_page(reader, groups[i].offsets->group_id) && !add_group(reading, groups[i].offsets)) {
             fail_for_memory(reading);
             return;
         }
+        shrink_page(reading);
     }
     if (goes_on(reading))
         stele_group_reader_next(reader);
@@ -401,13 +459,14 @@ static bool prepare_partitions(struct reading *reading)
         reading->partition_count += is_there ? topic->remote->partitions_count : topic->local->topic.partition_count;
         firsts[i + 1] = reading->partition_count;
     }
-    reading->partitions = stele_arena_array(arena, reading->partition_count, sizeof(*reading->partitions));
+    reading->partitions = stele_arena_array(arena, reading->partition_count + reading->metadata.topics_count,
+                                            sizeof(*reading->partitions));
     if (firsts == NULL || reading->partitions == NULL)
         return false;
     for (size_t i = 0; i < topics->count; i++) {
         const char *name = topics->items[i].local->topic.name;
         const enum stele_err err = stele_bound_topic_check(&topics->items[i], reading->source, NULL);
-        reading->listed_bytes += (firsts[i + 1] - firsts[i]) * (ENTRY_BYTES + strlen(name));
+        reading->partition_bytes += (firsts[i + 1] - firsts[i]) * (ENTRY_BYTES + strlen(name));
         for (size_t at = firsts[i]; at < firsts[i + 1]; at++)
             reading->partitions[at] = (struct stele_source_partition){.topic = name,
                                                                       .partition = (int32_t)(at - firsts[i]),
@@ -418,17 +477,46 @@ static bool prepare_partitions(struct reading *reading)
     return true;
 }
 
+/* The mirror's last poll does not know them all: it may be old, and a paused or promoted mirror does not poll. */
+static enum stele_err add_unbound_topics(struct reading *reading, struct stele_error *error)
+{
+    struct stele_pattern *pattern = NULL;
+    enum stele_err err =
+        stele_pattern_new(reading->call->shard->env->mem, reading->mirror->definition.topics, &pattern, error);
+    for (size_t i = 0; i < reading->metadata.topics_count && err == STELE_OK; i++) {
+        const struct kafka_metadata_response_topics *topic = &reading->metadata.topics[i];
+        bool is_match = false;
+        if (topic->name == NULL || !stele_topic_name_is_legal(topic->name) || stele_survey_is_internal(topic) ||
+            stele_bound_topics_find(&reading->topics, topic->name) != NULL)
+            continue;
+        err = stele_pattern_match(pattern, topic->name, &is_match, error);
+        if (!is_match)
+            continue;
+        reading->partitions[reading->partition_count++] =
+            (struct stele_source_partition){.topic = topic->name,
+                                            .partition = -1,
+                                            .err = STELE_UNKNOWN_TOPIC_OR_PARTITION,
+                                            .start_offset = -1,
+                                            .end_offset = -1};
+        reading->partition_bytes += ENTRY_BYTES + strlen(topic->name);
+    }
+    stele_pattern_free(pattern);
+    return err;
+}
+
 static void read_offsets(struct stele_source_call *source_call, const struct stele_error *error,
                          const struct stele_source_reply *reply)
 {
     struct reading *reading = reading_of(source_call);
     const struct stele_server_call *call = reading->call;
     const int32_t timeout_ms = call->request.body.describe_mirror_source.timeout_ms;
+    struct stele_error refusal = {.err = STELE_NO_MEMORY, .text = "out of memory"};
     if (error != NULL) {
         fail(reading, error);
         return;
     }
     reading->deadline_ms = call->came_us / 1000 + (timeout_ms > 0 ? timeout_ms : STELE_SOURCE_TIMEOUT_MS);
+    reading->last_hash = UINT32_MAX;
     reading->metadata = reply->response->metadata;
     stele_bound_topics_match(&reading->topics, &reading->metadata);
     reading->groups = (struct stele_group_reader){.mem = call->shard->env->mem,
@@ -436,10 +524,12 @@ static void read_offsets(struct stele_source_call *source_call, const struct ste
                                                   .pattern = reading->mirror->definition.groups,
                                                   .brokers = reading->metadata.brokers,
                                                   .broker_count = reading->metadata.brokers_count,
+                                                  .checks_leaders = STELE_GUARD(380),
+                                                  .wants = is_on_page,
                                                   .batch = take_groups,
                                                   .done = groups_read};
-    if (!prepare_partitions(reading))
-        fail_for_memory(reading);
+    if (!prepare_partitions(reading) || add_unbound_topics(reading, &refusal) != STELE_OK)
+        fail(reading, &refusal);
     else if (reading->groups.pattern[0] != 0)
         stele_group_reader_begin(&reading->groups);
     else

@@ -101,7 +101,7 @@ static void fetch_offsets(struct stele_group_reader *reader, const char *const *
         request.offset_fetch.groups[i].group_id = group_ids[i];
         request.offset_fetch.groups[i].topics = NULL; /* all */
     }
-    request.offset_fetch.require_stable = reader->is_final;
+    request.offset_fetch.require_stable = reader->requires_stable;
     reader->call.api = STELE_SOURCE_OFFSET_FETCH;
     reader->call.arena = &reader->batch_arena;
     send_request(reader, &request);
@@ -281,6 +281,9 @@ static size_t choose_batch(struct stele_group_reader *reader, const char **group
         if (stele_pattern_match(reader->compiled, group_id, &is_match, &error) != STELE_OK) {
             note_error(reader, &error);
         } else if (is_match) {
+            reader->has_match = true;
+            if (reader->wants != NULL && !reader->wants(reader, group_id))
+                continue;
             reader->requested[count] = reader->next_group;
             group_ids[count++] = group_id;
         }
@@ -299,7 +302,6 @@ void stele_group_reader_next(struct stele_group_reader *reader)
     }
     reader->requested_count = count;
     if (count > 0) {
-        reader->has_match = true;
         reader->call.done = offsets_fetched;
         fetch_offsets(reader, group_ids, count);
     } else if (reader->next_broker < reader->broker_count) {
@@ -327,7 +329,7 @@ void stele_group_reader_begin(struct stele_group_reader *reader)
         give_up(reader, err);
     else if (reader->broker_count == 0 || reader->broker_count > STELE_SOURCE_BROKERS_MAX)
         give_up(reader, STELE_BROKER_NOT_AVAILABLE);
-    else if (reader->is_final)
+    else if (reader->checks_leaders)
         check_leaders(reader);
     else
         stele_group_reader_next(reader);

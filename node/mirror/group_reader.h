@@ -25,8 +25,11 @@ struct stele_group_reader {
     const struct kafka_metadata_response_brokers *brokers;
     size_t broker_count;
     /* It is an error if a partition of the source's offsets topic lacks a leader or changes it, provided that the
-     * source shows that topic. An offset that a transaction may still change has the code UNSTABLE_OFFSET_COMMIT. */
-    bool is_final;
+     * source shows that topic. */
+    bool checks_leaders;
+    bool requires_stable; /* an offset that a transaction may still change has the code UNSTABLE_OFFSET_COMMIT */
+    /** May be NULL. Whether to read a group that matches the pattern. */
+    bool (*wants)(struct stele_group_reader *reader, const char *group_id);
     /** May be NULL. Called once, after all lists if there was no error. The names last until deinit. */
     size_t (*missed)(struct stele_group_reader *reader, const char *const **out_group_ids);
     /** The groups stay valid until the caller continues, at once or later, with stele_group_reader_next. */

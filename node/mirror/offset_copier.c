@@ -672,7 +672,8 @@ static void described(struct stele_source_call *call, const struct stele_error *
                                                 .pattern = round->copy.groups,
                                                 .brokers = reply->response->metadata.brokers,
                                                 .broker_count = reply->response->metadata.brokers_count,
-                                                .is_final = round->copy.is_final,
+                                                .checks_leaders = round->copy.is_final,
+                                                .requires_stable = round->copy.is_final,
                                                 .missed = list_missed,
                                                 .batch = take_batch,
                                                 .done = all_read};

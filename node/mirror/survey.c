@@ -289,7 +289,7 @@ static void ask_witnesses(struct stele_mirror_task *task)
 /* Step 1: all topics. */
 
 /* Kafka marks only the topics of its coordinators as internal. */
-static bool is_internal(const struct kafka_metadata_response_topics *source)
+bool stele_survey_is_internal(const struct kafka_metadata_response_topics *source)
 {
     static const char *const names[] = {"__consumer_offsets", "__transaction_state", "__share_group_state",
                                         "__remote_log_metadata", STELE_METADATA_TOPIC_NAME};
@@ -303,7 +303,7 @@ static bool is_internal(const struct kafka_metadata_response_topics *source)
 static bool is_candidate(const struct stele_mirror_task *task, const struct kafka_metadata_response_topics *source)
 {
     const struct stele_image *image = stele_mirror_task_image(task);
-    if (source->name == NULL || !stele_topic_name_is_legal(source->name) || is_internal(source))
+    if (source->name == NULL || !stele_topic_name_is_legal(source->name) || stele_survey_is_internal(source))
         return false;
     const struct stele_image_topic *local = stele_image_topic_named(image, source->name);
     if (local != NULL && task->survey->options.adopts)

@@ -60,6 +60,8 @@ struct stele_surveyed_topic *stele_survey_find(const struct stele_mirror_survey 
 /** Sets a topic's error, unless it has one. */
 void stele_survey_refuse(struct stele_mirror_task *task, struct stele_surveyed_topic *topic, enum stele_err err,
                          const char *message);
+/** Whether no mirror copies this topic of the source, whatever its pattern. The topic must have a name. */
+bool stele_survey_is_internal(const struct kafka_metadata_response_topics *source);
 /** What the image says of a bound topic. The name is borrowed from `topic`. */
 struct stele_mirror_topic stele_mirror_topic_of(const struct stele_image_topic *topic);
 /** Whether the topic's records still come from the source. */

@@ -38,7 +38,7 @@ struct stele_server_call {
     struct stele_request request;
     struct stele_response response;
 
-    struct stele_piece *pieces; /* sent after the message; the call's references */
+    struct stele_piece *pieces; /* sent after the message; the handler keeps their buffers until `release` */
     int piece_count;
     size_t piece_bytes;
     struct stele_buf *encoded; /* a reference; if set, `pieces` are the whole response and `response` is not used */

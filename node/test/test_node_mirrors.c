@@ -1512,6 +1512,39 @@ static void test_a_promotion_needs_every_coordinator_of_the_source(void **unused
     world_pair_free(test.pair);
 }
 
+static struct stele_describe_mirror_source_response describe_source(struct pair_side *side)
+{
+    return pair_side_ask(side, (struct stele_request){.header.api = STELE_API_DESCRIBE_MIRROR_SOURCE,
+                                                      .body.describe_mirror_source.name = "m"})
+        .body.describe_mirror_source;
+}
+
+static void test_verify_is_told_what_the_mirror_cannot_see(void **unused)
+{
+    struct test test = start_mirrored(prepare(43));
+    (void)unused;
+    expect(ACT(test.new, PROMOTE), OK, "");
+    create_topic(test.old, "late", 2, NULL, 0);
+    const struct stele_describe_mirror_source_response source = describe_source(test.new);
+    assert_int_equal(source.partition_count, 5);
+    assert_string_equal(source.partitions[4].topic, "late");
+    assert_int_equal(source.partitions[4].partition, -1);
+    add_leaderless_topic(test.old, STELE_OFFSETS_TOPIC_NAME, 1);
+    assert_contains(describe_source(test.new).message, "__consumer_offsets-0 has no leader");
+    world_pair_free(test.pair);
+}
+
+/* world_pair_free fails the test if a node has leaked memory. */
+static void test_fetched_records_of_the_source_are_freed(void **unused)
+{
+    struct test test = start_mirrored(prepare(44));
+    const struct stele_request request = {.header.api = STELE_API_FETCH_MIRROR_SOURCE,
+                                          .body.fetch_mirror_source = {"m", "a", 0, 0, 1 << 20}};
+    (void)unused;
+    assert_true(pair_side_ask(test.new, request).body.fetch_mirror_source.records_bytes > 0);
+    world_pair_free(test.pair);
+}
+
 static void test_a_diverged_partition_keeps_its_offsets(void **unused)
 {
     struct test test = start_mirrored(prepare(43));
@@ -1695,6 +1728,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_promotion_waits_for_offsets_in_a_transaction_here),
         cmocka_unit_test(test_a_promotion_waits_for_offsets_in_a_transaction_at_the_source),
         cmocka_unit_test(test_a_promotion_needs_every_coordinator_of_the_source),
+        cmocka_unit_test(test_verify_is_told_what_the_mirror_cannot_see),
+        cmocka_unit_test(test_fetched_records_of_the_source_are_freed),
         cmocka_unit_test(test_a_diverged_partition_keeps_its_offsets),
         cmocka_unit_test(test_a_truncation_lowers_group_offsets),
         cmocka_unit_test(test_a_truncation_waits_for_offsets_in_a_transaction),

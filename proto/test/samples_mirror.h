@@ -38,7 +38,7 @@ static const struct stele_source_offset sample_source_offset[] = {{"billing", "o
                          sample_mirror_names, 1, true, 30000),                                                         \
         SAMPLE_GROUP_REQUEST(describe_mirrors, DESCRIBE_MIRRORS, "old"),                                               \
         SAMPLE_GROUP_REQUEST(mirror_progress, MIRROR_PROGRESS, "old"),                                                 \
-        SAMPLE_GROUP_REQUEST(describe_mirror_source, DESCRIBE_MIRROR_SOURCE, "old", sample_mirror_names, 1, 30000),    \
+        SAMPLE_GROUP_REQUEST(describe_mirror_source, DESCRIBE_MIRROR_SOURCE, "old", sample_mirror_names, 1, 30000, 7), \
         SAMPLE_GROUP_REQUEST(fetch_mirror_source, FETCH_MIRROR_SOURCE, "old", "orders", 1, 80, 1048576)
 
 #define SAMPLE_MIRROR_RESPONSES                                                                                        \
@@ -47,7 +47,7 @@ static const struct stele_source_offset sample_source_offset[] = {{"billing", "o
         SAMPLE_GROUP_RESPONSE(describe_mirrors, DESCRIBE_MIRRORS, STELE_OK, "", sample_described_mirror, 1),           \
         SAMPLE_GROUP_RESPONSE(mirror_progress, MIRROR_PROGRESS, STELE_OK, "", sample_mirror_partition, 1),             \
         SAMPLE_GROUP_RESPONSE(describe_mirror_source, DESCRIBE_MIRROR_SOURCE, STELE_OK, "", sample_source_partition,   \
-                              1, sample_source_offset, 1),                                                             \
+                              1, sample_source_offset, 1, 9),                                                          \
         SAMPLE_GROUP_RESPONSE(fetch_mirror_source, FETCH_MIRROR_SOURCE, STELE_OK, "", 10, 95, 100)
 
 #define SAMPLE_MIRROR_RECORD(file, name, stem, ...)                                                                    \
