@@ -9,6 +9,8 @@ import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.*;
 import org.apache.kafka.common.errors.GroupIdNotFoundException;
+import org.apache.kafka.common.errors.RebalanceInProgressException;
+import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.*;
 
 public class RollingGroup {
@@ -43,10 +45,24 @@ public class RollingGroup {
 
         public void run() {
             consumer.subscribe(List.of(topic), this);
-            while (!isStopping)
+            while (!isStopping || isRebalancing())
                 for (var record : consumer.poll(Duration.ofMillis(100)))
                     if (!read.add(record.value())) fail("record " + record.value() + " was read twice");
             consumer.close();
+        }
+
+        // A cooperative member keeps its partitions during a rebalance, and the group can be stable before the member
+        // knows. If it is closed then, the client reports them as lost. Only poll() begins a rebalance, and only a
+        // commit tells of one. This one changes no offset, so the commit in onPartitionsRevoked is still needed.
+        boolean isRebalancing() {
+            var offsets = new HashMap<>(consumer.committed(consumer.assignment()));
+            for (var partition : consumer.assignment()) offsets.putIfAbsent(partition, new OffsetAndMetadata(0));
+            try {
+                consumer.commitSync(offsets);
+                return false;
+            } catch (RebalanceInProgressException thrown) {
+                return true;
+            }
         }
 
         public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
@@ -76,12 +92,17 @@ public class RollingGroup {
     static boolean isSettled(Admin admin, Member[] members, int upgraded) throws Exception {
         ConsumerGroupDescription group;
         try {
-            group = admin.describeConsumerGroups(List.of(topic)).all().get().get(topic);
-        } catch (ExecutionException thrown) { // the type can change between the client's two requests
-            if (thrown.getCause() instanceof GroupIdNotFoundException) return false;
+            var options = new DescribeConsumerGroupsOptions().timeoutMs(5000);
+            group = admin.describeConsumerGroups(List.of(topic), options).all().get().get(topic);
+        } catch (ExecutionException thrown) {
+            // The type can change between the client's two requests. And if the killed coordinator leaves the metadata
+            // just after the client has looked it up, the call waits for that node until it times out.
+            if (thrown.getCause() instanceof GroupIdNotFoundException || thrown.getCause() instanceof TimeoutException)
+                return false;
             throw thrown;
         }
         return group.groupState() == GroupState.STABLE
+            && group.members().size() == MEMBERS
             && group.type() == (upgraded > 0 ? GroupType.CONSUMER : GroupType.CLASSIC)
             && group.members().stream().filter(member -> member.upgraded().orElse(false)).count() == upgraded
             && Arrays.stream(members).allMatch(it -> Collections.frequency(owners.values(), it) == PARTITIONS / MEMBERS);
