@@ -298,6 +298,7 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
         target_compile_definitions(node_${test}_guarded PRIVATE STELE_MUTATIONS)
         target_link_libraries(node_${test}_guarded PRIVATE stele_flags stele_guarded stele_node_world)
     endforeach()
+    target_sources(node_node_guarded PRIVATE ${PROJECT_SOURCE_DIR}/storage/log/log_flush.c)
     target_sources(node_node_mirrors_guarded PRIVATE test/keyed_log.c)
 endif()
 

@@ -556,11 +556,10 @@ static void shard_stopped(struct stele_task *task)
 void stele_controller_check_shard_stopped(struct stele_shard *shard)
 {
     if (shard->session_count > 0 || !stele_list_is_empty(&shard->departures) ||
-        !stele_group_service_is_idle(shard->groups) || !stele_txn_service_is_idle(shard->transactions) ||
-        !stele_partitions_close(shard))
+        !stele_group_service_is_idle(shard->groups) || !stele_txn_service_is_idle(shard->transactions))
         return;
     shard->stop_task.run = shard_stopped;
-    stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], &shard->stop_task);
+    stele_partitions_close(shard);
 }
 
 /* On a data shard: refuses new work, lets what is under way end, then closes connections and logs. */

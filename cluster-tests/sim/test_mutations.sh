@@ -207,6 +207,7 @@ table='
 380 node_mirrors      1    quick
 381 admin_mirrors     1    quick
 382 admin_mirrors     1    quick
+390 node_node         1    quick
 180 salvage           1    quick
 181 salvage           1    quick
 182 salvage           1    quick

@@ -175,7 +175,9 @@ struct stele_shard {
 
     /* stopping */
     bool is_stopping;
-    bool is_closed; /* its logs were closed: nothing is opened any more */
+    bool is_closed;             /* its logs were closed: nothing is opened any more */
+    struct stele_list unclosed; /* partitions whose logs wait for their turn to be closed */
+    int closing_count;          /* logs that a job syncs for their close */
     struct stele_task rounds_task, stop_task;
 };
 

@@ -119,4 +119,5 @@ void stele_partition__write_back(struct stele_partition *partition)
 void stele_partition__init_flush(struct stele_partition *partition)
 {
     stele_timer_init(&partition->flush.timer, flush_fired);
+    stele_list_init(&partition->flush.close_link);
 }

@@ -11,7 +11,8 @@ struct stele_flush {
     bool is_wanted;                  /* another one */
     struct stele_job job;
     enum stele_err err;
-    struct stele_timer timer; /* flush.ms, or another try */
+    struct stele_timer timer;     /* flush.ms, or another try */
+    struct stele_list close_link; /* in its shard's `unclosed` */
 
     struct stele_job write_back_job;
     struct stele_slice write_back; /* with a file: the job runs */

@@ -8,6 +8,11 @@
 #include <stdio.h>
 #include <string.h>
 
+enum {
+    CLOSING_MAX = 16,  /* logs of a shard that are synced at the same time when it stops */
+    CLOSING_FILES = 8, /* room in the file cache that one more of them needs */
+};
+
 /* Settling events. */
 
 static void cancel_timers(struct stele_partition *partition)
@@ -213,9 +218,63 @@ void stele_partition_close(struct stele_partition *partition)
     stele_partition__set_state(partition, STELE_PARTITION_CLOSED);
     stele_partition__stop_opening(partition);
     withdraw(partition);
-    if (!may_close || stele_log_close(partition->log) != STELE_OK || !partition->names.are_synced)
+    if (!may_close || !partition->names.are_synced)
+        partition->shard->node->dirs[partition->dir].has_failed_log = true;
+    if (may_close) {
+        stele_partition__job_begin(partition);
+        stele_list_push(&partition->shard->unclosed, &partition->flush.close_link);
+    }
+}
+
+static void log_closed(struct stele_partition *partition, enum stele_err err)
+{
+    if (err != STELE_OK)
         partition->shard->node->dirs[partition->dir].has_failed_log = true;
     partition->shard->is_changed = true;
+    stele_partition__job_done(partition);
+}
+
+static void close_work(struct stele_job *job)
+{
+    struct stele_flush *flush = STELE_CONTAINER_OF(job, struct stele_flush, job);
+    flush->err = stele_log_flush_run(flush->running);
+}
+
+static void close_done(struct stele_job *job)
+{
+    struct stele_partition *partition = STELE_CONTAINER_OF(job, struct stele_partition, flush.job);
+    struct stele_shard *shard = partition->shard;
+    const enum stele_err err = stele_log_close_end(partition->log, partition->flush.running, partition->flush.err);
+    partition->flush.running = NULL;
+    shard->closing_count--;
+    log_closed(partition, err);
+    stele_partition_close_logs(shard);
+}
+
+static bool may_close_another(const struct stele_shard *shard)
+{
+    return shard->closing_count == 0 ||
+           (shard->closing_count < CLOSING_MAX && stele_file_cache_room(shard->cache) >= CLOSING_FILES);
+}
+
+void stele_partition_close_logs(struct stele_shard *shard)
+{
+    while (!stele_list_is_empty(&shard->unclosed) && may_close_another(shard)) {
+        struct stele_partition *partition =
+            STELE_CONTAINER_OF(shard->unclosed.next, struct stele_partition, flush.close_link);
+        struct stele_flush *flush = &partition->flush;
+        stele_list_remove(&flush->close_link);
+        const enum stele_err err = stele_log_close_begin(partition->log, &flush->running);
+        if (flush->running == NULL) {
+            log_closed(partition, err);
+            continue;
+        }
+        shard->closing_count++;
+        flush->job = (struct stele_job){.work = close_work, .done = close_done};
+        shard->env->ops->job(shard->env, &flush->job);
+    }
+    if (shard->closing_count == 0)
+        stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], &shard->stop_task);
 }
 
 /* Jobs and rounds are still under way only when the node ends in the middle. */
@@ -230,6 +289,7 @@ void stele_partition_free(struct stele_partition *partition)
         stele_mover_drop(partition->mover);
     stele_list_remove(&partition->opening.link);
     stele_list_remove(&partition->names.link);
+    stele_list_remove(&partition->flush.close_link);
     stele_checkpoint_ask_drop(&partition->names.record);
     stele_checkpoint_ask_drop(&partition->truncation.lowering);
     stele_checkpoint_ask_drop(&partition->refetch.checkpoint);

@@ -31,8 +31,11 @@ struct stele_mailbox {
 
 /** Stopping: what waits for a later moment is tried now, and answered with an error when that fails. */
 void stele_partition_hurry(struct stele_partition *partition);
-/** Closes the log of an idle partition. Unless that is clean, its log directory gets no clean-shutdown marker. */
+/** Closes an idle partition and queues its log for stele_partition_close_logs. Unless the log is closed cleanly, its
+ * log directory gets no clean-shutdown marker. */
 void stele_partition_close(struct stele_partition *partition);
+/** Closes the queued logs, several at a time, and then sends the shard's `stop_task` to the control shard. */
+void stele_partition_close_logs(struct stele_shard *shard);
 
 /** Asserts these invariants in constant time. They hold between any two events of the partition's shard.
  *  1. It has a log when OPEN or DRAINING, and none when OPENING. Its checkpoints follow the log when it is OPEN, and

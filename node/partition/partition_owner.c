@@ -41,7 +41,7 @@ void stele_partition__job_begin(struct stele_partition *partition)
 void stele_partition__job_done(struct stele_partition *partition)
 {
     STELE_ASSERT(partition->owner.job_count > 0);
-    if (--partition->owner.job_count == 0 &&
+    if (--partition->owner.job_count == 0 && partition->state != STELE_PARTITION_CLOSED &&
         (partition->state != STELE_PARTITION_OPEN || partition->shard->is_stopping))
         stele_partition__raise(partition, STELE_EVENT_DUE);
 }

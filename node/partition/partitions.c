@@ -42,6 +42,7 @@ void stele_partitions_init(struct stele_shard *shard)
     stele_list_init(&shard->opening);
     stele_list_init(&shard->unnamed);
     stele_list_init(&shard->unnamed_first);
+    stele_list_init(&shard->unclosed);
     stele_list_init(&shard->cold);
     stele_list_init(&shard->holds);
     stele_list_init(&shard->watches);
@@ -102,21 +103,21 @@ void stele_partitions_stop(struct stele_shard *shard)
     stele_partition_hurry(partition);
 }
 
-bool stele_partitions_close(struct stele_shard *shard)
+void stele_partitions_close(struct stele_shard *shard)
 {
     struct stele_partition *partition, *next;
     if (shard->opening_count > 0 || !stele_list_is_empty(&shard->opening))
-        return false;
+        return;
     HASH_ITER(hh, shard->partitions, partition, next)
     {
         if (!stele_partition_is_idle(partition))
-            return false;
+            return;
     }
     shard->is_stopping = false; /* once only */
     shard->is_closed = true;
     HASH_ITER(hh, shard->partitions, partition, next)
     stele_partition_close(partition);
-    return true;
+    stele_partition_close_logs(shard);
 }
 
 void stele_partitions_fail_dir(struct stele_shard *shard, int dir)

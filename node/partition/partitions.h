@@ -21,8 +21,9 @@ void stele_node_tell_nodes(struct stele_node_context *node, struct stele_nodes *
 
 /** Stops fetchers and timers, and hurries what waits. */
 void stele_partitions_stop(struct stele_shard *shard);
-/** After stop: closes every log unless work is still under way. True: they are closed. */
-bool stele_partitions_close(struct stele_shard *shard);
+/** After stop: does nothing while work is still under way. Otherwise closes every log, and then sends the shard's
+ * `stop_task` to the control shard. */
+void stele_partitions_close(struct stele_shard *shard);
 /** Takes the replicas of a failed log directory offline. */
 void stele_partitions_fail_dir(struct stele_shard *shard, int dir);
 /** A log directory became full or low on space, or has room again. */

@@ -268,6 +268,82 @@ static void test_listeners(void **state)
     }
 }
 
+enum { CLOSED_LOGS = 40 };
+
+static int64_t sync_count(const struct node_world *world)
+{
+    const struct sim_disk_stats *stats = sim_disk_stats(world->disk);
+    return stats->calls[SIM_DISK_SYNC] + stats->calls[SIM_DISK_SYNC_DIR];
+}
+
+/* A node with one shard and a new topic, whose first `written` partitions have a record. */
+static struct node_world *world_with_logs(int count, int written, struct stele_uuid *out_topic_id)
+{
+    struct node_world *world = node_world_new(1, 1);
+    node_world_set(world, "log.dirs", "a");
+    node_world_start(world);
+    struct node_conn *conn = node_world_greet(world, 1);
+    assert_ok(node_conn_create_topic(conn, "t", count, out_topic_id));
+    for (int i = 0; i < written; i++)
+        assert_ok(produce_err(conn, out_topic_id, i));
+    node_world_run(world);
+    return world;
+}
+
+/* Also checks that the stop was clean and survives a power loss. */
+static int64_t syncs_of_stop(int count, int written)
+{
+    struct stele_uuid topic_id;
+    struct node_world *world = world_with_logs(count, written, &topic_id);
+    const int64_t before = sync_count(world);
+    assert_ok(node_world_stop(world));
+    const int64_t syncs = sync_count(world) - before;
+    assert_true(written == 0 || sim_disk_is_durable(world->disk, "a/t-0/00000000000000000001.snapshot", 0, 1));
+    sim_disk_crash(world->disk, SIM_DISK_ADVERSARIAL);
+    world->traces[STELE_TRACE_LOG_RECOVERED] = 0;
+    node_world_start(world);
+    struct node_conn *conn = node_world_greet(world, 1);
+    for (int i = 0; i < count; i++)
+        assert_int_equal(node_world_check_partition(conn, &topic_id, i, false), i < written);
+    assert_int_equal(world->traces[STELE_TRACE_LOG_RECOVERED], 0);
+    node_world_free(world);
+    return syncs;
+}
+
+static void test_stop_does_not_sync_unwritten_logs(void **state)
+{
+    (void)state;
+    assert_int_equal(syncs_of_stop(CLOSED_LOGS, 0), syncs_of_stop(1, 0));
+}
+
+static void test_stop_syncs_six_times_per_written_log(void **state)
+{
+    (void)state;
+    assert_int_equal(syncs_of_stop(CLOSED_LOGS, CLOSED_LOGS) - syncs_of_stop(1, 1), 6 * (CLOSED_LOGS - 1));
+}
+
+/* The marker waits for all of them, and a single failed sync withholds it. */
+static void test_stop_closes_logs_in_parallel(void **state)
+{
+    (void)state;
+    for (int fails = 0; fails <= 1; fails++) {
+        struct stele_uuid topic_id;
+        struct node_world *world = world_with_logs(CLOSED_LOGS, CLOSED_LOGS, &topic_id);
+        if (fails)
+            sim_disk_break(world->disk, "*t-30/*.log", SIM_DISK_BIT(SIM_DISK_SYNC), STELE_IO, 0);
+        world->holds_free_jobs = true;
+        stele_node_stop(world->node);
+        node_world_run(world);
+        assert_int_equal(node_world_job_count(world), 16);
+        assert_false(exists(world, "a/.kafka_cleanshutdown"));
+        world->holds_free_jobs = false;
+        node_world_run(world);
+        assert_true(world->is_stopped);
+        assert_int_equal(exists(world, "a/.kafka_cleanshutdown"), !fails);
+        node_world_free(world);
+    }
+}
+
 int main(int argc, char **argv)
 {
 #ifdef STELE_MUTATIONS
@@ -277,9 +353,15 @@ int main(int argc, char **argv)
     (void)argv;
 #endif
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_directory_down),   cmocka_unit_test(test_log_down),
-        cmocka_unit_test(test_visible_at_once),  cmocka_unit_test(test_visible_under_names),
-        cmocka_unit_test(test_flush_before_ack), cmocka_unit_test(test_listeners),
+        cmocka_unit_test(test_directory_down),
+        cmocka_unit_test(test_log_down),
+        cmocka_unit_test(test_visible_at_once),
+        cmocka_unit_test(test_visible_under_names),
+        cmocka_unit_test(test_flush_before_ack),
+        cmocka_unit_test(test_listeners),
+        cmocka_unit_test(test_stop_does_not_sync_unwritten_logs),
+        cmocka_unit_test(test_stop_syncs_six_times_per_written_log),
+        cmocka_unit_test(test_stop_closes_logs_in_parallel),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

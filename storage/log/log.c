@@ -18,6 +18,7 @@ enum stele_err stele_log__new(const struct stele_log_open *open, struct stele_lo
     log->env = open->env;
     log->config = open->config;
     log->is_replicated = open->is_replicated;
+    log->is_as_created = open->is_new && !open->config.preallocate;
     log->last_snapshot = -1;
     log->state = STELE_LOG_STATE_NONE;
     log->compaction.state = STELE_COMPACTION_NONE;
@@ -284,35 +285,71 @@ enum stele_err stele_log__drop_segments(struct stele_log *log, int from, int to,
     return err;
 }
 
-/* The marker of a clean stop comes behind it: until then nothing rests on the order of these. Who closes thousands has
- * nothing to do for those that nobody wrote to: an epoch that begins at the end is dropped by the next start anyway. */
-static enum stele_err settle_files(struct stele_log *log)
+/* An epoch that begins at the end of the log need not be written: the next start would drop it. */
+static bool is_durable_as_closed(const struct stele_log *log)
 {
-    if (log->is_as_closed && !stele_log__active(log)->is_index_rebuilt)
-        return STELE_OK;
+    const bool is_new_and_empty =
+        log->is_as_created && !log->is_first_unnamed && log->log_end_offset == 0 && log->damaged_count == 0;
+    return (log->is_as_closed || is_new_and_empty) && !stele_log__active(log)->is_index_rebuilt;
+}
+
+/* The clean-shutdown marker comes later: until then nothing depends on the order of these writes. All files are created
+ * before the flush, so that one sync of the directory covers them. */
+static enum stele_err write_for_close(struct stele_log *log, struct stele_log_flush **out_flush)
+{
     enum stele_err err = stele_log__write_snapshot(log, log->log_end_offset);
     if (err == STELE_OK)
         err = stele_segment_seal(stele_log__active(log));
-    if (err == STELE_OK)
-        err = stele_log_flush(log);
-    if (err == STELE_OK)
-        err = stele_log__sync_snapshot(log->env, log->dir, log->log_end_offset);
-    return err == STELE_OK ? log->env->vfs->ops->sync_dir(log->env->vfs, log->dir) : err;
-}
-
-enum stele_err stele_log_close(struct stele_log *log)
-{
-    enum stele_err err = stele_log__usable(log);
     if (err != STELE_OK)
         return err;
-    if (log->is_flushing || log->is_writing_compaction || log->swap_end > 0)
-        return STELE_EXISTS;
-    err = settle_files(log);
+    if (log->state.generation == 0 && log->epochs.is_dirty && log->epochs.count > 0) {
+        const enum stele_err ignored = stele_log__write_state(log, false);
+        (void)ignored; /* as in stele_log_flush_end, which adds the checksum of the epochs */
+    }
+    return stele_log__begin_last_flush(log, out_flush);
+}
+
+static enum stele_err finish_close(struct stele_log *log, enum stele_err err)
+{
     if (err != STELE_OK)
         return stele_log__fail(log, err, "a close that could not write or sync");
     log->recovery_point = log->checkpoint_point = log->log_end_offset; /* all files are synced, and nothing rolls now */
     log->is_closed = true;
     return STELE_OK;
+}
+
+enum stele_err stele_log_close_begin(struct stele_log *log, struct stele_log_flush **out_flush)
+{
+    *out_flush = NULL;
+    enum stele_err err = stele_log__usable(log);
+    if (err != STELE_OK)
+        return err;
+    if (log->is_flushing || log->is_writing_compaction || log->swap_end > 0)
+        return STELE_EXISTS;
+    if (!is_durable_as_closed(log))
+        err = write_for_close(log, out_flush);
+    return *out_flush != NULL ? STELE_OK : finish_close(log, err);
+}
+
+enum stele_err stele_log_close_end(struct stele_log *log, struct stele_log_flush *flush, enum stele_err result)
+{
+    const bool has_more = stele_log_flush_is_partial(flush);
+    stele_log_flush_end(log, flush, result);
+    if (result == STELE_OK && log->is_failed)
+        return STELE_IO;
+    if (result == STELE_OK && has_more) {
+        result = stele_log_flush(log);
+        if (result == STELE_OK)
+            result = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);
+    }
+    return finish_close(log, result);
+}
+
+enum stele_err stele_log_close(struct stele_log *log)
+{
+    struct stele_log_flush *flush = NULL;
+    const enum stele_err err = stele_log_close_begin(log, &flush);
+    return flush == NULL ? err : stele_log_close_end(log, flush, stele_log_flush_run(flush));
 }
 
 void stele_log_directory_synced(struct stele_log *log)

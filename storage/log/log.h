@@ -67,8 +67,9 @@ void stele_log_directory_synced(struct stele_log *log);
 /** Hands an opened log to its shard's cache. */
 void stele_log_attach(struct stele_log *log, struct stele_file_cache *cache);
 /** Clean close: writes the snapshot at the end offset, seals indexes, syncs everything (facts 8.8); nothing, when it
- * was opened after one and no file of it has changed since. The log must then be freed also when this failed, but for
- * EXISTS: a flush, a swap or a write of the compaction state is under way, nothing was done. */
+ * was opened after one, or is new and its directory was synced, and no file of it has changed since. The log must then
+ * be freed also when this failed, but for EXISTS: a flush, a swap or a write of the compaction state is under way,
+ * nothing was done. */
 STELE_MUST_CHECK enum stele_err stele_log_close(struct stele_log *log);
 /** Frees without touching a file (after close, or as a crash does). NULL is fine. No job and no slice may hold it. */
 void stele_log_free(struct stele_log *log);
@@ -354,6 +355,12 @@ bool stele_log_flush_is_partial(const struct stele_log_flush *flush);
 void stele_log_flush_end(struct stele_log *log, struct stele_log_flush *flush, enum stele_err result);
 /** The three steps in one call, for close, recovery and tests. */
 STELE_MUST_CHECK enum stele_err stele_log_flush(struct stele_log *log);
+/** stele_log_close in steps. If `*out_flush` is NULL, the close has ended with the returned result. Otherwise pass the
+ * flush to stele_log_flush_run, perhaps in a job, and then to close_end; nothing may change the log in between.
+ * close_end blocks if the log has more unsynced segments than one flush may pin. */
+STELE_MUST_CHECK enum stele_err stele_log_close_begin(struct stele_log *log, struct stele_log_flush **out_flush);
+STELE_MUST_CHECK enum stele_err stele_log_close_end(struct stele_log *log, struct stele_log_flush *flush,
+                                                    enum stele_err result);
 /** Monotonic ms when flush.ms asks for a flush; INT64_MAX when there is nothing to flush. */
 int64_t stele_log_flush_due(const struct stele_log *log);
 

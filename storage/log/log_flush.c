@@ -1,6 +1,7 @@
 /* Flushing in three steps (facts 5.2): begin on the loop pins what is to be synced, run syncs in a job, end moves the
  * recovery point. */
 #include "base/check.h"
+#include "base/guard.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/resync.h"
 #include "storage/log/log_struct.h"
@@ -14,12 +15,12 @@ struct stele_log_flush {
     int64_t first_base, last_base; /* of the pinned segments; a swap may change their indexes in the log */
     int segment_count;
     struct stele_segment_sync *segments;
-    int64_t *snapshots; /* of segments made since the last flush */
+    int64_t *snapshots; /* of segments made since the last flush, and of a close; as many as segments at most */
     int snapshot_count;
     char *epochs; /* text of the epoch file, when it changed */
     size_t epochs_bytes;
     int64_t epochs_checksum;
-    bool sync_dir, is_partial;
+    bool sync_dir, is_partial, is_last;
     bool lacks_room; /* run: for the epoch file, or for a descriptor; no sync of data failed */
 };
 
@@ -118,12 +119,24 @@ enum stele_err stele_log_flush_begin(struct stele_log *log, struct stele_log_flu
     return begin(log, segments_allowed(log), out_flush);
 }
 
+enum stele_err stele_log__begin_last_flush(struct stele_log *log, struct stele_log_flush **out_flush)
+{
+    log->has_new_names = true;
+    const enum stele_err err = begin(log, (int)stele_max_i64(segments_allowed(log), 1), out_flush);
+    if (err != STELE_OK)
+        return err;
+    (*out_flush)->is_last = true;
+    if (STELE_GUARD(390))
+        (*out_flush)->snapshots[(*out_flush)->snapshot_count++] = log->log_end_offset;
+    return STELE_OK;
+}
+
 bool stele_log_flush_is_partial(const struct stele_log_flush *flush)
 {
     return flush->is_partial;
 }
 
-enum stele_err stele_log__sync_snapshot(struct stele_env *env, const char *dir, int64_t offset)
+static enum stele_err sync_snapshot(struct stele_env *env, const char *dir, int64_t offset)
 {
     char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
     struct stele_vfs *vfs = env->vfs;
@@ -148,12 +161,12 @@ enum stele_err stele_log_flush_run(struct stele_log_flush *flush)
     if (err != STELE_OK)
         return err;
     for (int i = 0; i < flush->snapshot_count && err == STELE_OK; i++)
-        err = stele_log__sync_snapshot(flush->env, flush->dir, flush->snapshots[i]);
+        err = sync_snapshot(flush->env, flush->dir, flush->snapshots[i]);
     if (err == STELE_OK && flush->epochs != NULL) {
         err = stele_vfs_replace(vfs, flush->dir, STELE_LEADER_EPOCH_FILE, flush->epochs, flush->epochs_bytes);
         flush->lacks_room = err == STELE_NO_SPACE;
     }
-    if (err == STELE_OK && flush->sync_dir)
+    if (err == STELE_OK && flush->sync_dir && flush->epochs == NULL) /* replacing the epochs has synced it */
         err = vfs->ops->sync_dir(vfs, flush->dir);
     flush->lacks_room = flush->lacks_room || err == STELE_NO_MEMORY;
     return err;
@@ -191,8 +204,9 @@ void stele_log_flush_end(struct stele_log *log, struct stele_log_flush *flush, e
         if (flush->epochs_checksum != 0 && flush->epochs_checksum != log->state.epochs_checksum) {
             stele_log__touch(log);
             log->state.epochs_checksum = flush->epochs_checksum;
-            const enum stele_err ignored = stele_log__write_state(log, false);
-            (void)ignored; /* recovery then compares the epochs with the batches */
+            /* Without it recovery compares the epochs with the batches. But a close on a failing disk is not clean. */
+            if (stele_log__write_state(log, false) == STELE_IO && flush->is_last)
+                (void)stele_log__fail(log, STELE_IO, "a close that could not write the log's state");
         }
     } else if (flush->lacks_room) { /* the old file is there still, and no sync failed but that of its successor */
         log->epochs.is_dirty = true;

@@ -38,6 +38,7 @@ struct stele_log {
     void *failed_arg;
     bool has_lost_file; /* it failed because a file was missing or too short */
     bool is_as_closed;  /* opened as a clean close left it, and no file of it was touched since */
+    bool is_as_created; /* created empty by this open, and no file of it was touched since */
 
     int64_t appended_bytes; /* since opened_ms, monotonic */
     int64_t opened_ms;
@@ -81,10 +82,10 @@ STELE_MUST_CHECK enum stele_err stele_log__reserve_segments(struct stele_log *lo
 STELE_MUST_CHECK enum stele_err stele_log__add_damaged(struct stele_log *log, const struct stele_damaged_range *range);
 /** To what the recovery point and the files not yet synced below it allow (log_flush.c). */
 void stele_log__raise_checkpoint_point(struct stele_log *log);
+/** Begins a flush that also syncs the snapshot at the log end offset and the directory (log_flush.c). */
+STELE_MUST_CHECK enum stele_err stele_log__begin_last_flush(struct stele_log *log, struct stele_log_flush **out_flush);
 /** Writes OFFSET.snapshot of the producer state as it is, without a sync. */
 STELE_MUST_CHECK enum stele_err stele_log__write_snapshot(struct stele_log *log, int64_t offset);
-/** Syncs OFFSET.snapshot; OK when it is not there (log_flush.c). */
-STELE_MUST_CHECK enum stele_err stele_log__sync_snapshot(struct stele_env *env, const char *dir, int64_t offset);
 
 struct stele_segment *stele_log__active(const struct stele_log *log);
 /** The last segment whose base is <= offset, or the first. */
@@ -96,7 +97,7 @@ STELE_MUST_CHECK enum stele_err stele_log__usable(const struct stele_log *log);
 /** A file of it is about to change: a close has something to do. */
 static inline void stele_log__touch(struct stele_log *log)
 {
-    log->is_as_closed = false;
+    log->is_as_closed = log->is_as_created = false;
 }
 /** Writes log->state. Errors: as stele_log_state_write. */
 STELE_MUST_CHECK enum stele_err stele_log__write_state(struct stele_log *log, bool syncs);
