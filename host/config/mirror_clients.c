@@ -34,6 +34,7 @@ struct client_file {
     struct stele_tls *tls;
     int pem_fds[PEM_TEXTS_MAX]; /* PEM text in the properties, as files in memory */
     int pem_count;
+    char bootstrap[STELE_PROPERTY_VALUE_BYTES];
     size_t text_bytes;
     char text[FILE_BYTES_MAX + 1];
 };
@@ -144,6 +145,10 @@ static enum stele_err take_property(struct loading *loading, const struct stele_
     const char *name = property->name;
     if (property->fault != NULL)
         return refuse(loading, property->fault);
+    if (strcmp(name, "bootstrap.servers") == 0 || strcmp(name, "metadata.broker.list") == 0) {
+        (void)snprintf(loading->file->bootstrap, sizeof(loading->file->bootstrap), "%s", property->value);
+        return STELE_OK;
+    }
     const struct stele_foreign_property *foreign = stele_foreign_property_find(name, property->value);
     if (foreign != NULL && foreign->use == STELE_FOREIGN_REFUSED)
         return refuse(loading, foreign->text);
@@ -195,6 +200,10 @@ static enum stele_err read_file(struct loading *loading, const char *path, int *
             return err;
         }
     }
+    loading->file->config.bootstrap = loading->file->bootstrap;
+    if (loading->file->bootstrap[0] == 0)
+        return refuse(loading, "it must set bootstrap.servers to the source's addresses, the only ones for which a "
+                               "mirror may use it");
     return take_credentials(loading);
 }
 

@@ -1,5 +1,6 @@
 /* The real host's side of node/mirror/source_host.h: client properties files in mirror.config.dir, with the names of
- * Java's clients or librdkafka, and connections with their TLS. Properties that do not concern security are ignored. */
+ * Java's clients or librdkafka, and connections with their TLS. A file must set bootstrap.servers. Other properties
+ * that do not concern security are ignored. */
 #ifndef STELE_HOST_CONFIG_MIRROR_CLIENTS_H
 #define STELE_HOST_CONFIG_MIRROR_CLIENTS_H
 

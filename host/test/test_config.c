@@ -535,12 +535,13 @@ static void test_client_properties_of_mirrors(void **state)
                                "PlainLoginModule required \\\n username=\"mirror\" password=\"hunter2\";\n";
     static const char *const refused[][2] = {
         {NULL, "./client: No such file"},
-        {"sasl.username=a\nsasl.password=hunter2", "set security.protocol to SASL_SSL"},
-        {"security.protocol=sasl_ssl\nsasl.username=a", "SASL needs"},
+        {"security.protocol=sasl_ssl\nsasl.username=a\nsasl.password=hunter2", "must set bootstrap.servers"},
+        {"bootstrap.servers=a:1\nsasl.username=a\nsasl.password=hunter2", "set security.protocol to SASL_SSL"},
+        {"bootstrap.servers=a:1\nsecurity.protocol=sasl_ssl\nsasl.username=a", "SASL needs"},
         {"#\nsasl.mechanism=GSSAPI", "./client:2: sasl.mechanism=GSSAPI"},
         {"sasl.pasword=hunter2", "./client:1: not a client property"},
         {"sasl.jaas.config=hunter2", "./client:1: "},
-        {"security.protocol=SSL\nssl.truststore.location=ca.pem", "./ca.pem"},
+        {"bootstrap.servers=a:1\nsecurity.protocol=SSL\nssl.truststore.location=ca.pem", "./ca.pem"},
         {"ssl.key.pem=hunter2", "PEM text"}};
     struct stele_mirror_clients clients;
     (void)state;
@@ -552,8 +553,11 @@ static void test_client_properties_of_mirrors(void **state)
     }
     struct stele_source_config *first = load_client(&clients, java), *again = load_client(&clients, java);
     struct stele_source_config *rotated = load_client(
-        &clients, "security.protocol=sasl_plaintext\nsasl.mechanisms=SCRAM-SHA-256\nsasl.username=b\nsasl.password=c");
+        &clients, "metadata.broker.list=b:1,c:1\n"
+                  "security.protocol=sasl_plaintext\nsasl.mechanisms=SCRAM-SHA-256\nsasl.username=b\nsasl.password=c");
     assert_true(first != NULL && again == first && rotated != NULL && rotated != first && !first->has_tls);
+    assert_string_equal(first->bootstrap, "a:1");
+    assert_string_equal(rotated->bootstrap, "b:1,c:1");
     assert_int_equal(first->credentials.mechanism, STELE_SASL_PLAIN);
     assert_string_equal(first->credentials.user, "mirror");
     assert_string_equal(first->credentials.password, "hunter2");

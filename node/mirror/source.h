@@ -4,14 +4,15 @@
  * A connection is opened when a call needs it. It is ready after ApiVersions, SASL and a check of the cluster id, and
  * then carries one request at a time, in the order of the calls. Every API has one fixed version, which Kafka serves
  * from 3.1 on: Fetch 13, ListOffsets 7, Metadata 12, OffsetFetch 8, FindCoordinator 4, ListGroups 4,
- * OffsetForLeaderEpoch 4, DescribeAcls 2 and DescribeConfigs 4. No other API can be called, and a Metadata request
- * never creates a topic, so the source is only read.
+ * OffsetForLeaderEpoch 4, DescribeAcls 2, DescribeConfigs 4 and ListTransactions 0. No other API can be called, and a
+ * Metadata request never creates a topic, so the source is only read.
  *
  * Invariants
  *  1. No call is sent to a broker that has not shown the expected cluster id on that connection.
  *  2. `done` is called from the loop, never from inside a function of this header.
  *  3. A call fails when the connection attempt that it waits for fails. The next attempt waits for a backoff, so a
- *     caller may call again at once. A request is never sent twice. */
+ *     caller may call again at once. A request is never sent twice.
+ *  4. A properties file is used only with bootstrap addresses that it lists, and with the brokers that those name. */
 #ifndef STELE_NODE_MIRROR_SOURCE_H
 #define STELE_NODE_MIRROR_SOURCE_H
 
@@ -37,6 +38,7 @@ enum stele_source_api {
     STELE_SOURCE_OFFSET_FOR_LEADER_EPOCH = 23,
     STELE_SOURCE_DESCRIBE_ACLS = 29,
     STELE_SOURCE_DESCRIBE_CONFIGS = 32,
+    STELE_SOURCE_LIST_TRANSACTIONS = 66,
 };
 
 /** No text is NULL. */

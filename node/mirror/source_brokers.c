@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 static struct stele_source_broker *find_broker(const struct stele_source *source, int32_t id)
 {
@@ -80,4 +81,31 @@ void stele_source__address_at(const struct stele_source *source, int index, char
     const size_t count = stele_min_size(strcspn(at, ", "), STELE_ADDRESS_BYTES - 1);
     memcpy(out_address, at, count);
     out_address[count] = 0;
+}
+
+/* As in Kafka's clients, an entry may have spaces around it, and begin with a protocol such as SSL://. */
+static bool has_address(const char *list, const char *address)
+{
+    static const char separators[] = ", \t";
+    for (list += strspn(list, separators); *list != 0; list += strspn(list, separators)) {
+        const char *end = list + strcspn(list, separators), *start = end;
+        while (start > list && start[-1] != '/')
+            start--;
+        if ((size_t)(end - start) == strlen(address) && strncasecmp(start, address, strlen(address)) == 0)
+            return true;
+        list = end;
+    }
+    return false;
+}
+
+bool stele_source__is_listed(const struct stele_source *source, const struct stele_source_config *config,
+                             char out_address[STELE_ADDRESS_BYTES])
+{
+    const int count = stele_source__address_count(source) - source->broker_count;
+    for (int index = 0; index < count; index++) {
+        stele_source__address_at(source, index, out_address);
+        if (!has_address(config->bootstrap, out_address))
+            return false;
+    }
+    return true;
 }

@@ -1,6 +1,7 @@
 #include "node/mirror/source_struct.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/core/context.h"
 
 #include <stdio.h>
@@ -157,6 +158,7 @@ static void dial(struct stele_source_connection *connection);
 static void load_done(struct stele_job *job)
 {
     struct stele_source_connection *connection = STELE_CONTAINER_OF(job, struct stele_source_connection, job);
+    char unlisted[STELE_ADDRESS_BYTES];
     connection->is_job_running = false;
     connection->config_check_ms = stele_env_mono_ms(env_of(connection)) + CONFIG_CHECK_MS;
     if (connection->state != STELE_SOURCE_LOADING) {
@@ -167,6 +169,15 @@ static void load_done(struct stele_job *job)
     } else if (connection->job_error.err != STELE_OK) {
         connection->address[0] = 0;
         fail(connection, connection->job_error.err, connection->job_error.text);
+    } else if (STELE_GUARD(367) && !stele_source__is_listed(connection->source, connection->loaded, unlisted)) {
+        struct stele_error error;
+        (void)stele_error_set(&error, STELE_INVALID_CONFIG,
+                              "the client properties file %.100s does not list %.100s in bootstrap.servers; use the "
+                              "addresses that it lists, or add this one to it on every node",
+                              connection->source->params.client_config, unlisted);
+        unload(connection, &connection->loaded);
+        connection->address[0] = 0;
+        fail(connection, error.err, error.text);
     } else {
         connection->config = connection->loaded;
         connection->loaded = NULL;

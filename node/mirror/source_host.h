@@ -10,6 +10,7 @@
 struct stele_source_config {
     struct stele_credentials credentials;
     bool has_tls;
+    const char *bootstrap; /* its bootstrap.servers, as they were written; never NULL */
 };
 
 struct stele_source_host {

@@ -7,7 +7,7 @@
 #include "node/mirror/source_host.h"
 #include "proto/link.h"
 
-enum { STELE_SOURCE_API_KEYS = 37 };
+enum { STELE_SOURCE_API_KEYS = STELE_SOURCE_LIST_TRANSACTIONS + 1 };
 
 struct stele_source_exchange {
     struct stele_list link; /* in its connection's queue, until it is sent */
@@ -100,6 +100,9 @@ const char *stele_source__broker_address(const struct stele_source *source, int3
 /** Of the bootstrap addresses and, after them, the known brokers. */
 int stele_source__address_count(const struct stele_source *source);
 void stele_source__address_at(const struct stele_source *source, int index, char out_address[STELE_ADDRESS_BYTES]);
+/** Whether the file lists every bootstrap address of the source. If not, `out_address` is one that it lacks. */
+bool stele_source__is_listed(const struct stele_source *source, const struct stele_source_config *config,
+                             char out_address[STELE_ADDRESS_BYTES]);
 
 /* source_setup.c */
 

@@ -32,7 +32,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count);
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
 {
-    struct stele_source_config file = {.credentials = {STELE_SASL_SCRAM_SHA_256, "user", "secret"}};
+    struct stele_source_config file = {.credentials = {STELE_SASL_SCRAM_SHA_256, "user", "secret"},
+                                       .bootstrap = "seed:1"};
     const struct kafka_metadata_response_brokers broker = {.node_id = FAKE_SOURCE_BROKER};
     const union kafka_request request = {.metadata.topics = NULL};
     if (count == 0)

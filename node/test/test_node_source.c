@@ -171,9 +171,10 @@ static void test_a_long_poll_delays_nothing(void **state)
 
 static void test_sasl_outlasts_its_session_and_follows_the_file(void **state)
 {
-    static struct stele_source_config files[] = {{.credentials = {STELE_SASL_SCRAM_SHA_512, "mirror", "wrong"}},
-                                                 {.credentials = {STELE_SASL_SCRAM_SHA_256, "mirror", "secret"}},
-                                                 {.credentials = {STELE_SASL_PLAIN, "it's", "rotated"}}};
+    static struct stele_source_config files[] = {
+        {.credentials = {STELE_SASL_SCRAM_SHA_512, "mirror", "wrong"}, .bootstrap = "seed:1"},
+        {.credentials = {STELE_SASL_SCRAM_SHA_256, "mirror", "secret"}, .bootstrap = "seed:1"},
+        {.credentials = {STELE_SASL_PLAIN, "it's", "rotated"}, .bootstrap = "seed:1"}};
     struct fake_source *fake = *state;
     struct stele_source *outside = acquire(fake, "seed:1", "../file", "old");
     struct stele_source *source = acquire(fake, "seed:1", "file", "old");
@@ -206,10 +207,29 @@ static void test_sasl_outlasts_its_session_and_follows_the_file(void **state)
     stele_source_release(source);
 }
 
+static void test_a_file_is_used_only_for_its_addresses(void **state)
+{
+    static const char *const unlisted[] = {"seed:11", "my-seed:1", "seed:2,other:1", "seed:1"};
+    static struct stele_source_config file = {.credentials = {STELE_SASL_SCRAM_SHA_256, "mirror", "secret"}};
+    struct fake_source *fake = *state;
+    struct stele_source *source = acquire(fake, "seed:1,seed:2", "file", "old");
+    fake->file = &file;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(unlisted); i++) {
+        file.bootstrap = unlisted[i];
+        expect(fake, source, STELE_SOURCE_ANY_BROKER, STELE_INVALID_CONFIG,
+               i == 3 ? "does not list seed:2 in" : "does not list seed:1 in");
+    }
+    assert_int_equal(fake->conn_count, 0);
+    file.bootstrap = "other:1 , SASL_SSL://seed:2,SEED:1 ";
+    expect(fake, source, STELE_SOURCE_ANY_BROKER, STELE_OK, "");
+    stele_source_release(source);
+}
+
 /* The world checks that nothing leaks. */
 static void test_the_node_ends_at_any_step_of_a_login(void **state)
 {
-    static struct stele_source_config file = {.credentials = {STELE_SASL_SCRAM_SHA_256, "mirror", "secret"}};
+    static struct stele_source_config file = {.credentials = {STELE_SASL_SCRAM_SHA_256, "mirror", "secret"},
+                                              .bootstrap = "seed:1"};
     (void)state;
     for (int held_job = 0; held_job < 2; held_job++) {
         struct fake_source *fake = fake_source_new(0);
@@ -341,6 +361,7 @@ int main(int argc, char **argv)
         TEST(test_bad_responses_fail_the_call),
         TEST(test_a_long_poll_delays_nothing),
         TEST(test_sasl_outlasts_its_session_and_follows_the_file),
+        TEST(test_a_file_is_used_only_for_its_addresses),
         cmocka_unit_test(test_the_node_ends_at_any_step_of_a_login),
         TEST(test_groups_are_read_in_batches_and_a_missing_right_shows),
         TEST(test_a_group_that_no_broker_lists_is_read_or_is_an_error),
