@@ -183,25 +183,52 @@ struct stele_result stele_mirror_delete(struct stele_client *client, const char 
     return send_change(client, &request, NULL);
 }
 
+static struct stele_result send_for_topics(struct stele_client *client, struct stele_alter_mirror_request request,
+                                           const char *const *topics, struct stele_mirror_outcome **out_outcome)
+{
+    if (topics != NULL && topics[0] == NULL) /* on the wire, that would mean all */
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "the list of topics is empty; pass NULL for all topics");
+    request.topics = topics;
+    while (topics != NULL && topics[request.topic_count] != NULL)
+        request.topic_count++;
+    return send_change(client, &request, out_outcome);
+}
+
 struct stele_result stele_mirror_act(struct stele_client *client, const char *name, int action,
                                      const char *const *topics, unsigned flags,
                                      struct stele_mirror_outcome **out_outcome)
 {
     static const enum stele_mirror_action actions[] = {[STELE_MIRROR_DO_PROMOTE] = STELE_MIRROR_PROMOTE,
                                                        [STELE_MIRROR_DO_FAILOVER] = STELE_MIRROR_FAILOVER,
-                                                       [STELE_MIRROR_DO_TRUNCATE] = STELE_MIRROR_TRUNCATE,
                                                        [STELE_MIRROR_DO_ACCEPT_GAPS] = STELE_MIRROR_ACCEPT_GAPS};
     if (out_outcome != NULL)
         *out_outcome = NULL;
     if (action < STELE_MIRROR_DO_PROMOTE || action > STELE_MIRROR_DO_ACCEPT_GAPS)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "%d is not a STELE_MIRROR_DO_ value", action);
-    if (topics != NULL && topics[0] == NULL) /* on the wire, that would mean all */
-        return stele_client__failure(STELE_INVALID_ARGUMENT, "the list of topics is empty; pass NULL for all topics");
-    struct stele_alter_mirror_request request = new_request(actions[action], name, flags);
-    request.topics = topics;
-    while (topics != NULL && topics[request.topic_count] != NULL)
-        request.topic_count++;
-    return send_change(client, &request, out_outcome);
+    return send_for_topics(client, new_request(actions[action], name, flags), topics, out_outcome);
+}
+
+struct stele_result stele_mirror_truncate(struct stele_client *client, const char *name, const char *const *topics,
+                                          const struct stele_mirror_outcome *confirmed, unsigned flags,
+                                          struct stele_mirror_outcome **out_outcome)
+{
+    struct stele_alter_mirror_request request = new_request(STELE_MIRROR_TRUNCATE, name, flags);
+    const size_t count = confirmed != NULL ? confirmed->partition_count : 0;
+    struct stele_mirror_loss *losses = stele_answer_new(client, (count + 1) * sizeof(*losses));
+    if (out_outcome != NULL)
+        *out_outcome = NULL;
+    if (losses == NULL)
+        return stele_client__result(STELE_NO_MEMORY, "");
+    for (size_t i = 0; i < count; i++) {
+        const struct stele_mirror_partition_status *at = confirmed->partitions[i];
+        if (at->diverged_offset >= 0)
+            losses[request.loss_count++] =
+                (struct stele_mirror_loss){at->topic, at->partition, at->diverged_offset, at->end_offset};
+    }
+    request.losses = losses;
+    const struct stele_result result = send_for_topics(client, request, topics, out_outcome);
+    stele_answer_free(losses);
+    return result;
 }
 
 void stele_mirror_outcome_free(struct stele_mirror_outcome *outcome)

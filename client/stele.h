@@ -1330,9 +1330,9 @@ enum {
 
 /** Settings: bootstrap.servers (required: the source's Kafka listeners), topics (required: a regular expression for
  * whole names), groups (.*; "": none), client.config ("": none; the name of a properties file in every node's
- * mirror.config.dir), copy.acls (false), throttle.bytes (0: no limit; per second and node), paused (false),
- * replication.factor (0: the source's, but at most the number of nodes). `flags`: STELE_MIRROR_ values added up.
- * `out_outcome` may be NULL. Code 92: the mirror exists. */
+ * mirror.config.dir, whose bootstrap.servers must list the mirror's), copy.acls (false), throttle.bytes (0: no limit;
+ * per second and node), paused (false), replication.factor (0: the source's, but at most the number of nodes). `flags`:
+ * STELE_MIRROR_ values added up. `out_outcome` may be NULL. Code 92: the mirror exists. */
 STELE_EXPORT struct stele_result stele_mirror_create(struct stele_client *client, const char *name,
                                                      const struct stele_setting *settings, unsigned flags,
                                                      struct stele_mirror_outcome **out_outcome);
@@ -1346,8 +1346,7 @@ STELE_EXPORT struct stele_result stele_mirror_delete(struct stele_client *client
 enum {
     STELE_MIRROR_DO_PROMOTE = 1,    /* opens topics for writes; refused while the source grows or the copy lags */
     STELE_MIRROR_DO_FAILOVER = 2,   /* the same without the source; what was not copied is missing */
-    STELE_MIRROR_DO_TRUNCATE = 3,   /* diverged partitions give up the records that the source lacks */
-    STELE_MIRROR_DO_ACCEPT_GAPS = 4 /* partitions that may have missed tombstones continue */
+    STELE_MIRROR_DO_ACCEPT_GAPS = 3 /* partitions that may have missed tombstones continue */
 };
 
 /** Starts an action for all of `topics`, or for none. `topics` ends with NULL; NULL itself: all to which it applies.
@@ -1355,6 +1354,14 @@ enum {
 STELE_EXPORT struct stele_result stele_mirror_act(struct stele_client *client, const char *name, int action,
                                                   const char *const *topics, unsigned flags,
                                                   struct stele_mirror_outcome **out_outcome);
+/** Makes the diverged partitions of `topics` (as in stele_mirror_act) give up the records that the source lacks. Call
+ * it with STELE_MIRROR_DRY_RUN first, and pass that outcome as `confirmed`. If the truncation would give up an offset
+ * that `confirmed` does not list, nothing is changed, and the code is 44. NULL lists none. A dry run ignores
+ * `confirmed`. */
+STELE_EXPORT struct stele_result stele_mirror_truncate(struct stele_client *client, const char *name,
+                                                       const char *const *topics,
+                                                       const struct stele_mirror_outcome *confirmed, unsigned flags,
+                                                       struct stele_mirror_outcome **out_outcome);
 STELE_EXPORT void stele_mirror_outcome_free(struct stele_mirror_outcome *outcome);
 
 struct stele_mirror_difference {

@@ -82,6 +82,8 @@ struct stele_txn_topics {
     const struct stele_metadata_topic *(*find_id)(const void *arg, const struct stele_uuid *topic_id);
     int64_t version; /* the offset of the metadata log that they reflect */
     const void *arg;
+    /** Whether a mirror copies the partition, or has adopted its topic after the metadata of `version`. NULL: never. */
+    bool (*is_mirrored_since)(const void *arg, const struct stele_uuid *topic_id, int32_t partition, int64_t version);
 };
 
 /** node/core/settings.def documents the settings. They may change between steps. */
@@ -188,7 +190,8 @@ STELE_MUST_CHECK enum stele_err stele_transactions_admit(struct stele_transactio
                                                          struct stele_txn_admit_response *out_response);
 /** A retry is answered without waiting for the markers. It says AWAIT_VISIBLE only if `visible_wait_ms` is positive.
  * Errors: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, INVALID_TXN_STATE, CONCURRENT_TRANSACTIONS,
- * COORDINATOR_LOAD_IN_PROGRESS. */
+ * COORDINATOR_LOAD_IN_PROGRESS, TRANSACTION_ABORTABLE (a commit, if a mirror has adopted one of the partitions; such a
+ * transaction gets no further partition either). */
 STELE_MUST_CHECK enum stele_err stele_transactions_end(struct stele_transactions *txns, struct stele_txn_step *step,
                                                        const struct stele_end_txn_request *request,
                                                        struct stele_end_txn_response *out_response);

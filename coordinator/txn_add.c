@@ -65,6 +65,8 @@ static bool extend(struct stele_transactions *txns, struct txn_id *id, struct st
 {
     if (id->open != NULL && added_count == 0)
         return true;
+    if (STELE_GUARD(365) && !stele_txn__keeps_records(txns, id)) /* a newer `topics_version` would hide the adoption */
+        return false;
     added_count = stele_txn__sort(added, added_count);
     size_t old_count = id->open != NULL ? id->open->partition_count : 0, count = old_count + added_count;
     int64_t count_max = stele_min_i64(txns->step->limits.partitions_max, STELE_TXN_PARTITIONS_MAX);

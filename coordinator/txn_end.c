@@ -34,6 +34,8 @@ static bool end_v1(struct stele_transactions *txns, struct txn_id *id, bool is_c
                         "one; retry on a new connection");
         return false;
     }
+    if (is_commit && STELE_GUARD(363) && !stele_txn__keeps_records(txns, id))
+        return false;
     if (!stele_txn__may_write(txns, false))
         return false;
     stele_txn__decide(txns, id, is_commit, 0);
@@ -52,6 +54,8 @@ static bool end_v2(struct stele_transactions *txns, struct txn_id *id, bool is_c
         id->state == STELE_TXN_COMPLETE_COMMIT && id->is_v2 && (id->flags & STELE_TXN_FLAG_EPOCH_RAISED) == 0;
     if (id->state != STELE_TXN_ONGOING && is_commit != was_resumed)
         return refuse_outcome(txns, id, is_commit);
+    if (is_commit && STELE_GUARD(364) && !stele_txn__keeps_records(txns, id))
+        return false;
     bool is_exhausted = id->epoch >= txns->step->limits.epoch_max && STELE_GUARD(214);
     if (!stele_txn__may_write(txns, is_exhausted))
         return false;

@@ -168,6 +168,8 @@ void stele_txn__refuse_producer(struct stele_transactions *txns, const struct tx
 void stele_txn__hold(struct stele_transactions *txns, struct txn_id *id);
 /** Call it before a request changes anything. */
 bool stele_txn__may_write(struct stele_transactions *txns, bool needs_spare);
+/** Refuses if a mirror has adopted a partition of the id's open transaction, which gives up the records there. */
+bool stele_txn__keeps_records(struct stele_transactions *txns, const struct txn_id *id);
 /** Memory of the response. */
 void *stele_txn__response_array(struct stele_transactions *txns, size_t count, size_t bytes);
 const char *stele_txn__response_text(struct stele_transactions *txns, const char *text);

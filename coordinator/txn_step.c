@@ -133,6 +133,23 @@ bool stele_txn__may_write(struct stele_transactions *txns, bool needs_spare)
     return true;
 }
 
+bool stele_txn__keeps_records(struct stele_transactions *txns, const struct txn_id *id)
+{
+    const struct stele_txn_topics *topics = &txns->step->topics;
+    const struct txn_open *open = id->open;
+    for (size_t i = 0; open != NULL && topics->is_mirrored_since != NULL && i < open->partition_count; i++) {
+        const struct stele_txn_member *member = &open->partitions[i];
+        if (!topics->is_mirrored_since(topics->arg, &member->topic_id, member->partition, open->topics_version))
+            continue;
+        stele_error_set(&txns->error, STELE_TRANSACTION_ABORTABLE,
+                        "the transaction cannot commit, because a mirror has taken over %s-%" PRId32
+                        "; abort it, and repeat it on the cluster that accepts writes for that topic",
+                        member->topic, member->partition);
+        return false;
+    }
+    return true;
+}
+
 void *stele_txn__response_array(struct stele_transactions *txns, size_t count, size_t bytes)
 {
     void *block = stele_arena_array(txns->step->arena, count, bytes);

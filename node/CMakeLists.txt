@@ -178,6 +178,7 @@ stele_module(node
         mirror/source_connection.c
         mirror/source_errors.c
         mirror/source_setup.c
+        mirror/source_transactions.c
         mirror/survey.c
         mirror/survey_leaders.c
         mirror/task.c

@@ -61,45 +61,25 @@ static bool is_truncating(const struct stele_mirror_topic_status *topic,
     return strcmp(topic->state, "truncating") == 0 || strcmp(partition->state, "truncating") == 0;
 }
 
-/* `reviewed` is what the user has agreed to give up, or NULL. The list is read again after each confirmation, because
- * more may have diverged while the user thought about it. */
-static int review(struct mirror_command *command, const struct stele_mirror_outcome *reviewed, bool *out_has_diverged)
+/* `reviewed` is what the user has already agreed to give up, or NULL. The controller refuses the truncation if more
+ * than `plan` has diverged by then. */
+static int truncate_planned(struct mirror_command *command, const struct stele_mirror_outcome *reviewed,
+                            const struct stele_mirror_outcome *plan)
 {
     const struct mirror_line *line = command->line;
-    struct stele_mirror_outcome *confirmed = NULL;
-    int status = STELE_CLI_DONE;
-    for (bool is_settled = false; !is_settled && status == STELE_CLI_DONE;) {
-        struct stele_mirror_outcome *now = NULL;
-        const struct stele_result result = stele_mirror_act(command->client, command->name, STELE_MIRROR_DO_TRUNCATE,
-                                                            command->topics, STELE_MIRROR_DRY_RUN, &now);
-        status = stele_mirror_command_report(command, &result, now);
-        if (status == STELE_CLI_DONE) {
-            const bool is_reviewed = reviewed != NULL && covers(reviewed, now);
-            *out_has_diverged = now->partition_count > 0;
-            is_settled = is_reviewed || count_losses(now) == 0 || line->is_confirmed || line->is_dry_run;
-            if (!is_reviewed)
-                say_losses(command, now);
-        }
-        if (status == STELE_CLI_DONE && !is_settled)
-            status = stele_cli_confirm(command->cli, "truncate");
-        stele_mirror_outcome_free(confirmed);
-        reviewed = confirmed = now;
-    }
-    stele_mirror_outcome_free(confirmed);
-    return status;
-}
-
-static int truncate_reviewed(struct mirror_command *command, const struct stele_mirror_outcome *reviewed)
-{
     struct stele_mirror_outcome *outcome = NULL;
-    bool has_diverged = false;
-    int status = review(command, reviewed, &has_diverged);
-    if (status == STELE_CLI_DONE && command->line->is_dry_run)
+    const bool is_reviewed = reviewed != NULL && covers(reviewed, plan);
+    int status = STELE_CLI_DONE;
+    if (!is_reviewed)
+        say_losses(command, plan);
+    if (line->is_dry_run)
         stele_mirror_command_say(command, "Dry run: nothing was changed.");
-    if (status != STELE_CLI_DONE || !has_diverged || command->line->is_dry_run)
+    else if (!is_reviewed && count_losses(plan) > 0 && !line->is_confirmed)
+        status = stele_cli_confirm(command->cli, "truncate");
+    if (status != STELE_CLI_DONE || plan->partition_count == 0 || line->is_dry_run)
         return status;
     const struct stele_result result =
-        stele_mirror_act(command->client, command->name, STELE_MIRROR_DO_TRUNCATE, command->topics, 0, &outcome);
+        stele_mirror_truncate(command->client, command->name, command->topics, plan, 0, &outcome);
     status = stele_mirror_command_report(command, &result, outcome);
     if (status == STELE_CLI_DONE)
         status = stele_mirror_command_await(command, outcome, is_truncating, "the truncation");
@@ -107,6 +87,18 @@ static int truncate_reviewed(struct mirror_command *command, const struct stele_
         stele_mirror_command_say(command, "Truncated %lld partition%s.", (long long)count_losses(outcome),
                                  stele_mirror_plural(count_losses(outcome)));
     stele_mirror_outcome_free(outcome);
+    return status;
+}
+
+static int truncate_reviewed(struct mirror_command *command, const struct stele_mirror_outcome *reviewed)
+{
+    struct stele_mirror_outcome *plan = NULL;
+    const struct stele_result result =
+        stele_mirror_truncate(command->client, command->name, command->topics, NULL, STELE_MIRROR_DRY_RUN, &plan);
+    int status = stele_mirror_command_report(command, &result, plan);
+    if (status == STELE_CLI_DONE)
+        status = truncate_planned(command, reviewed, plan);
+    stele_mirror_outcome_free(plan);
     return status;
 }
 

@@ -26,12 +26,17 @@ static struct {
     size_t member_count;
     enum stele_err refusal;
     int changes;
+    struct stele_mirror_loss loss; /* the last of the request, without its topic */
+    size_t loss_count;
     char change[128];
 } script;
 
 static void alter(const struct stele_alter_mirror_request *request, struct stele_alter_mirror_response *response)
 {
     script.changes++;
+    script.loss_count = request->loss_count;
+    if (request->loss_count > 0)
+        script.loss = request->losses[request->loss_count - 1];
     (void)snprintf(script.change, sizeof(script.change), "%d %s '%s' %lld %s %zu%s", (int)request->action,
                    request->definition.bootstrap, request->definition.groups,
                    (long long)request->definition.bytes_per_s, request->changed_count > 0 ? request->changed[0] : "-",
@@ -172,6 +177,16 @@ static void test_changes(void **state)
     script.reports[0].contact_age_ms = 60000;
     (void)stele_mirror_act(client, "m", STELE_MIRROR_DO_PROMOTE, topics, 0, &outcome);
     assert_true(outcome->partitions[0]->lag_records == -1 && outcome->partitions[1]->lag_records == -1);
+    stele_mirror_outcome_free(outcome);
+
+    script.refusal = STELE_OK;
+    script.reports[0].diverged_offset = 4;
+    script.reports[0].end_offset = 10;
+    script.reports[1].diverged_offset = -1;
+    assert_int_equal(stele_mirror_truncate(client, "m", topics, NULL, STELE_MIRROR_DRY_RUN, &outcome).code, 0);
+    assert_string_equal(script.change, "5  '' 0 - 1 dry");
+    assert_int_equal(stele_mirror_truncate(client, "m", topics, outcome, 0, NULL).code, 0);
+    assert_true(script.loss_count == 1 && script.loss.first_offset == 4 && script.loss.end_offset == 10);
     stele_mirror_outcome_free(outcome);
 }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A mirror reads a real Kafka over SASL_SSL, with sessions that end after 3 s and with no more rights than its errors
-# ask for. It copies group offsets and ACLs, and follows a change of its properties file.
+# ask for. It copies group offsets and ACLs, follows a change of its properties file, and is promoted.
 #   test_mirror_security.sh [DIRECTORY OF THE PROGRAMS]
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -33,6 +33,7 @@ connections.max.reauth.ms=3000
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
 offsets.topic.num.partitions=2
+transaction.state.log.num.partitions=2
 CONF
 coproc tools { exec "$kafka" tool "$root/cluster-tests/kafka/Tools.java" "$work/said" 2>"$work/tools.errors"; }
 started+=($!)
@@ -51,7 +52,8 @@ tool() { # CLASS ARGUMENT...
 allow() { tool AclCommand --add --allow-principal "User:$1" "${@:2}"; }
 commit() { tool consumer.group.ConsumerGroupCommand --group billing --topic orders --reset-offsets --to-offset "$1" --execute; }
 client() { # MECHANISM MODULE USER PASSWORD
-    printf '%s\n' security.protocol=SASL_SSL ssl.truststore.type=PEM ssl.truststore.location=ca.pem "sasl.mechanism=$1" \
+    printf '%s\n' "bootstrap.servers=$secure" security.protocol=SASL_SSL ssl.truststore.type=PEM \
+        ssl.truststore.location=ca.pem "sasl.mechanism=$1" \
         "sasl.jaas.config=$module.$2 required username=\"$3\" password=\"$4\";" >"$work/client"
     mv "$work/client" "$work/mirrors/old"
 }
@@ -73,14 +75,18 @@ shows 'needs TLS' "${create[@]}"
 create+=(--source-config old)
 shows 'mirrors/old: No such file' "${create[@]}"
 printf 'security.protocol=SSL\n' >"$work/mirrors/old"
+shows 'must set bootstrap.servers' "${create[@]}"
+echo "bootstrap.servers=$secure" >>"$work/mirrors/old"
 shows 'certificate' "${create[@]}"
-printf 'security.protocol=SSL\nssl.ca.location=ca.pem\n' >"$work/mirrors/old"
+echo ssl.ca.location=ca.pem >>"$work/mirrors/old"
 shows 'needs TLS or SASL' "${create[@]}"
 client SCRAM-SHA-256 scram.ScramLoginModule mirror scram-secret
 shows 'it offers .*SCRAM-SHA-512.*, and not SCRAM-SHA-256' "${create[@]}"
 client SCRAM-SHA-512 scram.ScramLoginModule mirror wrong-secret
 shows 'SASL authentication failed' "${create[@]}"
 client SCRAM-SHA-512 scram.ScramLoginModule mirror scram-secret
+shows "does not list $plain in bootstrap.servers" \
+    mirror create old --from "$secure,$plain" --topics orders --source-config old
 shows "'User:mirror' --operation Describe --cluster" "${create[@]}"
 allow mirror --operation Describe --cluster
 allow mirror --operation Read --operation DescribeConfigs --topic orders
@@ -90,6 +96,7 @@ allow mirror --operation Describe --group '*'
 shows 'orders +0 +7 ' group describe billing
 "$stele" mirror verify old --wait 60 >"$work/last" 2>&1 || die "verify: $(cat "$work/last")"
 shows 'User:mirror.*DescribeConfigs' acl list
+shows "does not list $plain in bootstrap.servers" mirror alter old --from "$plain"
 
 client PLAIN plain.PlainLoginModule other plain-secret
 shows "'User:other' --operation" mirror status old
@@ -100,6 +107,16 @@ commit 33
 shows 'orders +0 +33 ' group describe billing
 "$stele" mirror verify old --wait 60 >"$work/last" 2>&1 || die "verify: $(cat "$work/last")"
 shows 'User:other' acl list
+
+# The producer's input stays open, and so does its transaction. kcat reads it in blocks.
+mkfifo "$work/input"
+kcat -b "$plain" -P -t orders -X transactional.id=payer -X transaction.timeout.ms=600000 <"$work/input" 2>"$work/kcat" &
+started+=($!)
+exec {input}>"$work/input"
+seq 5000 >&"$input"
+shows 'does not list the transaction .* Describe on its transactional id' mirror promote old --dry-run
+allow other --operation Describe --transactional-id payer
+shows 'Promoted 1 topic' mirror promote old --yes
 end 1 TERM
 ! grep -rlE '(scram|plain|wrong)-secret' "$work/shown" "$work/log1" "$work/data1" || die "a password has leaked"
 echo "$name: passed"

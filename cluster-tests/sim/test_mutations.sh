@@ -312,6 +312,14 @@ table='
 347 node_mirrors      1    quick
 348 node_mirrors      1    quick
 349 mirror_sim        6    quick
+360 node_mirrors      1    quick
+361 node_mirrors      1    quick
+362 node_mirrors      1    quick
+363 node_mirrors      1    quick
+364 node_mirrors      1    quick
+365 node_mirrors      1    quick
+366 node_mirrors      1    quick
+367 node_source       1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin

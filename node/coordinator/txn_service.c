@@ -40,23 +40,33 @@ static const struct stele_metadata_topic *find_topic_id(const void *view, const 
     return stele_metadata_view_topic_of(view, topic_id);
 }
 
+static bool is_mirrored_since(const void *view, const struct stele_uuid *topic_id, int32_t partition, int64_t version)
+{
+    const struct stele_mirror_binding *binding = stele_metadata_view_binding(view, topic_id);
+    return binding != NULL && (binding->adoption_offset >= version ||
+                               stele_metadata_view_mirror_state(view, topic_id, partition) != STELE_MIRROR_NONE);
+}
+
 struct stele_txn_step stele_txn_step_now(const struct stele_coordinator *coordinator, struct stele_arena *arena)
 {
     struct stele_shard *shard = coordinator->all->shard;
     const struct stele_transaction_limits *limits = &shard->node->limits.transactions;
     const struct stele_metadata_view *view = stele_shard_view(shard);
     const struct stele_clock_reading clock = stele_node_clock(shard->node, shard->env);
-    return (struct stele_txn_step){
-        .now_ms = stele_env_mono_ms(shard->env),
-        .wall_ms = clock.timestamp_ms,
-        .is_wall_trusted = clock.is_trusted,
-        .is_read_only = stele_coordinator_is_read_only(coordinator),
-        .limits = {.timeout_max_ms = limits->timeout_max_ms,
-                   .expiration_ms = limits->expiration_ms,
-                   .partitions_max = limits->partitions_max,
-                   .epoch_max = limits->epoch_max},
-        .topics = {.find = find_topic, .find_id = find_topic_id, .version = view->offset, .arg = view},
-        .arena = arena};
+    return (struct stele_txn_step){.now_ms = stele_env_mono_ms(shard->env),
+                                   .wall_ms = clock.timestamp_ms,
+                                   .is_wall_trusted = clock.is_trusted,
+                                   .is_read_only = stele_coordinator_is_read_only(coordinator),
+                                   .limits = {.timeout_max_ms = limits->timeout_max_ms,
+                                              .expiration_ms = limits->expiration_ms,
+                                              .partitions_max = limits->partitions_max,
+                                              .epoch_max = limits->epoch_max},
+                                   .topics = {.find = find_topic,
+                                              .find_id = find_topic_id,
+                                              .version = view->offset,
+                                              .arg = view,
+                                              .is_mirrored_since = is_mirrored_since},
+                                   .arena = arena};
 }
 
 /* What a machine calls. */

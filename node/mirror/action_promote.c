@@ -1,10 +1,12 @@
 /* Promotion and failover. A promotion reads the source twice, and goes on only if the source stood still in between and
- * this cluster has committed all of it. A failover skips those checks. */
+ * this cluster has committed all of it, and if the source commits no transaction that is open here. A failover skips
+ * those checks. */
 #include "base/guard.h"
 #include "node/controller/active_partitions.h"
 #include "node/controller/mirror_states.h"
 #include "node/mirror/action_steps.h"
 #include "node/mirror/poller_offsets.h"
+#include "node/mirror/source_transactions.h"
 #include "node/mirror/topic_sync.h"
 
 enum { STILL_MS = 1000 };
@@ -147,11 +149,14 @@ static void list_partitions(struct stele_mirror_action_run *run)
             stele_name_list_add(&open, run->partitions[i].topic, run->partitions[i].partition);
     }
     if (open.count > 0)
-        stele_action_warn(run,
-                          stele_mirror_task_text(&run->task,
-                                                 "a promotion aborts the source's open transactions in %s, even one "
-                                                 "whose commit was acknowledged before its markers were written",
-                                                 stele_name_list_text(&run->task, &open)));
+        stele_action_warn(
+            run, stele_mirror_task_text(&run->task,
+                                        is_failover(run)
+                                            ? "a failover aborts the source's open transactions in %s, even one "
+                                              "whose commit was acknowledged before its markers were copied"
+                                            : "a promotion aborts the source's open transactions in %s; stop their "
+                                              "producers first, because a later commit at the source is not copied",
+                                        stele_name_list_text(&run->task, &open)));
 }
 
 /* Failover. */
@@ -171,6 +176,82 @@ void stele_action_failover(struct stele_mirror_task *task)
 }
 
 /* Promotion, from its last step to its first. */
+
+/* -1: the survey did not read it. */
+static int64_t source_end(const struct stele_mirror_survey *survey, const struct stele_mirror_partition *partition)
+{
+    const struct stele_surveyed_topic *topic = stele_survey_find(survey, partition->topic);
+    const bool is_read = topic != NULL && topic->questions != NULL && partition->partition < topic->partition_count;
+    return is_read ? topic->questions[partition->partition].offset : -1;
+}
+
+static void fail_for_growth(struct stele_mirror_task *task, const struct stele_name_list *growing)
+{
+    stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
+                           "the source still grows in %s; stop its producers, then repeat the command",
+                           stele_name_list_text(task, growing));
+}
+
+static bool has_open_transactions(const struct stele_mirror_partition *partition)
+{
+    return partition->state == STELE_MIRROR_COPYING && partition->transaction_count > 0;
+}
+
+static void compare_last_ends(struct stele_mirror_task *task)
+{
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    struct stele_name_list growing = {.count = 0};
+    for (const struct stele_mirror_partition *at = run->partitions; at < run->partitions + run->partition_count; at++) {
+        if (has_open_transactions(at) && source_end(task->survey, at) != at->source_end_offset && STELE_GUARD(362))
+            stele_name_list_add(&growing, at->topic, at->partition);
+    }
+    if (growing.count > 0)
+        fail_for_growth(task, &growing);
+    write_promotion(task);
+}
+
+/* A commit that was completed after the ends were read is no longer listed. Its marker has moved the end, so the ends
+ * are read once more. */
+static void transactions_read(struct stele_mirror_task *task)
+{
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    for (const struct stele_mirror_partition *at = run->partitions; at < run->partitions + run->partition_count; at++) {
+        for (size_t i = 0; has_open_transactions(at) && i < at->transaction_count; i++) {
+            const long long producer_id = at->transactions[i].producer_id;
+            const enum stele_source_txn_state state = stele_source_transaction_state(task, producer_id);
+            if (state == STELE_SOURCE_TXN_COMMITTING && STELE_GUARD(360))
+                stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
+                                       "the source is committing the transaction of producer %lld, and has not written "
+                                       "its marker to %s-%d yet; repeat the command, and if this lasts, check that "
+                                       "partition's ISR at the source",
+                                       producer_id, at->topic, (int)at->partition);
+            else if (state == STELE_SOURCE_TXN_UNKNOWN && STELE_GUARD(361))
+                stele_mirror_task_fail(
+                    task, STELE_POLICY_VIOLATION,
+                    "the source does not list the transaction of producer %lld that is open in %s-%d, "
+                    "so it may be committed. There, allow the mirror's user Describe on its "
+                    "transactional id, check that __transaction_state has its leaders, or abort the "
+                    "transaction if it hangs",
+                    producer_id, at->topic, (int)at->partition);
+        }
+        if (has_open_transactions(at)) /* compare_ends has found its end */
+            stele_survey_find(task->survey, at->topic)->questions[at->partition].is_asked = true;
+    }
+    if (stele_mirror_task_continues(task))
+        stele_survey_ask_leaders(task, STELE_SOURCE_LIST_OFFSETS, compare_last_ends);
+}
+
+/* This is the last check, so that no copied group offset belongs to a transaction that the promotion aborts. */
+static void check_transactions(struct stele_mirror_action_run *run)
+{
+    size_t at = 0;
+    while (at < run->partition_count && !has_open_transactions(&run->partitions[at]))
+        at++;
+    if (at < run->partition_count)
+        stele_source_transactions_read(&run->task, run->partitions, run->partition_count, transactions_read);
+    else
+        write_promotion(&run->task);
+}
 
 static void offsets_copied(void *arg, const struct stele_offset_copy_result *result)
 {
@@ -204,7 +285,7 @@ static void offsets_copied(void *arg, const struct stele_offset_copy_result *res
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
                                "nothing is promoted, because the group offsets cannot be copied: %.400s",
                                result->error.text);
-    write_promotion(task);
+    check_transactions(run);
 }
 
 /* A dry run copies them too, as the next poll would: only that shows whether they can be copied. */
@@ -228,14 +309,6 @@ static void copy_offsets(struct stele_mirror_action_run *run)
         stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
         stele_mirror_task_end(task);
     }
-}
-
-/* -1: the survey did not read it. */
-static int64_t source_end(const struct stele_mirror_survey *survey, const struct stele_mirror_partition *partition)
-{
-    const struct stele_surveyed_topic *topic = stele_survey_find(survey, partition->topic);
-    const bool is_read = topic != NULL && topic->questions != NULL && partition->partition < topic->partition_count;
-    return is_read ? topic->questions[partition->partition].offset : -1;
 }
 
 static void compare_ends(struct stele_mirror_action_run *run)
@@ -273,9 +346,7 @@ static void compare_ends(struct stele_mirror_action_run *run)
     else if (truncating.count > 0)
         fail_for_truncation(task, &truncating);
     else if (growing.count > 0)
-        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
-                               "the source still grows in %s; stop its producers, then repeat the command",
-                               stele_name_list_text(task, &growing));
+        fail_for_growth(task, &growing);
     else if (waiting.count > 0)
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION, "nothing is being copied for %s: %s",
                                stele_name_list_text(task, &waiting), wait_cause);

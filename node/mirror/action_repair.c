@@ -1,9 +1,13 @@
 /* The two ways to continue a stopped partition with its topic: truncating it to where it agrees with the source, and
  * accepting that it may lack tombstones. */
+#include "base/guard.h"
 #include "node/controller/active_partitions.h"
 #include "node/controller/mirror_states.h"
 #include "node/mirror/action_steps.h"
 #include "node/mirror/offset_copier.h"
+
+#include <stdlib.h>
+#include <string.h>
 
 /* Lists the partitions that `keeps` wants, and warns of those about which nothing is known. */
 static void list_stopped(struct stele_mirror_action_run *run,
@@ -112,10 +116,45 @@ static void lower_offsets(struct stele_mirror_action_run *run)
     }
 }
 
+static int compare_losses(const void *a, const void *b)
+{
+    const struct stele_mirror_loss *left = a, *right = b;
+    const int order = strcmp(left->topic, right->topic);
+    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+}
+
+/* A list that is not sorted can only cause a refusal. */
+static bool is_confirmed(const struct stele_alter_mirror_request *request,
+                         const struct stele_mirror_partition *partition)
+{
+    const struct stele_mirror_loss key = {.topic = partition->topic, .partition = partition->partition};
+    const struct stele_mirror_loss *loss =
+        request->loss_count > 0 ? bsearch(&key, request->losses, request->loss_count, sizeof(key), compare_losses)
+                                : NULL;
+    return loss != NULL && loss->first_offset <= partition->diverged_offset &&
+           loss->end_offset >= partition->end_offset;
+}
+
+static void check_confirmed(struct stele_mirror_action_run *run)
+{
+    struct stele_name_list more = {.count = 0};
+    for (const struct stele_mirror_partition *at = run->partitions; at < run->partitions + run->partition_count; at++) {
+        if (at->diverged_offset < at->end_offset && !is_confirmed(run->request, at) && STELE_GUARD(366))
+            stele_name_list_add(&more, at->topic, at->partition);
+    }
+    if (more.count > 0)
+        stele_mirror_task_fail(&run->task, STELE_POLICY_VIOLATION,
+                               "nothing is truncated, because %s would give up offsets that were not confirmed; repeat "
+                               "the command to review them",
+                               stele_name_list_text(&run->task, &more));
+}
+
 static void list_diverged(struct stele_mirror_task *task)
 {
     struct stele_mirror_action_run *run = stele_action_of(task);
     list_stopped(run, has_diverged);
+    if (!run->request->validate_only)
+        check_confirmed(run);
     if (run->request->validate_only || task->error.err != STELE_OK)
         stele_mirror_task_end(task);
     else if (run->partition_count > 0)

@@ -115,7 +115,7 @@ enum stele_err stele_source_call(struct stele_source *source, struct stele_sourc
                                  const union kafka_request *request)
 {
     struct stele_env *env = source->shard->env;
-    STELE_ASSERT(call->exchange == NULL && source->refs > 0 && stele_source__version((int16_t)call->api) > 1);
+    STELE_ASSERT(call->exchange == NULL && source->refs > 0 && stele_source__version((int16_t)call->api) >= 0);
     /* Ids without an address share one queue, so that a source cannot make the node hold one for each. */
     const bool is_known =
         call->broker_id == STELE_SOURCE_ANY_BROKER || stele_source__broker_address(source, call->broker_id) != NULL;

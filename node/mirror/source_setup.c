@@ -31,8 +31,9 @@ int16_t stele_source__version(int16_t api_key)
     case SASL_HANDSHAKE:
     case SASL_AUTHENTICATE:
         return 1;
-    case API_VERSIONS:
-        return 0; /* so that a broker that is too old can still say so */
+    case STELE_SOURCE_LIST_TRANSACTIONS:
+    case API_VERSIONS: /* so that a broker that is too old can still say so */
+        return 0;
     default:
         return -1;
     }

@@ -46,6 +46,7 @@ struct stele_mirror_survey {
     stele_mirror_step *next;
     int32_t witness_ids[STELE_SURVEY_WITNESSES];
     size_t witness_count;
+    struct stele_txn_inquiry *transactions; /* node/mirror/source_transactions.h */
     /* node/mirror/topic_sync.h */
     bool is_dry_run;
     int64_t new_partitions;

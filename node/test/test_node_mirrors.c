@@ -167,6 +167,16 @@ static struct stele_alter_mirror_response act(struct pair_side *side, struct ste
         assert_contains(got.message, part);                                                                            \
     } while (0)
 
+/* Confirms whatever a dry run lists, which is at most one partition. */
+static struct stele_alter_mirror_response truncate_listed(struct pair_side *side, const char *topic)
+{
+    const struct stele_alter_mirror_response plan = ACT(side, TRUNCATE, .validate_only = true);
+    struct stele_mirror_loss loss = {.topic = topic};
+    if (plan.partition_count > 0)
+        loss = (struct stele_mirror_loss){topic, 0, plan.partitions[0].diverged_offset, plan.partitions[0].end_offset};
+    return ACT(side, TRUNCATE, .losses = &loss, .loss_count = 1);
+}
+
 static struct stele_described_mirror describe(struct pair_side *side)
 {
     const struct stele_response response = pair_side_ask(
@@ -850,15 +860,19 @@ static void test_failover_and_back(void **unused)
     assert_int_equal(stop_of(test.old), STELE_MIRROR_DIVERGED);
     expect(ACT(test.old, PROMOTE), POLICY_VIOLATION, "has stopped for a-0:");
     assert_int_equal(ACT(test.old, TRUNCATE, .validate_only = true).partitions[0].diverged_offset, 3);
+    static const struct stele_mirror_loss less[] = {{"a", 0, 4, 5}, {"a", 0, 3, 4}, {"a", 1, 3, 5}, {"b", 0, 3, 5}};
+    expect(ACT(test.old, TRUNCATE), POLICY_VIOLATION, "a-0 would give up offsets that were not confirmed");
+    for (size_t i = 0; i < STELE_ARRAY_LEN(less); i++)
+        expect(ACT(test.old, TRUNCATE, .losses = &less[i], .loss_count = 1), POLICY_VIOLATION, "not confirmed");
     assert_int_equal(end_of(test.old, "a", 0), 5);
 
-    assert_int_equal(ACT(test.old, TRUNCATE).partition_count, 1);
+    assert_int_equal(truncate_listed(test.old, "a").partition_count, 1);
     const struct stele_image *image = &log_of(test.old)->image;
     assert_true(image->lost_count == 1 && image->lost->first_offset == 3 && image->lost->end_offset == 5);
     world_pair_pass(test.pair, POLL_MS);
     assert_int_equal(end_of(test.old, "a", 0), end_of(test.new, "a", 0));
     assert_int_equal(topic_of(test.old, "b")->partition_count, 3);
-    assert_int_equal(ACT(test.old, TRUNCATE).partition_count, 0);
+    assert_int_equal(truncate_listed(test.old, "a").partition_count, 0);
     expect(ACT(test.old, PROMOTE), OK, "");
     assert_ok(produce(test.old, "a", 0));
     world_pair_free(test.pair);
@@ -1114,7 +1128,7 @@ static void test_a_truncated_promotion_vouches_for_nothing(void **unused)
     expect(ACT(test.new, DELETE), OK, "");
     expect(ACT(test.new, ADOPT, .definition = OF_OLD), OK, "");
     world_pair_pass(test.pair, 300);
-    assert_int_equal(ACT(test.new, TRUNCATE).partition_count, 1);
+    assert_int_equal(truncate_listed(test.new, "t").partition_count, 1);
     world_pair_pass(test.pair, 1000);
     assert_int_equal(progress_of(test.new).stop, STELE_MIRROR_TOMBSTONES_MISSED);
     assert_range(test.new, 0, 12);
@@ -1148,13 +1162,143 @@ static void test_a_late_marker_vouches_for_nothing(void **unused)
         assert_range(test.old, 0, 2);
         expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
         world_pair_pass(test.pair, 300);
-        expect(ACT(test.old, TRUNCATE), OK, "");
+        expect(truncate_listed(test.old, "t"), OK, "");
         world_pair_pass(test.pair, 1000);
         assert_int_equal(progress_of(test.old).stop, STELE_MIRROR_TOMBSTONES_MISSED);
         world_pair_free(test.pair);
     }
 }
 
+static struct stele_end_txn_response end_transaction(struct pair_side *side, int64_t producer_id, bool is_commit,
+                                                     bool is_v1)
+{
+    const struct stele_request end = {
+        .header.api = STELE_API_END_TXN,
+        .body.end_txn = {
+            .transactional_id = "id", .producer_id = producer_id, .is_commit = is_commit, .is_txn_v1 = is_v1}};
+    return pair_side_ask(side, end).body.end_txn;
+}
+
+/* Until min.insync.replicas is 1 again, t-0 takes no record and no marker. */
+static void shrink_below_min_isr(struct pair_side *side)
+{
+    assert_ok(set_config(side, "t", "min.insync.replicas", "2"));
+    struct stele_partition_state state = topic_of(side, "t")->partitions[0].state;
+    state.replicas = (struct stele_node_set){{state.leader_id, 2}, 2}; /* that node never comes */
+    state.partition_epoch++;
+    write_state(side, "t", &state);
+    world_pair_pass(side->pair, 100);
+}
+
+static void test_a_promotion_waits_for_a_commit_marker(void **unused)
+{
+    struct test test = start_with_topic(48, NULL, 0);
+    (void)unused;
+    const int64_t producer_id = open_transaction(test.old);
+    begin_copy(&test);
+    assert_contains(ACT(test.new, PROMOTE, .validate_only = true).warnings[0], "stop their producers");
+    shrink_below_min_isr(test.old);
+    assert_ok(end_transaction(test.old, producer_id, true, false).err);
+    expect(ACT(test.new, PROMOTE, .validate_only = true), POLICY_VIOLATION, "has not written its marker to t-0");
+    expect(ACT(test.new, PROMOTE), POLICY_VIOLATION, "has not written its marker to t-0");
+    assert_ok(set_config(test.old, "t", "min.insync.replicas", "1"));
+    world_pair_pass(test.pair, 10000);
+    const struct stele_alter_mirror_response response = ACT(test.new, PROMOTE);
+    expect(response, OK, "");
+    assert_true(response.partitions[0].transaction_count == 0 && response.partitions[0].end_offset == 2);
+    world_pair_free(test.pair);
+}
+
+/* The source no longer lists the commit when it is asked, and the copy has not got the marker. */
+static void test_a_promotion_notices_a_commit_after_the_lag_check(void **unused)
+{
+    struct test test = start_with_topic(49, NULL, 0);
+    (void)unused;
+    const int64_t producer_id = open_transaction(test.old);
+    begin_copy(&test);
+    send_action(test.new, (struct stele_alter_mirror_request){.action = STELE_MIRROR_PROMOTE});
+    world_pair_pass(test.pair, 10);
+    run_promotion_until(&test, true);
+    test.old->is_silent = test.new->holds_fetches = true;
+    assert_ok(end_transaction(test.old, producer_id, true, false).err);
+    world_pair_pass(test.pair, 500);
+    test.old->is_silent = false;
+    expect(pair_side_take(test.new).body.alter_mirror, POLICY_VIOLATION, "still grows in t-0");
+    world_pair_free(test.pair);
+}
+
+static void test_a_promotion_must_see_the_open_transactions(void **unused)
+{
+    struct test test = start_with_topic(50, NULL, 0);
+    (void)unused;
+    (void)open_transaction(test.old);
+    pair_side_stop(test.old);
+    node_world_set(test.old->world, "authorizer.class.name", STELE_AUTHORIZER_CLASS);
+    node_world_set(test.old->world, "allow.everyone.if.no.acl.found", "true");
+    pair_side_start(test.old);
+    begin_copy(&test);
+    for (int may_describe = 0; may_describe < 2; may_describe++) {
+        const struct stele_acl_binding acl = {STELE_RESOURCE_TRANSACTIONAL_ID,
+                                              "id",
+                                              STELE_PATTERN_LITERAL,
+                                              may_describe ? "User:*" : "User:other",
+                                              "*",
+                                              STELE_OPERATION_DESCRIBE,
+                                              STELE_PERMISSION_ALLOW};
+        assert_ok(pair_side_ask(test.old, (struct stele_request){.header.api = STELE_API_CREATE_ACLS,
+                                                                 .body.create_acls = {&acl, 1}})
+                      .body.create_acls.err);
+        if (may_describe)
+            expect(ACT(test.new, PROMOTE), OK, "");
+        else
+            expect(ACT(test.new, PROMOTE), POLICY_VIOLATION, "Describe on its transactional id");
+    }
+    world_pair_free(test.pair);
+}
+
+/* Also after the next promotion, and the transaction cannot make that forgotten by adding a partition. */
+static void test_a_fail_back_refuses_a_commit(void **unused)
+{
+    (void)unused;
+    for (int is_v1 = 0; is_v1 < 2; is_v1++) {
+        struct test test = start_with_topic(51, NULL, 0);
+        begin_copy(&test);
+        expect(ACT(test.new, FAILOVER), OK, "");
+        create_topic(test.old, "local", 1, NULL, 0);
+        const int64_t producer_id = open_transaction(test.old);
+        const struct stele_request add = {
+            .header.api = STELE_API_ADD_PARTITIONS_TO_TXN,
+            .body.add_partitions_to_txn = {.transactional_id = "id",
+                                           .producer_id = producer_id,
+                                           .partitions = &(struct stele_group_partition){.topic = "local"},
+                                           .partition_count = 1}};
+        expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
+        world_pair_pass(test.pair, 100);
+        const struct stele_end_txn_response refusal = end_transaction(test.old, producer_id, true, is_v1);
+        assert_int_equal(refusal.err, STELE_TRANSACTION_ABORTABLE);
+        assert_contains(refusal.message, "a mirror has taken over t-0");
+        expect(ACT(test.old, FAILOVER), OK, "");
+        world_pair_pass(test.pair, 100);
+        assert_int_equal(pair_side_ask(test.old, add).body.add_partitions_to_txn.err, STELE_TRANSACTION_ABORTABLE);
+        assert_int_equal(end_transaction(test.old, producer_id, true, is_v1).err, STELE_TRANSACTION_ABORTABLE);
+        assert_ok(end_transaction(test.old, producer_id, false, is_v1).err);
+        world_pair_pass(test.pair, 100);
+
+        const struct stele_init_transactions_response init = init_transactions(test.old);
+        struct stele_buf *batch = keyed_batch(&test.old->world->own.mem, test.old->world->wall_ms, 9, 1);
+        node_batch_join_transaction(batch, init.producer_id, (int16_t)init.producer_epoch, 0);
+        assert_ok(send_batch(test.old, batch, "id").err);
+        const struct stele_request next = {.header.api = STELE_API_END_TXN,
+                                           .body.end_txn = {.transactional_id = "id",
+                                                            .producer_id = init.producer_id,
+                                                            .producer_epoch = init.producer_epoch,
+                                                            .is_commit = true}};
+        assert_ok(pair_side_ask(test.old, next).body.end_txn.err);
+        world_pair_free(test.pair);
+    }
+}
+
+/* It was decided before the adoption. */
 static void test_a_dropped_commit_is_logged(void **unused)
 {
     struct test test = start_with_topic(28, NULL, 0);
@@ -1162,14 +1306,12 @@ static void test_a_dropped_commit_is_logged(void **unused)
     (void)unused;
     begin_copy(&test);
     expect(ACT(test.new, FAILOVER), OK, "");
-    const struct stele_request end = {
-        .header.api = STELE_API_END_TXN,
-        .body.end_txn = {.transactional_id = "id", .producer_id = open_transaction(test.old), .is_commit = true}};
-    expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
-    world_pair_pass(test.pair, 100);
+    const int64_t producer_id = open_transaction(test.old);
+    shrink_below_min_isr(test.old);
+    assert_ok(end_transaction(test.old, producer_id, true, false).err);
     assert_int_equal(*warnings, 0);
-    assert_ok(pair_side_ask(test.old, end).body.end_txn.err);
-    world_pair_pass(test.pair, 100);
+    expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
+    world_pair_pass(test.pair, 5000);
     assert_int_equal(*warnings, 1);
     world_pair_free(test.pair);
 }
@@ -1220,11 +1362,7 @@ static void test_a_copy_waits_for_room_and_replicas(void **unused)
     world_pair_pass(test.pair, 5000);
     assert_range(test.new, 0, 1);
 
-    assert_ok(set_config(test.new, "t", "min.insync.replicas", "2"));
-    struct stele_partition_state state = topic_of(test.new, "t")->partitions[0].state;
-    state.replicas = (struct stele_node_set){{state.leader_id, 2}, 2}; /* that node never comes */
-    state.partition_epoch++;
-    write_state(test.new, "t", &state);
+    shrink_below_min_isr(test.new);
     assert_copy_waits(&test, 1, "min.insync.replicas");
     assert_ok(set_config(test.new, "t", "min.insync.replicas", "1"));
     world_pair_pass(test.pair, 3000);
@@ -1562,7 +1700,7 @@ static void test_a_diverged_partition_keeps_its_offsets(void **unused)
     world_pair_pass(test.pair, (int64_t)2 * POLL_MS);
     assert_int_equal(stop_of(test.old), STELE_MIRROR_DIVERGED);
     assert_int_equal(committed(test.old), 3);
-    expect(ACT(test.old, TRUNCATE), OK, "");
+    expect(truncate_listed(test.old, "a"), OK, "");
     world_pair_pass(test.pair, (int64_t)2 * POLL_MS);
     assert_int_equal(committed(test.old), 7);
     world_pair_free(test.pair);
@@ -1584,7 +1722,7 @@ static void test_a_truncation_lowers_group_offsets(void **unused)
         world_pair_pass(test.pair, 300);
         assert_int_equal(ACT(test.old, TRUNCATE, .validate_only = true).partition_count, 1);
         assert_int_equal(committed(test.old), offset);
-        expect(ACT(test.old, TRUNCATE), OK, "");
+        expect(truncate_listed(test.old, "a"), OK, "");
         pair_side_kill(test.old);
         pair_side_start(test.old);
         assert_int_equal(committed(test.old), stele_min_i64(offset, 3));
@@ -1603,10 +1741,10 @@ static void test_a_truncation_waits_for_offsets_in_a_transaction(void **unused)
     commit_in_transaction(test.old, 1);
     expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
     world_pair_pass(test.pair, 300);
-    expect(ACT(test.old, TRUNCATE), POLICY_VIOLATION, "group g has an offset for t-0 in an open transaction");
+    expect(truncate_listed(test.old, "t"), POLICY_VIOLATION, "group g has an offset for t-0 in an open transaction");
     assert_range(test.old, 0, 1);
     world_pair_pass(test.pair, 35000);
-    assert_int_equal(ACT(test.old, TRUNCATE).partition_count, 1);
+    assert_int_equal(truncate_listed(test.old, "t").partition_count, 1);
     world_pair_free(test.pair);
 }
 
@@ -1716,6 +1854,10 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_compacted_topic_fails_back),
         cmocka_unit_test(test_a_truncated_promotion_vouches_for_nothing),
         cmocka_unit_test(test_a_late_marker_vouches_for_nothing),
+        cmocka_unit_test(test_a_promotion_waits_for_a_commit_marker),
+        cmocka_unit_test(test_a_promotion_notices_a_commit_after_the_lag_check),
+        cmocka_unit_test(test_a_promotion_must_see_the_open_transactions),
+        cmocka_unit_test(test_a_fail_back_refuses_a_commit),
         cmocka_unit_test(test_a_dropped_commit_is_logged),
         cmocka_unit_test(test_two_mirrors_of_one_source),
         cmocka_unit_test(test_a_copy_waits_for_room_and_replicas),

@@ -13,6 +13,7 @@
 static const char *const sample_mirror_names[] = {"orders", "flush.ms", "is_paused"};
 static const int32_t sample_mirror_replica[] = {2};
 static const struct stele_mirror_transaction sample_mirror_transaction[] = {{4000, 90}};
+static const struct stele_mirror_loss sample_mirror_loss[] = {{"orders", 1, 92, 101}};
 static const struct stele_mirror_topic sample_mirror_topic[] = {{"orders",
                                                                  STELE_UNKNOWN_TOPIC_ID,
                                                                  "re-created",
@@ -35,7 +36,7 @@ static const struct stele_source_offset sample_source_offset[] = {{"billing", "o
 
 #define SAMPLE_MIRROR_REQUESTS                                                                                         \
     SAMPLE_GROUP_REQUEST(alter_mirror, ALTER_MIRROR, STELE_MIRROR_ALTER, SAMPLE_MIRROR, sample_mirror_names + 2, 1,    \
-                         sample_mirror_names, 1, true, 30000),                                                         \
+                         sample_mirror_names, 1, true, 30000, sample_mirror_loss, 1),                                  \
         SAMPLE_GROUP_REQUEST(describe_mirrors, DESCRIBE_MIRRORS, "old"),                                               \
         SAMPLE_GROUP_REQUEST(mirror_progress, MIRROR_PROGRESS, "old"),                                                 \
         SAMPLE_GROUP_REQUEST(describe_mirror_source, DESCRIBE_MIRROR_SOURCE, "old", sample_mirror_names, 1, 30000, 7), \

@@ -2,6 +2,7 @@
 #include "cluster-tests/sim/mirror/mirror_run.h"
 
 #include "base/check.h"
+#include "base/sort.h"
 #include "client/admin_internal.h"
 
 #include <string.h>
@@ -171,12 +172,38 @@ static void ask_leaders(struct status *status, int era)
                    (struct stele_request){.header.api = STELE_API_MIRROR_PROGRESS, .body.mirror_progress.name = ""});
 }
 
+static int compare_losses(const void *a, const void *b)
+{
+    const struct stele_mirror_loss *left = a, *right = b;
+    const int order = strcmp(left->topic, right->topic);
+    return order != 0 ? order : left->partition - right->partition;
+}
+
+/* What the leaders have reported as diverged. */
+static size_t list_losses(const struct status *status, struct stele_mirror_loss *out_losses)
+{
+    size_t count = 0;
+    for (int topic = 0; topic < status->run->topic_count; topic++) {
+        for (int32_t number = 0; number < status->run->topics[topic].partition_count; number++) {
+            const struct stele_mirror_partition *it = &status->partitions[topic][number];
+            if (it->stop == STELE_MIRROR_DIVERGED)
+                out_losses[count++] = (struct stele_mirror_loss){status->run->topics[topic].name, number,
+                                                                 it->diverged_offset, it->end_offset};
+        }
+    }
+    stele_sort(out_losses, count, sizeof(*out_losses), compare_losses);
+    return count;
+}
+
 static bool alter(struct status *status, int era, enum stele_mirror_action action, int topic)
 {
     struct mirror_run *run = status->run;
     const char *name = topic < 0 ? NULL : run->topics[topic].name;
+    struct stele_mirror_loss losses[MIRROR_TOPICS_MAX * MIRROR_PARTITIONS_MAX];
     const struct stele_alter_mirror_request body = {
         .action = action,
+        .losses = losses,
+        .loss_count = action == STELE_MIRROR_TRUNCATE ? list_losses(status, losses) : 0,
         .definition = {.name = MIRROR_NAME,
                        .bootstrap = run->bootstrap != NULL ? run->bootstrap : run->addresses[mirror_source_of(era)],
                        .topics = ".*",
@@ -255,10 +282,14 @@ static void check_diverged(struct mirror_run *run, int topic, const struct stele
 
 void mirror_truncate_once(struct mirror_run *run, int era)
 {
-    struct status status = {.run = run};
     run->may_truncate = true;
-    for (const int64_t since_us = run->world.now_us; !alter(&status, era, STELE_MIRROR_TRUNCATE, -1);)
+    for (const int64_t since_us = run->world.now_us;;) {
+        struct status status = {.run = run};
+        ask_leaders(&status, era);
+        if (alter(&status, era, STELE_MIRROR_TRUNCATE, -1))
+            return;
         retry(run, since_us, "a truncation", status.error.text);
+    }
 }
 
 void mirror_truncate(struct mirror_run *run, int era)
