@@ -321,7 +321,8 @@ static int count_final_groups(struct fake_source *fake, struct stele_source *sou
                                      .pattern = "g.*",
                                      .brokers = &broker,
                                      .broker_count = 1,
-                                     .is_final = true,
+                                     .checks_leaders = true,
+                                     .requires_stable = true,
                                      .missed = name_missed,
                                      .batch = count_batch,
                                      .done = all_counted}};
