@@ -351,7 +351,9 @@ static void take_answer(struct stele_follower *follower, const struct stele_foll
         STELE_REACHED(follower, STELE_FOLLOWER_REACHED_FAILED);
         follower->state = STELE_FOLLOWER_FAILED;
         update->stops = true;
-    } else {
+    } else if (follower->delayed_until_ms == INT64_MIN) {
+        /* A leader repeats its refusal with every append, until it gets a new fetch. If that extended the delay, the
+         * follower of a busy partition would never send one. */
         delay(follower, event->now_ms);
     }
 }
@@ -419,6 +421,7 @@ bool stele_follower_fetch(struct stele_follower *follower, int64_t now_ms, const
     if (follower->state != STELE_FOLLOWER_FETCHING || now_ms < follower->delayed_until_ms) {
         return false;
     }
+    follower->delayed_until_ms = INT64_MIN;
     follower->reported_synced_offset = log->synced_offset;
     out_question->ticket = (struct stele_follower_ticket){
         .leader_id = follower->leader_id,

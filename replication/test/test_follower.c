@@ -428,6 +428,22 @@ static void test_which_batches_are_taken(void **state)
     }
 }
 
+/* The second repetition comes when the delay is over, but before the next fetch. */
+static void test_a_repeated_refusal_does_not_extend_the_backoff(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    begin(&fixture, 10);
+    const int64_t deadline_ms = fixture.now_ms + STELE_FOLLOWER_BACKOFF_FIRST_MS;
+    struct stele_follower_event event = answer_of(&fixture);
+    event.answer.err = STELE_UNKNOWN_LEADER_EPOCH;
+    for (; fixture.now_ms <= deadline_ms; fixture.now_ms += STELE_FOLLOWER_BACKOFF_FIRST_MS / 2) {
+        step(&fixture, event);
+        assert_int_equal(fixture.update.deadline_ms, deadline_ms);
+    }
+    assert_true(ask(&fixture));
+}
+
 /* B43: failures of one partition delay it, twice as long each time up to the bound, and a success ends that. */
 static void test_backoff(void **state)
 {
@@ -551,6 +567,7 @@ int main(void)
         cmocka_unit_test(test_out_of_range_of_an_old_leader),
         cmocka_unit_test(test_which_batches_are_taken),
         cmocka_unit_test(test_backoff),
+        cmocka_unit_test(test_a_repeated_refusal_does_not_extend_the_backoff),
         cmocka_unit_test(test_fenced_until_new_metadata),
         cmocka_unit_test(test_metadata_that_changes_nothing),
         cmocka_unit_test(test_initial_offset),
