@@ -1,4 +1,5 @@
 /* Whether a log should be cleaned now, and otherwise why not. */
+#include "base/guard.h"
 #include "storage/cleaner/cleaner.h"
 #include "storage/log/log_compaction.h"
 
@@ -55,6 +56,8 @@ static bool is_cleanable(struct survey *survey, struct stele_segment *seg, int64
         return stop_at(survey, STELE_CLEAN_DAMAGED);
     if (next_offset > stele_min_i64(stele_log_last_stable_offset(log), stele_log_high_watermark(log)))
         return stop_at(survey, STELE_CLEAN_UNCOMMITTED);
+    if (stele_producers_may_hide_markers(stele_log_producers(log), stele_log_high_watermark(log)) && STELE_GUARD(268))
+        return stop_at(survey, STELE_CLEAN_UNCOMMITTED); /* the last stable offset may be too high */
     if (next_offset > stele_log_recovery_point(log))
         return stop_at(survey, STELE_CLEAN_UNFLUSHED);
     if (next_offset <= survey->choice.first_dirty_offset || seg->bytes == 0)

@@ -73,6 +73,7 @@ void stele_producers_clear(struct stele_producers *producers, int64_t map_end)
     HASH_ITER(hh, producers->table, producer, next)
     free_producer(producers, producer);
     producers->done_count = 0;
+    producers->hidden_markers_end = 0;
     producers->map_end = map_end;
 }
 
@@ -725,8 +726,15 @@ static enum stele_err load_entries(struct stele_producers *producers, const uint
         err = stele_snapshot_entry(bytes, count, i, &entry);
         if (err == STELE_OK)
             err = load_entry(producers, &entry);
+        if (err == STELE_OK && entry.coordinator_epoch >= 0)
+            producers->hidden_markers_end = producers->map_end;
     }
     return err;
+}
+
+bool stele_producers_may_hide_markers(const struct stele_producers *producers, int64_t offset)
+{
+    return offset < producers->hidden_markers_end;
 }
 
 enum stele_err stele_producers_load(struct stele_producers *producers, const uint8_t *bytes, size_t count,

@@ -70,6 +70,9 @@ void stele_producers_set_map_end(struct stele_producers *producers, int64_t offs
 int64_t stele_producers_first_unstable(const struct stele_producers *producers);
 /** The same without the open transactions whose records are all below `offset`. */
 int64_t stele_producers_first_unstable_from(const struct stele_producers *producers, int64_t offset);
+/** Whether there may be markers from `offset` on that the two functions above do not know: a snapshot has no completed
+ * transactions, even if their markers were not committed yet. */
+bool stele_producers_may_hide_markers(const struct stele_producers *producers, int64_t offset);
 /** Forgets completed transactions whose marker is below the new high watermark. */
 void stele_producers_on_high_watermark(struct stele_producers *producers, int64_t high_watermark);
 void stele_producers_on_log_start(struct stele_producers *producers, int64_t log_start_offset);

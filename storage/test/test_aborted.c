@@ -360,6 +360,21 @@ static void a_removed_marker_leaves_no_transaction_open(void **state)
     assert_int_equal(stele_log_last_stable_offset(c->w.log), 7);
 }
 
+/* The COMMIT marker at 3 is above the high watermark, so the transaction's record must not replace the one at 0. */
+static void the_cleaner_waits_for_a_marker_before_a_snapshot(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "a x 3:a | 3+");
+    world_stop(&c->w);
+    c->w.open.high_watermark = 3;
+    world_open(&c->w);
+    assert_int_equal(clean_choose(c).first_uncleanable_offset, 0);
+    stele_log_set_high_watermark(c->w.log, 4);
+    assert_ok(clean_run(c));
+    clean_check(c);
+    assert_int_equal(keyed_count(&c->model, "a"), 1);
+}
+
 /* One leader has kept an empty batch and its marker, and the next one has removed both. */
 static void an_empty_batch_opens_no_transaction(void **state)
 {
@@ -524,6 +539,7 @@ int main(int argc, char **argv)
         CASE(a_corrupt_marker_among_deleted_records_blocks_nobody),
         CASE(a_replica_begins_inside_a_transaction),
         CASE(a_removed_marker_leaves_no_transaction_open),
+        CASE(the_cleaner_waits_for_a_marker_before_a_snapshot),
         CASE(an_empty_batch_opens_no_transaction),
         CASE(a_log_without_transactions_is_never_checked),
         CASE(a_read_needs_few_indexes),
