@@ -180,16 +180,36 @@ static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, 
     return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "cannot read the segment's batches");
 }
 
+/* Whether a segment begins with the first epoch after `latest`, the last one of a restored file of epochs. The segment
+ * before it may then be from the backup too, and end with records that were truncated since. */
+static bool may_hide_a_truncation(const struct stele_log *log, int32_t latest)
+{
+    for (int i = 0; i < log->epochs.count; i++) {
+        const struct stele_epoch_entry *entry = &log->epochs.entries[i];
+        if (entry->epoch > latest) {
+            const int at = stele_log__floor(log, entry->start_offset);
+            return at > 0 && log->segments[at]->base_offset == entry->start_offset;
+        }
+    }
+    return false;
+}
+
 /* Rebuilds the epochs from the first `count` segments, which end at `end`, if they are not what the batches say. */
 static enum stele_err check_epochs(struct stele_recovery *rec, int count, int64_t end)
 {
     bool are_wrong = false;
-    const enum stele_err err = are_epochs_wrong(rec, end, &are_wrong);
+    const int32_t latest = stele_epoch_cache_latest(&rec->log->epochs);
+    const bool had_checksum = rec->epochs.count > 0;
+    enum stele_err err = are_epochs_wrong(rec, end, &are_wrong);
     if (err != STELE_OK || !are_wrong)
         return err;
     stele_trace(rec->env, STELE_TRACE_CHECKPOINT_BAD, rec->open->name, "leader-epoch-checkpoint does not match the log",
                 0, 0, 0);
-    return stele_recovery_rebuild_epochs(rec, count);
+    const bool is_restored = had_checksum && rec->epochs.count == 0;
+    err = stele_recovery_rebuild_epochs(rec, count);
+    if (err == STELE_OK && is_restored && may_hide_a_truncation(rec->log, latest) && STELE_GUARD(138))
+        rec->is_mixed = true;
+    return err;
 }
 
 /* Loads the epochs, and checks those of the first `count` segments. The scan of the others adds theirs. */

@@ -26,7 +26,7 @@ struct stele_recovery {
     bool is_foreign;                   /* an older release has run since the state file was written */
     int64_t imported_below;            /* Kafka may have compacted the log below it, so any gap there is legal */
     struct stele_epoch_cache epochs;   /* the file's, if its checksum is known and right; otherwise empty */
-    bool is_mixed;                     /* segments of two copies overlap */
+    bool is_mixed;                     /* it has segments of two copies */
     bool has_lost_state;               /* the compaction file is missing, corrupt or older than the log */
     bool ends_in_damage;               /* the last segment does */
     bool had_epochs;         /* the epoch file had entries: a directory without a segment is then not a new one */
@@ -45,7 +45,8 @@ STELE_MUST_CHECK enum stele_err stele_set_aside__finish(struct stele_found_files
 /** Whether sealed segment `at` of a replicated log has offsets of the next one, as when files of two copies are mixed.
  * Reads at most one index interval. */
 STELE_MUST_CHECK enum stele_err stele_recovery_overlaps(struct stele_recovery *rec, int at, bool *out_overlaps);
-/** Whether sealed segment `at` ends before the next one begins. Reads at most one index interval. */
+/** Whether the valid batches of sealed segment `at` end before the next one begins. Reads at most one index interval.
+ */
 STELE_MUST_CHECK enum stele_err stele_recovery_is_short(struct stele_recovery *rec, int at, bool *out_is_short);
 /** Gives the log its compaction state, or concludes that it was lost or never existed. */
 void stele_recovery_take_compaction(struct stele_recovery *rec);

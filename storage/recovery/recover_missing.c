@@ -6,6 +6,7 @@
 #include "base/guard.h"
 #include "storage/files/resync.h"
 #include "storage/recovery/set_aside.h"
+#include "storage/segment/batch_order.h"
 
 #include <string.h>
 
@@ -137,12 +138,17 @@ static enum stele_err check_front(struct stele_recovery *rec)
     const struct stele_log_open *open = rec->open;
     const struct stele_log_extent *expected = &open->expected;
     const int64_t found = rec->files.segments[0].base_offset;
+    /* A log whose first segments were deleted has a state file. Without it, a refetch is safer than a guess. */
+    const bool has_lost_state =
+        open->is_replicated && expected->is_known && !rec->files.has_state && !rec->files.has_history;
     const bool is_checkpoint_current = expected->is_known && (open->was_clean || open->was_open);
     struct stele_log_config config = rec->log->config;
     struct stele_segment *seg = NULL;
     int64_t first_base = rec->known.first_base;
     if (first_base >= 0 && !(rec->is_migrated && is_checkpoint_current))
         first_base = stele_max_i64(first_base, expected->first_base);
+    else if (has_lost_state && STELE_GUARD(137))
+        first_base = expected->first_base;
     else
         first_base = is_checkpoint_current && found <= expected->end_offset ? expected->first_base : found;
     if (found <= stele_max_i64(stele_max_i64(rec->start, expected->start_offset),
@@ -242,6 +248,10 @@ enum stele_err stele_recovery_is_short(struct stele_recovery *rec, int at, bool 
     if (listed != NULL && listed->next_offset == next_base)
         return STELE_OK; /* it is compared with its entry */
     enum stele_err err = stele_segment_find(seg, next_base - 1, &pos, &header);
+    if (err == STELE_OK && rec->open->is_replicated && STELE_GUARD(139) &&
+        stele_epoch_cache_contradicts(&rec->epochs, stele_batch_offset_near(&header, rec->start),
+                                      header.partition_leader_epoch))
+        err = STELE_CORRUPT; /* it may be from a backup, and end with records that were truncated since */
     if (err == STELE_END && stele_compaction_file_gap(file, seg->base_offset, -1, next_base) != NULL) {
         int64_t end_offset = 0;
         err = stele_segment_end_before(seg, next_base, &end_offset);

@@ -1180,6 +1180,63 @@ static void test_mixed_copies_damage_the_whole_log(void **state)
     }
 }
 
+/* The backup's second segment ends with offsets 12 and 13 of epoch 1. They were truncated and written again in epoch 2,
+ * so the restored segment fits exactly. */
+static void restore_truncated_records(struct log_world *w, size_t file_count)
+{
+    const struct path files[] = {world_file(7, ".log"), world_path("leader-epoch-checkpoint"),
+                                 world_path(STELE_LOG_STATE_FILE)};
+    const struct path saved[] = {world_path("0.saved"), world_path("1.saved"), world_path("2.saved")};
+    w->open.is_replicated = true;
+    world_open(w);
+    world_append(w, 15, 1);
+    assert_ok(stele_log_flush(w->log));
+    for (size_t i = 0; i < file_count; i++)
+        world_copy(w, files[i], saved[i], 0);
+    assert_ok(stele_log_truncate(w->log, 12));
+    world_append(w, RECORDS - 12, 2);
+    assert_int_equal(world_base(w, 2), 14);
+    world_stop(w);
+    for (size_t i = 0; i < file_count; i++) {
+        world_resize(w, files[i], 0);
+        world_copy(w, saved[i], files[i], 0);
+    }
+    for (int round = 0; round < 2; round++) {
+        world_drop(w);
+        world_open(w);
+        assert_true(stele_log_damage_end(w->log, 12) > 0 && stele_log_damage_end(w->log, 13) > 0);
+    }
+}
+
+static void test_restored_segment_that_fits(void **state)
+{
+    restore_truncated_records(*state, 1);
+}
+
+static void test_restored_segment_that_fits_with_its_epochs(void **state)
+{
+    restore_truncated_records(*state, 3);
+}
+
+/* The node crashed, so its checkpoint may be older than a deletion. Only the state file could tell. */
+static void test_first_segment_lost_with_the_state_file(void **state)
+{
+    struct log_world *w = *state;
+    w->open.is_replicated = true;
+    world_fill(w, RECORDS);
+    stele_log_set_high_watermark(w->log, RECORDS);
+    w->open.expected = stele_log_extent(w->log, INT64_MAX);
+    world_drop(w);
+    world_delete(w, world_path(STELE_LOG_STATE_FILE));
+    world_delete(w, world_path(STELE_HISTORY_FILE));
+    world_delete(w, world_file(0, ".log"));
+    for (int round = 0; round < 2; round++) {
+        world_reopen(w, RECORDS, RECORDS);
+        assert_int_equal(stele_log_start_offset(w->log), 0);
+        world_check_damaged(w, 0, 6);
+    }
+}
+
 /* A hole at the end keeps its offsets when the checkpoints have been lowered and the roll behind it is lost. */
 static void test_known_hole_at_the_end_keeps_its_size(void **state)
 {
@@ -1226,6 +1283,9 @@ int main(int argc, char **argv)
         CASE(test_a_read_error_that_passes),
         CASE(test_a_read_error_that_hid_real_damage),
         CASE(test_mixed_copies_damage_the_whole_log),
+        CASE(test_restored_segment_that_fits),
+        CASE(test_restored_segment_that_fits_with_its_epochs),
+        CASE(test_first_segment_lost_with_the_state_file),
         CASE(test_known_hole_at_the_end_keeps_its_size),
         CASE(test_doubt_of_what_no_checksum_covers),
         CASE(test_cleaned_batch_without_a_compaction_state),
