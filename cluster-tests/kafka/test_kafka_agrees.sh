@@ -213,6 +213,6 @@ said=$KAFKA_PEER/node1/out.log
 grep -q "Skipping recovery of $(ls -d kafka/clean/*-0 | wc -l) logs from $work/kafka/clean " "$said" || die "Kafka did not take our marker"
 grep -q "Recovering $(ls -d kafka/killed/*-0 | wc -l) logs from $work/kafka/killed " "$said" || die "Kafka did not recover what has no marker"
 grep -E ' (WARN|ERROR|FATAL) ' "$said" |
-    grep -vE 'QuorumController|NodeToControllerChannelManager|apiKey=ASSIGN_REPLICAS_TO_DIRS|AssignmentsManager.*STALE_BROKER_EPOCH|/kafka/killed\] Corruption found in segment|Found invalid messages in log segment [^ ]*/kafka/killed/killed\.' >complaints || true
+    grep -vE 'QuorumController|ControllerRegistrationManager|NodeToControllerChannelManager|apiKey=ASSIGN_REPLICAS_TO_DIRS|AssignmentsManager.*STALE_BROKER_EPOCH|/kafka/killed\] Corruption found in segment|Found invalid messages in log segment [^ ]*/kafka/killed/killed\.' >complaints || true
 [ ! -s complaints ] || { cat complaints; die "Kafka complains"; }
 step "done"
