@@ -6,6 +6,7 @@
 #include "node/controller.h"
 #include "node/coordinator/group_service.h"
 #include "node/coordinator/txn_service.h"
+#include "node/metadata/metadata_view.h"
 #include "node/mirror/mirror_fetcher.h"
 #include "node/mirror/mirror_progress.h"
 #include "node/mirror/orphan.h"
@@ -48,10 +49,14 @@ static void look_at_mirrors(struct stele_controller *control)
 static void serve(struct stele_controller *control)
 {
     struct stele_node_context *node = control->node;
+    stele_broker_publish_view(&control->broker);
+    if (stele_shard_view(control->shard) == NULL) { /* the handlers of a ready node rely on a view */
+        start_failed(control, STELE_NO_MEMORY);
+        return;
+    }
     control->node->phase = STELE_PHASE_SERVING;
     stele_clock_monitor_start(&control->clock, &control->mlog, &control->peers);
     stele_life_serve(&control->broker.life);
-    stele_broker_publish_view(&control->broker);
     node->has_cluster_id = true;
     node->is_ready = true;
     stele_broker_begin_rounds(&control->broker);

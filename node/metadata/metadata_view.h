@@ -57,7 +57,8 @@ enum stele_mirror_state stele_metadata_view_mirror_state(const struct stele_meta
 
 /** On the control shard: makes `view` the one that every shard reads from now on. Takes references of its own. */
 void stele_metadata_view_publish(struct stele_node_context *node, struct stele_metadata_view *view);
-/** On `shard`: the latest published view, or NULL before the first. Borrowed until the next call for that shard. */
+/** On `shard`: the latest published view, or NULL before the first; a ready node has one. Borrowed until the next call
+ * for that shard. */
 struct stele_metadata_view *stele_shard_view(struct stele_shard *shard);
 /** When the node is freed: drops the shard's references. */
 void stele_shard_view_deinit(struct stele_shard *shard);

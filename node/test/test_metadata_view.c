@@ -164,6 +164,26 @@ static void test_a_stale_view_is_rebuilt_before_a_response(void **state)
     assert_true(stale_count > 0);
 }
 
+/* Fails each allocation of a start in turn. */
+static void test_a_node_is_not_ready_without_a_view(void **state)
+{
+    bool has_failed = true;
+    (void)state;
+    for (int64_t nth = 1; has_failed; nth++) {
+        struct node_world *world = node_world_new(1, SHARDS);
+        stele_test_mem_fail(&world->mem, nth, false);
+        if (node_world_begin(world) == STELE_OK)
+            node_world_run(world);
+        has_failed = world->mem.has_failed;
+        stele_test_mem_fail(&world->mem, 0, false);
+        const bool is_serving = world->is_ready && world->ready == STELE_OK;
+        assert_true(is_serving || has_failed);
+        for (int i = 0; is_serving && i < world->shard_count; i++)
+            assert_non_null(stele_shard_view(&world->node->context.shards[i]));
+        node_world_free(world);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -171,6 +191,7 @@ int main(void)
         cmocka_unit_test(test_metadata_is_served_without_the_control_shard),
         cmocka_unit_test(test_every_shard_sees_an_acknowledged_change),
         cmocka_unit_test(test_a_stale_view_is_rebuilt_before_a_response),
+        cmocka_unit_test(test_a_node_is_not_ready_without_a_view),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
