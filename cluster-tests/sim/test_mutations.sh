@@ -189,6 +189,7 @@ table='
 137 rot               1    quick
 138 rot               1    quick
 139 rot               1    quick
+146 rot               1    quick
 260 aborted           1    quick
 261 aborted           1    quick
 262 aborted           1    quick
@@ -446,7 +447,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 139) $(seq 260 268) $(seq 160 164) $(seq 280 288); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 146) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 139) $(seq 260 268) $(seq 160 164) $(seq 280 288); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

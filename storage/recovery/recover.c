@@ -99,13 +99,16 @@ static enum stele_err open_segments(struct stele_recovery *rec)
 }
 
 /* The epoch of the batch that holds `*inout_offset`, or of the next one of its segment, to whose base the offset is
- * then raised; -1: none is known. */
-static enum stele_err epoch_from(struct stele_recovery *rec, int64_t *inout_offset, int32_t *out_epoch)
+ * then raised; -1: none is known. The segments that may be read end at `end`. */
+static enum stele_err epoch_from(struct stele_recovery *rec, int64_t end, int64_t *inout_offset, int32_t *out_epoch)
 {
-    struct stele_segment *seg = rec->log->segments[stele_log__floor(rec->log, *inout_offset)];
+    const int at = stele_log__floor(rec->log, *inout_offset);
+    const int64_t bound = at + 1 < rec->log->segment_count ? rec->log->segments[at + 1]->base_offset : end;
     struct stele_batch_header header;
     int64_t pos = 0;
-    const enum stele_err err = stele_segment_find(seg, *inout_offset, &pos, &header);
+    enum stele_err err = stele_segment_find(rec->log->segments[at], *inout_offset, &pos, &header);
+    if (err == STELE_OK && header.base_offset >= bound && STELE_GUARD(146))
+        err = STELE_CORRUPT; /* its base offset is, which says nothing against the epochs */
     *out_epoch = err == STELE_OK ? header.partition_leader_epoch : -1;
     if (err == STELE_OK)
         *inout_offset = stele_max_i64(*inout_offset, header.base_offset);
@@ -160,7 +163,7 @@ static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, 
     if (rec->epochs.count > 0 && epochs->count > 0 && !rec->open->is_replicated && end > rec->start) {
         int64_t offset = stele_min_i64(epochs->entries[0].start_offset, end) - 1;
         int32_t epoch = -1;
-        err = epoch_from(rec, &offset, &epoch);
+        err = epoch_from(rec, end, &offset, &epoch);
         if (err == STELE_OK && epoch > epochs->entries[0].epoch)
             return STELE_OK; /* the epochs go down there, and a rebuild would keep only the earlier ones */
     }
@@ -170,7 +173,7 @@ static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, 
                                                   : epochs->entries[i / 2].start_offset - i % 2;
         int32_t epoch = -1;
         if (offset >= rec->start && offset < end)
-            err = epoch_from(rec, &offset, &epoch);
+            err = epoch_from(rec, end, &offset, &epoch);
         if (i < 0 && epochs->count > 0 && epoch == epochs->entries[0].epoch)
             epochs->entries[0].start_offset = stele_min_i64(epochs->entries[0].start_offset, rec->start);
         *out_are_wrong =

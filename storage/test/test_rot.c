@@ -1163,6 +1163,28 @@ static void test_a_read_error_that_hid_real_damage(void **state)
     }
 }
 
+/* The checksum of the epochs is lost. A rebuild would adopt the corrupt epoch of offset 3, which fits its neighbours.
+ */
+static void test_corrupt_base_offset_does_not_discard_the_epochs(void **state)
+{
+    struct log_world *w = *state;
+    w->open.is_replicated = true;
+    w->open.config.index_interval_bytes = WORLD_SEGMENT_BYTES; /* no index entry exposes the base offset */
+    world_open(w);
+    world_append(w, 4, 2);
+    world_append(w, 6, 3);
+    world_append(w, RECORDS - 10, 6);
+    const int64_t epoch_pos = world_pos(w, 3, 0) + STELE_BATCH_POS_EPOCH + 3, base_pos = world_pos(w, 9, 7);
+    world_stop(w);
+    assert_ok(sim_disk_flip(w->disk, world_file(0, ".log").text, epoch_pos, 1));
+    assert_ok(sim_disk_flip(w->disk, world_file(7, ".log").text, base_pos, 4));
+    world_delete(w, world_path(STELE_LOG_STATE_FILE));
+    world_reopen(w, RECORDS, RECORDS);
+    assert_int_equal(stele_epoch_cache_epoch_at(stele_log_epochs(w->log), 3), 2);
+    scrub(w);
+    assert_int_equal(stele_log_damage_offset(w->log), 3);
+}
+
 /* A backup has put a segment with other boundaries over the log. */
 static void test_mixed_copies_damage_the_whole_log(void **state)
 {
@@ -1286,6 +1308,7 @@ int main(int argc, char **argv)
         CASE(test_restored_segment_that_fits),
         CASE(test_restored_segment_that_fits_with_its_epochs),
         CASE(test_first_segment_lost_with_the_state_file),
+        CASE(test_corrupt_base_offset_does_not_discard_the_epochs),
         CASE(test_known_hole_at_the_end_keeps_its_size),
         CASE(test_doubt_of_what_no_checksum_covers),
         CASE(test_cleaned_batch_without_a_compaction_state),
