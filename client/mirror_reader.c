@@ -39,11 +39,14 @@ static void take_offsets(struct paging *paging, const struct stele_source_offset
     struct stele_source_view *view = paging->view;
     struct stele_answer_memory *memory = stele_answer_of(view);
     if (view->offset_count + count >= paging->offset_capacity) {
-        paging->offset_capacity = 2 * view->offset_count + count + 1;
-        struct stele_source_offset *grown = stele_answer_alloc(memory, paging->offset_capacity * sizeof(*grown));
-        for (size_t i = 0; grown != NULL && i < view->offset_count; i++)
+        const size_t capacity = 2 * view->offset_count + count + 1;
+        struct stele_source_offset *grown = stele_answer_alloc(memory, capacity * sizeof(*grown));
+        if (grown == NULL)
+            return;
+        for (size_t i = 0; i < view->offset_count; i++)
             grown[i] = view->offsets[i];
         view->offsets = grown;
+        paging->offset_capacity = capacity;
     }
     struct stele_source_offset last = {.group_id = "", .topic = ""};
     for (size_t i = 0; i < count && !memory->is_out_of_memory; i++) {

@@ -203,7 +203,7 @@ struct txn_rig *rig_new(void)
                                         .wall_ms = 1800000000000,
                                         .is_wall_trusted = true,
                                         .limits = {900000, RIG_EXPIRATION_MS, 10000, INT16_MAX - 1},
-                                        .topics = {find, find_id, 7, rig->topics},
+                                        .topics = {find, find_id, 7, rig->topics, NULL},
                                         .arena = &rig->arena,
                                         .waiter = &rig->waiter,
                                         .has_spare = true,

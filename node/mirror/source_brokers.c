@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 static struct stele_source_broker *find_broker(const struct stele_source *source, int32_t id)
 {
@@ -83,6 +82,11 @@ void stele_source__address_at(const struct stele_source *source, int index, char
     out_address[count] = 0;
 }
 
+static int lower(char letter)
+{
+    return letter >= 'A' && letter <= 'Z' ? letter - 'A' + 'a' : letter;
+}
+
 /* As in Kafka's clients, an entry may have spaces around it, and begin with a protocol such as SSL://. */
 static bool has_address(const char *list, const char *address)
 {
@@ -91,7 +95,10 @@ static bool has_address(const char *list, const char *address)
         const char *end = list + strcspn(list, separators), *start = end;
         while (start > list && start[-1] != '/')
             start--;
-        if ((size_t)(end - start) == strlen(address) && strncasecmp(start, address, strlen(address)) == 0)
+        const char *rest = address;
+        for (; start < end && lower(*start) == lower(*rest); start++)
+            rest++;
+        if (start == end && *rest == 0)
             return true;
         list = end;
     }
