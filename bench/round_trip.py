@@ -74,6 +74,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--seconds", type=int, default=4, help="of each measurement (default: 4)")
     parser.add_argument("--rounds", type=int, default=3, help="in which the programs take turns (default: 3)")
     parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a setting of every node")
+    parser.add_argument("--tcp-wmem", type=int, metavar="BYTES", help="the largest send buffer (usually 4 MiB)")
     parser.add_argument("--dir", default=tempfile.gettempdir(), help="where the nodes keep their data")
     parser.set_defaults(nodes=3, topic_config=[])
     options = parser.parse_args()
@@ -87,6 +88,8 @@ def main() -> None:
     if not (BIN / "bench_load").exists():
         raise BenchError(f"{BIN}/bench_load is missing; `make bench-vs-kafka` builds it")
     link.enter_namespace()
+    if options.tcp_wmem:  # the setting belongs to the namespace
+        Path("/proc/sys/net/ipv4/tcp_wmem").write_text(f"4096 16384 {options.tcp_wmem}")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with ExitStack() as cleanup:
         one_way_s = link.start_link(cleanup)
