@@ -664,6 +664,7 @@ static void check_state(const struct log_model *model, struct stele_log *log, co
 struct layout {
     int first, count; /* batches of the model */
     int64_t pos[1024];
+    bool goes_on; /* the model ends at a damaged range that takes no bytes, so the file has more valid batches */
 };
 
 static void lay_out(const struct log_model *model, struct stele_log *log, int at, struct layout *out)
@@ -680,6 +681,12 @@ static void lay_out(const struct log_model *model, struct stele_log *log, int at
     }
     int64_t last = out->count == 0 ? stele_log_segment(log, at)->base_offset
                                    : model->batches[out->first + out->count - 1].last_offset + 1;
+    out->goes_on = false;
+    for (int i = 0; i < stele_log_damaged_count(log); i++) {
+        const struct stele_damaged_range *range = stele_log_damaged(log, i);
+        out->goes_on |= range->first_offset == end && range->end_pos == range->pos &&
+                        range->segment_base == stele_log_segment(log, at)->base_offset;
+    }
     bool is_lost = last < end && last < model->passed; /* the file may hold what a loss of power left of it */
     if (stele_log_damaged_count(log) == 0 && stele_log_segment(log, at)->joint_count == 0 && !is_lost)
         MODEL_CHECK(model, stele_log_segment(log, at)->bytes == pos, "segment %lld has %lld bytes, not %lld",
@@ -709,6 +716,15 @@ static void check_offset_index(const struct log_model *model, struct stele_segme
                     (long long)seg->base_offset, is_indexed ? "makes no" : "makes", (long long)batch->last_offset);
         since = is_indexed || is_due ? (int64_t)batch->count : since + (int64_t)batch->count;
     }
+    for (; layout->goes_on && next < count; next++) {
+        struct stele_offset_entry entry;
+        struct stele_batch_header header;
+        int64_t bytes = 0;
+        if (stele_offset_index_entry(&seg->offsets, next, &entry) != STELE_OK ||
+            stele_segment_header_at(seg, entry.pos, &header, &bytes) != STELE_OK ||
+            header.base_offset + header.last_offset_delta != entry.offset)
+            break;
+    }
     MODEL_CHECK(model, next == count, "index of %lld has %lld entries, %lld of them for batches",
                 (long long)seg->base_offset, (long long)count, (long long)next);
 }
@@ -734,6 +750,14 @@ static void check_time_index(const struct log_model *model, struct stele_segment
                     "time index of %lld: (%lld, %lld), the largest so far is (%lld, %lld)", (long long)seg->base_offset,
                     (long long)entry.timestamp, (long long)entry.offset, (long long)max, (long long)offset_of_max);
         next++;
+    }
+    for (; layout->goes_on && next < count; next++) {
+        struct stele_time_entry entry;
+        struct stele_batch_header header;
+        int64_t pos = 0;
+        if (stele_time_index_entry(&seg->times, next, &entry) != STELE_OK ||
+            stele_segment_find(seg, entry.offset, &pos, &header) != STELE_OK || header.max_timestamp != entry.timestamp)
+            break;
     }
     MODEL_CHECK(model, next == count, "time index of %lld has %lld entries, %lld of them for batches",
                 (long long)seg->base_offset, (long long)count, (long long)next);
