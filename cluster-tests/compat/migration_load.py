@@ -1,6 +1,7 @@
-"""The producers of test_migration.sh: migration_load.py SERVERS create|NAME
+"""The librdkafka clients of test_migration.sh: migration_load.py SERVERS create|consume|NAME
 
-`create` creates the topics. Otherwise it writes until SIGTERM, and prints TOPIC KEY:VALUE for each record that a
+`create` creates the topics. `consume` prints the values that its group reads, until SIGTERM.
+Otherwise it writes until SIGTERM, and prints TOPIC KEY:VALUE for each record that a
 read_committed consumer has to get. NAME makes the values unique. It ends with a transaction that it leaves open.
 """
 
@@ -10,7 +11,7 @@ import sys
 import threading
 from collections.abc import Callable
 
-from confluent_kafka import KafkaException, Producer
+from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 SERVERS, NAME = sys.argv[1:]
@@ -74,10 +75,27 @@ def write() -> None:
     os._exit(0)
 
 
+def consume() -> None:
+    """kcat cannot do this: it commits a record that arrives after SIGTERM without printing it."""
+    stop = threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: stop.set())
+    consumer = Consumer(
+        {"bootstrap.servers": SERVERS, "group.id": "librdkafka", "auto.offset.reset": "earliest", "log_level": 2}
+    )
+    consumer.subscribe(["orders", "payments"])
+    while not stop.is_set():
+        record = consumer.poll(0.1)
+        if record is not None and record.error() is None:
+            print((record.value() or b"").decode(), flush=True)
+    consumer.close()
+
+
 if NAME == "create":
     admin = AdminClient({"bootstrap.servers": SERVERS, "log_level": 2})
     topics = [NewTopic(name, 2, 3, config=config) for name, config in TOPICS.items()]
     for future in admin.create_topics(topics, request_timeout=240).values():
         future.result()
+elif NAME == "consume":
+    consume()
 else:
     write()

@@ -6,7 +6,7 @@
 # shellcheck source=cluster-tests/kafka/java_lib.sh
 . "$root/cluster-tests/kafka/java_lib.sh"
 
-LOAD=1 JAVA=2 KCAT=3 STREAMS=4 # indexes in `started`; brokers follow from 11
+LOAD=1 JAVA=2 LIBRDKAFKA=3 STREAMS=4 # indexes in `started`; brokers follow from 11
 java=(java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp "$KAFKA_PEER/libs/*:$clients/streams/libs/*"
     -Dlog4j2.configurationFile="$KAFKA_PEER/log4j2.properties")
 load=("$clients/python/bin/python" "$here/migration_load.py")
@@ -19,8 +19,8 @@ start_consumers() { # SERVERS STATE_DIRECTORY
     "${java[@]}" org.apache.kafka.tools.consumer.ConsoleConsumer --bootstrap-server "$1" --group java --from-beginning \
         --include 'orders|payments' --isolation-level read_committed >>"$work/java" 2>>"$work/java.errors" &
     started[JAVA]=$!
-    kcat -b "$1" -G librdkafka -quE -X auto.offset.reset=earliest orders payments >>"$work/kcat" 2>>"$work/kcat.errors" &
-    started[KCAT]=$!
+    "${load[@]}" "$1" consume >>"$work/librdkafka" 2>>"$work/librdkafka.errors" &
+    started[LIBRDKAFKA]=$!
     "${java[@]}" "$here/WordCount.java" "$1" "$work/$2" exactly_once_v2 2>>"$work/streams.errors" &
     started[STREAMS]=$!
 }
@@ -33,11 +33,14 @@ stop() { # INDEX STATUS
 }
 stop_consumers() {
     stop $JAVA 143
-    stop $KCAT 0
+    stop $LIBRDKAFKA 0
     kill_started $STREAMS
 }
 
 has_lines() { [ "$(wc -l <"$work/$1")" -ge "$2" ]; } # FILE COUNT
+has_all() { # GROUP
+    sort "$work/$1" | comm -23 "$work/expected" - >"$work/missing.errors" && [ ! -s "$work/missing.errors" ]
+}
 await_more() { eventually has_lines "$1" $(($(wc -l <"$work/$1") + 200)); } # FILE
 written() { sed -n "s/^$1 //p" "$work/written"; }                           # TOPIC
 at_source() { peers=$source "$@"; }
@@ -60,11 +63,11 @@ source=$("$kafka" start 3) || { "$kafka" stop && die "Kafka does not start"; }
 for k in 1 2 3; do started[10 + k]=$("$kafka" pid $k); done
 eventually "${load[@]}" "$source" create 2>>"$work/create.errors"
 start_cluster offsets.topic.num.partitions=3 transaction.state.log.num.partitions=3
-touch "$work/written" "$work/java" "$work/kcat"
+touch "$work/written" "$work/java" "$work/librdkafka"
 start_load "$source" kafka
 start_consumers "$source" state1
 await_more java
-await_more kcat
+await_more librdkafka
 eventually at_source has_counts 1
 eventually is_compacted $(($(written profiles | wc -l) / 2))
 
@@ -97,18 +100,18 @@ eventually "$stele" mirror promote old --dry-run >"$work/mirror.errors" 2>&1
 mirror "$stele" mirror verify old
 mirror "$stele" mirror promote old --yes
 said 'payments/[01]: producer'
-echo "promoted after $(wc -l <"$work/written") records; the groups had read $(wc -l <"$work/java") and $(wc -l <"$work/kcat")"
+echo "promoted after $(wc -l <"$work/written") records; the groups had read $(wc -l <"$work/java") and $(wc -l <"$work/librdkafka")"
 
 start_load "$peers" stele
 start_consumers "$peers" state2
 await_more written
 stop $LOAD 0
 { written orders && written payments; } | cut -d: -f2 | sort >"$work/expected"
-for group in java kcat; do eventually has_lines $group "$(wc -l <"$work/expected")"; done
+for group in java librdkafka; do eventually has_all $group; done
 eventually has_counts "$(written exact-words | wc -l)"
 stop_consumers
 
-for group in java kcat; do
+for group in java librdkafka; do
     sort "$work/$group" | diff "$work/expected" - >"$work/diff.errors" || die "the $group group lost or repeated records"
 done
 count_words() { cut -d: -f2 | awk '{print $1, ++count[$1]}' | sort; }
