@@ -76,17 +76,18 @@ def write() -> None:
 
 
 def consume() -> None:
-    """kcat cannot do this: it commits a record that arrives after SIGTERM without printing it."""
+    """Commits only what it has printed. By default, close() also commits a transaction marker that waits in
+    librdkafka's queue, and so skips the unread records before it."""
     stop = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: stop.set())
-    consumer = Consumer(
-        {"bootstrap.servers": SERVERS, "group.id": "librdkafka", "auto.offset.reset": "earliest", "log_level": 2}
-    )
+    group = {"group.id": "librdkafka", "auto.offset.reset": "earliest", "enable.auto.offset.store": False}
+    consumer = Consumer({"bootstrap.servers": SERVERS, "log_level": 2} | group)
     consumer.subscribe(["orders", "payments"])
     while not stop.is_set():
         record = consumer.poll(0.1)
         if record is not None and record.error() is None:
             print((record.value() or b"").decode(), flush=True)
+            consumer.store_offsets(record)
     consumer.close()
 
 

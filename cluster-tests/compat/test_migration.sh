@@ -100,7 +100,8 @@ eventually "$stele" mirror promote old --dry-run >"$work/mirror.errors" 2>&1
 mirror "$stele" mirror verify old
 mirror "$stele" mirror promote old --yes
 said 'payments/[01]: producer'
-echo "promoted after $(wc -l <"$work/written") records; the groups had read $(wc -l <"$work/java") and $(wc -l <"$work/librdkafka")"
+echo "promoted after $(wc -l <"$work/written") records;" \
+    "the groups had read $(wc -l <"$work/java") and $(wc -l <"$work/librdkafka")"
 
 start_load "$peers" stele
 start_consumers "$peers" state2
