@@ -245,6 +245,51 @@ static void test_crash_in_a_release(void **state)
     crash_everywhere(w, try_release, check_refetching);
 }
 
+/* A full disk can keep the first open from recording the damage, and the set-aside from beginning. */
+static void test_suspect_log_is_scanned_after_a_clean_stop(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_restart(w, true);
+    world_flip(w, world_file(7, ".log"), world_pos(w, 9, 7) + 70);
+    w->open.is_suspect = true;
+    w->open.suspect_offset = 7;
+    world_restart(w, true);
+    assert_int_equal(stele_log_damage_offset(w->log), 9);
+}
+
+static void test_crash_in_the_open_of_a_log_without_segments(void **state)
+{
+    struct log_world *w = *state;
+    bool has_struck = true;
+    w->open.is_replicated = true;
+    world_fill(w, 5);
+    world_checkpoint(w);
+    world_drop(w);
+    world_delete(w, world_file(0, ".log"));
+    world_sync(w);
+    w->open.was_clean = w->open.must_exist = false;
+    for (int64_t at = 1; has_struck; at++) {
+        for (int round = 0; round < 12; round++) {
+            struct log_world copy;
+            world_init(&copy, sim_disk_copy(w->disk));
+            copy.open = w->open;
+            copy.open.env = &copy.test.env;
+            sim_disk_seed(copy.disk, (uint64_t)(at * 12 + round));
+            sim_disk_arm(copy.disk, at, &(struct sim_disk_fault){.is_crash = true});
+            const enum stele_err err = stele_log_open(&copy.open, &copy.log, &copy.report, &copy.error);
+            has_struck = sim_disk_has_struck(copy.disk);
+            assert_true(err == STELE_OK || has_struck);
+            world_drop(&copy);
+            sim_disk_crash(copy.disk, SIM_DISK_ADVERSARIAL);
+            world_open(&copy);
+            assert_int_equal(stele_log_start_offset(copy.log), 0);
+            assert_int_equal(stele_log_damage_offset(copy.log), 0);
+            world_deinit(&copy);
+        }
+    }
+}
+
 /* The state file. */
 
 static void retain(struct log_world *w, int64_t bytes)
@@ -499,6 +544,8 @@ int main(int argc, char **argv)
         TEST(test_lost_files_take_the_whole_log),
         TEST(test_crash_in_a_set_aside),
         TEST(test_crash_in_a_release),
+        TEST(test_suspect_log_is_scanned_after_a_clean_stop),
+        TEST(test_crash_in_the_open_of_a_log_without_segments),
         TEST(test_crash_in_a_deletion),
         TEST(test_history_deletes_nothing),
         TEST(test_single_replica_tells_a_loss_from_retention),
