@@ -153,11 +153,24 @@ static void replace_entries(const struct stele_swap_writer *writer, struct stele
     file->count += writer->count - (to - from);
 }
 
+/* A swap would remove the evidence that the directory was replaced, and leave the other copy's segments in it. */
+static bool has_lost_source(const struct stele_swap *swap)
+{
+    const int first = stele_log__floor(swap->log, swap->writer.range.base_offset);
+    for (int i = 0; i < swap->source_count; i++) {
+        if (stele_log_has_lost_segment(swap->log, first + i))
+            return true;
+    }
+    return false;
+}
+
 static enum stele_err prepare_commit(struct stele_swap *swap)
 {
     struct stele_log *log = swap->log;
     const struct stele_swap_range *range = &swap->writer.range;
     enum stele_err err = stele_log__usable(log);
+    if (err == STELE_OK && has_lost_source(swap))
+        err = stele_log__fail(log, STELE_NOT_FOUND, "a segment was removed, shortened or replaced");
     if (err == STELE_OK && has_damage(log, range))
         err = STELE_DAMAGED_RANGE;
     if (err == STELE_OK && log->compaction.generation == 0)
@@ -202,8 +215,6 @@ static enum stele_err rename_files(struct stele_swap *swap)
     enum stele_err err = STELE_OK;
     for (int i = 0; i < swap->source_count && err == STELE_OK; i++) {
         err = stele_segment_rename_as(log->env->vfs, log->dir, swap->sources[i], "", STELE_SEGMENT_DELETED);
-        if (err == STELE_NOT_FOUND) /* it is being replaced anyway */
-            err = STELE_OK;
         if (err == STELE_OK && stele_compaction_file_find(&swap->state, swap->sources[i]) == NULL)
             err = stele_log__condemn_snapshot(log, swap->sources[i]);
     }
@@ -296,6 +307,8 @@ static void after_commit(struct stele_swap *swap)
     }
     if (err == STELE_OK)
         err = stele_log__usable(log);
+    if (err == STELE_OK && has_lost_source(swap))
+        err = STELE_NOT_FOUND;
     if (err == STELE_OK)
         err = stele_log__reserve_segments(log, swap->writer.count - swap->source_count);
     if (err == STELE_OK)

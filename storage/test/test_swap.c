@@ -191,6 +191,33 @@ static void test_sources_stay_while_it_is_open(void **state)
     assert_int_equal(world_offsets(w), SPAN(0, 7) | BIT(9) | SPAN(28, 30));
 }
 
+/* An older copy of the directory has shorter segments, and may have others that the swap would leave behind. */
+static void shorten_a_source(struct log_world *w, int steps_before)
+{
+    fill(w);
+    struct stele_swap *swap = begin(w, 0, 21);
+    assert_ok(world_feed(w, swap, THIN));
+    stele_swap_finish(swap, 0, 0);
+    for (int i = 0; i < steps_before; i++) {
+        assert_int_equal(stele_swap_step(swap), STELE_SWAP_WORK);
+        stele_swap_work(swap);
+    }
+    world_resize(w, world_file(7, ".log"), world_pos(w, 9, 7));
+    assert_int_equal(world_drive(swap), STELE_OFFLINE);
+    assert_true(stele_log_has_lost_files(w->log));
+}
+
+static void test_source_lost_before_the_commit(void **state)
+{
+    shorten_a_source(*state, 1);
+    assert_false(world_has(*state, world_path(STELE_COMPACTION_FILE)));
+}
+
+static void test_source_lost_during_the_commit(void **state)
+{
+    shorten_a_source(*state, 2);
+}
+
 /* Before each step and before each job, the swap is cancelled or is ended at once. */
 static void test_giving_up_at_every_step(void **state)
 {
@@ -452,6 +479,8 @@ int main(void)
         TEST(test_a_slice_keeps_its_old_file),      TEST(test_jobs_notice_a_swap),
         TEST(test_a_flush_across_a_swap),           TEST(test_refuses_what_it_cannot_replace),
         TEST(test_sources_stay_while_it_is_open),   TEST(test_giving_up_at_every_step),
+        TEST(test_source_lost_before_the_commit),   TEST(test_giving_up_at_every_step),
+        TEST(test_source_lost_during_the_commit),   TEST(test_giving_up_at_every_step),
         cmocka_unit_test(test_crash_at_every_call), cmocka_unit_test(test_every_call_and_allocation_fails),
         TEST(test_an_old_repair_is_completed),      TEST(test_aborted_transactions),
         TEST(test_explain_shows_past_cleans),
