@@ -347,6 +347,29 @@ static void test_forced_leader_keeps_its_old_segments(void **unused)
     end();
 }
 
+/* It has refetched everything, and is elected before it has deleted its old segments. */
+static void test_leader_that_has_refetched_keeps_nothing(void **unused)
+{
+    (void)unused;
+    set_up(2);
+    sim_disk_break(server(victim)->disk, "*.aside-*", SIM_DISK_BIT(SIM_DISK_UNLINK), STELE_IO, 0);
+    rot(victim, 1);
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    assert_int_equal(stele_log_end_offset(replica(victim)->log), END);
+    kill_node(leader, SIM_DEATH_KILL);
+    cluster_nodes_until(&cluster, is_leaderless, "nobody leads");
+    const struct stele_partition_name name = {"t", 0};
+    const struct stele_request request = {
+        .header.api = STELE_API_ELECT_LEADERS,
+        .body.elect_leaders = {.mode = STELE_ELECTION_UNCLEAN, .partitions = &name, .partition_count = 1}};
+    assert_ok(ask(&request)->body.elect_leaders.results[0].err);
+    sim_disk_heal(server(victim)->disk);
+    cluster_nodes_start(&cluster);
+    expect_healed(0);
+    assert_int_equal(traced[STELE_TRACE_REPLICA_UNREPAIRED], 0);
+    end();
+}
+
 /* Both replicas lose the end of the log, and only the set-aside segments still have it. */
 static void test_shorter_leader_replaces_nothing(void **unused)
 {
@@ -555,6 +578,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_stays_out_until_all_is_released),
         cmocka_unit_test(test_leader_dies_during_the_refetch),
         cmocka_unit_test(test_forced_leader_keeps_its_old_segments),
+        cmocka_unit_test(test_leader_that_has_refetched_keeps_nothing),
         cmocka_unit_test(test_shorter_leader_replaces_nothing),
         cmocka_unit_test(test_leader_of_another_history_replaces_nothing),
         cmocka_unit_test(test_killed_while_created_is_not_lost),

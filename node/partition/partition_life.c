@@ -60,6 +60,8 @@ static void take_events(struct stele_partition *partition, unsigned events)
     if ((events & STELE_EVENT_SYNCED) != 0) {
         stele_partition__retain_if_due(partition);
         stele_clean_queue_flushed(partition);
+        if (stele_replica__leads(partition))
+            stele_refetch_look(partition);
     }
     if ((events & (STELE_EVENT_SYNCED | STELE_EVENT_RELEASED | STELE_EVENT_TRIMMED | STELE_EVENT_APPENDED)) != 0) {
         stele_partition__advance(partition);

@@ -37,7 +37,7 @@ static void finish(struct stele_partition *partition, const struct stele_log_asi
     } else {
         STELE_METRIC_ADD(env->metrics, repaired_ranges, 1);
         stele_trace(env, STELE_TRACE_REPLICA_REPAIRED, partition->name, NULL, refetch->first_offset,
-                    last->end_offset - 1, partition->replica.leader_id);
+                    last->end_offset - 1, refetch->source_id);
     }
     refetch->keeps = false;
     stele_partition__raise(partition, STELE_EVENT_RELEASED); /* its next fetch tells the leader */
@@ -75,15 +75,23 @@ static void checkpointed(struct stele_partition *partition, enum stele_err err)
         end_release(partition, dir_err);
 }
 
-/* Of a follower that agrees with its leader. Returns the offset to release by, KEEP, or NONE. */
+/* Where the log ends that this replica refetches, or had refetched when it was elected. */
+static int64_t source_end(const struct stele_partition *partition)
+{
+    const struct stele_replica *replica = &partition->replica;
+    return stele_replica__leads(partition) ? replica->leader.epoch_start_offset : replica->leader_end_offset;
+}
+
+/* Of a leader, or a follower that agrees with its leader. Returns the offset to release by, KEEP, or NONE. */
 static int64_t choose(struct stele_partition *partition)
 {
     const struct stele_replica *replica = &partition->replica;
     const struct stele_log_aside *aside = stele_log_aside(partition->log);
     const struct stele_log_view log = stele_replica__view(partition);
     const int64_t synced = STELE_GUARD(143) ? stele_max_i64(log.synced_offset, log.start_offset) : INT64_MAX;
-    const int64_t last = stele_min_i64(aside->end_offset, replica->leader_end_offset);
-    const bool has_caught_up = log.end_offset >= stele_max_i64(last, replica->leader_high_watermark);
+    const int64_t last = stele_min_i64(aside->end_offset, source_end(partition));
+    const bool has_caught_up =
+        stele_replica__leads(partition) || log.end_offset >= stele_max_i64(last, replica->leader_high_watermark);
     const int64_t needed = has_caught_up ? last : aside->release_offset;
     if (!has_caught_up && needed >= aside->end_offset)
         return NONE;
@@ -106,11 +114,14 @@ void stele_refetch_look(struct stele_partition *partition)
     if (!stele_partition__is_refetching(partition) || partition->state != STELE_PARTITION_OPEN)
         return;
     const bool agrees = stele_replica__follows(partition) && replica->follower.has_agreed;
-    if (stele_replica__leads(partition) ||
-        (agrees && replica->leader_end_offset < stele_set_aside_committed(partition->log)))
+    const bool leads = stele_replica__leads(partition);
+    if (agrees)
+        refetch->source_id = replica->leader_id;
+    if ((leads && source_end(partition) < stele_log_aside(partition->log)->end_offset) ||
+        ((leads || agrees) && source_end(partition) < stele_set_aside_committed(partition->log)))
         refetch->keeps = STELE_GUARD(145);
-    if ((!agrees && !refetch->keeps) || refetch->release_offset != NONE || stele_timer_is_armed(&refetch->timer) ||
-        partition->shard->is_stopping)
+    if ((!agrees && !leads && !refetch->keeps) || refetch->release_offset != NONE ||
+        stele_timer_is_armed(&refetch->timer) || partition->shard->is_stopping)
         return;
     refetch->release_offset = refetch->keeps ? KEEP : choose(partition);
     if (refetch->release_offset == KEEP || refetch->release_offset == INT64_MAX)
@@ -127,5 +138,6 @@ static void timer_fired(struct stele_timer *timer)
 void stele_refetch_init(struct stele_partition *partition)
 {
     partition->refetch.release_offset = NONE;
+    partition->refetch.source_id = STELE_NO_NODE;
     stele_timer_init(&partition->refetch.timer, timer_fired);
 }
