@@ -497,6 +497,38 @@ static void test_slow_disk_or_pause_is_no_hang(void **state)
     end();
 }
 
+static bool has_tried_to_mark;
+
+static void note_offline_dir(struct sim_server *from, const struct stele_trace_event *event)
+{
+    char text[512];
+    (void)from;
+    (void)stele_trace_text(event, text, sizeof(text));
+    has_tried_to_mark = has_tried_to_mark || strstr(text, "stele-served-epoch") != NULL;
+}
+
+/* If the controller unfenced it, the directory would look like an older copy at the next start. */
+static void test_first_directory_fails_at_the_registration(void **unused)
+{
+    (void)unused;
+    begin_with(led_by_other, 3, "2", "a");
+    struct sim_server *server = &cluster.nodes[others[1] - 1];
+    kill_node(others[1], SIM_DEATH_KILL);
+    sim_disk_break(server->disk, "*stele-served-epoch*", SIM_DISK_BIT(SIM_DISK_WRITE), STELE_IO, 0);
+    server->traced = note_offline_dir;
+    server->lingers = true;
+    sim_server_start(server);
+    run_seconds(15);
+    assert_true(has_tried_to_mark);
+    assert_true(stele_image_member_of(&cluster_nodes_control(&cluster, controller)->mlog.image, others[1])->is_fenced);
+    server->lingers = false;
+    kill_node(others[1], SIM_DEATH_KILL);
+    sim_disk_heal(server->disk);
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_whole, "it is back in the ISR");
+    end();
+}
+
 static void test_timeout_is_a_setting(void **state)
 {
     (void)state;
@@ -533,6 +565,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_retention_passes_an_uncommitted_tail),
         cmocka_unit_test(test_hung_leader_gives_up),
         cmocka_unit_test(test_slow_disk_or_pause_is_no_hang),
+        cmocka_unit_test(test_first_directory_fails_at_the_registration),
         cmocka_unit_test(test_timeout_is_a_setting),
     };
 #ifdef STELE_MUTATIONS

@@ -232,7 +232,7 @@ static void on_stopped(void *arg, enum stele_err err)
 static void on_fatal(void *arg, int exit_code, const struct stele_error *error)
 {
     struct sim_server *server = arg;
-    if (server->end.slot != 0 || sim_disk_is_stopped(server->disk))
+    if (server->end.slot != 0 || server->lingers || sim_disk_is_stopped(server->disk))
         return;
     sim_world_log(server->world, "%s: ends with %d: %s", server->process.name, exit_code, error->text);
     sim_world_reach(server->world, SIM_POINT_FATAL);
