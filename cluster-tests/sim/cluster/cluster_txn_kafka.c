@@ -261,7 +261,8 @@ static enum cluster_txn_status send_batch(struct cluster_transactor *self, int t
         cluster_note_delivery(run, &self->peer.sim, life->id, &delivery);
     }
     const bool is_abortable = may_retry_produce(err) || err == STELE_INVALID_TXN_STATE ||
-                              err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER || err == STELE_UNKNOWN_PRODUCER_ID;
+                              err == STELE_INVALID_TIMESTAMP || err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER ||
+                              err == STELE_UNKNOWN_PRODUCER_ID;
     return status_of(self, is_abortable ? STELE_TRANSACTION_ABORTABLE : err);
 }
 

@@ -64,10 +64,18 @@ static bool find_behind(struct sim_disk *disk, const char *path, int64_t *inout_
                         struct stele_batch_header *out_header)
 {
     uint8_t bytes[STELE_BATCH_HEADER_BYTES];
+    int64_t passed_end = -1;
     for (int64_t pos = *inout_pos + 1; sim_disk_peek(disk, path, bytes, sizeof(bytes), pos) == sizeof(bytes); pos++) {
         if (stele_batch_header_read(bytes, sizeof(bytes), out_header) != STELE_OK || out_header->length <= 0 ||
-            out_header->base_offset < 0 || out_header->base_offset > offset || !is_sound(disk, path, pos, out_header))
+            out_header->base_offset < 0 || !is_sound(disk, path, pos, out_header))
             continue;
+        /* Two adjacent batches are past the offset, so a later one that claims it has a corrupt base offset. */
+        if (out_header->base_offset == passed_end)
+            return false;
+        if (out_header->base_offset > offset) {
+            passed_end = stele_batch_last_offset(out_header) + 1;
+            continue;
+        }
         *inout_pos = pos;
         return true;
     }
