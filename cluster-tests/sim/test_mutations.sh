@@ -396,35 +396,36 @@ off() {
 # on PROGRAM SEED: the same seed with all guards on.
 on() {
     local program=$1 seed=$2
+    [ ! -e "$work/$program.$seed" ] || return 0
     case $program in
     stele-sim) "$bin/stele-sim-mutations" --seed "$seed" ;;
     strict_sim) "$bin/stele-sim-mutations" --strict --seed "$seed" ;;
     group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
     migration_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/migration.conf --seed "$seed" ;;
     mirror_sim) "$bin/stele-sim-mutations" --mirror deposed --seed "$seed" ;;
-    group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
+    group_model) "$bin/coordinator_model" ;;
     txn_machine) "$bin/coordinator_transactions" ;;
-    group_offsets) [ -e "$work/$program" ] || { "$bin/coordinator_offsets" && touch "$work/$program"; } ;;
+    group_offsets) "$bin/coordinator_offsets" ;;
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" ;;
     partition_sim) "$bin/partition_sim" --seed "$seed" ;;
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
     membership_model | log_choice | fetch_session | mirror) "$bin/replication_$program" ;;
     node_node) "$bin/node_node_guarded" ;;
-    node_fetch) [ -e "$work/$program" ] || { "$bin/node_node_fetch_guarded" && touch "$work/$program"; } ;;
+    node_fetch) "$bin/node_node_fetch_guarded" ;;
     node_source) "$bin/node_node_source_guarded" ;;
-    partition_txn) [ -e "$work/$program" ] || { "$bin/node_node_partition_txn_guarded" && touch "$work/$program"; } ;;
-    node_mirrors) [ -e "$work/$program" ] || { "$bin/node_node_mirrors_guarded" && touch "$work/$program"; } ;;
-    file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
-    aborted | set_aside | rot | txn_service | fetch_limits) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
-    disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
+    partition_txn) "$bin/node_node_partition_txn_guarded" ;;
+    node_mirrors) "$bin/node_node_mirrors_guarded" ;;
+    file_loss) "$bin/file_loss_guarded" ;;
+    aborted | set_aside | rot | txn_service | fetch_limits) "$bin/${program}_guarded" ;;
+    disks) "$bin/disks_guarded" ;;
     transactor | producer_once | mirror_compare | admin_mirrors) "$bin/client_$program" ;;
-    salvage) [ -e "$work/salvage" ] || { "$bin/storage_salvage" && touch "$work/salvage"; } ;;
+    salvage) "$bin/storage_salvage" ;;
     compaction_rules) "$bin/replication_compaction" ;;
-    compaction) [ -e "$work/compaction" ] || { "$bin/compaction_guarded" && touch "$work/compaction"; } ;;
+    compaction) "$bin/compaction_guarded" ;;
     compacted_repair) "$bin/compacted_repair_guarded" ;;
-    quarantine) [ -e "$work/quarantine" ] || { "$bin/quarantine_guarded" && touch "$work/quarantine"; } ;;
-    membership) [ -e "$work/membership" ] || { "$bin/membership_guarded" && touch "$work/membership"; } ;;
-    esac >"$work/on" 2>&1
+    quarantine) "$bin/quarantine_guarded" ;;
+    membership) "$bin/membership_guarded" ;;
+    esac >"$work/on" 2>&1 && touch "$work/$program.$seed"
 }
 
 failed=0 guards=''
