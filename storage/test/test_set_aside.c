@@ -262,11 +262,11 @@ static void test_crash_in_the_open_of_a_log_without_segments(void **state)
 {
     struct log_world *w = *state;
     bool has_struck = true;
-    w->open.is_replicated = true;
     world_fill(w, 5);
     world_checkpoint(w);
     world_drop(w);
     world_delete(w, world_file(0, ".log"));
+    world_delete(w, world_path(STELE_LOG_STATE_FILE));
     world_sync(w);
     w->open.was_clean = w->open.must_exist = false;
     for (int64_t at = 1; has_struck; at++) {
