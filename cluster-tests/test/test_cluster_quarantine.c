@@ -347,6 +347,27 @@ static void test_forced_leader_keeps_its_old_segments(void **unused)
     end();
 }
 
+/* A leader that has not heard of the ISR change still counts what the replica acknowledged before its restart. */
+static void test_waits_until_the_leader_stops_counting_it(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.ms", "1"));
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    cut(leader, controller, true);
+    kill_node(victim, SIM_DEATH_KILL);
+    rot_unnoticed(victim, SEGMENTS - 1);
+    sim_server_start(server(victim));
+    for (int i = 0; traced[STELE_TRACE_REPLICA_SET_ASIDE] == 0; i++) {
+        assert_true(i < 30000);
+        cluster_nodes_run(&cluster, 1000);
+    }
+    assert_false(stele_node_set_has(&replica(replica(victim)->replica.state.leader_id)->replica.leader.isr, victim));
+    cut(leader, controller, false);
+    expect_healed(0);
+    end();
+}
+
 /* It has refetched everything, and is elected before it has deleted its old segments. */
 static void test_leader_that_has_refetched_keeps_nothing(void **unused)
 {
@@ -578,6 +599,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_stays_out_until_all_is_released),
         cmocka_unit_test(test_leader_dies_during_the_refetch),
         cmocka_unit_test(test_forced_leader_keeps_its_old_segments),
+        cmocka_unit_test(test_waits_until_the_leader_stops_counting_it),
         cmocka_unit_test(test_leader_that_has_refetched_keeps_nothing),
         cmocka_unit_test(test_shorter_leader_replaces_nothing),
         cmocka_unit_test(test_leader_of_another_history_replaces_nothing),

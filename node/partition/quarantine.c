@@ -107,6 +107,16 @@ static bool lacks_committed(const struct stele_partition *partition, const struc
             epoch_at(leader, expected->high_watermark - 1) > expected->epoch);
 }
 
+/* The leader learns of an ISR change later than the controller. Until then it counts this replica's last fetch. */
+static bool is_counted(const struct stele_partition *partition, const struct stele_described_log *leader)
+{
+    for (size_t i = 0; i < leader->replica_count; i++) {
+        if (leader->replicas[i].node_id == partition->shard->node->node_id)
+            return leader->replicas[i].is_in_sync && STELE_GUARD(147);
+    }
+    return false;
+}
+
 static void warn(struct stele_partition *partition, const char *why)
 {
     const int64_t offset = stele_log_damage_offset(partition->log);
@@ -124,7 +134,8 @@ static void leader_responded(struct stele_call *call, enum stele_err err, const 
     if (err != STELE_OK || answer->response->body.describe_log.log_count != 1 || !may_set_aside(partition))
         return;
     const struct stele_described_log *leader = answer->response->body.describe_log.logs;
-    if (leader->err != STELE_OK || leader->leader_epoch != state->leader_epoch || leader->epoch_start_offset < 0)
+    if (leader->err != STELE_OK || leader->leader_epoch != state->leader_epoch || leader->epoch_start_offset < 0 ||
+        is_counted(partition, leader))
         return;
     const char *why = why_not_covered(partition, leader);
     if (why != NULL) {

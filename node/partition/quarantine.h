@@ -7,8 +7,8 @@
  *  - It has no hole, perhaps because a read error has passed, and is outside both. It refills as any follower that is
  * behind.
  *  - The metadata names it as the leader. It serves around the hole, and goes on asking the controller to hand over.
- *  - It is outside both, and the leader is intact and has all that was committed here. It sets its segments aside
- *    (storage/recovery/set_aside.h) and refetches them (refetch.h). */
+ *  - It is outside both, also in the leader's view, and the leader is intact and has all that was committed here. It
+ *    sets its segments aside (storage/recovery/set_aside.h) and refetches them (refetch.h). */
 #ifndef STELE_NODE_PARTITION_QUARANTINE_H
 #define STELE_NODE_PARTITION_QUARANTINE_H
 
