@@ -77,6 +77,7 @@ table='
 144 quarantine        1    quick
 145 quarantine        1    quick
 147 quarantine        1    quick
+148 quarantine        1    quick
 164 file_loss         1    quick
 160 log_choice        1    quick
 161 log_choice        1    quick
@@ -449,7 +450,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 147) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 139) $(seq 260 268) $(seq 160 164) $(seq 280 288); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 148) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 139) $(seq 260 268) $(seq 160 164) $(seq 280 288); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

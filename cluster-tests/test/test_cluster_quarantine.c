@@ -368,6 +368,29 @@ static void test_waits_until_the_leader_stops_counting_it(void **unused)
     end();
 }
 
+/* Above the checkpoints, recovery believes a raised epoch and truncates the log after that batch. */
+static void test_raised_epoch_at_the_end_is_truncated(void **unused)
+{
+    char path[STELE_PATH_BYTES + 32];
+    (void)unused;
+    set_up_unrecorded(3);
+    restart(leader, SIM_DEATH_KILL);
+    cluster_nodes_until(&cluster, is_whole, "all are in the ISR");
+    assert_int_equal(partition()->leader_epoch, 1);
+    assert_ok(put_sized(-1, RECORDS, 100));
+    kill_node(leader, SIM_DEATH_KILL);
+    (void)snprintf(path, sizeof(path), "%s/%020d.log", dir, END - SEGMENT_RECORDS);
+    assert_ok(sim_disk_flip(server(leader)->disk, path, STELE_BATCH_POS_MAGIC - 1, 1));
+    unlink_file(leader, "a", STELE_REPLICA_CHECKPOINT_FILE);
+    unlink_file(leader, "a", "replication-offset-checkpoint");
+    unlink_file(leader, "a", "recovery-point-offset-checkpoint");
+    cluster_nodes_start(&cluster);
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    expect_healed(0);
+    assert_int_equal(stele_epoch_cache_epoch_at(stele_log_epochs(replica(leader)->log), END - SEGMENT_RECORDS), 0);
+    end();
+}
+
 /* It has refetched everything, and is elected before it has deleted its old segments. */
 static void test_leader_that_has_refetched_keeps_nothing(void **unused)
 {
@@ -600,6 +623,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_leader_dies_during_the_refetch),
         cmocka_unit_test(test_forced_leader_keeps_its_old_segments),
         cmocka_unit_test(test_waits_until_the_leader_stops_counting_it),
+        cmocka_unit_test(test_raised_epoch_at_the_end_is_truncated),
         cmocka_unit_test(test_leader_that_has_refetched_keeps_nothing),
         cmocka_unit_test(test_shorter_leader_replaces_nothing),
         cmocka_unit_test(test_leader_of_another_history_replaces_nothing),

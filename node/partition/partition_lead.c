@@ -2,6 +2,7 @@
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/replica_session.h"
+#include "replication/guard.h"
 
 #include <string.h>
 
@@ -331,6 +332,20 @@ static void spare_lost_epoch(const struct stele_partition *partition, const stru
     answer->diverging = (struct stele_epoch_end){STELE_EPOCH_NONE, STELE_OFFSET_NONE};
 }
 
+/* A follower whose last epoch begins only after its log end offset has a corrupt epoch, and would refuse every batch.
+ * The end of the epoch at its fetch offset makes it truncate. */
+static struct stele_epoch_end epoch_end_for(const struct stele_partition *partition,
+                                            const struct stele_fetch_line *line)
+{
+    const struct stele_log *log = partition->log;
+    const struct stele_epoch_end end = stele_replica__epoch_end(partition, line->last_fetched_epoch);
+    const int32_t next = stele_epoch_cache_epoch_at(stele_log_epochs(log), line->fetch_offset);
+    const bool is_corrupt = next >= 0 && next < end.epoch && end.epoch == line->last_fetched_epoch &&
+                            line->fetch_offset >= stele_log_compaction(log)->gaps_below &&
+                            line->fetch_offset < stele_log_end_offset(log) && !stele_partition__has_hole(partition);
+    return is_corrupt && STELE_GUARD(148) ? stele_replica__epoch_end(partition, next) : end;
+}
+
 struct stele_fetch_answer stele_replica__look(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
                                               const struct stele_fetch_line *line, bool *out_is_due)
 {
@@ -340,7 +355,7 @@ struct stele_fetch_answer stele_replica__look(struct stele_partition *partition,
                                        .fetcher_id = node_id,
                                        .fetcher_epoch = node_epoch,
                                        .line = *line,
-                                       .epoch_end = stele_replica__epoch_end(partition, line->last_fetched_epoch),
+                                       .epoch_end = epoch_end_for(partition, line),
                                        .is_at_first_batch = is_at_first_batch(partition, line->fetch_offset)};
     struct stele_fetch_answer answer = stele_leader_look(&partition->replica.leader, &event);
     *out_is_due = stele_leader_wakes_fetch(&partition->replica.leader, &event);
@@ -356,7 +371,7 @@ bool stele_replica__fetched(struct stele_partition *partition, int32_t node_id, 
                                        .fetcher_id = node_id,
                                        .fetcher_epoch = node_epoch,
                                        .line = *line,
-                                       .epoch_end = stele_replica__epoch_end(partition, line->last_fetched_epoch),
+                                       .epoch_end = epoch_end_for(partition, line),
                                        .is_at_first_batch = is_at_first_batch(partition, line->fetch_offset)};
     lead_step(partition, &event, &update);
     if (line->is_disk_full)
