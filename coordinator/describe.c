@@ -290,8 +290,7 @@ static bool has_unstable(const struct stele_groups *groups, const struct coord_g
 static bool must_confirm_leadership(const struct stele_groups *groups, const struct stele_offset_fetch_request *request)
 {
     const struct stele_group_topics *topics = &groups->step->topics;
-    return request->require_stable && topics->find(topics->arg, STELE_TXN_TOPIC_NAME) != NULL &&
-           (!groups->step->is_read_only || groups->producers != NULL) && STELE_GUARD(229);
+    return request->require_stable && topics->find(topics->arg, STELE_TXN_TOPIC_NAME) != NULL && STELE_GUARD(229);
 }
 
 /** Emits a tombstone for a key that no group has. Returns the offset to wait for. */

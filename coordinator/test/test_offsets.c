@@ -465,11 +465,7 @@ static void test_a_stable_offset_needs_proof_of_leadership(void **state)
     assert_ok(machine_load(machine));
     assert_int_equal(stable(machine), 3);
 
-    machine_step(machine)->is_read_only = true;
-    assert_ok(stele_groups_fetch_offsets(machine->groups, &machine->step, &request, &response));
-    assert_int_equal(response.offset_count, 1);
-    assert_ok(pend(machine, 1, 0, 1, 5));
-    assert_ok(machine_mark(machine, marker_of(1, 0, 2, true)));
+    /* It knows of no transactional producer, but its successor may. */
     machine_step(machine)->is_read_only = true;
     assert_ok(stele_groups_fetch_offsets(machine->groups, &machine->step, &request, &response));
     assert_int_equal(response.err, STELE_COORDINATOR_NOT_AVAILABLE);
