@@ -150,6 +150,17 @@ static void restart(int32_t node_id, enum sim_death death)
     cluster_nodes_start(&cluster);
 }
 
+static void kill_leader_and_force_election(void)
+{
+    kill_node(leader, SIM_DEATH_KILL);
+    cluster_nodes_until(&cluster, is_leaderless, "nobody leads");
+    const struct stele_partition_name name = {"t", 0};
+    const struct stele_request request = {
+        .header.api = STELE_API_ELECT_LEADERS,
+        .body.elect_leaders = {.mode = STELE_ELECTION_UNCLEAN, .partitions = &name, .partition_count = 1}};
+    assert_ok(ask(&request)->body.elect_leaders.results[0].err);
+}
+
 static void unlink_file(int32_t node_id, const char *in, const char *name)
 {
     struct stele_vfs *vfs = sim_disk_vfs(server(node_id)->disk);
@@ -330,13 +341,7 @@ static void test_forced_leader_keeps_its_old_segments(void **unused)
     rot_unnoticed(leader, 3);
     rot(victim, 1);
     cluster_nodes_run(&cluster, CHECKPOINT_US);
-    kill_node(leader, SIM_DEATH_KILL);
-    cluster_nodes_until(&cluster, is_leaderless, "nobody leads");
-    const struct stele_partition_name name = {"t", 0};
-    const struct stele_request request = {
-        .header.api = STELE_API_ELECT_LEADERS,
-        .body.elect_leaders = {.mode = STELE_ELECTION_UNCLEAN, .partitions = &name, .partition_count = 1}};
-    assert_ok(ask(&request)->body.elect_leaders.results[0].err);
+    kill_leader_and_force_election();
     cluster_nodes_run(&cluster, SECOND_US);
     for (int i = 0; i < END / RECORDS; i++)
         assert_ok(put_sized(-1, RECORDS, 100));
@@ -400,13 +405,7 @@ static void test_leader_that_has_refetched_keeps_nothing(void **unused)
     rot(victim, 1);
     cluster_nodes_run(&cluster, CHECKPOINT_US);
     assert_int_equal(stele_log_end_offset(replica(victim)->log), END);
-    kill_node(leader, SIM_DEATH_KILL);
-    cluster_nodes_until(&cluster, is_leaderless, "nobody leads");
-    const struct stele_partition_name name = {"t", 0};
-    const struct stele_request request = {
-        .header.api = STELE_API_ELECT_LEADERS,
-        .body.elect_leaders = {.mode = STELE_ELECTION_UNCLEAN, .partitions = &name, .partition_count = 1}};
-    assert_ok(ask(&request)->body.elect_leaders.results[0].err);
+    kill_leader_and_force_election();
     sim_disk_heal(server(victim)->disk);
     cluster_nodes_start(&cluster);
     expect_healed(0);
