@@ -4,8 +4,7 @@
  *  1. A set-aside segment is deleted only when the new log is synced past it, or past the end of a leader's log that
  *     has all that was committed.
  *  2. If the replica is elected before it has refetched them, or its leader may lack committed records, nothing can
- *     replace the segments that are left. They are kept for the operator (stele_set_aside_retire), and the refetch
- * ends.
+ *     replace the segments that are left. The operator gets them (stele_set_aside_retire), and the refetch ends.
  *  3. The last one goes when the replica has caught up and the checkpoints describe the new log. Until then its fetches
  *     say that it is damaged, which keeps it out of the ISR: recovery would not notice a loss of its files. */
 #ifndef STELE_NODE_PARTITION_REFETCH_H

@@ -5,7 +5,8 @@
  *     file, recovery would go by Kafka's rule and complete the swap.
  *  2. A name that the log's segments use changes only on the loop, in the event that replaces those segments. So no
  *     segment opens or maps the file of another.
- *  3. From the start of the commit until the segments are replaced, nobody else writes the state. */
+ *  3. From the start of the commit until the segments are replaced, nobody else writes the state.
+ *  4. If a source was removed, shortened or replaced, the swap ends with OFFLINE and the log has lost files. */
 #include "storage/log/swap.h"
 
 #include "base/check.h"
