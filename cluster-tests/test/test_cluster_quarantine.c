@@ -22,10 +22,14 @@ static struct sim_server *server(int32_t node_id)
     return &cluster.nodes[node_id - 1];
 }
 
+static char repaired_text[128];
+
 static void count_traces(struct sim_server *from, const struct stele_trace_event *event)
 {
     (void)from;
     traced[event->kind]++;
+    if (event->kind == STELE_TRACE_REPLICA_REPAIRED)
+        (void)stele_trace_text(event, repaired_text, sizeof(repaired_text));
 }
 
 static void watch(void)
@@ -397,20 +401,37 @@ static void test_raised_epoch_at_the_end_is_truncated(void **unused)
 }
 
 /* It has refetched everything, and is elected before it has deleted its old segments. */
-static void test_leader_that_has_refetched_keeps_nothing(void **unused)
+static void elect_after_the_refetch(bool restarts)
 {
-    (void)unused;
     set_up(2);
     sim_disk_break(server(victim)->disk, "*.aside-*", SIM_DISK_BIT(SIM_DISK_UNLINK), STELE_IO, 0);
     rot(victim, 1);
     cluster_nodes_run(&cluster, CHECKPOINT_US);
     assert_int_equal(stele_log_end_offset(replica(victim)->log), END);
+    if (restarts) {
+        cut(leader, victim, true);
+        restart(victim, SIM_DEATH_KILL);
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+    }
     kill_leader_and_force_election();
+    if (restarts)
+        cut(leader, victim, false);
     sim_disk_heal(server(victim)->disk);
     cluster_nodes_start(&cluster);
     expect_healed(0);
     assert_int_equal(traced[STELE_TRACE_REPLICA_UNREPAIRED], 0);
     end();
+}
+
+static void test_leader_that_has_refetched_keeps_nothing(void **unused)
+{
+    (void)unused;
+    char source[32];
+    elect_after_the_refetch(false);
+    (void)snprintf(source, sizeof(source), "fetched from node %d", (int)leader);
+    assert_non_null(strstr(repaired_text, source));
+    elect_after_the_refetch(true);
+    assert_non_null(strstr(repaired_text, "fetched from an earlier leader"));
 }
 
 /* Both replicas lose the end of the log, and only the set-aside segments still have it. */

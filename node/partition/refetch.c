@@ -3,6 +3,8 @@
 #include "node/partition/partition_struct.h"
 #include "replication/guard.h"
 
+#include <stdio.h>
+
 enum { RETRY_MS = 500 };
 enum { NONE = -1, KEEP = -2 }; /* in place of a release offset */
 
@@ -35,8 +37,11 @@ static void finish(struct stele_partition *partition, const struct stele_log_asi
                     "save or delete them",
                     last->first_offset, last->end_offset - 1, 0);
     } else {
+        char source[24] = "an earlier leader"; /* it has restarted since, and was elected */
+        if (refetch->source_id != STELE_NO_NODE)
+            (void)snprintf(source, sizeof(source), "node %d", (int)refetch->source_id);
         STELE_METRIC_ADD(env->metrics, repaired_ranges, 1);
-        stele_trace(env, STELE_TRACE_REPLICA_REPAIRED, partition->name, NULL, refetch->first_offset,
+        stele_trace(env, STELE_TRACE_REPLICA_REPAIRED, partition->name, source, refetch->first_offset,
                     last->end_offset - 1, refetch->source_id);
     }
     refetch->keeps = false;
