@@ -180,6 +180,11 @@ table='
 126 set_aside         1    quick
 127 set_aside         1    quick
 128 set_aside         1    quick
+149 set_aside         1    quick
+150 set_aside         1    quick
+151 swap              1    quick
+152 swap              1    quick
+153 disks             1    quick
 129 rot               1    quick
 130 rot               1    quick
 131 rot               1    quick
@@ -378,7 +383,7 @@ off() {
     node_mirrors) "$bin/node_node_mirrors_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
-    aborted | set_aside | rot | txn_service | fetch_limits) "$bin/${program}_guarded" "$guard" ;;
+    aborted | set_aside | rot | swap | txn_service | fetch_limits) "$bin/${program}_guarded" "$guard" ;;
     transactor | producer_once | mirror_compare | admin_mirrors) "$bin/client_$program" "$guard" ;;
     salvage) "$bin/storage_salvage" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
@@ -418,7 +423,7 @@ on() {
     partition_txn) "$bin/node_node_partition_txn_guarded" ;;
     node_mirrors) "$bin/node_node_mirrors_guarded" ;;
     file_loss) "$bin/file_loss_guarded" ;;
-    aborted | set_aside | rot | txn_service | fetch_limits) "$bin/${program}_guarded" ;;
+    aborted | set_aside | rot | swap | txn_service | fetch_limits) "$bin/${program}_guarded" ;;
     disks) "$bin/disks_guarded" ;;
     transactor | producer_once | mirror_compare | admin_mirrors) "$bin/client_$program" ;;
     salvage) "$bin/storage_salvage" ;;
@@ -450,7 +455,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 148) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 139) $(seq 260 268) $(seq 160 164) $(seq 280 288); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 153) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 139) $(seq 260 268) $(seq 160 164) $(seq 280 288); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

@@ -1,6 +1,7 @@
 #include "node/broker/life.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/broker/broker.h"
 #include "node/controller/cordon.h"
 
@@ -278,7 +279,7 @@ static void mark_done(struct stele_job *job)
     if (life->mark_err != STELE_OK)
         stele_broker_look_for_failed(broker, life->mark_err, "the broker epoch cannot be written");
     /* Without its first directory the node is ending, and its next start would look like that of an older copy. */
-    if (!life->is_begun || stele_log_dirs_is_offline(broker->node->log_dirs, 0))
+    if (!life->is_begun || (STELE_GUARD(153) && stele_log_dirs_is_offline(broker->node->log_dirs, 0)))
         return;
     if (life->mark_err == STELE_NO_SPACE || life->mark_err == STELE_NO_MEMORY) {
         stele_shard_arm(broker->shard, &life->mark_timer, stele_env_mono_ms(env_of(life)) + MARK_RETRY_MS);

@@ -10,6 +10,7 @@
 #include "storage/log/swap.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "storage/log/log_struct.h"
 #include "storage/log/swap_writer.h"
 
@@ -170,7 +171,7 @@ static enum stele_err prepare_commit(struct stele_swap *swap)
     struct stele_log *log = swap->log;
     const struct stele_swap_range *range = &swap->writer.range;
     enum stele_err err = stele_log__usable(log);
-    if (err == STELE_OK && has_lost_source(swap))
+    if (err == STELE_OK && STELE_GUARD(151) && has_lost_source(swap))
         err = stele_log__fail(log, STELE_NOT_FOUND, "a segment was removed, shortened or replaced");
     if (err == STELE_OK && has_damage(log, range))
         err = STELE_DAMAGED_RANGE;
@@ -308,7 +309,7 @@ static void after_commit(struct stele_swap *swap)
     }
     if (err == STELE_OK)
         err = stele_log__usable(log);
-    if (err == STELE_OK && has_lost_source(swap))
+    if (err == STELE_OK && STELE_GUARD(152) && has_lost_source(swap))
         err = STELE_NOT_FOUND;
     if (err == STELE_OK)
         err = stele_log__reserve_segments(log, swap->writer.count - swap->source_count);

@@ -388,7 +388,8 @@ static enum stele_err roll_at(struct stele_recovery *rec, int64_t base_offset, e
     if (err != STELE_OK)
         return stele_recovery_fail(rec, err, last, "cannot close the segment");
     /* A crash that kept only the new segment would hide the range before it. */
-    if (rec->is_changed && (err = rec->env->vfs->ops->sync_dir(rec->env->vfs, rec->open->dir)) != STELE_OK)
+    if (STELE_GUARD(149) && rec->is_changed &&
+        (err = rec->env->vfs->ops->sync_dir(rec->env->vfs, rec->open->dir)) != STELE_OK)
         return stele_recovery_fail(rec, err, NULL, "the directory cannot be synced");
     err = new_segment(rec, base_offset);
     if (err != STELE_OK)
@@ -563,7 +564,7 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
     struct stele_log *log = rec->log;
     const struct stele_log_open *open = rec->open;
     int first = log->segment_count;
-    bool is_clean = open->was_clean && !open->is_suspect && !rec->files.needs_rescan;
+    bool is_clean = open->was_clean && !(STELE_GUARD(150) && open->is_suspect) && !rec->files.needs_rescan;
     if (log->segment_count > 0) {
         rec->start = stele_max_i64(rec->start, log->segments[0]->base_offset);
         first = open->was_clean ? log->segment_count - 1 : stele_log__floor(rec->log, open->recovery_point);

@@ -2,6 +2,12 @@
 #include "storage/inspect/explain.h"
 #include "storage/test/compacted_world.h"
 
+#include <stdlib.h>
+
+#ifdef STELE_MUTATIONS
+int stele_mutation;
+#endif
+
 #define THIN (BIT(2) | BIT(3) | BIT(9) | BIT(15) | BIT(18))
 
 static void fill(struct log_world *w)
@@ -472,15 +478,21 @@ static void test_explain_shows_past_cleans(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_set_up, world_tear_down)
 
-int main(void)
+/* An argument switches that guard off (base/guard.h). */
+int main(int argc, char **argv)
 {
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
     const struct CMUnitTest tests[] = {
         TEST(test_replaces_a_run_of_segments),      TEST(test_an_empty_segment_keeps_the_log_start),
         TEST(test_a_slice_keeps_its_old_file),      TEST(test_jobs_notice_a_swap),
         TEST(test_a_flush_across_a_swap),           TEST(test_refuses_what_it_cannot_replace),
         TEST(test_sources_stay_while_it_is_open),   TEST(test_giving_up_at_every_step),
-        TEST(test_source_lost_before_the_commit),   TEST(test_giving_up_at_every_step),
-        TEST(test_source_lost_during_the_commit),   TEST(test_giving_up_at_every_step),
+        TEST(test_source_lost_before_the_commit),   TEST(test_source_lost_during_the_commit),
         cmocka_unit_test(test_crash_at_every_call), cmocka_unit_test(test_every_call_and_allocation_fails),
         TEST(test_an_old_repair_is_completed),      TEST(test_aborted_transactions),
         TEST(test_explain_shows_past_cleans),
