@@ -237,6 +237,8 @@ struct stele_log_choice stele_log_choose(const struct stele_partition_state *sta
         (STELE_GUARD(34) && must_wait(&demoted, logs, count, choice.log)) || lacks_set_aside(choice.log, logs, count);
     choice.needs_operator =
         (is_barred && !is_intact(choice.log)) || (!choice.is_clean && consent == STELE_CONSENT_NONE && may_lose_more);
+    choice.is_synced = stele_node_set_has(&state->elr, choice.log->node_id) ||
+                       choice.log->synced_offset >= choice.log->end_offset || !STELE_GUARD(154);
     choice.start_offset = STELE_GUARD(35) ? deleted_below(state, logs, count, &choice) : 0;
     return choice;
 }

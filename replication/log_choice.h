@@ -30,6 +30,7 @@ struct stele_epoch_start {
 struct stele_replica_log {
     int32_t node_id;
     int64_t start_offset, end_offset, high_watermark;
+    int64_t synced_offset;                  /* what lies below survives a power loss */
     bool is_damaged;                        /* some range is corrupt or missing */
     bool is_refetching;                     /* it set segments aside and ends below high_watermark */
     int64_t missing_tail;                   /* the number of damaged offsets directly below end_offset */
@@ -40,6 +41,7 @@ struct stele_replica_log {
 struct stele_log_choice {
     const struct stele_replica_log *log; /* one of the logs passed in */
     bool is_clean;                       /* it holds all that an ELR member holds, so no committed record is lost */
+    bool is_synced;                      /* with flush.before.ack: its committed records survive a power loss */
     bool needs_operator;                 /* electing it takes more consent than was given */
     int64_t start_offset;                /* records below were deleted; the new leader must not serve them */
 };

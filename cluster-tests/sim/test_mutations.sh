@@ -82,6 +82,7 @@ table='
 160 log_choice        1    quick
 161 log_choice        1    quick
 162 log_choice        1    quick
+154 log_choice        1    quick
 42  compaction_rules  1    quick
 43  compaction_rules  1    quick
 43  compaction        1    quick
@@ -455,7 +456,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 153) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 139) $(seq 260 268) $(seq 160 164) $(seq 280 288); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 154) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 139) $(seq 260 268) $(seq 160 164) $(seq 280 288); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

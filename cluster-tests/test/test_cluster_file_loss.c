@@ -251,6 +251,35 @@ static void test_follower_keeps_committed_records(void **unused)
     tear_down();
 }
 
+/* A former leader outside the ELR wins because its log is longer. It has synced that log, so a power loss costs
+ * nobody its place. */
+static void test_synced_replica_replaces_an_elr_member(void **unused)
+{
+    (void)unused;
+    set_up(2, 0);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.before.ack", "true"));
+    cluster_nodes_run(&cluster, 5 * SECOND_US);
+    cut(victim, others[1], true);
+    assert_ok(put_sized(1, BATCH_RECORDS, VALUE_BYTES));
+    kill_node(victim, SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 20 * SECOND_US);
+    assert_int_equal(partition()->leader_id, others[1]);
+    kill_node(others[1], SIM_DEATH_KILL);
+    sim_server_start(server(victim));
+    cluster_nodes_run(&cluster, 20 * SECOND_US);
+    cut(victim, others[1], false);
+    sim_server_start(server(others[1]));
+    for (int i = 0; i < 1000000 && partition()->leader_id == STELE_NO_NODE; i++)
+        cluster_nodes_run(&cluster, 10);
+    assert_int_equal(partition()->leader_id, victim);
+    kill_all(SIM_DEATH_POWER_ORDERED);
+    acknowledged += BATCH_RECORDS;
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    assert_int_equal(partition()->unclean_epoch, 0);
+    tear_down();
+}
+
 /* The leader deleted records and lost its tail. The follower that wins had not heard of the deletion. */
 static void test_deleted_records_stay_deleted(void **unused)
 {
@@ -603,6 +632,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_notices_a_hole_after_the_checkpoint),
         cmocka_unit_test(test_recovers_when_all_members_are_back),
         cmocka_unit_test(test_follower_keeps_committed_records),
+        cmocka_unit_test(test_synced_replica_replaces_an_elr_member),
         cmocka_unit_test(test_deleted_records_stay_deleted),
         cmocka_unit_test(test_only_an_operator_elects_a_follower_with_a_hole),
         cmocka_unit_test(test_last_leader_with_a_hole_leads_again),

@@ -25,6 +25,7 @@ struct election {
     struct stele_partition_view view;
     struct stele_replica_log logs[STELE_REPLICAS_MAX];
     int32_t count;
+    bool flushes;        /* the topic has flush.before.ack */
     bool is_one_pending; /* a node that serves or is starting has not responded */
     bool is_one_leaving; /* a node in controlled shutdown has not responded */
 };
@@ -70,13 +71,16 @@ static enum stele_err choose(const struct election *election, enum stele_consent
     if (election->count > 0)
         choice = stele_log_choose(election->state, election->logs, election->count, consent);
     if (choice.is_clean || eligible != STELE_NO_NODE) {
-        if (election->is_one_pending && !is_overdue)
+        /* With flush.before.ack the replica's sync is under way. Without it, a power loss would empty the ELR. */
+        const bool is_unsynced = choice.is_clean && election->flushes && !choice.is_synced;
+        if ((election->is_one_pending || (is_unsynced && !election->state->is_unsynced)) && !is_overdue)
             return STELE_REQUEST_TIMED_OUT;
         /* An ELR member that heartbeats may lead even if the controller cannot connect to it. */
         *out_change =
             (struct stele_partition_change){.mode = STELE_ELECT_COMPARED,
                                             .unclean_leader_id = choice.is_clean ? choice.log->node_id : eligible,
-                                            .start_offset = choice.is_clean ? choice.start_offset : 0};
+                                            .start_offset = choice.is_clean ? choice.start_offset : 0,
+                                            .is_unsynced = is_unsynced};
         return STELE_OK;
     }
     if (choice.log == NULL || choice.needs_operator)
@@ -136,7 +140,8 @@ enum stele_err stele_active_elect_best_log(struct stele_active_turn *turn, const
         return STELE_ELECTION_NOT_NEEDED;
     if (partition->state.partition_epoch != asked->partition_epoch)
         return STELE_REQUEST_TIMED_OUT;
-    struct election election = {.turn = turn, .asked = asked, .state = &partition->state};
+    struct election election = {
+        .turn = turn, .asked = asked, .state = &partition->state, .flushes = stele_active_flushes(active, topic)};
     struct stele_partition_change change;
     struct stele_partition_outcome outcome;
     stele_active_view(active, topic, election.state, NULL, NULL, &election.view);
@@ -145,9 +150,6 @@ enum stele_err stele_active_elect_best_log(struct stele_active_turn *turn, const
     enum stele_err err = choose(&election, consent, is_overdue, &change);
     if (err != STELE_OK)
         return err;
-    /* Only ELR members are known to have synced the committed records. */
-    change.is_unsynced = change.mode == STELE_ELECT_COMPARED && stele_active_flushes(active, topic) &&
-                         !stele_node_set_has(&election.state->elr, change.unclean_leader_id);
     err = stele_active_change(turn, topic, asked->number, &change, NULL, &outcome);
     if (err != STELE_OK)
         return err;

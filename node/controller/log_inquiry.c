@@ -77,6 +77,7 @@ static void take(struct node_ask *ask, struct stele_asked_log *log, const struct
                 .start_offset = described->log_start_offset,
                 .end_offset = described->log_end_offset,
                 .high_watermark = stele_max_i64(described->high_watermark, described->refetch_end_offset),
+                .synced_offset = described->synced_offset,
                 .is_damaged = described->damaged_count > 0,
                 .is_refetching = described->refetch_end_offset > described->log_end_offset,
                 .missing_tail = missing_tail(described),

@@ -83,6 +83,7 @@ static enum stele_err describe_for_election(const struct stele_partition *partit
         return STELE_NO_MEMORY;
     if (partition->replica.role != STELE_REPLICA_LEADER)
         out->refetch_end_offset = stele_log_aside(partition->log)->end_offset;
+    out->synced_offset = stele_replica__view(partition).synced_offset;
     return describe_epochs(partition, describe);
 }
 

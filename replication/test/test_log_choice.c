@@ -195,10 +195,30 @@ static void test_loss(void **unused)
     }
 }
 
+static void test_synced(void **unused)
+{
+    static const char *const texts[NODES] = {"44|", "44|4", NULL};
+    struct stele_partition_state state = {
+        .leader_id = STELE_NO_NODE, .replicas = set_of_text("123"), .elr = set_of_text("1")};
+    struct logs logs;
+    (void)unused;
+    parse(&logs, texts);
+    for (int64_t synced = 0; synced <= 3; synced++) {
+        logs.items[1].synced_offset = synced;
+        const struct stele_log_choice choice = stele_log_choose(&state, logs.items, logs.count, STELE_CONSENT_NONE);
+        assert_int_equal(choice.log->node_id, 2);
+        assert_int_equal(choice.is_synced, synced == 3);
+    }
+    /* An ELR member synced each record before it was committed. */
+    state.elr = set_of_text("12");
+    logs.items[1].synced_offset = 0;
+    assert_true(stele_log_choose(&state, logs.items, logs.count, STELE_CONSENT_NONE).is_synced);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_choice), cmocka_unit_test(test_incomplete_logs),
-                                       cmocka_unit_test(test_loss)};
+                                       cmocka_unit_test(test_loss), cmocka_unit_test(test_synced)};
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
