@@ -82,7 +82,8 @@ static bool has_intact_files(struct cluster_node *node, const struct stele_image
     if (it == NULL || !stele_node_set_has(&it->partitions[number].state.replicas, node->number + 1))
         return true;
     const struct stele_node_set *isr = &it->partitions[number].state.isr;
-    const struct cluster_strict_files files = cluster_target_files(topic, number);
+    struct cluster_strict_files files = cluster_target_files(topic, number);
+    files.doubts_start = true; /* in a compacted log, a corrupt first batch need not change any key's value */
     for (int32_t i = 0; i < isr->count; i++) {
         if (isr->ids[i] != node->number + 1)
             return cluster_strict_compare(&files, node->server.disk, run->nodes[isr->ids[i] - 1].server.disk) == NULL;

@@ -73,6 +73,7 @@ struct cluster_strict_files {
     int32_t partition;
     int64_t start; /* the log start offset; what is below does not count */
     bool is_compacted;
+    bool doubts_start; /* invalid bytes count as corrupt unless the next batch shows that they lie below `start` */
 };
 
 /** Finds the partition's directory on a disk. False: there is none with this topic id. */

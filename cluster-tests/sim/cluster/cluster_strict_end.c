@@ -29,6 +29,7 @@ struct copy {
     int64_t end;
     int32_t epoch; /* of the last batch */
     bool is_corrupt;
+    bool follows_invalid; /* no valid batch has come since the last invalid bytes */
 };
 
 static void add(struct copy *copy, struct item item)
@@ -81,8 +82,12 @@ static void add_batch(void *arg, const struct stele_batch_header *header, const 
     struct copy *copy = arg;
     if (header == NULL) { /* Invalid bytes before the first batch that counts may be deleted records. */
         copy->is_corrupt = copy->is_corrupt || copy->files->start == 0 || copy->end > 0;
+        copy->follows_invalid = true;
         return;
     }
+    if (copy->follows_invalid && copy->files->doubts_start && header->base_offset > copy->files->start)
+        copy->is_corrupt = true;
+    copy->follows_invalid = false;
     if (copy->files->start > 0 && header->base_offset <= copy->files->start && copy->end > 0) {
         copy->count = copy->end = 0; /* What came before is deleted, whatever its base offset claims. */
         copy->epoch = INT32_MIN;
