@@ -71,16 +71,14 @@ static enum stele_err choose(const struct election *election, enum stele_consent
     if (election->count > 0)
         choice = stele_log_choose(election->state, election->logs, election->count, consent);
     if (choice.is_clean || eligible != STELE_NO_NODE) {
-        /* With flush.before.ack the replica's sync is under way. Without it, a power loss would empty the ELR. */
-        const bool is_unsynced = choice.is_clean && election->flushes && !choice.is_synced;
-        if ((election->is_one_pending || (is_unsynced && !election->state->is_unsynced)) && !is_overdue)
+        if (election->is_one_pending && !is_overdue)
             return STELE_REQUEST_TIMED_OUT;
         /* An ELR member that heartbeats may lead even if the controller cannot connect to it. */
         *out_change =
             (struct stele_partition_change){.mode = STELE_ELECT_COMPARED,
                                             .unclean_leader_id = choice.is_clean ? choice.log->node_id : eligible,
                                             .start_offset = choice.is_clean ? choice.start_offset : 0,
-                                            .is_unsynced = is_unsynced};
+                                            .is_unsynced = choice.is_clean && election->flushes && !choice.is_synced};
         return STELE_OK;
     }
     if (choice.log == NULL || choice.needs_operator)
