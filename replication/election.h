@@ -64,7 +64,7 @@ struct stele_partition_change {
     struct stele_node_set successors;
     bool fences_fetches; /* start a new leader epoch, so that no earlier fetch can bring a replica into the ISR */
     bool has_recovered;  /* the leader says that it is no longer recovering */
-    bool is_unsynced;    /* what was committed before need not be on any disk: flush.before.ack is switched on */
+    bool is_unsynced;    /* flush.before.ack is switched on, or the new leader has not synced its log */
     bool has_synced;     /* the leader says that it is on the disks of `isr`; nothing while others may lead too (ELR) */
     struct stele_node_set
         lost_tail;                 /* lost memory that this partition rests on, or are gone for good (4.2.10, 4.3.14) */
