@@ -101,6 +101,10 @@ static void verify(struct look *look, int64_t to, const char *rule)
                        stele_batch_last_offset(&header) + 1 == known->end_offset &&
                        (header.crc == known->crc || may_be_cleaned(look, known)) &&
                        header.partition_leader_epoch == known->epoch;
+        if (!is_same && is_there && cluster_rot_has_moved(&past_of(look)->rot, look->partition, &header)) {
+            is_there = false; /* the search has stopped at another batch */
+            is_same = cluster_files_hold(look->node->server.disk, stele_log_dir(look->of->log), known);
+        }
         if (!is_same && !is_rotten(look, is_there ? &replica->place : NULL, &header, known))
             sim_world_fail(world,
                            "%s: %s holds at %lld a batch of epoch %d up to %lld, and committed is one of epoch %d "
@@ -290,6 +294,14 @@ static bool has_heard_of(const struct look *look, const struct cluster_node *nod
     return true;
 }
 
+/* A deposed leader can still receive an old fetch of a replica that the controller has removed since. */
+static bool was_removed_in_later_epoch(const struct look *look, int32_t id)
+{
+    const struct stele_partition_state *state = &look->partition->state;
+    return state->leader_epoch > look->of->replica.leader.leader_epoch && !stele_node_set_has(&state->isr, id) &&
+           !stele_node_set_has(&state->elr, id);
+}
+
 /* D11: what counts as committed is in every log that may lead by what the leader knows. A node that lost its memory
  * since it said what it has is found out later, by a leader that is cut off much later, unless what it said was on its
  * disk. */
@@ -298,7 +310,7 @@ static void check_members(struct look *look, const struct stele_node_set *member
     for (int32_t i = 0; i < members->count; i++) {
         struct cluster_node *node = &look->run->nodes[members->ids[i] - 1];
         struct cluster_replica *replica = replica_of(node, look->topic, look->of->key.number);
-        if (!cluster_node_lives(node))
+        if (!cluster_node_lives(node) || was_removed_in_later_epoch(look, members->ids[i]))
             continue;
         bool has_lost = node->is_amnesiac || !has_heard_of(look, node);
         const bool was_hit = cluster_past_of(node, look->topic, look->of->key.number)->sent_at_loss > 0;
@@ -780,8 +792,10 @@ void cluster_replicas_check(struct cluster_node *node)
         }
         look_anew(known);
         struct look look = look_at(node, known);
-        if (is_first)
+        if (is_first) {
             take_loss(&look);
+            cluster_note_torn_epochs(node, known);
+        }
         check_replica(&look);
         if (is_first || known->replica->was_closed)
             cluster_forget_repaired_rot(node, known);

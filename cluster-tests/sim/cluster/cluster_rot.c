@@ -136,6 +136,67 @@ static void note_rot(struct cluster_node *node, const struct cluster_topic *topi
                   (long long)rot.from, (long long)rot.to - 1, topic->name, number);
 }
 
+/* Fields that no CRC covers. */
+
+struct opened_log {
+    struct cluster_node *node;
+    const struct cluster_known *known;
+};
+
+static void note_torn_epoch(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
+{
+    const struct opened_log *log = arg;
+    (void)bytes;
+    (void)count;
+    if (header == NULL || header->partition_leader_epoch <= EPOCH_MAX)
+        return;
+    struct cluster_rot rot = range_of(header);
+    rot.is_latent = true;
+    cluster_note_rot(log->node, log->known->topic, log->known->number, rot);
+    sim_world_log(&log->node->run->world, "%s has the corrupt epoch %#x at offset %lld", log->known->name,
+                  (unsigned)header->partition_leader_epoch, (long long)rot.from);
+}
+
+void cluster_note_torn_epochs(struct cluster_node *node, const struct cluster_known *known)
+{
+    const struct stele_log *log = known->of->log;
+    if (node->is_amnesiac && stele_epoch_cache_latest(stele_log_epochs(log)) > EPOCH_MAX)
+        cluster_log_each(node->server.disk, stele_log_dir(log), note_torn_epoch, &(struct opened_log){node, known});
+}
+
+bool cluster_rot_has_moved(const struct cluster_rot *rot, const struct cluster_partition *partition,
+                           const struct stele_batch_header *header)
+{
+    for (int64_t i = 0; i < partition->count && rot->is_latent; i++) {
+        const struct cluster_batch *batch = &partition->batches[i];
+        if (batch->end_offset > rot->from && batch->base_offset < rot->to && batch->crc == header->crc &&
+            batch->base_offset != header->base_offset)
+            return true;
+    }
+    return false;
+}
+
+struct wanted_batch {
+    const struct cluster_batch *batch;
+    bool is_found;
+};
+
+static void compare_batch(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
+{
+    struct wanted_batch *wanted = arg;
+    (void)bytes;
+    (void)count;
+    wanted->is_found |= header != NULL && header->base_offset == wanted->batch->base_offset &&
+                        header->crc == wanted->batch->crc && header->partition_leader_epoch == wanted->batch->epoch;
+}
+
+bool cluster_files_hold(struct sim_disk *disk, const char *dir, const struct cluster_batch *batch)
+{
+    struct wanted_batch wanted = {.batch = batch};
+    cluster_log_each(disk, dir, compare_batch, &wanted);
+    return wanted.is_found;
+}
+
 /* Unreadable sectors. */
 
 struct sector {

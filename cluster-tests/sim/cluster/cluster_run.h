@@ -457,6 +457,14 @@ void cluster_rot_index(struct cluster_node *node, const struct cluster_fault *fa
 void cluster_note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number, struct cluster_rot rot);
 /** When a replica's log was opened: if its files are valid, no rot excuses it any more. */
 void cluster_forget_repaired_rot(struct cluster_node *node, const struct cluster_known *known);
+/** When a replica's log was opened after a power loss: notes as rot each batch with an epoch that no leader has had. A
+ * torn write can leave garbage in that field alone, and no CRC covers it. */
+void cluster_note_torn_epochs(struct cluster_node *node, const struct cluster_known *known);
+/** Whether `header` belongs to a committed batch in the range of `rot`, and has another base offset than that batch. */
+bool cluster_rot_has_moved(const struct cluster_rot *rot, const struct cluster_partition *partition,
+                           const struct stele_batch_header *header);
+/** Whether any segment in `dir` has a valid copy of the batch, with its base offset and epoch. Reads the whole log. */
+bool cluster_files_hold(struct sim_disk *disk, const char *dir, const struct cluster_batch *batch);
 
 /* cluster_keys.c */
 
