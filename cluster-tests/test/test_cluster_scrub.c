@@ -109,6 +109,40 @@ static void test_a_leader_with_an_unreadable_sector_is_repaired(void **state)
     end();
 }
 
+/* A backup from before a refetch has the same records in other segments. Its files are copied over the running replica:
+ * a first segment that is longer, or a segment that the replica does not have. */
+static void test_files_of_another_copy_are_replaced(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        const bool is_longer = i < 2;
+        uint8_t bytes[SEGMENT_BYTES];
+        struct stele_file *file = NULL;
+        fill((uint64_t)i + 1);
+        victim = others[i % 2];
+        const struct stele_log *log = replica(victim)->log;
+        const struct place from = place_of(victim, 1, is_longer ? 0 : 1);
+        struct place to = place_of(victim, 0, 0);
+        if (is_longer)
+            to.pos = stele_log_segment(log, 0)->bytes;
+        else
+            (void)snprintf(to.path, sizeof(to.path), "%s/%020lld.log", stele_log_dir(log),
+                           (long long)stele_log_segment(log, 1)->base_offset + RECORDS);
+        const size_t count = sim_disk_peek(disk_of(victim), from.path, bytes, sizeof(bytes), from.pos);
+        struct stele_vfs *vfs = sim_disk_vfs(disk_of(victim));
+        assert_ok(vfs->ops->open(vfs, to.path, STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file));
+        assert_ok(stele_file_write(file, bytes, count, to.pos));
+        assert_ok(vfs->ops->sync(file));
+        vfs->ops->close(file);
+        cluster_nodes_until(&cluster, has_repaired, "the replica is repaired");
+        assert_int_equal(sim_disk_peek(disk_of(victim), to.path, bytes, 1, to.pos), 0);
+        check_same_as_controller(0);
+        check_same_as_controller(1);
+        assert_ok(put(-1, 1));
+        end();
+    }
+}
+
 static bool has_hole(struct cluster_nodes *nodes)
 {
     (void)nodes;
@@ -150,6 +184,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_corrupt_follower_or_leader_is_repaired_without_a_reader),
         cmocka_unit_test(test_a_leader_with_an_unreadable_sector_is_repaired),
+        cmocka_unit_test(test_files_of_another_copy_are_replaced),
         cmocka_unit_test(test_a_read_error_passes_with_no_intact_replica),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -393,8 +393,9 @@ const struct stele_log_aside *stele_log_aside(const struct stele_log *log);
 struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t offset_max);
 /** Whether the log still has the last committed record of `extent`, or has deleted it. True for an unknown extent. */
 bool stele_log_reaches(const struct stele_log *log, const struct stele_log_extent *extent);
-/** Whether the file of a segment is gone, shorter than the log has written it, or not the one that a swap wrote. One
- * stat call as a rule. With index 0 it also checks that the compaction state is neither missing nor rolled back. */
+/** Whether the file of a segment is gone, shorter than the log has written it, or not the one that a swap wrote. In a
+ * replicated log, a sealed one that has grown counts too. One stat call as a rule. With index 0 it also checks that the
+ * compaction state is neither missing nor rolled back. */
 bool stele_log_has_lost_segment(const struct stele_log *log, int index);
 /** The same for all segments; also true if the log failed for want of any other of its files. */
 bool stele_log_has_lost_files(const struct stele_log *log);

@@ -1,5 +1,9 @@
 /* Compares an open log with what was recorded of it, and with its files. */
+#include "base/guard.h"
 #include "storage/log/log_struct.h"
+
+#include <stdio.h>
+#include <string.h>
 
 struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t offset_max)
 {
@@ -45,6 +49,9 @@ bool stele_log_has_lost_segment(const struct stele_log *log, int index)
     enum stele_err err = log->env->vfs->ops->stat(log->env->vfs, stele_cached_file_path(seg->file), &stat);
     if (err == STELE_NOT_FOUND || (err == STELE_OK && (stat.bytes < seg->bytes || is_replaced(log, seg, &stat))))
         return true;
+    if (err == STELE_OK && stat.bytes > seg->bytes && index + 1 < log->segment_count && log->is_replicated &&
+        STELE_GUARD(155))
+        return true;
     return index == 0 && log->compaction.generation > 0 && !log->is_writing_compaction &&
            stele_compaction_file_is_lost(log->env, log->dir, log->compaction.generation);
 }
@@ -55,4 +62,34 @@ bool stele_log_has_lost_files(const struct stele_log *log)
     for (int i = log->segment_count - 1; i >= 0 && !has_lost; i--)
         has_lost = stele_log_has_lost_segment(log, i);
     return has_lost;
+}
+
+struct foreign_search {
+    const struct stele_log *log;
+    char name[STELE_SEGMENT_NAME_BYTES];
+};
+
+/* EXISTS ends the search. A file below the first segment holds deleted records, and the next open removes it. */
+static enum stele_err find_foreign(void *arg, const char *name)
+{
+    struct foreign_search *search = arg;
+    const char *suffix = NULL;
+    int64_t base_offset = 0;
+    if (!stele_segment_name_parse(name, &base_offset, &suffix) ||
+        search->log->segments[stele_log__floor(search->log, base_offset)]->base_offset >= base_offset)
+        return STELE_OK;
+    stele_segment_name(base_offset, ".log", search->name);
+    return strcmp(search->name, name) == 0 ? STELE_EXISTS : STELE_OK;
+}
+
+enum stele_err stele_log__check_names(struct stele_log *log)
+{
+    struct stele_vfs *vfs = log->env->vfs;
+    struct foreign_search search = {.log = log};
+    char what[STELE_SEGMENT_NAME_BYTES + 64];
+    if (!log->is_replicated || !STELE_GUARD(156) ||
+        vfs->ops->list(vfs, log->dir, find_foreign, &search) != STELE_EXISTS)
+        return STELE_OK;
+    (void)snprintf(what, sizeof(what), "finding %s, which the node did not create", search.name);
+    return stele_log__fail(log, STELE_NOT_FOUND, what);
 }

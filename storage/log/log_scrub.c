@@ -5,6 +5,8 @@
 enum stele_err stele_log_scrub_begin(struct stele_log *log, struct stele_log_scrub *scrub)
 {
     enum stele_err err = stele_log__usable(log);
+    if (err == STELE_OK && scrub->offset <= log->log_start_offset)
+        err = stele_log__check_names(log);
     if (err != STELE_OK)
         return err;
     scrub->bytes = 0;

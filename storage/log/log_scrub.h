@@ -18,8 +18,9 @@ struct stele_log_scrub {
     struct stele_log_doubt doubt; /* its slice must be released if end is never called */
 };
 
-/** After OK, work and end must follow. Errors: END (this step has nothing to read, and `offset` has advanced),
- * NO_MEMORY, NO_SPACE, IO and OFFLINE (the log is FAILED). */
+/** At the log start offset, it also looks for segment files that are not the log's. After OK, work and end must follow.
+ * Errors: END (this step has nothing to read, and `offset` has advanced), NO_MEMORY, NO_SPACE, IO and OFFLINE (the log
+ * is FAILED). */
 STELE_MUST_CHECK enum stele_err stele_log_scrub_begin(struct stele_log *log, struct stele_log_scrub *scrub);
 void stele_log_scrub_work(struct stele_log_scrub *scrub);
 /** `log` may be the successor of the one that began. After a truncation or a swap, `offset` stays where it was.

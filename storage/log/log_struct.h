@@ -161,6 +161,11 @@ STELE_MUST_CHECK enum stele_err stele_log__read_control(struct stele_env *env, c
 STELE_MUST_CHECK enum stele_err stele_log__roll_over_gap(struct stele_log *log, int64_t base_offset,
                                                          enum stele_reason reason);
 
+/** Fails a replicated log whose directory has a segment file of another copy, which the next open would take for one of
+ * its own. Blocks for one listing, and ignores an error of that. Errors: OFFLINE (the log is FAILED, with lost files).
+ */
+STELE_MUST_CHECK enum stele_err stele_log__check_names(struct stele_log *log);
+
 /* log_aborted.c */
 
 /** Every transaction index has to be checked again. Only entries of later appends count without that. */

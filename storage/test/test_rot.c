@@ -70,6 +70,40 @@ static void test_every_bit_of_a_batch(void **state)
     }
 }
 
+static enum stele_err scrub_first_batch(struct log_world *w)
+{
+    struct stele_log_scrub step = {.end_offset = 1, .max_bytes = 1};
+    const enum stele_err err = stele_log_scrub_begin(w->log, &step);
+    if (err != STELE_OK)
+        return err;
+    stele_log_scrub_work(&step);
+    return stele_log_scrub_end(w->log, &step);
+}
+
+/* A partition's only replica cannot refetch, so it keeps serving the segments that it knows. */
+static void test_segment_files_of_another_copy(void **state)
+{
+    struct log_world *w = *state;
+    world_fill(w, RECORDS);
+    world_stop(w);
+    for (int is_replicated = 0; is_replicated < 2; is_replicated++) {
+        struct log_world copy;
+        begin_copy(&copy, w);
+        copy.open.is_replicated = is_replicated;
+        world_reopen(&copy, RECORDS, RECORDS);
+        world_write(&copy, world_file(1, ".log.deleted"), "x", 1, 0);
+        world_write(&copy, world_file(1, ".snapshot"), "x", 1, 0);
+        world_resize(&copy, world_file(world_last_base(&copy), ".log"), WORLD_SEGMENT_BYTES + 1); /* preallocated */
+        assert_ok(scrub_first_batch(&copy));
+        assert_false(stele_log_has_lost_files(copy.log));
+        world_resize(&copy, world_file(0, ".log"), WORLD_SEGMENT_BYTES + 1);
+        assert_int_equal(stele_log_has_lost_segment(copy.log, 0), is_replicated);
+        world_write(&copy, world_file(1, ".log"), "x", 1, 0);
+        assert_int_equal(scrub_first_batch(&copy), is_replicated ? STELE_OFFLINE : STELE_OK);
+        world_deinit(&copy);
+    }
+}
+
 static void fill_one_segment(struct log_world *w)
 {
     w->open.config.segment_bytes = 4000;
@@ -1305,6 +1339,7 @@ int main(int argc, char **argv)
         CASE(test_a_read_error_that_passes),
         CASE(test_a_read_error_that_hid_real_damage),
         CASE(test_mixed_copies_damage_the_whole_log),
+        CASE(test_segment_files_of_another_copy),
         CASE(test_restored_segment_that_fits),
         CASE(test_restored_segment_that_fits_with_its_epochs),
         CASE(test_first_segment_lost_with_the_state_file),
