@@ -7,6 +7,7 @@ stele_module(client
         admin_config.c
         admin_group_list.c
         admin_groups.c
+        admin_leaders.c
         admin_listing.c
         admin_logs.c
         admin_mirror_status.c

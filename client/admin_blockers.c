@@ -4,7 +4,9 @@
  *  2. The coordinators list those producer ids. A blocker that no open transaction accounts for is a suspect.
  *  3. The nodes are asked again. A coordinator completes a transaction only after its markers are committed, so one
  *     that ended normally between steps 1 and 2 is gone by now. A suspect that its partition's leader still has hangs.
+ * A deposed coordinator or leader serves old state, so a suspect is only unverified unless both are confirmed.
  */
+#include "client/admin_leaders.h"
 #include "client/admin_listing.h"
 #include "client/coordinator_link.h"
 
@@ -15,7 +17,6 @@
 
 enum {
     ATTEMPT_MS = 3000,
-    ISR_MAX = 16,
     YOUNG_MS = 1000, /* a younger transaction is not worth a request of its own */
 };
 
@@ -153,6 +154,8 @@ static enum stele_err ask_nodes(struct search *search, struct stele_error *error
 
 /* Step 2 */
 
+static const char coordinator_is_changing[] = "a transaction coordinator or its ISR is changing";
+
 static void set_status(struct search *search, struct stele_txn_blocker *blocker, int status, const char *reason)
 {
     blocker->status = status;
@@ -177,8 +180,10 @@ static bool has_partition(const struct stele_txn_description *transaction, const
 }
 
 /* In the first protocol one epoch serves many transactions, so the open one may be a later one. */
-static void check_partition(struct search *search, struct stele_txn_blocker *blocker, const char *transactional_id)
+static void check_partition(struct search *search, struct stele_txn_blocker *blocker,
+                            const struct stele_txn_description *listed)
 {
+    const char *transactional_id = listed->transactional_id;
     if (search->described_id != transactional_id) {
         stele_txn_description_free(search->described);
         search->described = NULL;
@@ -188,7 +193,12 @@ static void check_partition(struct search *search, struct stele_txn_blocker *blo
     if (search->described == NULL)
         set_status(search, blocker, STELE_BLOCKER_UNVERIFIED, search->described_result.text);
     /* A description hides the internal topic from a user who may not describe it. */
-    else if (!has_partition(search->described, blocker) && strcmp(blocker->topic, "__consumer_offsets") != 0)
+    else if (has_partition(search->described, blocker) || strcmp(blocker->topic, "__consumer_offsets") == 0)
+        return;
+    else if (search->client->is_cluster && search->described->coordinator_id != listed->coordinator_id &&
+             STELE_GUARD(157))
+        set_status(search, blocker, STELE_BLOCKER_UNVERIFIED, coordinator_is_changing);
+    else
         set_status(search, blocker, STELE_BLOCKER_HANGING, "the producer's open transaction lacks this partition");
 }
 
@@ -208,7 +218,7 @@ static void judge(struct search *search, struct stele_txn_blocker *blocker, cons
     if (is_ongoing ? listed->producer_epoch != blocker->producer_epoch : strncmp(listed->state, "Prepare", 7) != 0)
         set_status(search, blocker, STELE_BLOCKER_HANGING, "its coordinator has finished it");
     else if (is_ongoing && blocker->blocked_ms >= YOUNG_MS)
-        check_partition(search, blocker, listed->transactional_id);
+        check_partition(search, blocker, listed);
 }
 
 static int compare_producers(const void *a, const void *b)
@@ -239,6 +249,31 @@ static int compare_by_producer(const void *a, const void *b)
     return compare_numbers(left->shown.producer_id, right->shown.producer_id);
 }
 
+static bool has_suspect(const struct search *search)
+{
+    for (size_t i = 0; i < search->count; i++) {
+        if (search->blockers[i].shown.status == STELE_BLOCKER_HANGING)
+            return true;
+    }
+    return false;
+}
+
+/* A deposed coordinator does not learn of later transactions. Any of them may own a producer id that none has listed.
+ */
+static void check_coordinators(struct search *search, const struct listing *listing)
+{
+    const struct stele_claimed_leaders coordinators = {
+        .topic = "__transaction_state", .count = listing->partition_count, .node_ids = listing->coordinators};
+    const enum stele_err err = stele_client__confirm_leaders(search->client, &coordinators);
+    for (size_t i = 0; i < search->count && err != STELE_OK; i++) {
+        if (search->blockers[i].shown.status == STELE_BLOCKER_HANGING)
+            set_status(search, &search->blockers[i].shown, STELE_BLOCKER_UNVERIFIED,
+                       err == STELE_TOPIC_AUTHORIZATION_FAILED
+                           ? "this user may not describe the topic __transaction_state"
+                           : coordinator_is_changing);
+    }
+}
+
 static void ask_coordinators(struct search *search)
 {
     struct listing listing = {.object = NULL};
@@ -260,63 +295,20 @@ static void ask_coordinators(struct search *search)
         else
             judge(search, blocker, find_producer(&listing, blocker->producer_id), listing.has_hidden);
     }
+    if (has_suspect(search) && STELE_GUARD(158))
+        check_coordinators(search, &listing);
     stele_txn_description_free(search->described);
     stele_answer_free(listing.object);
 }
 
 /* Step 3 */
 
-struct leadership {
-    const struct blocker *blocker;
-    int32_t isr[ISR_MAX]; /* as the blocker's node has it */
-    size_t isr_count;
-};
-
-static void take_leadership(struct stele_waited *waited, const struct stele_response *response)
-{
-    struct leadership *leadership = waited->arg;
-    const struct blocker *blocker = leadership->blocker;
-    const struct stele_metadata_response *metadata = &response->body.metadata;
-    waited->err = STELE_NOT_LEADER_OR_FOLLOWER;
-    for (size_t i = 0; metadata->topic_count == 1 && i < metadata->topics[0].partition_count; i++) {
-        const struct stele_metadata_partition *partition = &metadata->topics[0].partitions[i];
-        if (partition->partition != blocker->shown.partition || partition->leader_id != blocker->node_id)
-            continue;
-        waited->err = STELE_OK;
-        if (leadership->isr_count > 0)
-            return;
-        for (size_t k = 0; k < partition->isr_count && k < ISR_MAX; k++)
-            leadership->isr[leadership->isr_count++] = partition->isr[k];
-    }
-}
-
-static bool confirms_leader(struct stele_client *client, int32_t node_id, struct leadership *leadership)
-{
-    struct stele_error error;
-    struct stele_request request = {.header.api = STELE_API_METADATA,
-                                    .body.metadata = {.topics = &leadership->blocker->shown.topic, .topic_count = 1}};
-    for (struct stele_list *at = client->nodes.next; at != &client->nodes; at = at->next) {
-        struct stele_client_node *node = STELE_CONTAINER_OF(at, struct stele_client_node, link);
-        struct stele_waited waited = {.node = node, .take = take_leadership, .error = &error, .arg = leadership};
-        if (node->node_id == node_id)
-            return stele_client__wait_once(client, &waited, &request, stele_client__now_ms(client) + ATTEMPT_MS) ==
-                   STELE_OK;
-    }
-    return false;
-}
-
-/* A deposed leader does not learn of later markers, and any other node's metadata may be as old as its own. But its
- * successor comes from its ISR, so every member must confirm that it still leads. */
+/* A deposed leader does not learn of later markers. */
 static void check_leader(struct search *search, struct blocker *blocker)
 {
-    struct leadership leadership = {.blocker = blocker};
-    if (!search->client->is_cluster)
-        return;
-    bool leads = confirms_leader(search->client, blocker->node_id, &leadership);
-    for (size_t i = 0; leads && i < leadership.isr_count; i++)
-        leads =
-            leadership.isr[i] == blocker->node_id || confirms_leader(search->client, leadership.isr[i], &leadership);
-    if (!leads)
+    const struct stele_claimed_leaders leader = {
+        .topic = blocker->shown.topic, .first = blocker->shown.partition, .count = 1, .node_ids = &blocker->node_id};
+    if (stele_client__confirm_leaders(search->client, &leader) != STELE_OK)
         set_status(search, &blocker->shown, STELE_BLOCKER_UNVERIFIED, "the partition's leader or ISR is changing");
 }
 
@@ -345,8 +337,7 @@ static void excuse_mirrored(struct search *search)
 static enum stele_err confirm_suspects(struct search *search, struct stele_error *error)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < search->count; i++)
-        search->is_again = search->is_again || search->blockers[i].shown.status == STELE_BLOCKER_HANGING;
+    search->is_again = has_suspect(search);
     if (!search->is_again || !STELE_GUARD(279))
         return STELE_OK;
     const size_t unchecked_before = search->answer->unchecked_count;

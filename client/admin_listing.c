@@ -6,6 +6,7 @@
 #include "base/sort.h"
 
 enum { ATTEMPT_MS = 2000, PARTITIONS_MAX = 1 << 20, SLICES_MAX = 1 << 16 };
+enum { NO_COORDINATOR = -2, TWO_COORDINATORS = -3 }; /* in place of a node id */
 
 struct round {
     struct stele_client *client;
@@ -16,8 +17,6 @@ struct round {
     int32_t node_id;            /* that is being asked */
     int32_t slice, slice_count; /* of that node; the slice that is being asked for */
     uint64_t covered_hash;      /* of the partitions in its first slice */
-    int32_t *owners;            /* for each partition, how many nodes cover it; NULL: the topic does not exist */
-    int32_t partition_count;
     bool has_response;
     struct stele_error trouble; /* of the last node that failed */
 };
@@ -28,16 +27,20 @@ static enum stele_err note_partitions(struct round *round, const struct listing_
         return STELE_OK;
     if (listed->total_partitions > PARTITIONS_MAX)
         return STELE_MALFORMED;
-    if (round->owners == NULL) {
-        round->partition_count = listed->total_partitions;
-        round->owners = stele_answer_alloc(stele_answer_of(round->listing.object),
-                                           (size_t)round->partition_count * sizeof(*round->owners));
+    struct listing *listing = &round->listing;
+    if (listing->coordinators == NULL) {
+        listing->coordinators = stele_answer_alloc(stele_answer_of(listing->object),
+                                                   (size_t)listed->total_partitions * sizeof(*listing->coordinators));
+        if (listing->coordinators == NULL)
+            return STELE_NO_MEMORY;
+        while (listing->partition_count < listed->total_partitions)
+            listing->coordinators[listing->partition_count++] = NO_COORDINATOR;
     }
-    if (round->owners == NULL)
-        return STELE_NO_MEMORY;
     for (size_t i = 0; i < listed->partition_count; i++) {
-        if (listed->partitions[i] >= 0 && listed->partitions[i] < round->partition_count)
-            round->owners[listed->partitions[i]]++;
+        if (listed->partitions[i] < 0 || listed->partitions[i] >= listing->partition_count)
+            continue;
+        int32_t *coordinator = &listing->coordinators[listed->partitions[i]];
+        *coordinator = *coordinator == NO_COORDINATOR ? round->node_id : TWO_COORDINATORS;
     }
     return STELE_OK;
 }
@@ -132,12 +135,13 @@ static enum stele_err check_coverage(const struct round *round, struct stele_err
     if (!round->has_response)
         return stele_error_set(error, STELE_COORDINATOR_NOT_AVAILABLE, "cannot list the %s%s%.400s", round->kind->noun,
                                separator, round->trouble.text);
-    for (int32_t i = 0; round->owners != NULL && i < round->partition_count; i++) {
-        if (round->owners[i] != 1)
-            return stele_error_set(error, STELE_COORDINATOR_NOT_AVAILABLE,
-                                   "cannot list all %s, because %s-%d has %s%s%.350s", round->kind->noun,
-                                   round->kind->topic, i, round->owners[i] == 0 ? "no coordinator" : "two coordinators",
-                                   separator, round->trouble.text);
+    for (int32_t i = 0; i < round->listing.partition_count; i++) {
+        const int32_t coordinator = round->listing.coordinators[i];
+        if (coordinator == NO_COORDINATOR || coordinator == TWO_COORDINATORS)
+            return stele_error_set(
+                error, STELE_COORDINATOR_NOT_AVAILABLE, "cannot list all %s, because %s-%d has %s%s%.350s",
+                round->kind->noun, round->kind->topic, i,
+                coordinator == NO_COORDINATOR ? "no coordinator" : "two coordinators", separator, round->trouble.text);
     }
     return STELE_OK;
 }

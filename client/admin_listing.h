@@ -31,6 +31,8 @@ struct listing {
     void **items; /* sorted */
     size_t count;
     bool has_hidden;
+    int32_t *coordinators;   /* the node that listed each partition of the kind's topic */
+    int32_t partition_count; /* 0: that topic does not exist */
 };
 
 /** Sends `request` to every node until all partitions of the kind's topic are covered, or request.timeout.ms has

@@ -602,6 +602,8 @@ static void on_metadata(struct stele_conn *conn, const struct stele_request *req
     if (!asked->all_topics) {
         assert_in_range(asked->topic_count, 0, 1);
         unknown.name = asked->topic_count == 0 ? "" : asked->topics[0];
+        if (peer->other_topic != NULL)
+            peer->other_topic(conn->node, &unknown);
         response.body.metadata.topics = strcmp(unknown.name, peer->topic) == 0 ? &topics[1] : &unknown;
         response.body.metadata.topic_count = asked->topic_count;
     }

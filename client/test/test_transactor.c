@@ -39,6 +39,8 @@ struct world {
     int blocker_responses, blocker_node;
     struct stele_listed_transaction listed;
     bool is_listed, has_hidden, lacks_partition, has_gap;
+    bool is_deposed; /* node 3 alone knows that it has replaced node 1 as a coordinator */
+    enum stele_err state_topic_err;
 };
 
 static struct world world;
@@ -752,9 +754,26 @@ static void test_a_read_committed_consumer_ends_at_the_last_stable_offset(void *
 
 /* Administration */
 
+static void describe_state_topic(const struct peer_node *node, struct stele_metadata_topic *topic)
+{
+    static const int32_t isr[NODES] = {1, 2, 3};
+    static struct stele_metadata_partition partitions[NODES];
+    if (strcmp(topic->name, "__transaction_state") != 0)
+        return;
+    for (int32_t i = 0; i < NODES; i++)
+        partitions[i] =
+            (struct stele_metadata_partition){.partition = i, .leader_id = i + 1, .isr = isr, .isr_count = NODES};
+    if (world.is_deposed && node == peer_node(world.peer, 3))
+        partitions[0].leader_id = 3;
+    topic->err = world.state_topic_err;
+    topic->partitions = partitions;
+    topic->partition_count = topic->err == STELE_OK ? NODES : 0;
+}
+
 static void open_cluster(void)
 {
     peer_cluster(world.peer, NODES);
+    world.peer->other_topic = describe_state_topic;
     world.group->client = peer_client(world.peer, GROUP_SETTINGS({"request.timeout.ms", "2000"}));
     world.listed = (struct stele_listed_transaction){
         .transactional_id = "id", .state = STELE_TXN_ONGOING, .producer_id = PID, .producer_epoch = 4, .open_ms = 9500};
@@ -811,6 +830,25 @@ static void test_only_a_transaction_that_nobody_will_end_hangs(void **state)
     expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "__transaction_state-0 has no coordinator");
     peer_down(world.peer, 3);
     expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "has no coordinator");
+}
+
+static void test_a_deposed_coordinator_makes_no_transaction_hang(void **state)
+{
+    (void)state;
+    open_cluster();
+    world.group->coordinator_id = 2; /* it describes the id that node 1 has listed */
+    expect_blocker(2, STELE_BLOCKER_LIVE, "");
+    world.lacks_partition = true;
+    expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "coordinator or its ISR is changing");
+    world.is_deposed = true;
+    world.listed.state = STELE_TXN_COMPLETE_COMMIT;
+    expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "coordinator or its ISR is changing");
+    world.is_listed = false;
+    expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "coordinator or its ISR is changing");
+    world.is_deposed = false;
+    expect_blocker(2, STELE_BLOCKER_HANGING, "no coordinator knows");
+    world.state_topic_err = STELE_TOPIC_AUTHORIZATION_FAILED;
+    expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "may not describe the topic __transaction_state");
 }
 
 static bool is_retried(struct stele_txn_result result)
@@ -896,6 +934,7 @@ int main(int argc, char **argv)
         TEST(test_an_unstable_offset_holds_up_only_its_partition),
         TEST(test_a_read_committed_consumer_ends_at_the_last_stable_offset),
         TEST(test_only_a_transaction_that_nobody_will_end_hangs),
+        TEST(test_a_deposed_coordinator_makes_no_transaction_hang),
         TEST(test_list_describe_and_abort),
         cmocka_unit_test(test_a_lack_of_memory_never_commits_a_part),
     };

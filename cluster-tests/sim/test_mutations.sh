@@ -214,6 +214,8 @@ table='
 277 transactor        1    quick
 278 transactor        1    quick
 279 transactor        1    quick
+157 transactor        1    quick
+158 transactor        1    quick
 305 producer_once     1    quick
 306 producer_once     1    quick
 355 mirror_compare    1    quick
@@ -458,7 +460,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 156) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 139) $(seq 260 268) $(seq 160 164) $(seq 280 288); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 158) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 139) $(seq 260 268) $(seq 160 164) $(seq 280 288); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi
