@@ -1,5 +1,6 @@
 #include "storage/cleaner/clean_producers.h"
 
+#include "base/guard.h"
 #include "base/sort.h"
 
 #include <string.h>
@@ -35,6 +36,17 @@ static enum stele_err copy_aborted(struct stele_clean_producers *producers, cons
     return STELE_OK;
 }
 
+static void note_undecided(struct stele_aborted_txn *range, const struct stele_log *log)
+{
+    for (int at = 0; at < stele_log_segment_count(log); at++) {
+        const struct stele_txn_index *index = &stele_log_segment(log, at)->txns;
+        if (index->undecided_end > 0 && index->undecided_end <= stele_log_start_offset(log)) {
+            range->first_offset = stele_min_i64(range->first_offset, index->undecided_from);
+            range->last_offset = stele_max_i64(range->last_offset, index->undecided_end - 1);
+        }
+    }
+}
+
 /* A transaction is listed in the segment of its marker, which may be beyond end_offset. */
 enum stele_err stele_clean_producers_copy_aborted(struct stele_clean_producers *producers, struct stele_log *log,
                                                   int64_t *out_check_base)
@@ -62,6 +74,8 @@ enum stele_err stele_clean_producers_copy_aborted(struct stele_clean_producers *
         producers->copied_end = base_offset + 1;
         producers->has_aborted = !is_own;
     }
+    if (producers->has_aborted && STELE_GUARD(159))
+        note_undecided(&producers->undecided, log);
     producers->is_sorted = false;
     return err;
 }
@@ -73,6 +87,7 @@ enum stele_err stele_clean_producers_init(struct stele_clean_producers *producer
     struct stele_env *env = stele_log_segment(log, 0)->env;
     *producers = (struct stele_clean_producers){.mem = env->mem,
                                                 .end_offset = end_offset,
+                                                .undecided.first_offset = INT64_MAX,
                                                 .expired_through_ms =
                                                     stele_producers_expired_through(state, stele_env_wall_ms(env))};
     producers->known = stele_mem_array(producers->mem, STELE_MEM_CLEANER, (size_t)stele_producers_count(state),
@@ -140,6 +155,9 @@ const struct stele_aborted_txn *stele_clean_producers_aborted(const struct stele
 {
     if ((header->attributes & (STELE_BATCH_TRANSACTIONAL | STELE_BATCH_CONTROL)) == 0)
         return NULL;
+    if ((header->attributes & STELE_BATCH_CONTROL) == 0 && header->base_offset >= producers->undecided.first_offset &&
+        stele_batch_last_offset(header) <= producers->undecided.last_offset)
+        return &producers->undecided;
     struct stele_aborted_txn key = {.producer_id = header->producer_id, .last_offset = header->base_offset};
     size_t at = lower_bound(producers->aborted, producers->aborted_count, sizeof(key), &key, compare_aborted);
     if (at == producers->aborted_count)

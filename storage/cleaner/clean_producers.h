@@ -25,6 +25,7 @@ struct stele_clean_producers {
     int64_t copied_end;         /* `aborted` has the entries of the segments that begin below it */
     bool has_aborted;           /* it has all */
     bool is_sorted;
+    struct stele_aborted_txn undecided; /* deleted offsets where transactions of any producer may have lost markers */
 };
 
 /** Copies the log's producers. Errors, with a text: NO_MEMORY. deinit is due in any case. */
@@ -42,7 +43,8 @@ void stele_clean_producers_sort(struct stele_clean_producers *producers);
 /** To be called for each batch that is read for the map. */
 void stele_clean_producers_see(struct stele_clean_producers *producers, const struct stele_batch_header *header);
 
-/** The aborted transaction to which this data batch or marker belongs, or NULL. */
+/** The aborted transaction to which this data batch or marker belongs, or NULL. A data batch in `undecided` counts as
+ * aborted: without its marker, a replay would find its transaction open. */
 const struct stele_aborted_txn *stele_clean_producers_aborted(const struct stele_clean_producers *producers,
                                                               const struct stele_batch_header *header);
 /** Whether a replica needs this batch to rebuild its producer's epoch and sequence. */

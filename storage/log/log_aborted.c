@@ -53,7 +53,8 @@ static enum stele_err add_segment(struct listing *listing, int at)
         listing->is_complete = true;
         return STELE_OK;
     }
-    if (STELE_GUARD(261) && index->undecided_from < listing->upper && index->undecided_end > listing->offset)
+    if (STELE_GUARD(261) && index->undecided_from < listing->upper &&
+        index->undecided_end > stele_max_i64(listing->offset, listing->log->log_start_offset))
         return STELE_DAMAGED_RANGE;
     if (is_first)
         stele_txn_index_touch(index);

@@ -25,7 +25,8 @@ struct stele_aborted_list {
 STELE_MUST_CHECK enum stele_err stele_log_list_aborted(struct stele_log *log, int64_t offset,
                                                        const struct stele_slice *slice, struct stele_aborted_list *out);
 /** The same for all batches of the segment that holds `offset`. With `is_own`, only those whose markers are in that
- * segment. Without, only those whose markers are in later ones. */
+ * segment. Without, only those whose markers are in later ones. A range of invariant 2 below the log start offset is no
+ * error, because no refetch would end it. */
 STELE_MUST_CHECK enum stele_err stele_log_segment_aborted(struct stele_log *log, int64_t offset, bool is_own,
                                                           struct stele_aborted_list *out);
 

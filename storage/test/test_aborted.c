@@ -316,6 +316,26 @@ static void a_corrupt_marker_among_deleted_records_blocks_nobody(void **state)
     assert_int_equal(stele_log_last_stable_offset(c->w.log), 4);
 }
 
+/* The record at 1 has lost its marker. If it stayed, a replay of the cleaned log would find its transaction open. */
+static void a_corrupt_marker_among_deleted_records_does_not_stop_the_cleaner(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "y 3:a 3+ x 4:b 4+ 4:b 4- x |");
+    corrupt(&c->w, 0, 2);
+    world_stop(&c->w);
+    c->w.open.log_start_offset = 4;
+    world_open(&c->w);
+    commit_all(&c->w);
+    assert_ok(clean_run(c));
+    assert_int_equal(c->stats.records_removed, 3); /* at 1, 3 and 6 */
+    world_stop(&c->w);
+    world_delete(&c->w, world_file(9, ".snapshot"));
+    world_open(&c->w);
+    commit_all(&c->w);
+    assert_int_equal(stele_log_last_stable_offset(c->w.log), 9);
+    assert_false(is_aborted(&c->w, 4, 4));
+}
+
 static void a_replica_begins_inside_a_transaction(void **state)
 {
     struct log_world *w = &((struct clean_world *)*state)->w;
@@ -537,6 +557,7 @@ int main(int argc, char **argv)
         CASE(a_deleted_transaction_does_not_block_a_follower),
         CASE(a_start_remembers_the_producers_of_deleted_records),
         CASE(a_corrupt_marker_among_deleted_records_blocks_nobody),
+        CASE(a_corrupt_marker_among_deleted_records_does_not_stop_the_cleaner),
         CASE(a_replica_begins_inside_a_transaction),
         CASE(a_removed_marker_leaves_no_transaction_open),
         CASE(the_cleaner_waits_for_a_marker_before_a_snapshot),
