@@ -31,11 +31,14 @@ static int64_t list_offset(struct cluster_peer *peer, int topic, int32_t partiti
 }
 
 /* A replica that began after the deleted records of an open transaction cannot know it. So its last stable offset
- * passes the log start offset, at which the transaction holds that of every other replica. */
+ * passes the log start offset, at which the transaction holds that of every other replica. And the next leader may not
+ * have received the deletion, so it must stop at the transaction's first record again. */
 static bool is_held_by_deleted_txn(const struct cluster_partition *partition, int64_t offset, int64_t earlier)
 {
     for (int64_t i = 0; i < partition->span_count && offset <= partition->start_offset; i++) {
-        if (partition->spans[i].first_offset < offset && partition->spans[i].marker_offset >= earlier)
+        const struct cluster_span *span = &partition->spans[i];
+        if (span->first_offset <= offset && span->first_offset < partition->start_offset &&
+            span->marker_offset >= earlier)
             return true;
     }
     return false;
