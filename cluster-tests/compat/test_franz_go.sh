@@ -36,6 +36,7 @@ rm -r "$work/data1"
 peers=127.0.0.1:${ports[0]}
 begin_with 1
 ready 1
+"$stele" topic create first # waits until the node is unfenced: the test does not retry its FindCoordinator request
 run 1 Test848RegexBrokerResolves
 end 1 TERM
 
