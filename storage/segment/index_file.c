@@ -273,6 +273,17 @@ static enum stele_err create_file(struct stele_index *index)
     return STELE_OK;
 }
 
+/* A file that somebody has removed is written again from memory. */
+static enum stele_err pin_for_write(struct stele_index *index, struct stele_file **out_file)
+{
+    enum stele_err err = stele_cached_file_pin(index->file, out_file);
+    if (err != STELE_NOT_FOUND)
+        return err;
+    index->written = 0;
+    err = create_file(index);
+    return err == STELE_OK ? stele_cached_file_pin(index->file, out_file) : err;
+}
+
 /* What was cut in memory is cut in the file with the next write, so that no flush makes it durable. */
 static enum stele_err write_out(struct stele_index *index, bool is_last)
 {
@@ -282,7 +293,7 @@ static enum stele_err write_out(struct stele_index *index, bool is_last)
     if (err == STELE_OK && index->written == index->count && !cut)
         return STELE_OK;
     if (err == STELE_OK)
-        err = stele_cached_file_pin(index->file, &file);
+        err = pin_for_write(index, &file);
     if (err != STELE_OK)
         return err;
     int64_t pos = index->written * index->entry_bytes, end = index->count * index->entry_bytes, bytes = 0;

@@ -113,6 +113,26 @@ static void fill_one_segment(struct log_world *w)
     assert_int_equal(stele_log_segment_count(w->log), 1);
 }
 
+/* An active segment's indexes are in memory, so the loss of their files must not cost the replica its place. */
+static void test_removed_indexes_of_the_active_segment(void **state)
+{
+    struct log_world *w = *state;
+    w->open.config.index_interval_bytes = 1;
+    fill_one_segment(w);
+    world_stop(w);
+    const int64_t bytes = world_size(w, world_file(0, ".index"));
+    assert_true(bytes > 0);
+    world_open(w);
+    world_delete(w, world_file(0, ".index"));
+    world_delete(w, world_file(0, ".timeindex"));
+    assert_ok(stele_log_roll(w->log, STELE_REASON_SIZE));
+    assert_int_equal(world_size(w, world_file(0, ".index")), bytes);
+    world_stop(w);
+    world_open(w);
+    world_check_readable(w, 0, RECORDS);
+    assert_int_equal(w->test.metrics.log_index_rebuilds, 0);
+}
+
 /* A sector that takes the ends of several batches: the log goes on with the next whole one. */
 static void test_a_sector_of_batches(void **state)
 {
@@ -1350,6 +1370,7 @@ int main(int argc, char **argv)
         CASE(test_corrupt_epoch_around_the_log_start),
         CASE(test_doubt_of_what_is_gone),
         CASE(test_doubt_that_fails),
+        CASE(test_removed_indexes_of_the_active_segment),
         CASE(test_a_sector_of_batches),
         CASE(test_last_offset_that_claims_more),
         CASE(test_size_that_leads_over_batches),
