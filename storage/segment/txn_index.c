@@ -319,8 +319,9 @@ enum stele_err stele_txn_index_write(struct stele_txn_index *index)
     if (index->unwritten == 0)
         return STELE_OK;
     enum stele_err err = stele_cached_file_pin(index->file, &file);
+    index->is_replace_due = err == STELE_NOT_FOUND; /* somebody has removed it */
     if (err != STELE_OK)
-        return err;
+        return index->is_replace_due ? stele_txn_index_replace(index) : err;
     while (index->unwritten > 0 && err == STELE_OK) {
         uint8_t entry[STELE_TXN_ENTRY_BYTES];
         int at = index->count - index->unwritten;
@@ -378,6 +379,11 @@ enum stele_err stele_txn_index_truncate(struct stele_txn_index *index, int64_t o
         return STELE_OK;
     }
     err = stele_cached_file_pin(index->file, &file);
+    if (err == STELE_NOT_FOUND) {
+        index->is_replace_due = true;
+        index->unwritten = index->count = keep;
+        return STELE_OK;
+    }
     if (err != STELE_OK)
         return err;
     err = file->vfs->ops->truncate(file, (int64_t)keep * STELE_TXN_ENTRY_BYTES);

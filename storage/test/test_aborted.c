@@ -164,6 +164,25 @@ static void the_active_segment_is_checked_while_it_grows(void **state)
     assert_int_equal(rebuilds(&c->w), 1);
 }
 
+/* This may happen on all replicas at once, so none may fail for it. */
+static void a_removed_index_fails_no_append_or_truncation(void **state)
+{
+    struct clean_world *c = *state;
+    const struct path path = world_file(0, ".txnindex");
+    clean_write(c, "3:a 3-");
+    for (int truncates = 0; truncates < 2; truncates++) {
+        world_reopen(&c->w, 0, 0); /* the entries are in memory, and the file is not open */
+        world_delete(&c->w, path);
+        if (truncates)
+            assert_ok(stele_log_truncate(c->w.log, 2));
+        else
+            clean_write(c, "3:b 3-");
+        assert_ok(stele_log_flush(c->w.log));
+        assert_int_equal(world_size(&c->w, path), (2 - truncates) * STELE_TXN_ENTRY_BYTES);
+        assert_true(is_aborted(&c->w, 0, 3));
+    }
+}
+
 static void the_cleaner_does_not_believe_a_lost_index(void **state)
 {
     struct clean_world *c = *state;
@@ -547,6 +566,7 @@ int main(int argc, char **argv)
         CASE(right_indexes_are_left_alone),
         CASE(all_indexes_and_snapshots_are_lost),
         CASE(the_active_segment_is_checked_while_it_grows),
+        CASE(a_removed_index_fails_no_append_or_truncation),
         CASE(the_cleaner_does_not_believe_a_lost_index),
         CASE(the_scrubber_is_told_which_indexes_to_check),
         CASE(records_before_a_corrupt_marker_are_withheld),
