@@ -88,7 +88,7 @@ static void format_done(struct stele_job *job)
         return;
     }
     stele_life_begin(&control->broker.life);
-    stele_reconcile_begin(&control->broker.reconcile, partitions_opened);
+    stele_reconcile_begin(&control->broker.reconcile, &control->error, partitions_opened);
 }
 
 static void format_work(struct stele_job *job)

@@ -631,6 +631,48 @@ static void test_directory_of_an_unknown_topic_makes_room(void **unused)
     end();
 }
 
+/* Stops the node and leaves t-0 without an id in both of its log directories. The one in `a` has the records. */
+static void leave_two_without_an_id(int32_t node_id)
+{
+    cluster_nodes_set(&cluster, "log.dirs", "a,b");
+    restart(node_id, SIM_DEATH_KILL);
+    expect_healed(0);
+    kill_node(node_id, SIM_DEATH_KILL);
+    unlink_file(node_id, dir, STELE_PARTITION_METADATA_FILE);
+    struct stele_vfs *vfs = sim_disk_vfs(server(node_id)->disk);
+    assert_ok(vfs->ops->mkdir(vfs, "b/t-0"));
+}
+
+static void test_two_directories_without_an_id_make_room(void **unused)
+{
+    int stray_count = 0;
+    (void)unused;
+    set_up(3);
+    leave_two_without_an_id(victim);
+    cluster_nodes_start(&cluster);
+    expect_healed(END);
+    assert_int_equal(stele_log_start_offset(replica(victim)->log), 0);
+    sim_disk_peek_names(server(victim)->disk, "a", count_stray, &stray_count);
+    sim_disk_peek_names(server(victim)->disk, "b", count_stray, &stray_count);
+    assert_int_equal(stray_count, 2);
+    end();
+}
+
+static void test_operator_chooses_between_two_last_copies(void **unused)
+{
+    (void)unused;
+    set_up(1);
+    leave_two_without_an_id(leader);
+    sim_server_start(server(leader));
+    cluster_nodes_run(&cluster, 5 * SECOND_US);
+    assert_null(cluster_nodes_control(&cluster, leader));
+    struct stele_vfs *vfs = sim_disk_vfs(server(leader)->disk);
+    assert_ok(vfs->ops->rename(vfs, "b/t-0", "away"));
+    cluster_nodes_start(&cluster);
+    expect_healed(0);
+    end();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -652,6 +694,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_id_lost_under_an_open_log_is_restored),
         cmocka_unit_test(test_last_copy_without_an_id_is_kept),
         cmocka_unit_test(test_directory_of_an_unknown_topic_makes_room),
+        cmocka_unit_test(test_two_directories_without_an_id_make_room),
+        cmocka_unit_test(test_operator_chooses_between_two_last_copies),
 #ifndef STELE_MUTATIONS
         cmocka_unit_test(test_crash_at_every_step),
 #endif

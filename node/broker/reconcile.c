@@ -489,10 +489,11 @@ static bool may_be_last_copy(const struct stele_reconcile *reconcile, const stru
                              const struct stele_partition_key *key)
 {
     return stele_reconcile__wants(reconcile, key) != NULL && stele_reconcile_find(reconcile, key) == NULL &&
-           (found->recovery_point > 0 || found->was_clean || has_offline_dir(reconcile));
+           (found->recovery_point > 0 || found->was_clean || found->is_ambiguous || has_offline_dir(reconcile));
 }
 
-static enum stele_err take_found(struct stele_opener *opener, const struct stele_found_log *found)
+static enum stele_err take_found(struct stele_opener *opener, const struct stele_found_log *found,
+                                 struct stele_error *error)
 {
     struct stele_reconcile *reconcile = opener->reconcile;
     struct stele_image_topic *topic = topic_of(reconcile, found);
@@ -502,7 +503,7 @@ static enum stele_err take_found(struct stele_opener *opener, const struct stele
     if (topic != NULL)
         key.topic_id = topic->topic_id;
     if (stele_reconcile__wants(reconcile, &key) != NULL && stele_reconcile_find(reconcile, &key) == NULL &&
-        (may_be_of(reconcile, found) || has_lost_id(reconcile, found, topic))) {
+        !found->is_ambiguous && (may_be_of(reconcile, found) || has_lost_id(reconcile, found, topic))) {
         struct stele_local *local = stele_reconcile__add(reconcile, &key);
         stele_place_of_found(found, &place);
         return local == NULL ? STELE_NO_MEMORY : stele_opener_open(opener, local, topic->name, &place);
@@ -515,6 +516,8 @@ static enum stele_err take_found(struct stele_opener *opener, const struct stele
         if (err == STELE_OK)
             reconcile->places.left[reconcile->places.left_count - 1].is_stray = true;
         return err;
+    } else if (found->is_ambiguous && topic->partitions[key.number].state.replicas.count == 1) {
+        return stele_log_dirs_refuse_duplicate(reconcile->places.dirs, found, error);
     }
     char name[STELE_TOPIC_NAME_MAX + 16];
     (void)snprintf(name, sizeof(name), "%s-%d", found->topic, (int)found->partition);
@@ -524,7 +527,7 @@ static enum stele_err take_found(struct stele_opener *opener, const struct stele
 }
 
 /* Those with an id first: one without takes a place that no other has. */
-static enum stele_err take_all_found(struct stele_reconcile *reconcile)
+static enum stele_err take_all_found(struct stele_reconcile *reconcile, struct stele_error *error)
 {
     struct stele_opener opener = {.reconcile = reconcile};
     struct stele_log_dirs *dirs = reconcile->broker->node->log_dirs;
@@ -534,7 +537,7 @@ static enum stele_err take_all_found(struct stele_reconcile *reconcile)
         const struct stele_found_log *found = stele_log_dirs_found(dirs, i % count);
         if (strcmp(found->topic, STELE_METADATA_TOPIC_NAME) != 0 &&
             stele_uuid_is_zero(&found->topic_id) == (i >= count))
-            err = take_found(&opener, found);
+            err = take_found(&opener, found, error);
     }
     return err;
 }
@@ -579,7 +582,7 @@ static enum stele_err take_all_futures(struct stele_reconcile *reconcile)
     return err;
 }
 
-void stele_reconcile_begin(struct stele_reconcile *reconcile,
+void stele_reconcile_begin(struct stele_reconcile *reconcile, struct stele_error *error,
                            void (*begun)(struct stele_broker *broker, enum stele_err err))
 {
     reconcile->begun = begun;
@@ -588,7 +591,7 @@ void stele_reconcile_begin(struct stele_reconcile *reconcile,
     reconcile->opening_count = 1; /* until all are under way */
     enum stele_err err = stele_broker_tell_nodes(reconcile->broker);
     if (err == STELE_OK)
-        err = take_all_found(reconcile);
+        err = take_all_found(reconcile, error);
     if (err == STELE_OK)
         err = take_all_left(reconcile);
     if (err == STELE_OK)

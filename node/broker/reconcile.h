@@ -87,8 +87,9 @@ void stele_reconcile_init(struct stele_reconcile *reconcile, struct stele_broker
 /** At the end of the node: drops everything without touching a file. */
 void stele_reconcile_deinit(struct stele_reconcile *reconcile);
 /** The start: opens what was found and makes what is missing, by the image as it is now; `begun` when all of it is open
- * or cannot be, perhaps inside the call. What the image says later is looked at by the next stir. */
-void stele_reconcile_begin(struct stele_reconcile *reconcile,
+ * or cannot be, perhaps inside the call. What the image says later is looked at by the next stir. Sets
+ * `error` if two directories may each hold a partition's only replica. */
+void stele_reconcile_begin(struct stele_reconcile *reconcile, struct stele_error *error,
                            void (*begun)(struct stele_broker *broker, enum stele_err err));
 /** The image has more: it is looked at soon. */
 void stele_reconcile_stir(struct stele_reconcile *reconcile);

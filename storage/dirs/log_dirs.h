@@ -24,7 +24,9 @@ struct stele_found_log {
     struct stele_uuid topic_id; /* zero when partition.metadata is missing, or bad and never synced */
     int64_t recovery_point, log_start_offset, high_watermark; /* of the checkpoints; 0, 0, -1 without */
     bool was_clean;
-    bool is_moved; /* this start ended its move: nothing of it counts as clean */
+    bool is_moved;     /* this start ended its move: nothing of it counts as clean */
+    bool is_ambiguous; /* it has no id, and neither has the directory of the same name in `other_dir` */
+    int other_dir;
 };
 
 enum { STELE_FUTURE_MARK_BYTES = 33 };
@@ -55,6 +57,10 @@ STELE_MUST_CHECK enum stele_err stele_log_dirs_open(const struct stele_log_dirs_
  * is not found may be in it: it is not to be made anew elsewhere. */
 int stele_log_dirs_found_count(const struct stele_log_dirs *dirs);
 const struct stele_found_log *stele_log_dirs_found(const struct stele_log_dirs *dirs, int index);
+/** Returns CORRUPT, with an `error` that asks the operator to choose between `found` and the one in its `other_dir`. */
+STELE_MUST_CHECK enum stele_err stele_log_dirs_refuse_duplicate(const struct stele_log_dirs *dirs,
+                                                                const struct stele_found_log *found,
+                                                                struct stele_error *error);
 /** The copies of moves that were not ended, of the directories that work. */
 int stele_log_dirs_future_count(const struct stele_log_dirs *dirs);
 const struct stele_found_future *stele_log_dirs_future(const struct stele_log_dirs *dirs, int index);

@@ -421,9 +421,17 @@ static void settle_futures(struct stele_log_dirs *dirs)
     dirs->future_count = kept;
 }
 
+enum stele_err stele_log_dirs_refuse_duplicate(const struct stele_log_dirs *dirs, const struct stele_found_log *found,
+                                               struct stele_error *error)
+{
+    return stele_error_set(error, STELE_CORRUPT, "%s-%d is in %.100s and in %.100s; move one of them away",
+                           found->topic, found->partition, dirs->dirs[found->dir].path,
+                           dirs->dirs[found->other_dir].path);
+}
+
 /* Puts what was found in order; a partition may be in one place only. Those of offline directories are left out. Of two
- * topics one may be left from before the name was taken again, while its directory was offline; one without an id was
- * never synced, so nothing in it was acknowledged. */
+ * topics one may be left from before the name was taken again, while its directory was offline. Two directories
+ * without an id may also belong to two topics. */
 static enum stele_err settle_found(struct stele_log_dirs *dirs, struct stele_error *error)
 {
     int kept = 0;
@@ -436,12 +444,19 @@ static enum stele_err settle_found(struct stele_log_dirs *dirs, struct stele_err
     if (kept == 0)
         return STELE_OK;
     stele_sort(dirs->found, (size_t)kept, sizeof(*dirs->found), compare_found);
-    for (int i = 1; i < kept; i++) {
-        const struct stele_found_log *one = &dirs->found[i - 1], *two = &dirs->found[i];
-        bool are_two_topics = !stele_uuid_equal(&one->topic_id, &two->topic_id);
-        if (strcmp(one->topic, two->topic) == 0 && one->partition == two->partition && !are_two_topics)
-            return stele_error_set(error, STELE_CORRUPT, "%s-%d is in %.100s and in %.100s; move one of them away",
-                                   one->topic, one->partition, dirs->dirs[one->dir].path, dirs->dirs[two->dir].path);
+    for (int i = 0; i < kept; i++) {
+        struct stele_found_log *one = &dirs->found[i];
+        for (struct stele_found_log *two = one + 1;
+             two < dirs->found + kept && two->partition == one->partition && strcmp(one->topic, two->topic) == 0;
+             two++) {
+            if (!stele_uuid_equal(&one->topic_id, &two->topic_id))
+                continue;
+            one->other_dir = two->dir;
+            two->other_dir = one->dir;
+            if (!stele_uuid_is_zero(&one->topic_id))
+                return stele_log_dirs_refuse_duplicate(dirs, one, error);
+            one->is_ambiguous = two->is_ambiguous = true;
+        }
     }
     return STELE_OK;
 }
