@@ -173,6 +173,9 @@ static void after_event(struct sim_env *env)
     if (sim_disk_is_stopped(server->disk) && server->end.slot == 0) {
         sim_world_reach(server->world, SIM_POINT_CRASH_IN_CALL);
         sim_server_die(server, SIM_DEATH_KILL); /* the owner may know better: see before_death */
+        /* The process ends when this event's time is over. Until then, its other threads would find a disk that
+         * fails every call, and report that to the cluster. */
+        sim_process_pause(&server->process, 1);
     }
     if (server->node == NULL || server->end.slot != 0)
         return;
