@@ -227,9 +227,11 @@ static enum stele_err load_epochs(struct stele_recovery *rec, int count)
         stele_epoch_cache_clear(epochs);
     rec->had_epochs = epochs->count > 0 || err == STELE_CORRUPT;
     err = STELE_OK;
-    if (STELE_GUARD(131) && stele_epoch_cache_checksum(epochs) == rec->known.epochs_checksum) {
+    const bool is_verified = STELE_GUARD(131) && stele_epoch_cache_checksum(epochs) == rec->known.epochs_checksum;
+    if (is_verified || (rec->open->is_replicated && STELE_GUARD(165))) {
+        struct stele_epoch_cache *copy = is_verified ? &rec->epochs : &rec->unverified_epochs;
         for (int i = 0; i < epochs->count && err == STELE_OK; i++)
-            err = stele_epoch_cache_assign(&rec->epochs, epochs->entries[i].epoch, epochs->entries[i].start_offset);
+            err = stele_epoch_cache_assign(copy, epochs->entries[i].epoch, epochs->entries[i].start_offset);
     }
     if (err != STELE_OK || count >= log->segment_count)
         return err;
@@ -691,9 +693,11 @@ enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_lo
     };
     stele_found_files_init(&rec.files, open->env, open->dir);
     stele_epoch_cache_init(&rec.epochs, open->env->mem);
+    stele_epoch_cache_init(&rec.unverified_epochs, open->env->mem);
     stele_scan_init(&rec.scan, open->env->mem);
     enum stele_err err = open_log(&rec);
     stele_epoch_cache_deinit(&rec.epochs);
+    stele_epoch_cache_deinit(&rec.unverified_epochs);
     stele_scan_deinit(&rec.scan);
     stele_found_files_deinit(&rec.files);
     if (err != STELE_OK) {

@@ -26,9 +26,10 @@ struct stele_recovery {
     bool is_foreign;                   /* an older release has run since the state file was written */
     int64_t imported_below;            /* Kafka may have compacted the log below it, so any gap there is legal */
     struct stele_epoch_cache epochs;   /* the file's, if its checksum is known and right; otherwise empty */
-    bool is_mixed;                     /* it has segments of two copies */
-    bool has_lost_state;               /* the compaction file is missing, corrupt or older than the log */
-    bool ends_in_damage;               /* the last segment does */
+    struct stele_epoch_cache unverified_epochs; /* in a replicated log, the file's if `epochs` are not */
+    bool is_mixed;                              /* it has segments of two copies */
+    bool has_lost_state;                        /* the compaction file is missing, corrupt or older than the log */
+    bool ends_in_damage;                        /* the last segment does */
     bool had_epochs;         /* the epoch file had entries: a directory without a segment is then not a new one */
     bool has_error;          /* `error` is filled */
     bool is_changed;         /* names or sizes changed on disk: one sync of the directory is due */

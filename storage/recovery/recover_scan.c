@@ -168,6 +168,21 @@ static bool has_raised_epoch(const struct stele_recovery *rec, int at, const str
            next.partition_leader_epoch < header->partition_leader_epoch && !has_wrong_epoch(rec, &next);
 }
 
+/* The checksum of the epoch file is not synced, so a power loss can take it. A batch still counts as corrupt if the
+ * file contradicts it but neither of its neighbours. Should the file be the corrupt one, a refetch repairs that too. */
+static bool is_outvoted(const struct segment_scan *scan, const struct stele_scanned *batch)
+{
+    const struct stele_recovery *rec = scan->rec;
+    const struct stele_epoch_cache *file = &rec->unverified_epochs;
+    const int64_t offset = batch->header.base_offset;
+    struct stele_batch_header next;
+    return offset >= rec->start && offset < rec->open->recovery_point &&
+           stele_epoch_cache_contradicts(file, offset, batch->header.partition_leader_epoch) &&
+           !stele_epoch_cache_contradicts(file, scan->expected - 1, scan->epoch) &&
+           stele_log__header_after(rec->log, scan->at, batch->pos + batch->bytes, &next) &&
+           !stele_epoch_cache_contradicts(file, next.base_offset, next.partition_leader_epoch);
+}
+
 /* No CRC covers a base offset. A corrupt one shows when what comes after the batch fits its true place. */
 static bool has_moved(const struct segment_scan *scan, const struct stele_scanned *batch)
 {
@@ -235,10 +250,11 @@ static int64_t epoch_start(const struct stele_recovery *rec, int at, int64_t pos
 {
     const struct stele_log *log = rec->log;
     const int32_t epoch = header->partition_leader_epoch;
+    const struct stele_epoch_cache *file = rec->epochs.count > 0 ? &rec->epochs : &rec->unverified_epochs;
     /* Its first batches may be damaged. */
-    for (int i = 0; i < rec->epochs.count && epoch > stele_epoch_cache_latest(&log->epochs); i++) {
-        const int64_t start = rec->epochs.entries[i].start_offset;
-        if (rec->epochs.entries[i].epoch == epoch && start < header->base_offset && stele_log__is_damaged(log, start))
+    for (int i = 0; i < file->count && epoch > stele_epoch_cache_latest(&log->epochs); i++) {
+        const int64_t start = file->entries[i].start_offset;
+        if (file->entries[i].epoch == epoch && start < header->base_offset && stele_log__is_damaged(log, start))
             return start;
     }
     const bool is_first = at == 0 && pos == 0 && log->epochs.count == 0;
@@ -271,9 +287,9 @@ static enum stele_err take_batch(struct segment_scan *scan, const struct stele_s
 {
     struct stele_recovery *rec = scan->rec;
     const struct stele_batch_header *header = &batch->header;
-    const bool is_valid =
-        (follows(scan, header, scan->epoch) && !has_raised_epoch(rec, scan->at, batch, scan->epoch)) ||
-        (is_epoch_confirmed(scan, batch) && follows(scan, header, -1));
+    const bool is_valid = (follows(scan, header, scan->epoch) && !has_raised_epoch(rec, scan->at, batch, scan->epoch) &&
+                           !is_outvoted(scan, batch)) ||
+                          (is_epoch_confirmed(scan, batch) && follows(scan, header, -1));
     enum stele_err err = is_valid ? check_after_gap(scan, batch) : STELE_CORRUPT;
     if (err == STELE_CORRUPT && (header->base_offset == scan->expected || has_moved(scan, batch))) {
         scan->skipped_bytes = batch->bytes;

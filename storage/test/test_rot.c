@@ -784,6 +784,33 @@ static void test_corrupt_epoch_is_not_adopted(void **state)
     }
 }
 
+/* A power loss can take the checksum of the epochs. The flipped epoch is in order, so only their file shows it. */
+static void test_scan_compares_epochs_without_a_checksum(void **state)
+{
+    static const int64_t borders[] = {10, 14}; /* inside a segment, and between two */
+    for (size_t i = 0; i < 2 * STELE_ARRAY_LEN(borders); i++) {
+        const int64_t border = borders[i / 2], bad = border - (int64_t)(i % 2);
+        struct log_world w;
+        begin_copy(&w, *state);
+        w.open.is_replicated = true;
+        world_open(&w);
+        world_append(&w, (int)border, 2);
+        world_append(&w, RECORDS - (int)border, 3);
+        const int64_t bytes = world_pos(&w, 1, 0);
+        world_stop(&w);
+        world_delete(&w, world_path(STELE_LOG_STATE_FILE));
+        assert_ok(sim_disk_flip(w.disk, world_file(bad / 7 * 7, ".log").text, bad % 7 * bytes + 15, 1));
+        for (int round = 0; round < 2; round++) {
+            w.open.is_suspect = w.open.was_open = round == 0;
+            world_reopen(&w, RECORDS, RECORDS);
+            assert_int_equal(stele_log_damage_offset(w.log), bad);
+            assert_int_equal(stele_log_damage_end(w.log, bad), bad + 1);
+            world_stop(&w);
+        }
+        world_deinit(&w);
+    }
+}
+
 /* The epochs that start behind a corrupt base offset are rebuilt too, and the damage is known at once. */
 static void test_epochs_behind_a_moved_batch(void **state)
 {
@@ -1345,6 +1372,7 @@ int main(int argc, char **argv)
         CASE(test_corrupt_base_offset_does_not_lead_a_cut),
         CASE(test_checkpoint_from_before_an_unclean_election),
         CASE(test_corrupt_epoch_is_not_adopted),
+        CASE(test_scan_compares_epochs_without_a_checksum),
         CASE(test_outdated_epochs_are_no_damage),
         CASE(test_restored_epochs_are_no_damage),
         cmocka_unit_test(test_epochs_that_go_down),
