@@ -80,7 +80,7 @@ struct cluster_strict_files {
 bool cluster_strict_find(struct sim_disk *disk, const struct cluster_strict_files *files,
                          char out_dir[STELE_PATH_BYTES]);
 /** NULL if both disks hold valid and equal copies: the same bytes, or if compacted the same latest committed value of
- * each key. Otherwise a static text that says what is wrong. */
+ * each key and the same leader epochs. Otherwise a static text that says what is wrong. */
 const char *cluster_strict_compare(const struct cluster_strict_files *files, struct sim_disk *a, struct sim_disk *b);
 
 struct cluster_strict_counts {

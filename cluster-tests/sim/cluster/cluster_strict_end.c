@@ -21,7 +21,15 @@ struct item {
     bool is_tombstone;
 };
 
+/* The batches of both copies, with their leader epoch as the key. */
+struct epochs {
+    struct item *items;
+    int64_t count, capacity;
+};
+
 struct copy {
+    struct epochs *epochs;
+    int64_t first_epoch; /* where this copy's batches begin in `epochs` */
     const struct cluster_strict_files *files;
     struct stele_mem mem;
     struct item *items;
@@ -90,6 +98,7 @@ static void add_batch(void *arg, const struct stele_batch_header *header, const 
     copy->follows_invalid = false;
     if (copy->files->start > 0 && header->base_offset <= copy->files->start && copy->end > 0) {
         copy->count = copy->end = 0; /* What came before is deleted, whatever its base offset claims. */
+        copy->epochs->count = copy->first_epoch;
         copy->epoch = INT32_MIN;
         copy->is_corrupt = false;
     }
@@ -99,6 +108,9 @@ static void add_batch(void *arg, const struct stele_batch_header *header, const 
         copy->is_corrupt || header->base_offset < copy->end || header->partition_leader_epoch < copy->epoch;
     copy->epoch = header->partition_leader_epoch;
     copy->end = stele_batch_last_offset(header) + 1;
+    struct epochs *epochs = copy->epochs;
+    epochs->items = sim_grow(epochs->items, &epochs->capacity, epochs->count + 1, sizeof(*epochs->items));
+    epochs->items[epochs->count++] = (struct item){.key = (uint64_t)copy->epoch, .offset = header->base_offset};
     if (copy->files->is_compacted)
         add_records(copy, header, bytes, count);
     else
@@ -144,10 +156,11 @@ static void note_aside(void *arg, const char *name)
 }
 
 /* NULL and a hash of the content, or what is wrong. */
-static const char *hash_copy(const struct cluster_strict_files *files, struct sim_disk *disk, uint64_t *out_hash)
+static const char *hash_copy(const struct cluster_strict_files *files, struct sim_disk *disk, struct epochs *epochs,
+                             uint64_t *out_hash)
 {
     char dir[STELE_PATH_BYTES];
-    struct copy copy = {.files = files, .epoch = INT32_MIN};
+    struct copy copy = {.epochs = epochs, .first_epoch = epochs->count, .files = files, .epoch = INT32_MIN};
     *out_hash = 0;
     if (!cluster_strict_find(disk, files, dir))
         return "a replica has no directory";
@@ -173,13 +186,30 @@ static const char *hash_copy(const struct cluster_strict_files *files, struct si
     return copy.is_corrupt ? "a replica has a corrupt batch" : NULL;
 }
 
+/* Whether one history explains all batches, also markers and those whose records are superseded. */
+static bool are_in_order(struct epochs *epochs)
+{
+    if (epochs->count > 0)
+        qsort(epochs->items, (size_t)epochs->count, sizeof(*epochs->items), by_key_and_offset);
+    for (int64_t i = 1; i < epochs->count; i++) {
+        const struct item *item = &epochs->items[i];
+        if (item->key != item[-1].key && item->offset <= item[-1].offset)
+            return false;
+    }
+    return true;
+}
+
 const char *cluster_strict_compare(const struct cluster_strict_files *files, struct sim_disk *a, struct sim_disk *b)
 {
     uint64_t a_hash = 0, b_hash = 0;
-    const char *problem = hash_copy(files, a, &a_hash);
+    struct epochs epochs = {.items = NULL};
+    const char *problem = hash_copy(files, a, &epochs, &a_hash);
     if (problem == NULL)
-        problem = hash_copy(files, b, &b_hash);
-    return problem == NULL && a_hash != b_hash ? "the replicas differ" : problem;
+        problem = hash_copy(files, b, &epochs, &b_hash);
+    if (problem == NULL && (a_hash != b_hash || !are_in_order(&epochs)))
+        problem = "the replicas differ";
+    free(epochs.items);
+    return problem;
 }
 
 /* The final client. */

@@ -348,6 +348,11 @@ static void test_compacted_replicas_have_the_same_committed_values(void **state)
     assert_false(are_equal("aA!", "-A!"));
     assert_false(are_equal("aA!", "aA-"));
     assert_false(are_equal("aA", "-A"));
+    struct sim_disk *a = replica("+"), *b = replica("+");
+    assert_ok(sim_disk_flip(b, segment, STELE_BATCH_POS_MAGIC - 1, 1)); /* the marker's leader epoch */
+    assert_non_null(cluster_strict_compare(&(struct cluster_strict_files){.topic = topic, .is_compacted = true}, a, b));
+    sim_disk_free(a);
+    sim_disk_free(b);
 }
 
 int main(void)
