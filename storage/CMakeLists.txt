@@ -129,7 +129,7 @@ stele_test(test/test_set_aside.c DEPS stele_log_world)
 if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     add_library(stele_storage_guarded OBJECT cleaner/clean_choose.c cleaner/clean_producers.c log/log.c log/log_aborted.c
         log/log_doubt.c log/log_extent.c log/log_read.c log/log_trim.c log/log_txn_check.c log/swap.c recovery/recover.c
-        recovery/recover_missing.c recovery/recover_scan.c recovery/set_aside.c)
+        recovery/recover_compaction.c recovery/recover_missing.c recovery/recover_scan.c recovery/set_aside.c)
     target_compile_definitions(stele_storage_guarded PUBLIC STELE_MUTATIONS)
     target_link_libraries(stele_storage_guarded PRIVATE stele_flags stele::storage)
     foreach(name aborted rot set_aside swap)

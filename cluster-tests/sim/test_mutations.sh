@@ -190,6 +190,8 @@ table='
 156 rot               1    quick
 159 aborted           1    quick
 165 rot               1    quick
+166 rot               1    quick
+167 swap              1    quick
 129 rot               1    quick
 130 rot               1    quick
 131 rot               1    quick
@@ -462,7 +464,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 159) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 139) $(seq 260 268) $(seq 160 165) $(seq 280 288); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 159) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 139) $(seq 260 268) $(seq 160 167) $(seq 280 288); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

@@ -1,4 +1,5 @@
 /* Recovery of a compacted log: which gaps are legal, and whether the segments are those that the state file lists. */
+#include "base/guard.h"
 #include "storage/recovery/recover.h"
 
 #include <string.h>
@@ -19,6 +20,15 @@ static int64_t imported_below(const struct stele_recovery *rec)
     return is_foreign ? INT64_MAX : stele_min_i64(rec->known.first_roll, rec->point);
 }
 
+/* Whether a swap since the last checkpoint would have left no trace. No crash takes the history file of a log that has
+ * rolled. A partition's only replica keeps what it can read, because it cannot refetch. */
+static bool may_hide_a_swap(const struct stele_recovery *rec)
+{
+    const struct stele_log_open *open = rec->open;
+    return open->is_replicated && open->config.cleanup_compact && open->expected.is_known && !open->was_clean &&
+           !open->was_open && !rec->files.has_history && rec->known.generation == 0 && STELE_GUARD(167);
+}
+
 /* The offset below which the state file cannot be trusted; 0 if it can. */
 static int64_t lost_below(const struct stele_recovery *rec)
 {
@@ -27,8 +37,9 @@ static int64_t lost_below(const struct stele_recovery *rec)
     const int64_t known = rec->open->expected.gaps_below;
     if (file->generation > 0)
         return known > file->state.gaps_below ? known : 0;
-    if (known == 0 && rec->known.cleaned_to == 0 && files->has_compaction && files->count > 0)
-        return files->segments[files->count - 1].base_offset;
+    if (files->count > 0 &&
+        (may_hide_a_swap(rec) || (known == 0 && rec->known.cleaned_to == 0 && files->has_compaction)))
+        return stele_max_i64(known, files->segments[files->count - 1].base_offset);
     return stele_max_i64(known, rec->known.cleaned_to);
 }
 

@@ -298,6 +298,10 @@ static enum stele_err take_batch(struct segment_scan *scan, const struct stele_s
     if (err == STELE_CORRUPT && header->base_offset > scan->expected &&
         header->partition_leader_epoch >= rec->last_epoch)
         scan->gap_pos = batch->pos;
+    /* No crash tears records out of a batch and leaves its CRC valid. Any sealed segment may have been cleaned too. */
+    if (header->base_offset == scan->expected && is_unknown_cleaning(rec, header) && STELE_GUARD(166))
+        rec->point =
+            stele_max_i64(rec->point, stele_max_i64(scan->skipped_end, stele_log__active(rec->log)->base_offset));
     if (err != STELE_OK)
         return err;
     if (scan->producers != NULL)

@@ -459,16 +459,25 @@ static void test_cleaned_batch_without_a_compaction_state(void **state)
     struct log_world *w = *state;
     uint8_t bytes[512];
     fill_with_long_batch(w);
-    const size_t count = (size_t)world_pos(w, 3, 0);
-    assert_true(count <= sizeof bytes);
-    assert_int_equal(sim_disk_peek(w->disk, world_file(0, ".log").text, bytes, count, 0), count);
+    const size_t file_bytes = sim_disk_peek(w->disk, world_file(0, ".log").text, bytes, sizeof(bytes), 0);
+    const size_t count = STELE_BATCH_PREFIX_BYTES + (size_t)stele_get_i32(bytes + STELE_BATCH_POS_LENGTH);
+    assert_true(count < file_bytes);
     stele_put_i32(bytes + STELE_BATCH_HEADER_BYTES - 4, 2); /* the record count */
     stele_batch_restamp_time(bytes, count, 0, WORLD_TIME);
     world_drop(w);
     world_write(w, world_file(0, ".log"), bytes, count, 0);
+    struct log_world copy;
+    begin_copy(&copy, w);
     world_reopen(w, 0, 8);
     world_check_damaged(w, 0, 2);
     world_check_readable(w, 3, 8);
+
+    /* It is no torn tail above the checkpoints either. */
+    copy.open.is_replicated = true;
+    world_reopen(&copy, 0, 0);
+    assert_int_equal(stele_log_end_offset(copy.log), 8);
+    world_check_damaged(&copy, 0, 2);
+    world_deinit(&copy);
 }
 
 static void test_corrupt_epoch_around_the_log_start(void **state)

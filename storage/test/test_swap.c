@@ -476,6 +476,25 @@ static void test_explain_shows_past_cleans(void **state)
     stele_arena_deinit(&arena);
 }
 
+/* Neither a file nor a checkpoint tells of the swap, and its gap looks like what a power loss leaves. */
+static void test_every_trace_of_a_swap_is_lost(void **state)
+{
+    struct log_world *w = *state;
+    w->open.config.cleanup_compact = w->open.is_replicated = true;
+    world_fill(w, 30);
+    world_clean(w, 0, 14, BIT(0) | BIT(1));
+    world_drop(w);
+    world_delete(w, world_path(STELE_COMPACTION_FILE));
+    world_delete(w, world_path(STELE_HISTORY_FILE));
+    world_delete(w, world_path(STELE_LOG_STATE_FILE));
+    w->open.expected = (struct stele_log_extent){.is_known = true, .epoch = -1};
+    for (int round = 0; round < 2; round++) {
+        world_reopen(w, 0, 0);
+        assert_int_equal(stele_log_end_offset(w->log), 30);
+        assert_int_equal(stele_log_damage_end(w->log, 0), 28);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_set_up, world_tear_down)
 
 /* An argument switches that guard off (base/guard.h). */
@@ -495,7 +514,7 @@ int main(int argc, char **argv)
         TEST(test_source_lost_before_the_commit),   TEST(test_source_lost_during_the_commit),
         cmocka_unit_test(test_crash_at_every_call), cmocka_unit_test(test_every_call_and_allocation_fails),
         TEST(test_an_old_repair_is_completed),      TEST(test_aborted_transactions),
-        TEST(test_explain_shows_past_cleans),
+        TEST(test_explain_shows_past_cleans),       TEST(test_every_trace_of_a_swap_is_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
