@@ -38,7 +38,7 @@ AUTHORIZER: dict[str, object] = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:node;User:admin",
 }
-FEATURE_LEVEL = 6
+FEATURE_LEVEL = 7
 PATIENCE_S = 90  # for the clients, after the cluster is healthy
 
 

@@ -236,8 +236,8 @@ static int64_t told_levels;
 static void note_refusal(struct sim_server *server, const struct stele_trace_event *event)
 {
     (void)server;
-    if (event->kind == STELE_TRACE_NODE_REFUSED && strstr(event->text, "supports feature levels 1 to 6") != NULL &&
-        strstr(event->text, "this cluster is at level 7") != NULL)
+    if (event->kind == STELE_TRACE_NODE_REFUSED && strstr(event->text, "supports feature levels 1 to 7") != NULL &&
+        strstr(event->text, "this cluster is at level 8") != NULL)
         told_levels++;
 }
 
