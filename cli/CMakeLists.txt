@@ -76,6 +76,7 @@ stele_module(cli
         records/sender.c
         records/topic_limits.c
         records/transaction.c
+        repeats.c
     DEPS stele::host stele::doctor stele::json)
 
 add_executable(stele stele.c)
@@ -93,6 +94,7 @@ stele_test(test/test_output.c DEPS stele::cli)
 stele_test(test/test_plan_file.c DEPS stele::cli)
 stele_test(test/test_rates.c DEPS stele::cli)
 stele_test(test/test_record_parser.c DEPS stele::cli)
+stele_test(test/test_repeats.c DEPS stele::cli)
 stele_test(test/test_replica_plan.c DEPS stele::cli)
 stele_test(test/test_time_mistakes.c DEPS stele::cli)
 stele_test(test/test_profile.c DEPS stele::cli)

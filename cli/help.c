@@ -36,8 +36,10 @@ static void wrap(FILE *out, const char *text, size_t indent, size_t column)
 /* "[-p PARTITIONS]", as it stands in a synopsis. */
 static void print_short(char *out_text, const struct stele_cli_option *option)
 {
+    const bool takes_several = option->kind == STELE_CLI_LIST || option->kind == STELE_CLI_SET ||
+                               option->repeat == STELE_CLI_REPEAT_RUNS_AGAIN;
     (void)snprintf(out_text, TEXT_BYTES, "[%s%s%s]%s", option->name, option->value == NULL ? "" : " ",
-                   option->value == NULL ? "" : option->value, option->kind == STELE_CLI_LIST ? "..." : "");
+                   option->value == NULL ? "" : option->value, takes_several ? "..." : "");
 }
 
 /* "-p, --partitions PARTITIONS", as it stands in a list: the short one first. */
@@ -358,5 +360,6 @@ void stele_help_complete(FILE *out, int count, char **words, struct stele_comple
     } else if (position < command->words_max) {
         find_token(command->arguments, position, token, sizeof(token));
         offer_kind(out, begun, token, out_completion);
+        out_completion->wants_topic &= command != &stele_cmd_topic_create; /* its topic does not exist yet */
     }
 }

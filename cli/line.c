@@ -3,10 +3,12 @@
 #include "cli/common/format.h"
 #include "cli/common/option_hints.h"
 #include "cli/common/options.h"
+#include "cli/repeats.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 enum { DISTANCE_LETTERS_MAX = 64, NAME_BYTES_MAX = 128 };
 
@@ -72,6 +74,14 @@ static bool is_common(const struct stele_cli_option *option)
     return false;
 }
 
+/* kcat and Kafka's tools name by an option what is an argument here, so --topic TOPIC is accepted for TOPIC. */
+static const struct {
+    const char *argument, *name, *alias;
+} spellings[] = {{"TOPIC", "--topic", "-t"},
+                 {"GROUP", "--group", NULL},
+                 {"NODE", "--node", NULL},
+                 {"TRANSACTIONAL_ID", "--transactional-id", NULL}};
+
 /* One argument after the other. */
 struct reader {
     struct stele_cli *cli;
@@ -80,6 +90,7 @@ struct reader {
     int argc;
     char **argv;
     int at;
+    const char *named[STELE_ARRAY_LEN(spellings)]; /* the arguments that were written as options */
 };
 
 /* Always false. */
@@ -104,16 +115,40 @@ static bool refuse_option(const struct stele_cli *cli, const char *name)
     return refuse(cli, "there is no option %s%s%s", name, nearest[0] == 0 ? "" : "; the nearest is ", nearest);
 }
 
-static bool is_choice(const char *choices, const char *value)
+/* Where the value is in "a|b|c", in any letter case; NULL: nowhere. */
+static const char *find_choice(const char *choices, const char *value)
 {
     size_t bytes = strlen(value);
     for (const char *at = choices; *at != 0; at += *at == '|') {
         size_t count = strcspn(at, "|");
-        if (count == bytes && memcmp(at, value, bytes) == 0)
-            return true;
+        if (count == bytes && strncasecmp(at, value, bytes) == 0)
+            return at;
         at += count;
     }
-    return false;
+    return NULL;
+}
+
+/* Rewrites the value in the letter case of the choice, which is what the commands compare with. */
+static bool take_choice(const char *choices, char *value)
+{
+    const char *choice = find_choice(choices, value);
+    for (size_t i = 0; choice != NULL && value[i] != 0; i++) {
+        if (value[i] != choice[i])
+            value[i] = choice[i];
+    }
+    return choice != NULL;
+}
+
+static bool take_item(struct stele_cli_list *list, const char *value, bool is_set)
+{
+    for (size_t i = 0; is_set && i < list->count; i++) {
+        if (strcmp(list->items[i], value) == 0)
+            return true;
+    }
+    if (list->count == STELE_CLI_LIST_MAX)
+        return false;
+    list->items[list->count++] = value;
+    return true;
 }
 
 /* What the option may hold, for the one who gave it something else. */
@@ -134,6 +169,7 @@ static bool refuse_value(const struct reader *reader, const struct stele_cli_opt
         (void)snprintf(want, sizeof(want), "want earliest, latest, an offset, or a time");
         break;
     case STELE_CLI_LIST:
+    case STELE_CLI_SET:
         (void)snprintf(want, sizeof(want), "it can be given at most %d times", STELE_CLI_LIST_MAX);
         break;
     case STELE_CLI_FLAG:
@@ -151,9 +187,8 @@ static bool refuse_value(const struct reader *reader, const struct stele_cli_opt
     return refuse(reader->cli, "%s %s: %s", option->name, value, want);
 }
 
-static bool take_value(const struct reader *reader, const struct stele_cli_option *option, void *to, const char *value)
+static bool take_value(const struct reader *reader, const struct stele_cli_option *option, void *to, char *value)
 {
-    struct stele_cli_list *list = to;
     int64_t number;
     switch (option->kind) {
     case STELE_CLI_FLAG:
@@ -166,7 +201,7 @@ static bool take_value(const struct reader *reader, const struct stele_cli_optio
         return true;
     case STELE_CLI_CHOICE:
         *(const char **)to = value;
-        return is_choice(option->value, value);
+        return take_choice(option->value, value);
     case STELE_CLI_TEXT:
         *(const char **)to = value;
         return true;
@@ -182,17 +217,14 @@ static bool take_value(const struct reader *reader, const struct stele_cli_optio
         reader->cli->has_node = true;
         return value == NULL || stele_cli_number(value, option->min, option->max, &reader->cli->node_id);
     case STELE_CLI_LIST:
-        if (list->count == STELE_CLI_LIST_MAX)
-            return false;
-        list->items[list->count++] = value;
-        return true;
+    case STELE_CLI_SET:
+        return take_item(to, value, option->kind == STELE_CLI_SET);
     }
     return false;
 }
 
 /* `value` is what was attached to the option, or NULL. Without it, the next argument is the value. */
-static bool take_named(struct reader *reader, const struct stele_cli_option *option, const char *name,
-                       const char *value)
+static bool take_named(struct reader *reader, const struct stele_cli_option *option, const char *name, char *value)
 {
     const char *next = reader->at + 1 < reader->argc ? reader->argv[reader->at + 1] : NULL;
     bool needs_value = option->kind != STELE_CLI_FLAG && value == NULL;
@@ -203,17 +235,23 @@ static bool take_named(struct reader *reader, const struct stele_cli_option *opt
     if (needs_value)
         value = reader->argv[++reader->at];
     void *to = (char *)(is_common(option) ? (void *)reader->cli : reader->line) + option->at;
-    return take_value(reader, option, to, value) || refuse_value(reader, option, value);
+    if (!take_value(reader, option, to, value))
+        return refuse_value(reader, option, value);
+    if (option->kind == STELE_CLI_FLAG || option->kind == STELE_CLI_LIST || option->kind == STELE_CLI_SET)
+        return true;
+    char problem[768];
+    return stele_cli_repeats_note(reader->cli, option, value != NULL ? value : "", problem, sizeof(problem)) ||
+           refuse(reader->cli, "%s", problem);
 }
 
 /* As getopt does: "-Ze" is two flags, and "-K:" is an option with its value. */
-static bool take_short(struct reader *reader, const char *word)
+static bool take_short(struct reader *reader, char *word)
 {
     char name[NAME_BYTES_MAX];
     (void)snprintf(name, sizeof(name), "-%.*s", (int)strcspn(word, "="), word);
     if (word[2] != 0 && stele_cli_option_find(reader->cli->command, name, strlen(name)) != NULL)
         return refuse(reader->cli, "there is no option %s; the nearest is %s", name + 1, name);
-    for (const char *at = word + 1; *at != 0; at++) {
+    for (char *at = word + 1; *at != 0; at++) {
         (void)snprintf(name, sizeof(name), "-%c", *at);
         const struct stele_cli_option *option = stele_cli_option_find(reader->cli->command, name, 2);
         if (option == NULL)
@@ -229,7 +267,7 @@ static bool take_short(struct reader *reader, const char *word)
 static bool take_option(struct reader *reader)
 {
     char name[NAME_BYTES_MAX];
-    const char *word = reader->argv[reader->at];
+    char *word = reader->argv[reader->at];
     size_t bytes = strcspn(word, "=");
     if (word[1] != '-')
         return take_short(reader, word);
@@ -250,25 +288,32 @@ int stele_cli_parse_common(struct stele_cli *cli, int argc, char **argv)
     return reader.at;
 }
 
-/* kcat and Kafka's tools name by an option what is an argument here, so --topic TOPIC is accepted for TOPIC. */
+/* Whether the argument that starts at `place` in a synopsis ends in "...". */
+static bool is_repeatable(const char *place)
+{
+    const char *dots = strstr(place, "...");
+    return dots != NULL && dots < place + strcspn(place, " ");
+}
+
 static bool take_argument_or_option(struct reader *reader)
 {
-    static const char *const spellings[][2] = {{"-t", "TOPIC"},
-                                               {"--topic", "TOPIC"},
-                                               {"--group", "GROUP"},
-                                               {"--node", "NODE"},
-                                               {"--transactional-id", "TRANSACTIONAL_ID"}};
     const struct stele_cli_command *command = reader->cli->command;
     struct stele_cli_words *words = reader->line;
     char *word = reader->argv[reader->at];
     size_t bytes = word[1] == '-' ? strcspn(word, "=") : 2;
     for (size_t i = 0; i < STELE_ARRAY_LEN(spellings); i++) {
-        const char *place = strstr(command->arguments, spellings[i][1]);
-        if (!is_named(spellings[i][0], word, bytes) || place == NULL || find_in(command->options, word, bytes) != NULL)
+        const char *place = strstr(command->arguments, spellings[i].argument);
+        const bool is_spelt = is_named(spellings[i].name, word, bytes) || is_named(spellings[i].alias, word, bytes);
+        if (!is_spelt || place == NULL || find_in(command->options, word, bytes) != NULL)
             continue;
         if (word[bytes] == 0 && reader->at + 1 == reader->argc)
-            return refuse(reader->cli, "%s needs a value: %s", word, spellings[i][1]);
+            return refuse(reader->cli, "%s needs a value: %s", word, spellings[i].argument);
         char *value = word[bytes] == 0 ? reader->argv[++reader->at] : word + bytes + (word[1] == '-');
+        if (reader->named[i] != NULL && !is_repeatable(place))
+            return strcmp(reader->named[i], value) == 0 ||
+                   refuse(reader->cli, "%s takes one value, but is given as '%s' and as '%s'", spellings[i].name,
+                          reader->named[i], value);
+        reader->named[i] = value;
         int index = place == command->arguments ? 0 : words->count;
         memmove(words->items + index + 1, words->items + index, (size_t)(words->count++ - index) * sizeof(char *));
         words->items[index] = value;
@@ -371,9 +416,12 @@ static const char *command_by_meaning(const char *family, size_t family_bytes, c
         {"new|make|add|create", {"create", "add", "set"}},
         {"alter|update|edit", {"alter", "set", "set-password"}},
         {"reset|seek", {"reset-offsets"}},
+        {"stop|suspend", {"pause"}},
+        {"start|continue|unpause", {"resume"}},
     };
     for (size_t i = 0; i < STELE_ARRAY_LEN(meanings); i++) {
-        for (const char *const *own = meanings[i].verbs; is_choice(meanings[i].guesses, verb) && *own != NULL; own++) {
+        for (const char *const *own = meanings[i].verbs; find_choice(meanings[i].guesses, verb) != NULL && *own != NULL;
+             own++) {
             for (const struct stele_cli_command *const *at = stele_cli_commands; *at != NULL; at++) {
                 if (stele_cli_is_of(*at, family, family_bytes) && strcmp((*at)->name + family_bytes + 1, *own) == 0)
                     return (*at)->name;
@@ -409,6 +457,21 @@ static const char *nearest_in_family(const char *family, const char *verb)
     return meant != NULL ? meant : verbs.name;
 }
 
+/* The family for a word that other tools use, or else the word itself. */
+static const char *family_by_meaning(const char *word)
+{
+    static const char *const meanings[][2] = {{"transaction|transactions|tx|trx", "txn"},
+                                              {"consumer-group|consumer-groups", "group"},
+                                              {"broker|brokers", "node"},
+                                              {"setting|settings|configuration", "config"},
+                                              {"metadata-quorum", "quorum"}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(meanings); i++) {
+        if (find_choice(meanings[i][0], word) != NULL)
+            return meanings[i][1];
+    }
+    return word;
+}
+
 const char *stele_cli_nearest_command(const char *name)
 {
     struct nearest nearest = {.wanted = name, .name = ""};
@@ -416,7 +479,7 @@ const char *stele_cli_nearest_command(const char *name)
     if (space != NULL) {
         char family[NAME_BYTES_MAX];
         (void)snprintf(family, sizeof(family), "%.*s", (int)(space - name), name);
-        return nearest_in_family(family, space + 1);
+        return nearest_in_family(family_by_meaning(family), space + 1);
     }
     for (const struct stele_cli_command *const *at = stele_cli_commands; *at != NULL; at++) {
         const char *blank = strchr((*at)->name, ' ');

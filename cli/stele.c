@@ -6,12 +6,23 @@
 #include "cli/complete.h"
 #include "cli/help.h"
 #include "cli/line.h"
+#include "cli/repeats.h"
 
 #include "host/system/clock.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+static int run_once(struct stele_cli *cli, void *line)
+{
+    int status = cli->node_id >= 0 ? stele_cli_go_to_node(cli) : STELE_CLI_DONE;
+    if (status == STELE_CLI_DONE)
+        status = cli->command->run(cli, line);
+    if (status == STELE_CLI_FAILED || status == STELE_CLI_UNREACHABLE)
+        (void)stele_quorum_warning_applies(cli); /* for its warning */
+    return status;
+}
 
 static int run_parsed(struct stele_cli *cli, void *line)
 {
@@ -24,9 +35,7 @@ static int run_parsed(struct stele_cli *cli, void *line)
         return STELE_CLI_DONE;
     }
     int status = stele_cli_take_properties(cli);
-    if (status == STELE_CLI_DONE && cli->node_id >= 0)
-        status = stele_cli_go_to_node(cli);
-    return status == STELE_CLI_DONE ? cli->command->run(cli, line) : status;
+    return status == STELE_CLI_DONE ? stele_cli_repeats_run(cli, line, run_once) : status;
 }
 
 static int run(struct stele_cli *cli, int argc, char **argv)
@@ -39,8 +48,6 @@ static int run(struct stele_cli *cli, int argc, char **argv)
         memcpy(line, cli->command->initial, cli->command->line_bytes);
     if (stele_cli_parse(cli, argc, argv, stele_clock_wall_ms(), line))
         status = run_parsed(cli, line);
-    if (status == STELE_CLI_FAILED || status == STELE_CLI_UNREACHABLE)
-        (void)stele_quorum_warning_applies(cli); /* for its warning */
     free(line);
     return status;
 }

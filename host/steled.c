@@ -158,6 +158,49 @@ static void take_option(struct steled *steled, const char *option, const char *v
                             option);
 }
 
+/* The setting that the option at argv[at] changes, if that names directories, addresses or a node; otherwise NULL. */
+static const char *named_setting(char **argv, int at)
+{
+    static const char *const settings[][2] = {
+        {"--data", "log.dirs"}, {"--listen", "listeners"}, {"--peers", "peers"}, {"--node", "node.id"}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(settings); i++) {
+        const size_t bytes = strlen(settings[i][1]);
+        if (strcmp(argv[at], settings[i][0]) == 0 ||
+            (strcmp(argv[at], "--set") == 0 && strncmp(argv[at + 1], settings[i][1], bytes) == 0 &&
+             argv[at + 1][bytes] == '='))
+            return settings[i][1];
+    }
+    return NULL;
+}
+
+static const char *named_value(char **argv, int at)
+{
+    return strcmp(argv[at], "--set") == 0 ? strchr(argv[at + 1], '=') + 1 : argv[at + 1];
+}
+
+/* A second --data or --listen reads as one more directory or listener, so it is refused. Start scripts override the
+ * others, which gets a warning. */
+static void check_repeat(struct steled *steled, char **argv, int at)
+{
+    const char *setting = named_setting(argv, at);
+    for (int i = at - 2; setting != NULL && i > 0; i--) {
+        if (named_setting(argv, i) != setting)
+            continue;
+        const char *earlier = named_value(argv, i), *value = named_value(argv, at);
+        const bool is_list = strcmp(argv[at], "--data") == 0 || strcmp(argv[at], "--listen") == 0;
+        if (strcmp(earlier, value) == 0)
+            return;
+        if (is_list && strcmp(argv[i], argv[at]) == 0)
+            stele_config_report(&steled->config, STELE_LEVEL_ERROR, NULL,
+                                "%s is given as '%.300s' and as '%.300s': give it once, with commas between its values",
+                                argv[at], earlier, value);
+        else
+            stele_config_report(&steled->config, STELE_LEVEL_WARN, NULL, "%s %.300s replaces the earlier %s %.300s",
+                                argv[at], argv[at + 1], argv[i], argv[i + 1]);
+        return;
+    }
+}
+
 static int print_page(struct steled *steled, bool is_example)
 {
     int count = 0;
@@ -235,6 +278,8 @@ static int parse(struct steled *steled, int argc, char **argv)
             bool is_file = strcmp(argv[i], "--config") == 0;
             if (is_file == (pass == 0))
                 take_option(steled, argv[i], argv[i + 1]);
+            if (pass == 1)
+                check_repeat(steled, argv, i);
             i++;
         }
     }

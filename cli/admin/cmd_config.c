@@ -37,6 +37,7 @@ static int kind_of(const struct stele_cli *cli, const struct config *config, int
      .alias = "-t",                                                                                                    \
      .value = "TOPIC",                                                                                                 \
      .kind = STELE_CLI_TEXT,                                                                                           \
+     .repeat = STELE_CLI_REPEAT_RUNS_AGAIN,                                                                            \
      .at = offsetof(struct config, topic),                                                                             \
      .help = "the settings of this topic"},                                                                            \
         {.name = "--cluster",                                                                                          \
@@ -44,8 +45,8 @@ static int kind_of(const struct stele_cli *cli, const struct config *config, int
          .at = offsetof(struct config, is_cluster),                                                                    \
          .help = "the cluster-wide settings"},                                                                         \
     {                                                                                                                  \
-        .name = "--node", .value = "[NODE]", .kind = STELE_CLI_NODE, .max = INT32_MAX,                                 \
-        .help = "the settings of this node; without NODE, of the bootstrap node"                                       \
+        .name = "--node", .value = "[NODE]", .kind = STELE_CLI_NODE, .repeat = STELE_CLI_REPEAT_RUNS_AGAIN,            \
+        .max = INT32_MAX, .help = "the settings of this node; without NODE, of the bootstrap node"                     \
     }
 
 /* describe and history */
@@ -157,6 +158,17 @@ static void view_changes(const struct stele_cli *cli, const cJSON *list)
     stele_view_table(stdout, list, columns, cli->is_exact);
 }
 
+/* Tells the tables of several topics or nodes apart. */
+static void view_heading(const struct stele_cli *cli, const struct config *config)
+{
+    if (cli->runs_again && config->topic != NULL)
+        stele_format_line(stdout, "Topic %s:", config->topic);
+    else if (cli->runs_again && cli->node_id >= 0)
+        printf("Node %d:\n", (int)cli->node_id);
+    else if (cli->runs_again)
+        puts("The bootstrap node:");
+}
+
 static int ask(const struct stele_cli *cli, const struct config *config, int kind, bool is_history)
 {
     const char *names[STELE_CLI_LIST_MAX + 1] = {NULL};
@@ -175,6 +187,8 @@ static int ask(const struct stele_cli *cli, const struct config *config, int kin
     stele_document_init(&document);
     stele_document_text(&document, document.root, "of", kinds[kind]);
     stele_document_text(&document, document.root, "topic", config->topic);
+    if (cli->runs_again && cli->has_node)
+        stele_document_known(&document, document.root, "node", cli->node_id);
     cJSON *list = stele_document_list(&document, document.root, is_history ? "changes" : "settings");
     if (status == STELE_CLI_DONE && !is_history)
         add_settings(&document, list, found, &(struct subject){client, kind, config->topic}, config->is_changed);
@@ -182,8 +196,10 @@ static int ask(const struct stele_cli *cli, const struct config *config, int kin
         add_change(&document, list, found->changes[i]);
     stele_config_free(found);
     stele_client_free(client);
-    if (status == STELE_CLI_DONE && !stele_document_print(&document, cli, &status))
+    if (status == STELE_CLI_DONE && !stele_document_print(&document, cli, &status)) {
+        view_heading(cli, config);
         (is_history ? view_changes : view_settings)(cli, list);
+    }
     stele_document_deinit(&document);
     return status;
 }
@@ -283,6 +299,8 @@ static int alter(const struct stele_cli *cli, const struct config *config, const
     stele_document_init(&document);
     stele_document_text(&document, document.root, "of", kinds[kind]);
     stele_document_text(&document, document.root, "topic", config->topic);
+    if (cli->runs_again && cli->has_node)
+        stele_document_known(&document, document.root, "node", cli->node_id);
     stele_document_flag(&document, document.root, "changed", !config->is_check);
     cJSON *list = stele_document_list(&document, document.root, "settings");
     for (size_t i = 0; settings[i].name != NULL; i++) {
@@ -345,7 +363,8 @@ const struct stele_cli_command stele_cmd_config_set = {
     .summary = "change dynamic settings atomically",
     .details = "The change applies at once and survives a restart. 'stele config describe' shows which settings are "
                "dynamic. If a synonym, a node or topic override, or a start-up value wins over the change, a warning "
-               "names it; the exit code is still 0.",
+               "names it; the exit code is still 0.\n\nSeveral topics or nodes are changed one after the other, also "
+               "if one of them fails.",
     .options = change_options,
     .line_bytes = sizeof(struct config),
     .run = run_set,

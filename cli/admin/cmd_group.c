@@ -10,7 +10,7 @@
 
 struct group_line {
     struct stele_cli_words words;
-    const char *state, *topic;
+    struct stele_cli_list states, topics;
     bool if_there;
 };
 
@@ -35,17 +35,28 @@ static bool is_state(const char *text)
            strcasecmp(text, "PreparingRebalance") == 0 || strcasecmp(text, "CompletingRebalance") == 0;
 }
 
+static bool is_wanted(const struct stele_cli_list *states, const char *state)
+{
+    for (size_t i = 0; i < states->count; i++) {
+        if (strcasecmp(states->items[i], state) == 0)
+            return true;
+    }
+    return states->count == 0;
+}
+
 static int run_list(const struct stele_cli *cli, void *line)
 {
     const struct group_line *options = line;
     struct stele_group_listings *groups = NULL;
     struct stele_document document;
     int status = STELE_CLI_DONE;
-    if (options->state != NULL && !is_state(options->state))
-        return stele_cli_fail(
-            cli, STELE_CLI_USAGE,
-            "--state %s: want empty, assigning, reconciling, stable, PreparingRebalance or CompletingRebalance",
-            options->state);
+    for (size_t i = 0; i < options->states.count; i++) {
+        if (!is_state(options->states.items[i]))
+            return stele_cli_fail(
+                cli, STELE_CLI_USAGE,
+                "--state %s: want empty, assigning, reconciling, stable, PreparingRebalance or CompletingRebalance",
+                options->states.items[i]);
+    }
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
@@ -54,9 +65,8 @@ static int run_list(const struct stele_cli *cli, void *line)
     cJSON *list = stele_document_list(&document, document.root, "groups");
     for (size_t i = 0; result.code == 0 && i < groups->group_count; i++) {
         const struct stele_group_listing *group = groups->groups[i];
-        if (options->state != NULL && strcasecmp(options->state, group->state) != 0)
-            continue;
-        (void)stele_json_group_listing(&document, list, group);
+        if (is_wanted(&options->states, group->state))
+            (void)stele_json_group_listing(&document, list, group);
     }
     stele_group_listings_free(groups);
     stele_client_free(client);
@@ -66,8 +76,8 @@ static int run_list(const struct stele_cli *cli, void *line)
 static const struct stele_cli_option list_options[] = {
     {.name = "--state",
      .value = "STATE",
-     .kind = STELE_CLI_TEXT,
-     .at = offsetof(struct group_line, state),
+     .kind = STELE_CLI_SET,
+     .at = offsetof(struct group_line, states),
      .help = "only the groups in this state: empty, assigning, reconciling, stable, PreparingRebalance or "
              "CompletingRebalance"},
     {.name = NULL},
@@ -160,11 +170,15 @@ static struct stele_result delete_offsets(struct stele_client *client, const cha
 static int run_delete(const struct stele_cli *cli, void *line)
 {
     const struct group_line *options = line;
-    struct stele_cli_partition which = {.partition = -1};
+    const size_t count = options->topics.count;
+    struct stele_cli_partition targets[STELE_CLI_LIST_MAX];
     struct stele_document document;
     int status = STELE_CLI_DONE;
-    if (options->topic != NULL && !stele_cli_partition(options->topic, &which))
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "--offsets %s: want TOPIC or TOPIC/PARTITION", options->topic);
+    for (size_t i = 0; i < count; i++) {
+        if (!stele_cli_partition(options->topics.items[i], &targets[i]))
+            return stele_cli_fail(cli, STELE_CLI_USAGE, "--offsets %s: want TOPIC or TOPIC/PARTITION",
+                                  options->topics.items[i]);
+    }
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
@@ -172,13 +186,18 @@ static int run_delete(const struct stele_cli *cli, void *line)
     cJSON *list = stele_document_list(&document, document.root, "groups");
     for (int i = 0; i < options->words.count; i++) {
         const char *group = options->words.items[i];
-        struct stele_result result =
-            options->topic == NULL ? stele_group_delete(client, group) : delete_offsets(client, group, &which);
+        bool is_deleted = true, is_missing = false;
+        for (size_t k = 0; k < (count > 0 ? count : 1) && !is_missing; k++) {
+            struct stele_result result =
+                count == 0 ? stele_group_delete(client, group) : delete_offsets(client, group, &targets[k]);
+            is_deleted = is_deleted && result.code == 0;
+            is_missing = result.code == STELE_GROUP_ID_NOT_FOUND;
+            if (result.code != 0 && !(options->if_there && is_missing))
+                status = stele_cli_report_coded(cli, &result);
+        }
         cJSON *row = stele_document_row(&document, list);
         stele_document_text(&document, row, "name", group);
-        stele_document_flag(&document, row, options->topic == NULL ? "deleted" : "offsets_deleted", result.code == 0);
-        if (result.code != 0 && !(options->if_there && result.code == STELE_GROUP_ID_NOT_FOUND))
-            status = stele_cli_report_coded(cli, &result);
+        stele_document_flag(&document, row, count == 0 ? "deleted" : "offsets_deleted", is_deleted);
     }
     stele_client_free(client);
     (void)stele_document_print(&document, cli, &status);
@@ -189,8 +208,8 @@ static int run_delete(const struct stele_cli *cli, void *line)
 static const struct stele_cli_option delete_options[] = {
     {.name = "--offsets",
      .value = "TOPIC[/PARTITION]",
-     .kind = STELE_CLI_TEXT,
-     .at = offsetof(struct group_line, topic),
+     .kind = STELE_CLI_SET,
+     .at = offsetof(struct group_line, topics),
      .help = "keep the group and delete only these committed offsets; no member may subscribe to the topic"},
     {.name = "--if-there",
      .kind = STELE_CLI_FLAG,

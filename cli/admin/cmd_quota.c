@@ -109,6 +109,11 @@ static int run_delete(const struct stele_cli *cli, void *line)
         .name = (name_), .value = (value_), .kind = STELE_CLI_TEXT, .at = offsetof(struct quota_line, field),          \
         .help = (help_)                                                                                                \
     }
+#define NAME_OPTION(name_, value_, field, help_)                                                                       \
+    {                                                                                                                  \
+        .name = (name_), .value = (value_), .kind = STELE_CLI_TEXT, .repeat = STELE_CLI_REPEAT_RUNS_AGAIN,             \
+        .at = offsetof(struct quota_line, field), .help = (help_)                                                      \
+    }
 #define FLAG_OPTION(name_, field, help_)                                                                               \
     {                                                                                                                  \
         .name = (name_), .kind = STELE_CLI_FLAG, .at = offsetof(struct quota_line, field), .help = (help_)             \
@@ -124,9 +129,9 @@ enum { RATE_OPTIONS = 2 };
 static const struct stele_cli_option options[] = {
     TEXT_OPTION("--produce", "RATE", produce, "bytes per second that each node accepts, such as 10MiB; none: no limit"),
     TEXT_OPTION("--consume", "RATE", consume, "bytes per second that each node sends; none: no limit"),
-    TEXT_OPTION("--user", "NAME", user, "this user; ANONYMOUS for clients that do not authenticate"),
+    NAME_OPTION("--user", "NAME", user, "this user; ANONYMOUS for clients that do not authenticate"),
     FLAG_OPTION("--default-user", is_default_user, "each user without a quota of its own"),
-    TEXT_OPTION("--client-id", "ID", client_id, "this client.id"),
+    NAME_OPTION("--client-id", "ID", client_id, "this client.id"),
     FLAG_OPTION("--default-client-id", is_default_client_id, "each client.id without a quota of its own"),
     {.name = NULL},
 };
@@ -144,7 +149,8 @@ const struct stele_cli_command stele_cmd_quota_set = {
     .name = "quota set",
     .arguments = "",
     .summary = "limit the byte rate of a user, a client id, or a user's client id",
-    .details = "A rate holds on each node separately, for all connections together. A rate that is not given stays.",
+    .details = "A rate holds on each node separately, for all connections together. A rate that is not given stays. "
+               "With several users and client ids, each pair gets a quota of its own.",
     .options = options,
     .line_bytes = sizeof(struct quota_line),
     .run = run_set,

@@ -101,7 +101,7 @@ static const struct stele_cli_option create_options[] = {
 
 const struct stele_cli_command stele_cmd_topic_create = {
     .name = "topic create",
-    .arguments = "NAME",
+    .arguments = "TOPIC",
     .words_min = 1,
     .words_max = 1,
     .summary = "create a topic",

@@ -61,8 +61,10 @@ static void view_list(const struct stele_cli *cli, const cJSON *root)
                                                        {"reason", "REASON", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
     const cJSON *transactions = cJSON_GetObjectItemCaseSensitive(root, "transactions");
+    const bool has_others = cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(root, "hanging")) > 0 ||
+                            cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(root, "unverified")) > 0;
     if (cJSON_GetArraySize(transactions) == 0)
-        puts("no open transactions at the coordinators");
+        puts(has_others ? "no open transactions other than those below" : "no open transactions");
     stele_view_table(stdout, transactions, columns, cli->is_exact);
     view_section(cli, root, "hanging",
                  "Hanging; abort each with: stele txn abort --topic TOPIC --partition PARTITION --start-offset OFFSET",

@@ -19,7 +19,7 @@ enum {
     STELE_CLI_UNKNOWN = 8 /* a transaction may or may not be committed */
 };
 
-enum { STELE_CLI_LIST_MAX = 64 };
+enum { STELE_CLI_LIST_MAX = 64, STELE_CLI_GIVEN_MAX = 3 * STELE_CLI_LIST_MAX };
 
 /* What the lines of a command may hold; `at` of the option is where it goes. */
 enum stele_cli_kind {
@@ -30,7 +30,17 @@ enum stele_cli_kind {
     STELE_CLI_PLACE,  /* struct stele_cli_place */
     STELE_CLI_START,  /* the same, or -N for N offsets before the end */
     STELE_CLI_LIST,   /* struct stele_cli_list: may come again */
+    STELE_CLI_SET,    /* the same, but a value that comes again counts once */
     STELE_CLI_NODE,   /* has_node and node_id of struct stele_cli; the number is optional if `value` is "[NODE]" */
+};
+
+/* What a second, different value does to an option that is no list (cli/repeats.h). */
+enum stele_cli_repeat {
+    STELE_CLI_REPEAT_BY_VALUE,   /* OVERRIDES for an amount or a format, such as MS, COUNT or SEP; otherwise REFUSED */
+    STELE_CLI_REPEAT_REFUSED,    /* wrong usage */
+    STELE_CLI_REPEAT_OVERRIDES,  /* the last one applies, so that a shell alias can set a default */
+    STELE_CLI_REPEAT_WARNS,      /* the same with a warning, for a default that names something */
+    STELE_CLI_REPEAT_RUNS_AGAIN, /* the command runs once for each value; for TEXT and NODE, at most two per command */
 };
 
 struct stele_cli_list {
@@ -52,6 +62,7 @@ struct stele_cli_option {
     const char *synonym; /* the spelling of kcat or Kafka's tools, or NULL */
     const char *value;   /* what stands for the value in a help, NULL for a flag */
     enum stele_cli_kind kind;
+    enum stele_cli_repeat repeat;
     size_t at;
     int64_t min, max;
     const char *help;
@@ -87,6 +98,11 @@ struct stele_cli_property {
     const char *name, *value;
 };
 
+struct stele_cli_given {
+    const struct stele_cli_option *option;
+    const char *value;
+};
+
 /** What holds for every command. */
 struct stele_cli {
     const struct stele_cli_command *command;
@@ -100,6 +116,9 @@ struct stele_cli {
     const char *profile;                                          /* --profile, or NULL */
     struct stele_cli_property properties[2 * STELE_CLI_LIST_MAX]; /* the profile's, then those of -X */
     size_t property_count, profile_property_count;
+    struct stele_cli_given given[STELE_CLI_GIVEN_MAX]; /* the values of the options that are no flags or lists */
+    size_t given_count;
+    bool runs_again; /* the command runs more than once, for several values of an option */
 };
 
 extern const struct stele_cli_command stele_cmd_acl_add;

@@ -21,9 +21,9 @@ struct separator {
 
 struct produce {
     struct stele_cli_words words;
-    const char *file, *format, *key, *time;
+    const char *format, *key, *time;
     struct separator key_separator, delimiter;
-    struct stele_cli_list header_texts;
+    struct stele_cli_list files, header_texts;
     int64_t partition;
     bool is_empty_null, repartitions;
     struct stele_sender sender;
@@ -186,6 +186,12 @@ static bool check_file(struct produce *produce, const char *path)
     return true;
 }
 
+/* NULL: standard input. */
+static const char *path_at(const struct produce *produce, int index)
+{
+    return produce->words.count > 1 ? produce->words.items[index + 1] : produce->files.items[index];
+}
+
 static int send_all(struct produce *produce)
 {
     struct stele_sender *sender = &produce->sender;
@@ -193,17 +199,25 @@ static int send_all(struct produce *produce)
     enum stele_input_mode mode = is_whole                            ? STELE_INPUT_WHOLE
                                  : produce->delimiter.option != NULL ? STELE_INPUT_DELIMITED
                                                                      : STELE_INPUT_LINES;
-    int count = is_whole ? produce->words.count - 1 : 1;
+    int count = is_whole ? produce->words.count - 1 : (int)stele_max_i64((int64_t)produce->files.count, 1);
+    uint64_t firsts[STELE_CLI_LIST_MAX] = {0}; /* the number of the first record of each -l file that was begun */
     sender->outcomes.unit = is_whole ? "file" : mode == STELE_INPUT_LINES ? "line" : "record";
     for (int i = 0; i < count; i++) {
-        if (!check_file(produce, is_whole ? produce->words.items[i + 1] : produce->file))
+        if (!check_file(produce, path_at(produce, i)))
             return sender->status;
     }
     (void)stele_sender_open(sender);
-    for (int i = 0; i < count && stele_sender_is_running(sender); i++)
-        send_file(produce, is_whole ? produce->words.items[i + 1] : produce->file, mode);
+    for (int i = 0; i < count && stele_sender_is_running(sender); i++) {
+        if (!is_whole)
+            firsts[i] = produce->number + 1;
+        send_file(produce, path_at(produce, i), mode);
+    }
     stele_record_parser_deinit(&produce->parser);
-    return stele_sender_close(sender);
+    const int status = stele_sender_close(sender);
+    for (size_t i = 1; status != STELE_CLI_DONE && i < produce->files.count && firsts[i] > 0; i++)
+        (void)stele_cli_fail(sender->cli, STELE_CLI_FAILED, "%s starts at %s %llu", produce->files.items[i],
+                             sender->outcomes.unit, (unsigned long long)firsts[i]);
+    return status;
 }
 
 /* Options */
@@ -249,7 +263,7 @@ static const char *find_conflict(const struct produce *produce)
 {
     const struct stele_sender *sender = &produce->sender;
     bool splits = produce->key_separator.option != NULL || produce->delimiter.option != NULL;
-    if (produce->words.count > 1 && (splits || produce->is_json || produce->file != NULL))
+    if (produce->words.count > 1 && (splits || produce->is_json || produce->files.count > 0))
         return "a FILE argument is sent whole, as one record; to read records from a file, use -l FILE";
     if (produce->is_json && (splits || produce->is_empty_null))
         return "-K, -D and -Z cannot be used with --input json";
@@ -325,6 +339,7 @@ static const struct stele_cli_option options[] = {
     {.name = "--timestamp",
      .value = "TIME",
      .kind = STELE_CLI_TEXT,
+     .repeat = STELE_CLI_REPEAT_WARNS,
      .at = offsetof(struct produce, time),
      .help = "the timestamp of every record: milliseconds since 1970, now, a span such as -1h, or a UTC date such as "
              "2024-05-01T12:00"},
@@ -337,9 +352,10 @@ static const struct stele_cli_option options[] = {
     {.name = "-l",
      .alias = "--lines",
      .value = "FILE",
-     .kind = STELE_CLI_TEXT,
-     .at = offsetof(struct produce, file),
-     .help = "read the records from FILE instead of standard input"},
+     .kind = STELE_CLI_SET,
+     .at = offsetof(struct produce, files),
+     .help =
+         "read the records from FILE instead of standard input; the lines of several files are numbered as one input"},
     {.name = "-D",
      .alias = "--delimiter",
      .value = "SEP",
@@ -349,6 +365,7 @@ static const struct stele_cli_option options[] = {
     {.name = "--input",
      .value = "text|json",
      .kind = STELE_CLI_CHOICE,
+     .repeat = STELE_CLI_REPEAT_OVERRIDES,
      .at = offsetof(struct produce, format),
      .help = "json reads the output of 'stele consume -o json' or 'kcat -J' (text)"},
     {.name = "--repartition",
@@ -358,12 +375,14 @@ static const struct stele_cli_option options[] = {
     {.name = "--acks",
      .value = "0|1|all|-1",
      .kind = STELE_CLI_CHOICE,
+     .repeat = STELE_CLI_REPEAT_OVERRIDES,
      .at = offsetof(struct produce, sender.acks),
      .help = "wait for no acknowledgement, for the leader, or for the whole ISR (all)"},
     {.name = "--compression",
      .alias = "-z",
      .value = "none|gzip|snappy|lz4|zstd",
      .kind = STELE_CLI_CHOICE,
+     .repeat = STELE_CLI_REPEAT_OVERRIDES,
      .at = offsetof(struct produce, sender.codec),
      .help = "the compression codec (none)"},
     {.name = "--report",

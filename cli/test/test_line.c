@@ -92,6 +92,7 @@ static void test_values(void **state)
         {"-n 9 a --text t", 1, 9, "t", NULL, 0, false, false, false},
         {"a --number=1 b --flag", 2, 1, NULL, NULL, 0, true, false, false},
         {"a --list x --choice two --list=y", 1, 0, NULL, "two", 2, false, false, false},
+        {"a --choice TWO", 1, 0, NULL, "two", 0, false, false, false},
         {"--exact a -o json", 1, 0, NULL, NULL, 0, false, true, true},
         {"a -1h", 2, 0, NULL, NULL, 0, false, false, false},               /* no option: a span of time */
         {"a --text --flag", 1, 0, "--flag", NULL, 0, false, false, false}, /* a value may look like one */
@@ -245,6 +246,9 @@ static void test_nearest(void **state)
         {"topic rm", "topic delete"},
         {"quota get", "quota list"},
         {"cluster nodes", ""},
+        {"transaction list", "txn list"},
+        {"consumer-groups ls", "group list"},
+        {"mirror stop", "mirror pause"},
         {"log explian", "log explain"},
         {"", ""},
     };

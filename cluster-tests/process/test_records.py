@@ -411,6 +411,34 @@ def partition_named_twice(cluster):
     assert b"-p" in run(cluster, "consume", "three/1", "-p", 2, "-e", code=USAGE).stderr
 
 
+def repeated_options(cluster):
+    files = [cluster.work / name for name in ("one", "two")]
+    for topic, file in zip(("first", "second"), files, strict=True):
+        run(cluster, "topic", "create", "--topic", topic)
+        file.write_text(file.name)
+    run(cluster, "produce", "first", "-l", files[0], "-l", files[1], "-l", files[0])
+    run(cluster, "produce", "second", stdin=b"x")
+    assert read(cluster, "first", "--isolation-level", "READ_COMMITTED") == b"one\ntwo\n"
+    files[0].write_text('{"value":"a"}\n{"value":"b"}\n')
+    said = run(cluster, "produce", "first", "--input=json", "-l", files[0], "-l", files[1], code=FAILED).stderr
+    assert b"line 3: " in said and b"two starts at line 3" in said
+
+    run(cluster, "config", "set", "-t", "first", "-t", "absent", "-t", "second", "retention.ms=30d", code=MISSING)
+    shown = run(cluster, "config", "describe", "-t", "first", "-t", "second", "--changed", "--exact").stdout
+    assert shown.count(b"2592000000") == 2 and b"Topic second:" in shown
+
+    run(cluster, "quota", "set", "--user", "ada", "--user", "bob", "--produce", "1MiB")
+    assert [quota["user"] for quota in cluster.json("quota", "list")["quotas"]] == ["ada", "bob"]
+    run(cluster, "quota", "delete", "--user", "ada", "--user", "bob")
+    assert cluster.json("quota", "list")["quotas"] == []
+
+    read(cluster, "first", "second", "three", "-G", "repeats")
+    run(cluster, "group", "delete", "repeats", "--offsets", "first", "--offsets", "second/0")
+    shown = run(cluster, "group", "describe", "repeats").stdout
+    assert set(re.findall(rb"^(first|second|three) ", shown, re.MULTILINE)) == {b"three"}, shown
+    assert b"repeats" in run(cluster, "group", "list", "--state", "empty", "--state", "stable").stdout
+
+
 def group_names_in_metrics(cluster):
     read(cluster, "three", "-G", 'a"\x1b\x9bä')
     wait_for("the group's lag", lambda: r'{group="a\"\\x1b\\xc2\\x9bä"}' in cluster[1].get("/metrics")[1])
@@ -444,6 +472,7 @@ def one_node(cluster: Cluster) -> None:
     units_and_synonyms(cluster)
     retention_of_zero(cluster)
     partition_named_twice(cluster)
+    repeated_options(cluster)
     group_names_in_metrics(cluster)
 
 
