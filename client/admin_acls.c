@@ -35,7 +35,7 @@ static enum stele_err call(struct stele_client *client, struct stele_waited *wai
     for (size_t i = 0; i < count && err == STELE_OK; i++) {
         bindings[i] = binding_of(&acls[i]);
         const char *problem =
-            api == STELE_API_CREATE_ACLS ? stele_acl_problem(&bindings[i]) : stele_acl_filter_problem(&bindings[i]);
+            api == STELE_API_CREATE_ACLS ? stele_acl_refusal(&bindings[i]) : stele_acl_filter_problem(&bindings[i]);
         if (problem != NULL)
             err = stele_error_set(waited->error, STELE_INVALID_REQUEST, "%s", problem);
     }
@@ -67,11 +67,35 @@ static void take_created(struct stele_waited *waited, const struct stele_respons
     end_with_results(waited, from->err, from->message, from->results, from->result_count);
 }
 
+static void take_level(struct stele_waited *waited, const struct stele_response *response)
+{
+    const struct stele_describe_cluster_response *from = &response->body.describe_cluster;
+    if (from->err == STELE_OK && from->level < STELE_FEATURE_ACL_RANGES)
+        stele_waited_end(waited, STELE_UNSUPPORTED_VERSION, STELE_ACL_RANGES_REFUSAL);
+    else
+        stele_waited_end(waited, from->err, from->message);
+}
+
+/* A node of release 0.5 would store a range and ignore it. */
+static enum stele_err check_ranges(struct stele_client *client, const struct stele_acl *acls, size_t count,
+                                   struct stele_error *error)
+{
+    struct stele_waited waited = {.take = take_level, .error = error};
+    struct stele_request request = {.header.api = STELE_API_DESCRIBE_CLUSTER};
+    for (size_t i = 0; i < count; i++) {
+        if (acls[i].host != NULL && stele_acl_host_is_range(acls[i].host))
+            return stele_client__wait_for(client, &waited, &request);
+    }
+    return STELE_OK;
+}
+
 struct stele_result stele_acl_create(struct stele_client *client, const struct stele_acl *acls, size_t count)
 {
     struct stele_error error = {.text = ""};
     struct stele_waited waited = {.take = take_created, .error = &error, .is_change = true};
-    enum stele_err err = call(client, &waited, STELE_API_CREATE_ACLS, acls, count);
+    enum stele_err err = check_ranges(client, acls, count, &error);
+    if (err == STELE_OK)
+        err = call(client, &waited, STELE_API_CREATE_ACLS, acls, count);
     return stele_client__result(err, error.text);
 }
 

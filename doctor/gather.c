@@ -340,6 +340,8 @@ static void take(struct stele_doctor_gather *gather, const struct query *query, 
         *(gather->phase == CONFIRMING ? &probe->node->mirrored_again : &probe->node->mirrored) = IF_OK(mirror_progress);
     else if (api == STELE_API_LIST_GROUPS)
         probe->node->groups = IF_OK(list_groups);
+    else if (api == STELE_API_DESCRIBE_ACLS)
+        gather->facts.acls = &response->body.describe_acls;
     else if (api == STELE_API_DESCRIBE_TOPIC)
         gather->facts.topics = IF_OK(describe_topic);
     else if (api == STELE_API_DESCRIBE_GROUP) {
@@ -418,8 +420,12 @@ static void list_groups(struct stele_doctor_gather *gather)
     }
 }
 
-static void read_topics(struct stele_doctor_gather *gather)
+static void read_topics_and_acls(struct stele_doctor_gather *gather)
 {
+    static const struct stele_acl_binding every_acl = {.resource_type = STELE_RESOURCE_ANY,
+                                                       .pattern_type = STELE_PATTERN_ANY,
+                                                       .operation = STELE_OPERATION_ANY,
+                                                       .permission = STELE_PERMISSION_ANY};
     struct probe *best = NULL;
     for (size_t i = 0; i < gather->facts.endpoint_count; i++) {
         struct probe *probe = &gather->probes[i];
@@ -434,12 +440,15 @@ static void read_topics(struct stele_doctor_gather *gather)
     gather->facts.cluster = best->node->cluster;
     send_request(
         best, (struct stele_request){.header.api = STELE_API_DESCRIBE_TOPIC, .body.describe_topic.all_topics = true});
+    if (stele_doctor_serves(best->node, STELE_API_DESCRIBE_ACLS))
+        send_request(
+            best, (struct stele_request){.header.api = STELE_API_DESCRIBE_ACLS, .body.describe_acls = {&every_acl, 1}});
 }
 
 /* A list of groups waits for the coordinator's pending commits, and so for other nodes. */
 static void read_rest(struct stele_doctor_gather *gather)
 {
-    read_topics(gather);
+    read_topics_and_acls(gather);
     for (size_t i = 0; i < gather->facts.endpoint_count; i++) {
         struct probe *probe = &gather->probes[i];
         if (!is_usable(probe) || probe->node->cluster == NULL)

@@ -2,7 +2,7 @@
 
 #include "proto/acl.h"
 
-void stele_json_acl(struct stele_document *document, cJSON *list, const struct stele_acl *acl)
+cJSON *stele_json_acl(struct stele_document *document, cJSON *list, const struct stele_acl *acl)
 {
     cJSON *row = stele_document_row(document, list);
     stele_document_text(document, row, "permission", acl->permission == STELE_ACL_ALLOW ? "allow" : "deny");
@@ -14,4 +14,5 @@ void stele_json_acl(struct stele_document *document, cJSON *list, const struct s
     stele_document_text(document, row, "pattern_type",
                         acl->pattern_type == STELE_ACL_PREFIXED ? "prefixed" : "literal");
     stele_document_text(document, row, "name", acl->name);
+    return row;
 }

@@ -5,7 +5,7 @@
 #include "client/stele.h"
 #include "json/tree.h"
 
-/** Appends one row to `list`. */
-void stele_json_acl(struct stele_document *document, cJSON *list, const struct stele_acl *acl);
+/** Appends one row to `list`, and returns it. */
+cJSON *stele_json_acl(struct stele_document *document, cJSON *list, const struct stele_acl *acl);
 
 #endif

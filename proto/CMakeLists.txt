@@ -28,6 +28,7 @@ target_link_libraries(proto_messages PUBLIC PkgConfig::PROTOBUF_C)
 stele_module(proto
     SOURCES
         acl.c
+        acl_host.c
         batch_builder.c
         codec.c
         compress.c
@@ -70,6 +71,7 @@ add_test(NAME proto_lz4_symbols COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test/test_lz
 add_test(NAME proto_generate_messages
     COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/test/test_generate_messages.py ${PROTOC_C} ${generator})
 set_tests_properties(proto_lz4_symbols proto_generate_messages PROPERTIES LABELS unit)
+stele_fuzz(test/fuzz_acl_host.c DEPS stele::proto CORPUS test/corpus/acl_host)
 stele_fuzz(test/fuzz_frame.c DEPS stele::proto CORPUS test/corpus/frame)
 stele_fuzz(test/fuzz_kafka.c DEPS stele::proto CORPUS test/corpus/kafka)
 stele_fuzz(test/fuzz_metadata_record.c DEPS stele::proto CORPUS test/corpus/metadata_record)

@@ -2,7 +2,6 @@
 
 #include "base/types.h"
 
-#include <stdio.h>
 #include <string.h>
 
 static const char *const resource_names[] = {"Unknown",         "Any", "Topic", "Group", "Cluster", "TransactionalId",
@@ -61,8 +60,61 @@ const char *stele_acl_problem(const struct stele_acl_binding *binding)
     if (!has_length(binding->principal, STELE_ACL_PRINCIPAL_BYTES_MAX) || strchr(binding->principal, ':') == NULL)
         return "the principal of an ACL must be TYPE:NAME, such as User:alice, with at most 1024 bytes";
     if (!has_length(binding->host, STELE_ACL_HOST_BYTES_MAX))
-        return "the host of an ACL must be an IP address, or * for every host";
+        return "the host of an ACL must be an IP address, a range, or * for every host";
     return NULL;
+}
+
+static const char *name_problem(const struct stele_acl_binding *binding)
+{
+    enum { TOPIC_BYTES_MAX = 249, GROUP_BYTES_MAX = 255 };
+    static const char legal[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+    const size_t length = strlen(binding->name);
+    if (binding->pattern_type == STELE_PATTERN_LITERAL && strcmp(binding->name, "*") == 0)
+        return NULL;
+    if (binding->resource_type == STELE_RESOURCE_TOPIC && strchr(binding->name, '*') != NULL)
+        return "* stands only alone, in a literal ACL; for all topics with a prefix, use a prefixed ACL without *";
+    if (binding->resource_type == STELE_RESOURCE_TOPIC &&
+        (length > TOPIC_BYTES_MAX || strspn(binding->name, legal) < length))
+        return "no topic can have this name: it has at most 249 ASCII letters, digits, '.', '_' and '-'";
+    if (binding->resource_type == STELE_RESOURCE_GROUP && length > GROUP_BYTES_MAX)
+        return "no group can have this id: it has at most 255 bytes";
+    return NULL;
+}
+
+#define BIT(operation) (1U << STELE_OPERATION_##operation)
+
+/* A Deny of an operation that its resource does not have would protect nothing. Such an Allow is accepted as in Kafka,
+ * where provisioning tools create it: it may imply Describe, and it ends allow.everyone.if.no.acl.found. */
+static const char *operation_problem(const struct stele_acl_binding *binding)
+{
+    const unsigned configs = BIT(DESCRIBE_CONFIGS) | BIT(ALTER_CONFIGS),
+                   changes = BIT(CREATE) | BIT(DELETE) | BIT(ALTER);
+    const enum stele_resource_type type = binding->resource_type;
+    const unsigned own = type == STELE_RESOURCE_TOPIC   ? configs | changes | BIT(READ) | BIT(WRITE)
+                         : type == STELE_RESOURCE_GROUP ? configs | BIT(READ) | BIT(DELETE)
+                         : type == STELE_RESOURCE_CLUSTER
+                             ? configs | changes | BIT(CLUSTER_ACTION) | BIT(IDEMPOTENT_WRITE)
+                             : BIT(WRITE);
+    if (type > STELE_RESOURCE_TRANSACTIONAL_ID || binding->operation > STELE_OPERATION_IDEMPOTENT_WRITE)
+        return "delegation tokens and two-phase commit are not supported, so no request is checked against this ACL";
+    if (binding->permission == STELE_PERMISSION_DENY &&
+        ((own | BIT(ALL) | BIT(DESCRIBE)) >> binding->operation & 1) == 0)
+        return "no request needs this operation on this type of resource, so the ACL would deny nothing; deny it on "
+               "the resource that it applies to, such as Write on the topic *";
+    return NULL;
+}
+
+const char *stele_acl_refusal(const struct stele_acl_binding *binding)
+{
+    static const char user[] = "User:";
+    const char *problem = stele_acl_problem(binding);
+    if (problem == NULL && strncmp(binding->principal, user, strlen(user)) != 0)
+        problem = "the principal must be User:NAME, because no client has a principal of another type";
+    if (problem == NULL)
+        problem = stele_acl_host_problem(binding->host);
+    if (problem == NULL)
+        problem = operation_problem(binding);
+    return problem != NULL ? problem : name_problem(binding);
 }
 
 const char *stele_acl_filter_problem(const struct stele_acl_binding *filter)
@@ -114,45 +166,6 @@ bool stele_acl_filter_matches(const struct stele_acl_binding *filter, const stru
            (filter->permission == STELE_PERMISSION_ANY || filter->permission == binding->permission) &&
            pattern_matches(filter, binding) && text_matches(filter->principal, binding->principal) &&
            text_matches(filter->host, binding->host);
-}
-
-/* Reads up to eight groups that single colons separate, and returns how many. */
-static int read_groups(const char **inout_at, unsigned out_groups[8])
-{
-    static const char digits[] = "0123456789abcdefABCDEF";
-    int count = 0;
-    for (const char *at = *inout_at; count < 8 && is_in((unsigned)strspn(at, digits), 1, 4); at++) {
-        for (out_groups[count] = 0; strspn(at, digits) > 0; at++)
-            out_groups[count] = out_groups[count] * 16 + (unsigned)(*at <= '9' ? *at - '0' : (*at | 0x20) - 'a' + 10);
-        count++;
-        *inout_at = at;
-        if (*at != ':')
-            break;
-    }
-    return count;
-}
-
-void stele_acl_host(const char *address, char out_host[STELE_ACL_HOST_BYTES_MAX + 1])
-{
-    enum { BYTES = STELE_ACL_HOST_BYTES_MAX + 1 };
-    static const char mapped[] = "::ffff:";
-    unsigned groups[8] = {0}, tail[8];
-    const char *at = address;
-    int count = read_groups(&at, groups), tail_count = 0;
-    bool has_gap = strncmp(at, "::", 2) == 0;
-    if (has_gap) {
-        at += 2;
-        tail_count = read_groups(&at, tail);
-    }
-    if ((*at != 0 && *at != '%') || (has_gap ? count + tail_count >= 8 : count != 8)) {
-        bool is_mapped = strncmp(address, mapped, strlen(mapped)) == 0 && strchr(address, '.') != NULL;
-        (void)snprintf(out_host, BYTES, "%s", is_mapped ? address + strlen(mapped) : address);
-        return;
-    }
-    for (int i = 0; i < tail_count; i++)
-        groups[8 - tail_count + i] = tail[i];
-    (void)snprintf(out_host, BYTES, "%x:%x:%x:%x:%x:%x:%x:%x", groups[0], groups[1], groups[2], groups[3], groups[4],
-                   groups[5], groups[6], groups[7]);
 }
 
 enum stele_err stele_denial_of(enum stele_resource_type type)

@@ -2,6 +2,7 @@
 #ifndef STELE_PROTO_ACL_H
 #define STELE_PROTO_ACL_H
 
+#include "proto/acl_host.h"
 #include "proto/api.h"
 
 /** The only name of the cluster resource, as in Kafka. */
@@ -9,21 +10,25 @@
 #define STELE_ANY_PRINCIPAL "User:*"
 
 /** Without the terminating NUL. */
-enum { STELE_ACL_NAME_BYTES_MAX = 1024, STELE_ACL_PRINCIPAL_BYTES_MAX = 1024, STELE_ACL_HOST_BYTES_MAX = 255 };
+enum { STELE_ACL_NAME_BYTES_MAX = 1024, STELE_ACL_PRINCIPAL_BYTES_MAX = 1024 };
 
-/** Why the binding cannot be stored, as a constant sentence. NULL: it is valid. */
+/** From this feature level on, every node matches address ranges. Release 0.5 stores them and ignores them. */
+enum { STELE_FEATURE_ACL_RANGES = 7 };
+#define STELE_ACL_RANGES_REFUSAL                                                                                       \
+    "an ACL with an address range needs feature level 7; upgrade every node, then run: stele cluster level 7"
+
+/** Why the binding is malformed, as a constant sentence. NULL: it is valid, as every stored binding is. */
 const char *stele_acl_problem(const struct stele_acl_binding *binding);
-/** The same for a filter. */
+/** Why the binding must not be created: it is malformed, or no node would enforce it. Earlier releases stored bindings
+ * of the second kind. NULL: it is enforced. */
+const char *stele_acl_refusal(const struct stele_acl_binding *binding);
+/** Why the filter is malformed. NULL: it is valid. */
 const char *stele_acl_filter_problem(const struct stele_acl_binding *filter);
 
 /** Orders valid bindings by resource type, pattern type, name, principal, host, operation and permission. */
 int stele_acl_compare(const struct stele_acl_binding *a, const struct stele_acl_binding *b);
 /** Whether the filter selects the valid binding, by the rules of Kafka's AclBindingFilter. */
 bool stele_acl_filter_matches(const struct stele_acl_binding *filter, const struct stele_acl_binding *binding);
-
-/** An IP address in the form that bindings are compared with, which is Java's: IPv6 with all eight groups and no zone,
- * and an IPv4-mapped address as IPv4. Any other text is copied, and truncated if it is too long. */
-void stele_acl_host(const char *address, char out_host[STELE_ACL_HOST_BYTES_MAX + 1]);
 
 /* Kafka's names, such as "Topic" and "DescribeConfigs". Any other value is "Unknown". */
 const char *stele_resource_type_name(enum stele_resource_type type);

@@ -3,7 +3,6 @@
 #include "cli/common/options.h"
 #include "proto/acl.h"
 
-#include <arpa/inet.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +20,7 @@ struct reading {
     int status;
 
     /* A filter without principals or hosts has one NULL. */
-    const char *principals[3 * STELE_CLI_LIST_MAX], *hosts[STELE_CLI_LIST_MAX];
+    const char *principals[3 * STELE_CLI_LIST_MAX], *hosts[2 * STELE_CLI_LIST_MAX];
     int permissions[3 * STELE_CLI_LIST_MAX];
     size_t principal_count, host_count;
     unsigned operations; /* of --operation, as bits */
@@ -57,17 +56,19 @@ static void read_principals(struct reading *reading, const struct stele_cli_list
     }
 }
 
-/* A host name would never match, which is dangerous in a deny. Filters may still name what other tools have added. */
+/* A mirror of release 0.5 may have stored any spelling of an address, so a removal names both. */
 static void read_hosts(struct reading *reading)
 {
     const struct stele_cli_list *hosts = &reading->line->hosts;
     for (size_t i = 0; i < hosts->count; i++) {
         char host[STELE_ACL_HOST_BYTES_MAX + 1];
-        struct in6_addr address;
         stele_acl_host(hosts->items[i], host);
-        if (reading->use != STELE_ACL_TO_REMOVE && strcmp(host, "*") != 0 && inet_pton(AF_INET, host, &address) != 1 &&
-            inet_pton(AF_INET6, host, &address) != 1)
-            refuse(reading, "--host takes an IP address or '*'; host names and ranges are not supported");
+        if (reading->use != STELE_ACL_TO_REMOVE && stele_acl_host_problem(host) != NULL)
+            refuse(reading, stele_acl_host_problem(host));
+        if (reading->use == STELE_ACL_TO_EXPLAIN && stele_acl_host_is_range(host))
+            refuse(reading, "--host takes the address of one client, not a range");
+        if (reading->use == STELE_ACL_TO_REMOVE && strcmp(host, hosts->items[i]) != 0)
+            reading->hosts[reading->host_count++] = hosts->items[i];
         reading->hosts[reading->host_count++] = keep(reading, "", host);
     }
     if (reading->host_count == 0)
@@ -119,16 +120,29 @@ static void check(struct reading *reading)
         refuse(reading, "give --topic, --group, --cluster or --transactional-id");
     if (reading->use == STELE_ACL_TO_ADD && !has_role && line->operations.count == 0)
         refuse(reading, "give --operation, --producer or --consumer");
-    if (reading->use == STELE_ACL_TO_REMOVE && resources + reading->principal_count == 0)
-        refuse(reading, "give a principal or a resource");
+    if (reading->use == STELE_ACL_TO_REMOVE && resources + reading->principal_count == 0 && !line->is_unenforced)
+        refuse(reading, "give a principal, a resource or --unenforced");
     if (reading->use == STELE_ACL_TO_EXPLAIN &&
         (resources != 1 || reading->principal_count != 1 || line->operations.count != 1 || line->hosts.count > 1))
         refuse(reading, "give one --principal, one --operation and one resource, and at most one --host");
 }
 
+const char *stele_acl_why_unenforced(const struct stele_acl *acl)
+{
+    return stele_acl_refusal(&(struct stele_acl_binding){.resource_type = (enum stele_resource_type)acl->resource_type,
+                                                         .name = acl->name,
+                                                         .pattern_type = (enum stele_pattern_type)acl->pattern_type,
+                                                         .principal = acl->principal,
+                                                         .host = acl->host,
+                                                         .operation = (enum stele_operation)acl->operation,
+                                                         .permission = (enum stele_permission)acl->permission});
+}
+
 static void append(struct reading *reading, const struct stele_acl *acl)
 {
     struct stele_acl_set *set = reading->set;
+    if (reading->use == STELE_ACL_TO_ADD && stele_acl_why_unenforced(acl) != NULL)
+        refuse(reading, stele_acl_why_unenforced(acl));
     if (set->count == ACLS_MAX)
         refuse(reading, "the options combine to more than 10,000 ACLs; split the command");
     else
@@ -149,9 +163,6 @@ static void add_resource(struct reading *reading, int type, const char *name, un
     if (reading->use == STELE_ACL_TO_ADD && acl.pattern_type == STELE_ACL_PREFIXED && name != NULL &&
         strchr(name, '*') != NULL)
         refuse(reading, "a prefix is taken literally, so leave out the '*'");
-    if (reading->use == STELE_ACL_TO_ADD && type == STELE_ACL_TOPIC && name != NULL && strchr(name, '*') != NULL &&
-        name[1] != 0)
-        refuse(reading, "'*' stands only alone; for all topics with a prefix, give the prefix and --prefixed");
     for (size_t i = 0; i < reading->principal_count * reading->host_count; i++) {
         acl.principal = reading->principals[i / reading->host_count];
         acl.permission = reading->permissions[i / reading->host_count];

@@ -8,7 +8,7 @@
 struct stele_acl_line {
     struct stele_cli_words words;
     struct stele_cli_list allowed, denied, principals, hosts, operations, topics, groups, transactional_ids;
-    bool is_cluster, is_prefixed, is_producer, is_consumer;
+    bool is_cluster, is_prefixed, is_producer, is_consumer, is_unenforced;
 };
 
 enum stele_acl_use { STELE_ACL_TO_ADD, STELE_ACL_TO_REMOVE, STELE_ACL_TO_LIST, STELE_ACL_TO_EXPLAIN };
@@ -24,6 +24,8 @@ struct stele_acl_set {
 /** Returns STELE_CLI_DONE, or an exit code after a message. Free the set in either case. */
 int stele_acl_set_read(const struct stele_cli *cli, const struct stele_acl_line *line, enum stele_acl_use use,
                        struct stele_acl_set *out_set);
+/** Why no node enforces the ACL, as a constant sentence. NULL: it is enforced. */
+const char *stele_acl_why_unenforced(const struct stele_acl *acl);
 void stele_acl_set_free(struct stele_acl_set *set);
 
 #endif

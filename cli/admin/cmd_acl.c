@@ -5,6 +5,8 @@
 #include "proto/acl.h"
 #include "json/acls.h"
 
+#include <stdlib.h>
+
 static void view_table(const struct stele_cli *cli, const cJSON *root)
 {
     static const struct stele_view_column columns[] = {{"permission", "PERMISSION", STELE_VIEW_TEXT},
@@ -109,6 +111,52 @@ static int explain(const struct stele_cli *cli, struct stele_client *client, con
     return stele_cli_report(cli, &result);
 }
 
+static void view_unenforced(const struct stele_cli *cli, const cJSON *root)
+{
+    const cJSON *acl;
+    int row = 0;
+    view_acls(cli, root);
+    cJSON_ArrayForEach(acl, cJSON_GetObjectItemCaseSensitive(root, "acls"))
+    {
+        const char *why = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(acl, "unenforced"));
+        if (why != NULL)
+            (void)printf("row %d: %s\n", ++row, why);
+    }
+}
+
+static int list_unenforced(const struct stele_cli *cli, struct stele_client *client, const struct stele_acl_set *set,
+                           struct stele_document *document, cJSON *list)
+{
+    struct stele_acls *acls = NULL;
+    const struct stele_result result = stele_acl_list(client, set->acls, set->count, &acls);
+    for (size_t i = 0; acls != NULL && i < acls->acl_count; i++) {
+        const char *why = stele_acl_why_unenforced(acls->acls[i]);
+        if (why != NULL)
+            stele_document_text(document, stele_json_acl(document, list, acls->acls[i]), "unenforced", why);
+    }
+    stele_acls_free(acls);
+    return stele_cli_report(cli, &result);
+}
+
+static int remove_unenforced(const struct stele_cli *cli, struct stele_client *client, const struct stele_acl_set *set,
+                             struct stele_document *document, cJSON *list)
+{
+    struct stele_acls *acls = NULL;
+    const struct stele_result result = stele_acl_list(client, set->acls, set->count, &acls);
+    if (acls == NULL)
+        return stele_cli_report(cli, &result);
+    struct stele_acl_set exact = {.acls = calloc(acls->acl_count + 1, sizeof(*exact.acls))};
+    for (size_t i = 0; exact.acls != NULL && i < acls->acl_count; i++) {
+        if (stele_acl_why_unenforced(acls->acls[i]) != NULL)
+            exact.acls[exact.count++] = *acls->acls[i];
+    }
+    const int status = exact.acls != NULL ? remove_acls(cli, client, &exact, document, list)
+                                          : stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
+    stele_acl_set_free(&exact);
+    stele_acls_free(acls);
+    return status;
+}
+
 static int run(const struct stele_cli *cli, const struct stele_acl_line *line, enum stele_acl_use use,
                action_fn *action)
 {
@@ -121,7 +169,10 @@ static int run(const struct stele_cli *cli, const struct stele_acl_line *line, e
         status = action(cli, client, &set, &document, stele_document_list(&document, document.root, "acls"));
     stele_client_free(client);
     stele_acl_set_free(&set);
-    return stele_document_show(&document, cli, status, use == STELE_ACL_TO_EXPLAIN ? view_decision : view_acls);
+    return stele_document_show(&document, cli, status,
+                               use == STELE_ACL_TO_EXPLAIN ? view_decision
+                               : line->is_unenforced       ? view_unenforced
+                                                           : view_acls);
 }
 
 static int run_add(const struct stele_cli *cli, void *line)
@@ -131,12 +182,14 @@ static int run_add(const struct stele_cli *cli, void *line)
 
 static int run_remove(const struct stele_cli *cli, void *line)
 {
-    return run(cli, line, STELE_ACL_TO_REMOVE, remove_acls);
+    const struct stele_acl_line *options = line;
+    return run(cli, options, STELE_ACL_TO_REMOVE, options->is_unenforced ? remove_unenforced : remove_acls);
 }
 
 static int run_list(const struct stele_cli *cli, void *line)
 {
-    return run(cli, line, STELE_ACL_TO_LIST, list_acls);
+    const struct stele_acl_line *options = line;
+    return run(cli, options, STELE_ACL_TO_LIST, options->is_unenforced ? list_unenforced : list_acls);
 }
 
 static int run_explain(const struct stele_cli *cli, void *line)
@@ -161,13 +214,16 @@ static int run_explain(const struct stele_cli *cli, void *line)
 #define PRINCIPAL_OPTION LIST("--principal", NULL, "PRINCIPAL", principals, "a principal, such as User:alice or alice")
 #define OPERATION_OPTION                                                                                               \
     LIST("--operation", NULL, "OPERATION", operations, "an operation, such as Read or DescribeConfigs")
+#define UNENFORCED_OPTION                                                                                              \
+    FLAG("--unenforced", is_unenforced, "only ACLs that can never match, such as with a host name")
 
-/* `acl add` takes those after the first. */
+/* `acl add` takes those after the first two. */
 static const struct stele_cli_option change_options[] = {
+    UNENFORCED_OPTION,
     PRINCIPAL_OPTION,
     LIST("--allow", "--allow-principal", "PRINCIPAL", allowed, "allow this principal; 'User:*' is everyone"),
     LIST("--deny", "--deny-principal", "PRINCIPAL", denied, "deny this principal, whatever else allows it"),
-    LIST("--host", NULL, "ADDRESS", hosts, "only for clients at this IP address"),
+    LIST("--host", NULL, "ADDRESS", hosts, "only for clients at this IP address, or in a range: 192.0.2.0/24"),
     OPERATION_OPTION,
     FLAG("--producer", is_producer, "Write, Describe and Create on the topics"),
     FLAG("--consumer", is_consumer, "Read and Describe on the topics, and Read on the groups"),
@@ -176,7 +232,8 @@ static const struct stele_cli_option change_options[] = {
     {.name = NULL},
 };
 
-static const struct stele_cli_option list_options[] = {PRINCIPAL_OPTION, RESOURCE_OPTIONS, {.name = NULL}};
+static const struct stele_cli_option list_options[] = {
+    PRINCIPAL_OPTION, RESOURCE_OPTIONS, UNENFORCED_OPTION, {.name = NULL}};
 
 static const struct stele_cli_option explain_options[] = {
     PRINCIPAL_OPTION,
@@ -193,7 +250,7 @@ const struct stele_cli_command stele_cmd_acl_add = {
     .details =
         "Options can be repeated, and every combination becomes one ACL. The operations are Read, Write, Create, "
         "Delete, Alter, Describe, DescribeConfigs, AlterConfigs, ClusterAction, IdempotentWrite and All.",
-    .options = change_options + 1,
+    .options = change_options + 2,
     .line_bytes = sizeof(struct stele_acl_line),
     .run = run_add,
 };

@@ -29,6 +29,7 @@ secure() {
         "$bin/stele" quota set --user $user --default-client-id --produce 1MiB --consume 2MiB
     done
     "$bin/stele" acl add --deny 'User:*' --host ::1 --operation Alter --cluster >/dev/null
+    "$bin/stele" acl add --deny 'User:*' --host 192.0.2.0/24 --host 2001:db8::/32 --operation Write --topic '*' >/dev/null
     "$bin/stele" user delete bob
     "$bin/stele" acl remove --principal bob >/dev/null
     "$bin/stele" quota delete --user bob --default-client-id

@@ -120,11 +120,18 @@ def rights_are_granted_and_revoked(cluster):
     assert any(re.search(logged, node.log_text()) for node in cluster.nodes)
     assert sum(node.metric("stele_authorization_denied_total") for node in cluster.nodes) >= 10
 
+    change(cluster, "add", "--deny", "User:*", "--host", "127.9.9.9/8", "--operation", "Read", "--topic", "shop.orders")
+    alice.denied("User:alice needs Read on", "consume", "shop.orders")
+    assert [explain(cluster, "read", "shop.orders", "--host", host)["allowed"] for host in ("127.1.2.3", "128.0.0.1")] == [False, True]
+    assert cluster.json("acl", "list", "--unenforced")["acls"] == []
+    assert len(change(cluster, "remove", "--topic", "shop.orders", "--host", "127.9.9.9/8")) == 1
+
     assert len(change(cluster, "remove", "--principal", "alice")) == 6
     assert cluster.stele("acl", "remove", "--principal", "alice", check=False).returncode == 3
     alice.denied("needs Describe on topic shop.orders", "consume", "shop.orders")
     for wrong in (["--topic", "t"], ["--operation", "Read"], ["--consumer", "--topic", "t"],
                   ["--operation", "Reed", "--cluster"], ["--producer", "--topic", "shop.*"],
+                  ["--producer", "--topic", "t", "--host", "10.0.0.0/33"], ["--producer", "--topic", "t", "--allow", "Group:a"],
                   ["--producer", "--topic", "t", "--host", "example.com"]):  # fmt: skip
         assert cluster.stele("acl", "add", "--allow", "alice", *wrong, check=False).returncode == 2, wrong
 

@@ -323,6 +323,9 @@ table='
 286 fetch_session     1    quick
 287 fetch_limits      1    quick
 288 fetch_limits      1    quick
+445 authorizer        1    quick
+446 authorizer        1    quick
+447 authorizer        1    quick
 340 node_mirrors      1    quick
 341 node_mirrors      1    quick
 342 node_mirrors      1    quick
@@ -388,6 +391,7 @@ off() {
     node_node) "$bin/node_node_guarded" "$guard" ;;
     node_fetch) "$bin/node_node_fetch_guarded" "$guard" ;;
     node_source) "$bin/node_node_source_guarded" "$guard" ;;
+    authorizer | hidden_names) "$bin/node_${program}_guarded" "$guard" ;;
     partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
     node_mirrors) "$bin/node_node_mirrors_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
@@ -429,6 +433,7 @@ on() {
     node_node) "$bin/node_node_guarded" ;;
     node_fetch) "$bin/node_node_fetch_guarded" ;;
     node_source) "$bin/node_node_source_guarded" ;;
+    authorizer | hidden_names) "$bin/node_${program}_guarded" ;;
     partition_txn) "$bin/node_node_partition_txn_guarded" ;;
     node_mirrors) "$bin/node_node_mirrors_guarded" ;;
     file_loss) "$bin/file_loss_guarded" ;;

@@ -71,6 +71,31 @@ static void set_isr(size_t count)
         sample.partitions[i / SAMPLE_PARTITIONS][i % SAMPLE_PARTITIONS].isr_count = count;
 }
 
+static void test_acls_that_are_not_enforced(void **state)
+{
+    struct stele_acl_binding acl = {STELE_RESOURCE_TOPIC, "orders",     STELE_PATTERN_LITERAL,
+                                    "User:a\n",           "10.0.0.0/8", STELE_OPERATION_WRITE,
+                                    STELE_PERMISSION_DENY};
+    struct stele_describe_acls_response stored = {.acls = &acl, .acl_count = 1};
+    struct stele_describe_cluster_response cluster = *sample.facts.cluster;
+    (void)state;
+    sample.facts.acls = &stored;
+    sample.facts.cluster = &cluster;
+    cluster.level = 7;
+    expect("");
+    acl.host = "db.example.com";
+    expect("w:nodes.unenforced_acls");
+    assert_contains(report.findings[0]->subjects[0], "from db.example.com: Write on Topic orders");
+    assert_null(strchr(report.findings[0]->subjects[0], '\n'));
+    assert_fix(0, 0, "stele acl list --unenforced");
+    acl.host = "10.0.0.0/8";
+    cluster.level = 6;
+    expect("w:nodes.acl_ranges");
+    stored = (struct stele_describe_acls_response){.err = STELE_TOO_LARGE};
+    expect("");
+    assert_skipped(STELE_CHECK_NODES, "the ACLs");
+}
+
 static void test_a_healthy_cluster_is_quiet(void **state)
 {
     (void)state;
@@ -924,6 +949,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_a_healthy_cluster_is_quiet),
+        TEST(test_acls_that_are_not_enforced),
         TEST(test_no_node_responds),
         TEST(test_nodes_go_down),
         TEST(test_voters_that_run_but_do_not_vote),

@@ -3,6 +3,7 @@
 #include "node/api/failover_wait.h"
 #include "node/api/services.h"
 #include "node/core/route.h"
+#include "node/metadata/metadata_view.h"
 #include "node/observe/observe.h"
 #include "proto/record_batch.h"
 
@@ -42,6 +43,24 @@ static void refuse_below_level(struct stele_server_call *call, const char *messa
     stele_server_call_done(call);
 }
 
+/* A controller of release 0.5 would store an ACL that it does not enforce, so the node that forwards refuses it. */
+static bool refuse_unenforced_acl(struct stele_server_call *call)
+{
+    const struct stele_node_context *node = call->shard->node;
+    const struct stele_create_acls_request *request = &call->request.body.create_acls;
+    const int32_t level = node->feature_level;
+    if (call->request.header.api != STELE_API_CREATE_ACLS || !node->is_clustered || level >= STELE_FEATURE_ACL_RANGES)
+        return false;
+    const struct stele_security_tables *tables = &stele_shard_view(call->shard)->security->tables;
+    const char *message = NULL;
+    enum stele_err err = STELE_OK;
+    for (size_t i = 0; i < request->acl_count && err == STELE_OK; i++)
+        err = stele_security_admit_acl(tables, level, &request->acls[i], &message);
+    if (err != STELE_OK)
+        stele_response_set_error(&call->response, STELE_API_CREATE_ACLS, err, message);
+    return err != STELE_OK;
+}
+
 static void pass_on(struct stele_server_call *call, const struct stele_route *route, bool is_ready)
 {
     const struct stele_node_context *node = call->shard->node;
@@ -49,6 +68,8 @@ static void pass_on(struct stele_server_call *call, const struct stele_route *ro
         refuse_below_level(call, "this needs feature level 5; upgrade every node, then run: stele cluster level 5");
     else if ((route->flags & STELE_ROUTE_LEVEL_6) != 0 && node->feature_level < STELE_FEATURE_MIRRORS)
         refuse_below_level(call, "this needs feature level 6; upgrade every node, then run: stele cluster level 6");
+    else if (refuse_unenforced_acl(call))
+        stele_server_call_done(call);
     else if (is_ready && route->is_for_controller && node->is_clustered)
         stele_forward_call(call, handle);
     else if (call->request.header.api == STELE_API_METADATA)

@@ -88,7 +88,7 @@ void stele_handle_describe_acls(struct stele_server_call *call)
 static bool is_explainable(const struct stele_explain_acl_request *request)
 {
     return request->operation > STELE_OPERATION_ALL && request->resource_type > STELE_RESOURCE_ANY &&
-           strchr(request->principal, ':') != NULL;
+           strchr(request->principal, ':') != NULL && !stele_acl_host_is_range(request->host);
 }
 
 void stele_handle_explain_acl(struct stele_server_call *call)
@@ -102,7 +102,7 @@ void stele_handle_explain_acl(struct stele_server_call *call)
         *response = (struct stele_explain_acl_response){.err = STELE_SECURITY_DISABLED, .message = disabled};
     } else if (!is_explainable(request)) {
         response->err = STELE_INVALID_REQUEST;
-        response->message = "name a principal such as User:alice, one operation and one resource";
+        response->message = "name a principal such as User:alice, one operation, one resource and at most one address";
     } else {
         stele_acl_host(request->host, host);
         const struct stele_authorizer authorizer = stele_access_authorizer(call->shard, request->principal, host);
@@ -157,24 +157,11 @@ static void add_record(struct change *change, const struct stele_acl_binding *ac
         refuse(change, STELE_NO_MEMORY, "out of memory");
 }
 
-/* Hosts are compared as text, so another spelling of an address would never match. */
-static const char *host_problem(const char *host)
-{
-    char compared[STELE_ACL_HOST_BYTES_MAX + 1];
-    stele_acl_host(host, compared);
-    return strcmp(compared, host) == 0
-               ? NULL
-               : "write an IPv6 host with all eight groups, in lower case and without leading zeros: 0:0:0:0:0:0:0:1";
-}
-
 static void create_one(struct change *change, const struct stele_acl_binding *acl, struct stele_acl_result *result)
 {
-    result->message = stele_acl_problem(acl);
-    if (result->message == NULL)
-        result->message = host_problem(acl->host);
-    if (result->message != NULL)
-        result->err = STELE_INVALID_REQUEST;
-    else if (stele_security_acl(tables_of(change), acl) == NULL)
+    result->err =
+        stele_security_admit_acl(tables_of(change), change->base.services->mlog->image.level, acl, &result->message);
+    if (result->err == STELE_OK && stele_security_acl(tables_of(change), acl) == NULL)
         add_record(change, acl);
     if (tables_of(change)->acls.count + (size_t)change->base.turn.count > STELE_ACLS_MAX)
         refuse(change, STELE_POLICY_VIOLATION,

@@ -1,5 +1,7 @@
 #include "node/metadata/authorizer.h"
 
+#include "base/guard.h"
+#include "base/sort.h"
 #include "proto/acl.h"
 
 #include <string.h>
@@ -13,7 +15,16 @@ struct slot {
     bool is_of_principal, has_any_principal;
 };
 
+/* A binding whose host is an address range. */
+struct ranged {
+    uint32_t first; /* of the bindings with its pattern and principal */
+    struct stele_ip_range range;
+    uint32_t at;
+};
+
 struct stele_acl_index {
+    struct ranged *ranged; /* sorted by all fields; in the same block, after the slots */
+    size_t ranged_count;
     struct stele_security_entry *const *entries;
     size_t count;
     size_t longest_prefix;
@@ -65,6 +76,25 @@ static bool is_wide(const struct slot *pattern)
     return pattern->end - pattern->first > NARROW_BINDINGS_MAX;
 }
 
+static int compare_ranged(const void *a, const void *b)
+{
+    const struct ranged *left = a, *right = b;
+    if (left->first != right->first)
+        return left->first < right->first ? -1 : 1;
+    const int order = memcmp(&left->range, &right->range, sizeof(left->range));
+    return order != 0 ? order : (left->at > right->at) - (left->at < right->at);
+}
+
+/* The bindings from `first` to `end` have one pattern and one principal. A malformed range matches nobody. */
+static void insert_ranges(struct stele_acl_index *index, uint32_t first, uint32_t end)
+{
+    for (struct ranged ranged = {.first = first, .at = first}; ranged.at < end; ranged.at++) {
+        const char *host = index->entries[ranged.at]->acl.host;
+        if (stele_acl_host_is_range(host) && stele_ip_range_read(host, &ranged.range))
+            index->ranged[index->ranged_count++] = ranged;
+    }
+}
+
 static void insert_pattern(struct stele_acl_index *index, struct slot pattern)
 {
     for (uint32_t first = pattern.first, end = first; first < pattern.end; first = end) {
@@ -72,6 +102,7 @@ static void insert_pattern(struct stele_acl_index *index, struct slot pattern)
         while (end < pattern.end && strcmp(index->entries[end]->acl.principal, principal) == 0)
             end++;
         pattern.has_any_principal |= strcmp(principal, STELE_ANY_PRINCIPAL) == 0;
+        insert_ranges(index, first, end);
         if (is_wide(&pattern))
             insert(index, (struct slot){hash_text(pattern.hash, principal), first, end, .is_of_principal = true});
     }
@@ -80,13 +111,17 @@ static void insert_pattern(struct stele_acl_index *index, struct slot pattern)
 
 struct stele_acl_index *stele_acl_index_new(struct stele_mem *mem, const struct stele_security_table *acls)
 {
-    size_t slot_count = 1;
+    size_t slot_count = 1, range_count = 0;
+    for (size_t i = 0; i < acls->count; i++)
+        range_count += stele_acl_host_is_range(acls->entries[i]->acl.host);
     while (slot_count <= 2 * acls->count)
         slot_count *= 2;
     struct stele_acl_index *index =
-        stele_mem_alloc(mem, STELE_MEM_METADATA, sizeof(*index) + slot_count * sizeof(struct slot));
+        stele_mem_alloc(mem, STELE_MEM_METADATA,
+                        sizeof(*index) + slot_count * sizeof(struct slot) + range_count * sizeof(struct ranged));
     if (index == NULL)
         return NULL;
+    index->ranged = (void *)(index->slots + slot_count);
     index->entries = acls->entries;
     index->count = acls->count;
     index->mask = slot_count - 1;
@@ -103,6 +138,7 @@ struct stele_acl_index *stele_acl_index_new(struct stele_mem *mem, const struct 
             index->longest_prefix = length > index->longest_prefix ? length : index->longest_prefix;
         }
     }
+    stele_sort(index->ranged, index->ranged_count, sizeof(*index->ranged), compare_ranged);
     return index;
 }
 
@@ -143,6 +179,14 @@ static bool is_about(const struct stele_acl_binding *acl, enum stele_operation o
             acl->operation == STELE_OPERATION_DELETE || acl->operation == STELE_OPERATION_ALTER);
 }
 
+/* The binding matches the resource, the principal and the host. */
+static void consider(struct search *search, const struct stele_acl_binding *acl)
+{
+    const struct stele_acl_binding **found = acl->permission == STELE_PERMISSION_DENY ? &search->deny : &search->allow;
+    if (*found == NULL && is_about(acl, search->operation))
+        *found = acl;
+}
+
 /* The bindings from `first` to `end` have one pattern and one principal, so they are sorted by host. */
 static void search_host(struct search *search, size_t first, size_t end, const char *host)
 {
@@ -156,11 +200,44 @@ static void search_host(struct search *search, size_t first, size_t end, const c
     }
     for (int order = 0; first < end && order <= 0; first++) {
         const struct stele_acl_binding *acl = &entries[first]->acl;
-        const struct stele_acl_binding **found =
-            acl->permission == STELE_PERMISSION_DENY ? &search->deny : &search->allow;
         order = strcmp(acl->host, host);
-        if (order == 0 && *found == NULL && is_about(acl, search->operation))
-            *found = acl;
+        if (order == 0)
+            consider(search, acl);
+    }
+}
+
+/* The first one that is not below `key`, if it has the key's `first` and family. Otherwise NULL. */
+static const struct ranged *find_ranged(const struct stele_acl_index *index, const struct ranged *key)
+{
+    size_t low = 0;
+    for (size_t high = index->ranged_count; low < high;) {
+        const size_t middle = low + (high - low) / 2;
+        if (compare_ranged(&index->ranged[middle], key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    const struct ranged *found = &index->ranged[low];
+    return low < index->ranged_count && found->first == key->first && found->range.is_ipv6 == key->range.is_ipv6 ? found
+                                                                                                                 : NULL;
+}
+
+/* Looks the client's address up once for each prefix length that the bindings from `first` on have. */
+static void search_ranges(struct search *search, uint32_t first)
+{
+    const struct stele_acl_index *index = search->authorizer->acls;
+    struct stele_ip_range address;
+    if (index->ranged_count == 0 || !stele_ip_address_read(search->authorizer->host, &address) || !STELE_GUARD(447))
+        return;
+    struct ranged shortest = {.first = first, .range.is_ipv6 = address.is_ipv6};
+    for (const struct ranged *next; (next = find_ranged(index, &shortest)) != NULL;) {
+        const struct ranged key = {.first = first, .range = stele_ip_range_widen(address, next->range.prefix_bits)};
+        for (const struct ranged *at = find_ranged(index, &key);
+             at != NULL && at < index->ranged + index->ranged_count && at->first == first &&
+             memcmp(&at->range, &key.range, sizeof(key.range)) == 0;
+             at++)
+            consider(search, &index->entries[at->at]->acl);
+        shortest.range.prefix_bits = (uint8_t)(key.range.prefix_bits + 1);
     }
 }
 
@@ -192,6 +269,8 @@ static void search_principal(struct search *search, const struct slot *pattern, 
     const struct slot range = find_principal(search->authorizer->acls, pattern, principal);
     search_host(search, range.first, range.end, search->authorizer->host);
     search_host(search, range.first, range.end, "*");
+    if (range.first < range.end)
+        search_ranges(search, range.first);
 }
 
 static void search_pattern(struct search *search, enum stele_pattern_type pattern, const char *name, size_t length,
@@ -230,15 +309,17 @@ static void search_prefixes(struct search *search, const char *name)
     }
 }
 
-struct stele_decision stele_authorize(const struct stele_authorizer *authorizer, enum stele_operation operation,
-                                      enum stele_resource_type type, const char *name)
+/* With `is_prefix`, it decides for the longer names that have no bindings of their own. */
+static struct stele_decision decide(const struct stele_authorizer *authorizer, enum stele_operation operation,
+                                    enum stele_resource_type type, const char *name, bool is_prefix)
 {
     if (authorizer->is_super_user)
         return (struct stele_decision){.is_allowed = true, .reason = STELE_REASON_SUPER_USER};
     if (authorizer->acls == NULL)
         return (struct stele_decision){.reason = STELE_REASON_NOT_LOADED};
     struct search search = {.authorizer = authorizer, .operation = operation, .type = type};
-    search_literal(&search, name);
+    if (!is_prefix)
+        search_literal(&search, name);
     search_prefixes(&search, name);
     search_literal(&search, "*");
     if (search.deny != NULL)
@@ -248,6 +329,28 @@ struct stele_decision stele_authorize(const struct stele_authorizer *authorizer,
     if (search.is_covered)
         return (struct stele_decision){.reason = STELE_REASON_NO_MATCH};
     return (struct stele_decision){.is_allowed = authorizer->allows_if_no_acl, .reason = STELE_REASON_NO_ACL};
+}
+
+struct stele_decision stele_authorize(const struct stele_authorizer *authorizer, enum stele_operation operation,
+                                      enum stele_resource_type type, const char *name)
+{
+    return decide(authorizer, operation, type, name, false);
+}
+
+bool stele_authorize_all(const struct stele_authorizer *authorizer, enum stele_operation operation,
+                         enum stele_resource_type type)
+{
+    bool is_allowed = decide(authorizer, operation, type, "", true).is_allowed;
+    for (size_t i = 0; is_allowed && !authorizer->is_super_user && i <= authorizer->acls->mask; i++) {
+        const struct slot *slot = &authorizer->acls->slots[i];
+        if (slot->end == 0 || slot->is_of_principal)
+            continue;
+        const struct stele_acl_binding *acl = &authorizer->acls->entries[slot->first]->acl;
+        is_allowed =
+            acl->resource_type != type ||
+            decide(authorizer, operation, type, acl->name, acl->pattern_type == STELE_PATTERN_PREFIXED).is_allowed;
+    }
+    return is_allowed;
 }
 
 /* Whether a DENY covers every name that the binding's pattern covers. */
@@ -269,6 +372,15 @@ static bool names_principal(const struct stele_acl_binding *acl, const struct st
            (authorizer->legacy_principal != NULL && strcmp(acl->principal, authorizer->legacy_principal) == 0);
 }
 
+static bool names_host(const struct stele_acl_binding *acl, const char *host)
+{
+    struct stele_ip_range range, address;
+    if (!stele_acl_host_is_range(acl->host))
+        return strcmp(acl->host, host) == 0 || strcmp(acl->host, "*") == 0;
+    return stele_ip_range_read(acl->host, &range) && stele_ip_address_read(host, &address) &&
+           stele_ip_range_has(&range, &address);
+}
+
 bool stele_authorize_any(const struct stele_authorizer *authorizer, enum stele_operation operation,
                          enum stele_resource_type type)
 {
@@ -278,8 +390,7 @@ bool stele_authorize_any(const struct stele_authorizer *authorizer, enum stele_o
     for (size_t i = 0; authorizer->acls != NULL && i < authorizer->acls->count; i++) {
         const struct stele_acl_binding *acl = &authorizer->acls->entries[i]->acl;
         if (acl->resource_type == type && acl->permission == STELE_PERMISSION_ALLOW && is_about(acl, operation) &&
-            names_principal(acl, authorizer) &&
-            (strcmp(acl->host, authorizer->host) == 0 || strcmp(acl->host, "*") == 0) &&
+            names_principal(acl, authorizer) && names_host(acl, authorizer->host) &&
             !is_overridden(authorizer, operation, acl))
             return true;
     }

@@ -11,7 +11,8 @@
  *     denied.
  *
  * A decision takes one hash look-up for the name, one for the wildcard and one for each length of a prefixed binding,
- * and one for the principal in each pattern that it finds. */
+ * and one for the principal in each pattern that it finds. If that principal has address ranges there, it takes two
+ * binary searches for each of their prefix lengths. */
 #ifndef STELE_NODE_METADATA_AUTHORIZER_H
 #define STELE_NODE_METADATA_AUTHORIZER_H
 
@@ -44,6 +45,9 @@ struct stele_decision stele_authorize(const struct stele_authorizer *authorizer,
                                       enum stele_resource_type type, const char *name);
 /** Whether the operation is allowed on at least one resource of the type, existing or not. It reads all bindings. */
 bool stele_authorize_any(const struct stele_authorizer *authorizer, enum stele_operation operation,
+                         enum stele_resource_type type);
+/** Whether it is allowed on every resource of the type, existing or not. It decides once for each resource pattern. */
+bool stele_authorize_all(const struct stele_authorizer *authorizer, enum stele_operation operation,
                          enum stele_resource_type type);
 
 #endif

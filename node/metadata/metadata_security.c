@@ -1,5 +1,6 @@
 #include "node/metadata/metadata_security.h"
 
+#include "base/guard.h"
 #include "node/metadata/authorizer.h"
 #include "proto/acl.h"
 
@@ -70,6 +71,19 @@ const struct stele_acl_binding *stele_security_acl(const struct stele_security_t
     const struct stele_security_entry key = {.acl = *binding};
     const struct stele_security_entry *entry = find(&tables->acls, &key, compare_acls, &at);
     return entry != NULL ? &entry->acl : NULL;
+}
+
+enum stele_err stele_security_admit_acl(const struct stele_security_tables *tables, int32_t level,
+                                        const struct stele_acl_binding *binding, const char **out_message)
+{
+    *out_message = STELE_GUARD(445) ? stele_acl_refusal(binding) : stele_acl_problem(binding);
+    if (*out_message != NULL)
+        return STELE_INVALID_REQUEST;
+    if (level >= STELE_FEATURE_ACL_RANGES || !stele_acl_host_is_range(binding->host) ||
+        stele_security_acl(tables, binding) != NULL || !STELE_GUARD(446))
+        return STELE_OK;
+    *out_message = STELE_ACL_RANGES_REFUSAL;
+    return STELE_UNSUPPORTED_VERSION;
 }
 
 /* Entries. */

@@ -62,6 +62,13 @@ const struct stele_quota_record *stele_security_quota(const struct stele_securit
 const struct stele_acl_binding *stele_security_acl(const struct stele_security_tables *tables,
                                                    const struct stele_acl_binding *binding);
 
+/** Whether a cluster with these tables, at feature level `level`, may be given the binding. Whoever writes an AclRecord
+ * calls it. With an error, `*out_message` is a constant sentence. Errors: INVALID_REQUEST (stele_acl_refusal),
+ * UNSUPPORTED_VERSION (a new address range below STELE_FEATURE_ACL_RANGES). */
+STELE_MUST_CHECK enum stele_err stele_security_admit_acl(const struct stele_security_tables *tables, int32_t level,
+                                                         const struct stele_acl_binding *binding,
+                                                         const char **out_message);
+
 /** The memory of an image's tables. */
 int64_t stele_security_bytes(const struct stele_security_tables *tables);
 /** The memory of the entries that a record would add. 0 for a removal, a replacement or a record of another kind. */

@@ -79,8 +79,8 @@ static bool find_missing(struct stele_acl_work *work, struct stele_acl_binding *
         const struct kafka_describe_acls_response_resources *resource = &work->response.resources[work->resource_at];
         for (; work->acl_at < resource->acls_count; work->acl_at++) {
             *out_binding = binding_of(resource, &resource->acls[work->acl_at]);
-            const char *problem = stele_acl_problem(out_binding);
-            if (problem != NULL)
+            const char *problem = NULL;
+            if (stele_security_admit_acl(tables, work->active->mlog->image.level, out_binding, &problem) != STELE_OK)
                 note_invalid(work, out_binding, problem);
             else if (stele_security_acl(tables, out_binding) == NULL)
                 return true;

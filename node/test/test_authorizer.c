@@ -1,10 +1,12 @@
 /* The authorizer and the security tables, without a node. */
 #include "node/metadata/authorizer.h"
 
+#include "base/guard.h"
 #include "base/test/support.h"
 #include "proto/acl.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define TOPIC STELE_RESOURCE_TOPIC
@@ -174,13 +176,161 @@ static void test_many_hosts_and_principals_on_one_topic(void **state)
     }
 }
 
+static enum stele_err admit(struct stele_acl_binding acl, int32_t level)
+{
+    const char *message = NULL;
+    const enum stele_err err = stele_security_admit_acl(&image.tables, level, &acl, &message);
+    assert_int_equal(message != NULL, err != STELE_OK);
+    return err;
+}
+
+/* Each row is what Kafka 4.4.0 does: a range, and a letter for each of the clients that it matches. NULL: it is
+ * refused. */
+static void test_ranges_match_as_in_kafka(void **state)
+{
+    static const char *const clients[] = {"10.1.2.3",          "10.1.2.0",        "10.1.2.255",
+                                          "8.1.2.3",           "0:0:0:0:0:0:0:1", "2001:db8:0:0:0:0:0:1",
+                                          "fe80:0:0:0:0:0:0:1"};
+    static const char *const rows[][2] = {{"10.1.2.0/24", "abc"},
+                                          {"10.1.2.77/24", "abc"},
+                                          {"10.1.2.3/32", "a"},
+                                          {"10.1.2.2/31", "a"},
+                                          {"0.0.0.0/0", "abcd"},
+                                          {"9.9.9.9/0", "abcd"},
+                                          {"10.1.2.0/08", "abc"},
+                                          {"010.001.002.000/24", "abc"},
+                                          {"::/0", "efg"},
+                                          {"::1/128", "e"},
+                                          {"::1/0128", "e"},
+                                          {"::1/+128", "e"},
+                                          {"::/64", "e"},
+                                          {"2001:db8::/32", "f"},
+                                          {"2001:DB8::5/32", "f"},
+                                          {"2001:0db8:0000:0:0:0:0:0/32", "f"},
+                                          {"2001:00db8::/32", "f"},
+                                          {"[2001:db8::]/32", "f"},
+                                          {"fe80::/10", "g"},
+                                          {"fe80::%1/10", "g"},
+                                          {"::10.1.2.0/120", ""},
+                                          {"64:ff9b::10.1.2.0/120", ""},
+                                          {"1:2:3:4:5:6:7::/64", ""},
+                                          {"10.1.2.0/33", NULL},
+                                          {"10.1.2.0/024", NULL},
+                                          {"10.1.2.0/+8", NULL},
+                                          {"0010.1.2.0/24", NULL},
+                                          {"10.1.2/24", NULL},
+                                          {"10.1.2.0/", NULL},
+                                          {"/8", NULL},
+                                          {"10.1.2.0/-1", NULL},
+                                          {"10.1.2.0/24/1", NULL},
+                                          {" 10.1.2.0/24", NULL},
+                                          {"10.1.2.0/24 ", NULL},
+                                          {"256.0.0.0/8", NULL},
+                                          {"10.1.2.0/255.255.255.0", NULL},
+                                          {"*/8", NULL},
+                                          {"::1/129", NULL},
+                                          {"::ffff:10.1.2.0/120", NULL},
+                                          {"::ffff:a01:200/120", NULL},
+                                          {"::ffff:0:0/96", NULL},
+                                          {"1:2:3:4:5:6:7:8::/64", NULL},
+                                          {"::1::/64", NULL}};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        const struct stele_acl_binding acl = {TOPIC, "t", LITERAL, "User:a", rows[i][0], OP(WRITE), ALLOW};
+        if (admit(acl, STELE_FEATURE_ACL_RANGES) != (rows[i][1] != NULL ? STELE_OK : STELE_INVALID_REQUEST))
+            fail_msg("Kafka judges the range '%s' otherwise", acl.host);
+        assert_ok(change(acl, false)); /* release 0.5 stored malformed ones too */
+        for (size_t k = 0; k < STELE_ARRAY_LEN(clients); k++) {
+            struct stele_authorizer of = authorizer();
+            const bool is_in = rows[i][1] != NULL && strchr(rows[i][1], (int)('a' + k)) != NULL;
+            of.host = clients[k];
+            if (stele_authorize(&of, OP(WRITE), TOPIC, "t").is_allowed != is_in ||
+                stele_authorize_any(&of, OP(WRITE), TOPIC) != is_in)
+                fail_msg("Kafka decides otherwise for %s in '%s'", of.host, acl.host);
+        }
+        assert_ok(change(acl, true));
+    }
+}
+
+static void test_a_new_range_waits_for_its_level(void **state)
+{
+    const struct stele_acl_binding acl = {TOPIC, "t", LITERAL, "User:*", "10.0.0.0/8", OP(WRITE), DENY};
+    (void)state;
+    assert_int_equal(admit(acl, STELE_FEATURE_ACL_RANGES - 1), STELE_UNSUPPORTED_VERSION);
+    add(LITERAL, "t", OP(WRITE), ALLOW);
+    assert_ok(change(acl, false));
+    assert_ok(admit(acl, STELE_FEATURE_ACL_RANGES - 1));
+    assert_false(may(OP(WRITE), "t") || may_write_any());
+}
+
+static void test_an_acl_that_can_never_match_is_refused_but_loads(void **state)
+{
+    char long_name[257] = "";
+    memset(long_name, 'a', sizeof(long_name) - 1);
+    const struct stele_acl_binding refused[] = {
+        {TOPIC, "t", LITERAL, "User:a", "localhost", OP(READ), DENY},
+        {TOPIC, "t", LITERAL, "User:a", "10.0.0.*", OP(READ), DENY},
+        {TOPIC, "t", LITERAL, "User:a", "10.0.0.1,10.0.0.2", OP(READ), DENY},
+        {TOPIC, "t", LITERAL, "User:a", "10.0.0.01", OP(READ), DENY},
+        {TOPIC, "t", LITERAL, "User:a", "0.0.0.0", OP(READ), DENY},
+        {TOPIC, "t", LITERAL, "User:a", "::1", OP(READ), DENY},
+        {TOPIC, "t", LITERAL, "User:a", "0:0:0:0:0:ffff:a00:1", OP(READ), DENY},
+        {TOPIC, "t", LITERAL, "Group:a", "*", OP(READ), DENY},
+        {TOPIC, "t", LITERAL, "user:a", "*", OP(READ), ALLOW},
+        {TOPIC, "t*", LITERAL, "User:a", "*", OP(READ), DENY},
+        {TOPIC, "*", PREFIXED, "User:a", "*", OP(READ), DENY},
+        {TOPIC, "t,u", LITERAL, "User:a", "*", OP(READ), ALLOW},
+        {TOPIC, long_name + 6, PREFIXED, "User:a", "*", OP(READ), DENY},
+        {STELE_RESOURCE_GROUP, long_name, LITERAL, "User:a", "*", OP(READ), DENY},
+        {STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE, LITERAL, "User:a", "*", OP(WRITE), DENY},
+        {TOPIC, "t", LITERAL, "User:a", "*", OP(IDEMPOTENT_WRITE), DENY},
+        {STELE_RESOURCE_TRANSACTIONAL_ID, "x", LITERAL, "User:a", "*", OP(TWO_PHASE_COMMIT), ALLOW},
+        {STELE_RESOURCE_DELEGATION_TOKEN, "x", LITERAL, "User:a", "*", OP(DESCRIBE), ALLOW},
+        {STELE_RESOURCE_USER, "x", LITERAL, "User:a", "*", OP(CREATE_TOKENS), ALLOW}};
+    const struct stele_acl_binding admitted[] = {
+        {TOPIC, long_name + 7, LITERAL, "User:", "0:0:0:0:0:0:0:1", OP(ALL), DENY},
+        {STELE_RESOURCE_GROUP, "m\xc3\xbcnchen *", PREFIXED, "User:CN=a,O=b", "10.0.0.1", OP(WRITE), ALLOW},
+        {STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE, LITERAL, "User:*", "*", OP(DELETE), DENY}};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(refused); i++) {
+        if (admit(refused[i], STELE_FEATURE_ACL_RANGES) != STELE_INVALID_REQUEST)
+            fail_msg("row %zu is not refused", i);
+        assert_ok(change(refused[i], false));
+        assert_non_null(stele_security_acl(&image.tables, &refused[i]));
+        assert_ok(change(refused[i], true));
+    }
+    assert_int_equal(image.tables.acls.count, 0);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(admitted); i++)
+        assert_ok(admit(admitted[i], STELE_FEATURE_SECURITY));
+}
+
+static void test_a_right_on_every_topic(void **state)
+{
+    (void)state;
+    add(LITERAL, "a", OP(READ), ALLOW);
+    struct stele_authorizer of = authorizer();
+    assert_false(stele_authorize_all(&of, OP(DESCRIBE), TOPIC));
+    of.allows_if_no_acl = true;
+    assert_true(stele_authorize_all(&of, OP(DESCRIBE), TOPIC));
+    add(PREFIXED, "a", OP(CREATE), ALLOW); /* which hides "ab" */
+    of.acls = authorizer().acls;
+    assert_false(stele_authorize_all(&of, OP(DESCRIBE), TOPIC));
+    add(LITERAL, "*", OP(DESCRIBE), ALLOW);
+    of = authorizer();
+    assert_true(stele_authorize_all(&of, OP(DESCRIBE), TOPIC));
+    add(LITERAL, "b", OP(ALL), DENY);
+    of = authorizer();
+    assert_false(stele_authorize_all(&of, OP(DESCRIBE), TOPIC));
+}
+
 #define PICK(array) (array)[stele_prng_below(prng, STELE_ARRAY_LEN(array))]
 
 static struct stele_acl_binding draw(struct stele_prng *prng)
 {
     static const char *const names[] = {"*", "a", "aa", "ab", "aab", "b", "ba", "bab", "*a"};
     static const char *const principals[] = {"User:*", "User:a", "User:aa", "User:b", "Group:a"};
-    static const char *const hosts[] = {"*", "10.0.0.1", "10.0.0.10"};
+    static const char *const hosts[] = {"*",           "10.0.0.1",    "10.0.0.10", "10.0.0.0/24",
+                                        "10.0.0.0/29", "10.0.0.9/29", "::/0"};
     static const enum stele_operation operations[] = {OP(ALL), OP(READ), OP(WRITE), OP(DESCRIBE)};
     struct stele_acl_binding acl = {.resource_type = stele_prng_chance(prng, 1, 2) ? TOPIC : STELE_RESOURCE_GROUP};
     acl.name = PICK(names);
@@ -190,6 +340,12 @@ static struct stele_acl_binding draw(struct stele_prng *prng)
     acl.operation = PICK(operations);
     acl.permission = stele_prng_chance(prng, 1, 5) ? DENY : ALLOW;
     return acl;
+}
+
+static bool has_host(const char *of_acl, const char *client)
+{
+    return strcmp(of_acl, client) == 0 || strcmp(of_acl, "*") == 0 || strcmp(of_acl, "10.0.0.0/24") == 0 ||
+           strcmp(of_acl, strcmp(client, "10.0.0.1") == 0 ? "10.0.0.0/29" : "10.0.0.9/29") == 0;
 }
 
 /* The rules, by reading every binding. */
@@ -204,7 +360,7 @@ static bool scan(const struct stele_acl_binding *ask, bool allows_if_no_acl)
             continue;
         is_covered = true;
         if ((strcmp(acl->principal, ask->principal) != 0 && strcmp(acl->principal, "User:*") != 0) ||
-            (strcmp(acl->host, ask->host) != 0 && strcmp(acl->host, "*") != 0))
+            !has_host(acl->host, ask->host))
             continue;
         bool is_named = acl->operation == ask->operation || acl->operation == OP(ALL);
         if (acl->permission == DENY && is_named)
@@ -229,6 +385,7 @@ static void test_the_index_agrees_with_a_scan(void **state)
                 assert_ok(change(draw(&prng), false));
             for (int i = 0; i < 15; i++) {
                 struct stele_acl_binding ask = draw(&prng);
+                ask.host = i % 2 == 0 ? "10.0.0.1" : "10.0.0.10";
                 struct stele_authorizer of = {authorizer().acls, seed % 2 == 0, false, ask.principal, NULL, ask.host};
                 bool is_allowed = stele_authorize(&of, ask.operation, ask.resource_type, ask.name).is_allowed;
                 assert_int_equal(is_allowed, scan(&ask, of.allows_if_no_acl));
@@ -315,8 +472,13 @@ static void test_every_allocation_can_fail(void **state)
     }
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#endif
+    (void)argc;
+    (void)argv;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_bindings_of_a_legacy_principal_count, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_only_an_allow_implies_operations, set_up, tear_down),
@@ -324,6 +486,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_super_users, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_right_on_any_topic, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_many_hosts_and_principals_on_one_topic, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_ranges_match_as_in_kafka, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_new_range_waits_for_its_level, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_an_acl_that_can_never_match_is_refused_but_loads, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_right_on_every_topic, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_index_agrees_with_a_scan, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_copy_keeps_what_the_image_replaces, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_invalid_records_are_corrupt, set_up, tear_down),
