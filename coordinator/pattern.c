@@ -63,7 +63,27 @@ enum stele_err stele_pattern_match(struct stele_pattern *pattern, const char *na
     if (pattern->pcre != NULL)
         return stele_pcre_pattern_match(pattern->pcre, name, out_is_match, error);
     *out_is_match = stele_regex_matches(&pattern->regex, name);
-    return STELE_OK;
+    return pattern->regex.err;
+}
+
+void stele_pattern_let_dot_take_newline(struct stele_pattern *pattern)
+{
+    pattern->regex.dot_takes_newline = true;
+}
+
+size_t stele_pattern_item_count(const struct stele_pattern *pattern)
+{
+    return pattern->pcre != NULL ? 1 : pattern->regex.item_count;
+}
+
+size_t stele_pattern_item_end(const struct stele_pattern *pattern, const char *text, size_t index)
+{
+    return pattern->pcre != NULL ? strlen(text) : pattern->regex.items[index].text_end;
+}
+
+bool stele_pattern_item_matched(const struct stele_pattern *pattern, size_t index)
+{
+    return pattern->pcre != NULL || stele_regex_item_matched(&pattern->regex, index);
 }
 
 void stele_pattern_limit(struct stele_pattern *pattern, size_t steps_max)

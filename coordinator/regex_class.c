@@ -5,17 +5,29 @@
 
 #include <string.h>
 
-enum { CODE_POINT_MAX = 0x10ffff, LONG_S = 0x17f, KELVIN_SIGN = 0x212a };
+enum { CODE_POINT_MAX = 0x10ffff, LONG_S = 0x17f, KELVIN_SIGN = 0x212a, CASED_MAX = 0x1ffff };
+enum { LOOKUP_STEPS = 500 }; /* what it costs to ask PCRE2 about one character */
 
-/** Each pair of characters in `ranges` is one range. Control characters are in no topic name. */
+/** Each pair of characters in `ranges` is one range. No name has a NUL. */
 static const struct named_class {
     const char *name, *ranges;
     char letter; /* of its escape; 0: none */
 } named_classes[] = {
-    {"alnum", "09AZaz", 0},    {"alpha", "AZaz", 0},     {"ascii", " ~", 0},   {"blank", "  ", 0},
-    {"cntrl", "", 0},          {"digit", "09", 'd'},     {"graph", "!~", 0},   {"lower", "az", 0},
-    {"print", " ~", 0},        {"punct", "!/:@[`{~", 0}, {"space", "  ", 's'}, {"upper", "AZ", 0},
-    {"word", "09AZ__az", 'w'}, {"xdigit", "09AFaf", 0},
+    {"alnum", "09AZaz", 0},
+    {"alpha", "AZaz", 0},
+    {"ascii", "\1\177", 0},
+    {"blank", "\t\t  ", 0},
+    {"cntrl", "\1\37\177\177", 0},
+    {"digit", "09", 'd'},
+    {"graph", "!~", 0},
+    {"lower", "az", 0},
+    {"print", " ~", 0},
+    {"punct", "!/:@[`{~", 0},
+    {"space", "\t\r  ", 0},
+    {"upper", "AZ", 0},
+    {"word", "09AZ__az", 'w'},
+    {"xdigit", "09AFaf", 0},
+    {NULL, "\t\n\f\r  ", 's'},
 };
 
 bool stele_regex_fail(struct stele_regex_reader *reader, const char *problem)
@@ -34,15 +46,45 @@ bool stele_regex_skip(struct stele_regex_reader *reader, const char *text)
     return is_next;
 }
 
-static void add_range(const struct stele_regex_reader *reader, struct stele_char_set *set, unsigned low, unsigned high)
+/** Whether the lookups for the probe go on, after one more that costs `steps`. */
+static bool may_look_up(struct stele_regex_reader *reader, size_t steps)
 {
+    reader->steps += steps;
+    return reader->err == STELE_OK && (reader->steps_max == 0 || reader->steps <= reader->steps_max);
+}
+
+/** Whether another case of the probe is in the range. */
+static bool has_other_case(struct stele_regex_reader *reader, unsigned low, unsigned high)
+{
+    bool is_member = false;
+    if (reader->probe == LONG_S || reader->probe == KELVIN_SIGN) {
+        const unsigned letter = reader->probe == LONG_S ? 's' : 'k', capital = letter - 'a' + 'A';
+        return (low <= letter && letter <= high) || (low <= capital && capital <= high);
+    }
+    high = high < CASED_MAX ? high : CASED_MAX;
+    if (reader->probe < 128 || high < 128 || low > high || !may_look_up(reader, LOOKUP_STEPS + high - low))
+        return false;
+    if (stele_pcre_range_has(reader->mem, low, high, reader->probe, &is_member) == STELE_NO_MEMORY)
+        reader->err = STELE_NO_MEMORY;
+    return is_member;
+}
+
+static void add_range(struct stele_regex_reader *reader, struct stele_char_set *set, unsigned low, unsigned high)
+{
+    const bool ignores_case = reader->flags.ignores_case;
+    if (reader->probe != 0) {
+        set->has_probe = set->has_probe || (low <= reader->probe && reader->probe <= high) ||
+                         (ignores_case && has_other_case(reader, low, high));
+        return;
+    }
     for (unsigned c = low; c <= high && c < 128; c++)
         stele_char_set_add(set, c);
     /* These two are the only other characters whose case folds to ASCII. */
-    if (reader->ignores_case && low <= LONG_S && LONG_S <= high)
+    if (ignores_case && low <= LONG_S && LONG_S <= high)
         stele_char_set_add(set, 's');
-    if (reader->ignores_case && low <= KELVIN_SIGN && KELVIN_SIGN <= high)
+    if (ignores_case && low <= KELVIN_SIGN && KELVIN_SIGN <= high)
         stele_char_set_add(set, 'k');
+    set->is_partial = set->is_partial || high >= 128;
 }
 
 /** Adds `part`, in both cases if the case is ignored, or all other characters. */
@@ -50,14 +92,18 @@ static void add_part(const struct stele_regex_reader *reader, struct stele_char_
                      bool is_negated)
 {
     const uint64_t upper = ((UINT64_C(1) << 26) - 1) << ('A' - 64);
-    if (reader->ignores_case)
+    if (reader->flags.ignores_case) {
         part.bits[1] |= (part.bits[1] & upper) << 32 | (part.bits[1] >> 32 & upper);
+        part.is_partial = part.is_partial || stele_char_set_has(&part, 'k') || stele_char_set_has(&part, 's');
+    }
     for (size_t i = 0; i < STELE_ARRAY_LEN(set->bits); i++)
         set->bits[i] |= is_negated ? ~part.bits[i] : part.bits[i];
+    set->is_partial = set->is_partial || part.is_partial || is_negated;
+    set->has_probe = set->has_probe || part.has_probe != is_negated;
 }
 
-static void add_named(const struct stele_regex_reader *reader, struct stele_char_set *set,
-                      const struct named_class *named, bool is_negated)
+static void add_named(struct stele_regex_reader *reader, struct stele_char_set *set, const struct named_class *named,
+                      bool is_negated)
 {
     struct stele_char_set part = {0};
     for (const char *range = named->ranges; *range != 0; range += 2)
@@ -65,16 +111,13 @@ static void add_named(const struct stele_regex_reader *reader, struct stele_char
     add_part(reader, set, part, is_negated);
 }
 
-static unsigned read_code_point(struct stele_regex_reader *reader)
+unsigned stele_regex_next_point(const char **inout_at)
 {
-    const uint8_t *bytes = (const uint8_t *)reader->at;
-    bool is_valid;
-    size_t length = stele_utf8_next(bytes, strnlen(reader->at, 4), &is_valid);
-    unsigned point = length == 1 ? bytes[0] : bytes[0] & (0x7fU >> length);
-    for (size_t i = 1; i < length; i++)
-        point = point << 6 | (bytes[i] & 0x3fU);
-    reader->at += length;
-    return is_valid ? point : 0xfffd;
+    const uint8_t *bytes = (const uint8_t *)*inout_at;
+    bool is_valid = true;
+    const size_t length = bytes[0] < 128 ? 1 : stele_utf8_next(bytes, strnlen(*inout_at, 4), &is_valid);
+    *inout_at += length;
+    return !is_valid ? 0xfffd : length == 1 ? bytes[0] : stele_utf8_point(bytes, length);
 }
 
 /** Reads up to `count_max` digits into `inout_value`, which stops growing above CODE_POINT_MAX. Returns their count. */
@@ -116,7 +159,7 @@ static unsigned read_escape(struct stele_regex_reader *reader)
     } else if ((c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z')) {
         stele_regex_fail(reader, "an invalid escape");
     } else {
-        value = read_code_point(reader);
+        value = stele_regex_next_point(&reader->at);
     }
     return value;
 }
@@ -125,7 +168,7 @@ static unsigned read_character(struct stele_regex_reader *reader)
 {
     if (*reader->at == 0)
         return stele_regex_fail(reader, "a missing closing bracket");
-    return stele_regex_skip(reader, "\\") ? read_escape(reader) : read_code_point(reader);
+    return stele_regex_skip(reader, "\\") ? read_escape(reader) : stele_regex_next_point(&reader->at);
 }
 
 /** After \p or \P. */
@@ -135,8 +178,13 @@ static void read_unicode_class(struct stele_regex_reader *reader, struct stele_c
     if (has_braces && stele_regex_skip(reader, "^"))
         is_negated = !is_negated;
     size_t bytes = has_braces ? strcspn(reader->at, "}") : strnlen(reader->at, 1);
-    struct stele_char_set part;
-    enum stele_err err = stele_pcre_property(reader->mem, reader->at, bytes, &part);
+    struct stele_char_set part = {.is_partial = true};
+    enum stele_err err = STELE_OK;
+    if (reader->probe == 0)
+        err = stele_pcre_property(reader->mem, reader->at, bytes, &part);
+    else if (may_look_up(reader, LOOKUP_STEPS))
+        err = stele_pcre_property_has(reader->mem, reader->at, bytes, reader->flags.ignores_case, reader->probe,
+                                      &part.has_probe);
     reader->at += bytes;
     if (err == STELE_NO_MEMORY)
         reader->err = err;
@@ -176,7 +224,7 @@ static bool read_posix_class(struct stele_regex_reader *reader, struct stele_cha
     reader->at += 2;
     bool is_negated = stele_regex_skip(reader, "^");
     for (size_t i = 0; i < STELE_ARRAY_LEN(named_classes); i++) {
-        if (stele_regex_skip(reader, named_classes[i].name)) {
+        if (named_classes[i].name != NULL && stele_regex_skip(reader, named_classes[i].name)) {
             add_named(reader, set, &named_classes[i], is_negated);
             if (stele_regex_skip(reader, ":]"))
                 return true;
@@ -208,7 +256,7 @@ static struct stele_char_set read_brackets(struct stele_regex_reader *reader)
     return set;
 }
 
-static struct stele_char_set set_of(const struct stele_regex_reader *reader, unsigned point)
+static struct stele_char_set set_of(struct stele_regex_reader *reader, unsigned point)
 {
     struct stele_char_set part = {0}, set = {0};
     add_range(reader, &part, point, point);
@@ -218,14 +266,16 @@ static struct stele_char_set set_of(const struct stele_regex_reader *reader, uns
 
 struct stele_char_set stele_regex_read_literal(struct stele_regex_reader *reader)
 {
-    return set_of(reader, read_code_point(reader));
+    return set_of(reader, stele_regex_next_point(&reader->at));
 }
 
 struct stele_char_set stele_regex_read_set(struct stele_regex_reader *reader)
 {
     struct stele_char_set set = {0};
     if (stele_regex_skip(reader, "."))
-        return (struct stele_char_set){{UINT64_MAX, UINT64_MAX}};
+        return (struct stele_char_set){.bits = {UINT64_MAX, UINT64_MAX},
+                                       .is_partial = true,
+                                       .has_probe = reader->probe != '\n' || reader->flags.dot_takes_newline};
     if (stele_regex_skip(reader, "["))
         return read_brackets(reader);
     return read_class_escape(reader, &set) ? set : set_of(reader, read_character(reader));

@@ -8,11 +8,15 @@
 struct stele_regex_reader {
     struct stele_mem *mem;
     const char *at;
-    bool ignores_case;
-    enum stele_err err;  /* the first one */
-    const char *problem; /* with INVALID_REGULAR_EXPRESSION */
+    struct stele_regex_flags flags;
+    unsigned probe;          /* the code point for `has_probe` of the sets; 0: none, and only then `bits` is valid */
+    size_t steps, steps_max; /* of the lookups for the probe, which stop after `steps_max` unless that is 0 */
+    enum stele_err err;      /* the first one */
+    const char *problem;     /* with INVALID_REGULAR_EXPRESSION */
 };
 
+/** Passes one character of a text that is not at its end, and returns its code point, or U+FFFD for a malformed one. */
+unsigned stele_regex_next_point(const char **inout_at);
 /** Sets the error unless there is one. Returns false. */
 bool stele_regex_fail(struct stele_regex_reader *reader, const char *problem);
 /** Passes `text` if it comes next. */

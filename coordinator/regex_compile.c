@@ -17,13 +17,14 @@ enum {
 struct frame {
     int32_t start, alternative_start;
     int32_t last_exit; /* the jump that ends the previous alternative; its `arg` is the one before it, or NONE */
-    bool ignored_case; /* outside */
+    struct stele_regex_flags outer_flags;
 };
 
 struct compiler {
     struct stele_regex_reader reader;
+    const char *text;
     struct stele_regex *regex;
-    size_t capacity, set_capacity, moves;
+    size_t capacity, set_capacity, item_capacity, moves;
     int32_t item_start; /* of what a repetition would apply to; NONE: nothing */
     size_t depth;
     struct frame frames[STELE_REGEX_NESTING_MAX + 1];
@@ -84,10 +85,17 @@ static void add_item(struct compiler *compiler, enum stele_regex_op op, int32_t 
     append(compiler, op, arg);
 }
 
-static void add_set(struct compiler *compiler, struct stele_char_set set)
+static void read_set(struct compiler *compiler, bool is_quoted)
 {
+    struct stele_regex_reader *reader = &compiler->reader;
     struct stele_regex *regex = compiler->regex;
-    if (__builtin_popcountll(set.bits[0]) + __builtin_popcountll(set.bits[1]) == 1) {
+    const char *start = reader->at;
+    const struct stele_char_set set = is_quoted ? stele_regex_read_literal(reader) : stele_regex_read_set(reader);
+    if ((unsigned char)*start >= 128 && !reader->flags.ignores_case) {
+        add_item(compiler, STELE_REGEX_CHAR, (int32_t)stele_regex_next_point(&start));
+        return;
+    }
+    if (!set.is_partial && __builtin_popcountll(set.bits[0]) + __builtin_popcountll(set.bits[1]) == 1) {
         add_item(compiler, STELE_REGEX_CHAR,
                  set.bits[0] != 0 ? __builtin_ctzll(set.bits[0]) : 64 + __builtin_ctzll(set.bits[1]));
         return;
@@ -98,7 +106,8 @@ static void add_set(struct compiler *compiler, struct stele_char_set set)
     }
     if (compiler->reader.err != STELE_OK)
         return;
-    regex->sets[regex->set_count] = set;
+    regex->sets[regex->set_count] =
+        (struct stele_regex_set){set, (uint32_t)(start - compiler->text), reader->flags, is_quoted};
     add_item(compiler, STELE_REGEX_SET, (int32_t)regex->set_count++);
 }
 
@@ -177,8 +186,21 @@ static void open_group(struct compiler *compiler)
         return;
     }
     compiler->frames[compiler->depth++] =
-        (struct frame){end_of(compiler), end_of(compiler), NONE, compiler->reader.ignores_case};
+        (struct frame){end_of(compiler), end_of(compiler), NONE, compiler->reader.flags};
     compiler->item_start = NONE;
+}
+
+/** Notes the outermost alternative that the last instruction ends. Later insertions are all behind it. */
+static void note_item(struct compiler *compiler, const char *text_end)
+{
+    struct stele_regex *regex = compiler->regex;
+    if (regex->item_count == compiler->item_capacity && compiler->reader.err == STELE_OK) {
+        compiler->item_capacity = 2 * regex->item_count + 1;
+        regex->items = resize(compiler, regex->items, compiler->item_capacity * sizeof *regex->items);
+    }
+    if (compiler->reader.err == STELE_OK)
+        regex->items[regex->item_count++] =
+            (struct stele_regex_item){(uint32_t)(text_end - compiler->text), end_of(compiler) - 1};
 }
 
 static void next_alternative(struct compiler *compiler)
@@ -186,6 +208,8 @@ static void next_alternative(struct compiler *compiler)
     struct frame *frame = &compiler->frames[compiler->depth - 1];
     insert(compiler, frame->alternative_start, STELE_REGEX_SPLIT, end_of(compiler) + 2 - frame->alternative_start);
     append(compiler, STELE_REGEX_JUMP, frame->last_exit);
+    if (compiler->depth == 1)
+        note_item(compiler, compiler->reader.at - 1);
     frame->last_exit = end_of(compiler) - 1;
     frame->alternative_start = end_of(compiler);
     compiler->item_start = NONE;
@@ -198,26 +222,35 @@ static void close_group(struct compiler *compiler)
         before = compiler->regex->code[at].arg;
         compiler->regex->code[at].arg = end_of(compiler) - at;
     }
-    compiler->reader.ignores_case = frame->ignored_case;
+    compiler->reader.flags = frame->outer_flags;
     compiler->item_start = frame->start;
 }
 
-/** After "(?". Only the flag i matters, because a topic name has no line break. */
+static void read_flag_letters(struct stele_regex_reader *reader, struct stele_regex_flags *flags, bool value)
+{
+    for (size_t left = strspn(reader->at, "imsU"); left > 0; left--) {
+        const char letter = *reader->at++;
+        flags->ignores_case = letter == 'i' ? value : flags->ignores_case;
+        flags->is_multiline = letter == 'm' ? value : flags->is_multiline;
+        flags->dot_takes_newline = letter == 's' ? value : flags->dot_takes_newline;
+    }
+}
+
+/** After "(?". */
 static void read_flags(struct compiler *compiler)
 {
     struct stele_regex_reader *reader = &compiler->reader;
-    size_t count = strspn(reader->at, "imsU");
-    bool ignores_case = reader->ignores_case || memchr(reader->at, 'i', count) != NULL;
-    reader->at += count;
-    if (reader->at[0] == '-' && (count = strspn(reader->at + 1, "imsU")) > 0) {
-        ignores_case = ignores_case && memchr(reader->at + 1, 'i', count) == NULL;
-        reader->at += 1 + count;
+    struct stele_regex_flags flags = reader->flags;
+    read_flag_letters(reader, &flags, true);
+    if (reader->at[0] == '-' && strspn(reader->at + 1, "imsU") > 0) {
+        reader->at++;
+        read_flag_letters(reader, &flags, false);
     }
     if (stele_regex_skip(reader, ":"))
         open_group(compiler);
     else if (!stele_regex_skip(reader, ")"))
         stele_regex_fail(reader, "an unknown flag or kind of group");
-    reader->ignores_case = ignores_case;
+    reader->flags = flags;
 }
 
 /** After the opening parenthesis. */
@@ -250,16 +283,16 @@ static void read_token(struct compiler *compiler)
         else
             stele_regex_fail(reader, "an unmatched closing parenthesis");
     } else if (stele_regex_skip(reader, "^") || stele_regex_skip(reader, "\\A")) {
-        add_item(compiler, STELE_REGEX_BEGIN, 0);
+        add_item(compiler, STELE_REGEX_BEGIN, reader->at[-1] == '^' && reader->flags.is_multiline);
     } else if (stele_regex_skip(reader, "$") || stele_regex_skip(reader, "\\z")) {
-        add_item(compiler, STELE_REGEX_END, 0);
+        add_item(compiler, STELE_REGEX_END, reader->at[-1] == '$' && reader->flags.is_multiline);
     } else if (stele_regex_skip(reader, "\\b") || stele_regex_skip(reader, "\\B")) {
         add_item(compiler, STELE_REGEX_BOUNDARY, reader->at[-1] == 'b');
     } else if (stele_regex_skip(reader, "\\Q")) {
         while (*reader->at != 0 && reader->err == STELE_OK && !stele_regex_skip(reader, "\\E"))
-            add_set(compiler, stele_regex_read_literal(reader));
+            read_set(compiler, true);
     } else {
-        add_set(compiler, stele_regex_read_set(reader));
+        read_set(compiler, false);
     }
 }
 
@@ -283,6 +316,8 @@ static void read_all(struct compiler *compiler)
     }
     if (compiler->depth > 1)
         stele_regex_fail(reader, "a missing closing parenthesis");
+    append(compiler, STELE_REGEX_JUMP, 1); /* only the last item passes it */
+    note_item(compiler, reader->at);
     if (reader->err == STELE_OK)
         close_group(compiler);
     append(compiler, STELE_REGEX_ACCEPT, 0);
@@ -291,7 +326,7 @@ static void read_all(struct compiler *compiler)
 enum stele_err stele_regex__compile(struct stele_mem *mem, const char *text, struct stele_regex *regex,
                                     struct stele_error *error)
 {
-    struct compiler compiler = {.reader = {.mem = mem, .at = text}, .regex = regex};
+    struct compiler compiler = {.reader = {.mem = mem, .at = text}, .text = text, .regex = regex};
     const struct stele_regex_reader *reader = &compiler.reader;
     read_all(&compiler);
     regex->steps = compiler.moves / MOVES_PER_STEP + (size_t)(reader->at - text) * STEPS_PER_BYTE;

@@ -78,6 +78,77 @@ static void test_the_syntax_is_that_of_re2(void **state)
         expect(rows[i][0], rows[i][1], rows[i][2]);
 }
 
+/* Group ids and transactional ids are any text. These results follow from RE2's documented syntax. */
+static void test_names_are_matched_by_code_point(void **state)
+{
+    (void)state;
+    static const char *const rows[][3] = {
+        {".*", "abrechnung-münchen 结算 😀", "a\nb"},
+        {"m.nchen", "münchen", "müünchen"},
+        {"münchen|结算", "结算", "mänchen"},
+        {"ü+", "üü", "ü\xbc"},
+        {"[^a]{2}", "😀\n", "😀"},
+        {"[^ü]", "ä", "ü"},
+        {"[aü]", "ü", "ä"},
+        {"[à-ÿ\\x{4e00}-\\x{9fff}]+", "é结", "É"},
+        {"\\xfc\\x{1F600}", "ü😀", "u😀"},
+        {"\\Qü.(\\E", "ü.(", "üx("},
+        {"(?i)\\QÜ\\E[à-ÿ]σ", "üÉς", "uÉς"},
+        {"(?i)k[^s]", "\u212ax", "k\u017f"},
+        {"\\pL+\\p{Han}\\p{Zs}\\p{Sm}", "ü结 +", "üü +"},
+        {"[^\\p{Lu}\\d]\\P{Greek}", "üü", "Üü"},
+        {"(?i)\\p{Lu}", "ü", "结"},
+        {"\\W\\D\\S", "üüü", "üü\t"},
+        {"\\s[[:space:]][[:cntrl:]][[:blank:]]", "\n\v\1\t", "\v\v\1\t"},
+        {"[[:^ascii:]]", "ü", "\1"},
+        {"(?s:.).", "\na", "\n\n"},
+        {"(?m)a$\\n^b|a\\z\\nc", "a\nb", "a\nc"},
+        {"a\\x{fffd}.", "a\xff\xe4\xb8", "a\xff"},
+        {"(?!x).ü?", "é", "éé"}, /* outside RE2's syntax, like the next */
+        {"(?!x)..", "\xff\n", "é"},
+    };
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++)
+        expect(rows[i][0], rows[i][1], rows[i][2]);
+}
+
+static void test_each_item_tells_whether_it_matched(void **state)
+{
+    (void)state;
+    const char *text = "(?i)a|(b|c)+|[|]|\\Q|\\E|b.*|";
+    const char *const rows[][2] = {{"A", "100000"}, {"Bc", "010010"}, {"|", "001100"}, {"", "000001"}};
+    struct stele_pattern *pattern;
+    assert_ok(stele_pattern_new(&memory.mem, text, &pattern, NULL));
+    assert_int_equal(stele_pattern_item_count(pattern), 6);
+    assert_int_equal(stele_pattern_item_end(pattern, text, 1), strlen("(?i)a|(b|c)+"));
+    assert_int_equal(stele_pattern_item_end(pattern, text, 5), strlen(text));
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        bool is_match = false;
+        assert_ok(stele_pattern_match(pattern, rows[i][0], &is_match, NULL));
+        assert_true(is_match);
+        for (size_t k = 0; k < 6; k++)
+            assert_int_equal(stele_pattern_item_matched(pattern, k), rows[i][1][k] == '1');
+    }
+    stele_pattern_free(pattern);
+}
+
+static void test_unicode_lookups_count_as_steps(void **state)
+{
+    (void)state;
+    static char text[STELE_PATTERN_BYTES_MAX] = "(?i)[";
+    struct stele_pattern *pattern;
+    bool is_match = true;
+    for (size_t i = 0, at = strlen(text); i < 1000; i++)
+        at += (size_t)snprintf(text + at, sizeof text - at, "\\x{1000}-\\x{10ffff}%s", i < 999 ? "" : "]");
+    assert_ok(stele_pattern_new(&memory.mem, text, &pattern, NULL));
+    stele_pattern_limit(pattern, 100000);
+    stele_test_mem_fail(&memory, 1, false); /* a lookup would allocate */
+    assert_ok(stele_pattern_match(pattern, "ü", &is_match, NULL));
+    assert_true(!is_match && stele_pattern_steps(pattern) > 100000);
+    stele_pattern_limit(pattern, 0);
+    assert_int_equal(stele_pattern_match(pattern, "ü", &is_match, NULL), STELE_NO_MEMORY);
+    stele_pattern_free(pattern);
+}
+
 /* RE2/J refuses these. */
 static void test_patterns_of_release_0_4_still_work(void **state)
 {
@@ -193,6 +264,8 @@ int main(void)
         TEST(test_the_syntax_is_that_of_re2),         TEST(test_patterns_of_release_0_4_still_work),
         TEST(test_a_refusal_names_the_problem),       TEST(test_hundreds_of_alternatives),
         TEST(test_random_patterns_match_as_in_pcre2), TEST(test_every_allocation_may_fail),
+        TEST(test_names_are_matched_by_code_point),   TEST(test_each_item_tells_whether_it_matched),
+        TEST(test_unicode_lookups_count_as_steps),
     };
     return cmocka_run_group_tests_name("pattern", tests, NULL, NULL);
 }
