@@ -55,12 +55,36 @@ void stele_client__mirror_partition(struct stele_answer_memory *memory, const st
                       struct stele_mirror_open_txn, make_transaction);
 }
 
+const char *const *stele_client__mirror_texts(struct stele_answer_memory *memory, const char *const *texts,
+                                              size_t count)
+{
+    const char **list = stele_answer_list(memory, count);
+    for (size_t i = 0; list != NULL && i < count; i++)
+        list[i] = stele_answer_text(memory, texts[i]);
+    return list;
+}
+
+static void make_unmatched(struct stele_answer_memory *memory, const struct stele_mirror_item *from,
+                           struct stele_mirror_unmatched *to)
+{
+    static const char *const settings[2][2] = {{"topics", "groups"}, {"exclude.topics", "exclude.groups"}};
+    *to = (struct stele_mirror_unmatched){.setting = settings[from->is_exclusion][from->is_group],
+                                          .text = stele_answer_text(memory, from->text),
+                                          .is_name = from->is_name};
+}
+
+const struct stele_mirror_unmatched *const *
+stele_client__mirror_unmatched(struct stele_answer_memory *memory, const struct stele_mirror_item *items, size_t count)
+{
+    const struct stele_mirror_unmatched *const *list;
+    STELE_ANSWER_LIST(memory, list, count, items, struct stele_mirror_unmatched, make_unmatched);
+    return list;
+}
+
 static void make_topic(struct stele_answer_memory *memory, const struct stele_mirror_topic *from,
                        struct stele_mirror_topic_status *to)
 {
-    const char **ignored = stele_answer_list(memory, from->ignored_config_count);
-    for (size_t i = 0; ignored != NULL && i < from->ignored_config_count; i++)
-        ignored[i] = stele_answer_text(memory, from->ignored_configs[i]);
+    const char *const *ignored = stele_client__mirror_texts(memory, from->ignored_configs, from->ignored_config_count);
     *to = (struct stele_mirror_topic_status){.name = stele_answer_text(memory, from->name),
                                              .state = from->is_bound ? state_name(from->state, STELE_MIRROR_RUNNING)
                                                       : from->err == STELE_OK ? "pending"
@@ -71,7 +95,8 @@ static void make_topic(struct stele_answer_memory *memory, const struct stele_mi
                                                          : stele_answer_error(memory, from->err, from->message),
                                              .partition_count = (int32_t)stele_max_i64(from->partition_count, 0),
                                              .ignored_config_count = from->ignored_config_count,
-                                             .ignored_configs = ignored};
+                                             .ignored_configs = ignored,
+                                             .replication_factor = from->replication_factor};
 }
 
 /* Of pointers to structs that begin with their name. */
@@ -113,6 +138,14 @@ static void make_mirror(struct stele_answer_memory *memory, const struct stele_d
                                             .topic_count = from->topic_count,
                                             .topics =
                                                 stele_client__mirror_topics(memory, from->topics, from->topic_count)};
+    to->excluded_topic_pattern =
+        stele_answer_text(memory, definition->excluded_topics != NULL ? definition->excluded_topics : "");
+    to->excluded_group_pattern =
+        stele_answer_text(memory, definition->excluded_groups != NULL ? definition->excluded_groups : "");
+    to->unmatched_count = from->unmatched_item_count;
+    to->unmatched = stele_client__mirror_unmatched(memory, from->unmatched_items, from->unmatched_item_count);
+    to->refused_group_count = from->refused_group_count;
+    to->refused_groups = stele_client__mirror_texts(memory, from->refused_groups, from->refused_group_count);
 }
 
 static void take_mirrors(struct stele_waited *waited, const struct stele_response *response)

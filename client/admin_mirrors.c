@@ -19,6 +19,8 @@ static const struct field {
     FIELD("bootstrap.servers", bootstrap, FIELD_TEXT),
     FIELD("topics", topics, FIELD_TEXT),
     FIELD("groups", groups, FIELD_TEXT),
+    FIELD("exclude.topics", excluded_topics, FIELD_TEXT),
+    FIELD("exclude.groups", excluded_groups, FIELD_TEXT),
     FIELD("client.config", client_config, FIELD_TEXT),
     FIELD("copy.acls", copies_acls, FIELD_FLAG),
     FIELD("throttle.bytes", bytes_per_s, FIELD_INT64),
@@ -103,16 +105,17 @@ static void take_outcome(struct stele_waited *waited, const struct stele_respons
     struct stele_mirror_outcome *to = waited->arg;
     struct stele_answer_memory *memory = stele_answer_of(to);
     stele_client__end_mirror_call(waited, from->err, from->message);
-    const char **warnings = stele_answer_list(memory, from->warning_count);
-    for (size_t i = 0; warnings != NULL && i < from->warning_count; i++)
-        warnings[i] = stele_answer_text(memory, from->warnings[i]);
     *to = (struct stele_mirror_outcome){
         .source_cluster_id = stele_answer_text(memory, from->source_cluster_id != NULL ? from->source_cluster_id : ""),
         .topic_count = from->topic_count,
         .partition_count = from->partition_count,
         .warning_count = from->warning_count,
         .topics = stele_client__mirror_topics(memory, from->topics, from->topic_count),
-        .warnings = warnings};
+        .warnings = stele_client__mirror_texts(memory, from->warnings, from->warning_count),
+        .unmatched_count = from->unmatched_item_count,
+        .unmatched = stele_client__mirror_unmatched(memory, from->unmatched_items, from->unmatched_item_count),
+        .refused_group_count = from->refused_group_count,
+        .refused_groups = stele_client__mirror_texts(memory, from->refused_groups, from->refused_group_count)};
     STELE_ANSWER_LIST(memory, to->partitions, from->partition_count, from->partitions,
                       struct stele_mirror_partition_status, stele_client__mirror_partition);
     if (!memory->is_out_of_memory)
@@ -147,6 +150,29 @@ static struct stele_result send_change(struct stele_client *client, const struct
     return stele_client__result(err, error.text);
 }
 
+static bool is_given(const char *text)
+{
+    return text != NULL && text[0] != 0;
+}
+
+/* A node of release 0.5 would drop the exclusions, also when it only forwards the request. */
+static struct stele_result send_definition(struct stele_client *client, const struct stele_alter_mirror_request *body,
+                                           struct stele_mirror_outcome **out_outcome)
+{
+    enum { EXCLUSIONS_LEVEL = 7 };
+    struct stele_cluster_description *cluster = NULL;
+    struct stele_result result = stele_client__result(STELE_OK, "");
+    if (is_given(body->definition.excluded_topics) || is_given(body->definition.excluded_groups))
+        result = stele_cluster_describe(client, false, &cluster);
+    if (cluster != NULL && cluster->level < EXCLUSIONS_LEVEL)
+        result = stele_client__failure(STELE_UNSUPPORTED_VERSION,
+                                       "exclusions need feature level %d, and the cluster has %d: upgrade every node, "
+                                       "then run: stele cluster level %d",
+                                       EXCLUSIONS_LEVEL, (int)cluster->level, EXCLUSIONS_LEVEL);
+    stele_cluster_description_free(cluster);
+    return result.code != 0 ? result : send_change(client, body, out_outcome);
+}
+
 struct stele_result stele_mirror_create(struct stele_client *client, const char *name,
                                         const struct stele_setting *settings, unsigned flags,
                                         struct stele_mirror_outcome **out_outcome)
@@ -162,7 +188,7 @@ struct stele_result stele_mirror_create(struct stele_client *client, const char 
     if (result.code == 0 && (request.definition.bootstrap[0] == 0 || request.definition.topics[0] == 0))
         return stele_client__failure(STELE_INVALID_ARGUMENT,
                                      "a mirror needs the settings bootstrap.servers and topics");
-    return result.code != 0 ? result : send_change(client, &request, out_outcome);
+    return result.code != 0 ? result : send_definition(client, &request, out_outcome);
 }
 
 struct stele_result stele_mirror_alter(struct stele_client *client, const char *name,
@@ -174,7 +200,7 @@ struct stele_result stele_mirror_alter(struct stele_client *client, const char *
     if (out_outcome != NULL)
         *out_outcome = NULL;
     const struct stele_result result = take_settings(&request, changed, settings);
-    return result.code != 0 ? result : send_change(client, &request, out_outcome);
+    return result.code != 0 ? result : send_definition(client, &request, out_outcome);
 }
 
 struct stele_result stele_mirror_delete(struct stele_client *client, const char *name)

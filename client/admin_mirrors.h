@@ -11,6 +11,11 @@ void stele_client__end_mirror_call(struct stele_waited *waited, enum stele_err e
 /** Makes a sorted list in `memory`. */
 const struct stele_mirror_topic_status *const *
 stele_client__mirror_topics(struct stele_answer_memory *memory, const struct stele_mirror_topic *topics, size_t count);
+/* These two copy a list into `memory`. */
+const char *const *stele_client__mirror_texts(struct stele_answer_memory *memory, const char *const *texts,
+                                              size_t count);
+const struct stele_mirror_unmatched *const *
+stele_client__mirror_unmatched(struct stele_answer_memory *memory, const struct stele_mirror_item *items, size_t count);
 void stele_client__mirror_partition(struct stele_answer_memory *memory, const struct stele_mirror_partition *from,
                                     struct stele_mirror_partition_status *to);
 

@@ -1278,6 +1278,15 @@ struct stele_mirror_topic_status {
     int32_t partition_count;
     size_t ignored_config_count;
     const char *const *ignored_configs; /* set at the source and not copied */
+    int32_t replication_factor;         /* that it has here, or will get; 0: not known */
+};
+
+/** An item of a mirror's patterns that matches nothing at the source. The items of a pattern are its alternatives
+ * outside all parentheses, so "orders|clicks-.*" has two. */
+struct stele_mirror_unmatched {
+    const char *setting; /* "topics", "groups", "exclude.topics" or "exclude.groups" */
+    const char *text;    /* as in the pattern; a name is without its backslashes */
+    bool is_name;        /* it has no wildcard */
 };
 
 struct stele_mirror_description {
@@ -1295,6 +1304,12 @@ struct stele_mirror_description {
     size_t topic_count, partition_count;
     const struct stele_mirror_topic_status *const *topics;         /* sorted */
     const struct stele_mirror_partition_status *const *partitions; /* sorted; only with STELE_MIRROR_WITH_PARTITIONS */
+    const char *excluded_topic_pattern, *excluded_group_pattern;
+    size_t unmatched_count, refused_group_count;
+    const struct stele_mirror_unmatched *const *unmatched;
+    /* At most 20 groups whose offsets are not copied, because their ids are not 1 to 255 bytes of UTF-8. Each is
+     * written as a pattern for exclude.groups. */
+    const char *const *refused_groups;
 };
 
 struct stele_mirror_descriptions {
@@ -1318,6 +1333,10 @@ struct stele_mirror_outcome {
     const struct stele_mirror_topic_status *const *topics;         /* sorted */
     const struct stele_mirror_partition_status *const *partitions; /* sorted; as they were before the change */
     const char *const *warnings;
+    /* Of create and alter, as in stele_mirror_description. The warnings name them too. */
+    size_t unmatched_count, refused_group_count;
+    const struct stele_mirror_unmatched *const *unmatched;
+    const char *const *refused_groups;
 };
 
 enum {
@@ -1331,8 +1350,9 @@ enum {
 /** Settings: bootstrap.servers (required: the source's Kafka listeners), topics (required: a regular expression for
  * whole names), groups (.*; "": none), client.config ("": none; the name of a properties file in every node's
  * mirror.config.dir, whose bootstrap.servers must list the mirror's), copy.acls (false), throttle.bytes (0: no limit;
- * per second and node), paused (false), replication.factor (0: the source's, but at most the number of nodes). `flags`:
- * STELE_MIRROR_ values added up. `out_outcome` may be NULL. Code 92: the mirror exists. */
+ * per second and node), paused (false), replication.factor (0: the source's, but at most the number of nodes),
+ * exclude.topics and exclude.groups ("": none; regular expressions; they need feature level 7, otherwise code 35).
+ * `flags`: STELE_MIRROR_ values added up. `out_outcome` may be NULL. Code 92: the mirror exists. */
 STELE_EXPORT struct stele_result stele_mirror_create(struct stele_client *client, const char *name,
                                                      const struct stele_setting *settings, unsigned flags,
                                                      struct stele_mirror_outcome **out_outcome);

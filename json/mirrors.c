@@ -72,6 +72,18 @@ static void add_texts(struct stele_document *document, cJSON *to, const char *ke
         stele_document_text(document, list, NULL, texts[i]);
 }
 
+static void add_unmatched(struct stele_document *document, cJSON *to, const struct stele_mirror_unmatched *const *items,
+                          size_t count)
+{
+    cJSON *list = stele_document_list(document, to, "unmatched");
+    for (size_t i = 0; i < count; i++) {
+        cJSON *row = stele_document_row(document, list);
+        stele_document_text(document, row, "setting", items[i]->setting);
+        stele_document_text(document, row, "item", items[i]->text);
+        stele_document_flag(document, row, "name", items[i]->is_name);
+    }
+}
+
 void stele_json_mirror_partition(struct stele_document *document, cJSON *list,
                                  const struct stele_mirror_partition_status *partition)
 {
@@ -106,6 +118,7 @@ static cJSON *add_topic(struct stele_document *document, cJSON *list, const stru
     stele_document_text(document, row, "name", topic->name);
     stele_document_text(document, row, "state", state);
     stele_document_number(document, row, "partition_count", topic->partition_count);
+    stele_document_known(document, row, "replicas", topic->replication_factor > 0 ? topic->replication_factor : -1);
     stele_document_text(document, row, "message", or_null(topic->text));
     add_texts(document, row, "ignored_configs", topic->ignored_configs, topic->ignored_config_count);
     return row;
@@ -146,6 +159,10 @@ static void add_mirror(struct stele_document *document, cJSON *row, const struct
     stele_document_text(document, row, "source_config", or_null(mirror->client_config));
     stele_document_text(document, row, "topic_pattern", mirror->topic_pattern);
     stele_document_text(document, row, "group_pattern", mirror->group_pattern);
+    stele_document_text(document, row, "excluded_topic_pattern", or_null(mirror->excluded_topic_pattern));
+    stele_document_text(document, row, "excluded_group_pattern", or_null(mirror->excluded_group_pattern));
+    add_unmatched(document, row, mirror->unmatched, mirror->unmatched_count);
+    add_texts(document, row, "refused_groups", mirror->refused_groups, mirror->refused_group_count);
     stele_document_flag(document, row, "acls", mirror->copies_acls);
     stele_document_flag(document, row, "paused", mirror->is_paused);
     stele_document_known(document, row, "throttle_bytes", mirror->bytes_per_s > 0 ? mirror->bytes_per_s : -1);
@@ -189,6 +206,8 @@ void stele_json_mirror_outcome(struct stele_document *document, cJSON *to, const
     for (size_t i = 0; i < outcome->partition_count; i++)
         stele_json_mirror_partition(document, partitions, outcome->partitions[i]);
     add_texts(document, to, "warnings", outcome->warnings, outcome->warning_count);
+    add_unmatched(document, to, outcome->unmatched, outcome->unmatched_count);
+    add_texts(document, to, "refused_groups", outcome->refused_groups, outcome->refused_group_count);
 }
 
 void stele_json_mirror_verdict(struct stele_document *document, cJSON *to, const struct stele_mirror_verdict *verdict)

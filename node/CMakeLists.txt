@@ -154,6 +154,7 @@ stele_module(node
         mirror/acl_copier.c
         mirror/action.c
         mirror/action_adopt.c
+        mirror/action_check.c
         mirror/action_define.c
         mirror/action_promote.c
         mirror/action_repair.c
@@ -173,6 +174,7 @@ stele_module(node
         mirror/offset_copier.c
         mirror/poll_report.c
         mirror/poller.c
+        mirror/selection.c
         mirror/source.c
         mirror/source_brokers.c
         mirror/source_connection.c

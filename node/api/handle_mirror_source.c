@@ -2,7 +2,6 @@
  * the connection's shard, and begin with the source's metadata of their topics. */
 #include "base/crc32c.h"
 #include "base/guard.h"
-#include "coordinator/pattern.h"
 #include "node/api/services.h"
 #include "node/mirror/bound_topics.h"
 #include "node/mirror/group_reader.h"
@@ -480,16 +479,17 @@ static bool prepare_partitions(struct reading *reading)
 /* The mirror's last poll does not know them all: it may be old, and a paused or promoted mirror does not poll. */
 static enum stele_err add_unbound_topics(struct reading *reading, struct stele_error *error)
 {
-    struct stele_pattern *pattern = NULL;
-    enum stele_err err =
-        stele_pattern_new(reading->call->shard->env->mem, reading->mirror->definition.topics, &pattern, error);
+    const struct stele_mirror_definition *definition = &reading->mirror->definition;
+    struct stele_mirror_selection selection;
+    enum stele_err err = stele_mirror_selection_init(&selection, reading->call->shard->env->mem, STELE_SELECT_TOPICS,
+                                                     definition->topics, definition->excluded_topics, error);
     for (size_t i = 0; i < reading->metadata.topics_count && err == STELE_OK; i++) {
         const struct kafka_metadata_response_topics *topic = &reading->metadata.topics[i];
         bool is_match = false;
         if (topic->name == NULL || !stele_topic_name_is_legal(topic->name) || stele_survey_is_internal(topic) ||
             stele_bound_topics_find(&reading->topics, topic->name) != NULL)
             continue;
-        err = stele_pattern_match(pattern, topic->name, &is_match, error);
+        err = stele_mirror_selects(&selection, topic->name, &is_match, error);
         if (!is_match)
             continue;
         reading->partitions[reading->partition_count++] =
@@ -500,7 +500,7 @@ static enum stele_err add_unbound_topics(struct reading *reading, struct stele_e
                                             .end_offset = -1};
         reading->partition_bytes += ENTRY_BYTES + strlen(topic->name);
     }
-    stele_pattern_free(pattern);
+    stele_mirror_selection_deinit(&selection);
     return err;
 }
 
@@ -522,6 +522,7 @@ static void read_offsets(struct stele_source_call *source_call, const struct ste
     reading->groups = (struct stele_group_reader){.mem = call->shard->env->mem,
                                                   .source = reading->source,
                                                   .pattern = reading->mirror->definition.groups,
+                                                  .excluded = reading->mirror->definition.excluded_groups,
                                                   .brokers = reading->metadata.brokers,
                                                   .broker_count = reading->metadata.brokers_count,
                                                   .checks_leaders = STELE_GUARD(380),

@@ -127,12 +127,27 @@ static enum stele_err refuse(const struct stele_active *active, int32_t node_id,
                            (long long)stele_budget_limit(active->node->mem, STELE_BUDGET_METADATA));
 }
 
+int64_t stele_admission_bytes(const struct stele_active_turn *turn)
+{
+    struct need need = {.node_count = 0};
+    int32_t node_id = STELE_NO_NODE;
+    const int64_t before = total_of(turn->active, &need, &node_id);
+    add_turn(&need, &turn->active->mlog->image, turn);
+    return total_of(turn->active, &need, &node_id) - before;
+}
+
 enum stele_err stele_admit_turn(const struct stele_active_turn *turn, const char *client, struct stele_error *error)
+{
+    return stele_admit_planned_turn(turn, 0, client, error);
+}
+
+enum stele_err stele_admit_planned_turn(const struct stele_active_turn *turn, int64_t planned_bytes, const char *client,
+                                        struct stele_error *error)
 {
     const struct stele_active *active = turn->active;
     const struct stele_image *image = &active->mlog->image;
     const int64_t limit = stele_budget_limit(active->node->mem, STELE_BUDGET_METADATA);
-    struct need need = {.node_count = 0};
+    struct need need = {.topic_bytes = planned_bytes};
     int32_t node_id = STELE_NO_NODE;
     if (limit == 0)
         return STELE_OK;

@@ -17,6 +17,11 @@ enum { STELE_ACLS_MAX = 100000 }; /* of a cluster */
  * records, and near the budget to all partitions. Errors, with a text: POLICY_VIOLATION. */
 STELE_MUST_CHECK enum stele_err stele_admit_turn(const struct stele_active_turn *turn, const char *client,
                                                  struct stele_error *error);
+/** The same for a dry run, whose earlier turns have added `planned_bytes` that the image lacks. */
+STELE_MUST_CHECK enum stele_err stele_admit_planned_turn(const struct stele_active_turn *turn, int64_t planned_bytes,
+                                                         const char *client, struct stele_error *error);
+/** What the turn's records add to the node that gets the most. */
+int64_t stele_admission_bytes(const struct stele_active_turn *turn);
 /** Before `count` new partitions are placed, which takes memory itself: refuses them if no placement can fit. Errors:
  * the same. */
 STELE_MUST_CHECK enum stele_err stele_admit_partitions(const struct stele_active *active, int32_t count,

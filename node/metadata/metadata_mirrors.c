@@ -141,8 +141,14 @@ void stele_image__mirrors_drop(struct stele_image *image)
 static struct stele_mirror *mirror_new(struct stele_mem *mem, const struct stele_mirror_record *record)
 {
     struct stele_mirror_record copy = *record;
-    const char **texts[] = {&copy.definition.name,   &copy.definition.bootstrap,     &copy.definition.topics,
-                            &copy.definition.groups, &copy.definition.client_config, &copy.source_cluster_id};
+    const char **texts[] = {&copy.definition.name,
+                            &copy.definition.bootstrap,
+                            &copy.definition.topics,
+                            &copy.definition.groups,
+                            &copy.definition.client_config,
+                            &copy.definition.excluded_topics,
+                            &copy.definition.excluded_groups,
+                            &copy.source_cluster_id};
     size_t count = sizeof(texts) / sizeof(*texts), bytes = sizeof(struct stele_mirror);
     for (size_t i = 0; i < count; i++) {
         *texts[i] = *texts[i] != NULL ? *texts[i] : "";

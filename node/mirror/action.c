@@ -14,6 +14,7 @@ static void cancel_waits(struct stele_mirror_task *task)
     struct stele_mirror_action_run *run = stele_action_of(task);
     stele_offset_copier_free(run->offsets);
     run->offsets = NULL;
+    stele_action_cancel_check(run);
     stele_timer_cancel(task->active->shard->wheel, &run->deadline);
     stele_poll_release(run->actions->pollers, &run->hold);
     stele_list_remove(&run->link);
@@ -55,7 +56,11 @@ static void ended(struct stele_mirror_task *task)
                                                          .partitions = run->partitions,
                                                          .partition_count = run->partition_count,
                                                          .warnings = run->warnings,
-                                                         .warning_count = run->warning_count};
+                                                         .warning_count = run->warning_count,
+                                                         .unmatched_items = run->unmatched.items,
+                                                         .unmatched_item_count = run->unmatched.count,
+                                                         .refused_groups = run->refused_groups,
+                                                         .refused_group_count = run->refused_group_count};
     run->done(run);
 }
 

@@ -8,6 +8,7 @@
 #define STELE_NODE_MIRROR_ACTION_H
 
 #include "node/mirror/poller.h"
+#include "node/mirror/selection.h"
 #include "node/mirror/task.h"
 
 enum { STELE_MIRROR_ACTIONS_MAX = 16, STELE_MIRROR_NAMED_TOPICS_MAX = 10000, STELE_MIRROR_WARNINGS_MAX = 32 };
@@ -33,6 +34,10 @@ struct stele_mirror_action_run {
     struct stele_timer deadline;
     struct stele_poll_hold hold;
     struct stele_offset_copier *offsets;
+    struct stele_definition_check *check;
+    struct stele_mirror_items unmatched; /* these three are for the response */
+    const char *const *refused_groups;
+    size_t refused_group_count;
     struct stele_chosen_topic *chosen;
     size_t chosen_count, cursor;
     struct stele_mirror_partition *partitions; /* those of the response */

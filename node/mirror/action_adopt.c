@@ -17,8 +17,8 @@ static const char *obstacle(struct stele_mirror_task *task, const struct stele_s
     const enum stele_mirror_state state = stele_image_mirror_state(local);
     if (local->is_internal ||
         (STELE_GUARD(348) && !stele_mirror_shares_origin(&local->topic_id, &topic->shown.source_topic_id)))
-        return "the source's topic is not a copy of this cluster's, which the mirror leaves alone; delete it to have "
-               "it copied";
+        return "the source's topic is not a copy of this cluster's, which the mirror leaves alone; to have it copied, "
+               "save this cluster's records with stele consume, and then delete the topic here";
     if (state != STELE_MIRROR_NONE && !stele_mirror_task_owns(task, local))
         return stele_mirror_task_text(task, "mirror %s copies a topic of that name", local->binding->mirror);
     if (state == STELE_MIRROR_PROMOTING)
@@ -66,6 +66,12 @@ static void choose_topics(struct stele_mirror_action_run *run)
         struct stele_surveyed_topic *topic = &task->survey->topics[i];
         const struct stele_image_topic *local = local_of(task, topic);
         topic->is_adopted = local != NULL && (topic->is_adopted || request->topic_count == 0);
+        if (topic->is_deselected && request->topic_count == 0 && topic->shown.state == STELE_MIRROR_NONE &&
+            STELE_GUARD(423)) {
+            topic->is_adopted = false;
+            stele_survey_refuse(task, topic, STELE_POLICY_VIOLATION,
+                                "the mirror does not select it, so it stays writable");
+        }
         if (topic->is_adopted && topic->is_readable) {
             const char *why = obstacle(task, topic, local);
             topic->shown.err = why != NULL ? STELE_TOPIC_ALREADY_EXISTS : STELE_OK;
@@ -286,7 +292,7 @@ static void adopt(struct stele_mirror_task *task)
 
 static void check_source(struct stele_mirror_task *task)
 {
-    stele_action_check_rights(task, adopt);
+    stele_action_check_source(task, adopt);
 }
 
 void stele_action_adopt(struct stele_mirror_task *task)

@@ -1,17 +1,22 @@
 /* Creating, altering and deleting a mirror. */
+#include "base/guard.h"
 #include "node/mirror/action_steps.h"
 #include "node/mirror/definition.h"
 #include "node/mirror/topic_sync.h"
 
 #include <string.h>
 
-enum { KAFKA_ANY = 1, KAFKA_RESOURCE_CLUSTER = 4 };
-
 static void check_definition(struct stele_mirror_task *task)
 {
     struct stele_error error;
     if (stele_mirror_definition_check(task->arena.mem, &task->definition, &error) != STELE_OK)
         stele_mirror_task_fail(task, error.err, "%s", error.text);
+    if ((task->definition.excluded_topics[0] != 0 || task->definition.excluded_groups[0] != 0) &&
+        task->active->node->feature_level < STELE_FEATURE_MIRROR_EXCLUSIONS && STELE_GUARD(422))
+        stele_mirror_task_fail(task, STELE_UNSUPPORTED_VERSION,
+                               "exclusions need feature level %d, because release 0.5 would ignore them: upgrade every "
+                               "node, then run: stele cluster level %d",
+                               STELE_FEATURE_MIRROR_EXCLUSIONS, STELE_FEATURE_MIRROR_EXCLUSIONS);
 }
 
 static void check_room(struct stele_mirror_task *task)
@@ -23,7 +28,7 @@ static void check_room(struct stele_mirror_task *task)
 
 void stele_action_take_definition(struct stele_mirror_action_run *run)
 {
-    run->task.definition = run->request->definition;
+    run->task.definition = stele_mirror_definition_of(run->request);
     check_definition(&run->task);
     check_room(&run->task);
 }
@@ -39,35 +44,6 @@ void stele_action_add_mirror(struct stele_mirror_task *task, bool is_promoted)
                                                                     .u.mirror = {.definition = task->definition,
                                                                                  .source_cluster_id = cluster_id,
                                                                                  .is_promoted = is_promoted}});
-}
-
-/* A source without an authorizer has no ACLs to copy, which is no error. */
-static void take_acls(struct stele_mirror_task *task, const union kafka_response *response)
-{
-    if (response->describe_acls.error_code == STELE_CLUSTER_AUTHORIZATION_FAILED)
-        stele_mirror_task_fail_source(task, STELE_SOURCE_DESCRIBE_ACLS, response->describe_acls.error_code, "");
-}
-
-void stele_action_check_rights(struct stele_mirror_task *task, stele_mirror_step *next)
-{
-    struct stele_mirror_action_run *run = stele_action_of(task);
-    const union kafka_request request = {.describe_acls = {.resource_type_filter = KAFKA_RESOURCE_CLUSTER,
-                                                           .pattern_type_filter = KAFKA_ANY,
-                                                           .operation = KAFKA_ANY,
-                                                           .permission_type = KAFKA_ANY}};
-    run->response.source_cluster_id = stele_mirror_task_text(task, "%s", stele_source_cluster_id(task->source));
-    stele_action_show_survey(run);
-    for (size_t i = 0; i < task->survey->count; i++) {
-        if (task->survey->topics[i].is_right_missing)
-            stele_mirror_task_fail(task, STELE_INVALID_CONFIG, "%s", task->survey->topics[i].shown.message);
-    }
-    if (task->survey->count == 0)
-        stele_action_warn(run,
-                          "no topic of the source matches the pattern yet. The pattern must match a whole name, and "
-                          "the source lists only the topics on which the mirror's principal has the ACL Describe");
-    if (task->definition.copies_acls)
-        stele_mirror_task_call(task, STELE_SOURCE_DESCRIBE_ACLS, STELE_SOURCE_ANY_BROKER, &request, take_acls);
-    stele_mirror_task_await_calls(task, next);
 }
 
 static void show_topics(struct stele_mirror_task *task)
@@ -94,6 +70,22 @@ static void create_topics(struct stele_mirror_task *task)
     stele_topic_sync(task, false, show_topics);
 }
 
+static void warn_of_single_replicas(struct stele_mirror_task *task)
+{
+    struct stele_name_list single = {.count = 0};
+    for (size_t i = 0; i < task->survey->count; i++) {
+        const struct stele_mirror_topic *topic = &task->survey->topics[i].shown;
+        if (topic->err == STELE_OK && !topic->is_bound && topic->replication_factor == 1)
+            stele_name_list_add(&single, topic->name, -1);
+    }
+    if (single.count > 0 && task->definition.replication_factor == 0 && task->active->registry.count > 1)
+        stele_action_warn(stele_action_of(task),
+                          stele_mirror_task_text(task,
+                                                 "these topics get only one replica, as at the source; --replicas "
+                                                 "gives new topics more: %s",
+                                                 stele_name_list_text(task, &single)));
+}
+
 /* A replication factor that the cluster cannot give would leave a mirror that copies nothing. */
 static void write_new_mirror(struct stele_mirror_task *task)
 {
@@ -104,6 +96,7 @@ static void write_new_mirror(struct stele_mirror_task *task)
         if (topic->err == STELE_INVALID_REPLICATION_FACTOR)
             stele_mirror_task_fail(task, topic->err, "%s", topic->message);
     }
+    warn_of_single_replicas(task);
     if (run->request->validate_only)
         stele_mirror_task_end(task);
     else
@@ -117,20 +110,21 @@ static void try_topics(struct stele_mirror_task *task)
 
 static void check_new_source(struct stele_mirror_task *task)
 {
-    stele_action_check_rights(task, try_topics);
+    stele_action_check_source(task, try_topics);
 }
 
 void stele_action_create(struct stele_mirror_task *task)
 {
     struct stele_mirror_action_run *run = stele_action_of(task);
     const struct stele_mirror *mirror = task->mirror;
+    const struct stele_mirror_definition requested = stele_mirror_definition_of(run->request);
     const char *name = task->definition.name;
     if (mirror != NULL && mirror->is_promoted)
         stele_mirror_task_fail(
             task, STELE_DUPLICATE_RESOURCE,
             "mirror %s already exists and is promoted; choose another name, or run: stele mirror delete %s", name,
             name);
-    else if (mirror != NULL && !stele_mirror_definition_equal(&mirror->definition, &run->request->definition))
+    else if (mirror != NULL && !stele_mirror_definition_equal(&mirror->definition, &requested))
         stele_mirror_task_fail(task, STELE_DUPLICATE_RESOURCE,
                                "mirror %s already exists with another definition; alter it, or choose another name",
                                name);
@@ -174,24 +168,26 @@ static void try_altered_topics(struct stele_mirror_task *task)
 
 static void check_altered_source(struct stele_mirror_task *task)
 {
-    stele_action_check_rights(task, try_altered_topics);
+    stele_action_check_source(task, try_altered_topics);
 }
 
-/* Pausing and throttling work without the source. */
+/* Pausing, throttling and choosing groups work without the source, but a dry run checks the groups there. */
 void stele_action_alter(struct stele_mirror_task *task)
 {
     const struct stele_alter_mirror_request *request = stele_action_of(task)->request;
     const struct stele_mirror_definition *old = &task->mirror->definition;
     struct stele_mirror_definition *next = &task->definition;
+    const struct stele_mirror_definition requested = stele_mirror_definition_of(request);
     char field[100];
     for (size_t i = 0; i < request->changed_count; i++) {
-        if (!stele_mirror_definition_take(next, &request->definition, request->changed[i]))
+        if (!stele_mirror_definition_take(next, &requested, request->changed[i]))
             stele_mirror_task_fail(task, STELE_INVALID_REQUEST, "a mirror has no field '%s' that can be altered",
                                    stele_source_printable(request->changed[i], field, sizeof(field)));
     }
     check_definition(task);
     if (strcmp(next->bootstrap, old->bootstrap) != 0 || strcmp(next->client_config, old->client_config) != 0 ||
-        strcmp(next->topics, old->topics) != 0 || (next->copies_acls && !old->copies_acls))
+        !stele_mirror_definition_same_topics(next, old) || (next->copies_acls && !old->copies_acls) ||
+        (request->validate_only && !stele_mirror_definition_same_groups(next, old)))
         stele_survey_read(task, (struct stele_survey_options){.checks_rights = true}, check_altered_source);
     else
         write_altered_mirror(task);

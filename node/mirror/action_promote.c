@@ -295,6 +295,7 @@ static void copy_offsets(struct stele_mirror_action_run *run)
     const struct stele_offset_copy copy = {.source = task->source,
                                            .mirror = task->definition.name,
                                            .groups = STELE_GUARD(346) ? task->definition.groups : "",
+                                           .excluded_groups = task->definition.excluded_groups,
                                            .topics = run->request->topics,
                                            .topic_count = run->request->topic_count,
                                            .is_final = true,

@@ -44,12 +44,18 @@ void stele_action_log(struct stele_mirror_action_run *run, const char *text);
 /** Shows the survey's topics in the response, instead of the chosen ones. */
 void stele_action_show_survey(struct stele_mirror_action_run *run);
 
+/* node/mirror/action_check.c */
+
+/** A wait, after a survey that checked rights. It fails the task if the source lacks an API or an ACL that the
+ * definition needs, and warns of items that match nothing and of groups that cannot be copied. */
+void stele_action_check_source(struct stele_mirror_task *task, stele_mirror_step *next);
+/** Also safe if no check has begun. */
+void stele_action_cancel_check(struct stele_mirror_action_run *run);
+
 /* node/mirror/action_define.c, for an adoption too. */
 
 /** Gives the task the request's definition, or fails it. */
 void stele_action_take_definition(struct stele_mirror_action_run *run);
-/** After a survey that checked them: fails the task if the source lacks an ACL that the definition needs. */
-void stele_action_check_rights(struct stele_mirror_task *task, stele_mirror_step *next);
 /** In a turn: adds the mirror with the task's definition. */
 void stele_action_add_mirror(struct stele_mirror_task *task, bool is_promoted);
 

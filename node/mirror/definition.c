@@ -100,13 +100,37 @@ enum stele_err stele_mirror_definition_check(struct stele_mem *mem, const struct
         err = check_pattern(mem, definition->topics, "topics", error);
     if (err == STELE_OK && definition->groups[0] != 0)
         err = check_pattern(mem, definition->groups, "groups", error);
+    if (err == STELE_OK && definition->excluded_topics[0] != 0)
+        err = check_pattern(mem, definition->excluded_topics, "excluded topics", error);
+    if (err == STELE_OK && definition->excluded_groups[0] != 0)
+        err = check_pattern(mem, definition->excluded_groups, "excluded groups", error);
     return err;
+}
+
+struct stele_mirror_definition stele_mirror_definition_of(const struct stele_alter_mirror_request *request)
+{
+    struct stele_mirror_definition definition = request->definition;
+    definition.excluded_topics = definition.excluded_topics != NULL ? definition.excluded_topics : "";
+    definition.excluded_groups = definition.excluded_groups != NULL ? definition.excluded_groups : "";
+    return definition;
+}
+
+bool stele_mirror_definition_same_topics(const struct stele_mirror_definition *a,
+                                         const struct stele_mirror_definition *b)
+{
+    return strcmp(a->topics, b->topics) == 0 && strcmp(a->excluded_topics, b->excluded_topics) == 0;
+}
+
+bool stele_mirror_definition_same_groups(const struct stele_mirror_definition *a,
+                                         const struct stele_mirror_definition *b)
+{
+    return strcmp(a->groups, b->groups) == 0 && strcmp(a->excluded_groups, b->excluded_groups) == 0;
 }
 
 bool stele_mirror_definition_equal(const struct stele_mirror_definition *a, const struct stele_mirror_definition *b)
 {
     return strcmp(a->name, b->name) == 0 && strcmp(a->bootstrap, b->bootstrap) == 0 &&
-           strcmp(a->topics, b->topics) == 0 && strcmp(a->groups, b->groups) == 0 &&
+           stele_mirror_definition_same_topics(a, b) && stele_mirror_definition_same_groups(a, b) &&
            strcmp(a->client_config, b->client_config) == 0 && a->copies_acls == b->copies_acls &&
            a->bytes_per_s == b->bytes_per_s && a->is_paused == b->is_paused &&
            a->replication_factor == b->replication_factor;
@@ -123,6 +147,8 @@ bool stele_mirror_definition_take(struct stele_mirror_definition *definition,
     TAKE(bootstrap)
     TAKE(topics)
     TAKE(groups)
+    TAKE(excluded_topics)
+    TAKE(excluded_groups)
     TAKE(client_config)
     TAKE(copies_acls)
     TAKE(bytes_per_s)

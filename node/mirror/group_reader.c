@@ -1,7 +1,5 @@
 #include "node/mirror/group_reader.h"
 
-#include "coordinator/pattern.h"
-
 #include <string.h>
 
 enum { ARENA_BYTES_MAX = 128 << 20 };
@@ -278,7 +276,7 @@ static size_t choose_batch(struct stele_group_reader *reader, const char **group
     for (; reader->next_group < reader->listed.groups_count && count < STELE_GROUP_READER_BATCH; reader->next_group++) {
         const char *group_id = reader->listed.groups[reader->next_group].group_id;
         bool is_match = false;
-        if (stele_pattern_match(reader->compiled, group_id, &is_match, &error) != STELE_OK) {
+        if (stele_mirror_selects(&reader->selection, group_id, &is_match, &error) != STELE_OK) {
             note_error(reader, &error);
         } else if (is_match) {
             reader->has_match = true;
@@ -324,7 +322,8 @@ void stele_group_reader_begin(struct stele_group_reader *reader)
 {
     stele_arena_init(&reader->list_arena, reader->mem, STELE_MEM_MIRRORS, ARENA_BYTES_MAX);
     stele_arena_init(&reader->batch_arena, reader->mem, STELE_MEM_MIRRORS, ARENA_BYTES_MAX);
-    const enum stele_err err = stele_pattern_new(reader->mem, reader->pattern, &reader->compiled, NULL);
+    const enum stele_err err = stele_mirror_selection_init(&reader->selection, reader->mem, STELE_SELECT_GROUPS,
+                                                           reader->pattern, reader->excluded, NULL);
     if (err != STELE_OK)
         give_up(reader, err);
     else if (reader->broker_count == 0 || reader->broker_count > STELE_SOURCE_BROKERS_MAX)
@@ -338,8 +337,7 @@ void stele_group_reader_begin(struct stele_group_reader *reader)
 void stele_group_reader_deinit(struct stele_group_reader *reader)
 {
     stele_source_cancel(&reader->call);
-    stele_pattern_free(reader->compiled);
-    reader->compiled = NULL;
+    stele_mirror_selection_deinit(&reader->selection);
     stele_arena_deinit(&reader->list_arena);
     stele_arena_deinit(&reader->batch_arena);
 }

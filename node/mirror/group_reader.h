@@ -7,6 +7,7 @@
 #ifndef STELE_NODE_MIRROR_GROUP_READER_H
 #define STELE_NODE_MIRROR_GROUP_READER_H
 
+#include "node/mirror/selection.h"
 #include "node/mirror/source.h"
 
 enum { STELE_GROUP_READER_BATCH = 128 };
@@ -21,14 +22,14 @@ struct stele_group_reader {
     /* Set by the caller, and borrowed until deinit; the rest is zero. */
     struct stele_mem *mem;
     struct stele_source *source;
-    const char *pattern;
+    const char *pattern, *excluded; /* the definition's; `excluded` may be NULL */
     const struct kafka_metadata_response_brokers *brokers;
     size_t broker_count;
     /* It is an error if a partition of the source's offsets topic lacks a leader or changes it, provided that the
      * source shows that topic. */
     bool checks_leaders;
     bool requires_stable; /* an offset that a transaction may still change has the code UNSTABLE_OFFSET_COMMIT */
-    /** May be NULL. Whether to read a group that matches the pattern. */
+    /** May be NULL. Whether to read a group that the patterns select. */
     bool (*wants)(struct stele_group_reader *reader, const char *group_id);
     /** May be NULL. Called once, after all lists if there was no error. The names last until deinit. */
     size_t (*missed)(struct stele_group_reader *reader, const char *const **out_group_ids);
@@ -36,11 +37,11 @@ struct stele_group_reader {
     void (*batch)(struct stele_group_reader *reader, const struct stele_source_group *groups, size_t count);
     void (*done)(struct stele_group_reader *reader);
 
-    struct stele_error error; /* the first one */
+    struct stele_error error;                /* the first one */
+    struct stele_mirror_selection selection; /* has seen every listed group, if `done` is called without an error */
 
     /* Private. */
     struct stele_source_call call;
-    struct stele_pattern *compiled;
     struct stele_arena list_arena, batch_arena;
     struct kafka_list_groups_response listed;
     size_t next_broker, next_group;

@@ -339,6 +339,20 @@ static void committed(struct stele_mirror_commit *commit)
     pending_ended(STELE_CONTAINER_OF(commit, struct group_copy, commit)->round);
 }
 
+/* Of a group with offsets to copy. False: this cluster can store its id. */
+static bool refuses_offsets(struct round *round, const struct kafka_offset_fetch_response_groups *group)
+{
+    struct stele_refused_groups *refused = &round->result.refused;
+    struct stele_error error;
+    if (stele_group_id_check(group->group_id, &error) == STELE_OK)
+        return false;
+    stele_refused_groups_add(refused, group->group_id);
+    stele_refused_group_explain(refused->patterns[0], &error);
+    if (round->copy.is_final && STELE_GUARD(421))
+        note_error(round, &error);
+    return true;
+}
+
 static void take_group(struct round *round, const struct stele_source_group *group)
 {
     const struct kafka_offset_fetch_response_groups *in = group->offsets;
@@ -359,6 +373,8 @@ static void take_group(struct round *round, const struct stele_source_group *gro
                 digest += digest_of(topic, &partitions[count++]);
         }
     }
+    if (count > 0 && refuses_offsets(round, in))
+        return;
     if (count > 0 && group->has_members)
         note_group(round, &round->active_groups, &round->result.active_group_count, in->group_id);
     struct remembered *known = recall(round->copier, in->group_id);
@@ -493,10 +509,13 @@ static void take_batch(struct stele_group_reader *reader, const struct stele_sou
 static void all_read(struct stele_group_reader *reader)
 {
     struct round *round = STELE_CONTAINER_OF(reader, struct round, reader);
-    if (reader->error.err != STELE_OK)
+    if (reader->error.err != STELE_OK) {
         note_error(round, &reader->error);
-    else
+    } else {
         forget_before(round->copier, round->copier->round_number);
+        if (stele_mirror_selection_unmatched(&reader->selection, &round->arena, &round->result.unmatched) != STELE_OK)
+            note_no_memory(round);
+    }
     go_to(round, STEP_END, 0);
 }
 
@@ -670,6 +689,7 @@ static void described(struct stele_source_call *call, const struct stele_error *
     round->reader = (struct stele_group_reader){.mem = mem_of(round),
                                                 .source = round->copy.source,
                                                 .pattern = round->copy.groups,
+                                                .excluded = round->copy.excluded_groups,
                                                 .brokers = reply->response->metadata.brokers,
                                                 .broker_count = reply->response->metadata.brokers_count,
                                                 .checks_leaders = round->copy.is_final,
@@ -758,8 +778,10 @@ enum stele_err stele_offset_copier_begin(struct stele_offset_copier *copier, con
     stele_arena_init(&round->batch_arena, shard->env->mem, STELE_MEM_MIRRORS, 0);
     stele_lag_client_init(&round->lag, shard);
     round->copy.groups = stele_arena_string(&round->arena, copy->groups, strlen(copy->groups));
+    const char *excluded = copy->excluded_groups != NULL ? copy->excluded_groups : "";
+    round->copy.excluded_groups = stele_arena_string(&round->arena, excluded, strlen(excluded));
     round->copy.mirror = stele_arena_string(&round->arena, copy->mirror, strlen(copy->mirror));
-    if (round->copy.groups == NULL || round->copy.mirror == NULL) {
+    if (round->copy.groups == NULL || round->copy.excluded_groups == NULL || round->copy.mirror == NULL) {
         free_round(&round->orphan);
         return STELE_NO_MEMORY;
     }

@@ -9,6 +9,7 @@
 #ifndef STELE_NODE_MIRROR_OFFSET_COPIER_H
 #define STELE_NODE_MIRROR_OFFSET_COPIER_H
 
+#include "node/mirror/selection.h"
 #include "node/mirror/source.h"
 
 struct stele_active;
@@ -16,8 +17,8 @@ struct stele_offset_copier;
 
 /** Borrowed for the call of `done`. */
 struct stele_offset_copy_result {
-    /* OK: every offset that the source had when the round began is committed here, or belongs to a skipped group.
-     * Otherwise the first error; the round has still copied what it could. */
+    /* OK: every offset that the source had when the round began is committed here, or belongs to a skipped or refused
+     * group. Otherwise the first error; the round has still copied what it could. */
     struct stele_error error;
     int32_t groups_copied;   /* with offsets in the mirror's topics, changed or not */
     int32_t groups_skipped;  /* they have moved to this cluster */
@@ -28,13 +29,17 @@ struct stele_offset_copy_result {
     /* Of a final round: the groups that keep an offset which a client of this cluster has committed. */
     const char *const *moved_groups;
     size_t moved_group_count;
+    /* The groups with offsets in the round's topics whose ids cannot be stored. In a final round they are an error. */
+    struct stele_refused_groups refused;
+    struct stele_mirror_items unmatched; /* of the patterns of groups; none if the groups were not all listed */
 };
 
 /** The copier copies what it needs. */
 struct stele_offset_copy {
     struct stele_source *source; /* the caller keeps its reference until `done` or the cancellation */
     const char *mirror;
-    const char *groups; /* the definition's pattern; "": the round ends without an error */
+    const char *groups;          /* the definition's pattern; "": the round ends without an error */
+    const char *excluded_groups; /* the definition's; may be NULL */
     /* For a promotion: only these topics, and every offset is sent again, whatever the copier remembers. */
     const char *const *topics;
     size_t topic_count; /* 0: all topics of the mirror */

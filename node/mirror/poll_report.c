@@ -1,6 +1,7 @@
 #include "node/mirror/poll_report.h"
 
 #include "base/sort.h"
+#include "node/mirror/definition.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,11 +12,13 @@ void stele_poll_report_init(struct stele_poll_report *report, struct stele_mem *
 {
     *report = (struct stele_poll_report){.success_ms = -1};
     stele_arena_init(&report->arena, mem, STELE_MEM_MIRRORS, 0);
+    stele_arena_init(&report->group_arena, mem, STELE_MEM_MIRRORS, 0);
 }
 
 void stele_poll_report_deinit(struct stele_poll_report *report)
 {
     stele_arena_deinit(&report->arena);
+    stele_arena_deinit(&report->group_arena);
 }
 
 static bool keep_text(struct stele_arena *arena, const char **inout_text)
@@ -86,12 +89,45 @@ void stele_poll_report_take_topics(struct stele_poll_report *report, const struc
         if (!keep_topic(&arena, &topics[at++]))
             topics = NULL;
     }
+    struct stele_mirror_items unmatched = {.count = 0};
+    if (stele_mirror_items_append(&unmatched, &arena, survey->unmatched) != STELE_OK)
+        topics = NULL;
     stele_arena_deinit(topics != NULL ? &report->arena : &arena);
     if (topics == NULL)
         return;
     report->arena = arena;
     report->topics = topics;
     report->topic_count = count;
+    report->unmatched_topics = unmatched;
+}
+
+void stele_poll_report_take_groups(struct stele_poll_report *report, const struct stele_mirror_task *task,
+                                   const struct stele_offset_copy_result *result)
+{
+    struct stele_error why;
+    report->groups_copied = result->groups_copied;
+    report->groups_skipped = result->groups_skipped;
+    if (result->refused.count > report->refused_groups.count) {
+        stele_refused_group_explain(result->refused.patterns[result->refused.count - 1], &why);
+        stele_trace(task->active->shard->env, STELE_TRACE_MIRROR_FAILED, task->definition.name, why.text, 0, 0, 0);
+    }
+    if (result->error.err == STELE_OK || result->refused.count > report->refused_groups.count)
+        report->refused_groups = result->refused;
+    if (result->error.err != STELE_OK)
+        return;
+    stele_arena_reset(&report->group_arena);
+    report->unmatched_groups = (struct stele_mirror_items){.count = 0};
+    if (stele_mirror_items_append(&report->unmatched_groups, &report->group_arena, result->unmatched) != STELE_OK)
+        report->unmatched_groups.count = 0; /* until the next poll */
+}
+
+void stele_poll_report_redefine(struct stele_poll_report *report, const struct stele_mirror_definition *old,
+                                const struct stele_mirror_definition *next)
+{
+    if (!stele_mirror_definition_same_topics(old, next))
+        report->topic_count = report->unmatched_topics.count = 0;
+    if (!stele_mirror_definition_same_groups(old, next))
+        report->unmatched_groups.count = report->refused_groups.count = 0;
 }
 
 static bool is_bound_to(const struct stele_image_topic *topic, const struct stele_mirror *mirror)
@@ -117,6 +153,21 @@ static struct stele_mirror_topic describe_bound(const struct stele_poll_report *
 static int compare_names(const void *a, const void *b)
 {
     return strcmp(((const struct stele_mirror_topic *)a)->name, ((const struct stele_mirror_topic *)b)->name);
+}
+
+/* False: no memory. */
+static bool describe_selection(const struct stele_poll_report *report, struct stele_arena *arena,
+                               struct stele_described_mirror *described)
+{
+    struct stele_mirror_items items = {.count = 0};
+    if (stele_mirror_items_append(&items, arena, report->unmatched_topics) != STELE_OK ||
+        stele_mirror_items_append(&items, arena, report->unmatched_groups) != STELE_OK)
+        return false;
+    described->unmatched_items = items.items;
+    described->unmatched_item_count = items.count;
+    described->refused_groups = stele_refused_groups_list(&report->refused_groups, arena);
+    described->refused_group_count = report->refused_groups.count;
+    return described->refused_groups != NULL;
 }
 
 enum stele_err stele_poll_report_describe(const struct stele_poll_report *report, const struct stele_image *image,
@@ -150,10 +201,10 @@ enum stele_err stele_poll_report_describe(const struct stele_poll_report *report
                                                .groups_skipped = report->groups_skipped,
                                                .is_promoted = mirror->is_promoted};
     struct stele_mirror_definition *definition = &described.definition;
-    const char **texts[] = {&definition->name,   &definition->bootstrap,     &definition->topics,
-                            &definition->groups, &definition->client_config, &described.source_cluster_id,
-                            &described.message};
-    bool is_kept = true;
+    const char **texts[] = {&definition->name,   &definition->bootstrap,       &definition->topics,
+                            &definition->groups, &definition->client_config,   &described.source_cluster_id,
+                            &described.message,  &definition->excluded_topics, &definition->excluded_groups};
+    bool is_kept = mirror->is_promoted || describe_selection(report, arena, &described);
     for (size_t i = 0; i < STELE_ARRAY_LEN(texts) && is_kept; i++)
         is_kept = keep_text(arena, texts[i]);
     for (size_t i = 0; i < count && is_kept; i++)

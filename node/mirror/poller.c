@@ -112,8 +112,7 @@ static void offsets_copied(void *arg, const struct stele_offset_copy_result *res
 {
     struct poller *poller = arg;
     note_copy_error(poller, &result->error);
-    poller->report.groups_copied = result->groups_copied;
-    poller->report.groups_skipped = result->groups_skipped;
+    stele_poll_report_take_groups(&poller->report, &poller->task, result);
     copy_acls(&poller->task);
 }
 
@@ -123,6 +122,7 @@ static void copy_offsets(struct stele_mirror_task *task)
     const struct stele_offset_copy copy = {.source = task->source,
                                            .mirror = poller->name,
                                            .groups = task->definition.groups,
+                                           .excluded_groups = task->definition.excluded_groups,
                                            .done = offsets_copied,
                                            .arg = poller};
     if (poller->offsets == NULL)
@@ -247,6 +247,8 @@ void stele_mirror_pollers_look(struct stele_mirror_pollers *pollers)
         at = at->next;
         if (poller->mirror == NULL || poller->mirror == mirror)
             continue;
+        if (mirror != NULL)
+            stele_poll_report_redefine(&poller->report, &poller->mirror->definition, &mirror->definition);
         stele_mirror_unref(poller->mirror);
         poller->mirror = mirror != NULL ? stele_mirror_ref(mirror) : NULL;
         restart(poller);

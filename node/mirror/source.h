@@ -90,6 +90,9 @@ void stele_source_release(struct stele_source *source);
 bool stele_source_has_params(const struct stele_source *source, const struct stele_source_params *params);
 /** Valid as long as the reference. With a parameter of "", it is "" until a call has succeeded. */
 const char *stele_source_cluster_id(const struct stele_source *source);
+/** After a call has succeeded: whether its broker serves every API that a mirror needs up to its promotion.
+ * Errors, with a text: UNSUPPORTED_VERSION. */
+STELE_MUST_CHECK enum stele_err stele_source_check_apis(const struct stele_source *source, struct stele_error *error);
 
 /** Encodes the request, which the caller has begun with stele_kafka_defaults and need not keep, and queues it.
  * Errors, after which `done` is not called: NO_MEMORY, TOO_LARGE. */
@@ -103,8 +106,8 @@ void stele_source_cancel(struct stele_source_call *call);
  * it names the ACL to add. Returns the error, which it also stores. */
 enum stele_err stele_source_explain(const struct stele_source *source, enum stele_source_api api, int16_t error_code,
                                     const char *name, struct stele_error *out_error);
-/** Copies a text from the source, or NULL, for use in a message: it is shortened to fit, and every byte that is not
- * printable ASCII becomes '?'. Returns `out`. */
+/** Copies a text from the source, or NULL, for use in a message: it is shortened to fit, and every control character
+ * and malformed character becomes '?'. Returns `out`. */
 const char *stele_source_printable(const char *text, char *out, size_t out_bytes);
 
 /** When the shard stops: closes the connections. Calls fail with CANCELLED from now on. */

@@ -1,16 +1,25 @@
 #include "node/mirror/source_struct.h"
 
+#include "base/utf8.h"
+
 #include <stdio.h>
+#include <string.h>
 
 enum { NAME_BYTES = 120, USER_BYTES = 64 };
 
 const char *stele_source_printable(const char *text, char *out, size_t out_bytes)
 {
     size_t count = 0;
-    for (; text != NULL && text[count] != 0 && count + 1 < out_bytes; count++) {
-        out[count] = '?';
-        if (text[count] >= ' ' && text[count] <= '~')
-            out[count] = text[count];
+    for (const char *at = text; at != NULL && *at != 0;) {
+        bool is_valid;
+        const size_t bytes = stele_utf8_next((const uint8_t *)at, strnlen(at, 4), &is_valid);
+        const bool is_shown = is_valid && stele_utf8_control((const uint8_t *)at, bytes) == 0;
+        const size_t shown_bytes = is_shown ? bytes : 1;
+        if (count + shown_bytes >= out_bytes)
+            break;
+        memcpy(out + count, is_shown ? at : "?", shown_bytes);
+        count += shown_bytes;
+        at += bytes;
     }
     out[count] = 0;
     return out;

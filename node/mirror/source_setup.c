@@ -84,6 +84,35 @@ static void send_token(struct stele_source_login *login, struct stele_source_ste
         (struct kafka_bytes){(const uint8_t *)login->token.bytes, login->token.count};
 }
 
+/* The others are needed only for ACLs, or while a transaction is open. */
+static const char *find_missing_api(const struct stele_source_connection *connection)
+{
+    static const struct {
+        enum stele_source_api key;
+        const char *name;
+    } needed[] = {{STELE_SOURCE_LIST_OFFSETS, "ListOffsets 7"},
+                  {STELE_SOURCE_OFFSET_FETCH, "OffsetFetch 8"},
+                  {STELE_SOURCE_FIND_COORDINATOR, "FindCoordinator 4"},
+                  {STELE_SOURCE_LIST_GROUPS, "ListGroups 4"},
+                  {STELE_SOURCE_DESCRIBE_CONFIGS, "DescribeConfigs 4"},
+                  {STELE_SOURCE_OFFSET_FOR_LEADER_EPOCH, "OffsetForLeaderEpoch 4"}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(needed); i++) {
+        if (!connection->serves[needed[i].key])
+            return needed[i].name;
+    }
+    return NULL;
+}
+
+enum stele_err stele_source_check_apis(const struct stele_source *source, struct stele_error *error)
+{
+    if (source->missing_api == NULL)
+        return STELE_OK;
+    return stele_error_set(
+        error, STELE_UNSUPPORTED_VERSION,
+        "the source does not serve %s, which a mirror needs; it must be Kafka 3.1 or later, or Stele",
+        source->missing_api);
+}
+
 static void take_versions(struct stele_source_connection *connection, const struct kafka_api_versions_response *body,
                           struct stele_source_step *step)
 {
@@ -97,10 +126,12 @@ static void take_versions(struct stele_source_connection *connection, const stru
         if (key == STELE_SOURCE_FETCH)
             fetch_version = body->api_keys[i].max_version;
     }
+    connection->source->missing_api = find_missing_api(connection);
     if (fetch_version >= 0 && fetch_version < stele_source__version(STELE_SOURCE_FETCH)) {
         (void)stele_error_set(&step->error, STELE_UNSUPPORTED_VERSION,
                               "it is too old: it serves Fetch up to version %d, and a mirror needs version 13; upgrade "
-                              "it to Kafka 3.1 or later, with inter.broker.protocol.version 3.1 or later",
+                              "it to Kafka 3.1 or later, with inter.broker.protocol.version 3.1 or later. Other "
+                              "brokers, such as Redpanda, are not supported",
                               fetch_version);
     } else if (!connection->serves[STELE_SOURCE_FETCH] || !connection->serves[STELE_SOURCE_METADATA]) {
         (void)stele_error_set(&step->error, STELE_UNSUPPORTED_VERSION,

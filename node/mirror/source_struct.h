@@ -84,6 +84,7 @@ struct stele_source {
     char cluster_id[STELE_SOURCE_CLUSTER_ID_BYTES];
     char user[STELE_USER_BYTES_MAX + 1]; /* of the last connection, for messages; "": no SASL */
     bool has_tls;                        /* likewise */
+    const char *missing_api;             /* likewise: one that a mirror needs and the broker lacks; NULL: none */
     int32_t next_correlation_id;
     struct stele_source_broker *brokers;
     int broker_count;

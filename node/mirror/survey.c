@@ -2,7 +2,6 @@
 
 #include "base/guard.h"
 #include "base/sort.h"
-#include "coordinator/pattern.h"
 #include "node/controller/mirror_states.h"
 #include "node/controller/topic_ops.h"
 #include "storage/files/checkpoint.h"
@@ -10,8 +9,7 @@
 #include <string.h>
 
 enum {
-    CONFIG_TOPICS_MAX = 200,      /* in one request, so that decoding a response delays the control shard little */
-    PATTERN_STEPS_MAX = 30000000, /* for all names of one survey */
+    CONFIG_TOPICS_MAX = 200, /* in one request, so that decoding a response delays the control shard little */
     KAFKA_RESOURCE_TOPIC = 2,
     KAFKA_READ_BIT = 1 << 3,
 };
@@ -67,7 +65,8 @@ struct stele_mirror_topic stele_mirror_topic_of(const struct stele_image_topic *
                                        .state = stele_image_mirror_state(topic),
                                        .is_bound = true,
                                        .topic_id = topic->topic_id,
-                                       .source_topic_id = topic->binding->source_topic_id};
+                                       .source_topic_id = topic->binding->source_topic_id,
+                                       .replication_factor = topic->partitions[0].state.replicas.count};
 }
 
 /* Step 3: configs. */
@@ -170,6 +169,10 @@ static void check_local(struct stele_mirror_task *task, struct stele_surveyed_to
     const struct stele_image_topic *local = stele_image_topic_named(stele_mirror_task_image(task), topic->shown.name);
     const char *message =
         "this cluster has a topic of that name, which the mirror leaves alone; delete it to have it copied";
+    if (local == NULL && !topic->shown.is_bound &&
+        stele_image_is_retired(stele_mirror_task_image(task), task->definition.name, &topic->shown.source_topic_id))
+        stele_survey_refuse(task, topic, STELE_POLICY_VIOLATION,
+                            "it was promoted by this mirror and then deleted here; a mirror of another name copies it");
     if (local == NULL || topic->shown.is_bound)
         return;
     if (stele_image_mirror_state(local) != STELE_MIRROR_NONE)
@@ -300,43 +303,64 @@ bool stele_survey_is_internal(const struct kafka_metadata_response_topics *sourc
     return source->is_internal;
 }
 
+/* Whether the survey lists a topic that is not bound, if it is selected. */
 static bool is_candidate(const struct stele_mirror_task *task, const struct kafka_metadata_response_topics *source)
 {
-    const struct stele_image *image = stele_mirror_task_image(task);
-    if (source->name == NULL || !stele_topic_name_is_legal(source->name) || stele_survey_is_internal(source))
+    if (task->survey->options.adopts)
+        return true;
+    if (STELE_GUARD(343) && task->mirror != NULL && task->mirror->is_promoted)
         return false;
-    const struct stele_image_topic *local = stele_image_topic_named(image, source->name);
-    if (local != NULL && task->survey->options.adopts)
-        return !stele_mirror_task_owns(task, local);
-    if (stele_mirror_task_owns(task, local) || (STELE_GUARD(343) && task->mirror != NULL && task->mirror->is_promoted))
-        return false;
-    return !stele_image_is_retired(image, task->definition.name, &source->topic_id);
+    return !stele_image_is_retired(stele_mirror_task_image(task), task->definition.name, &source->topic_id);
 }
 
-static void add_matches(struct stele_mirror_task *task, const struct kafka_metadata_response *response)
+static enum stele_err add_bound(struct stele_mirror_task *task, struct stele_mirror_selection *selection,
+                                struct stele_error *error)
 {
     struct stele_mirror_survey *survey = task->survey;
-    struct stele_pattern *pattern = NULL;
-    struct stele_error error = {.text = "memory ran out"};
-    size_t steps = 0;
-    enum stele_err err = stele_pattern_new(task->arena.mem, task->definition.topics, &pattern, &error);
-    for (size_t i = 0; i < response->topics_count && err == STELE_OK; i++) {
-        bool is_match = false;
-        if (!is_candidate(task, &response->topics[i]))
+    const struct stele_image_topic *local = stele_mirror_task_image(task)->by_name;
+    enum stele_err err = STELE_OK;
+    for (; local != NULL && err == STELE_OK; local = local->by_name.next) {
+        bool is_selected = true;
+        if (!stele_mirror_task_owns(task, local))
             continue;
-        stele_pattern_limit(pattern, PATTERN_STEPS_MAX - steps);
-        err = stele_pattern_match(pattern, response->topics[i].name, &is_match, &error);
-        steps += stele_pattern_steps(pattern);
-        if (steps >= PATTERN_STEPS_MAX)
-            err =
-                stele_error_set(&error, STELE_INVALID_REGULAR_EXPRESSION, "it takes too much work; use a simpler one");
-        else if (err == STELE_OK && is_match)
-            survey->topics[survey->count++].shown = (struct stele_mirror_topic){
-                .name = stele_mirror_task_text(task, "%s", response->topics[i].name), .message = ""};
+        if (survey->options.checks_rights || stele_mirror_selection_has_unmatched(selection))
+            err = stele_mirror_selects(selection, local->name, &is_selected, error);
+        struct stele_surveyed_topic *topic = &survey->topics[survey->count++];
+        topic->shown = stele_mirror_topic_of(local);
+        topic->shown.name = stele_mirror_task_text(task, "%s", local->name);
+        topic->is_deselected = !is_selected;
     }
-    stele_pattern_free(pattern);
+    return err;
+}
+
+static void select_topics(struct stele_mirror_task *task, const struct kafka_metadata_response *response)
+{
+    struct stele_mirror_survey *survey = task->survey;
+    const struct stele_image *image = stele_mirror_task_image(task);
+    struct stele_mirror_selection selection;
+    struct stele_error error = {.text = "memory ran out"};
+    enum stele_err err = stele_mirror_selection_init(&selection, task->arena.mem, STELE_SELECT_TOPICS,
+                                                     task->definition.topics, task->definition.excluded_topics, &error);
+    if (err == STELE_OK)
+        err = add_bound(task, &selection, &error);
+    for (size_t i = 0; i < response->topics_count && err == STELE_OK; i++) {
+        const struct kafka_metadata_response_topics *source = &response->topics[i];
+        bool is_selected = false;
+        if (source->name == NULL || !stele_topic_name_is_legal(source->name) || stele_survey_is_internal(source) ||
+            stele_mirror_task_owns(task, stele_image_topic_named(image, source->name)))
+            continue;
+        const bool is_new = is_candidate(task, source);
+        if (is_new || stele_mirror_selection_has_unmatched(&selection))
+            err = stele_mirror_selects(&selection, source->name, &is_selected, &error);
+        if (is_new && is_selected)
+            survey->topics[survey->count++].shown =
+                (struct stele_mirror_topic){.name = stele_mirror_task_text(task, "%s", source->name), .message = ""};
+    }
+    if (err == STELE_OK)
+        err = stele_mirror_selection_unmatched(&selection, &task->arena, &survey->unmatched);
+    stele_mirror_selection_deinit(&selection);
     if (err != STELE_OK)
-        stele_mirror_task_fail(task, err, "the pattern of topics cannot be matched: %.400s", error.text);
+        stele_mirror_task_fail(task, err, "%s", error.text);
 }
 
 static int compare_names(const void *a, const void *b)
@@ -354,14 +378,7 @@ static void list_topics(struct stele_mirror_task *task, const struct kafka_metad
                                              sizeof(*survey->topics));
     if (survey->topics == NULL)
         return;
-    add_matches(task, response);
-    for (const struct stele_image_topic *local = image->by_name; local != NULL; local = local->by_name.next) {
-        if (!stele_mirror_task_owns(task, local))
-            continue;
-        struct stele_mirror_topic *shown = &survey->topics[survey->count++].shown;
-        *shown = stele_mirror_topic_of(local);
-        shown->name = stele_mirror_task_text(task, "%s", local->name);
-    }
+    select_topics(task, response);
     stele_sort(survey->topics, survey->count, sizeof(*survey->topics), compare_names);
     for (size_t i = 0; i < survey->count; i++) { /* a faulty source may list a name twice */
         if (unique == 0 || compare_names(&survey->topics[unique - 1], &survey->topics[i]) != 0)
@@ -370,9 +387,18 @@ static void list_topics(struct stele_mirror_task *task, const struct kafka_metad
     survey->count = unique;
 }
 
+static void list_brokers(struct stele_mirror_task *task, const struct kafka_metadata_response *response)
+{
+    struct stele_mirror_survey *survey = task->survey;
+    survey->brokers = stele_mirror_task_array(task, response->brokers_count, sizeof(*survey->brokers));
+    for (; survey->brokers != NULL && survey->broker_count < response->brokers_count; survey->broker_count++)
+        survey->brokers[survey->broker_count].node_id = response->brokers[survey->broker_count].node_id;
+}
+
 static void take_metadata(struct stele_mirror_task *task, const union kafka_response *response)
 {
     stele_survey_choose_witnesses(task, response);
+    list_brokers(task, &response->metadata);
     list_topics(task, &response->metadata);
     for (size_t i = 0; i < response->metadata.topics_count && task->error.err == STELE_OK; i++) {
         const struct kafka_metadata_response_topics *source = &response->metadata.topics[i];

@@ -1,8 +1,9 @@
-/* One reading of a source by a task: the topics that match the mirror's pattern or are bound to it, with their
+/* One reading of a source by a task: the topics that the mirror selects or that are bound to it, with their
  * partitions and configs, and whether each can be copied. All of it is in the task's arena, and has been checked. */
 #ifndef STELE_NODE_MIRROR_SURVEY_H
 #define STELE_NODE_MIRROR_SURVEY_H
 
+#include "node/mirror/selection.h"
 #include "node/mirror/task.h"
 #include "node/mirror/topic_configs.h"
 
@@ -17,7 +18,8 @@ struct stele_leader_question {
 struct stele_surveyed_topic {
     struct stele_mirror_topic shown; /* `err` says why it is not copied; `partition_count` is the local one if bound */
     bool is_right_missing;           /* `err` names an ACL that the source lacks */
-    bool is_readable;                /* the source has described it, so the rest is set */
+    bool is_deselected; /* it is bound, and the definition does not select it; only known with `checks_rights` */
+    bool is_readable;   /* the source has described it, so the rest is set */
     int32_t partition_count, replication_factor;
     int32_t *leader_ids, *leader_epochs;
     struct stele_leader_question *questions; /* NULL: none; otherwise one for each partition */
@@ -38,6 +40,9 @@ struct stele_survey_options {
 struct stele_mirror_survey {
     struct stele_surveyed_topic *topics; /* sorted by name */
     size_t count;
+    struct stele_mirror_items unmatched; /* of the patterns of topics: no topic of the source or bound one matches */
+    struct kafka_metadata_response_brokers *brokers; /* only their ids */
+    size_t broker_count;
 
     /* Private. */
     struct stele_survey_options options;
@@ -50,6 +55,7 @@ struct stele_mirror_survey {
     /* node/mirror/topic_sync.h */
     bool is_dry_run;
     int64_t new_partitions;
+    int64_t planned_bytes; /* of the metadata budget, for the earlier turns of a dry run */
     struct stele_error budget_error;
 };
 

@@ -43,8 +43,7 @@ static const char *client_of(const struct stele_mirror_task *task, char out[STEL
 
 /* Creates the topic, or adds its missing partitions. */
 static enum stele_err make_partitions(struct stele_mirror_task *task, struct stele_active_turn *turn,
-                                      const struct stele_surveyed_topic *topic, bool is_growth,
-                                      struct stele_error *error)
+                                      struct stele_surveyed_topic *topic, bool is_growth, struct stele_error *error)
 {
     struct stele_mirror_survey *survey = task->survey;
     struct stele_setting_pair settings[STELE_COPIED_CONFIGS];
@@ -72,12 +71,14 @@ static enum stele_err make_partitions(struct stele_mirror_task *task, struct ste
         *error = survey->budget_error;
         return error->err;
     }
-    /* In a dry run the image lacks the topics of the earlier turns. */
-    const int64_t total = stele_min_i64(survey->new_partitions + topic->partition_count, INT32_MAX);
-    if (survey->is_dry_run && !is_growth &&
-        stele_admit_partitions(task->active, (int32_t)total, make.client, error) != STELE_OK)
-        return error->err;
-    const enum stele_err err = stele_topic_make_in(&make, turn);
+    const int count = turn->count;
+    enum stele_err err = stele_topic_make_in(&make, turn);
+    if (err == STELE_OK && survey->planned_bytes > 0)
+        err = stele_admit_planned_turn(turn, survey->planned_bytes, make.client, &make.error);
+    if (err != STELE_OK)
+        turn->count = count;
+    else if (!is_growth)
+        topic->shown.replication_factor = make.replication_factor;
     *error = make.error;
     if (err == STELE_POLICY_VIOLATION && topic->partition_count - make.first <= SMALL_PARTITIONS)
         survey->budget_error = make.error;
@@ -155,8 +156,10 @@ static void add_batch(struct stele_mirror_task *task, struct stele_active_turn *
         sync_topic(task, turn, topic, need);
         topic->is_changed = !survey->is_dry_run && topic->shown.err == STELE_OK;
     }
-    if (survey->is_dry_run)
+    if (survey->is_dry_run) {
+        survey->planned_bytes += stele_admission_bytes(turn);
         turn->count = 0;
+    }
 }
 
 /* Shows and logs what has been committed. */
@@ -203,7 +206,7 @@ void stele_topic_sync(struct stele_mirror_task *task, bool is_dry_run, stele_mir
 {
     struct stele_mirror_survey *survey = task->survey;
     survey->cursor = 0;
-    survey->new_partitions = 0;
+    survey->new_partitions = survey->planned_bytes = 0;
     survey->budget_error.err = STELE_OK;
     survey->is_dry_run = is_dry_run;
     survey->next = next;

@@ -7,7 +7,8 @@
 
 #define SAMPLE_MIRROR                                                                                                  \
     {                                                                                                                  \
-        "old", "kafka1:9092,kafka2:9092", "orders|clicks-.*", ".*", "old.properties", true, 5000000000, true, 3        \
+        "old", "kafka1:9092,kafka2:9092", "orders|clicks-.*", ".*", "old.properties", true, 5000000000, true, 3, NULL, \
+            NULL                                                                                                       \
     }
 
 static const char *const sample_mirror_names[] = {"orders", "flush.ms", "is_paused"};
@@ -23,13 +24,14 @@ static const struct stele_mirror_topic sample_mirror_topic[] = {{"orders",
                                                                  sample_mirror_names + 1,
                                                                  1,
                                                                  SAMPLE_TOPIC_ID,
-                                                                 {{9}}}};
+                                                                 {{9}},
+                                                                 0}};
 static const struct stele_mirror_partition sample_mirror_partition[] = {
     {"old", "orders", 1, 2, 19, STELE_MIRROR_COPYING, STELE_MIRROR_DIVERGED, "diverged", 100, 101, 95, 40, 800, 30, 92,
      7, sample_mirror_transaction, 1}};
-static const struct stele_described_mirror sample_described_mirror[] = {{SAMPLE_MIRROR, "MkU3OEVBNTcwNTJENDM2Qk",
-                                                                         STELE_REQUEST_TIMED_OUT, "no response", 2500,
-                                                                         sample_mirror_topic, 1, 4, 1, true}};
+static const struct stele_described_mirror sample_described_mirror[] = {
+    {SAMPLE_MIRROR, "MkU3OEVBNTcwNTJENDM2Qk", STELE_REQUEST_TIMED_OUT, "no response", 2500, sample_mirror_topic, 1, 4,
+     1, true, NULL, 0, NULL, 0}};
 static const struct stele_source_partition sample_source_partition[] = {
     {"orders", 1, STELE_NOT_LEADER_OR_FOLLOWER, 10, 95}};
 static const struct stele_source_offset sample_source_offset[] = {{"billing", "orders", 1, 80}};
@@ -44,7 +46,8 @@ static const struct stele_source_offset sample_source_offset[] = {{"billing", "o
 
 #define SAMPLE_MIRROR_RESPONSES                                                                                        \
     SAMPLE_GROUP_RESPONSE(alter_mirror, ALTER_MIRROR, STELE_POLICY_VIOLATION, "lags", "MkU3OEVBNTcwNTJENDM2Qk",        \
-                          sample_mirror_topic, 1, sample_mirror_partition, 1, sample_mirror_names, 1),                 \
+                          sample_mirror_topic, 1, sample_mirror_partition, 1, sample_mirror_names, 1, NULL, 0, NULL,   \
+                          0),                                                                                          \
         SAMPLE_GROUP_RESPONSE(describe_mirrors, DESCRIBE_MIRRORS, STELE_OK, "", sample_described_mirror, 1),           \
         SAMPLE_GROUP_RESPONSE(mirror_progress, MIRROR_PROGRESS, STELE_OK, "", sample_mirror_partition, 1),             \
         SAMPLE_GROUP_RESPONSE(describe_mirror_source, DESCRIBE_MIRROR_SOURCE, STELE_OK, "", sample_source_partition,   \
