@@ -263,6 +263,13 @@ static const struct stele_cli_option options[] = {
      .min = 1,
      .max = INT64_MAX,
      .help = "stop after this many records"},
+    {.name = "--idle-timeout",
+     .value = "MS",
+     .kind = STELE_CLI_NUMBER,
+     .at = offsetof(struct stele_consume, idle_timeout_ms),
+     .min = 1,
+     .max = INT32_MAX,
+     .help = "exit when no record has arrived for this long; it fails if a partition cannot be read then"},
     {.name = "-f",
      .alias = "--format",
      .value = "FORMAT",
@@ -349,7 +356,8 @@ const struct stele_cli_command stele_cmd_consume = {
     .words_max = STELE_CLI_LIST_MAX,
     .summary = "print the records of topics or partitions",
     .details =
-        "Without --to, -e, --last or -n it runs until it is stopped. Unless partitions or an end are given, it also "
+        "Without --to, -e, --last, -n or --idle-timeout it runs until it is stopped. Unless partitions or an end are "
+        "given, it also "
         "reads partitions that are added meanwhile. It reports an outage on standard error and keeps trying. If a "
         "topic is deleted it fails; with --group it waits for a new topic of that name.\n\nWith --group it resumes at "
         "the group's committed offsets. It commits only records that it has written out: periodically, before it gives "

@@ -50,6 +50,18 @@ void stele_consume_count(struct stele_consume *consume, const char *topic, const
                             topic, record->partition, (long long)record->offset);
 }
 
+void stele_consume_note_idle(struct stele_consume *consume, bool is_waiting, int64_t least_ms)
+{
+    if (!is_waiting || consume->idle_timeout_ms == 0) {
+        consume->idle_since_ms = 0;
+        return;
+    }
+    const int64_t now_ms = stele_clock_mono_us() / 1000;
+    if (consume->idle_since_ms == 0)
+        consume->idle_since_ms = now_ms;
+    consume->has_timed_out = now_ms - consume->idle_since_ms >= stele_max_i64(consume->idle_timeout_ms, least_ms);
+}
+
 void stele_consume_say(struct stele_consume *consume, const char *format, ...)
 {
     char text[1024];
@@ -210,7 +222,7 @@ struct stele_result stele_consume_check_from(const struct stele_consume *consume
 
 int stele_consume_end(struct stele_consume *consume, const struct stele_result *result, bool is_before_to)
 {
-    bool is_early = stele_consume_is_interrupted() && is_before_to;
+    bool is_early = (stele_consume_is_interrupted() || consume->has_timed_out) && is_before_to;
     stele_progress_end(&consume->progress);
     if (consume->printer.error != 0)
         stele_consume_say(consume, "standard output: %s",

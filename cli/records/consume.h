@@ -15,6 +15,7 @@ struct stele_consume {
     bool shows_null, is_from_beginning, exits_at_end, has_no_group;
     const char *group, *instance_id, *assignor;     /* NULL: not given */
     int64_t session_timeout_ms, commit_interval_ms; /* -1: not given */
+    int64_t idle_timeout_ms;                        /* 0: none */
 
     const struct stele_cli *cli;                /* own_cli */
     struct stele_cli own_cli;                   /* with --isolation-level among its properties */
@@ -25,6 +26,8 @@ struct stele_consume {
     struct stele_printer printer;
     struct stele_progress progress; /* on when the records do not go to the terminal */
     int64_t records;                /* given to the printer */
+    int64_t idle_since_ms;          /* 0: it is not waiting for a record */
+    bool has_timed_out;             /* of --idle-timeout */
 };
 
 /* Throughput counts here: a fetch response is a large part of a segment. Records that were deleted before they were
@@ -40,6 +43,9 @@ void stele_consume_catch_signals(const struct stele_consume *consume);
 bool stele_consume_is_interrupted(void);
 /** Counts a printed record and shows the progress. */
 void stele_consume_count(struct stele_consume *consume, const char *topic, const struct stele_record_view *record);
+/** Sets `has_timed_out` once `is_waiting` for a record has been true in every call for --idle-timeout, and for at
+ * least `least_ms`. */
+void stele_consume_note_idle(struct stele_consume *consume, bool is_waiting, int64_t least_ms);
 /** Prints a line on standard error. */
 __attribute__((format(printf, 2, 3))) void stele_consume_say(struct stele_consume *consume, const char *format, ...);
 /** An on_reset callback; `arg` is the struct stele_consume. */

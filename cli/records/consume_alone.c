@@ -244,7 +244,9 @@ static struct stele_result read_all(struct stele_consume *consume, struct reader
 {
     struct stele_result result = {.code = 0};
     bool is_idle = false;
-    while (result.code == 0 && wants_more(consume) && has_open(readers, consume->topic_count)) {
+    while (result.code == 0 && wants_more(consume) && !consume->has_timed_out &&
+           has_open(readers, consume->topic_count)) {
+        const bool has_output = consume->printer.bytes > 0;
         bool has_records = false;
         if (is_idle)
             flush(&consume->printer);
@@ -252,7 +254,11 @@ static struct stele_result read_all(struct stele_consume *consume, struct reader
         for (size_t i = 0; i < consume->topic_count && result.code == 0; i++)
             result = take_turn(&readers[i], &has_records);
         is_idle = !has_records;
+        stele_consume_note_idle(consume, is_idle && !has_output, 0);
     }
+    /* An outage must not look like the end of the records. */
+    for (size_t i = 0; i < consume->topic_count && consume->has_timed_out && result.code == 0; i++)
+        result = stele_consumer_status(readers[i].consumer);
     return result;
 }
 

@@ -28,6 +28,7 @@ enum {
     GROUP_CHECK_MS = 100,
     WAIT_NOTICE_MS = 3000,
     WAIT_MARGIN_MS = 5000,
+    JOIN_PATIENCE_MS = 30000, /* a shorter --idle-timeout does not cut a rebalance short */
 };
 
 struct topic {
@@ -414,6 +415,7 @@ static void on_rebalance(void *arg, const struct stele_rebalance *event)
         return;
     }
     member->has_joined = member->was_member = true;
+    stele_consume_note_idle(member->consume, false, 0);
     for (size_t i = 0; i < event->partition_count && member->failure.code == 0; i++) {
         const struct stele_topic_offset *assigned = &event->partitions[i];
         struct topic *topic = find_topic(member, assigned->topic);
@@ -580,7 +582,17 @@ static void check_outage(struct member *member)
 static bool should_stop(const struct member *member)
 {
     return member->is_done || member->failure.code != 0 || member->consume->printer.error != 0 ||
-           stele_consume_is_interrupted();
+           member->consume->has_timed_out || stele_consume_is_interrupted();
+}
+
+/* An outage must not look like the end of the records. */
+static void check_timeout(struct member *member)
+{
+    static const struct stele_result unassigned = {
+        .code = STELE_REQUEST_TIMED_OUT,
+        .text = "the group gave no assignment in time; raise --idle-timeout, or see stele group describe"};
+    if (member->consume->has_timed_out)
+        (void)check(member, member->has_joined ? stele_group_consumer_status(member->consumer) : unassigned);
 }
 
 static void read_all(struct member *member)
@@ -589,6 +601,8 @@ static void read_all(struct member *member)
     int wait_ms = 0;
     while (!should_stop(member)) {
         bool has_record = read_one(member, wait_ms);
+        stele_consume_note_idle(member->consume, !has_record && !member->is_held && !stele_output_is_behind(output),
+                                member->has_joined ? 0 : JOIN_PATIENCE_MS);
         wait_ms = 0;
         if (has_record && stele_output_level(output) == 0 && !is_at_limit(member))
             continue;
@@ -607,6 +621,7 @@ static void read_all(struct member *member)
         if (!has_record && !stele_output_is_behind(output))
             wait_ms = stele_output_is_settled(output) || member->reader_since_ms < 0 ? WAIT_MS : PIPE_WAIT_MS;
     }
+    check_timeout(member);
 }
 
 static bool is_any(void *arg, int32_t partition)
