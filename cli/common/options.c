@@ -5,6 +5,7 @@
 #include "cli/common/connection.h"
 #include "cli/common/format.h"
 #include "cli/common/quorum_warning.h"
+#include "host/health.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -19,7 +20,10 @@ enum { MESSAGE_BYTES = 8192 };
 const char *stele_cli_default_bootstrap(void)
 {
     const char *from_environment = getenv("STELE_BOOTSTRAP");
-    return from_environment != NULL && from_environment[0] != 0 ? from_environment : "127.0.0.1:7835";
+    static char of_container[STELE_ADDRESS_BYTES];
+    if (from_environment != NULL && from_environment[0] != 0)
+        return from_environment;
+    return of_container[0] != 0 || stele_health_client_address(of_container) ? of_container : "127.0.0.1:7835";
 }
 
 static struct stele_client *new_client(const struct stele_cli *cli, const char *client_id, const char *timeout_ms,
