@@ -54,6 +54,8 @@ stele_module(host
         config/config_kraft.c
         config/config_sasl.c
         config/config_tls.c
+        config/config_volume.c
+        config/config_zookeeper.c
         config/mirror_clients.c
         disk/cache_id.c
         disk/dirty_files.c
@@ -88,7 +90,9 @@ stele_test(test/test_client_thread.c DEPS stele::host ARGS $<TARGET_FILE:steled>
 add_dependencies(host_client_thread steled)
 target_link_options(host_client_thread PRIVATE -Wl,--wrap=getaddrinfo)
 stele_test(test/test_config.c DEPS stele::host)
-target_link_options(host_config PRIVATE -Wl,--wrap=getaddrinfo)
+target_sources(host_config PRIVATE config/config_volume.c config/config_zookeeper.c)
+target_compile_definitions(host_config PRIVATE STELE_MUTATIONS)
+target_link_options(host_config PRIVATE -Wl,--wrap=getaddrinfo,--wrap=statx)
 stele_test(test/test_conn_limits.c DEPS stele::host)
 stele_test(test/test_container.c DEPS stele::host)
 stele_test(test/test_dirty_files.c DEPS stele::host)

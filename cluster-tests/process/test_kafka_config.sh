@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Nodes start from Kafka's configuration files: its stock file, one for ZooKeeper, and three voters with an observer.
+# Nodes start from Kafka's configuration files: its stock file, files for ZooKeeper, and three voters with an observer.
 #   test_kafka_config.sh [DIRECTORY OF THE PROGRAMS]
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -51,6 +51,19 @@ round_trip t
 shows '"leader":0' topic describe t -o json
 shows '"value":"172800000"' config describe log.retention.ms -o json
 end 1 TERM
+
+# Three brokers that shared a ZooKeeper are refused, and form one cluster with the setting that the refusal names.
+printf '%s\n' zookeeper.connect=z:2181 default.replication.factor=3 >"$work/zookeeper"
+status=0
+"$bin/steled" --check --config "$work/zookeeper" --data "$work/broker0" 2>"$work/said" || status=$?
+[[ $status = 2 && $(<"$work/said") == *"set controller.quorum.voters"* ]] || die "a broker may run alone: $(cat "$work/said")"
+echo "controller.quorum.voters=0@127.0.0.1:${ports[0]},1@127.0.0.1:${ports[1]},2@127.0.0.1:${ports[2]}" >>"$work/zookeeper"
+for k in 0 1 2; do
+    start "$k" "$work/zookeeper" --set "broker.id=$k" --data "$work/broker$k" --listen "127.0.0.1:${ports[k]}"
+done
+for k in 0 1 2; do ready "$k"; done
+"$stele" topic create t
+for k in 0 1 2; do end "$k" KILL; done
 
 # Three voters and an observer share one file.
 cat >"$work/kraft" <<END

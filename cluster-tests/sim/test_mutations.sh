@@ -344,6 +344,9 @@ table='
 365 node_mirrors      1    quick
 366 node_mirrors      1    quick
 367 node_source       1    quick
+485 config            1    quick
+486 config            1    quick
+487 config            1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -399,6 +402,7 @@ off() {
     aborted | set_aside | rot | swap | txn_service | fetch_limits) "$bin/${program}_guarded" "$guard" ;;
     transactor | producer_once | mirror_compare | admin_mirrors) "$bin/client_$program" "$guard" ;;
     salvage) "$bin/storage_salvage" "$guard" ;;
+    config) "$bin/host_config" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
     compacted_repair) "$bin/compacted_repair_guarded" "$guard" ;;
@@ -441,6 +445,7 @@ on() {
     disks) "$bin/disks_guarded" ;;
     transactor | producer_once | mirror_compare | admin_mirrors) "$bin/client_$program" ;;
     salvage) "$bin/storage_salvage" ;;
+    config) "$bin/host_config" ;;
     compaction_rules) "$bin/replication_compaction" ;;
     compaction) "$bin/compaction_guarded" ;;
     compacted_repair) "$bin/compacted_repair_guarded" ;;

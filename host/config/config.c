@@ -1,5 +1,6 @@
 #include "host/config/config.h"
 
+#include "base/properties.h"
 #include "base/utf8.h"
 #include "host/http/http.h"
 #include "host/net/conn_limits.h"
@@ -86,9 +87,51 @@ static bool tolerates_bad_value(const char *name)
            strcmp(name, "transactional.id.expiration.ms") == 0;
 }
 
+static bool is_kafka_list(const char *name)
+{
+    static const char *const names[] = {"listeners",
+                                        "advertised.listeners",
+                                        "listener.security.protocol.map",
+                                        "controller.listener.names",
+                                        "controller.quorum.voters",
+                                        "controller.quorum.bootstrap.servers",
+                                        "process.roles",
+                                        "sasl.enabled.mechanisms",
+                                        "ssl.enabled.protocols",
+                                        "ssl.cipher.suites",
+                                        "log.cleanup.policy"};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
+        if (strcmp(name, names[i]) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Kafka 3 skips the empty items of a list, and scripts that join lists rely on it. Returns `list` or `buffer`. */
+static const char *without_empty_items(const char *list, char buffer[STELE_PROPERTY_VALUE_BYTES])
+{
+    char *to = buffer;
+    if (strlen(list) >= STELE_PROPERTY_VALUE_BYTES)
+        return list;
+    for (const char *at = list; *at != 0; at += *at == ',') {
+        const size_t bytes = strcspn(at, ",");
+        if (strspn(at, " \t") < bytes) {
+            if (to > buffer)
+                *to++ = ',';
+            to = mempcpy(to, at, bytes);
+        }
+        at += bytes;
+    }
+    *to = 0;
+    return to > buffer ? buffer : list;
+}
+
 void stele_config_take(struct stele_node_config *config, const char *name, const char *value, const char *origin)
 {
     struct stele_error error = {.text = ""};
+    char items[STELE_PROPERTY_VALUE_BYTES];
+    if (is_kafka_list(name) && strncmp(origin, "--", 2) != 0)
+        value = without_empty_items(value, items);
     const char *hint = syntax_hint(value);
     const bool is_tolerant = tolerates_bad_value(name);
     if (stele_config__take_scoped(config, name, value, origin))
@@ -200,6 +243,7 @@ void stele_config_finish(struct stele_node_config *config)
     if (config->is_kafka_image)
         stele_config__fit_kafka_image(config);
     stele_config__map_kraft(config);
+    stele_config__check_zookeeper(config);
     check_addresses(config);
     if (stele_conn_limits_check(config->settings, &error) != STELE_OK)
         stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);

@@ -7,8 +7,11 @@
 #include "base/trace.h"
 #include "node/core/listeners.h"
 
+#include <limits.h>
+
 /** How the origin of a value from the environment begins; the variable's name follows. */
 #define STELE_ORIGIN_OF_VARIABLE "environment variable "
+#define STELE_ORIGIN_OF_IMAGE "the image's default"
 
 enum { STELE_CONFIG_ERRORS_MAX = 100 }; /* further errors are counted but not reported */
 
@@ -17,11 +20,13 @@ struct stele_node_config {
     /* Receives one printable line. The level is ERROR, WARN or INFO. */
     void (*report)(void *arg, enum stele_trace_level level, const char *text);
     void *arg;
-    bool is_kafka_image;    /* the settings were written for apache/kafka (docs/kafka-image.md) */
-    int errors;             /* the node must not start unless it is 0 */
-    int lookup_errors;      /* those of them that a name lookup caused, so that another start may succeed */
-    bool is_finishing;      /* the sources are read; further values are derived from them */
-    bool keeps_backslashes; /* a file was read as release 0.3 read it */
+    bool is_kafka_image;        /* the settings were written for apache/kafka (docs/kafka-image.md) */
+    const char *image_root;     /* what precedes the paths of that image; NULL except in tests */
+    int errors;                 /* the node must not start unless it is 0 */
+    int lookup_errors;          /* those of them that a name lookup caused, so that another start may succeed */
+    bool is_finishing;          /* the sources are read; further values are derived from them */
+    bool keeps_backslashes;     /* a file was read as release 0.3 read it */
+    char zookeeper_origin[256]; /* where zookeeper.connect was given; empty if it was not */
 };
 
 /** Sets one value over any earlier one. `origin` says where it was given, such as "--set" or "server.properties:12". */
@@ -48,6 +53,11 @@ STELE_MUST_CHECK enum stele_err stele_config__set(struct stele_node_config *conf
                                                   struct stele_error *error);
 /** Applies the defaults of the image for Kafka's users, before the KRaft settings are mapped. */
 void stele_config__fit_kafka_image(struct stele_node_config *config);
+/** Sets log.dirs in that image unless it is given, and reports data that the node would leave unused. `has_settings`:
+ * the user gave some setting. */
+void stele_config__choose_image_dir(struct stele_node_config *config, bool has_settings);
+/** Refuses a new node whose settings are those of one among several brokers that share a ZooKeeper. */
+void stele_config__check_zookeeper(struct stele_node_config *config);
 bool stele_config__has_role(const struct stele_node_config *config, const char *role);
 /** Whether a setting chooses the inter-broker listener. */
 bool stele_config__names_peer_listener(const struct stele_node_config *config);
@@ -67,6 +77,12 @@ void stele_config__check_tls(struct stele_node_config *config);
 /** Reads the credentials file once, likewise. */
 void stele_config__check_sasl(struct stele_node_config *config);
 void stele_config__check_dirs(struct stele_node_config *config);
+/** Splits a log.dirs value as the node does, and moves *at behind the entry. False at the end. */
+bool stele_config__next_dir(const char **at, char out_path[PATH_MAX]);
+/** Whether a node has been formatted in the directory, or has stored its metadata log there. */
+bool stele_config__holds_data(const char *path);
+/** Whether every backslash begins an escape that java.util.Properties would write for printable text. */
+bool stele_config__has_only_plain_escapes(const char *value);
 /** Whether a directory of a log.dirs value has a backslash in its name and exists. */
 bool stele_config__has_backslash_dir(const char *dirs);
 

@@ -1,5 +1,6 @@
-/* Finds entries of log.dirs that would create a directory with an unintended name. */
+/* The entries of log.dirs: what they hold, and which would create a directory with an unintended name. */
 #include "host/config/config.h"
+#include "storage/files/checkpoint.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -8,8 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Splits the list as the node does, and moves *at behind the entry. False at the end. */
-static bool next_dir(const char **at, char out_path[PATH_MAX])
+bool stele_config__next_dir(const char **at, char out_path[PATH_MAX])
 {
     const char *from = *at + strspn(*at, " ,");
     size_t bytes = strcspn(from, ",");
@@ -23,7 +23,7 @@ static bool next_dir(const char **at, char out_path[PATH_MAX])
 bool stele_config__has_backslash_dir(const char *dirs)
 {
     char path[PATH_MAX];
-    while (next_dir(&dirs, path)) {
+    while (stele_config__next_dir(&dirs, path)) {
         if (strchr(path, '\\') != NULL && (access(path, F_OK) == 0 || errno == EACCES))
             return true;
     }
@@ -40,6 +40,16 @@ static bool holds_files(const char *path)
         holds = strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
     (void)closedir(dir);
     return holds;
+}
+
+bool stele_config__holds_data(const char *path)
+{
+    char inside[PATH_MAX + 32];
+    (void)snprintf(inside, sizeof(inside), "%s/" STELE_META_PROPERTIES_FILE, path);
+    if (access(inside, F_OK) == 0)
+        return true;
+    (void)snprintf(inside, sizeof(inside), "%s/__cluster_metadata-0", path);
+    return holds_files(inside);
 }
 
 static bool begins_with(const char *text, const char *start)
@@ -70,7 +80,7 @@ static const char *mistake_in(const char *path)
 static bool is_listed(const char *list, const char *path)
 {
     char other[PATH_MAX];
-    while (next_dir(&list, other)) {
+    while (stele_config__next_dir(&list, other)) {
         if (strcmp(other, path) == 0)
             return true;
     }
@@ -87,7 +97,7 @@ void stele_config__check_dirs(struct stele_node_config *config)
                             "log.dirs (--data) names no directory: write a path, or several with commas between");
     /* A new disk may follow the one whose name shows that backslashes are meant literally. */
     bool doubts_backslashes = config->keeps_backslashes && !stele_config__has_backslash_dir(at);
-    while (next_dir(&at, path)) {
+    while (stele_config__next_dir(&at, path)) {
         const char *mistake = mistake_in(path);
         if (is_listed(at, path))
             stele_config_report(config, STELE_LEVEL_ERROR, origin, "log.dirs names %.300s twice", path);

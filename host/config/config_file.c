@@ -29,8 +29,7 @@ static ssize_t read_to_end(int fd, char *text)
     }
 }
 
-/* Whether every backslash begins an escape that java.util.Properties would write into a path. */
-static bool has_only_path_escapes(const char *value)
+bool stele_config__has_only_plain_escapes(const char *value)
 {
     for (const char *at = strchr(value, '\\'); at != NULL; at = strchr(at + 2, '\\')) {
         bool is_unicode = at[1] == 'u' && strspn(at + 2, "0123456789abcdefABCDEF") >= 4;
@@ -56,9 +55,10 @@ static bool has_literal_backslashes(const char *text, size_t bytes)
             return false;
         if (strchr(property.value, '\\') == NULL)
             continue;
-        bool is_literal = strcmp(property.name, "log.dirs") == 0 ? !has_only_path_escapes(property.value) ||
-                                                                       stele_config__has_backslash_dir(property.value)
-                                                                 : strcmp(property.name, "broker.rack") == 0;
+        bool is_literal = strcmp(property.name, "log.dirs") == 0
+                              ? !stele_config__has_only_plain_escapes(property.value) ||
+                                    stele_config__has_backslash_dir(property.value)
+                              : strcmp(property.name, "broker.rack") == 0;
         if (!is_literal)
             return false;
         has_any = true;

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ORIGIN "the image's default"
+#define ORIGIN STELE_ORIGIN_OF_IMAGE
 #define PROTOCOL_MAP "listener.security.protocol.map"
 
 enum { LIST_BYTES = 8192 };
@@ -141,7 +141,7 @@ static void fit_controller_listener(struct stele_node_config *config)
 void stele_config__fit_kafka_image(struct stele_node_config *config)
 {
     const char *names = stele_settings_text(config->settings, "controller.listener.names");
-    set_default(config, "log.dirs", has_any_setting(config) ? "/tmp/kafka-logs" : "/tmp/kraft-combined-logs");
+    stele_config__choose_image_dir(config, has_any_setting(config));
     set_default(config, "default.replication.factor", "1");
     set_default(config, "offsets.topic.num.partitions", "3");
     set_default(config, "transaction.state.log.num.partitions", "3");

@@ -3,6 +3,7 @@
 #include "node/core/settings.h"
 
 #include <fnmatch.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -156,6 +157,20 @@ static void refuse_unknown(struct stele_node_config *config, const char *name, c
                             name, nearest);
 }
 
+/* Kafka wants this line for a SCRAM listener. Without options it names no user. */
+static bool is_empty_scram_login(const char *name, const char *value)
+{
+    int end = 0;
+    (void)sscanf(value, " org.apache.kafka.common.security.scram.ScramLoginModule required ; %n", &end);
+    return end > 0 && value[end] == 0 && fnmatch("listener.name.*.sasl.jaas.config", name, 0) == 0;
+}
+
+/* These values only keep Java from offering TLS 1.3. */
+static bool is_older_tls_context(const char *name, const char *value)
+{
+    return strcmp(name, "ssl.protocol") == 0 && (strcasecmp(value, "TLSv1.2") == 0 || strcasecmp(value, "TLS") == 0);
+}
+
 void stele_config__take_foreign(struct stele_node_config *config, const char *name, const char *value,
                                 const char *origin)
 {
@@ -164,11 +179,14 @@ void stele_config__take_foreign(struct stele_node_config *config, const char *na
         known++;
     if (fnmatch("confluent.*", name, 0) == 0)
         take_confluent(config, name, value, origin);
+    else if (strcmp(name, "zookeeper.connect") == 0)
+        (void)snprintf(config->zookeeper_origin, sizeof(config->zookeeper_origin), "%s", value[0] != 0 ? origin : "");
+    else if (is_empty_scram_login(name, value))
+        stele_config_report(config, STELE_LEVEL_INFO, origin, "%.150s is ignored: SCRAM needs no login module", name);
     else if (known == end)
         refuse_unknown(config, name, origin);
-    else if (known->only == NULL) /* brokers that shared a ZooKeeper would each run alone */
-        stele_config_report(config, strcmp(name, "zookeeper.connect") == 0 ? STELE_LEVEL_WARN : STELE_LEVEL_INFO,
-                            origin, "%s is ignored: %s", name, known->why);
+    else if (known->only == NULL || is_older_tls_context(name, value))
+        stele_config_report(config, STELE_LEVEL_INFO, origin, "%s is ignored: %s", name, known->why);
     else if (strcasecmp(value, known->only) != 0)
         stele_config_report(config, STELE_LEVEL_ERROR, origin, "%s can only be %s: %s", name,
                             known->only[0] != 0 ? known->only : "empty", known->why);

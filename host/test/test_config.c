@@ -5,6 +5,7 @@
 #include "host/config/mirror_clients.h"
 #include "node/core/settings.h"
 
+#include <ftw.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,11 +13,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+int stele_mutation;
+
 static struct stele_test_mem memory;
 static struct stele_node_config config;
 static char reports[1 << 16], work[64];
 static bool is_kafka_image;
 static char *variables[32];
+static const char *mount_point = "";
 
 /* A machine without a resolver. */
 int real_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
@@ -28,6 +32,16 @@ int wrapped_getaddrinfo(const char *host, const char *port, const struct addrinf
     struct addrinfo numeric = *hints;
     numeric.ai_flags |= AI_NUMERICHOST;
     return real_getaddrinfo(host, port, &numeric, out) == 0 ? 0 : EAI_AGAIN;
+}
+
+int real_statx(int dir, const char *path, int flags, unsigned mask, struct statx *out) __asm__("__real_statx");
+int wrapped_statx(int dir, const char *path, int flags, unsigned mask, struct statx *out) __asm__("__wrap_statx");
+int wrapped_statx(int dir, const char *path, int flags, unsigned mask, struct statx *out)
+{
+    const int result = real_statx(dir, path, flags, mask, out);
+    if (result == 0 && strcmp(path, mount_point) == 0)
+        out->stx_attributes |= STATX_ATTR_MOUNT_ROOT;
+    return result;
 }
 
 static void keep(void *arg, enum stele_trace_level level, const char *text)
@@ -49,8 +63,10 @@ static int load_with(const char *text, const char *name, const char *value)
     FILE *file = fopen("f", "w");
     assert_true(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
     stele_settings_free(config.settings);
-    config = (struct stele_node_config){
-        .settings = stele_settings_new(&memory.mem, rows, count), .report = keep, .is_kafka_image = is_kafka_image};
+    config = (struct stele_node_config){.settings = stele_settings_new(&memory.mem, rows, count),
+                                        .report = keep,
+                                        .is_kafka_image = is_kafka_image,
+                                        .image_root = "root"};
     reports[0] = 0;
     stele_config_read_file(&config, &memory.mem, "f");
     assert_int_equal(unlink("f"), 0);
@@ -417,7 +433,7 @@ static void test_variables_of_kafka_image(void **state)
     assert_value("advertised.cluster.id", "x");
     assert_value("listeners", "PLAINTEXT://:9092");
     assert_value("advertised.listeners", "PLAINTEXT://localhost:9092");
-    assert_value("log.dirs", "/tmp/kraft-combined-logs");
+    assert_value("log.dirs", "root/tmp/kraft-combined-logs");
     assert_int_equal(stele_settings_int(config.settings, "group.initial.rebalance.delay.ms"), 0);
 
     assert_int_equal(load_in(true, "num.partitions=2",
@@ -427,12 +443,193 @@ static void test_variables_of_kafka_image(void **state)
     assert_value("broker.rack", "b");
     assert_value("num.partitions", "3");
     assert_value("listeners", "A://:1,B://:2");
-    assert_value("log.dirs", "/tmp/kafka-logs");
+    assert_value("log.dirs", "root/tmp/kafka-logs");
     assert_reported("WARN environment variable KAFKA_A__B___C_D: a_b-c.d is ignored");
     assert_int_equal(load_in(true, "",
                              "KAFKA_SASL_KERBEROS_SERVICE_NAME=k\nKAFKA_AUTHORISER_CLASS_NAME=a\n"
                              "KAFKA_DELETE_TOPIC_ENABLE=false\nKAFKA_NUM_PARTITIONS=many"),
                      4);
+}
+
+static void test_variables_of_bitnami(void **state)
+{
+    (void)state;
+    assert_int_equal(
+        load_in(true, "",
+                "KAFKA_NUM_PARTITIONS=2\nKAFKA_CFG_NUM_PARTITIONS=5\nKAFKA_CFG_NODE_ID=0\n"
+                "KAFKA_CFG_PROCESS_ROLES=controller,broker\nKAFKA_CFG_CONTROLLER_QUORUM_VOTERS=0@kafka:9093\n"
+                "KAFKA_CFG_LISTENERS=PLAINTEXT://:9092,CONTROLLER://:9093\n"
+                "KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://:9092\n"
+                "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n"
+                "KAFKA_CFG_CONTROLLER_LISTENER_NAMES=CONTROLLER\nKAFKA_KRAFT_CLUSTER_ID=x\n"
+                "KAFKA_TLS_CLIENT_AUTH=required\nKAFKA_CLIENT_PASSWORDS=hunter2"),
+        0);
+    assert_value("peers", "0@kafka:9093");
+    assert_value("num.partitions", "2");
+    assert_value("advertised.cluster.id", "x");
+    assert_value("ssl.client.auth", "required");
+    assert_reported("WARN these variables of Bitnami's image are ignored");
+    assert_reported(": KAFKA_CLIENT_PASSWORDS\n");
+    assert_null(strstr(reports, "hunter2"));
+    assert_int_equal(load_in(true, "", "KAFKA_CFG_SASL_KERBEROS_SERVICE_NAME=k"), 1);
+}
+
+static void test_empty_list_items(void **state)
+{
+    (void)state;
+    assert_int_equal(
+        load_in(
+            true, "",
+            "KAFKA_LISTENERS=,A://:1, ,C://:2,\nKAFKA_ADVERTISED_LISTENERS=A://a:1,C://a:2,\n"
+            "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=A:PLAINTEXT,,C:PLAINTEXT,\nKAFKA_PROCESS_ROLES=broker,controller,\n"
+            "KAFKA_NODE_ID=1\nKAFKA_CONTROLLER_LISTENER_NAMES=,C\nKAFKA_CONTROLLER_QUORUM_VOTERS=1@a:2,"),
+        0);
+    assert_value("listeners", "A://:1,C://:2");
+    assert_value("advertised.listeners", "A://a:1,C://a:2");
+    assert_value("peers", "a:2");
+    assert_accepted("listeners=A://:1,");
+    assert_refused("listeners=,", "is no address");
+}
+
+static void test_escapes_in_variables(void **state)
+{
+    static const char *const rows[][2] = {{"KAFKA_SUPER_USERS=User:CN=a\\\\,b", "User:CN=a\\,b"},
+                                          {"KAFKA_SUPER_USERS=User\\:\\u00e9\u00fc", "User:\u00e9\u00fc"},
+                                          {"STELED_SUPER_USERS=User:a\\\\b", "User:a\\\\b"},
+                                          {"KAFKA_SUPER_USERS=User:CN=a\\,b", "User:CN=a\\,b"}};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        assert_int_equal(load_in(true, "", rows[i][0]), 0);
+        assert_value("super.users", rows[i][1]);
+    }
+    assert_reported("WARN KAFKA_SUPER_USERS: its backslashes are taken literally");
+    assert_int_equal(mkdir("a\\\\b", 0700), 0);
+    assert_int_equal(load_in(true, "", "KAFKA_LOG_DIRS=a\\\\b"), 0);
+    assert_value("log.dirs", "a\\\\b");
+    assert_int_equal(rmdir("a\\\\b"), 0);
+}
+
+static void test_security_settings_that_ask_for_nothing(void **state)
+{
+#define LOGIN "listener.name.a.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule "
+    (void)state;
+    assert_accepted("ssl.protocol=TLSv1.2\n" LOGIN "required;");
+    assert_refused(LOGIN "required username=\"a\" password=\"b\";", "into sasl.credentials.file");
+    assert_refused(LOGIN "required; Other required;", "into sasl.credentials.file");
+    assert_refused("ssl.protocol=SSLv3", "can only be TLSv1.3");
+#undef LOGIN
+}
+
+/* Creates the directories of `path`, and a file unless it ends with a slash. */
+static void create(const char *path)
+{
+    char parent[200];
+    for (const char *slash = strchr(path, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        (void)snprintf(parent, sizeof(parent), "%.*s", (int)(slash - path), path);
+        assert_true(mkdir(parent, 0700) == 0 || access(parent, F_OK) == 0);
+    }
+    if (path[strlen(path) - 1] != '/') {
+        FILE *file = fopen(path, "we");
+        assert_true(file != NULL && fclose(file) == 0);
+    }
+}
+
+static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk)
+{
+    (void)status;
+    (void)kind;
+    (void)walk;
+    return remove(path);
+}
+
+static int remove_root(void **state)
+{
+    (void)state;
+    mount_point = "";
+    return nftw("root", remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+}
+
+#define VOLUME "root/var/lib/kafka/data"
+
+static void assert_image_uses(const char *environment, const char *dir)
+{
+    assert_int_equal(load_in(true, "", environment), 0);
+    assert_value("log.dirs", dir);
+}
+
+static void test_new_node_of_image_uses_the_mounted_volume(void **state)
+{
+    static const char *const rows[][2] = {{"", VOLUME},
+                                          {"root/tmp", VOLUME},
+                                          {"root/tmp/kafka-logs", "root/tmp/kafka-logs"},
+                                          {"root/tmp/kraft-combined-logs", "root/tmp/kraft-combined-logs"},
+                                          {"root/bitnami/kafka", "root/bitnami/kafka/data"},
+                                          {"root/bitnami", "root/bitnami/kafka/data"}};
+    (void)state;
+    create(VOLUME "/lost+found/");
+    create("root/tmp/kafka-logs/");
+    create("root/tmp/kraft-combined-logs/");
+    create("root/bitnami/kafka/");
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        mount_point = rows[i][0];
+        assert_image_uses("", rows[i][1]);
+        assert_image_uses("KAFKA_NODE_ID=1", rows[i][1]);
+        assert_string_equal(reports, "");
+    }
+    create(VOLUME "/meta.properties");
+    assert_image_uses("", VOLUME);
+}
+
+static void test_image_finds_data_of_release_0_5(void **state)
+{
+    (void)state;
+    create(VOLUME "/");
+    create("root/tmp/kafka-logs/__cluster_metadata-0/00000000000000000000.log");
+    assert_image_uses("", "root/tmp/kafka-logs");
+    assert_reported("WARN using the data in root/tmp/kafka-logs, which is not a volume");
+    mount_point = "root/tmp/kafka-logs";
+    assert_image_uses("KAFKA_NODE_ID=1", "root/tmp/kafka-logs");
+    assert_string_equal(reports, "");
+    assert_int_equal(symlink("kafka-logs", "root/tmp/kraft-combined-logs"), 0); /* as one volume in two places */
+    assert_image_uses("", "root/tmp/kafka-logs");
+    assert_int_equal(unlink("root/tmp/kraft-combined-logs"), 0);
+
+    create(VOLUME "/meta.properties");
+    assert_int_equal(load_in(true, "", ""), 1);
+    assert_reported("both " VOLUME " and root/tmp/kafka-logs hold a node's data: set KAFKA_LOG_DIRS");
+    assert_image_uses("KAFKA_LOG_DIRS=" VOLUME "/", VOLUME "/");
+    assert_string_equal(reports, "WARN environment variable KAFKA_LOG_DIRS: root/tmp/kafka-logs holds a node's data, "
+                                 "which is not served because log.dirs does not name it\n");
+}
+
+static void test_brokers_that_share_a_zookeeper(void **state)
+{
+#define ZOOKEEPER "zookeeper.connect=z:2181\nlog.dirs=root/new,root/data\n"
+    static const char *const of_cluster[] = {"broker.id=2",
+                                             "broker.id=103",
+                                             "offsets.topic.replication.factor=3",
+                                             "default.replication.factor=2",
+                                             "min.insync.replicas=2",
+                                             "transaction.state.log.replication.factor=3"};
+    char text[200];
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(of_cluster); i++) {
+        (void)snprintf(text, sizeof(text), ZOOKEEPER "%s", of_cluster[i]);
+        assert_refused(text, "f:1: zookeeper.connect is refused");
+        assert_reported(of_cluster[i]);
+    }
+    assert_int_equal(load_in(true, "", "KAFKA_ZOOKEEPER_CONNECT=z:2181\nKAFKA_BROKER_ID=3"), 1);
+    assert_int_equal(load_in(true, "", "KAFKA_CFG_ZOOKEEPER_CONNECT=z:2181\nKAFKA_CFG_BROKER_ID=3"), 1);
+    assert_int_equal(load_in(true, "", "KAFKA_ZOOKEEPER_CONNECT=z:2181\nKAFKA_BROKER_ID=1001"), 0);
+    assert_accepted(ZOOKEEPER "broker.id=1\noffsets.topic.replication.factor=1");
+    assert_accepted(ZOOKEEPER "broker.id=2\ncontroller.quorum.voters=1@a:1,2@b:1,3@c:1");
+    assert_value("peers", "a:1,b:1,c:1");
+    assert_int_equal(load_with(ZOOKEEPER "broker.id=2", "zookeeper.connect", ""), 0);
+    create("root/data/meta.properties");
+    assert_accepted(ZOOKEEPER "broker.id=2");
+    assert_reported(
+        "WARN f:1: zookeeper.connect is ignored: there is no ZooKeeper, so this node is a cluster of its own");
+#undef ZOOKEEPER
 }
 
 static void test_quorums_of_kafka_image(void **state)
@@ -569,7 +766,7 @@ static void test_client_properties_of_mirrors(void **state)
     stele_mirror_clients_deinit(&clients);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_all_errors_are_reported),
@@ -589,8 +786,16 @@ int main(void)
         cmocka_unit_test(test_client_properties_of_mirrors),
         cmocka_unit_test(test_variables),
         cmocka_unit_test(test_variables_of_kafka_image),
+        cmocka_unit_test(test_variables_of_bitnami),
+        cmocka_unit_test(test_empty_list_items),
+        cmocka_unit_test(test_escapes_in_variables),
+        cmocka_unit_test(test_security_settings_that_ask_for_nothing),
+        cmocka_unit_test_teardown(test_new_node_of_image_uses_the_mounted_volume, remove_root),
+        cmocka_unit_test_teardown(test_image_finds_data_of_release_0_5, remove_root),
+        cmocka_unit_test_teardown(test_brokers_that_share_a_zookeeper, remove_root),
         cmocka_unit_test(test_quorums_of_kafka_image),
         cmocka_unit_test(test_replication_keeps_its_tls_settings),
     };
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, enter, leave);
 }

@@ -1,0 +1,117 @@
+/* Chooses the data directory in the image for Kafka's users (docs/kafka-image.md). */
+#include "base/guard.h"
+#include "host/config/config.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+/* The image's volume, the two defaults of apache/kafka and of release 0.5, and the directory of bitnami/kafka. */
+enum { VOLUME, WITH_SETTINGS, WITHOUT_SETTINGS, BITNAMI, PLACES };
+static const char *const place_names[PLACES] = {"/var/lib/kafka/data", "/tmp/kafka-logs", "/tmp/kraft-combined-logs",
+                                                "/bitnami/kafka/data"};
+
+struct places {
+    struct stele_node_config *config;
+    char paths[PLACES][256];
+};
+
+/* One volume may be mounted in two places. */
+static bool is_same_dir(const char *path, const char *other)
+{
+    struct stat a, b;
+    return stat(path, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+static bool is_mount_point(const char *path)
+{
+    char parent[PATH_MAX];
+    struct statx own, above;
+    (void)snprintf(parent, sizeof(parent), "%s/..", path);
+    if (statx(AT_FDCWD, path, 0, STATX_TYPE, &own) != 0 || statx(AT_FDCWD, parent, 0, STATX_TYPE, &above) != 0)
+        return false;
+    return (own.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0 || /* since Linux 5.8 */
+           own.stx_dev_major != above.stx_dev_major || own.stx_dev_minor != above.stx_dev_minor;
+}
+
+/* A mount on /tmp does not count, because containers with a read-only root have one for scratch files. */
+static bool is_on_volume(const struct places *places, int place)
+{
+    char path[sizeof(places->paths[0])];
+    memcpy(path, places->paths[place], sizeof(path));
+    for (int levels = place == BITNAMI ? 3 : 1; levels > 0; levels--) {
+        if (is_mount_point(path))
+            return true;
+        *strrchr(path, '/') = 0;
+    }
+    return false;
+}
+
+/* -1: none. Data in two places is an error. */
+static int place_with_data(const struct places *places)
+{
+    int found = -1;
+    for (int place = 0; place < PLACES; place++) {
+        const char *path = places->paths[place];
+        if (!stele_config__holds_data(path))
+            continue;
+        if (found < 0)
+            found = place;
+        else if (STELE_GUARD(485) && !is_same_dir(path, places->paths[found]))
+            stele_config_report(places->config, STELE_LEVEL_ERROR, NULL,
+                                "both %s and %s hold a node's data: set KAFKA_LOG_DIRS to the one to use",
+                                places->paths[found], path);
+    }
+    return found;
+}
+
+/* Docker always mounts something on the image's volume, so a mount in another place shows what the user meant. */
+static int place_for_new_node(const struct places *places, int former_default)
+{
+    struct stat status;
+    if (is_on_volume(places, former_default))
+        return former_default;
+    for (int place = VOLUME + 1; place < PLACES; place++) {
+        if (is_on_volume(places, place))
+            return place;
+    }
+    return stat(places->paths[VOLUME], &status) == 0 ? VOLUME : former_default; /* outside the image there is none */
+}
+
+static void warn_of_unused_data(const struct places *places)
+{
+    for (int place = 0; place < PLACES; place++) {
+        const char *at = stele_settings_text(places->config->settings, "log.dirs");
+        char path[PATH_MAX];
+        bool is_used = false;
+        while (!is_used && stele_config__next_dir(&at, path))
+            is_used = is_same_dir(path, places->paths[place]);
+        if (!is_used && stele_config__holds_data(places->paths[place]))
+            stele_config_report(places->config, STELE_LEVEL_WARN, stele_config__origin(places->config, "log.dirs"),
+                                "%s holds a node's data, which is not served because log.dirs does not name it",
+                                places->paths[place]);
+    }
+}
+
+void stele_config__choose_image_dir(struct stele_node_config *config, bool has_settings)
+{
+    struct places places = {.config = config};
+    for (int place = 0; place < PLACES; place++)
+        (void)snprintf(places.paths[place], sizeof(places.paths[place]), "%.200s%s",
+                       config->image_root != NULL ? config->image_root : "", place_names[place]);
+    if (stele_settings_is_set(config->settings, "log.dirs")) {
+        warn_of_unused_data(&places);
+        return;
+    }
+    int place = STELE_GUARD(486) ? place_with_data(&places) : -1;
+    if (place > VOLUME && !is_on_volume(&places, place))
+        stele_config_report(config, STELE_LEVEL_WARN, NULL,
+                            "using the data in %s, which is not a volume, so a new container may start without it: "
+                            "stop the node and move the files to a volume on %s",
+                            places.paths[place], places.paths[VOLUME]);
+    if (place < 0)
+        place = place_for_new_node(&places, has_settings ? WITH_SETTINGS : WITHOUT_SETTINGS);
+    stele_config_take(config, "log.dirs", places.paths[place], STELE_ORIGIN_OF_IMAGE);
+}
