@@ -20,6 +20,8 @@ if [ ${#missing[@]} -gt 0 ]; then
         kubernetes-{server,node,client}=1.34.3 kubernetes-helm=4.2.0 etcd=3.4.16 coredns=1.8.4
 fi
 
+"$here/test_rendering.py"
+
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 

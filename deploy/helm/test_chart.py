@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import shutil
 import ssl
 import subprocess
@@ -14,6 +13,7 @@ import urllib.request
 from pathlib import Path
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from test_rendering import RARE_VALUES, render
 
 CHART = Path(__file__).resolve().parent / "stele"
 WORK = Path("/run/kubernetes/test")
@@ -276,8 +276,8 @@ def upgrade_with_a_slow_node(release):
 def roll_back_a_wrong_setting(release):
     step("a wrong setting stops the upgrade at one node; roll back")
     before = release.uids()
-    release.upgrade("config.log.retention.huors=1")
-    wait_for("the error", lambda: "log.retention.huors" in release.kubectl("logs", "stele-3", check=False).stdout)
+    release.upgrade("config.log.retention.hours=soon")
+    wait_for("the error", lambda: "log.retention.hours" in release.kubectl("logs", "stele-3", check=False).stdout)
     broken = release.uids()[3]
     release.helm("rollback", "stele")
     release.wait_ready(3, [broken])
@@ -435,68 +435,9 @@ def test_growth():
     release.uninstall()
 
 
-def part(manifest, template):
-    return next(text for text in manifest.split("---\n") if f"templates/{template}.yaml\n" in text)
-
-
-def settings_files(manifest):
-    """The files of the pods' volume `settings`, by name."""
-    text = part(manifest, "statefulset")
-    annotations = json.loads(re.search(r"annotations: (\{.*)", text)[1])
-    items = re.findall(r"path: (\S+), fieldRef: .*annotations\['(.*)'\]", text)
-    return {path: annotations[name] for path, name in items}
-
-
 def test_values():
-    step("wrong values")
-
-    def render(*settings):
-        flags = [f"--set={setting}" for setting in settings]
-        return run("helm", "template", "a", CHART, "--kube-version=1.34.0", *flags, check=False)
-
-    run("helm", "lint", "--strict", "--kube-version=1.34.0", CHART)
-    for settings, text in (
-        ("replica=4", "replica"),
-        ("replicas=0", "/replicas"),
-        ("voters=2", "/voters"),
-        ("voters=1", "a second, empty cluster"),
-        ("persistence.size=10", "/persistence/size"),
-        ("tls.enabled=true", "enabled"),
-        ("fullnameOverride=1st", "must begin with a letter"),
-        ("config.log.dirs=/data", "remove log.dirs"),
-        (r"nodeConfig.2.broker\.rack=a", "remove broker.rack"),
-        ("config.ssl.key.password=x", "extraEnv"),
-        ("auth.secretName=a,auth.adminUser=root", "auth.superUsers"),
-        ("external.type=NodePort,external.host=a", "full control"),
-        ("external.type=NodePort,auth.secretName=a", "node 1 has no address"),
-        ("external.type=LoadBalancer,external.host=a,auth.secretName=a", "a host of its own"),
-    ):
-        assert_fails(render(settings), text)
-
-    step("a node reads its settings from its own pod")
-    external = "external.type=NodePort,external.host=a,external.allowAnonymous=true"
-    assert render("voters=1,replicas=1").returncode == 0
-    assert part(render("config.log.retention.hours=1", external).stdout, "configmap") == part(render().stdout, "configmap")
-    assert part(render("replicas=16").stdout, "statefulset").replace("replicas: 16", "replicas: 3") == part(render().stdout, "statefulset")
-    files = settings_files(render("replicas=17", "config.num.partitions=2,nodeConfig.17.num.partitions=4", external).stdout)
-    assert "\nnum.partitions=2\n" in files["common.properties"]
-    assert files["node-17.properties"].endswith("EXTERNAL://a:30917\nnum.partitions=4\n"), files
-
-    step("values that this cluster cannot run")
-    values = {
-        "config": {"log.retention.bytes": 10**10, "log.cleaner.min.cleanable.ratio": 0.25, "a": "b\\c\nd=e"},
-        "auth": {"secretName": "users"},
-        "external": {"type": "LoadBalancer", "host": "n{node.id}.example.com", "hosts": {"2": "192.0.2.2"}},
-        "spread": {"zones": "required", "hosts": "required"},
-        "tolerations": [{"operator": "Exists"}],
-        "extraEnv": [{"name": "A", "value": "b"}],
-    }
-    text = run("helm", "template", "a", CHART, "--kube-version=1.34.0", "-f-", stdin=json.dumps(values)).stdout
-    for line in "bytes=10000000000", "ratio=0.25", r"a=b\\c\nd=e", "//n3.example.com:9094", "//192.0.2.2:9094":
-        assert line + "\n" in "".join(settings_files(text).values()), line
-    run("kubectl", "create", "--dry-run=server", "-f-", stdin=text)
-    assert "scheme: https" in render("metrics.serviceMonitor.enabled=true,tls.secretName=a").stdout
-    assert "pre-upgrade" in render("removalCheck.always=true").stdout
+    step("the API server accepts values that this cluster cannot run")
+    run("kubectl", "create", "--dry-run=server", "-f-", stdin=render(values=RARE_VALUES).stdout)
 
 
 def main():

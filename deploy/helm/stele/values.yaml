@@ -7,14 +7,19 @@ replicas: 3
 voters: 3
 
 image:
-  # No image is published: build deploy/Dockerfile and push it to your registry.
-  repository: stele
+  # No image is published: build deploy/Dockerfile, push it to your registry, and name it here. Empty: the image `stele`,
+  # which you must have loaded on each machine.
+  repository: ""
   tag: latest
-  pullPolicy: IfNotPresent
+  # sha256:..., which wins over the tag.
+  digest: ""
+  # Empty: IfNotPresent, or Never without a repository, because the name `stele` in a public registry is not ours.
+  pullPolicy: ""
   # Names of Secrets.
   pullSecrets: []
 
 # Settings of every node (docs/settings.md), such as `log.retention.hours: 24`. A change restarts the nodes.
+# Put a number of more than 15 digits in quotes.
 config: {}
 # Settings of single nodes, by id, such as `"1": {broker.rack: a}`.
 nodeConfig: {}
@@ -62,6 +67,9 @@ external:
   # LoadBalancer: the port of every Service, and the networks that may connect.
   port: 9094
   sourceRanges: []
+  # The Services' externalTrafficPolicy. With Cluster, a node sees the address of a Kubernetes machine in place of the
+  # client's. Local keeps the client's, but a node port then works only on the machine that runs the node's pod.
+  trafficPolicy: Cluster
   # For each Service; {node.id} works in the values.
   annotations: {}
   # Without auth.secretName, whoever reaches these ports has full control.
@@ -105,6 +113,20 @@ metrics:
     labels: {}
     interval: 30s
 
+# Limits who may connect. Only the nodes reach port 9093, and anyone reaches the external port.
+networkPolicy:
+  enabled: false
+  # Entries of a NetworkPolicy's `from`, for port 9092 and for port 7837. Empty: every pod of the release's namespace.
+  clients: []
+  http: []
+
+# The nodes do not call the Kubernetes API, and mount no token.
+serviceAccount:
+  create: false
+  # Empty: the StatefulSet's name with `create`, or else the namespace's default account.
+  name: ""
+  annotations: {}
+
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 7835
@@ -122,6 +144,8 @@ securityContext:
 # The name of the StatefulSet and the Service. Empty: the release's name, with -stele unless it contains that word.
 fullnameOverride: ""
 clusterDomain: cluster.local
+# For the pods and every other object, except the volume claims.
+commonLabels: {}
 podLabels: {}
 podAnnotations: {}
 nodeSelector: {}

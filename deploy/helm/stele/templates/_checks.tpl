@@ -28,6 +28,19 @@
 {{- with regexFind "(?m)^[^=\n]*\\.password=" $given }}
 {{- fail (printf "%s would be stored in an annotation; pass it from a Secret, as a STELED_ variable in extraEnv" (trimSuffix "=" .)) }}
 {{- end }}
+{{- $known := .Files.Get "setting-names.txt" | splitList "\n" }}
+{{- range $line := splitList "\n" $given | compact }}
+{{- $setting := splitList "=" $line | first }}
+{{- if not (or (has (regexReplaceAll "^listener\\.name\\..+?\\.(ssl\\.)" $setting "${1}") $known) (hasPrefix "confluent." $setting)) }}
+{{- fail (printf "there is no node setting %s; see docs/settings.md, or pass the setting of a newer image as a STELED_ variable in extraEnv" $setting) }}
+{{- end }}
+{{- end }}
+
+{{- range $label := list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" "app.kubernetes.io/managed-by" "helm.sh/chart" }}
+{{- if hasKey ($.Values.commonLabels | default dict) $label }}
+{{- fail (printf "remove %s from commonLabels: the chart sets it" $label) }}
+{{- end }}
+{{- end }}
 
 {{- with .Values.auth }}
 {{- if and .secretName .acls (not (has .adminUser .superUsers)) }}
@@ -89,6 +102,21 @@
 {{- end }}
 {{- end }}
 {{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* One a line. NOTES.txt prints them, and the StatefulSet has them as comments for those who only render the chart. */}}
+{{- define "stele.warnings" -}}
+{{- if eq (int .Values.replicas) 2 }}
+Warning: two voters survive no failure, because the quorum needs both. Set replicas=3.
+{{- end }}
+{{- if not .Values.image.repository }}
+Warning: without image.repository, each machine must already have the image stele:{{ .Values.image.tag }}. None is published.
+{{- end }}
+{{- with .Values.external }}
+{{- if and (eq .type "NodePort") (eq (toString .trafficPolicy) "Local") .host (not (contains "{node.id}" .host)) }}
+Warning: with external.trafficPolicy=Local, a node port works only on its pod's machine. Name each in external.hosts.
 {{- end }}
 {{- end }}
 {{- end }}

@@ -42,4 +42,18 @@ app.kubernetes.io/component: node
 {{ include "stele.selector" . }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
+{{- include "stele.commonLabels" . }}
+{{- end }}
+
+{{/* Values that chart 0.1 lacked may be absent, because `helm upgrade --reuse-values` does not add their defaults. */}}
+{{- define "stele.commonLabels" -}}
+{{- with .Values.commonLabels }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* Empty: the namespace's default account. */}}
+{{- define "stele.serviceAccount" -}}
+{{- $account := .Values.serviceAccount | default dict -}}
+{{ $account.name | default ($account.create | default false | ternary (include "stele.name" .) "") }}
 {{- end }}

@@ -18,8 +18,10 @@ tolerations: {{ toJson . }}
 {{- end }}
 
 {{- define "stele.containerBasics" -}}
-image: {{ printf "%s:%s" .Values.image.repository .Values.image.tag | quote }}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- with .Values.image -}}
+image: {{ printf "%s:%s%s" (.repository | default "stele") .tag (empty .digest | ternary "" (print "@" .digest)) | quote }}
+imagePullPolicy: {{ .pullPolicy | default (empty .repository | ternary "Never" "IfNotPresent") }}
+{{- end }}
 securityContext: {{ toJson .Values.securityContext }}
 terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
@@ -76,11 +78,14 @@ nodes at a time, so that adding a node restarts no other. */}}
       (dict "prometheus.io/scrape" "true" "prometheus.io/port" "7837" "prometheus.io/scheme" (lower $scheme)) -}}
 {{- end -}}
 metadata:
-  labels: {{ merge (include "stele.selector" . | fromYaml) .Values.podLabels | toJson }}
+  labels: {{ merge (include "stele.selector" . | fromYaml) .Values.podLabels (.Values.commonLabels | default dict) | toJson }}
   annotations: {{ merge $annotations .Values.podAnnotations | toJson }}
 spec:
   {{- include "stele.podBasics" . | nindent 2 }}
   terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
+  {{- with include "stele.serviceAccount" . }}
+  serviceAccountName: {{ quote . }}
+  {{- end }}
   {{- with .Values.priorityClassName }}
   priorityClassName: {{ quote . }}
   {{- end }}

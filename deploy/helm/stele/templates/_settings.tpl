@@ -8,11 +8,25 @@ creates, become dotted names. */}}
 {{- else if kindIs "slice" $value }}
 {{- fail (printf "the setting %s is a list; write it as one string with commas" $name) }}
 {{- else if and (kindIs "float64" $value) (eq (floor $value) $value) }}
-{{ $name }}={{ int64 $value }}
+{{ $name }}={{ include "stele.integer" (list $name $value) }}
 {{- else if not (kindIs "invalid" $value) }}
 {{ $name }}={{ toString $value | replace "\\" "\\\\" | replace "\n" "\\n" | replace "\r" "\\r" }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* Helm reads a number of a values file as a float, which is exact up to 2^53. Above that, it is taken only if it is
+Kafka's "never" or ends in zeros. Takes a list of the setting's name and the number. */}}
+{{- define "stele.integer" -}}
+{{- $value := last . -}}
+{{- $size := maxf $value (subf 0 $value) -}}
+{{- if eq $value (float64 "9223372036854775807") -}}
+9223372036854775807
+{{- else if or (lt $size (float64 "9007199254740992")) (and (lt $size 9.2e18) (hasSuffix "0000" (int64 $value | toString))) -}}
+{{ int64 $value }}
+{{- else -}}
+{{- fail (printf "Helm would round the number of %s; put it in quotes" (first .)) -}}
+{{- end -}}
 {{- end }}
 
 {{/* The chart's settings that are the same on every node, followed by `config`. A later line wins. */}}

@@ -15,6 +15,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ $external.type }}
+  externalTrafficPolicy: {{ $external.trafficPolicy | default "Cluster" }}
   # A node can lead some partitions while it catches up on others.
   publishNotReadyAddresses: true
   selector:

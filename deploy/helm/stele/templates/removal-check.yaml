@@ -8,6 +8,10 @@ kind: Job
 metadata:
   name: {{ $name }}-removal-check
   namespace: {{ .Release.Namespace | quote }}
+  {{- with include "stele.commonLabels" . }}
+  labels:
+    {{- . | trim | nindent 4 }}
+  {{- end }}
   annotations:
     helm.sh/hook: pre-rollback{{ if or $shrinks .Values.removalCheck.always }},pre-upgrade{{ end }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -19,9 +23,13 @@ spec:
   template:
     metadata:
       {{- $labels := set (include "stele.selector" . | fromYaml) "app.kubernetes.io/component" "removal-check" }}
-      labels: {{ merge $labels .Values.podLabels | toJson }}
+      labels: {{ merge $labels .Values.podLabels (.Values.commonLabels | default dict) | toJson }}
     spec:
       {{- include "stele.podBasics" . | nindent 6 }}
+      {{- /* An account that the chart creates may not exist yet when this hook runs. */}}
+      {{- if and (include "stele.serviceAccount" .) (not (dig "create" false (.Values.serviceAccount | default dict))) }}
+      serviceAccountName: {{ include "stele.serviceAccount" . | quote }}
+      {{- end }}
       restartPolicy: Never
       containers:
         - name: check

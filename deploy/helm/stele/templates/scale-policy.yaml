@@ -5,6 +5,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: {{ $policy }}
+  labels:
+    {{- include "stele.labels" . | nindent 4 }}
 spec:
   matchConstraints:
     namespaceSelector:
@@ -25,6 +27,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: {{ $policy }}
+  labels:
+    {{- include "stele.labels" . | nindent 4 }}
 spec:
   policyName: {{ $policy }}
   validationActions: [Deny]

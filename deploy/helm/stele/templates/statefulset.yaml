@@ -1,5 +1,6 @@
 {{- include "stele.checkValues" . }}
 {{- include "stele.checkChange" . }}
+{{- include "stele.warnings" . | replace "\n" "\n# " }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

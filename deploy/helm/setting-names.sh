@@ -1,0 +1,6 @@
+#!/usr/bin/env bash
+# Prints stele/setting-names.txt, the names that the chart accepts under config and nodeConfig: those that steled knows.
+set -euo pipefail
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+grep -hoE '(^ROW_[A-Z_]+|^IGNORED|^ONLY|SYN)\("[^"]+' "$root/node/core/settings.def" "$root/host/config/config_kafka.def" |
+    cut -d'"' -f2 | LC_ALL=C sort -u
