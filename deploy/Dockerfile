@@ -1,7 +1,7 @@
-# An image of steled and stele: the two programs, the libraries that they load, and nothing else; about 17 megabytes. From the root of the tree:
+# An image of steled and stele: the two programs, the libraries that they load, and the public CAs. From the root of the tree:
 #     docker build -f deploy/Dockerfile -t stele .
 # The target kafka adds a shell and scripts, and runs where apache/kafka does (docs/kafka-image.md):
-#     docker build -f deploy/Dockerfile --target kafka -t stele-kafka .
+#     docker build -f deploy/Dockerfile --target kafka -t stele-kafka -t stele-kafka:8.0.0 .
 # deploy/base-image.sh makes the base where no image registry is reachable.
 ARG BASE=debian:bookworm-slim
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # root.sh DIR PROGRAM...: lays out in DIR what an image needs in which these programs run and nothing else does: them, stripped, the libraries that
-# the loader finds for them with their licences, a user, and a directory for data. Called by deploy/Dockerfile.
+# the loader finds for them with their licences, the public CAs, a user, and a directory for data. Called by deploy/Dockerfile.
 set -euo pipefail
 dir=$1
 shift
@@ -15,7 +15,11 @@ ldd "$@" | grep -oE '(=> |^\s+)/[^ ]+' | grep -oE '/.*' | sort -u | while read -
     install -D -m 644 "/usr/share/doc/$package/copyright" "$dir/usr/share/doc/$package/copyright"
 done
 install -D -m 644 "$(dirname "${BASH_SOURCE[0]}")/../LICENSE" "$dir/usr/share/doc/stele/copyright"
-mkdir -p "$dir/etc"
+# The public CAs, where OpenSSL looks when no truststore is set. This machine's own bundle may also hold private ones.
+mkdir -p "$dir"/{etc/ssl/certs,usr/lib/ssl}
+awk 1 /usr/share/ca-certificates/mozilla/*.crt >"$dir/etc/ssl/certs/ca-certificates.crt"
+ln -s ../../../etc/ssl/certs/ca-certificates.crt "$dir/usr/lib/ssl/cert.pem"
+install -D -m 644 /usr/share/doc/ca-certificates/copyright "$dir/usr/share/doc/ca-certificates/copyright"
 echo 'stele:x:7835:7835:Stele:/var/lib/stele:/usr/bin/steled' >"$dir/etc/passwd"
 echo 'stele:x:7835:' >"$dir/etc/group"
 install -d -o 7835 -g 7835 "$dir/var/lib/stele"

@@ -9,7 +9,7 @@ root=$(dirname "$here")
 files=$here/kafka/test clients=$root/build/testcontainers
 [ "$(id -u)" = 0 ] || { echo "needs root" && exit 77; }
 if [ -z "${STELE_UPLINK:-}" ]; then
-    { "$root/tools/deps.sh" docker && "$root/tools/deps.sh" bench; } >/dev/null 2>&1 || { echo "needs Docker, Maven and venv" && exit 77; }
+    { "$root/tools/deps.sh" docker && "$root/tools/deps.sh" bench && "$root/tools/deps.sh" test; } >/dev/null 2>&1 || { echo "needs Docker, Maven and venv" && exit 77; }
     if ! cat "$files"/{pom.xml,requirements.txt} | cmp -s - "$clients/versions"; then
         rm -rf "$clients"
         python3 -m venv "$clients/venv"
@@ -54,9 +54,45 @@ echo "image: $(docker image inspect --format '{{.Size}}' stele-kafka | awk '{pri
 docker run --detach --name plain --publish 127.0.0.1:9092:9092 stele-kafka >/dev/null
 await "a node without settings is not ready" docker exec plain steled --health
 use localhost:9092 1
+docker exec plain stele topic create own >/dev/null || die "stele does not find the container's node"
+docker exec plain cub kafka-ready -b localhost:9092 1 20 || die "cub does not find the broker"
+[ "$(docker exec plain kafka-get-offsets --topic-partitions 'o.*:0-2')" = own:0:0 ] || die "the offsets are wrong"
+docker exec plain grep -q 'BEGIN CERTIFICATE' /usr/lib/ssl/cert.pem || die "the image has no CA certificates"
 docker stop plain >/dev/null
 [ "$(docker inspect --format '{{.State.ExitCode}}' plain)" = 0 ] || die "SIGTERM does not stop the node cleanly"
 docker rm --volumes plain >/dev/null
+
+# A volume in the place where apache/kafka or bitnami/kafka stores its data.
+for place in /tmp/kraft-combined-logs /bitnami/kafka; do
+    for command in 'topic create kept' 'topic describe kept'; do
+        docker run --detach --name placed --volume "placed:$place" stele-kafka >/dev/null
+        await "the node with a volume on $place is not ready" docker exec placed steled --health
+        docker exec placed sh -c "stele $command" >/dev/null || die "the volume on $place does not keep the topic"
+        docker rm --force --volumes placed >/dev/null
+    done
+    docker volume rm placed >/dev/null
+done
+
+kind=secured
+export SECRETS=$work/secrets
+mkdir -m 755 "$SECRETS"
+(
+    cd "$SECRETS"
+    openssl req -x509 -newkey rsa:2048 -noenc -keyout node.key -out node.crt -subj /CN=localhost \
+        -addext subjectAltName=DNS:localhost 2>/dev/null
+    openssl rand -hex 24 >store-password
+    openssl pkcs12 -export -inkey node.key -in node.crt -passout file:store-password -out node.p12
+    echo app=app-password >users
+    chown 1000 node.p12 store-password users
+)
+up
+await "the secured node is not ready" are_ready broker
+login=(-b localhost:17851 -X security.protocol=SASL_SSL -X "ssl.ca.location=$SECRETS/node.crt"
+    -X sasl.mechanism=SCRAM-SHA-512 -X sasl.username=app)
+echo hello | kcat "${login[@]}" -X sasl.password=app-password -P -t secured || die "the user cannot write"
+[ "$(inside broker stele consume secured -e)" = hello ] || die "the secured node lacks the record"
+! kcat "${login[@]}" -X sasl.password=wrong -L -m 2 >/dev/null 2>&1 || die "a wrong password is accepted"
+down
 
 kind=single
 up

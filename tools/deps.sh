@@ -18,14 +18,14 @@ set -euo pipefail
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev libssl-dev
     zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libxxhash-dev uthash-dev libcjson-dev libpcre2-dev python3 zstd)
 dev=("${build[@]}" libcmocka-dev)
-test=("${dev[@]}" git binutils tar librdkafka-dev libnats-dev kcat openssl)
+test=("${dev[@]}" git binutils tar librdkafka-dev libnats-dev kcat openssl ca-certificates)
 command -v javac >/dev/null || test+=(default-jdk-headless)
 command -v mvn >/dev/null || test+=(maven)
 scripting=(python3-venv)
 command -v npm >/dev/null || scripting+=(npm)
 lint=("${test[@]}" "${scripting[@]}" clang-format clang-tidy shellcheck)
 faults=(git iproute2 nftables e2fsprogs mount openssl python3-confluent-kafka)
-image=(busybox netcat-openbsd)
+image=(busybox netcat-openbsd ca-certificates)
 browser=(chromium chromium-driver python3-selenium)
 full=("${lint[@]}" "${faults[@]}" "${browser[@]}" clang libclang-rt-dev lld debhelper)
 
@@ -53,7 +53,7 @@ docker)
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || want+=(docker-compose)
     ;;
 kubernetes)
-    want=("${build[@]}" "${faults[@]}" containernetworking-plugins iptables)
+    want=("${build[@]}" "${faults[@]}" containernetworking-plugins iptables ca-certificates)
     command -v containerd >/dev/null || want+=(containerd runc)
     ;;
 *) echo "usage: deps.sh build|dev|test|lint|full|long|package|bench|compat|chaos|image|docker|kubernetes" >&2 && exit 2 ;;

@@ -10,14 +10,20 @@ name=test_kafka_image bin=$(realpath "${1:-$here/../../build/bin}")
 "$here/../../deploy/kafka/scripts.sh" "$work"
 export PATH=$bin:$work/opt/kafka/bin:$PATH CLUSTER_ID=MkU3OEVBNTcwNTJENDM2Qk KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER
 
-start() { # K VARIABLE...
+launch() { # K COMMAND...
     local fd
     rm -f "$work/out$1" && mkfifo "$work/out$1"
     exec {fd}<>"$work/out$1"
     outs[$1]=$fd
     env KAFKA_NODE_ID="$1" KAFKA_LOG_DIRS="$work/data$1" STELE_READY_FILE="$work/ready$1" "${@:2}" \
-        "$work/etc/kafka/docker/run" >"$work/out$1" 2>"$work/log$1" &
+        >"$work/out$1" 2>"$work/log$1" &
     nodes[$1]=$!
+}
+start() { launch "$@" "$work/etc/kafka/docker/run"; } # K VARIABLE...
+prints() { # TEXT COMMAND...
+    local said
+    said=$("${@:2}") || die "${*:2} fails"
+    [ "$said" = "$1" ] || die "${*:2} prints: $said"
 }
 is_healthy() { STELE_READY_FILE=$work/ready$1 steled --health >"$work/said" 2>&1; }
 refused() { # TEXT COMMAND...
@@ -40,11 +46,17 @@ round_trip() { # TOPIC ADDRESS
         --max-messages 2 --property print.key=true | sort)" = $'a\t1\nb\t2' ] || die "$1 has other records"
 }
 
+# Both images trust the public CAs. Only root can lay out their files.
+if [ "$EUID" = 0 ]; then
+    "$here/../../deploy/root.sh" "$work/image" /bin/true
+    openssl x509 -noout -in "$work/image/usr/lib/ssl/cert.pem" || die "the images have no CA certificates"
+fi
+
 # One node. Its certificate has no subjectAltName.
 secrets=$work/etc/kafka/secrets
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=broker -keyout "$work/key" \
     -out "$work/certificate" 2>/dev/null
-echo 'a secret' >"$secrets/password"
+printf '%s\n' 'a\\secret' >"$secrets/password"
 openssl pkcs12 -export -inkey "$work/key" -in "$work/certificate" -passout "file:$secrets/password" -out "$secrets/store"
 printf '%s\n' num.partitions=3 broker.rack=file >"$work/mnt/shared/config/server.properties"
 refused "KAFKA_SSL_KEY_CREDENTIALS must name a file" env KAFKA_SSL_KEY_CREDENTIALS=missing "$work/etc/confluent/docker/run"
@@ -84,9 +96,52 @@ round_trip greetings "$broker"
 kafka-broker-api-versions.sh --bootstrap-server "$broker" >/dev/null
 kafka-metadata-quorum.sh --bootstrap-server "$broker" describe --status >/dev/null
 refused "--topic-id is not supported" kafka-topics.sh --bootstrap-server "$broker" --describe --topic-id x
+refused "only once" kafka-topics.sh --bootstrap-server "$broker" --delete --topic orders --topic greetings
 refused "use stele acl" kafka-acls.sh --list
+refused "use stele topic trim" kafka-delete-records
+for tool in kafka-{topics,console-consumer,get-offsets,storage,server-start}; do
+    [[ $("$tool" --help) == *"$tool"* && $("$tool" --version) == stele* ]] || die "$tool lacks --help or --version"
+done
+
+# Inside the container, no address is needed.
+export STELE_READY_FILE=$work/ready7
+"$stele" topic create dated -p 2
+now=$(date +%s)000
+printf '%s\n' a:1 b:2 c:3 | "$stele" produce dated -p 1 -K : --timestamp "$now"
+prints "CreateTime:$now%Offset:1%b%2" kafka-console-consumer.sh \
+    --topic dated --partition 1 --offset 1 --max-messages 1 --property key.separator=% \
+    --property print.timestamp=true --property print.offset=true --property print.key=true
+prints $'1\n2\n3' kafka-console-consumer.sh --topic dated --from-beginning --timeout-ms 60000 --max-messages 3
+prints '' timeout -s KILL 60 kafka-console-consumer.sh --topic dated --timeout-ms 100
+prints '' timeout -s KILL 60 kafka-console-consumer.sh --topic dated --timeout-ms 100 --group idle
+refused "before --to was reached" "$stele" consume dated --to 9 --idle-timeout 1
+refused "--offset needs --partition" kafka-console-consumer.sh --topic dated --offset 1
+prints $'dated:0:0\ndated:1:3' kafka-get-offsets.sh --topic dated
+prints $'dated:1:0\norders:0:0' kafka-get-offsets.sh --topic-partitions 'orders:-1,dat.*:1' --time -2
+prints dated:1:0 kafka-get-offsets.sh --topic dated --time "$now"
+refused "no topic matches" kafka-get-offsets.sh --topic date
+cub kafka-ready -b "$broker" 1 20
+unset STELE_READY_FILE
 end 7 TERM
 rm "$work/mnt/shared/config/server.properties"
+
+# A TLS listener with a SCRAM user, as the Testcontainers module for Node.js sets it up, with variables as arguments.
+echo 'kafka-storage format -c none --add-scram "SCRAM-SHA-512=[name=app,password=a b]" >&2' >>"$work/etc/confluent/docker/configure"
+launch 7 env 'KAFKA_LISTENER_NAME_SECURE_SCRAM-SHA-512_SASL_JAAS_CONFIG=org.apache.kafka.common.security.scram.ScramLoginModule required;' \
+    "$work/etc/confluent/docker/run" KAFKA_LISTENERS=SECURE://127.0.0.1:0,CONTROLLER://127.0.0.1:0 \
+    KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=SECURE:SASL_SSL,CONTROLLER:PLAINTEXT KAFKA_SSL_PROTOCOL=TLSv1.2 \
+    KAFKA_SASL_ENABLED_MECHANISMS=SCRAM-SHA-512 KAFKA_SSL_KEYSTORE_FILENAME=store KAFKA_SSL_KEYSTORE_CREDENTIALS=password
+ready 7
+printf '%s\n' security.protocol=SASL_SSL "ssl.ca.location=$work/certificate" ssl.endpoint.identification.algorithm=none \
+    sasl.mechanism=SCRAM-SHA-512 sasl.username=app 'sasl.password=a b' | install -m 600 /dev/stdin "$work/client"
+prints orders kafka-topics.sh --bootstrap-server "${address%% *}" --command-config "$work/client" --list --topic orders
+end 7 TERM
+rm "$work/etc/kafka/scram-users"
+launch 7 kafka-server-start.sh "$work/opt/kafka/config/server.properties" \
+    --override listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0
+ready 7
+prints orders kafka-topics.sh --bootstrap-server "${address%% *}" --list --topic orders
+end 7 TERM
 
 # Controllers 0 to 2, and brokers 3 and 4 that have no controller listener.
 export KAFKA_CONTROLLER_QUORUM_VOTERS=0@127.0.0.1:${ports[0]},1@127.0.0.1:${ports[1]},2@127.0.0.1:${ports[2]}
@@ -99,6 +154,8 @@ broker=${address%% *}
 export STELE_BOOTSTRAP=$broker
 has_cluster_id "$broker" || die "clients of the cluster do not get CLUSTER_ID"
 kafka-topics.sh --bootstrap-server "$broker" --create --topic orders --partitions 6 --replication-factor 2
+cub kafka-ready -b "$broker" 2 20
+refused "2 of 3 brokers" cub kafka-ready -b "$broker" 3 1
 refused "the cluster has 2 nodes" "$stele" topic create wide -r 3
 refused "node 0 has only the controller listener" "$stele" partition reassign orders/0=0,3
 round_trip orders "$broker"

@@ -1,25 +1,18 @@
 #!/usr/bin/env bash
-# Starts the node of the image for Kafka's users, as /etc/kafka/docker/run. Arguments go to steled.
+# Starts the node of the image for Kafka's users, as /etc/kafka/docker/run. Leading arguments of the form NAME=VALUE
+# become variables, and the others go to steled.
 set -euo pipefail
 root=$(dirname "$0")/../../..
 root=$(cd "$root" && pwd)
-secrets=${root%/}/etc/kafka/secrets
 
-# KAFKA_SSL_X_FILENAME names a store among the secrets, and KAFKA_SSL_X_CREDENTIALS a file with its password.
-for name in KAFKA_SSL_{KEY,TRUST}STORE_FILENAME; do
-    [ -z "${!name:-}" ] || export "${name%FILENAME}LOCATION=$secrets/${!name}"
-    unset "$name"
+while [[ ${1:-} =~ ^[A-Za-z_][A-Za-z0-9_]*= ]]; do
+    export "${1?}"
+    shift
 done
-for name in KAFKA_SSL_{KEY,KEYSTORE,TRUSTSTORE}_CREDENTIALS; do
-    if [ -n "${!name:-}" ]; then
-        if [ ! -f "$secrets/${!name}" ] || [ ! -r "$secrets/${!name}" ]; then
-            echo "$name must name a file in $secrets that user $UID can read" >&2
-            exit 2
-        fi
-        export "${name%CREDENTIALS}PASSWORD=$(<"$secrets/${!name}")"
-    fi
-    unset "$name"
-done
+# The Testcontainers module for Node.js adds a step to this script, and expects Confluent's run to call it.
+[[ $0 != */confluent/docker/run ]] || bash "${root%/}/etc/confluent/docker/configure"
+# shellcheck source=deploy/kafka/environment.sh
+. "${root%/}/opt/kafka/libexec/environment.sh"
 
 file=${root%/}/mnt/shared/config/server.properties
 [ ! -e "$file" ] || set -- --config "$file" "$@"

@@ -5,13 +5,25 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 dir=$1
 
 install -D "$here/run.sh" "$dir/etc/kafka/docker/run"
-install -D "$here/tool.sh" "$dir/opt/kafka/libexec/tool.sh"
-mkdir -p "$dir"/{opt/kafka/{bin,config},etc/kafka/secrets,etc/confluent/docker,mnt/shared/config}
-for name in topics console-producer console-consumer broker-api-versions cluster metadata-quorum storage server-start \
-    configs consumer-groups acls; do
-    ln -s ../libexec/tool.sh "$dir/opt/kafka/bin/kafka-$name.sh"
-    ln -s ../libexec/tool.sh "$dir/opt/kafka/bin/kafka-$name"
+install -D -t "$dir/opt/kafka/libexec" "$here"/{tool,server,cub,missing,environment}.sh
+install -m 644 -t "$dir/opt/kafka/libexec" "$here/missing-tools.txt"
+for folder in config config/kraft; do # of Kafka 4, and of Kafka 3
+    install -D -m 644 -t "$dir/opt/kafka/$folder" "$here/server.properties"
 done
+mkdir -p "$dir"/{opt/{kafka/bin,bitnami},etc/kafka/secrets,etc/confluent/docker,mnt/shared/config}
+ln -s ../kafka "$dir/opt/bitnami/kafka"
+
+add_tools() { # SCRIPT NAME...
+    for name in "${@:2}"; do
+        ln -s "../libexec/$1" "$dir/opt/kafka/bin/$name.sh"
+        ln -s "../libexec/$1" "$dir/opt/kafka/bin/$name"
+    done
+}
+add_tools tool.sh kafka-{topics,console-producer,console-consumer,get-offsets,broker-api-versions,cluster,metadata-quorum}
+add_tools server.sh kafka-{storage,server-start}
+mapfile -t missing < <(awk '!/^#/ {print $1}' "$here/missing-tools.txt")
+add_tools missing.sh "${missing[@]}"
+for name in cub ub; do ln -s ../libexec/cub.sh "$dir/opt/kafka/bin/$name"; done
 
 # The Testcontainers modules for Python, Go and Node.js know only the paths of Confluent's image. They edit the steps
 # before the launch, and have nothing to do in them here.
