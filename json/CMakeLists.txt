@@ -5,9 +5,11 @@ stele_module(json
         groups.c
         logs.c
         mirrors.c
+        quotas.c
         record.c
         settings.c
         topics.c
         transactions.c
         tree.c
+        users.c
     DEPS stele::client PkgConfig::CJSON)

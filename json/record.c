@@ -1,6 +1,7 @@
 #include "json/record.h"
 
 #include "base/utf8.h"
+#include "client/admin_select.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -103,7 +104,7 @@ void stele_json_record(const struct stele_json_writer *writer, const char *topic
 {
     const char *key;
     const void *value;
-    size_t key_bytes, value_bytes, headers = writer->headers_max > 0 ? writer->headers_max : SIZE_MAX;
+    size_t position = 0, key_bytes, value_bytes, headers = writer->headers_max > 0 ? writer->headers_max : SIZE_MAX;
     put_text(writer, "{\"topic\":\"");
     put_text(writer, topic);
     put_text(writer, "\",\"partition\":");
@@ -115,8 +116,8 @@ void stele_json_record(const struct stele_json_writer *writer, const char *topic
     put_member(writer, "key", record->key, record->key_bytes);
     put_member(writer, "value", record->value, record->value_bytes);
     put_text(writer, ",\"headers\":[");
-    for (size_t i = 0; i < headers && stele_record_view_header(record, i, &key, &key_bytes, &value, &value_bytes);
-         i++) {
+    for (size_t i = 0;
+         i < headers && stele_client__next_header(record, &position, &key, &key_bytes, &value, &value_bytes); i++) {
         put_text(writer, i > 0 ? ",{\"index\":" : "{\"index\":");
         put_number(writer, (int64_t)i);
         put_member(writer, "key", key, key_bytes);

@@ -2,6 +2,7 @@
 #include "base/units.h"
 #include "cli/common/document.h"
 #include "cli/common/options.h"
+#include "json/quotas.h"
 
 #include <string.h>
 
@@ -44,14 +45,10 @@ static int run_list(const struct stele_cli *cli, void *parsed)
     stele_document_init(&document);
     cJSON *list = stele_document_list(&document, document.root, "quotas");
     for (size_t i = 0; quotas != NULL && i < quotas->quota_count; i++) {
-        const struct stele_quota *quota = quotas->quotas[i];
-        cJSON *row = stele_document_row(&document, list);
-        stele_document_text(&document, row, "user", shown_name(cli, quota->user));
-        stele_document_text(&document, row, "client_id", shown_name(cli, quota->client_id));
-        stele_document_known(&document, row, "producer_byte_rate",
-                             quota->producer_byte_rate > 0 ? quota->producer_byte_rate : -1);
-        stele_document_known(&document, row, "consumer_byte_rate",
-                             quota->consumer_byte_rate > 0 ? quota->consumer_byte_rate : -1);
+        struct stele_quota quota = *quotas->quotas[i];
+        quota.user = shown_name(cli, quota.user);
+        quota.client_id = shown_name(cli, quota.client_id);
+        stele_json_quota(&document, list, &quota);
     }
     stele_quotas_free(quotas);
     stele_client_free(client);

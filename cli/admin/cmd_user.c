@@ -2,6 +2,7 @@
 #include "cli/common/document.h"
 #include "cli/common/options.h"
 #include "cli/common/password.h"
+#include "json/users.h"
 
 #include <string.h>
 
@@ -96,14 +97,8 @@ static int run_list(const struct stele_cli *cli, void *line)
     status = stele_cli_report(cli, &result);
     stele_document_init(&document);
     cJSON *list = stele_document_list(&document, document.root, "credentials");
-    for (size_t i = 0; users != NULL && i < users->credential_count; i++) {
-        const struct stele_credential_info *credential = users->credentials[i];
-        cJSON *row = stele_document_row(&document, list);
-        stele_document_text(&document, row, "user", credential->user);
-        stele_document_text(&document, row, "mechanism", credential->mechanism);
-        stele_document_number(&document, row, "iterations", credential->iterations);
-        stele_document_text(&document, row, "source", credential->is_from_file ? "file" : "metadata");
-    }
+    for (size_t i = 0; users != NULL && i < users->credential_count; i++)
+        stele_json_credential(&document, list, users->credentials[i]);
     stele_users_free(users);
     stele_client_free(client);
     return stele_document_show(&document, cli, status, view_users);
