@@ -5,6 +5,13 @@ add_custom_command(OUTPUT ${embedded}
     DEPENDS ${assets} embed.cmake
     VERBATIM)
 
+find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)
+set(fold_tables ${CMAKE_CURRENT_BINARY_DIR}/fold_tables.c)
+add_custom_command(OUTPUT ${fold_tables}
+    COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/fold_tables.py ${fold_tables}
+    DEPENDS fold_tables.py
+    VERBATIM)
+
 stele_module(console
     SOURCES
         api.c
@@ -17,11 +24,16 @@ stele_module(console
         api_topic_list.c
         api_topics.c
         api_transactions.c
+        api_users.c
+        download.c
+        fold.c
         host_check.c
+        json_field.c
         query.c
         record_list.c
         record_match.c
         ${embedded}
+        ${fold_tables}
     DEPS stele::json)
 
 if(NOT STELE_BUILD_TESTS)
@@ -29,4 +41,6 @@ if(NOT STELE_BUILD_TESTS)
 endif()
 
 stele_test(test/test_request.c DEPS stele::console)
+stele_test(test/test_match.c DEPS stele::console)
+stele_fuzz(test/fuzz_match.c DEPS stele::console CORPUS test/corpus/match)
 stele_fuzz(test/fuzz_query.c DEPS stele::console CORPUS test/corpus/query)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { LIMIT_DEFAULT = 50, RESPONSE_BYTES_MAX = 8 << 20 };
+enum { LIMIT_DEFAULT = 50 };
 
 static const struct stele_console_route routes[] = {
     {.path = "/api/cluster", .run = stele_console_cluster},
@@ -14,6 +14,8 @@ static const struct stele_console_route routes[] = {
     {.path = "/api/metrics", .run = stele_console_metrics},
     {.path = "/api/disks", .run = stele_console_disks},
     {.path = "/api/acls", .run = stele_console_acls},
+    {.path = "/api/users", .run = stele_console_users},
+    {.path = "/api/quotas", .run = stele_console_quotas},
     {.path = "/api/topics", .run = stele_console_topics},
     {.path = "/api/settings", .run = stele_console_settings},
     {.path = "/api/partitions", .run = stele_console_partitions},
@@ -25,6 +27,7 @@ static const struct stele_console_route routes[] = {
     {.path = "/api/blockers", .run = stele_console_blockers},
     {.path = "/api/mirrors", .run = stele_console_mirrors},
     {.path = "/api/records", .shows_records = true, .run = stele_console_records},
+    {.path = "/api/download", .shows_records = true, .run = stele_console_download},
     {.path = "/api/ranges", .shows_records = true, .run = stele_console_ranges},
     {.path = "/api/search", .shows_records = true, .is_scan = true, .run = stele_console_search},
 };
@@ -127,12 +130,13 @@ struct stele_console_response stele_console_serve(struct stele_console_request *
     struct stele_result result = stele_console_need_time(&call);
     if (result.code == 0)
         result = request->route->run(&call);
-    if (result.code != 0) {
+    if (result.code != 0 || call.file.bytes != NULL) {
         stele_document_deinit(&document);
-        return stele_console_refusal(status_of(result.code), result.text);
+        return result.code != 0 ? stele_console_refusal(status_of(result.code), result.text)
+                                : (struct stele_console_response){.status = 200, .file = call.file};
     }
     struct stele_console_response response = print(200, &document);
-    if (response.json == NULL || strlen(response.json) <= RESPONSE_BYTES_MAX)
+    if (response.json == NULL || strlen(response.json) <= STELE_CONSOLE_RESPONSE_BYTES_MAX)
         return response;
     free(response.json);
     return stele_console_refusal(503, "the response would exceed 8 MiB; use the stele command instead");

@@ -28,9 +28,16 @@ struct stele_console_request {
     struct stele_result (*doctor)(struct stele_console_request *request, cJSON **out_report);
 };
 
+/** Bytes for the browser to save and never to render. */
+struct stele_console_file {
+    char *bytes; /* for free(); NULL: there is no file */
+    size_t count;
+};
+
 struct stele_console_response {
     int status; /* HTTP */
-    char *json; /* for free(); NULL: out of memory */
+    char *json; /* for free(); NULL: out of memory, unless there is a file */
+    struct stele_console_file file;
 };
 
 /** NULL: the path is not part of the API. */

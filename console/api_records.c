@@ -1,5 +1,5 @@
-/* A page of a partition's records: from an offset or a time on, or the last ones before an offset or the end.
- * It reads as a read_committed consumer does, unless the request has uncommitted=1. */
+/* A page of a partition's records: from an offset or a time on, or the last ones before an offset or the end. Also one
+ * record as a file. It reads as a read_committed consumer does, unless the request has uncommitted=1. */
 #include "client/consumer_internal.h"
 #include "console/call.h"
 #include "console/record_list.h"
@@ -108,7 +108,8 @@ static int64_t clamp(const struct reader *reader, int64_t offset)
     return offset < 0 ? reader->end : stele_min_i64(stele_max_i64(offset, reader->log_start), reader->end);
 }
 
-struct stele_result stele_console_records(struct stele_console_call *call)
+/* Looks up the offsets of the request's partition, and creates the consumer. */
+static struct reader open_reader(struct stele_console_call *call)
 {
     const struct stele_console_query *query = call->query;
     const struct stele_setting settings[] = {
@@ -118,23 +119,52 @@ struct stele_result stele_console_records(struct stele_console_call *call)
         {NULL, NULL}};
     struct reader reader = {
         .call = call, .partition = (int32_t)query->partition, .result = stele_console_need_partition(call)};
-    if ((query->offset >= 0) + (query->time >= 0) + (query->before >= 0) > 1)
-        return stele_client__failure(STELE_INVALID_ARGUMENT, "give only one of offset, time and before");
     reader.log_start = offset_at(&reader, STELE_OFFSET_EARLIEST, STELE_READ_UNCOMMITTED);
     reader.high_watermark = offset_at(&reader, STELE_OFFSET_LATEST, STELE_READ_UNCOMMITTED);
     /* It is read last, so only an open transaction, and no append meanwhile, leaves it below the high watermark. */
     const int64_t last_stable = offset_at(&reader, STELE_OFFSET_LATEST, STELE_READ_COMMITTED);
     reader.last_stable = stele_min_i64(stele_max_i64(last_stable, reader.log_start), reader.high_watermark);
     reader.end = query->uncommitted == 1 ? reader.high_watermark : reader.last_stable;
+    if (reader.result.code == 0)
+        reader.consumer = stele_console_consumer(call, settings, &reader.result);
+    return reader;
+}
+
+struct stele_result stele_console_records(struct stele_console_call *call)
+{
+    const struct stele_console_query *query = call->query;
+    if ((query->offset >= 0) + (query->time >= 0) + (query->before >= 0) > 1)
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "give only one of offset, time and before");
+    struct reader reader = open_reader(call);
     int64_t start =
         clamp(&reader, query->time >= 0 ? offset_at(&reader, query->time, STELE_READ_UNCOMMITTED) : query->offset);
     int64_t end = clamp(&reader, query->before);
-    if (reader.result.code == 0)
-        reader.consumer = stele_console_consumer(call, settings, &reader.result);
     if (reader.result.code == 0 && query->offset < 0 && query->time < 0)
         start = find_start(&reader, end);
     if (reader.result.code == 0)
         add_records(&reader, start, end);
+    stele_consumer_free(reader.consumer);
+    return reader.result;
+}
+
+struct stele_result stele_console_download(struct stele_console_call *call)
+{
+    const int64_t offset = call->query->offset;
+    const struct stele_result checked = stele_console_need_part(call);
+    if (checked.code != 0)
+        return checked;
+    if (offset < 0)
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "the parameter offset is required");
+    struct reader reader = open_reader(call);
+    struct stele_record_view record;
+    const bool is_in_log = reader.result.code == 0 && offset >= reader.log_start && offset < reader.end;
+    if (is_in_log)
+        reader.result = stele_consumer_assign(reader.consumer, reader.partition, offset);
+    if (is_in_log && next(&reader, offset + 1, &record) && record.offset == offset)
+        reader.result = stele_console_make_file(call, &record);
+    else if (reader.result.code == 0)
+        reader.result = stele_client__failure(
+            STELE_NOT_FOUND, "the partition has no record at offset %lld, or it is not committed", (long long)offset);
     stele_consumer_free(reader.consumer);
     return reader.result;
 }

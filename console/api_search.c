@@ -26,6 +26,7 @@ static void add_range(struct stele_document *document, cJSON *list, const struct
     stele_document_number(document, row, "partition", log->partition);
     stele_document_known(document, row, "start", error == NULL ? stele_min_i64(start, end) : -1);
     stele_document_known(document, row, "end", error == NULL ? end : -1);
+    stele_document_known(document, row, "high_watermark", error == NULL ? log->high_watermark : -1);
     stele_document_text(document, row, "error", error);
 }
 
@@ -57,13 +58,25 @@ struct stele_result stele_console_ranges(struct stele_console_call *call)
 struct step {
     struct stele_console_call *call;
     struct stele_consumer *consumer;
+    struct stele_console_matcher matcher;
     struct stele_record_list matches;
     int64_t next[STELE_CONSOLE_RANGES_MAX];                 /* for each range of the query; it never decreases */
     struct stele_result failures[STELE_CONSOLE_RANGES_MAX]; /* likewise; code 0: none */
-    size_t open_count;                                      /* ranges that have neither reached their end nor failed */
+    int64_t found[STELE_CONSOLE_RANGES_MAX];                /* likewise, the number of matches */
+    size_t open_count;                                      /* ranges that the consumer still reads */
     int64_t records, bytes;                                 /* scanned; the bytes of keys and values */
     bool has_advanced;
 };
+
+/* The step reads no more of this range. */
+static void close_range(struct step *step, size_t index)
+{
+    const int32_t partition = step->call->query->ranges[index].partition;
+    if (stele_consumer_position(step->consumer, partition) < 0)
+        return;
+    stele_consumer_unassign(step->consumer, partition);
+    step->open_count--;
+}
 
 static void advance(struct step *step, size_t index, int64_t offset)
 {
@@ -73,10 +86,8 @@ static void advance(struct step *step, size_t index, int64_t offset)
         return;
     step->next[index] = offset;
     step->has_advanced = true;
-    if (offset == range->end) {
-        stele_consumer_unassign(step->consumer, range->partition);
-        step->open_count--;
-    }
+    if (offset == range->end)
+        close_range(step, index);
 }
 
 /* Follows the consumer over compacted gaps, markers, and aborted and deleted records. */
@@ -109,8 +120,7 @@ static bool fail_range(struct step *step, const struct stele_result *failure)
         return true;
     step->failures[index] = *failure;
     step->has_advanced = true;
-    stele_consumer_unassign(step->consumer, range->partition);
-    step->open_count--;
+    close_range(step, index);
     return true;
 }
 
@@ -121,10 +131,14 @@ static void scan_record(struct step *step, const struct stele_record_view *recor
     if (record->offset >= step->next[index] && record->offset < query->ranges[index].end) {
         step->records++;
         step->bytes += (int64_t)(record->key_bytes + record->value_bytes);
-        if (stele_console_record_matches(query, record))
+        if (stele_console_record_matches(&step->matcher, record)) {
             stele_record_list_add(&step->matches, query->topic, record);
+            step->found[index]++;
+        }
     }
     advance(step, index, record->offset + 1);
+    if (step->found[index] == query->share)
+        close_range(step, index);
 }
 
 static struct stele_result scan(struct step *step)
@@ -178,6 +192,7 @@ struct stele_result stele_console_search(struct stele_console_call *call)
     if (query->topic[0] == 0 || query->range_count == 0)
         return stele_client__failure(STELE_INVALID_ARGUMENT,
                                      "the parameters topic and ranges are required; /api/ranges lists the offsets");
+    stele_console_matcher_init(&step.matcher, query);
     struct stele_result result;
     step.consumer = stele_console_consumer(call, settings, &result);
     for (size_t i = 0; result.code == 0 && i < query->range_count; i++) {

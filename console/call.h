@@ -5,11 +5,14 @@
 #include "console/api.h"
 #include "json/tree.h"
 
+enum { STELE_CONSOLE_RESPONSE_BYTES_MAX = 8 << 20 };
+
 struct stele_console_call {
     struct stele_console_request *request;
     const struct stele_console_query *query;
     struct stele_client *client;
     struct stele_document *document; /* the response, unless the handler fails */
+    struct stele_console_file file;  /* replaces the document; only a handler that succeeds sets it */
     int64_t first, limit;            /* the page, with the defaults applied */
     int64_t total;                   /* rows that stele_console_count has seen */
 };
@@ -30,6 +33,10 @@ struct stele_consumer *stele_console_consumer(struct stele_console_call *call, c
 struct stele_result stele_console_need_topic(const struct stele_console_call *call);
 /** Fails unless the request names a topic and a partition. */
 struct stele_result stele_console_need_partition(const struct stele_console_call *call);
+/** Fails unless the request names a part of a record. */
+struct stele_result stele_console_need_part(const struct stele_console_call *call);
+/** Sets call->file to that part of the record. Errors: NOT_FOUND (the part is null), TOO_LARGE, NO_MEMORY. */
+struct stele_result stele_console_make_file(struct stele_console_call *call, const struct stele_record_view *record);
 /** Fails if the request is out of time. Check it before each further call to the cluster. */
 struct stele_result stele_console_need_time(const struct stele_console_call *call);
 
@@ -63,5 +70,8 @@ struct stele_result stele_console_search(struct stele_console_call *call);
 struct stele_result stele_console_settings(struct stele_console_call *call);
 struct stele_result stele_console_disks(struct stele_console_call *call);
 struct stele_result stele_console_acls(struct stele_console_call *call);
+struct stele_result stele_console_users(struct stele_console_call *call);
+struct stele_result stele_console_quotas(struct stele_console_call *call);
+struct stele_result stele_console_download(struct stele_console_call *call);
 
 #endif

@@ -20,12 +20,15 @@ struct stele_console_query {
     char state[STELE_CONSOLE_TEXT_BYTES];
     char sort[STELE_CONSOLE_TEXT_BYTES];
     char key[STELE_CONSOLE_TEXT_BYTES], text[STELE_CONSOLE_TEXT_BYTES], header[STELE_CONSOLE_TEXT_BYTES];
-    int64_t partition, node;      /* at most INT32_MAX */
-    int64_t internal;             /* 1: include internal topics */
-    int64_t uncommitted;          /* 1: include the records of aborted and open transactions */
-    int64_t first, limit;         /* the page of a list; limit is 1 to STELE_CONSOLE_LIMIT_MAX */
-    int64_t offset, before, time; /* where to read records */
-    int64_t until;                /* the latest timestamp that a search accepts */
+    char field[STELE_CONSOLE_TEXT_BYTES]; /* of a JSON value: PATH or PATH=VALUE */
+    char part[STELE_CONSOLE_TEXT_BYTES];  /* of a record, to download */
+    int64_t partition, node;              /* at most INT32_MAX */
+    int64_t internal;                     /* 1: include internal topics */
+    int64_t uncommitted;                  /* 1: include the records of aborted and open transactions */
+    int64_t first, limit;                 /* the page of a list; limit is 1 to STELE_CONSOLE_LIMIT_MAX */
+    int64_t offset, before, time;         /* where to read records */
+    int64_t until;                        /* the latest timestamp that a search accepts */
+    int64_t share;                        /* the most matches that one step takes from one range */
     /* Of ranges=PARTITION:START-END,... No range is empty, and no partition comes twice. */
     struct stele_console_range ranges[STELE_CONSOLE_RANGES_MAX];
     size_t range_count;

@@ -1,34 +1,50 @@
 #include "console/record_match.h"
 
 #include "base/check.h"
+#include "base/utf8.h"
 #include "client/admin_select.h"
 
 #include <string.h>
 
-enum { WINDOW_BYTES = 4096 };
-
-static void copy_lower(char *to, const char *from, size_t count)
+static bool is_utf8(const char *text)
 {
-    for (size_t i = 0; i < count; i++)
-        to[i] = (char)(from[i] >= 'A' && from[i] <= 'Z' ? from[i] - 'A' + 'a' : from[i]);
+    bool is_valid = true;
+    for (size_t at = 0, count = strlen(text); is_valid && at < count;)
+        at += stele_utf8_next((const uint8_t *)text + at, count - at, &is_valid);
+    return is_valid;
 }
 
-bool stele_console_contains(const void *bytes, size_t count, const char *text)
+void stele_console_text_init(struct stele_console_text *wanted, const char *text)
 {
-    char window[WINDOW_BYTES], wanted[STELE_CONSOLE_TEXT_BYTES];
-    const size_t wanted_bytes = strlen(text);
-    STELE_ASSERT(wanted_bytes > 0 && wanted_bytes < sizeof(wanted));
-    if (count < wanted_bytes)
+    const size_t count = strlen(text);
+    const unsigned spaces = strstr(text, "\":") != NULL || strstr(text, "\" :") != NULL ? STELE_FOLD_SPACES : 0;
+    wanted->flags = is_utf8(text) ? STELE_FOLD_UNICODE : 0;
+    wanted->json_flags = wanted->flags | spaces | STELE_FOLD_ESCAPES;
+    const bool fits = stele_fold(text, count, wanted->flags, &wanted->plain) &&
+                      stele_fold(text, count, wanted->flags | spaces, &wanted->typed) &&
+                      stele_fold(text, count, wanted->json_flags, &wanted->unescaped);
+    STELE_ASSERT(fits);
+}
+
+bool stele_console_contains(const void *bytes, size_t count, const struct stele_console_text *wanted)
+{
+    if (count == 0)
         return false;
-    copy_lower(wanted, text, wanted_bytes);
-    /* The windows overlap, so that a match cannot fall between two. */
-    for (size_t at = 0; at + wanted_bytes <= count; at += sizeof(window) - wanted_bytes + 1) {
-        const size_t window_bytes = stele_min_size(count - at, sizeof(window));
-        copy_lower(window, (const char *)bytes + at, window_bytes);
-        if (memmem(window, window_bytes, wanted, wanted_bytes) != NULL)
-            return true;
-    }
-    return false;
+    if (stele_fold_contains(bytes, count, wanted->flags, &wanted->plain))
+        return true;
+    if (wanted->flags == 0)
+        return false;
+    const bool reads_differently = (wanted->json_flags & STELE_FOLD_SPACES) != 0 || memchr(bytes, '\\', count) != NULL;
+    return (reads_differently && stele_fold_contains(bytes, count, wanted->json_flags, &wanted->typed)) ||
+           (!stele_folded_equal(&wanted->typed, &wanted->unescaped) &&
+            stele_fold_contains(bytes, count, wanted->json_flags, &wanted->unescaped));
+}
+
+void stele_console_matcher_init(struct stele_console_matcher *matcher, const struct stele_console_query *query)
+{
+    matcher->query = query;
+    stele_console_text_init(&matcher->text, query->text);
+    stele_json_field_init(&matcher->field, query->field);
 }
 
 static bool equals(const void *bytes, size_t count, const char *text)
@@ -44,28 +60,32 @@ static bool is_header(const char *text, const char *name, size_t name_bytes, con
     return text[name_bytes] == 0 || (text[name_bytes] == '=' && equals(value, value_bytes, text + name_bytes + 1));
 }
 
-static bool has_text(const char *text, const void *key, size_t key_bytes, const void *value, size_t value_bytes)
+static bool has_text(const struct stele_console_text *text, const void *key, size_t key_bytes, const void *value,
+                     size_t value_bytes)
 {
     return (key != NULL && stele_console_contains(key, key_bytes, text)) ||
            (value != NULL && stele_console_contains(value, value_bytes, text));
 }
 
-bool stele_console_record_matches(const struct stele_console_query *query, const struct stele_record_view *record)
+bool stele_console_record_matches(const struct stele_console_matcher *matcher, const struct stele_record_view *record)
 {
+    const struct stele_console_query *query = matcher->query;
     if ((query->time >= 0 && record->timestamp < query->time) ||
         (query->until >= 0 && record->timestamp > query->until) ||
-        (query->key[0] != 0 && !equals(record->key, record->key_bytes, query->key)))
+        (query->key[0] != 0 && !equals(record->key, record->key_bytes, query->key)) ||
+        (query->field[0] != 0 &&
+         (record->value == NULL || !stele_json_field_matches(&matcher->field, record->value, record->value_bytes))))
         return false;
     bool needs_header = query->header[0] != 0;
     bool needs_text = query->text[0] != 0 &&
-                      !has_text(query->text, record->key, record->key_bytes, record->value, record->value_bytes);
+                      !has_text(&matcher->text, record->key, record->key_bytes, record->value, record->value_bytes);
     const char *name;
     const void *value;
     size_t position = 0, name_bytes, value_bytes;
     while ((needs_header || needs_text) &&
            stele_client__next_header(record, &position, &name, &name_bytes, &value, &value_bytes)) {
         needs_header = needs_header && !is_header(query->header, name, name_bytes, value, value_bytes);
-        needs_text = needs_text && !has_text(query->text, name, name_bytes, value, value_bytes);
+        needs_text = needs_text && !has_text(&matcher->text, name, name_bytes, value, value_bytes);
     }
     return !needs_header && !needs_text;
 }

@@ -3,17 +3,37 @@
 #define STELE_CONSOLE_RECORD_MATCH_H
 
 #include "client/stele.h"
+#include "console/json_field.h"
 #include "console/query.h"
 
-/** Whether the bytes contain `text`, ignoring the case of ASCII letters. `text` is not empty, and is shorter than
- * STELE_CONSOLE_TEXT_BYTES. `bytes` may be NULL if `count` is 0. */
-bool stele_console_contains(const void *bytes, size_t count, const char *text);
+/** A text to search for. The members are private. */
+struct stele_console_text {
+    unsigned flags, json_flags;
+    struct stele_folded plain;            /* folded with `flags` */
+    struct stele_folded typed, unescaped; /* with `json_flags`, before and after its own escapes are resolved */
+};
 
+/** `text` is shorter than STELE_CONSOLE_TEXT_BYTES. */
+void stele_console_text_init(struct stele_console_text *wanted, const char *text);
+/** Whether the bytes contain the text in any letter case, as they are or with JSON's escapes resolved. If the text has
+ * `":`, white space around JSON's punctuation is ignored. A text that is not UTF-8 is compared as bytes, except for the
+ * case of ASCII letters. `bytes` may be NULL if `count` is 0. */
+bool stele_console_contains(const void *bytes, size_t count, const struct stele_console_text *wanted);
+
+/** The conditions of a query, prepared for many records. */
+struct stele_console_matcher {
+    const struct stele_console_query *query; /* borrowed */
+    struct stele_console_text text;
+    struct stele_json_field field;
+};
+
+void stele_console_matcher_init(struct stele_console_matcher *matcher, const struct stele_console_query *query);
 /** Every condition that the query has must hold:
  *  key          equals the key.
  *  text         is contained in the key, the value, or a header's name or value.
+ *  field        is a field of the value (json_field.h).
  *  header       equals a header's NAME, or its NAME=VALUE.
  *  time, until  are the earliest and the latest timestamp. */
-bool stele_console_record_matches(const struct stele_console_query *query, const struct stele_record_view *record);
+bool stele_console_record_matches(const struct stele_console_matcher *matcher, const struct stele_record_view *record);
 
 #endif

@@ -3,7 +3,9 @@
 import contextlib
 import os
 import shutil
+import tempfile
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 from harness import Cluster, Failure, Node, Unavailable, wait_for
@@ -16,7 +18,7 @@ except ImportError:
 
 # The browser must contact nothing but the nodes.
 FLAGS = [
-    "--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+    "--headless", "--hide-scrollbars", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
     "--disable-component-update", "--disable-sync", "--no-proxy-server", "--disable-dev-shm-usage",
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--window-size=1280,900",
 ]  # fmt: skip
@@ -66,6 +68,27 @@ class Browser:
 
     def type(self, *keys: str) -> None:
         webdriver.ActionChains(self.driver).send_keys(*keys).perform()
+
+    def settle(self) -> None:
+        """Waits until the page has all its data."""
+        script = """
+            const main = document.querySelector('main');
+            return main.ariaBusy === 'false' && !/Loading…|Searching…/.test(main.textContent);
+        """
+        self.until("the data", lambda: self.run(script))
+
+    def resize(self, width: int, height: int = 900) -> None:
+        metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
+        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
+
+    def download(self, link: str, name: str) -> bytes:
+        """Clicks a link, and returns the content of the file that the browser saves under that name."""
+        with tempfile.TemporaryDirectory() as directory:
+            self.driver.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": directory})
+            self.click(link)
+            path = Path(directory, name)
+            self.until(name, lambda: list(path.parent.iterdir()) == [path] and path.stat().st_size > 0)
+            return path.read_bytes()
 
     def errors(self) -> list[str]:
         """Script errors and policy violations since the last call. A failed request is neither."""

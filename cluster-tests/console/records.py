@@ -17,3 +17,8 @@ def produce(cluster: Cluster, topic: str, records: list[dict[str, Any]], setting
         producer.produce(topic, on_delivery=lambda error, _: errors.append(error), **{"partition": 0, **record})
     producer.flush(60)
     assert errors == [None] * len(records), errors
+
+
+def framed(schema_id: int, payload: bytes) -> bytes:
+    """A value as a schema registry's serializer writes it."""
+    return b"\0" + schema_id.to_bytes(4, "big") + payload

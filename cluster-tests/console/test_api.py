@@ -10,6 +10,8 @@ from typing import Any
 from harness import Cluster, Failure, Node, run_test, wait_for
 from records import produce
 
+COMPRESSED = {"compression.type": "zstd", "message.max.bytes": 32 << 20}
+
 
 def request(node: Node, path: str, **headers: str) -> tuple[http.client.HTTPResponse, str]:
     connection = http.client.HTTPConnection(node.http_address, timeout=60)
@@ -22,6 +24,15 @@ def api(node: Node, path: str, status: int = 200) -> Any:
     response, body = request(node, f"/api/{path}")
     assert response.status == status, (path, response.status, body)
     return json.loads(body)
+
+
+def download(node: Node, query: str) -> bytes:
+    connection = http.client.HTTPConnection(node.http_address, timeout=60)
+    connection.request("GET", f"/api/download?{query}")
+    response = connection.getresponse()
+    names = ["Content-Type", "Content-Disposition", "X-Content-Type-Options"]
+    assert [response.headers[name] for name in names] == ["application/octet-stream", "attachment", "nosniff"], query
+    return response.read()
 
 
 def offsets(node: Node, query: str) -> list[int]:
@@ -49,6 +60,14 @@ def shares_its_json_with_the_command_line(cluster: Cluster) -> None:
     assert api(node, "cluster").keys() - cluster.json("cluster", "status").keys() == {"local"}
     assert api(node, "quorum").keys() == cluster.json("quorum", "status").keys()
     assert api(node, "doctor").keys() == json.loads(cluster.stele("doctor", "-o", "json", check=False).stdout).keys()
+
+    cluster.stele("user", "create", "ada", stdin="secret\n")
+    cluster.stele("quota", "set", "--default-user", "--client-id", "app", "--produce", "1MiB")
+    assert api(node, "users")["credentials"] == cluster.json("user", "list")["credentials"]
+    assert api(node, "quotas")["quotas"] == cluster.json("quota", "list")["quotas"]
+    totals = [api(node, path)["total"] for path in ["users?filter=AD", "users?filter=x", "quotas?filter=app", "quotas?filter=x"]]
+    assert totals == [2, 0, 1, 0], totals
+    assert download(node, "topic=orders&partition=0&offset=0&part=record").decode() == printed[0] + "\n"
 
     cluster.stele("consume", "orders", "--group", "a\x7f\x9bä", "--to", "end", "-f", "%o")
     assert r'"a\u007f\u009bä"' in request(node, "/api/groups")[1]
@@ -88,6 +107,17 @@ def pages_records(cluster: Cluster) -> None:
     (single,) = api(node, "records?topic=orders&partition=0&limit=1")["records"]
     assert len(single["value"]) == 87382 and "key_bytes" not in single
 
+    large = bytes(range(256)) * 3000
+    produce(cluster, "orders", [{"key": b"", "value": large}, {"value": bytes(9 << 20)}], COMPRESSED)
+    assert download(node, "topic=orders&partition=0&offset=101&part=value") == large
+    assert download(node, "topic=orders&partition=0&offset=101&part=key") == b""
+    for query, status, text in [
+        ("offset=102&part=value", 503, "stele consume"), ("offset=102&part=key", 404, "key is null"),
+        ("offset=9&part=value", 404, "no record at offset 9"), ("offset=103&part=value", 404, "no record"),
+        ("offset=10", 400, "part must be"), ("part=value", 400, "offset is required"),
+    ]:  # fmt: skip
+        assert text in api(node, f"download?topic=orders&partition=0&{query}", status)["error"], query
+
     # The last records of a compacted log lie far apart.
     cluster.create_topic("state", 1, {"cleanup.policy": "compact", "segment.ms": 1, "min.cleanable.dirty.ratio": 0})
     produce(cluster, "state", [{"key": key, "value": "v"} for key in ["a", "b", *["c"] * 500]])
@@ -100,6 +130,7 @@ def pages_records(cluster: Cluster) -> None:
 
     wait_for("compaction", is_compacted)
     assert offsets(node, "topic=state&before=502&limit=2") == [1, 501]
+    api(node, "download?topic=state&partition=0&offset=2&part=value", 404)
 
 
 def search(
@@ -143,6 +174,9 @@ def searches_records(cluster: Cluster) -> None:
     ]:  # fmt: skip
         assert search(node, "orders", conditions) == expected, conditions
     assert search(node, "orders", "", limit=1) == everything
+    assert search(node, "orders", "text=%C3%89") == [(2, 0)] and search(node, "orders", "field=a") == []
+    assert search(node, "orders", "share=1") == everything
+    assert api(node, "search?topic=orders&ranges=0:0-3&share=2")["next_offsets"] == [2]
     step = api(node, "search?topic=orders&ranges=0:0-2")
     assert (step["next_offsets"], step["scanned_records"], step["scanned_bytes"]) == ([2], 2, 10), step
     cluster.stele("topic", "trim", "orders/0", "--before", "latest")
@@ -190,8 +224,7 @@ def names_partitions_that_it_cannot_read(cluster: Cluster) -> None:
     node = cluster[1]
     cluster.create_topic("orders", 4)
     produce(cluster, "orders", [{"partition": number, "value": "intact"} for number in range(4)])
-    compressed = {"compression.type": "zstd", "message.max.bytes": 32 << 20}
-    produce(cluster, "orders", [{"partition": number, "value": bytes(17 << 20)} for number in (2, 3)], compressed)
+    produce(cluster, "orders", [{"partition": number, "value": bytes(17 << 20)} for number in (2, 3)], COMPRESSED)
     segment = next(node.data.glob("orders-1/*.log"))
     with segment.open("r+b") as file:
         file.seek(segment.read_bytes().index(b"intact"))
@@ -212,7 +245,8 @@ def checks_the_host_and_hides_records(cluster: Cluster) -> None:
     def shows_records(**headers: str) -> bool:
         response, body = request(node, records, **headers)
         assert response.status == 200 or (response.status == 403 and "http.console.records" in body), body
-        assert ("secret" in request(node, "/api/search?topic=orders&ranges=0:0-1", **headers)[1]) == ("secret" in body)
+        for other in ["search?topic=orders&ranges=0:0-1", "download?topic=orders&partition=0&offset=0&part=value"]:
+            assert ("secret" in request(node, f"/api/{other}", **headers)[1]) == ("secret" in body)
         return "secret" in body
 
     for path in ["/", "/assets/app.js", "/api/topics", records]:

@@ -23,6 +23,8 @@ def lists(cluster: Cluster, page: Browser) -> None:
     cluster.create_topic("wide", 60)
     page.column("Topics", 0, ["orders", "wide"])
     page.click("wide")
+    page.see("Read 60 partitions")
+    page.run("document.querySelector('.heading a[href$=partitions]').click()")
     page.column("Partitions", 0, [f"wide-{n}" for n in range(50)])
     page.click("Next")
     page.column("Partitions", 0, [f"wide-{n}" for n in range(50, 60)])
@@ -148,7 +150,7 @@ def groups_and_segments(cluster: Cluster, page: Browser) -> None:
         page.see(text, ".drawing")
     assert page.run("return document.querySelector('line.start').getAttribute('x1')") == "25%"
     assert_markup_stayed_text(page)
-    page.click("orders")
+    page.open(cluster[3], "topics/orders/partitions")
     page.see("Retention timeunlimited")
     page.open(cluster[3], "topics/orders/groups")
     page.column("Groups", 0, [GROUP, "slow"])
@@ -205,6 +207,44 @@ def transactions(cluster: Cluster, page: Browser) -> None:
     page.click("With uncommitted")
     page.column("Records", 3, ["plain", "undone", "committed"])
     page.see("includes the records of aborted and open transactions")
+
+
+def users_and_quotas(cluster: Cluster, page: Browser) -> None:
+    page.click("Users")
+    page.see("There are no users")
+    page.see("There are no quotas")
+    cluster.stele("user", "create", "zoë", "--mechanism", "SCRAM-SHA-512", stdin="secret\n")
+    cluster.stele("quota", "set", "--user", "zoë", "--client-id", MARKUP, "--produce", "1MiB")
+    cluster.stele("quota", "set", "--default-user", "--consume", "2MiB")
+    page.until("the quotas", lambda: '"total":2' in cluster[1].get("/api/quotas")[1])
+    page.open(cluster[1], "users")
+    page.column("Users", 0, ["zoë"])
+    page.column("Quotas", 0, ["default user", "zoë"])
+    assert [row[1:] for row in page.rows("Quotas")] == [["any client", "unlimited", "2 MiB/s"], [MARKUP, "1 MiB/s", "unlimited"]]
+    assert_markup_stayed_text(page)
+
+
+def phone(cluster: Cluster, page: Browser) -> None:
+    """Every tab and every cell is on the screen, and a name has one line."""
+    off_screen = """
+        return [...document.querySelectorAll('header a, .choice a, td:not(:empty), pre, input')]
+            .filter((e) => e.getBoundingClientRect().right > innerWidth || e.offsetWidth === 0)
+            .map((e) => e.textContent);
+    """
+    cluster.stele("consume", "orders", "--group", "billing-service-europe", "-n", 1)
+    page.resize(390)
+    for address in [
+        "topics", "topics/orders?record=0/61", "topics/orders/0/records", "topics/orders/search?run=1", "disks",
+        "topics/orders/settings", "topics/orders/0", "groups/slow", "users", "groups",
+    ]:  # fmt: skip
+        page.open(cluster[1], address)
+        page.settle()
+        assert page.texts("td") and page.run(off_screen) == [], (address, page.run(off_screen))
+        assert page.run("return document.documentElement.scrollWidth") <= 390, address
+        assert page.run("return [...document.querySelectorAll('.card')].every((e) => e.scrollHeight <= e.offsetHeight)")
+    page.see("billing-service-europe")
+    assert page.run("return document.querySelector('td a[href$=europe]').getClientRects().length") == 1
+    page.resize(1280)
 
 
 def mirrors(cluster: Cluster, page: Browser) -> None:
@@ -266,7 +306,9 @@ def outages(cluster: Cluster, page: Browser) -> None:
 
 def pages(cluster: Cluster) -> None:
     with browser(cluster) as page:
-        for part in [lists, records, search, groups_and_segments, charts, transactions, mirrors, outages]:
+        for part in [
+            lists, records, search, groups_and_segments, charts, transactions, users_and_quotas, phone, mirrors, outages
+        ]:  # fmt: skip
             part(cluster, page)
 
 

@@ -65,6 +65,7 @@ def check_console(node):
     for path in (
         "cluster", "doctor", "disks", "acls", "blockers", "records?topic=payroll&partition=0", "ranges?topic=payroll",
         "search?topic=payroll&ranges=0:0-1", "settings?topic=payroll", "settings?topic=shop.orders",
+        "users", "quotas", "download?topic=payroll&partition=0&offset=0&part=value",
     ):  # fmt: skip
         status, body = console(node, f"/api/{path}", "alice:secret")
         assert status == 403 and "not authorized" in json.loads(body)["error"], (path, body)

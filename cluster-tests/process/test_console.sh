@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
-# The web console: its API and access rules, and its pages in headless Chromium.
+# The web console: its API and access rules, its pages in headless Chromium, and its decoders.
 #   test_console.sh [DIRECTORY OF THE PROGRAMS]
+set -e
 here=$(dirname "${BASH_SOURCE[0]}")
-"$here/../chaos/python.sh" "$here/../console/test_api.py" "$@" &&
-    exec "$here/../chaos/python.sh" "$here/../console/test_pages.py" "$@"
+for part in api pages records; do
+    "$here/../chaos/python.sh" "$here/../console/test_$part.py" "$@"
+done
+command -v node >/dev/null || { echo "needs Node.js; run tools/deps.sh full" && exit 77; }
+node "$here/../../console/test/test_payload.js"

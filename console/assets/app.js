@@ -5,16 +5,19 @@ import { dropUnused, isLoading, polling, refreshAll, watch } from './api.js';
 import { disksPage } from './disks.js';
 import { h, patch } from './dom.js';
 import { groupPage, groupsPage } from './groups.js';
+import { latestPage } from './latest.js';
 import { metricsPage } from './metrics.js';
 import { mirrorsPage } from './mirrors.js';
 import { overviewPage } from './overview.js';
 import { partitionPage } from './partition.js';
+import { dropUnusedReader, readerAction } from './reader.js';
 import { recordsPage } from './records.js';
 import { href, hrefWith, queryString, route } from './route.js';
-import { dropUnusedSearch, searchAction, searchPage } from './search.js';
+import { searchPage } from './search.js';
 import { topicGroupsPage, topicSettingsPage } from './topic.js';
 import { partitionsPage, topicsPage } from './topics.js';
 import { transactionsPage } from './transactions.js';
+import { usersPage } from './users.js';
 import { empty, heading, link, notice } from './widgets.js';
 
 /** @import {Child} from './dom.js' */
@@ -28,14 +31,18 @@ const SECTIONS = {
   transactions: 'Transactions',
   mirrors: 'Mirrors',
   disks: 'Disks',
+  users: 'Users',
   acls: 'ACLs',
   metrics: 'Metrics',
 };
-const TOPIC_PAGES = new Map([
-  ['search', searchPage],
-  ['groups', topicGroupsPage],
-  ['settings', topicSettingsPage],
-]);
+const TOPIC_PAGES = new Map(
+  /** @type {[string, (topic: string) => Child][]} */ ([
+    ['search', searchPage],
+    ['partitions', partitionsPage],
+    ['groups', topicGroupsPage],
+    ['settings', topicSettingsPage],
+  ]),
+);
 
 const header = /** @type {HTMLElement} */ (document.querySelector('header'));
 const main = /** @type {HTMLElement} */ (document.querySelector('main'));
@@ -53,7 +60,7 @@ function page(path) {
   if (topicPage) return topicPage(name);
   if (path.length === 0) return overviewPage();
   if (section === 'topics' && path.length === 1) return topicsPage();
-  if (section === 'topics' && path.length === 2) return partitionsPage(name);
+  if (section === 'topics' && path.length === 2) return latestPage(name);
   if (isPartition && path.length === 3) return partitionPage(name, Number(partition));
   if (isPartition && path.length === 4 && view === 'records') return recordsPage(name, Number(partition));
   if (section === 'partitions' && path.length === 1) return partitionsPage();
@@ -61,6 +68,7 @@ function page(path) {
   if (section === 'transactions' && path.length === 1) return transactionsPage();
   if (section === 'mirrors' && path.length === 1) return mirrorsPage();
   if (section === 'disks' && path.length === 1) return disksPage();
+  if (section === 'users' && path.length === 1) return usersPage();
   if (section === 'acls' && path.length === 1) return aclsPage();
   if (section === 'metrics' && path.length === 1) return metricsPage();
   return [heading('Page not found'), empty('The console has no such page. ', link('Go to the overview.', []))];
@@ -111,7 +119,7 @@ function render() {
   patch(header, h('header', {}, navigation(path[0] ?? '')));
   patch(main, h('main', {}, banner(), h('div.page', { 'data-key': shownPath }, page(path))));
   dropUnused();
-  dropUnusedSearch();
+  dropUnusedReader();
   main.ariaBusy = String(isLoading());
   document.title = `${main.querySelector('h1')?.textContent} · Stele`;
   return isNewPage;
@@ -144,15 +152,18 @@ header.addEventListener('click', ({ target }) => {
 
 // A link to the present address, such as "Latest", reloads its data.
 main.addEventListener('click', ({ target }) => {
-  if (target instanceof HTMLAnchorElement && target.href === location.href) refreshAll();
-  if (!(target instanceof HTMLElement) || !target.dataset.search) return;
-  searchAction(target.dataset.search);
+  const isReload = target instanceof HTMLAnchorElement && target.href === location.href;
+  if (isReload) refreshAll();
+  if (!(target instanceof HTMLElement)) return;
+  const action = isReload && target.closest('.choice') ? 'forget' : target.dataset.search;
+  if (!action) return;
+  readerAction(action);
   render();
 });
 
 main.addEventListener('input', ({ target }) => {
   if (!(target instanceof HTMLInputElement) || !target.dataset.parameter) return;
-  const address = hrefWith({ [target.dataset.parameter]: target.value, first: null, open: null });
+  const address = hrefWith({ [target.dataset.parameter]: target.value, first: null, open: null, quota: null });
   clearTimeout(typingTimer);
   typingTimer = setTimeout(() => location.replace(address), TYPING_MS);
 });
@@ -163,7 +174,7 @@ function submitSearch(form) {
     name,
     type === 'text' || value === '' ? value : valueAsNumber,
   ]);
-  searchAction('forget');
+  readerAction('forget');
   const before = location.hash;
   location.hash = form.dataset.page + queryString({ ...Object.fromEntries(values), run: 1 });
   if (location.hash === before) render();
@@ -187,7 +198,12 @@ document.addEventListener('keydown', (event) => {
 });
 
 window.addEventListener('hashchange', () => {
-  if (!render()) return;
+  if (!render()) {
+    // On a narrow screen, the selected record is above its list.
+    const selected = main.querySelector('.browser .card + .card');
+    if (selected && selected.getBoundingClientRect().top < 0) selected.scrollIntoView();
+    return;
+  }
   clearTimeout(typingTimer);
   main.focus({ preventScroll: true });
   window.scrollTo(0, 0);

@@ -1,6 +1,7 @@
 // Numbers and times as people read them. Null stands for a value that is not known.
 
 const UNKNOWN = '–';
+const RUNS_MAX = 200;
 const whole = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 3 });
 
@@ -96,4 +97,14 @@ export function ranges(numbers) {
     else runs.push([number, number]);
   }
   return runs.map(([from, to]) => (from === to ? from : `${from}-${to}`)).join(', ');
+}
+
+/**
+ * "partition 3", or "partitions 0-3, 7".
+ * @param {number[]} numbers
+ */
+export function partitions(numbers) {
+  const runs = ranges(numbers).split(', ');
+  const more = runs.length > RUNS_MAX ? `, … (${count(numbers.length)} in all)` : '';
+  return `partition${numbers.length > 1 ? 's' : ''} ${runs.slice(0, RUNS_MAX).join(', ')}${more}`;
 }

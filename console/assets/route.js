@@ -9,12 +9,18 @@ export function queryString(parameters) {
   return text && `?${text}`;
 }
 
+// These belong to a topic's list of partitions, so a topic's address with one of them means that list.
+const PARTITION_PARAMETERS = ['state', 'filter', 'first', 'node'];
+
 /** @returns {{path: string[], parameters: Record<string, string | undefined>}} */
 export function route() {
   const [path, query] = location.hash.replace(/^#\/?/, '').split('?', 2);
   const parameters = Object.fromEntries(new URLSearchParams(query));
   try {
-    return { path: path.split('/').filter(Boolean).map(decodeURIComponent), parameters };
+    const parts = path.split('/').filter(Boolean).map(decodeURIComponent);
+    const isList =
+      parts.length === 2 && parts[0] === 'topics' && PARTITION_PARAMETERS.some((name) => name in parameters);
+    return { path: isList ? [...parts, 'partitions'] : parts, parameters };
   } catch {
     return { path: [path], parameters }; // a bad escape, which matches no page
   }

@@ -1,34 +1,15 @@
 // The page that searches a topic's records.
 
-import { watch } from './api.js';
 import { h } from './dom.js';
 import * as format from './format.js';
-import { preview, recordView } from './records.js';
-import { href, hrefWith, route } from './route.js';
+import { pageReader } from './reader.js';
+import { recordCard, recordTable } from './record.js';
+import { href, route } from './route.js';
 import { MATCHES_MAX, RUN_BYTES, RUN_MATCHES, RUN_RECORDS, Scan } from './scan.js';
 import { topicHeading } from './topic.js';
-import { button, card, empty, loaded, notice, sentence, table } from './widgets.js';
+import { card, empty, notice, sentence, skippedNotice } from './widgets.js';
 
 /** @import {Attributes} from './dom.js' */
-/** @import {LogRecord} from './types.js' */
-
-const SKIPPED_NAMED = 10;
-
-/** @type {{address: string, scan: Scan, isShown: boolean} | undefined} */
-let present;
-
-/** Ends the search unless its page was rendered since the last call. */
-export function dropUnusedSearch() {
-  if (present?.isShown) present.isShown = false;
-  else searchAction('forget');
-}
-
-/** @param {string} action "cancel", "continue", or "forget", after which the next render starts anew */
-export function searchAction(action) {
-  if (action === 'continue') present?.scan.run();
-  else present?.scan.cancel();
-  if (action === 'forget') present = undefined;
-}
 
 /**
  * @param {string} label
@@ -49,6 +30,7 @@ function form(topic) {
     'form.card.conditions',
     { 'data-key': 'conditions', 'data-page': href(['topics', topic, 'search']), role: 'search' },
     field('Text', 'text', { ...text, id: 'filter', placeholder: 'in the key, value or headers  ( / )' }),
+    field('JSON field of the value', 'field', { ...text, placeholder: 'customer.city=Zürich' }),
     field('Key', 'key', { ...text, placeholder: 'the whole key' }),
     field('Header', 'header', { ...text, placeholder: 'NAME or NAME=VALUE' }),
     field('Partition', 'partition', { type: 'number', min: 0, placeholder: 'all' }),
@@ -61,8 +43,8 @@ function form(topic) {
 
 /** @param {Scan} scan */
 function outcome(scan) {
-  if (scan.state === 'running') return 'Searching…';
-  if (scan.state === 'waiting') return 'Waiting for other searches on this node…';
+  if (scan.state === 'running')
+    return scan.failure.status === 429 ? 'Waiting for other searches on this node…' : 'Searching…';
   if (scan.state === 'cancelled') return 'Cancelled.';
   if (scan.state === 'failed') return 'Failed.';
   if (scan.state === 'complete') return scan.skipped.length > 0 ? 'Incomplete.' : 'Complete.';
@@ -72,9 +54,9 @@ function outcome(scan) {
 
 /** @param {Scan} scan */
 function progress(scan) {
-  const share = scan.total > 0 ? scan.done / scan.total : Number(scan.state === 'complete');
+  const share = scan.progress;
   const canContinue = scan.state !== 'complete' && scan.matches.length < MATCHES_MAX;
-  const [action, label] = scan.isActive ? ['cancel', 'Cancel'] : ['continue', 'Continue'];
+  const [action, label] = scan.state === 'running' ? ['cancel', 'Cancel'] : ['continue', 'Continue'];
   return h(
     'div.progress',
     { 'data-key': 'progress' },
@@ -90,82 +72,52 @@ function progress(scan) {
   );
 }
 
-/** @param {Scan} scan */
-function problems({ state, failure, skipped }) {
-  const named = format.ranges(skipped.slice(0, SKIPPED_NAMED).map(({ partition }) => partition));
-  const more = skipped.length > SKIPPED_NAMED ? ` and ${format.count(skipped.length - SKIPPED_NAMED)} more` : '';
-  const partitions = `${skipped.length > 1 ? 'Partitions' : 'Partition'} ${named}${more}`;
-  return [
-    state === 'failed' && notice(failure.status === 403 ? 'info' : 'critical', sentence(failure.error ?? '')),
-    skipped.length > 0 && notice('warning', `${partitions} could not be searched. `, sentence(skipped[0].reason)),
-  ];
-}
-
-/** @param {Scan} scan */
-function matchTable(scan) {
-  const selected = route().parameters.record;
-  /** @param {LogRecord} record */
-  const place = ({ partition, offset }) => `${partition}/${offset}`;
-  /** @param {LogRecord} record */
-  const opener = (record) => ({
-    href: hrefWith({ record: place(record) }),
-    'aria-current': selected === place(record) && 'true',
-  });
-  if (scan.matches.length === 0 && scan.state !== 'complete') return null;
-  return table(
-    scan.matches,
-    [
-      ['Partition', (record) => record.partition, 'number'],
-      ['Offset', (record) => h('a', opener(record), record.offset), 'number'],
-      ['Time (UTC)', (record) => format.time(record.timestamp), 'nowrap'],
-      ['Key', (record) => h('div.clip', {}, preview(record, 'key')), 'mono.key'],
-      ['Value', (record) => h('a.clip', { ...opener(record), tabindex: -1 }, preview(record, 'value')), 'mono.value'],
-    ],
-    'No record matches.',
-    place,
-  );
-}
-
 /**
- * @param {string} topic
- * @param {string} place PARTITION/OFFSET
+ * Says how far a search that has stopped early has read each partition.
+ * @param {Scan} scan
  */
-function recordCard(topic, place) {
-  const [partition, offset] = place.split('/');
-  const source = watch('api/records', { topic, partition, offset, limit: 1 }, 0, `record ${place}`);
-  return card(
-    `Partition ${partition}, offset ${offset}`,
-    loaded(source, (page) => recordView(page.records[0], offset)),
-    button('Browse from here', href(['topics', topic, partition, 'records'], { offset })),
-    button('Close', hrefWith({ record: null })),
+function coverage({ state, ranges }) {
+  if (state === 'running' || state === 'complete' || ranges.length === 0) return null;
+  const groups = {
+    'Read to the end': ranges.filter(({ next, end }) => next === end),
+    'Read in part': ranges.filter(({ start, next, end }) => start < next && next < end),
+    'Not read yet': ranges.filter(({ start, next, end }) => start === next && next < end),
+  };
+  return notice(
+    'info',
+    Object.entries(groups).map(
+      ([label, group]) => group.length > 0 && `${label}: ${format.partitions(group.map((one) => one.partition))}. `,
+    ),
+    'Further matches may be older or newer than these.',
   );
+}
+
+/** @param {Scan} scan */
+function results(scan) {
+  const { state, failure, skipped, matches } = scan;
+  return [
+    progress(scan),
+    state === 'failed' && notice(failure.status === 403 ? 'info' : 'critical', sentence(failure.error ?? '')),
+    skippedNotice(skipped, 'could not be searched'),
+    coverage(scan),
+    (matches.length > 0 || state === 'complete') && recordTable(matches, 'No record matches.'),
+  ];
 }
 
 /** @param {string} topic */
 export function searchPage(topic) {
-  const { record, ...conditions } = route().parameters;
-  const address = hrefWith({ record: null });
+  const conditions = route().parameters;
   const top = [topicHeading(topic), form(topic)];
-  if (Object.keys(conditions).length === 0)
+  if (Object.keys(conditions).every((name) => name === 'record'))
     return [top, card('Matches', empty('A record must meet every condition. Without one, all records match.'))];
-  if (present?.address !== address) {
-    present?.scan.cancel();
-    present = { address, scan: new Scan(topic, conditions), isShown: true };
-    present.scan.run();
-  }
-  present.isShown = true;
-  const { scan } = present;
+  const scan = pageReader(() => new Scan(topic, conditions));
   return [
     top,
     h(
       'div.browser',
       { 'data-key': 'browser' },
-      card(
-        'Matches',
-        [progress(scan), problems(scan), matchTable(scan)],
-        h('span.muted', {}, 'committed records, oldest first'),
-      ),
-      record && recordCard(topic, record),
+      card('Matches', results(scan), h('span.muted', {}, 'committed records, sorted by time')),
+      recordCard(topic),
     ),
   ];
 }

@@ -9,7 +9,7 @@ import { badge, card, choice, filter, heading, link, loaded, notice, pager, tabl
 
 /** @import {Setting} from './types.js' */
 
-const VIEWS = { '': 'Partitions', search: 'Search', groups: 'Groups', settings: 'Settings' };
+const VIEWS = { '': 'Records', search: 'Search', partitions: 'Partitions', groups: 'Groups', settings: 'Settings' };
 /** @type {Record<string, string>} */
 const ORIGINS = { topic: 'This topic', node: 'The node', cluster: 'The cluster', start: 'Node configuration' };
 
@@ -72,7 +72,7 @@ export function topicSettingsPage(topic) {
         table(
           settings.filter(isShown).sort((a, b) => a.name.localeCompare(b.name)),
           [
-            ['Setting', (setting) => setting.name, 'mono'],
+            ['Setting', (setting) => setting.name, 'mono.nowrap'],
             ['Value', (setting) => setting.value, 'mono.name.setting'],
             ['In units', readable, 'nowrap'],
             ['Set by', source, 'nowrap'],

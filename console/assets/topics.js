@@ -15,10 +15,12 @@ const RATE_SECONDS_MAX = 30;
 /** @param {TopicListing} topic */
 function topicState({ name, offline_partitions: offline, under_replicated_partitions: underReplicated }) {
   if (offline > 0)
-    return link(badge(`${format.count(offline)} offline`, 'critical'), ['topics', name], { state: 'offline' });
+    return link(badge(`${format.count(offline)} offline`, 'critical'), ['topics', name, 'partitions'], {
+      state: 'offline',
+    });
   if (underReplicated === 0) return badge('Online', 'good');
   const text = `${format.count(underReplicated)} under-replicated`;
-  return link(badge(text, 'warning'), ['topics', name], { state: 'under-replicated' });
+  return link(badge(text, 'warning'), ['topics', name, 'partitions'], { state: 'under-replicated' });
 }
 
 /** @type {{atMs: number, topics: TopicListing[]}} the last response */
@@ -82,7 +84,11 @@ export function topicsPage() {
                 (topic) => [link(topic.name, ['topics', topic.name]), topic.internal && [' ', badge('internal')]],
               ],
               ['State', topicState],
-              [sorter('Partitions', 'partitions'), (topic) => format.count(topic.partitions), 'number'],
+              [
+                sorter('Partitions', 'partitions'),
+                (topic) => link(format.count(topic.partitions), ['topics', topic.name, 'partitions']),
+                'number',
+              ],
               ['Replicas', (topic) => format.count(topic.replication_factor), 'number'],
               [sorter('Records', 'records'), (topic) => sum(topic, format.count(topic.records)), 'number'],
               [sorter('Size', 'bytes'), (topic) => sum(topic, format.bytes(topic.bytes)), 'number'],
@@ -91,7 +97,7 @@ export function topicsPage() {
               [
                 'Read',
                 (topic) => [
-                  link('Browse', ['topics', topic.name, 0, 'records']),
+                  link('Browse', ['topics', topic.name]),
                   ' · ',
                   link('Search', ['topics', topic.name, 'search']),
                 ],
@@ -156,10 +162,27 @@ function partitionTable(topics) {
 }
 
 /** @param {string} [topic] without it, the partitions of all topics */
-export function partitionsPage(topic) {
+function watchPartitions(topic) {
   const { filter: text, first, state, node, internal } = route().parameters;
-  const source = watch('api/partitions', { topic, filter: text, first, state, node, internal }, 3000);
-  const settings = topic ? (source.value?.topics[0]?.settings ?? []) : [];
+  return watch('api/partitions', { topic, filter: text, first, state, node, internal }, 3000);
+}
+
+/** @param {string} [topic] */
+export function partitionsCard(topic) {
+  const source = watchPartitions(topic);
+  return card(
+    'Partitions',
+    [loaded(source, ({ topics }) => partitionTable(topics)), pager(source.value)],
+    route().parameters.node && button('All nodes', hrefWith({ node: null, first: null })),
+    choice('state', { All: '', 'Under-replicated': 'under-replicated', Offline: 'offline' }),
+    filter('Filter partitions'),
+  );
+}
+
+/** @param {string} [topic] */
+export function partitionsPage(topic) {
+  const { node } = route().parameters;
+  const settings = topic ? (watchPartitions(topic).value?.topics[0]?.settings ?? []) : [];
   return [
     topic
       ? [topicHeading(topic), blockedNote(topic), topicSummary(topic)]
@@ -170,12 +193,6 @@ export function partitionsPage(topic) {
         {},
         settings.map(({ name, value }) => h('code', {}, `${name}=${value}`)),
       ),
-    card(
-      'Partitions',
-      [loaded(source, ({ topics }) => partitionTable(topics)), pager(source.value)],
-      node && button('All nodes', hrefWith({ node: null, first: null })),
-      choice('state', { All: '', 'Under-replicated': 'under-replicated', Offline: 'offline' }),
-      filter('Filter partitions'),
-    ),
+    partitionsCard(topic),
   ];
 }

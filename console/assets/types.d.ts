@@ -75,6 +75,19 @@ export interface Acl {
   name: string;
 }
 
+export interface Credential {
+  user: string;
+  mechanism: string;
+  iterations: number;
+  source: string;
+}
+export interface Quota {
+  user: string | null;
+  client_id: string | null;
+  producer_byte_rate: Known;
+  consumer_byte_rate: Known;
+}
+
 export interface TopicListing {
   name: string;
   internal: boolean;
@@ -280,7 +293,9 @@ export interface Responses {
   'api/blockers': Page & { blocks: Blocker[]; all_partitions_checked: boolean };
   'api/mirrors': Page & { mirrors: Mirror[] };
   'api/records': Records;
-  'api/ranges': { ranges: { partition: number; start: Known; end: Known; error: string | null }[] };
+  'api/ranges': {
+    ranges: { partition: number; start: Known; end: Known; high_watermark: Known; error: string | null }[];
+  };
   'api/search': {
     records: LogRecord[];
     next_offsets: number[];
@@ -291,6 +306,8 @@ export interface Responses {
   };
   'api/settings': { settings: Setting[] };
   'api/disks': { nodes: { node: number; error: string | null; directories: Directory[] }[] };
+  'api/users': Page & { credentials: Credential[] };
+  'api/quotas': Page & { quotas: Quota[] };
   'api/acls': Page & { acls: Acl[]; authorizer: boolean };
 }
 

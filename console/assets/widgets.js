@@ -8,7 +8,14 @@ import { href, hrefWith, route } from './route.js';
 /** @import {Page, Source} from './types.js' */
 /** @typedef {'good' | 'warning' | 'critical' | 'info' | ''} Tone */
 
+/**
+ * The heading, the cell, and classes such as "number".
+ * @template Row
+ * @typedef {[string | Element, (row: Row) => Child, string?]} Column
+ */
+
 export const PAGE_ROWS = 50;
+const REASONS_MAX = 3;
 
 /**
  * @param {Child} text
@@ -80,6 +87,18 @@ export function sentence(text) {
 }
 
 /**
+ * Names every skipped partition, and the first few reasons.
+ * @param {{partition: number, reason: string}[]} skipped
+ * @param {string} outcome such as "could not be read"
+ */
+export function skippedNotice(skipped, outcome) {
+  if (skipped.length === 0) return null;
+  const named = format.partitions(skipped.map(({ partition }) => partition));
+  const reasons = [...new Set(skipped.map(({ reason }) => reason))].slice(0, REASONS_MAX);
+  return notice('warning', [`${named} ${outcome}`, ...reasons].map(sentence).join(' '));
+}
+
+/**
  * Shows a response, or that it has not come yet, or why it failed.
  * @template T
  * @param {Source<T>} source
@@ -96,18 +115,20 @@ export function loaded({ value, error, status }, view) {
 /**
  * @template Row
  * @param {Row[]} rows
- * @param {[Child, (row: Row) => Child, string?][]} columns the heading, the cell, and a class such as "number"
+ * @param {Column<Row>[]} columns
  * @param {Child} none is shown if there are no rows
  * @param {(row: Row) => string | number} [key] keeps a row's elements when rows before it come or go
  */
 export function table(rows, columns, none, key) {
   if (rows.length === 0) return empty(none);
   const head = columns.map(([title, , kind = '']) => h(`th.${kind}`, { scope: 'col' }, title));
+  // A narrow screen shows each cell with its label instead of the headings.
+  const labels = columns.map(([title]) => (typeof title === 'string' ? title : title.textContent));
   const body = rows.map((row) =>
     h(
       'tr',
       { 'data-key': key?.(row) },
-      columns.map(([, cell, kind = '']) => h(`td.${kind}`, {}, cell(row))),
+      columns.map(([, cell, kind = ''], index) => h(`td.${kind}`, { 'data-label': labels[index] }, cell(row))),
     ),
   );
   return h('div.scroll', {}, h('table', {}, h('thead', {}, h('tr', {}, head)), h('tbody', {}, body)));

@@ -23,8 +23,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
         check(error.text[0] != 0);
         return 0;
     }
-    const char *texts[] = {query.topic, query.group, query.filter, query.state,
-                           query.sort,  query.key,   query.text,   query.header};
+    const char *texts[] = {query.topic, query.group, query.filter, query.state, query.sort,
+                           query.key,   query.text,  query.header, query.field, query.part};
     for (size_t i = 0; i < STELE_ARRAY_LEN(texts); i++)
         check(memchr(texts[i], 0, STELE_CONSOLE_TEXT_BYTES) != NULL);
     check(strpbrk(query.topic, "\"\\/<") == NULL);

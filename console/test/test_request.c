@@ -2,7 +2,6 @@
 #include "base/test/support.h"
 #include "console/host_check.h"
 #include "console/query.h"
-#include "console/record_match.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -44,6 +43,7 @@ static void test_a_bad_query_names_its_fault(void **state)
         {"topic=a%22", "a topic name"},
         {"limit=0", "from 1 to 200"},
         {"limit=201", "from 1 to 200"},
+        {"share=0", "from 1 to 200"},
         {"offset=-1", "whole number"},
         {"offset=1e3", "whole number"},
         {"offset=9223372036854775808", "whole number"},
@@ -95,19 +95,6 @@ static void test_a_search_step_has_at_most_32_ranges(void **state)
     assert_int_equal(read_query(text, &query, &error), STELE_INVALID_ARGUMENT);
 }
 
-static void test_text_is_found_at_every_position(void **state)
-{
-    static char bytes[8300];
-    (void)state;
-    for (size_t at = 0; at + 4 <= sizeof(bytes); at += at % 4096 < 4070 ? 11 : 1) {
-        memset(bytes, 0, sizeof(bytes));
-        memcpy(bytes + at, "Te\xc3\x84", 5 - (at + 4 == sizeof(bytes)));
-        assert_true(stele_console_contains(bytes, at + 4, "tE\xc3\x84"));
-        assert_false(stele_console_contains(bytes, at + 3, "tE\xc3\x84"));
-        assert_false(stele_console_contains(bytes, sizeof(bytes), "te\xc3\xa4"));
-    }
-}
-
 static void test_only_addresses_and_listed_names_are_hosts(void **state)
 {
     static const char names[] = ",node1, Stele.Example ";
@@ -139,11 +126,9 @@ static void test_only_addresses_and_listed_names_are_hosts(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_query_is_decoded),
-                                       cmocka_unit_test(test_a_bad_query_names_its_fault),
-                                       cmocka_unit_test(test_the_longest_group_id_fits),
-                                       cmocka_unit_test(test_a_search_step_has_at_most_32_ranges),
-                                       cmocka_unit_test(test_text_is_found_at_every_position),
-                                       cmocka_unit_test(test_only_addresses_and_listed_names_are_hosts)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_query_is_decoded), cmocka_unit_test(test_a_bad_query_names_its_fault),
+        cmocka_unit_test(test_the_longest_group_id_fits), cmocka_unit_test(test_a_search_step_has_at_most_32_ranges),
+        cmocka_unit_test(test_only_addresses_and_listed_names_are_hosts)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -113,12 +113,13 @@ static void answer(struct http_conn *conn, int status, const char *type, struct 
     if (head != NULL) {
         int bytes = snprintf((char *)head->bytes, head->capacity,
                              "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\nCache-Control: no-store\r\n"
-                             "%s%sConnection: close\r\n\r\n",
+                             "%s%s%sConnection: close\r\n\r\n",
                              status, reason_of(status), type, body->count,
                              status == 405   ? "Allow: GET, HEAD\r\n"
                              : status == 401 ? challenge
                                              : "",
-                             conn->is_for_console ? console_fields : "");
+                             conn->is_for_console ? console_fields : "",
+                             strcmp(type, STELE_HTTP_FILE_TYPE) == 0 ? "Content-Disposition: attachment\r\n" : "");
         head->count = (size_t)bytes;
         struct stele_piece pieces[2] = {{.buf = head, .at = head->bytes, .bytes = head->count},
                                         {.buf = body, .at = body->bytes, .bytes = body->count}};

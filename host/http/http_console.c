@@ -150,6 +150,7 @@ static void pending_free(struct pending *pending)
     pending->console->scan_count -= pending->request.route->is_scan;
     stele_list_remove(&pending->link);
     free(pending->response.json);
+    free(pending->response.file.bytes);
     stele_wipe(&pending->credentials, sizeof(pending->credentials));
     stele_mem_free(pending->console->env->mem, pending);
 }
@@ -157,7 +158,11 @@ static void pending_free(struct pending *pending)
 static void finish(struct stele_task *task)
 {
     struct pending *pending = STELE_CONTAINER_OF(task, struct pending, job.task);
-    respond_json(pending->console, &pending->response, pending->done, pending->arg);
+    const struct stele_console_file *file = &pending->response.file;
+    if (file->bytes != NULL)
+        respond(pending->console, 200, STELE_HTTP_FILE_TYPE, file->bytes, file->count, pending->done, pending->arg);
+    else
+        respond_json(pending->console, &pending->response, pending->done, pending->arg);
     pending_free(pending);
 }
 

@@ -14,6 +14,9 @@
 /** A response comes within this time, unless the machine is overloaded. */
 enum { STELE_HTTP_CONSOLE_DEADLINE_S = 30 };
 
+/** The type of a response that the browser must save and not render. */
+#define STELE_HTTP_FILE_TYPE "application/octet-stream"
+
 struct stele_http_console;
 
 /** Receives a response. `body` is borrowed; NULL: out of memory. */

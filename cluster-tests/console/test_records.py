@@ -1,0 +1,145 @@
+"""A topic's newest records, searches, binary values and downloads in headless Chromium, on three nodes."""
+
+import json
+import subprocess
+from urllib.parse import quote
+
+from browser import Browser, browser
+from harness import Cluster, run_test
+from records import framed, produce
+
+NEWEST = "Newest records"
+VALUE = 4  # the column
+AFTER_TRIM = ["burst 299", "burst 298", *[str(n) for n in range(559, 511, -1)]]
+
+
+def newest_across_partitions(cluster: Cluster, page: Browser) -> None:
+    cluster.stele("topic", "create", "wide", "-p", 100, "-r", 1)
+    cluster.wait_healthy()
+    page.open(cluster[1], "topics/wide")
+    page.see("The topic has no committed records")
+    # Partition 99 has more of the newest records than the first step reads. Partitions 90 to 98 stay empty.
+    partitions = [n % 90 for n in range(500)] + [99 if n % 3 else n for n in range(60)]
+    produce(cluster, "wide", [
+        {"partition": partition, "value": str(n), "timestamp": 1000 + n} for n, partition in enumerate(partitions)
+    ])  # fmt: skip
+    page.click("Latest")
+    page.column(NEWEST, VALUE, [str(n) for n in range(559, 509, -1)])
+    page.see("Read 100 partitions")
+    page.click("200 rows")
+    page.column(NEWEST, VALUE, [str(n) for n in range(559, 359, -1)])
+
+    page.open(cluster[1], "topics/wide?tail=1")
+    page.column(NEWEST, VALUE, [str(n) for n in range(559, 509, -1)])
+    produce(cluster, "wide", [{"partition": 95, "value": "dated 1970", "timestamp": 1}])
+    page.column(NEWEST, VALUE, ["dated 1970", *[str(n) for n in range(559, 510, -1)]])
+    produce(cluster, "wide", [{"partition": 7, "value": f"burst {n}"} for n in range(300)])
+    page.column(NEWEST, VALUE, [f"burst {n}" for n in range(299, 249, -1)])
+    cluster.stele("topic", "trim", "wide/7", "--before", 6 + 298)
+    page.column(NEWEST, VALUE, AFTER_TRIM)
+
+
+def newest_behind_gaps(cluster: Cluster, page: Browser) -> None:
+    cluster.create_topic("paid", 2)
+    cluster.stele("produce", "paid", "-p", 0, "--transactional-id", "t", stdin="committed\n")
+    command = cluster.command("produce", "paid", "-p", 0, "--transactional-id", "t", "--transaction-timeout", "15m")
+    producer = cluster.spawn(command, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    assert producer.stdin
+    producer.stdin.write(b"undone\n" * 500 + b"last\n")
+    producer.stdin.flush()
+    page.until("the records", lambda: "last" in cluster.stele("consume", "paid", "--to", "end").stdout)
+    page.open(cluster[2], "topics/paid")
+    page.column(NEWEST, VALUE, ["committed"])
+    page.see("An open transaction hides newer records in partition 0")
+    cluster.stele("txn", "abort", "t", "--yes")
+    producer.kill()
+    page.until("the marker", lambda: not json.loads(cluster[2].get("/api/blockers")[1])["blocks"])
+    page.open(cluster[2], "topics/paid")
+    page.column(NEWEST, VALUE, ["committed"])
+    assert page.texts("p.pager") == ["Read 2 partitions."]
+
+    cluster.create_topic("state", 1, {"cleanup.policy": "compact", "segment.ms": 1, "min.cleanable.dirty.ratio": 0})
+    produce(cluster, "state", [{"key": key, "value": key} for key in ["a", "b", *["c"] * 500]])
+
+    def is_compacted() -> bool:
+        produce(cluster, "state", [{"key": "roll", "value": "roll"}])
+        return cluster.stele("consume", "state", "--to", "end").stdout.count("c") == 1
+
+    page.until("compaction", is_compacted)
+    page.open(cluster[2], "topics/state")
+    page.until("the old keys", lambda: [row[VALUE] for row in page.rows(NEWEST)][-4:] == ["roll", "c", "b", "a"])
+
+
+def search_shares_its_limit(cluster: Cluster, page: Browser) -> None:
+    cluster.create_topic("orders", 5)
+    produce(cluster, "orders", [
+        {"partition": n % 4, "timestamp": 1000 + n, "value": json.dumps({"n": n, "to": {"city": "Zürich"}})}
+        for n in range(400)
+    ])  # fmt: skip
+    page.open(cluster[3], f"topics/orders/search?text={quote('ZÜRICH')}")
+    page.see("Read to the end: partition 4. Read in part: partitions 0-3. Further matches", ".notice")
+    rows = page.rows("Matches")
+    numbers = [json.loads(row[VALUE])["n"] for row in rows]
+    assert len(rows) == 100 and numbers == sorted(numbers) and numbers[:4] == [0, 1, 2, 3], numbers
+    page.open(cluster[3], "topics/orders/search")
+    page.run("document.querySelector('input[name=field]').value = 'n=123'")
+    page.click("Search records")
+    page.see("Complete.1 found in 400 records", ".progress")
+    page.column("Matches", VALUE, ['{"n": 123, "to": {"city": "Zürich"}}'])
+
+
+def binary_values(cluster: Cluster, page: Browser) -> None:
+    markup = b"<script>window.ran=1</script>"
+    values = [
+        framed(7, b"\x00\x08\x96\x01\x12\x05\x0a\x03Ada"), b"\x08\x01\x12\x03Ada", framed(100_001, b"\x0eZ\xc3\xbcrich\xc8\x01"),
+        framed(9, b'{"a":1}'), b"\xff" + markup + bytes(range(256)),
+    ]  # fmt: skip
+    cluster.create_topic("typed")
+    produce(cluster, "typed", [{"value": value} for value in values])
+    page.open(cluster[1], "topics/typed?record=0/4")
+    page.settle()
+    page.see(markup.decode(), "dl pre")
+    assert [row[VALUE] for row in page.rows(NEWEST)][1:] == [
+        'schema 9 {"a":1}', "schema 100001 binary Zürich", 'Protobuf 1: 1 2: "Ada"', 'schema 7 Protobuf 1: 150 2 { 1: "Ada" }',
+    ]  # fmt: skip
+    for width in [1280, 390]:
+        page.resize(width)
+        assert page.run("const e = document.querySelector('pre.hex'); return e.scrollWidth <= e.clientWidth"), width
+    page.resize(1280)
+    assert page.download("Value", "typed-0-4.value.bin") == values[4]
+    assert page.run("return window.ran") is None
+
+
+def a_node_is_down(cluster: Cluster, page: Browser) -> None:
+    down = cluster.leader("wide", 99)
+    lost = [number for (topic, number), state in cluster.partitions().items() if topic == "wide" and state["leader"] == down.id]
+    down.kill()
+    page.open(cluster.others(down)[0], "topics/wide?tail=1")
+    page.see(f"Read {100 - len(lost)} of 100 partitions")
+    page.see("99 could not be read", ".notice.warning")
+    rows = page.rows(NEWEST)
+    assert len(rows) == 50 and not {int(row[0]) for row in rows} & set(lost), rows
+    down.start()
+    page.see("Read 100 partitions")
+    page.column(NEWEST, VALUE, AFTER_TRIM)
+    assert not page.texts(".notice.warning")
+
+
+def hidden_records(cluster: Cluster, page: Browser) -> None:
+    page.driver.execute_cdp_cmd("Network.enable", {})
+    page.driver.execute_cdp_cmd("Network.setExtraHTTPHeaders", {"headers": {"Forwarded": "for=192.0.2.1"}})
+    page.open(cluster[1], "topics/typed")
+    page.see("Records are hidden", ".notice")
+    page.column("Partitions", 0, ["typed-0"])
+
+
+def records(cluster: Cluster) -> None:
+    with browser(cluster) as page:
+        for part in [
+            newest_across_partitions, newest_behind_gaps, search_shares_its_limit, binary_values, a_node_is_down,
+            hidden_records,
+        ]:  # fmt: skip
+            part(cluster, page)
+
+
+run_test(records, settings={"transaction.state.log.num.partitions": 1, "log.cleaner.backoff.ms": 100, "log.retention.ms": -1})

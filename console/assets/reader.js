@@ -1,0 +1,119 @@
+// Reads many partitions of a topic. The node keeps no state, so a reader sends one bounded step after another, and
+// cancelling sends no more. At most one reader runs: that of the present page.
+
+import { polling, request } from './api.js';
+import { hrefWith, queryString } from './route.js';
+
+/** @import {Parameters} from './route.js' */
+/** @import {LogRecord, Responses} from './types.js' */
+/** @typedef {{partition: number, next: number, end: number, stalls: number}} Range */
+/** @typedef {{partition: number, reason: string}} Skipped */
+
+const STEP_RANGES = 32;
+const STALLS_MAX = 2;
+const BUSY_MS = 500;
+
+/** @param {number} ms */
+export function sleep(ms) {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}
+
+/**
+ * @param {LogRecord} a
+ * @param {LogRecord} b
+ */
+export function byTime(a, b) {
+  return a.timestamp - b.timestamp || a.partition - b.partition || a.offset - b.offset;
+}
+
+export class Reader {
+  /** @type {{error?: string, status?: number}} of the last request; status 429: it waits for its turn */
+  failure = {};
+  abort = new AbortController();
+
+  /** @param {string} topic */
+  constructor(topic) {
+    this.topic = topic;
+  }
+
+  cancel() {
+    this.abort.abort();
+  }
+
+  /** Starts or continues the work. */
+  async run() {}
+
+  /**
+   * Waits while the node runs other searches. Returns nothing if the request failed or the reader was cancelled.
+   * @template {'api/ranges' | 'api/search' | 'api/records'} Path
+   * @param {Path} path
+   * @param {Parameters} parameters
+   * @param {AbortSignal} signal
+   */
+  async get(path, parameters, signal) {
+    while (!signal.aborted) {
+      const { value, error, status } = await request(path + queryString({ topic: this.topic, ...parameters }), signal);
+      if (signal.aborted) break;
+      this.failure = { error, status };
+      if (status !== 429) return /** @type {Responses[Path] | undefined} */ (value);
+      polling.onResponse();
+      await sleep(BUSY_MS * (0.5 + Math.random()));
+    }
+    return undefined;
+  }
+
+  /**
+   * Scans the first ranges of `left`. Those that have not ended move to its end, and those that fail to `skipped`.
+   * @param {Range[]} left
+   * @param {Skipped[]} skipped
+   * @param {Parameters} parameters
+   * @param {AbortSignal} signal
+   */
+  async step(left, skipped, parameters, signal) {
+    const window = left.slice(0, STEP_RANGES);
+    const ranges = window.map(({ partition, next, end }) => `${partition}:${next}-${end}`).join();
+    const response = await this.get('api/search', { ...parameters, ranges }, signal);
+    if (!response) return undefined;
+    left.splice(0, window.length);
+    window.forEach((range, index) => {
+      range.next = response.next_offsets[index];
+      range.stalls = response.stalled ? range.stalls + 1 : 0;
+      const reason = response.errors[index] ?? (range.stalls === STALLS_MAX ? response.stalled : null);
+      if (reason !== null) skipped.push({ partition: range.partition, reason });
+      else if (range.next < range.end) left.push(range);
+    });
+    return response;
+  }
+}
+
+/** @type {{address: string, reader: Reader, isShown: boolean} | undefined} */
+let present;
+
+/**
+ * The reader of the present address, which is created and started at the first render. Selecting a record keeps it.
+ * @template {Reader} Kind
+ * @param {() => Kind} create
+ */
+export function pageReader(create) {
+  const address = hrefWith({ record: null });
+  if (present?.address !== address) {
+    present?.reader.cancel();
+    present = { address, reader: create(), isShown: true };
+    present.reader.run();
+  }
+  present.isShown = true;
+  return /** @type {Kind} */ (present.reader);
+}
+
+/** @param {string} action "cancel", "continue", or "forget", after which the next render starts anew */
+export function readerAction(action) {
+  if (action === 'continue') present?.reader.run();
+  else present?.reader.cancel();
+  if (action === 'forget') present = undefined;
+}
+
+/** Ends the reader unless its page was rendered since the last call. */
+export function dropUnusedReader() {
+  if (present?.isShown) present.isShown = false;
+  else readerAction('forget');
+}

@@ -1,0 +1,157 @@
+// How a record is shown: in a row of a list, and in full with its downloads.
+
+import { watch } from './api.js';
+import { h } from './dom.js';
+import * as format from './format.js';
+import { decode, hexDump, indented, unescaped } from './payload.js';
+import { hex } from './protobuf.js';
+import { href, hrefWith, queryString, route } from './route.js';
+import { badge, button, card, empty, loaded, table } from './widgets.js';
+
+/** @import {Child} from './dom.js' */
+/** @import {Payload} from './payload.js' */
+/** @import {LogRecord, Pair} from './types.js' */
+/** @import {Column} from './widgets.js' */
+
+const PREVIEW_CHARACTERS = 300;
+const DOWNLOAD_BYTES_MAX = 8 * 2 ** 20;
+
+/** @param {Payload} payload */
+function badges({ kind, schemaId }) {
+  return [schemaId && [badge(`schema ${schemaId}`, 'info'), ' '], kind !== 'text' && [badge(kind), ' ']];
+}
+
+/**
+ * @param {Pair} pair
+ * @param {'key' | 'value'} name
+ */
+function preview(pair, name) {
+  if (pair[name] === null || pair[name] === '') return h('em.muted', {}, pair[name] === null ? 'null' : 'empty');
+  const payload = decode(pair, name);
+  const { kind, text, bytes } = payload;
+  const line = kind === 'text' ? unescaped(text) : text.replace(/\n */g, kind === 'binary' ? ' · ' : ' ');
+  return [badges(payload), line.slice(0, PREVIEW_CHARACTERS) || (bytes && hex(bytes.subarray(0, 100)))];
+}
+
+/**
+ * @param {Pair} pair
+ * @param {'key' | 'value'} name
+ */
+function content(pair, name) {
+  const payload = decode(pair, name);
+  const { kind, text, bytes } = payload;
+  const size = pair[`${name}_bytes`];
+  const shown = kind === 'text' ? unescaped(indented(text)) || preview(pair, name) : text;
+  const explanation = { text: '', Protobuf: 'fields by number', binary: text && 'readable strings' }[kind];
+  return [
+    bytes && h('p.muted', {}, badges(payload), explanation),
+    shown && h('pre', { tabindex: 0 }, shown),
+    bytes?.length === 8 && h('p.muted', {}, `As a 64-bit integer: ${new DataView(bytes.buffer).getBigInt64(0)}`),
+    bytes && h('pre.hex', { tabindex: 0 }, hexDump(bytes)),
+    size && h('p.muted', {}, `Truncated: the ${name} has ${format.bytes(size)}.`),
+  ];
+}
+
+/**
+ * @param {string} topic
+ * @param {LogRecord} record
+ */
+function downloads(topic, record) {
+  const { partition, offset } = record;
+  const { uncommitted } = route().parameters;
+  const { key_bytes: keyBytes = 0, value_bytes: valueBytes = 0 } = record;
+  /**
+   * @param {string} label
+   * @param {string} part
+   * @param {string} extension
+   */
+  const file = (label, part, extension) => {
+    const address = `api/download${queryString({ topic, partition, offset, part, uncommitted })}`;
+    return h('a.button', { href: address, download: `${topic}-${partition}-${offset}.${extension}` }, label);
+  };
+  const fitsAsJson = ((keyBytes + valueBytes) * 4) / 3 < DOWNLOAD_BYTES_MAX;
+  return [
+    record.value !== null && valueBytes <= DOWNLOAD_BYTES_MAX && file('Value', 'value', 'value.bin'),
+    record.key !== null && keyBytes <= DOWNLOAD_BYTES_MAX && file('Key', 'key', 'key.bin'),
+    fitsAsJson
+      ? file('Record as JSON', 'record', 'json')
+      : h('span.muted', {}, 'A file has at most 8 MiB; ', h('code', {}, 'stele consume'), ' prints any record.'),
+  ];
+}
+
+/**
+ * @param {string} topic
+ * @param {LogRecord} record
+ */
+function recordView(topic, record) {
+  const more = (record.header_count ?? 0) - record.headers.length;
+  return h(
+    'dl.record',
+    {},
+    h('dt', {}, 'Time'),
+    h('dd', {}, `${format.time(record.timestamp)} UTC `, h('span.muted', {}, `(${record.timestamp})`)),
+    h('dt', {}, 'Download'),
+    h('dd.downloads', {}, downloads(topic, record)),
+    h('dt', {}, 'Key'),
+    h('dd', {}, content(record, 'key')),
+    h('dt', {}, 'Value'),
+    h('dd', {}, content(record, 'value')),
+    record.headers.map((header) => [h('dt.mono', {}, preview(header, 'key')), h('dd', {}, content(header, 'value'))]),
+    more > 0 && [h('dt'), h('dd.muted', {}, format.plural(more, 'more header'))],
+  );
+}
+
+/**
+ * The card of the record that the address selects, if it selects one.
+ * @param {string} topic
+ * @param {number} [only] the partition of the page; without it, the address has PARTITION/OFFSET
+ */
+export function recordCard(topic, only) {
+  const { record: selected, uncommitted } = route().parameters;
+  if (!selected) return null;
+  const [partition, offset] = only === undefined ? selected.split('/') : [only, selected];
+  const source = watch('api/records', { topic, partition, offset, limit: 1, uncommitted }, 0, `record ${selected}`);
+  return card(
+    only === undefined ? `Partition ${partition}, offset ${offset}` : `Offset ${offset}`,
+    loaded(source, ({ records: [record] }) =>
+      String(record?.offset) === offset
+        ? recordView(topic, record)
+        : empty(`The partition has no record at offset ${offset}, or it is not committed.`),
+    ),
+    only === undefined && button('Browse from here', href(['topics', topic, partition, 'records'], { offset })),
+    button('Close', hrefWith({ record: null })),
+  );
+}
+
+/** @param {LogRecord} record */
+function place({ partition, offset }) {
+  return `${partition}/${offset}`;
+}
+
+/**
+ * Each row selects its record for recordCard.
+ * @param {LogRecord[]} records
+ * @param {Child} none
+ * @param {boolean} isOnePartition
+ */
+export function recordTable(records, none, isOnePartition = false) {
+  const selected = route().parameters.record;
+  /** @param {LogRecord} record */
+  const id = (record) => (isOnePartition ? String(record.offset) : place(record));
+  /** @param {LogRecord} record */
+  const opener = (record) => ({
+    href: hrefWith({ record: id(record) }),
+    'aria-current': selected === id(record) && 'true',
+  });
+  /** @type {Column<LogRecord>[]} */
+  const columns = [
+    ['Offset', (record) => h('a', opener(record), record.offset), 'number'],
+    ['Time (UTC)', (record) => format.time(record.timestamp), 'nowrap.time'],
+    ['Key', (record) => h('div.clip', {}, preview(record, 'key')), 'mono.key'],
+    ['Value', (record) => h('a.clip', { ...opener(record), tabindex: -1 }, preview(record, 'value')), 'mono.value'],
+  ];
+  if (isOnePartition)
+    columns.push(['Headers', (record) => (record.header_count ?? record.headers.length) || null, 'number']);
+  else columns.unshift(['Partition', (record) => record.partition, 'number']);
+  return table(records, columns, none, id);
+}

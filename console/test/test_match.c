@@ -1,0 +1,170 @@
+/* The text and the JSON field of a search. */
+#include "base/test/support.h"
+#include "console/fold_tables.h"
+#include "console/record_match.h"
+
+#include <stdio.h>
+#include <string.h>
+
+struct row {
+    const char *condition, *value;
+    bool matches;
+};
+
+static bool contains(const void *bytes, size_t count, const char *text)
+{
+    struct stele_console_text wanted;
+    stele_console_text_init(&wanted, text);
+    return stele_console_contains(bytes, count, &wanted);
+}
+
+static bool has_field(const void *bytes, size_t count, const char *text)
+{
+    struct stele_json_field field;
+    stele_json_field_init(&field, text);
+    return stele_json_field_matches(&field, bytes, count);
+}
+
+static void check_rows(const struct row *rows, size_t count, bool (*matches)(const void *, size_t, const char *))
+{
+    for (size_t i = 0; i < count; i++) {
+        if (matches(rows[i].value, strlen(rows[i].value), rows[i].condition) != rows[i].matches)
+            fail_msg("'%s' in '%s' should give %d", rows[i].condition, rows[i].value, rows[i].matches);
+    }
+}
+
+static void test_text_is_found_as_a_person_reads_it(void **state)
+{
+    static const struct row rows[] = {
+        {"Zürich", "{\"city\": \"Z\\u00fcrich\"}", true},
+        {"zürich", "Z\\u00DCRICH", true},
+        {"Z\\u00fcrich", "Z\\u00fcrich", true},
+        {"u00fc", "Z\\u00fcrich", true},
+        {"Zurich", "Zürich", false},
+        {"MÜNCHEN", "München", true},
+        {"münchen", "MU\xcc\x88NCHEN", true},
+        {"mu\xcc\x88n", "MÜNCHEN", true},
+        {"STRASSE", "Straße", true},
+        {"οδός", "ΟΔΌΣ", true},
+        {"москва", "\\u041c\\u041e\\u0421\\u041a\\u0412\\u0410", true},
+        {"istanbul", "İSTANBUL", true},
+        {"東京", "\\u6771\\u4eac", true},
+        {"😀", "\\ud83d\\ude00", true},
+        {"😀", "\\ud83d\\u0041", false},
+        {"ü", "\\\\u00fc", false},
+        {"ü", "\\u00f", false},
+        {"a/b", "a\\/b", true},
+        {"say \"hi\"", "\"say \\\"hi\\\"\"", true},
+        {"ü \\\"hi\\\"", "\"\\u00fc \\\"hi\\\"\"", true},
+        {"C:\\new", "\"C:\\\\new\"", true},
+        {"C:\\new", "c:\\NEW", true},
+        {"\\u001b[0m", "\x1b[0m", true},
+        {"\"status\":\"NEW\"", "{\"status\": \"NEW\"}", true},
+        {"\"status\": \"NEW\", \"n\": 1", "{\"status\":\"NEW\",\"n\":1}", true},
+        {"\"a\":{\"b\":1}", "{\n  \"a\" : {\n    \"b\" : 1\n  }\n}", true},
+        {"\"city\":\"New York\"", "{\"city\":\"NewYork\"}", false},
+        {"a, b", "a,b", false},
+        {"\x84X", "\xc3\x84x", true},
+        {"ü", "\xff\xc3\xc3\x9c\xc3", true},
+        {"@[`{", "1@[`{12345678", true},
+        {"`{", "1@[123456789", false},
+        {"az", "1234AZ123456789", true},
+    };
+    (void)state;
+    check_rows(rows, STELE_ARRAY_LEN(rows), contains);
+    assert_false(contains(NULL, 0, "a"));
+}
+
+static void test_text_is_found_at_every_position(void **state)
+{
+    static const char *const spellings[] = {"\"Te\":Ä", "\"te\":\\u00c4", "\"TE\" : A\xcc\x88"};
+    static char bytes[8300];
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(spellings); i++) {
+        const size_t count = strlen(spellings[i]);
+        for (size_t at = 0; at + count <= sizeof(bytes); at += at % 4096 < 4040 ? 101 : 1) {
+            memset(bytes, 0, sizeof(bytes));
+            memcpy(bytes + at, spellings[i], count);
+            assert_true(contains(bytes, at + count, "\"tE\":ä"));
+            assert_true(contains(bytes, sizeof(bytes), "\"tE\":ä"));
+            assert_false(contains(bytes, at + count - 1, "\"tE\":ä"));
+            assert_false(contains(bytes, sizeof(bytes), "\"tE\":a"));
+        }
+    }
+}
+
+static void test_the_longest_condition_fits(void **state)
+{
+    (void)state;
+    assert_true(stele_case_fold_count > 1000);
+    for (size_t i = 0; i < stele_case_fold_count; i++) {
+        const uint32_t point = stele_case_folds[i].point;
+        const size_t bytes = point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;
+        assert_true(strlen(stele_case_folds[i].folded) <= 3 * bytes);
+    }
+    assert_true(3 * STELE_CONSOLE_TEXT_BYTES + sizeof(stele_case_folds[0].folded) <= STELE_FOLDED_BYTES);
+}
+
+static void test_a_field_is_found_by_its_path(void **state)
+{
+    static const char order[] =
+        "{\"id\": 9007199254740993, \"note\": \"\\\"status\\\": \\\"OLD\\\" {[\", \"to\": "
+        "{\"city\": \"Z\\u00fcrich\", \"zip\": null}, \"status\" : \"NEW\", \"a.b\": true, "
+        "\"items\": [{\"sku\": \"x\"}, {\"sku\": \"y=z\"}], \"tags\": [[1], \"t\"], \"e\": \"\"}";
+    static const struct row rows[] = {
+        {"status=NEW", order, true},
+        {" Status = \"new\" ", order, true},
+        {"status=NE", order, false},
+        {"status=OLD", order, false},
+        {"stat", order, false},
+        {"to", order, true},
+        {"to=city", order, false},
+        {"to.city=ZÜRICH", order, true},
+        {"city=Zürich", order, false},
+        {"to.status", order, false},
+        {"to.zip=null", order, true},
+        {"id=9007199254740993", order, true},
+        {"id=9007199254740992", order, false},
+        {"a.b=true", order, true},
+        {"items.sku=y=z", order, true},
+        {"items=x", order, false},
+        {"tags=1", order, true},
+        {"tags=t", order, true},
+        {"e=", order, true},
+        {"status=", order, false},
+        {"a=1", " [{\"a\":2},{\"a\":1}]", true},
+        {"a=1", "\xef\xbb\xbf{\"a\":1}", true},
+        {"größe=1", "{\"Gr\\u00f6\\u00dfe\":1}", true},
+        {"a=1", "text {\"a\":1}", false},
+        {"a=1", "{} {\"a\":1}", false},
+        {"a=b", "{\"a\":\"b", false},
+        {"a=b", "{\"a\":\"b\\", false},
+    };
+    static const char framed[] = "\0\0\0\0\7{\"a\":1}";
+    (void)state;
+    check_rows(rows, STELE_ARRAY_LEN(rows), has_field);
+    assert_true(has_field(framed, sizeof(framed) - 1, "a=1"));
+    assert_false(has_field(NULL, 0, "a"));
+}
+
+static void test_a_field_is_found_after_deep_nesting(void **state)
+{
+    enum { DEPTH = 10000 };
+    static char opening[DEPTH + 1], closing[DEPTH + 1], text[2 * DEPTH + 32];
+    (void)state;
+    memset(opening, '[', DEPTH);
+    memset(closing, ']', DEPTH);
+    (void)snprintf(text, sizeof(text), "{\"a\":%s1%s,\"b\":2}", opening, closing);
+    assert_true(has_field(text, strlen(text), "b=2"));
+    assert_false(has_field(text, strlen(text), "a=1"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_text_is_found_as_a_person_reads_it),
+                                       cmocka_unit_test(test_text_is_found_at_every_position),
+                                       cmocka_unit_test(test_the_longest_condition_fits),
+                                       cmocka_unit_test(test_a_field_is_found_by_its_path),
+                                       cmocka_unit_test(test_a_field_is_found_after_deep_nesting)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
