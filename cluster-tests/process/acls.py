@@ -122,7 +122,7 @@ def rights_are_granted_and_revoked(cluster):
     assert sum(node.metric("stele_authorization_denied_total") for node in cluster.nodes) >= 10
 
     change(cluster, "add", "--deny", "User:*", "--host", "127.9.9.9/8", "--operation", "Read", "--topic", "shop.orders")
-    alice.denied("User:alice needs Read on", "consume", "shop.orders")
+    alice.denied("needs Read on the topic", "consume", "shop.orders")
     assert [explain(cluster, "read", "shop.orders", "--host", host)["allowed"] for host in ("127.1.2.3", "128.0.0.1")] == [False, True]
     assert cluster.json("acl", "list", "--unenforced")["acls"] == []
     assert len(change(cluster, "remove", "--topic", "shop.orders", "--host", "127.9.9.9/8")) == 1
