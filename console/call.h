@@ -33,7 +33,7 @@ struct stele_consumer *stele_console_consumer(struct stele_console_call *call, c
 struct stele_result stele_console_need_topic(const struct stele_console_call *call);
 /** Fails unless the request names a topic and a partition. */
 struct stele_result stele_console_need_partition(const struct stele_console_call *call);
-/** Fails unless the request names a part of a record. */
+/** Fails unless the request names a part of a record, or none, which means the value. */
 struct stele_result stele_console_need_part(const struct stele_console_call *call);
 /** Sets call->file to that part of the record. Errors: NOT_FOUND (the part is null), TOO_LARGE, NO_MEMORY. */
 struct stele_result stele_console_make_file(struct stele_console_call *call, const struct stele_record_view *record);

@@ -34,7 +34,7 @@ static bool write_part(const struct stele_console_query *query, const struct ste
 struct stele_result stele_console_need_part(const struct stele_console_call *call)
 {
     const char *part = call->query->part;
-    if (strcmp(part, "key") != 0 && strcmp(part, "value") != 0 && strcmp(part, "record") != 0)
+    if (part[0] != 0 && strcmp(part, "key") != 0 && strcmp(part, "value") != 0 && strcmp(part, "record") != 0)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "the parameter part must be key, value or record");
     return (struct stele_result){.code = 0};
 }
@@ -43,7 +43,8 @@ struct stele_result stele_console_make_file(struct stele_console_call *call, con
 {
     struct stele_console_file measured = {.bytes = NULL};
     if (!write_part(call->query, record, &measured))
-        return stele_client__failure(STELE_NOT_FOUND, "the record's %.10s is null", call->query->part);
+        return stele_client__failure(STELE_NOT_FOUND, "the record's %.10s is null",
+                                     call->query->part[0] != 0 ? call->query->part : "value");
     if (measured.count > STELE_CONSOLE_RESPONSE_BYTES_MAX)
         return stele_client__failure(STELE_TOO_LARGE, "the file would exceed 8 MiB; use stele consume instead");
     call->file.bytes = malloc(measured.count + 1);

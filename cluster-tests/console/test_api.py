@@ -109,12 +109,12 @@ def pages_records(cluster: Cluster) -> None:
 
     large = bytes(range(256)) * 3000
     produce(cluster, "orders", [{"key": b"", "value": large}, {"value": bytes(9 << 20)}], COMPRESSED)
-    assert download(node, "topic=orders&partition=0&offset=101&part=value") == large
+    assert download(node, "topic=orders&partition=0&offset=101") == large
     assert download(node, "topic=orders&partition=0&offset=101&part=key") == b""
     for query, status, text in [
         ("offset=102&part=value", 503, "stele consume"), ("offset=102&part=key", 404, "key is null"),
         ("offset=9&part=value", 404, "no record at offset 9"), ("offset=103&part=value", 404, "no record"),
-        ("offset=10", 400, "part must be"), ("part=value", 400, "offset is required"),
+        ("offset=10&part=all", 400, "part must be"), ("part=value", 400, "offset is required"),
     ]:  # fmt: skip
         assert text in api(node, f"download?topic=orders&partition=0&{query}", status)["error"], query
 
