@@ -1,6 +1,5 @@
 /* DescribeTransactions and ListTransactions. */
 #include "base/sort.h"
-#include "base/utf8.h"
 #include "coordinator/pattern.h"
 #include "coordinator/txn_state.h"
 
@@ -11,7 +10,6 @@ enum {
     /* In steps of the automaton, which take about 4 ns. */
     PATTERN_WORK = 256 << 10,
     PATTERN_WORK_PER_BYTE = 32,
-    STAND_IN = 0x7f,
 };
 
 static int64_t open_ms_of(const struct stele_transactions *txns, const struct txn_id *id)
@@ -82,7 +80,6 @@ struct listing {
     unsigned states;       /* a bit for each */
     int64_t *producer_ids; /* sorted */
     struct stele_pattern *pattern;
-    char *text; /* what the pattern is matched against */
     size_t work_left;
     struct stele_listed_transaction *entries;
     size_t count, capacity;
@@ -104,16 +101,8 @@ static void refuse_memory(struct stele_transactions *txns)
 static void compile_pattern(struct listing *listing, const char *text)
 {
     struct stele_transactions *txns = listing->txns;
-    for (const char *at = text; *at != 0; at++) {
-        if ((uint8_t)*at > STAND_IN) {
-            stele_error_set(&txns->error, STELE_INVALID_REGULAR_EXPRESSION,
-                            "the pattern has a character outside ASCII; write . in its place");
-            return;
-        }
-    }
     listing->work_left = PATTERN_WORK;
-    listing->text = stele_arena_alloc(&txns->scratch, STELE_TXN_ID_BYTES_MAX + 1);
-    if (listing->text == NULL || stele_pattern_new(txns->mem, text, &listing->pattern, &txns->error) == STELE_NO_MEMORY)
+    if (stele_pattern_new(txns->mem, text, &listing->pattern, &txns->error) == STELE_NO_MEMORY)
         refuse_memory(txns);
 }
 
@@ -138,20 +127,12 @@ static void prepare_filters(struct listing *listing)
         compile_pattern(listing, request->pattern);
 }
 
-/** Patterns know only ASCII, so each other character is replaced by one that . and negated classes match. */
 static bool matches_pattern(struct listing *listing, const char *name)
 {
-    size_t length = 0;
-    for (size_t at = 0, bytes = strlen(name); at < bytes;) {
-        bool is_valid;
-        listing->text[length++] = (char)stele_min_i64((uint8_t)name[at], STAND_IN);
-        at += stele_utf8_next((const uint8_t *)name + at, bytes - at, &is_valid);
-    }
-    listing->text[length] = 0;
-    listing->work_left += PATTERN_WORK_PER_BYTE * length;
+    listing->work_left += PATTERN_WORK_PER_BYTE * strlen(name);
     stele_pattern_limit(listing->pattern, listing->work_left);
     bool is_match;
-    enum stele_err err = stele_pattern_match(listing->pattern, listing->text, &is_match, NULL);
+    enum stele_err err = stele_pattern_match(listing->pattern, name, &is_match, NULL);
     size_t work = stele_pattern_steps(listing->pattern);
     if (err == STELE_OK && work <= listing->work_left) {
         listing->work_left -= work;

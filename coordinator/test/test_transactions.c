@@ -583,6 +583,8 @@ static void test_list_filters(void **state)
     assert_int_equal(LIST(.min_duration_ms = 9).transaction_count, 1);
     assert_int_equal(LIST(.min_duration_ms = 10).transaction_count, 0);
     assert_int_equal(LIST(.pattern = "job:gr.n").transaction_count, 1);
+    assert_int_equal(LIST(.pattern = "job:grün").transaction_count, 1);
+    assert_int_equal(LIST(.pattern = "job:gr[^ü]n").transaction_count, 0);
     assert_int_equal(LIST(.pattern = "job").transaction_count, 0);
     assert_int_equal(LIST(.pattern = ".*").transaction_count, 3);
     assert_err(LIST(.pattern = "(").err, INVALID_REGULAR_EXPRESSION);
