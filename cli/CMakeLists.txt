@@ -59,6 +59,7 @@ stele_module(cli
         mirror/cmd_mirror_truncate.c
         mirror/cmd_mirror_verify.c
         mirror/mirror_line.c
+        mirror/mirror_lists.c
         records/bench.c
         records/cmd_bench.c
         records/cmd_bench_consume.c

@@ -125,7 +125,15 @@ static void fix_by_deleting(const struct disk *disk, struct stele_finding *findi
     int64_t segment_bytes = stele_max_i64(budget / 4, 2 * STELE_MIB);
     if (!replica->is_deleting || replica->is_compacted || budget == 0)
         return;
-    if (is_full && replica->segments < 3) /* retention.bytes would keep the segment */
+    const struct stele_described_topic *topic = stele_survey_topic(survey, replica->topic);
+    if (topic != NULL && topic->mirror != NULL) /* it refuses both of the other commands */
+        stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                       stele_rule_text(survey,
+                                       "Topic %s is mirrored, and has its source's retention. Lower that at the "
+                                       "source, or exclude the topic and delete it here.",
+                                       replica->topic),
+                       "mirror status %s", stele_rule_argument(survey, topic->mirror));
+    else if (is_full && replica->segments < 3) /* retention.bytes would keep the segment */
         stele_rule_fix(
             survey, finding, STELE_FIX_STELE_LOSSY, "Delete all records of the largest partition.",
             "topic trim --before end %s",

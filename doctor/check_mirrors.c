@@ -165,6 +165,13 @@ static void add_source_fixes(struct stele_survey *survey, struct stele_finding *
                    "mirror failover %s", stele_rule_argument(survey, mirror->name));
 }
 
+/* A leader that cannot store records says so first (node/mirror/fetch_status.c). */
+static bool has_local_cause(const struct stele_mirror_partition *partition)
+{
+    return strstr(partition->message, "the copy resumes") != NULL ||
+           strstr(partition->message, "the records cannot be stored") != NULL;
+}
+
 static void check_source(struct stele_survey *survey, const struct mirror *mirror)
 {
     const struct stele_described_mirror *described = mirror->described;
@@ -175,7 +182,11 @@ static void check_source(struct stele_survey *survey, const struct mirror *mirro
                    stele_rule_text(survey, "cannot copy %s now", count_of(survey, retrying)));
         stele_rule_cause(survey, finding, "%s/%d: %s", retrying->first->topic, (int)retrying->first->partition,
                          retrying->first->message);
-        add_source_fixes(survey, finding, mirror);
+        if (has_local_cause(retrying->first))
+            fix(survey, finding, mirror, "status",
+                "The cause is in this cluster; see the findings on its disks and replicas. Then check the mirror.");
+        else
+            add_source_fixes(survey, finding, mirror);
     }
     if (described == NULL || described->err == STELE_OK)
         return;
@@ -206,13 +217,87 @@ static void check_definition(struct stele_survey *survey, const struct mirror *m
             stele_rule_text(survey, "does not copy %s", stele_rule_count(survey, refused.count, "matching topic")));
         stele_rule_cause(survey, finding, "%s: %s", first->name, first->message);
         fix(survey, finding, mirror, "status", "Remove each cause that this lists. The mirror then creates the topic.");
-        fix(survey, finding, mirror, "alter --topics REGEX", "Or leave those topics out.");
+        fix(survey, finding, mirror, "alter --exclude-topics REGEX", "Or leave those topics out.");
     }
     if (described->definition.is_paused) {
         struct stele_finding *finding = report(survey, mirror, "paused", STELE_SEVERITY_INFO, NULL, "is paused");
         stele_rule_cause(survey, finding, "It copies nothing, while the source's retention and compaction continue.");
         fix(survey, finding, mirror, "resume", "Resume it.");
     }
+}
+
+/* A name is probably misspelt, while a pattern or an exclusion may be meant for later. */
+static void check_items(struct stele_survey *survey, const struct mirror *mirror, bool of_names)
+{
+    enum { NAMED_MAX = 20 };
+    const char *named = "";
+    size_t count = 0;
+    bool has_topic = false;
+    for (size_t i = 0; i < mirror->described->unmatched_item_count; i++) {
+        const struct stele_mirror_item *item = &mirror->described->unmatched_items[i];
+        if ((item->is_name && !item->is_exclusion) != of_names || count++ >= NAMED_MAX)
+            continue;
+        has_topic = has_topic || !item->is_group;
+        named = stele_rule_text(survey, "%s%s%s%s '%.250s'", named, count > 1 ? ", " : "",
+                                item->is_exclusion ? "excluded " : "", item->is_group ? "group" : "topic", item->text);
+    }
+    if (count == 0)
+        return;
+    struct stele_finding *finding = report(
+        survey, mirror, of_names ? "name_missing" : "pattern_unmatched",
+        of_names ? STELE_SEVERITY_WARNING : STELE_SEVERITY_INFO, NULL,
+        stele_rule_text(survey, "has %s for which the source has nothing", stele_rule_count(survey, count, "item")));
+    stele_rule_cause(
+        survey, finding,
+        "Nothing matches: %s%s. Each is misspelt, does not exist yet, or is hidden from the mirror's user.", named,
+        count > NAMED_MAX ? ", and more" : "");
+    fix(survey, finding, mirror, "status", "List the mirror's patterns and these items.");
+    if (of_names)
+        fix(survey, finding, mirror, has_topic ? "alter --topics REGEX" : "alter --groups REGEX", "Correct the list.");
+}
+
+static void check_groups(struct stele_survey *survey, const struct mirror *mirror)
+{
+    const struct stele_described_mirror *described = mirror->described;
+    const char *excluded = described->definition.excluded_groups != NULL ? described->definition.excluded_groups : "";
+    if (described->refused_group_count == 0)
+        return;
+    for (size_t i = 0; i < described->refused_group_count; i++)
+        excluded =
+            stele_rule_text(survey, "%s%s%s", excluded, excluded[0] != 0 ? "|" : "", described->refused_groups[i]);
+    struct stele_finding *finding = report(
+        survey, mirror, "group_refused", STELE_SEVERITY_WARNING, NULL,
+        stele_rule_text(survey, "does not copy %s", stele_rule_count(survey, described->refused_group_count, "group")));
+    stele_rule_cause(survey, finding,
+                     "A group id must have 1 to 255 bytes of UTF-8. A promotion is refused while such a group has "
+                     "offsets at the source.");
+    stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                   "Give each application another group id, and leave the old ones out.",
+                   "mirror alter --exclude-groups=%s %s", stele_rule_quote(survey, excluded),
+                   stele_rule_argument(survey, mirror->name));
+}
+
+static void check_replicas(struct stele_survey *survey, const struct mirror *mirror)
+{
+    const struct stele_described_mirror *described = mirror->described;
+    struct stele_subjects single = {.count = 0};
+    if (survey->facts->node_count < 2 || described->definition.replication_factor == 1)
+        return;
+    for (size_t i = 0; i < described->topic_count; i++) {
+        const struct stele_mirror_topic *topic = &described->topics[i];
+        if (topic->is_bound && topic->state == STELE_MIRROR_COPYING && topic->replication_factor == 1)
+            stele_subjects_add(survey, &single, topic->name, -1);
+    }
+    if (single.count == 0)
+        return;
+    struct stele_finding *finding = report(
+        survey, mirror, "single_replica", STELE_SEVERITY_WARNING, &single,
+        stele_rule_text(survey, "keeps only one replica of %s", stele_rule_count(survey, single.count, "topic")));
+    stele_rule_cause(
+        survey, finding,
+        "A topic gets the source's replication factor. After the promotion, one failed disk loses records.");
+    fix(survey, finding, mirror, "alter --replicas N",
+        "Set the factor of new topics, or confirm 1. Then delete each topic here, so that it is copied anew.");
 }
 
 static void check_lag(struct stele_survey *survey, const struct mirror *mirror)
@@ -296,8 +381,13 @@ static void check_mirror(struct stele_survey *survey, const char *name, const st
         add_reports(survey, &mirror, &survey->facts->nodes[i]);
     check_stops(survey, &mirror);
     check_source(survey, &mirror);
-    if (described != NULL)
+    if (described != NULL) {
         check_definition(survey, &mirror);
+        check_items(survey, &mirror, true);
+        check_items(survey, &mirror, false);
+        check_groups(survey, &mirror);
+        check_replicas(survey, &mirror);
+    }
     check_lag(survey, &mirror);
     check_waiting(survey, &mirror, STELE_MIRROR_PROMOTING, &mirror.promoting);
     check_waiting(survey, &mirror, STELE_MIRROR_TRUNCATING, &mirror.truncating);

@@ -1,8 +1,9 @@
 /* mirror: create, alter, pause, resume, delete. */
-#include "cli/mirror/mirror_line.h"
+#include "base/err.h"
+#include "cli/mirror/mirror_lists.h"
 
 struct definition {
-    struct stele_setting settings[8];
+    struct stele_setting settings[10];
     size_t count;
     char throttle[24], replicas[24];
 };
@@ -21,6 +22,8 @@ static void take_definition(const struct mirror_line *line, struct definition *o
     add_setting(out_definition, "bootstrap.servers", line->from);
     add_setting(out_definition, "topics", line->topics);
     add_setting(out_definition, "groups", line->groups);
+    add_setting(out_definition, "exclude.topics", line->excluded_topics);
+    add_setting(out_definition, "exclude.groups", line->excluded_groups);
     add_setting(out_definition, "client.config", line->source_config);
     add_setting(out_definition, "copy.acls", line->has_acls ? "true" : line->has_no_acls ? "false" : NULL);
     add_setting(out_definition, "throttle.bytes", line->throttle >= 0 ? out_definition->throttle : NULL);
@@ -29,20 +32,26 @@ static void take_definition(const struct mirror_line *line, struct definition *o
 
 static void view_topics(const struct mirror_command *command)
 {
-    static const struct stele_view_column columns[] = {
-        {"name", "TOPIC", STELE_VIEW_TEXT},     {"partition_count", "PARTITIONS", STELE_VIEW_COUNT},
-        {"state", "STATE", STELE_VIEW_TEXT},    {"ignored_configs", "CONFIGS NOT COPIED", STELE_VIEW_TEXT},
-        {"message", "REASON", STELE_VIEW_TEXT}, {NULL, NULL, STELE_VIEW_TEXT}};
+    static const struct stele_view_column columns[] = {{"name", "TOPIC", STELE_VIEW_TEXT},
+                                                       {"partition_count", "PARTITIONS", STELE_VIEW_COUNT},
+                                                       {"replicas", "REPLICAS", STELE_VIEW_COUNT},
+                                                       {"state", "STATE", STELE_VIEW_TEXT},
+                                                       {"ignored_configs", "CONFIGS NOT COPIED", STELE_VIEW_TEXT},
+                                                       {"message", "REASON", STELE_VIEW_TEXT},
+                                                       {NULL, NULL, STELE_VIEW_TEXT}};
     stele_mirror_command_table(command, "topics", columns);
 }
 
 /* create */
 
-static void say_created(const struct mirror_command *command, const struct stele_mirror_outcome *outcome)
+/* A topic that exists here already is left alone on purpose, so that is no failure. */
+static int say_created(const struct mirror_command *command, const struct stele_mirror_outcome *outcome)
 {
-    int64_t refused = 0;
-    for (size_t i = 0; i < outcome->topic_count; i++)
+    int64_t refused = 0, existing = 0;
+    for (size_t i = 0; i < outcome->topic_count; i++) {
         refused += outcome->topics[i]->code != 0;
+        existing += outcome->topics[i]->code == STELE_TOPIC_ALREADY_EXISTS;
+    }
     const int64_t copied = (int64_t)outcome->topic_count - refused;
     const char *gap = outcome->topic_count > 0 ? "\n" : "";
     view_topics(command);
@@ -58,14 +67,13 @@ static void say_created(const struct mirror_command *command, const struct stele
                                  "%s --watch",
                                  gap, (long long)copied, stele_mirror_plural(copied), outcome->source_cluster_id,
                                  command->name);
-    if (refused > 0 && !command->line->is_dry_run)
-        (void)stele_cli_fail(command->cli, STELE_CLI_DONE, "warning: %lld matching topic%s not copied",
-                             (long long)refused, refused == 1 ? " is" : "s are");
-    if (outcome->topic_count == 0 && outcome->warning_count == 0)
-        (void)stele_cli_fail(command->cli, STELE_CLI_DONE,
-                             "warning: no topic of the source matches '%s' yet; it must match a whole name, and the "
-                             "source hides topics that the mirror's user may not describe",
-                             command->line->topics);
+    if (refused == 0 || command->line->is_dry_run)
+        return STELE_CLI_DONE;
+    return stele_cli_fail(command->cli, refused > existing ? STELE_CLI_FAILED : STELE_CLI_DONE,
+                          "%s%lld matching topic%s not copied. The mirror exists, and copies each once its cause is "
+                          "removed; or leave it out with: stele mirror alter %s --exclude-topics TOPIC",
+                          refused > existing ? "" : "warning: ", (long long)refused, refused == 1 ? " is" : "s are",
+                          command->name);
 }
 
 static int create(struct mirror_command *command)
@@ -75,12 +83,17 @@ static int create(struct mirror_command *command)
     take_definition(command->line, &definition);
     if (command->line->is_fail_back)
         return stele_mirror_fail_back(command, definition.settings);
-    const struct stele_result result =
-        stele_mirror_create(command->client, command->name, definition.settings,
-                            command->line->is_dry_run ? STELE_MIRROR_DRY_RUN : 0, &outcome);
-    const int status = stele_mirror_command_report(command, &result, outcome);
+    struct stele_result result =
+        stele_mirror_create(command->client, command->name, definition.settings, STELE_MIRROR_DRY_RUN, &outcome);
+    int status = result.code == 0 ? stele_mirror_check_names(command, outcome) : STELE_CLI_DONE;
+    if (result.code == 0 && status == STELE_CLI_DONE && !command->line->is_dry_run) {
+        stele_mirror_outcome_free(outcome);
+        result = stele_mirror_create(command->client, command->name, definition.settings, 0, &outcome);
+    }
     if (status == STELE_CLI_DONE)
-        say_created(command, outcome);
+        status = stele_mirror_command_report(command, &result, outcome);
+    if (status == STELE_CLI_DONE)
+        status = say_created(command, outcome);
     stele_mirror_outcome_free(outcome);
     return status;
 }
@@ -88,20 +101,31 @@ static int create(struct mirror_command *command)
 static int run_create(const struct stele_cli *cli, void *arg)
 {
     const struct mirror_line *line = arg;
-    if (line->from == NULL || line->from[0] == 0)
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "give the source's Kafka listeners with --from HOST:PORT");
-    if (line->topics == NULL || line->topics[0] == 0)
+    if (line->from_values.count == 0 || line->from_values.items[0][0] == 0)
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "give the source's Kafka listeners with --from HOST:PORT%s",
+                              line->source_config != NULL ? ", one or more of the bootstrap.servers of its file" : "");
+    if (line->topic_values.count == 0 || line->topic_values.items[0][0] == 0)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "choose the topics with --topics REGEX; '.*' matches all");
     return stele_mirror_command_run(cli, line, MIRROR_NEEDS_SOURCE | (line->is_fail_back ? MIRROR_ASKS : 0), create);
 }
 
 #define DEFINITION_OPTIONS                                                                                             \
-    MIRROR_OPTION("--from", "ADDRESSES", STELE_CLI_TEXT, from,                                                         \
+    MIRROR_OPTION("--from", "ADDRESSES", STELE_CLI_SET, from_values,                                                   \
                   "the source's Kafka listeners, as HOST:PORT with commas between them"),                              \
-        MIRROR_OPTION("--topics", "REGEX", STELE_CLI_TEXT, topics,                                                     \
+        MIRROR_OPTION("--topics", "REGEX", STELE_CLI_SET, topic_values,                                                \
                       "copy these topics: names or patterns, with commas between them"),                               \
-        MIRROR_OPTION("--groups", "REGEX", STELE_CLI_TEXT, groups,                                                     \
+        MIRROR_OPTION("--groups", "REGEX", STELE_CLI_SET, group_values,                                                \
                       "copy the offsets of these groups, given as for --topics; '' for none (all)"),                   \
+        {.name = "--exclude-topics",                                                                                   \
+         .alias = "--exclude",                                                                                         \
+         .value = "REGEX",                                                                                             \
+         .kind = STELE_CLI_SET,                                                                                        \
+         .at = offsetof(struct mirror_line, excluded_topic_values),                                                    \
+         .help = "leave out these topics, given as for --topics; '' for none"},                                        \
+        MIRROR_OPTION("--exclude-groups", "REGEX", STELE_CLI_SET, excluded_group_values,                               \
+                      "leave out these groups, given as for --topics; '' for none"),                                   \
+        MIRROR_FLAG("--allow-missing", allows_missing,                                                                 \
+                    "accept names of topics and groups that the source lacks so far"),                                 \
         MIRROR_OPTION("--source-config", "CONFIG", STELE_CLI_TEXT, source_config,                                      \
                       "the name of a client properties file in every node's mirror.config.dir, for TLS and SASL"),     \
         {.name = "--throttle",                                                                                         \
@@ -131,6 +155,8 @@ const struct stele_cli_command stele_cmd_mirror_create = {
         "The nodes connect to the source, which must be Kafka 3.1 or later, or Stele. They only read it. New "
         "topics and partitions, topic configs and group offsets follow within seconds. A mirrored topic can be "
         "read, and refuses writes until 'stele mirror promote'. A topic that exists here already is refused.\n\n"
+        "A name in a list must exist at the source, unless --allow-missing is given. A pattern that matches nothing "
+        "gets a warning. If a topic cannot be created, the mirror copies the others, and the exit code is 1.\n\n"
         "Use --fail-back on the old source after a failover or a promotion between two Stele clusters. It closes "
         "the existing topics for writes, and truncates the records that the new source never got. It lists them "
         "and asks first. If it is interrupted, run it again.",
@@ -141,6 +167,11 @@ const struct stele_cli_command stele_cmd_mirror_create = {
 
 /* alter, pause, resume */
 
+static bool changes_topics(const struct mirror_line *line)
+{
+    return line->topics != NULL || line->excluded_topics != NULL;
+}
+
 static int change(struct mirror_command *command, const struct stele_setting *settings, const char *done)
 {
     struct stele_mirror_outcome *outcome = NULL;
@@ -148,7 +179,7 @@ static int change(struct mirror_command *command, const struct stele_setting *se
     const struct stele_result result =
         stele_mirror_alter(command->client, command->name, settings, is_dry_run ? STELE_MIRROR_DRY_RUN : 0, &outcome);
     const int status = stele_mirror_command_report(command, &result, outcome);
-    if (status == STELE_CLI_DONE && (is_dry_run || command->line->topics != NULL) && !command->line->accepts_gaps)
+    if (status == STELE_CLI_DONE && (is_dry_run || changes_topics(command->line)) && !command->line->accepts_gaps)
         view_topics(command);
     if (status == STELE_CLI_DONE && is_dry_run)
         stele_mirror_command_say(command, "Dry run: nothing was changed.");
@@ -158,21 +189,47 @@ static int change(struct mirror_command *command, const struct stele_setting *se
     return status;
 }
 
+/* Groups can be chosen without the source, so then only a dry run names their items, and it may fail. */
+static int check_lists(struct mirror_command *command, const struct stele_setting *settings)
+{
+    struct stele_mirror_outcome *plan = NULL;
+    const bool is_final = command->line->is_dry_run || changes_topics(command->line);
+    const struct stele_result result =
+        stele_mirror_alter(command->client, command->name, settings, STELE_MIRROR_DRY_RUN, &plan);
+    int status = STELE_CLI_DONE;
+    if (result.code == 0)
+        status = stele_mirror_check_names(command, plan);
+    else if (is_final || (result.code != STELE_BROKER_NOT_AVAILABLE && result.code != STELE_REQUEST_TIMED_OUT &&
+                          result.code != STELE_INVALID_CONFIG))
+        status = stele_mirror_command_report(command, &result, plan);
+    else
+        (void)stele_cli_fail(command->cli, status, "warning: the groups cannot be checked: %s", result.text);
+    if (result.code == 0 && status == STELE_CLI_DONE && !is_final)
+        stele_mirror_command_warn(command, plan);
+    stele_mirror_outcome_free(plan);
+    return status;
+}
+
 static int alter(struct mirror_command *command)
 {
     struct definition definition;
-    take_definition(command->line, &definition);
-    return change(command, definition.settings, "changed");
+    const struct mirror_line *line = command->line;
+    take_definition(line, &definition);
+    const bool has_lists = changes_topics(line) || line->groups != NULL || line->excluded_groups != NULL;
+    const int status = has_lists ? check_lists(command, definition.settings) : STELE_CLI_DONE;
+    return status == STELE_CLI_DONE ? change(command, definition.settings, "changed") : status;
 }
 
 static int run_alter(const struct stele_cli *cli, void *arg)
 {
     const struct mirror_line *line = arg;
     struct definition definition;
+    const size_t list_values = line->from_values.count + line->topic_values.count + line->group_values.count +
+                               line->excluded_topic_values.count + line->excluded_group_values.count;
     take_definition(line, &definition);
     if (line->has_acls && line->has_no_acls)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "give either --acls or --no-acls");
-    if (definition.count == 0)
+    if (definition.count == 0 && list_values == 0)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "give at least one option to change");
     return stele_mirror_command_run(cli, line, MIRROR_NEEDS_SOURCE, alter);
 }
@@ -189,8 +246,9 @@ const struct stele_cli_command stele_cmd_mirror_alter = {
     .arguments = "MIRROR",
     .words_min = 1,
     .summary = "change a mirror's addresses, patterns or throttle",
-    .details = "What you do not name stays as it is. New addresses must lead to the same cluster. A topic that is "
-               "mirrored already stays so if the pattern no longer matches it, until you promote or delete it.",
+    .details = "What you do not name stays as it is. New addresses must lead to the same cluster. A list replaces the "
+               "old one. A topic that is mirrored already stays so if it is excluded or no longer matches, until you "
+               "promote or delete it.",
     .options = alter_options,
     MIRROR_COMMAND_FIELDS,
     .run = run_alter,
@@ -235,7 +293,7 @@ static int resume(struct mirror_command *command)
 static int run_resume(const struct stele_cli *cli, void *arg)
 {
     const struct mirror_line *line = arg;
-    if (line->topics != NULL && !line->accepts_gaps)
+    if (line->topic_values.count > 0 && !line->accepts_gaps)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "--topics needs --accept-gaps; a mirror is resumed as a whole");
     return stele_mirror_command_run(cli, line, MIRROR_SELECTS_TOPICS, resume);
 }

@@ -1,5 +1,6 @@
 /* mirror: list, status. */
-#include "cli/mirror/mirror_line.h"
+#include "cli/common/format.h"
+#include "cli/mirror/mirror_lists.h"
 #include "json/mirrors.h"
 
 #include <stdlib.h>
@@ -105,6 +106,32 @@ static void view_partitions(const struct mirror_command *command, const cJSON *m
     cJSON_Delete(shown);
 }
 
+static const char *text_of(const cJSON *object, const char *key)
+{
+    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, key));
+    return text != NULL ? text : "";
+}
+
+static void view_selection(const cJSON *mirror)
+{
+    const cJSON *unmatched = cJSON_GetObjectItemCaseSensitive(mirror, "unmatched");
+    const cJSON *refused = cJSON_GetObjectItemCaseSensitive(mirror, "refused_groups"), *item;
+    if (cJSON_GetArraySize(unmatched) + cJSON_GetArraySize(refused) > 0)
+        puts("");
+    cJSON_ArrayForEach(item, unmatched)
+    {
+        stele_format_line(stdout, "Nothing at the source matches the item '%s' of %s.", text_of(item, "item"),
+                          stele_mirror_option_of(text_of(item, "setting")));
+    }
+    cJSON_ArrayForEach(item, refused)
+    {
+        stele_format_line(stdout,
+                          "A group is not copied, because its id is not 1 to 255 bytes of UTF-8. To leave it out, add "
+                          "to --exclude-groups: '%s'",
+                          cJSON_GetStringValue(item));
+    }
+}
+
 static void view_status(const struct mirror_command *command)
 {
     static const struct stele_view_column fields[] = {{"name", "mirror", STELE_VIEW_TEXT},
@@ -114,6 +141,8 @@ static void view_status(const struct mirror_command *command)
                                                       {"source_config", "source config", STELE_VIEW_TEXT},
                                                       {"topic_pattern", "topics", STELE_VIEW_TEXT},
                                                       {"group_pattern", "groups", STELE_VIEW_TEXT},
+                                                      {"excluded_topic_pattern", "excluded topics", STELE_VIEW_TEXT},
+                                                      {"excluded_group_pattern", "excluded groups", STELE_VIEW_TEXT},
                                                       {"groups_copied", "groups copied", STELE_VIEW_COUNT},
                                                       {"groups_moved", "groups moved here", STELE_VIEW_COUNT},
                                                       {"acls", "copies ACLs", STELE_VIEW_TEXT},
@@ -127,6 +156,7 @@ static void view_status(const struct mirror_command *command)
     static const struct stele_view_column columns[] = {{"name", "TOPIC", STELE_VIEW_TEXT},
                                                        {"state", "STATE", STELE_VIEW_TEXT},
                                                        {"partition_count", "PARTITIONS", STELE_VIEW_COUNT},
+                                                       {"replicas", "REPLICAS", STELE_VIEW_COUNT},
                                                        LAG_COLUMNS,
                                                        {"ignored_configs", "CONFIGS NOT COPIED", STELE_VIEW_TEXT},
                                                        {"message", "REASON", STELE_VIEW_TEXT},
@@ -142,6 +172,7 @@ static void view_status(const struct mirror_command *command)
             puts("");
         stele_view_table(stdout, topics, columns, command->cli->is_exact);
         view_partitions(command, mirror);
+        view_selection(mirror);
     }
 }
 

@@ -1,5 +1,5 @@
 /* The commands that give up records: mirror truncate, and mirror create --fail-back. */
-#include "cli/mirror/mirror_line.h"
+#include "cli/mirror/mirror_lists.h"
 
 #include <string.h>
 
@@ -14,6 +14,24 @@ static int64_t count_losses(const struct stele_mirror_outcome *outcome)
     for (size_t i = 0; i < outcome->partition_count; i++)
         count += gives_up(outcome->partitions[i]);
     return count;
+}
+
+/* On another cluster the same offsets are other records, so each command names this one. */
+static void say_how_to_save(const struct mirror_command *command, const struct stele_mirror_outcome *outcome)
+{
+    const struct stele_cli *cli = command->cli;
+    const char *start = "To save them first:";
+    for (size_t i = 0; i < outcome->partition_count; i++) {
+        const struct stele_mirror_partition_status *partition = outcome->partitions[i];
+        if (!gives_up(partition))
+            continue;
+        stele_mirror_command_say(command, "%19s stele consume %s -p %d --from %lld --to end -o json -b '%s'%s%s%s",
+                                 start, partition->topic, (int)partition->partition,
+                                 (long long)partition->diverged_offset, cli->bootstrap,
+                                 cli->profile != NULL ? " -F '" : "", cli->profile != NULL ? cli->profile : "",
+                                 cli->profile != NULL ? "'" : "");
+        start = "";
+    }
 }
 
 static void say_losses(const struct mirror_command *command, const struct stele_mirror_outcome *outcome)
@@ -33,8 +51,7 @@ static void say_losses(const struct mirror_command *command, const struct stele_
     if (first == NULL)
         stele_mirror_command_say(command, "No offset is given up.");
     else if (!command->line->is_confirmed || command->line->is_dry_run)
-        stele_mirror_command_say(command, "To save them first: stele consume %s -p %d --from %lld --to end -o json",
-                                 first->topic, (int)first->partition, (long long)first->diverged_offset);
+        say_how_to_save(command, outcome);
 }
 
 /* Whether `reviewed` lists every offset that `now` would give up. Both are sorted. */
@@ -184,24 +201,37 @@ static int adopt(struct mirror_command *command, const struct stele_setting *set
     return status;
 }
 
-int stele_mirror_fail_back(struct mirror_command *command, const struct stele_setting *settings)
+/* It shows what will happen to each topic, and not its state before that. */
+static void view_plan(struct mirror_command *command, const struct stele_mirror_outcome *plan)
 {
     static const struct stele_view_column columns[] = {{"name", "TOPIC", STELE_VIEW_TEXT},
                                                        {"partition_count", "PARTITIONS", STELE_VIEW_COUNT},
-                                                       {"state", "STATE", STELE_VIEW_TEXT},
+                                                       {"plan", "PLAN", STELE_VIEW_TEXT},
                                                        {"message", "REASON", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
+    cJSON *row;
+    size_t at = 0;
+    cJSON_ArrayForEach(row, cJSON_GetObjectItemCaseSensitive(command->document.root, "topics"))
+    {
+        stele_document_text(&command->document, row, "plan", plan->topics[at++]->code == 0 ? "copy back" : "leave out");
+    }
+    stele_mirror_command_table(command, "topics", columns);
+    stele_mirror_command_say(command, "\nThe topics become read-only copies of cluster %s.", plan->source_cluster_id);
+    stele_mirror_command_say(command, "Topics and groups that were deleted there stay here until you delete them.");
+    say_losses(command, plan);
+}
+
+int stele_mirror_fail_back(struct mirror_command *command, const struct stele_setting *settings)
+{
     const struct mirror_line *line = command->line;
     struct stele_mirror_outcome *plan = NULL;
     const struct stele_result result = stele_mirror_create(command->client, command->name, settings,
                                                            STELE_MIRROR_FAIL_BACK | STELE_MIRROR_DRY_RUN, &plan);
-    int status = stele_mirror_command_report(command, &result, plan);
-    if (status == STELE_CLI_DONE) {
-        stele_mirror_command_table(command, "topics", columns);
-        stele_mirror_command_say(command, "\nThe topics become read-only copies of cluster %s.",
-                                 plan->source_cluster_id);
-        say_losses(command, plan);
-    }
+    int status = result.code == 0 ? stele_mirror_check_names(command, plan) : STELE_CLI_DONE;
+    if (status == STELE_CLI_DONE)
+        status = stele_mirror_command_report(command, &result, plan);
+    if (status == STELE_CLI_DONE)
+        view_plan(command, plan);
     if (status == STELE_CLI_DONE && line->is_dry_run)
         stele_mirror_command_say(command, "Dry run: nothing was changed.");
     else if (status == STELE_CLI_DONE && !line->is_confirmed)

@@ -3,9 +3,8 @@
 #include "cli/common/connection.h"
 #include "cli/common/format.h"
 #include "cli/common/progress.h"
-#include "coordinator/pattern.h"
+#include "cli/mirror/mirror_lists.h"
 #include "host/system/clock.h"
-#include "host/system/heap.h"
 #include "json/mirrors.h"
 
 #include <stdarg.h>
@@ -19,123 +18,6 @@ const struct mirror_line stele_mirror_line_initial = {.throttle = -1, .replicas 
 const char *stele_mirror_plural(int64_t count)
 {
     return count == 1 ? "" : "s";
-}
-
-/* Lists with commas */
-
-/* Where the first item ends. A comma in brackets of any kind, or after a backslash, belongs to a pattern. */
-static const char *end_of_item(const char *at)
-{
-    for (int depth = 0; *at != 0 && (*at != ',' || depth > 0); at++) {
-        if (*at == '\\' && at[1] != 0)
-            at++;
-        else if (*at == '[' && strchr(at, ']') != NULL)
-            at = strchr(at, ']');
-        else
-            depth += (*at == '(' || *at == '{') - (*at == ')' || *at == '}');
-    }
-    return at;
-}
-
-struct item {
-    const char *at; /* without the spaces around it */
-    int bytes;
-    bool is_name; /* it has only the characters of a topic name, so a dot is no wildcard */
-};
-
-/* Sets *inout_list to NULL after the last item. */
-static struct item take_item(const char **inout_list)
-{
-    const char *at = *inout_list + strspn(*inout_list, " "), *end = end_of_item(at);
-    *inout_list = *end == ',' ? end + 1 : NULL;
-    while (end > at && end[-1] == ' ')
-        end--;
-    const size_t plain = strspn(at, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
-    return (struct item){.at = at, .bytes = (int)(end - at), .is_name = at + plain >= end};
-}
-
-/* Writes at most twice the item's bytes, and a NUL, which it returns the place of. */
-static char *put_item(char *out, struct item item, bool is_pattern)
-{
-    for (int i = 0; i < item.bytes; i++) {
-        if (is_pattern && item.is_name && item.at[i] == '.')
-            *out++ = '\\';
-        *out++ = item.at[i];
-    }
-    *out = 0;
-    return out;
-}
-
-/* Replaces a list, unless it is NULL or empty, with one pattern or with addresses. The caller frees *out_text. */
-static int join_list(const struct stele_cli *cli, const char *option, bool is_pattern, const char **inout_list,
-                     char **out_text)
-{
-    if (*inout_list == NULL || **inout_list == 0)
-        return STELE_CLI_DONE;
-    char *out = *out_text = malloc(2 * strlen(*inout_list) + 1);
-    if (out == NULL)
-        return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
-    for (const char *rest = *inout_list; rest != NULL;) {
-        const struct item item = take_item(&rest);
-        if (item.bytes == 0)
-            return stele_cli_fail(cli, STELE_CLI_USAGE, "%s has an empty item; remove the extra comma", option);
-        out = put_item(out, item, is_pattern);
-        if (rest != NULL)
-            *out++ = is_pattern ? '|' : ',';
-    }
-    *inout_list = *out_text;
-    return STELE_CLI_DONE;
-}
-
-/* Selecting topics */
-
-/* Puts each topic that matches at its index in `mirror`. */
-static int select_item(struct mirror_command *command, const struct stele_mirror_description *mirror, struct item item)
-{
-    struct stele_error error = {.text = "out of memory"};
-    struct stele_pattern *pattern = NULL;
-    struct stele_mem mem;
-    bool has_match = false;
-    char *text = malloc(2 * (size_t)item.bytes + 1);
-    if (text == NULL)
-        return stele_cli_fail(command->cli, STELE_CLI_FAILED, "out of memory");
-    (void)put_item(text, item, true);
-    stele_mem_init(&mem, stele_heap_source(), 0);
-    enum stele_err err = stele_pattern_new(&mem, text, &pattern, &error);
-    for (size_t i = 0; i < mirror->topic_count && err == STELE_OK; i++) {
-        bool is_match = false;
-        err = stele_pattern_match(pattern, mirror->topics[i]->name, &is_match, &error);
-        if (is_match)
-            command->topics[i] = mirror->topics[i]->name;
-        has_match = has_match || is_match;
-    }
-    stele_pattern_free(pattern);
-    free(text);
-    if (err != STELE_OK)
-        return stele_cli_fail(command->cli, STELE_CLI_USAGE, "--topics: %s", error.text);
-    if (!has_match)
-        return stele_cli_fail(command->cli, STELE_CLI_MISSING, "%s '%.*s'; see stele mirror status %s",
-                              item.is_name ? "the mirror has no topic" : "no topic of the mirror matches", item.bytes,
-                              item.at, command->name);
-    return STELE_CLI_DONE;
-}
-
-/* Every item must match a topic. The names point into `mirror`. */
-static int select_topics(struct mirror_command *command, const struct stele_mirror_description *mirror)
-{
-    int status = STELE_CLI_DONE;
-    size_t count = 0;
-    command->topics = calloc(mirror->topic_count + 1, sizeof(*command->topics));
-    if (command->topics == NULL)
-        return stele_cli_fail(command->cli, STELE_CLI_FAILED, "out of memory");
-    for (const char *rest = command->line->topics; rest != NULL && status == STELE_CLI_DONE;)
-        status = select_item(command, mirror, take_item(&rest));
-    for (size_t i = 0; i < mirror->topic_count; i++) {
-        if (command->topics[i] != NULL)
-            command->topics[count++] = command->topics[i];
-    }
-    command->topics[count] = NULL;
-    return status;
 }
 
 static int connect_and_run(const struct stele_cli *cli, const struct mirror_line *line, unsigned flags,
@@ -157,7 +39,8 @@ static int connect_and_run(const struct stele_cli *cli, const struct mirror_line
     stele_document_init(&command.document);
     if ((flags & MIRROR_SELECTS_TOPICS) != 0 && line->topics != NULL) {
         const struct stele_result result = stele_mirror_describe(command.client, command.name, 0, &mirrors);
-        status = mirrors == NULL ? stele_cli_report(cli, &result) : select_topics(&command, mirrors->mirrors[0]);
+        status = mirrors == NULL ? stele_cli_report(cli, &result)
+                                 : stele_mirror_select_topics(&command, mirrors->mirrors[0]);
     }
     if (status == STELE_CLI_DONE)
         status = run(&command);
@@ -174,19 +57,26 @@ int stele_mirror_command_run(const struct stele_cli *cli, const struct mirror_li
                              int (*run)(struct mirror_command *command))
 {
     struct mirror_line joined = *line;
-    char *from = NULL, *groups = NULL, *topics = NULL;
-    int status = join_list(cli, "--from", false, &joined.from, &from);
-    if (status == STELE_CLI_DONE)
-        status = join_list(cli, "--groups", true, &joined.groups, &groups);
-    if (status == STELE_CLI_DONE)
-        status = join_list(cli, "--topics", true, &joined.topics, &topics);
-    if ((flags & MIRROR_SELECTS_TOPICS) != 0) /* it is resolved item by item */
-        joined.topics = line->topics;
+    const struct {
+        const char *option;
+        const struct stele_cli_list *values;
+        const char **text;
+    } lists[] = {{"--from", &line->from_values, &joined.from},
+                 {"--topics", &line->topic_values, &joined.topics},
+                 {"--groups", &line->group_values, &joined.groups},
+                 {"--exclude-topics", &line->excluded_topic_values, &joined.excluded_topics},
+                 {"--exclude-groups", &line->excluded_group_values, &joined.excluded_groups}};
+    char *texts[STELE_ARRAY_LEN(lists)] = {NULL};
+    int status = STELE_CLI_DONE;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(lists) && status == STELE_CLI_DONE; i++) {
+        status =
+            stele_mirror_join_list(cli, lists[i].option, lists[i].values, lists[i].text != &joined.from, &texts[i]);
+        *lists[i].text = texts[i];
+    }
     if (status == STELE_CLI_DONE)
         status = connect_and_run(cli, &joined, flags, run);
-    free(from);
-    free(groups);
-    free(topics);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(lists); i++)
+        free(texts[i]);
     return status;
 }
 
@@ -227,21 +117,32 @@ int stele_mirror_command_fail(const struct mirror_command *command, const struct
     return stele_cli_report(command->cli, result);
 }
 
-int stele_mirror_command_report(struct mirror_command *command, const struct stele_result *result,
-                                const struct stele_mirror_outcome *outcome)
+void stele_mirror_command_record(struct mirror_command *command, const char *error,
+                                 const struct stele_mirror_outcome *outcome)
 {
     struct stele_document *document = &command->document;
-    int shown = 0;
-    if (outcome == NULL)
-        return stele_cli_report(command->cli, result);
     stele_document_deinit(document);
     stele_document_init(document);
     stele_document_text(document, document->root, "mirror", command->name);
     stele_document_flag(document, document->root, "dry_run", command->line->is_dry_run);
-    stele_document_text(document, document->root, "error", result->code != 0 ? result->text : NULL);
+    stele_document_text(document, document->root, "error", error);
     stele_json_mirror_outcome(document, document->root, outcome);
+}
+
+void stele_mirror_command_warn(const struct mirror_command *command, const struct stele_mirror_outcome *outcome)
+{
     for (size_t i = 0; i < outcome->warning_count; i++)
         (void)stele_cli_fail(command->cli, STELE_CLI_DONE, "warning: %s", outcome->warnings[i]);
+}
+
+int stele_mirror_command_report(struct mirror_command *command, const struct stele_result *result,
+                                const struct stele_mirror_outcome *outcome)
+{
+    int shown = 0;
+    if (outcome == NULL)
+        return stele_cli_report(command->cli, result);
+    stele_mirror_command_record(command, result->code != 0 ? result->text : NULL, outcome);
+    stele_mirror_command_warn(command, outcome);
     const int status = stele_mirror_command_fail(command, result);
     for (size_t i = 0; result->code != 0 && i < outcome->topic_count && shown < CAUSES_MAX; i++) {
         const struct stele_mirror_topic_status *topic = outcome->topics[i];

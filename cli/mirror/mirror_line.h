@@ -8,8 +8,12 @@
 /** The parsed line of every mirror command. Its first word is the mirror's name. */
 struct mirror_line {
     struct stele_cli_words words;
-    const char *from, *topics, *groups, *source_config; /* NULL: not given */
-    int64_t throttle, replicas;                         /* -1: not given */
+    struct stele_cli_list from_values, topic_values, group_values, excluded_topic_values, excluded_group_values;
+    /* The same, each joined by stele_mirror_command_run. NULL: not given, like the next. */
+    const char *from, *topics, *groups, *excluded_topics, *excluded_groups;
+    const char *source_config;
+    bool allows_missing;
+    int64_t throttle, replicas; /* -1: not given */
     int64_t wait_s;
     bool has_acls, has_no_acls, is_fail_back, is_dry_run, is_confirmed, accepts_gaps, is_watching, has_partitions;
 };
@@ -24,7 +28,7 @@ extern const struct mirror_line stele_mirror_line_initial;
     }
 #define MIRROR_FLAG(name_, member, help_) MIRROR_OPTION(name_, NULL, STELE_CLI_FLAG, member, help_)
 #define MIRROR_TOPICS_OPTION                                                                                           \
-    MIRROR_OPTION("--topics", "REGEX", STELE_CLI_TEXT, topics,                                                         \
+    MIRROR_OPTION("--topics", "REGEX", STELE_CLI_SET, topic_values,                                                    \
                   "only these topics of the mirror: names or patterns, with commas between them (all)")
 #define MIRROR_YES_OPTION MIRROR_FLAG("--yes", is_confirmed, "do not ask first")
 #define MIRROR_WAIT_OPTION(help_) MIRROR_OPTION("--wait", "SECONDS", STELE_CLI_NUMBER, wait_s, help_)
@@ -48,9 +52,8 @@ enum {
     MIRROR_NEEDS_SOURCE = 4 /* a node waits for the source, so requests get more time */
 };
 
-/** Turns the lists of --groups and --topics into one pattern each, or with MIRROR_SELECTS_TOPICS resolves --topics.
- * Connects, and calls `run`. With -o json it then prints the document,
- * also after a failure, unless it is empty. Returns the exit code. */
+/** Joins the lists, connects, with MIRROR_SELECTS_TOPICS resolves --topics, and calls `run`. With -o json it then
+ * prints the document, also after a failure, unless it is empty. Returns the exit code. */
 int stele_mirror_command_run(const struct stele_cli *cli, const struct mirror_line *line, unsigned flags,
                              int (*run)(struct mirror_command *command));
 /** Whether the output is for a person. */
@@ -60,6 +63,11 @@ __attribute__((format(printf, 2, 3))) void stele_mirror_command_say(const struct
                                                                     const char *format, ...);
 /** Like stele_cli_report, but the exit code says that no node responded only if that is so, and not of the source. */
 int stele_mirror_command_fail(const struct mirror_command *command, const struct stele_result *result);
+/** Replaces the document with the outcome. `error` may be NULL. */
+void stele_mirror_command_record(struct mirror_command *command, const char *error,
+                                 const struct stele_mirror_outcome *outcome);
+/** Prints the outcome's warnings on standard error. */
+void stele_mirror_command_warn(const struct mirror_command *command, const struct stele_mirror_outcome *outcome);
 /** Replaces the document with the outcome, if there is one. Prints its warnings and a refusal with its causes on
  * standard error. Returns the exit code of `result`. */
 int stele_mirror_command_report(struct mirror_command *command, const struct stele_result *result,

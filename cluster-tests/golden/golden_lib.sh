@@ -54,7 +54,9 @@ mirrors() { # the definitions, and the state of each topic
     "$bin/stele" mirror status old -o json | python3 -c '
 import json, sys
 for m in json.load(sys.stdin)["mirrors"]:
-    print(m["name"], m["source"], m["source_cluster_id"], m["state"], [(t["name"], t["state"]) for t in m["topics"]])'
+    print(m["name"], m["source"], m["source_cluster_id"], m["state"], [(t["name"], t["state"]) for t in m["topics"]])
+    if m.get("excluded_topic_pattern"):
+        print("excludes", m["excluded_topic_pattern"], m["excluded_group_pattern"])'
 }
 transactions() { # the committed records, and every transactional id with its producer id
     "$bin/stele" consume ledger --isolation-level read_committed --from beginning --to end -f '%o %s\n'

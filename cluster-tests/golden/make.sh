@@ -95,18 +95,19 @@ trim() {
     "$bin/stele" topic trim trimmed/0 --before 2500 >/dev/null
 }
 
-# A paused mirror with a topic that it copies, a promoted one, and a promoted one that is deleted.
+# A paused mirror with exclusions, a topic that it copies, a promoted one, and a promoted one that is deleted.
 mirror() {
     local own=$STELE_BOOTSTRAP topic deadline=$((SECONDS + 60))
     start_with "$(mktemp -d -p "$work")" --listen 127.61.7.4:27091
     wait_ready
-    for topic in copied promoted retired; do
+    for topic in copied excluded promoted retired; do
         "$bin/stele" topic create $topic -p 2 --config retention.ms=-1
         seq 1 100 | "$bin/stele" produce $topic
     done
     "$bin/stele" consume copied --group moved --count 10 >/dev/null
     STELE_BOOTSTRAP=$own
-    "$bin/stele" mirror create old --from 127.61.7.4:27091 --topics '.*' >/dev/null
+    "$bin/stele" mirror create old --from 127.61.7.4:27091 --topics '.*' --exclude-topics excluded \
+        --exclude-groups 'console-.*' >/dev/null
     until "$bin/stele" mirror promote old --dry-run >/dev/null; do
         [ $SECONDS -lt $deadline ] || { echo "the mirror did not catch up" >&2 && exit 1; }
     done

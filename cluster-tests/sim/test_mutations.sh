@@ -226,6 +226,10 @@ table='
 356 mirror_compare    1    quick
 357 mirror_compare    1    quick
 380 node_mirrors      1    quick
+420 mirror_selection  1    quick
+421 mirror_selection  1    quick
+422 mirror_selection  1    quick
+423 mirror_selection  1    quick
 381 admin_mirrors     1    quick
 382 admin_mirrors     1    quick
 390 node_node         1    quick
@@ -395,6 +399,7 @@ off() {
     node_fetch) "$bin/node_node_fetch_guarded" "$guard" ;;
     node_source) "$bin/node_node_source_guarded" "$guard" ;;
     authorizer | hidden_names) "$bin/node_${program}_guarded" "$guard" ;;
+    mirror_selection) "$bin/node_mirror_selection_guarded" "$guard" ;;
     partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
     node_mirrors) "$bin/node_node_mirrors_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
@@ -438,6 +443,7 @@ on() {
     node_fetch) "$bin/node_node_fetch_guarded" ;;
     node_source) "$bin/node_node_source_guarded" ;;
     authorizer | hidden_names) "$bin/node_${program}_guarded" ;;
+    mirror_selection) "$bin/node_mirror_selection_guarded" ;;
     partition_txn) "$bin/node_node_partition_txn_guarded" ;;
     node_mirrors) "$bin/node_node_mirrors_guarded" ;;
     file_loss) "$bin/file_loss_guarded" ;;

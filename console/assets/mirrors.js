@@ -26,6 +26,20 @@ const LAG_COLUMNS = [
   ['Lag in time', (row) => format.duration(row.lag_ms), 'number'],
 ];
 
+/** @param {Mirror} mirror */
+function topicPatterns({ topic_pattern: included, excluded_topic_pattern: excluded }) {
+  return [h('code', {}, included), excluded && [' without ', h('code', {}, excluded)]];
+}
+
+/**
+ * @param {string} name
+ * @param {string} what
+ * @param {string[]} items
+ */
+function listNotice(name, what, items) {
+  return items.length > 0 && notice('warning', h('strong', {}, name), ` ${what}: `, h('code', {}, items.join(', ')));
+}
+
 /** @param {Mirror[]} mirrors */
 function mirrorsCard(mirrors) {
   return card('Mirrors', [
@@ -33,13 +47,15 @@ function mirrorsCard(mirrors) {
       ({ name, poll_error: error }) =>
         error && notice('warning', h('strong', {}, name), ' cannot follow its source. ', sentence(error)),
     ),
+    mirrors.map(({ name, unmatched }) => listNotice(name, 'has items that match nothing', unmatched.map(({ item }) => item))),
+    mirrors.map(({ name, refused_groups: groups }) => listNotice(name, 'cannot store the ids of these groups', groups)),
     table(
       mirrors,
       [
         ['Mirror', (row) => row.name],
         ['State', stateBadge],
         ['Source', (row) => row.source.split(',').map((address) => h('div', {}, address))],
-        ['Topics', (row) => h('code', {}, row.topic_pattern), 'name'],
+        ['Topics', topicPatterns, 'name'],
         ['Partitions', (row) => format.count(row.partition_count), 'number'],
         ['Groups', (row) => format.count(row.groups_copied), 'number'],
         ...LAG_COLUMNS,

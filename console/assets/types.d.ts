@@ -263,6 +263,9 @@ export interface Mirror extends Lag {
   state: string;
   source: string;
   topic_pattern: string;
+  excluded_topic_pattern: string | null;
+  unmatched: { setting: string; item: string }[];
+  refused_groups: string[];
   poll_error: string | null;
   groups_copied: number;
   partition_count: number;

@@ -319,6 +319,9 @@ static void test_full_and_offline_disks(void **state)
     assert_fix(0, 0, "stele partition move --node 1 'orders/0=/big disk'");
     assert_fix(0, 2, "stele config set --topic orders retention.bytes=6442450944");
     assert_true(report.findings[0]->fixes[2].loses_data);
+    sample.topics[SAMPLE_ORDERS].mirror = "old"; /* so it refuses both that and a trim */
+    expect("c:disks.full@1");
+    assert_fix(0, 2, "stele mirror status old");
     node->directories[1].is_offline = true;
     expect("c:disks.full@1 c:disks.offline@1");
     assert_fix(0, 0, "df -h /data");
@@ -722,6 +725,36 @@ static void test_the_source_of_a_mirror(void **state)
     assert_fix(1, 0, "stele mirror resume old");
 }
 
+static void test_what_a_mirror_leaves_out(void **state)
+{
+    static const struct stele_mirror_item items[] = {{.text = "clicks-.*"}, {.text = "paymnets", .is_name = true}};
+    (void)state;
+    add_mirror();
+    mirror.described.unmatched_items = items;
+    mirror.described.unmatched_item_count = 2;
+    expect("w:mirrors.name_missing i:mirrors.pattern_unmatched");
+    assert_contains(report.findings[0]->cause, "topic 'paymnets'");
+    assert_contains(report.findings[1]->cause, "topic 'clicks-.*'");
+
+    add_mirror();
+    mirror.described.definition.excluded_groups = "a";
+    mirror.described.refused_groups = (const char *[]){"^$"};
+    mirror.described.refused_group_count = 1;
+    expect("w:mirrors.group_refused");
+    assert_fix(0, 0, "stele mirror alter --exclude-groups='a|^$' old");
+
+    add_mirror();
+    mirror.topic.replication_factor = 1;
+    expect("w:mirrors.single_replica");
+    mirror.described.definition.replication_factor = 1;
+    expect("");
+
+    mirror.before.stop = STELE_MIRROR_RETRYING;
+    mirror.before.message = "the leader's disk is full; make room, and the copy resumes by itself";
+    expect("w:mirrors.retrying");
+    assert_int_equal(report.findings[0]->fix_count, 1); /* no failover */
+}
+
 static void test_the_lag_of_a_mirror(void **state)
 {
     (void)state;
@@ -976,6 +1009,7 @@ int main(void)
         TEST(test_the_topic_of_transactions),
         TEST(test_each_stop_of_a_mirror),
         TEST(test_the_source_of_a_mirror),
+        TEST(test_what_a_mirror_leaves_out),
         TEST(test_the_lag_of_a_mirror),
         TEST(test_a_promotion_that_waits),
         TEST(test_names_stay_text),

@@ -248,6 +248,17 @@ static enum stele_err open_file(struct loading *loading, const char *path, struc
     return err;
 }
 
+/* Like a profile, a file can be named without its extension. */
+static void add_extension(char path[PATH_MAX])
+{
+    const size_t bytes = strlen(path);
+    if (access(path, F_OK) == 0)
+        return;
+    (void)snprintf(path + bytes, PATH_MAX - bytes, ".properties");
+    if (access(path, F_OK) != 0)
+        path[bytes] = 0;
+}
+
 static enum stele_err load(const struct stele_source_host *host, const char *name,
                            struct stele_source_config **out_config, struct stele_error *error)
 {
@@ -260,6 +271,7 @@ static enum stele_err load(const struct stele_source_host *host, const char *nam
     char path[PATH_MAX], place[16] = "";
     int line = 0;
     (void)snprintf(path, sizeof(path), "%s/%s", clients->directory, name);
+    add_extension(path);
     const enum stele_err err =
         loading.file != NULL && loading.settings != NULL ? open_file(&loading, path, &file, &line) : STELE_NO_MEMORY;
     if (line > 0)

@@ -748,6 +748,11 @@ static void test_client_properties_of_mirrors(void **state)
         if (strstr(reports, refused[i][1]) == NULL)
             fail_msg("%s", reports);
     }
+    FILE *extended = fopen("client.properties", "we");
+    assert_true(extended != NULL && fclose(extended) == 0);
+    assert_null(load_client(&clients, NULL));
+    assert_non_null(strstr(reports, "./client.properties: it must set bootstrap.servers"));
+    assert_int_equal(unlink("client.properties"), 0);
     struct stele_source_config *first = load_client(&clients, java), *again = load_client(&clients, java);
     struct stele_source_config *rotated = load_client(
         &clients, "metadata.broker.list=b:1,c:1\n"

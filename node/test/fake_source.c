@@ -66,6 +66,7 @@ static void list_versions(const struct fake_source *fake, struct kafka_api_versi
     }
     out->api_keys[STELE_SOURCE_FETCH].max_version = fake->fetch_version_max;
     out->api_keys[STELE_SOURCE_DESCRIBE_ACLS].max_version = 1;
+    out->api_keys[fake->outdated_api].max_version = 0;
 }
 
 static void authenticate(const struct fake_source *fake, struct fake_source_conn *at, struct kafka_bytes in,

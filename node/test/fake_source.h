@@ -25,6 +25,7 @@ struct fake_source {
     /* The test's. */
     const char *cluster_id, *host_name, *password;
     int16_t fetch_version_max;
+    int16_t outdated_api; /* is served only in version 0 */
     int64_t session_lifetime_ms;
     int group_count; /* "g0" and so on, each with the offset of its number for t-0 */
     bool denies_groups;

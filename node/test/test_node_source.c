@@ -120,6 +120,20 @@ static void test_a_wrong_source_gets_no_request(void **state)
     stele_source_release(source);
 }
 
+static void test_an_api_that_is_needed_later_is_missed_at_once(void **state)
+{
+    struct fake_source *fake = *state;
+    for (int is_outdated = 0; is_outdated <= 1; is_outdated++) {
+        struct stele_source *source = acquire(fake, is_outdated ? "seed:1" : "seed:2", "", "");
+        struct stele_error error = {.text = ""};
+        fake->outdated_api = is_outdated ? STELE_SOURCE_LIST_OFFSETS : 0;
+        expect(fake, source, STELE_SOURCE_ANY_BROKER, STELE_OK, "");
+        assert_int_equal(stele_source_check_apis(source, &error), is_outdated ? STELE_UNSUPPORTED_VERSION : STELE_OK);
+        assert_int_equal(strstr(error.text, "ListOffsets 7") != NULL, is_outdated);
+        stele_source_release(source);
+    }
+}
+
 static void test_bad_responses_fail_the_call(void **state)
 {
     static const struct {
@@ -359,6 +373,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         TEST(test_brokers_are_found_through_any_bootstrap_address),
         TEST(test_a_wrong_source_gets_no_request),
+        TEST(test_an_api_that_is_needed_later_is_missed_at_once),
         TEST(test_bad_responses_fail_the_call),
         TEST(test_a_long_poll_delays_nothing),
         TEST(test_sasl_outlasts_its_session_and_follows_the_file),

@@ -113,6 +113,14 @@ static bool pass_bytes(struct node_conn *from, struct node_conn *to)
     return true;
 }
 
+static void replace_bytes(struct node_conn *from, const char *old, const char *text)
+{
+    for (size_t at = 0; old != NULL && at + strlen(old) <= from->out_count; at++) {
+        if (memcmp(from->out + from->out_at + at, old, strlen(old)) == 0)
+            memcpy(from->out + from->out_at + at, text, strlen(old));
+    }
+}
+
 static bool move_link(struct world_pair *pair, int at)
 {
     struct pair_link *link = &pair->links[at];
@@ -125,6 +133,8 @@ static bool move_link(struct world_pair *pair, int at)
         cut(pair, at, NULL);
         return true;
     }
+    replace_bytes(link->dialed, link->to->renamed[1], link->to->renamed[0]);
+    replace_bytes(link->accepted, link->to->renamed[0], link->to->renamed[1]);
     if (link->to->is_silent || (link->from->holds_fetches && link->dialed->shard != STELE_SHARD_CONTROL))
         return false;
     return pass_bytes(link->dialed, link->accepted) || pass_bytes(link->accepted, link->dialed);

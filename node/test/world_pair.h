@@ -17,6 +17,9 @@ struct pair_side {
     const char *address;    /* "old:1" or "new:1" */
     bool is_silent;         /* it accepts connections from the other side, and their bytes wait */
     bool holds_fetches;     /* the bytes of the connections that its data shards opened wait */
+    /* NULL, or two texts of one length. The other side sees the second in place of the first, and this side the
+     * reverse. */
+    const char *renamed[2];
 };
 
 struct world_pair {
