@@ -25,6 +25,7 @@ stele_module(storage
         files/text_scan.c
         inspect/explain.c
         inspect/explain_text.c
+        inspect/file_window.c
         inspect/recent_growth.c
         inspect/salvage.c
         inspect/salvage_plan.c

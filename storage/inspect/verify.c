@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { FILE_BYTES_MAX = INT32_MAX, SECTOR_BYTES = 4096 };
+enum { FILE_BYTES_MAX = INT32_MAX };
 
 void stele_verify__found(struct stele_verifying *v, enum stele_finding_kind kind, const char *path, int64_t pos,
                          const char *format, ...)
@@ -40,52 +40,41 @@ enum stele_err stele_verify__grow(struct stele_verifying *v, void **inout_array,
     return STELE_OK;
 }
 
-/* Unreadable sectors are a finding and read as zeros, so that the rest of the file is still verified. Without one,
- * the failure was the disk's and stays an error. */
-static enum stele_err read_by_sector(struct stele_verifying *v, const char *path, uint8_t **out_bytes,
-                                     size_t *out_count)
+static void found_unreadable(struct stele_file_window *window, size_t pos)
 {
-    struct stele_vfs *vfs = v->env->vfs;
-    struct stele_file *file = NULL;
-    int64_t size = 0;
-    enum stele_err err = vfs->ops->open(vfs, path, STELE_OPEN_READ, &file);
+    stele_verify__found(window->arg, STELE_FINDING_DAMAGE, window->path, (int64_t)pos,
+                        "the disk cannot read the sector");
+}
+
+enum stele_err stele_verify__open(struct stele_verifying *v, const char *path, struct stele_file_window *out_window)
+{
+    enum stele_err err = stele_file_window_open(out_window, v->env, path);
     if (err != STELE_OK)
         return err;
-    err = vfs->ops->size(file, &size);
-    uint8_t *bytes = err == STELE_OK ? stele_mem_raw(v->env->mem, STELE_MEM_TOOL, (size_t)size + 1) : NULL;
-    bool was_readable = true, has_found = false;
-    for (int64_t pos = 0; bytes != NULL && pos < size; pos += SECTOR_BYTES) {
-        const size_t count = (size_t)stele_min_i64(SECTOR_BYTES, size - pos);
-        const bool is_readable = stele_file_read(file, bytes + pos, count, pos) == STELE_OK;
-        if (!is_readable)
-            memset(bytes + pos, 0, count);
-        if (!is_readable && was_readable)
-            stele_verify__found(v, STELE_FINDING_DAMAGE, path, pos, "the disk cannot read the sector");
-        was_readable = is_readable;
-        has_found |= !is_readable;
+    if (out_window->file_bytes > FILE_BYTES_MAX) {
+        stele_file_window_close(out_window);
+        return STELE_TOO_LARGE;
     }
-    vfs->ops->close(file);
-    if (!has_found) {
-        stele_mem_free(v->env->mem, bytes);
-        return bytes == NULL && err == STELE_OK ? STELE_NO_MEMORY : STELE_IO;
-    }
-    bytes[size] = 0;
-    *out_bytes = bytes;
-    *out_count = (size_t)size;
+    out_window->unreadable = found_unreadable;
+    out_window->arg = v;
+    v->report->files++;
+    v->report->bytes += (int64_t)out_window->file_bytes;
     return STELE_OK;
 }
 
 enum stele_err stele_verify__read(struct stele_verifying *v, const char *path, uint8_t **out_bytes, size_t *out_count)
 {
-    enum stele_err err =
-        stele_vfs_read_whole(v->env->vfs, v->env->mem, STELE_MEM_TOOL, path, FILE_BYTES_MAX, out_bytes, out_count);
-    if (err == STELE_IO)
-        err = read_by_sector(v, path, out_bytes, out_count);
-    if (err == STELE_OK) {
-        v->report->files++;
-        v->report->bytes += (int64_t)*out_count;
+    struct stele_file_window window;
+    enum stele_err err = stele_verify__open(v, path, &window);
+    if (err != STELE_OK)
+        return err;
+    if (stele_file_window_at(&window, 0, window.file_bytes) != NULL) {
+        *out_bytes = window.bytes;
+        *out_count = window.file_bytes;
+        window.bytes = NULL;
     }
-    return err;
+    stele_file_window_close(&window);
+    return window.err;
 }
 
 enum stele_finding_kind stele_verify__kind_beyond(const struct stele_verifying *v, int64_t offset)

@@ -89,14 +89,25 @@ enum stele_err stele_verify__compaction_list(struct stele_verifying *v)
     return err;
 }
 
-void stele_verify__compaction_compare(struct stele_verifying *v, const char *path, int64_t base, const uint8_t *bytes,
-                                      size_t count)
+static uint32_t crc_of(struct stele_file_window *window)
+{
+    uint32_t crc = 0;
+    for (size_t pos = 0; pos < window->file_bytes; pos = window->end) {
+        const uint8_t *bytes = stele_file_window_at(window, pos, 1);
+        if (bytes == NULL)
+            break;
+        crc = stele_crc32c(crc, bytes, window->end - pos);
+    }
+    return crc;
+}
+
+void stele_verify__compaction_compare(struct stele_verifying *v, struct stele_file_window *window, int64_t base)
 {
     const struct stele_compacted_segment *entry = stele_compaction_file_find(&v->compaction, base);
     if (entry == NULL || v->has_swap_file)
         return;
-    if (count != (size_t)entry->bytes || stele_crc32c(0, bytes, count) != entry->file_crc)
-        stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1,
+    if ((window->file_bytes != (size_t)entry->bytes || crc_of(window) != entry->file_crc) && window->err == STELE_OK)
+        stele_verify__found(v, STELE_FINDING_DAMAGE, window->path, -1,
                             "the file is not the one of %d bytes that " STELE_COMPACTION_FILE " lists", entry->bytes);
 }
 

@@ -12,7 +12,7 @@ enum { UNPACKED_BYTES_MAX = 1 << 30 };
 /* A log file that is being read. */
 struct reading {
     const char *path;
-    const uint8_t *bytes;
+    struct stele_file_window window; /* after its error, every batch reads as bad */
     size_t count, at;
     int64_t base;      /* of the segment */
     int64_t next_base; /* of the next one; -1: this is the last */
@@ -23,6 +23,16 @@ static bool is_zero(const uint8_t *bytes, size_t count)
     return count == 0 || (bytes[0] == 0 && memcmp(bytes, bytes + 1, count - 1) == 0);
 }
 
+static bool is_zero_from(struct reading *reading, size_t at)
+{
+    for (; at < reading->count; at = reading->window.end) {
+        const uint8_t *bytes = stele_file_window_at(&reading->window, at, 1);
+        if (bytes == NULL || !is_zero(bytes, reading->window.end - at))
+            return false;
+    }
+    return true;
+}
+
 static bool header_makes_sense(const struct stele_batch_header *header)
 {
     return header->base_offset >= 0 && header->last_offset_delta >= 0 && header->record_count >= 0 &&
@@ -30,38 +40,46 @@ static bool header_makes_sense(const struct stele_batch_header *header)
 }
 
 /* The size of the batch at `at`, sound or not; 0 when it is not all there. */
-static size_t whole_size(const struct reading *reading, size_t at)
+static size_t whole_size(struct reading *reading, size_t at)
 {
     size_t left = reading->count - at;
-    int64_t size = left < STELE_BATCH_HEADER_BYTES ? 0 : stele_batch_size(reading->bytes + at);
+    const uint8_t *header =
+        left < STELE_BATCH_HEADER_BYTES ? NULL : stele_file_window_at(&reading->window, at, STELE_BATCH_HEADER_BYTES);
+    int64_t size = header == NULL ? 0 : stele_batch_size(header);
     return size >= STELE_BATCH_HEADER_BYTES && (size_t)size <= left ? (size_t)size : 0;
 }
 
-static bool is_sound(const struct reading *reading, size_t at, struct stele_batch_header *out_header)
+/* The batch in *out is valid until the next read. */
+static bool is_sound(struct reading *reading, size_t at, struct stele_scanned *out)
 {
     size_t size = whole_size(reading, at);
-    return size > 0 && stele_batch_check(reading->bytes + at, size, out_header) == STELE_OK &&
-           header_makes_sense(out_header);
+    *out = (struct stele_scanned){.pos = (int64_t)at, .bytes = (int64_t)size};
+    out->batch = size > 0 ? stele_file_window_at(&reading->window, at, size) : NULL;
+    return out->batch != NULL && stele_batch_check(out->batch, size, &out->header) == STELE_OK &&
+           header_makes_sense(&out->header);
 }
 
 /* Where reading goes on after a bad batch: behind it when its size is good, else at the next sound batch that could
  * follow; `count` when there is none. */
-static size_t next_batch(const struct reading *reading, int64_t offset_min, bool *out_is_sound)
+static size_t next_batch(struct reading *reading, int64_t offset_min, bool *out_is_sound,
+                         struct stele_scanned *out_next)
 {
-    struct stele_batch_header header;
     size_t size = whole_size(reading, reading->at);
     size_t after = size == 0 ? reading->count : reading->at + size;
-    *out_is_sound = after < reading->count && is_sound(reading, after, &header);
-    if (*out_is_sound || (size > 0 && is_zero(reading->bytes + after, reading->count - after)))
+    *out_is_sound = after < reading->count && is_sound(reading, after, out_next);
+    if (*out_is_sound || (size > 0 && is_zero_from(reading, after)))
         return after;
     for (size_t at = reading->at + 1; reading->count - at >= STELE_BATCH_HEADER_BYTES; at++) {
-        const uint8_t *magic = memchr(reading->bytes + at + STELE_BATCH_POS_MAGIC, STELE_BATCH_MAGIC,
-                                      reading->count - at - STELE_BATCH_HEADER_BYTES + 1);
-        if (magic == NULL)
+        const uint8_t *bytes = stele_file_window_at(&reading->window, at, STELE_BATCH_HEADER_BYTES);
+        if (bytes == NULL)
             break;
-        at = (size_t)(magic - reading->bytes) - STELE_BATCH_POS_MAGIC;
-        int64_t base = stele_get_i64(reading->bytes + at);
-        if (base < offset_min || base > reading->base + INT32_MAX || !is_sound(reading, at, &header))
+        const size_t places = reading->window.end - at - STELE_BATCH_HEADER_BYTES + 1;
+        const uint8_t *magic = memchr(bytes + STELE_BATCH_POS_MAGIC, STELE_BATCH_MAGIC, places);
+        at += magic == NULL ? places - 1 : (size_t)(magic - bytes) - STELE_BATCH_POS_MAGIC;
+        if (magic == NULL)
+            continue;
+        int64_t base = stele_get_i64(magic - STELE_BATCH_POS_MAGIC);
+        if (base < offset_min || base > reading->base + INT32_MAX || !is_sound(reading, at, out_next))
             continue;
         *out_is_sound = true;
         return at;
@@ -72,10 +90,12 @@ static size_t next_batch(const struct reading *reading, int64_t offset_min, bool
 static enum stele_err settle_bad(struct stele_verifying *v, struct reading *reading)
 {
     size_t left = reading->count - reading->at, size = whole_size(reading, reading->at);
-    const uint8_t *at = reading->bytes + reading->at;
     int64_t next = v->expected >= 0 ? v->expected : reading->base;
-    bool is_followed = false, is_empty = is_zero(at, left);
-    size_t after = next_batch(reading, next, &is_followed);
+    bool is_followed = false, is_empty = is_zero_from(reading, reading->at);
+    struct stele_scanned following = {.batch = NULL};
+    size_t after = next_batch(reading, next, &is_followed, &following);
+    if (reading->window.err != STELE_OK)
+        return reading->window.err;
     /* A crash tears the last batch, above all that was settled: nothing but preallocated zeros comes after it. A tail
      * that a roll cut off, not durably, takes no offset with it. */
     bool is_last = reading->next_base < 0 || reading->next_base == next;
@@ -90,7 +110,7 @@ static enum stele_err settle_bad(struct stele_verifying *v, struct reading *read
         v->state = STELE_STATE_LOST;
         v->was_lost = true;
         v->lost_from = v->lost_from < 0 ? next : v->lost_from;
-        v->lost_to = is_followed ? stele_get_i64(reading->bytes + after) : INT64_MAX;
+        v->lost_to = is_followed ? following.header.base_offset : INT64_MAX;
         v->expected = -1;
     }
     reading->at = is_empty ? reading->count : after;
@@ -257,12 +277,11 @@ static enum stele_err read_log(struct stele_verifying *v, struct reading *readin
 {
     enum stele_err err = STELE_OK;
     while (err == STELE_OK && reading->at < reading->count) {
-        struct stele_scanned scanned = {.pos = (int64_t)reading->at, .batch = reading->bytes + reading->at};
-        if (!is_sound(reading, reading->at, &scanned.header)) {
+        struct stele_scanned scanned;
+        if (!is_sound(reading, reading->at, &scanned)) {
             err = settle_bad(v, reading);
             continue;
         }
-        scanned.bytes = (int64_t)whole_size(reading, reading->at);
         err = take_batch(v, reading, &scanned);
         reading->at += (size_t)scanned.bytes;
         v->sound_bytes = (int64_t)reading->at;
@@ -415,22 +434,21 @@ static void join(struct stele_verifying *v, const struct reading *reading, int a
 enum stele_err stele_verify__segment(struct stele_verifying *v, int at)
 {
     char path[STELE_PATH_BYTES];
-    uint8_t *bytes = NULL;
     int64_t base = v->bases[at];
     struct reading reading = {.path = path, .base = base};
     enum stele_err err = stele_verify__path(v, base, ".log", path);
     if (err == STELE_OK)
-        err = stele_verify__read(v, path, &bytes, &reading.count);
+        err = stele_verify__open(v, path, &reading.window);
     if (err != STELE_OK)
         return err;
-    reading.bytes = bytes;
+    reading.count = reading.window.file_bytes;
     reading.next_base = at + 1 < v->base_count ? v->bases[at + 1] : -1;
     join(v, &reading, at);
-    stele_verify__compaction_compare(v, path, base, bytes, reading.count);
+    stele_verify__compaction_compare(v, &reading.window, base);
     err = stele_verify__snapshots(v, base);
     if (err == STELE_OK)
         err = read_log(v, &reading);
-    stele_mem_free(v->env->mem, bytes);
+    stele_file_window_close(&reading.window);
     if (is_unsettled(v, base))
         return err; /* its indexes may be those of the file that it replaces, and recovery rebuilds them */
     if (err == STELE_OK)
@@ -442,19 +460,21 @@ enum stele_err stele_verify__segment(struct stele_verifying *v, int at)
 
 enum stele_err stele_verify__batches(struct stele_verifying *v, const char *path, int64_t epoch)
 {
-    uint8_t *bytes = NULL;
     struct reading reading = {.path = path, .next_base = -1};
     int64_t next = 0;
-    enum stele_err err = stele_verify__read(v, path, &bytes, &reading.count);
-    reading.bytes = bytes;
+    enum stele_err err = stele_verify__open(v, path, &reading.window);
+    if (err != STELE_OK)
+        return err;
+    reading.count = reading.window.file_bytes;
     while (err == STELE_OK && reading.at < reading.count) {
-        struct stele_scanned scanned = {.pos = (int64_t)reading.at, .batch = bytes + reading.at};
+        struct stele_scanned scanned;
         struct walked walked = {.has_control = false};
-        if (!is_sound(&reading, reading.at, &scanned.header)) {
-            stele_verify__found(v, STELE_FINDING_DAMAGE, path, scanned.pos, "the batch has a CRC mismatch");
+        if (!is_sound(&reading, reading.at, &scanned)) {
+            err = reading.window.err;
+            if (err == STELE_OK)
+                stele_verify__found(v, STELE_FINDING_DAMAGE, path, scanned.pos, "the batch has a CRC mismatch");
             break;
         }
-        scanned.bytes = (int64_t)whole_size(&reading, reading.at);
         v->report->batches++;
         if (scanned.header.base_offset != next || scanned.header.partition_leader_epoch != epoch)
             stele_verify__found(v, STELE_FINDING_DAMAGE, path, scanned.pos,
@@ -465,6 +485,6 @@ enum stele_err stele_verify__batches(struct stele_verifying *v, const char *path
         err = walk_records(v, path, &scanned, &walked);
         reading.at += (size_t)scanned.bytes;
     }
-    stele_mem_free(v->env->mem, bytes);
+    stele_file_window_close(&reading.window);
     return err;
 }

@@ -6,6 +6,7 @@
 
 #include "storage/files/checkpoint.h"
 #include "storage/files/compaction_file.h"
+#include "storage/inspect/file_window.h"
 #include "storage/inspect/verify.h"
 #include "storage/log/epoch_cache.h"
 #include "storage/log/producer_state.h"
@@ -95,6 +96,9 @@ void stele_verify__found(struct stele_verifying *v, enum stele_finding_kind kind
 /** Room for one more of `bytes` each. */
 STELE_MUST_CHECK enum stele_err stele_verify__grow(struct stele_verifying *v, void **inout_array, int64_t count,
                                                    int64_t *inout_capacity, size_t bytes);
+/** Unreadable sectors are a finding and read as zeros, so that the rest of the file is still verified. */
+STELE_MUST_CHECK enum stele_err stele_verify__open(struct stele_verifying *v, const char *path,
+                                                   struct stele_file_window *out_window);
 STELE_MUST_CHECK enum stele_err stele_verify__read(struct stele_verifying *v, const char *path, uint8_t **out_bytes,
                                                    size_t *out_count);
 /** What a file shows that wrongly names `offset`: the leftover of a crash when it lies beyond the log's end and
@@ -127,9 +131,8 @@ STELE_MUST_CHECK enum stele_err stele_verify__epochs(struct stele_verifying *v);
 STELE_MUST_CHECK enum stele_err stele_verify__compaction_load(struct stele_verifying *v);
 /** Compares the segments that were found with those that the state lists. */
 STELE_MUST_CHECK enum stele_err stele_verify__compaction_list(struct stele_verifying *v);
-/** `bytes` is the whole .log at `path`. */
-void stele_verify__compaction_compare(struct stele_verifying *v, const char *path, int64_t base, const uint8_t *bytes,
-                                      size_t count);
+/** `window` is on the segment's .log, and keeps an error. */
+void stele_verify__compaction_compare(struct stele_verifying *v, struct stele_file_window *window, int64_t base);
 /** Whether the offsets from v->expected up to segment `at` may be missing. */
 bool stele_verify__is_gap(const struct stele_verifying *v, int at);
 

@@ -396,10 +396,35 @@ static void test_disk_fails(void **state)
     }
 }
 
+/* The batches behind a long stretch of garbage are found, wherever the end of a read falls. Unreadable sectors in it
+ * are one more finding, also if two reads share them. */
+static void test_large_segment_in_little_memory(void **state)
+{
+    enum { MIB = 1 << 20, SECTOR = 4096 };
+    struct fixture *f = *state;
+    const size_t log_bytes = f->ends[BATCHES - 1];
+    uint8_t *bytes = test_malloc(4 * MIB);
+    f->env.mem.mem.limit_bytes = 2 * MIB;
+    for (size_t garbage = 3 * MIB - 200; garbage <= 3 * MIB; garbage += 25) {
+        memset(bytes, 1, garbage);
+        memcpy(bytes + garbage, f->bytes, log_bytes);
+        disk_put(f->disk, LOG, bytes, garbage + log_bytes);
+        const struct stele_verify_report report = verify(f, LOG);
+        assert_int_equal(report.batches, BATCHES);
+        assert_int_equal(report.damages, 1);
+    }
+    assert_ok(sim_disk_spoil(f->disk, LOG, MIB - 2 * SECTOR, MIB + 2 * SECTOR));
+    const struct stele_verify_report report = verify(f, LOG);
+    assert_int_equal(report.batches, BATCHES);
+    assert_int_equal(report.damages, 2);
+    test_free(bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_tails, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_large_segment_in_little_memory, setup, teardown),
         cmocka_unit_test_setup_teardown(test_markers_that_say_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(test_metadata_point, setup, teardown),
         cmocka_unit_test_setup_teardown(test_epochs, setup, teardown),
