@@ -36,6 +36,51 @@ void stele_address_join(const char *host, int32_t port, char out_address[STELE_A
                    (int)port);
 }
 
+/* The length of the NAME:// that the address starts with, or 0. */
+static size_t name_bytes(const char *address)
+{
+    const size_t bytes = strspn(address, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-");
+    return bytes > 0 && strncmp(address + bytes, "://", 3) == 0 ? bytes + 3 : 0;
+}
+
+void stele_address_list_drop_names(char *inout_list)
+{
+    char *to = inout_list;
+    for (const char *at = inout_list; *at != 0;) {
+        at += name_bytes(at);
+        size_t bytes = strcspn(at, ",");
+        bytes += at[bytes] == ',';
+        memmove(to, at, bytes);
+        to += bytes;
+        at += bytes;
+    }
+    *to = 0;
+}
+
+/* `word` is in lower case, and the text's case does not count. */
+static bool has_word(const char *text, size_t bytes, const char *word)
+{
+    for (size_t at = 0, count = strlen(word); at + count <= bytes; at++) {
+        size_t same = 0;
+        while (same < count && (text[at + same] | 0x20) == word[same])
+            same++;
+        if (same == count)
+            return true;
+    }
+    return false;
+}
+
+bool stele_address_list_names_tls(const char *list)
+{
+    for (const char *at = list; *at != 0; at += strcspn(at, ", \t")) {
+        at += strspn(at, ", \t");
+        const size_t bytes = name_bytes(at);
+        if (has_word(at, bytes, "ssl") || has_word(at, bytes, "tls") || has_word(at, bytes, "https"))
+            return true;
+    }
+    return false;
+}
+
 bool stele_host_is_any(const char *host)
 {
     return host[0] == 0 || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;

@@ -1,5 +1,7 @@
 #include "base/properties.h"
 
+#include "base/utf8.h"
+
 #include <string.h>
 
 enum { END = -1, HIGH_SURROGATES = 0xd800, LOW_SURROGATES = 0xdc00, SURROGATES_END = 0xe000 };
@@ -125,7 +127,7 @@ static void put_utf16(struct field *field, int unit)
 
 static void put_unit(const struct stele_properties *reader, struct field *field, int unit)
 {
-    if (reader->width == 2) {
+    if (reader->width == 2 || reader->is_latin1) {
         put_utf16(field, unit);
         return;
     }
@@ -192,11 +194,8 @@ static bool find_property(struct stele_properties *reader)
     }
 }
 
-bool stele_properties_next(struct stele_properties *reader, struct stele_property *out_property)
+static void read_property(struct stele_properties *reader, struct stele_property *out)
 {
-    struct stele_property *out = out_property;
-    if (!find_property(reader))
-        return false;
     out->line = reader->line;
     out->drops_a_backslash = false;
     out->fault = NULL;
@@ -207,5 +206,26 @@ bool stele_properties_next(struct stele_properties *reader, struct stele_propert
         (void)take(reader);
     skip_blanks(reader);
     read_field(reader, (struct field){.property = out, .text = out->value, .capacity = sizeof(out->value)}, false);
+}
+
+static bool is_utf8(const char *text)
+{
+    bool is_valid = true;
+    for (size_t at = 0, bytes = strlen(text); is_valid && at < bytes;)
+        at += stele_utf8_next((const uint8_t *)text + at, bytes - at, &is_valid);
+    return is_valid;
+}
+
+bool stele_properties_next(struct stele_properties *reader, struct stele_property *out_property)
+{
+    if (!find_property(reader))
+        return false;
+    struct stele_properties again = *reader;
+    read_property(reader, out_property);
+    const char *raw = reader->raw_prefix;
+    const bool is_raw = raw != NULL && strncmp(out_property->name, raw, strlen(raw)) == 0;
+    again.is_latin1 = !is_raw && !(is_utf8(out_property->name) && is_utf8(out_property->value));
+    if (again.is_latin1)
+        read_property(&again, out_property);
     return true;
 }

@@ -1,7 +1,8 @@
 /* Reads the syntax of java.util.Properties: `=`, `:` or blanks between name and value, `#` and `!` comments, continued
  * lines, backslash escapes, and LF, CR or CRLF line endings.
  *
- * Unlike Java, it reads and returns UTF-8, skips a byte order mark, and reads UTF-16 that begins with one. */
+ * Unlike Java, it reads and returns UTF-8, skips a byte order mark, and reads UTF-16 that begins with one. A
+ * property that is not valid UTF-8 is read as Latin-1, as Java does. */
 #ifndef STELE_BASE_PROPERTIES_H
 #define STELE_BASE_PROPERTIES_H
 
@@ -11,13 +12,15 @@
 
 enum { STELE_PROPERTY_NAME_BYTES = 256, STELE_PROPERTY_VALUE_BYTES = 8192 };
 
-/** The fields are private, except that `keeps_backslashes` may be set before the first property is read. */
+/** The fields are private, except that the last two may be set before the first property is read. */
 struct stele_properties {
     const uint8_t *at, *end;
     int width; /* bytes of a code unit */
     bool is_big_endian;
     int line;
+    bool is_latin1;         /* the property that is being read */
     bool keeps_backslashes; /* a backslash is an ordinary character, as in release 0.3 */
+    const char *raw_prefix; /* properties whose name starts with it are never read as Latin-1; may be NULL */
 };
 
 struct stele_property {

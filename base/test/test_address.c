@@ -80,12 +80,38 @@ static void test_reach(void **state)
     }
 }
 
+static void test_listener_names(void **state)
+{
+    static const struct {
+        const char *list, *without;
+        bool names_tls;
+    } rows[] = {{"PLAINTEXT://a:1", "a:1", false},
+                {"a:1,in-ternal_2://[::1]:2,", "a:1,[::1]:2,", false},
+                {"ssl.example:1,SASL_PLAINTEXT://tls:2", "ssl.example:1,tls:2", false},
+                {"SSL://a:1", "a:1", true},
+                {"a:1,sasl_ssl://b:2", "a:1,b:2", true},
+                {"a:1, EXTERNAL_TLS://b:2", "a:1, EXTERNAL_TLS://b:2", true},
+                {"https://a:1", "a:1", true},
+                {"X://SSL://a:1", "SSL://a:1", false}, /* which is no address */
+                {"://a:1", "://a:1", false},
+                {"", "", false}};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        char list[64];
+        memcpy(list, rows[i].list, strlen(rows[i].list) + 1);
+        assert_int_equal(stele_address_list_names_tls(list), rows[i].names_tls);
+        stele_address_list_drop_names(list);
+        assert_string_equal(list, rows[i].without);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_addresses),
         cmocka_unit_test(test_longest),
         cmocka_unit_test(test_reach),
+        cmocka_unit_test(test_listener_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -78,6 +78,22 @@ static void test_byte_order_marks(void **state)
     assert_reads("\xfe\xff\0z\0:\x20\xac\0\n", "1[z][\xe2\x82\xac]");
 }
 
+static void test_latin1(void **state)
+{
+    (void)state;
+    static const char text[] = "log.dirs=/caf\xe9\nb=\xe9";
+    static struct stele_property property;
+    struct stele_properties reader;
+    assert_reads("# \xe9\na=\xc3\xa9\nb=caf\xe9\\\n \xff\\u20ac\n\xe4=1",
+                 "2[a][\xc3\xa9]3[b][caf\xc3\xa9\xc3\xbf\xe2\x82\xac]5[\xc3\xa4][1]");
+    stele_properties_init(&reader, text, sizeof(text) - 1);
+    reader.raw_prefix = "log.dir";
+    assert_true(stele_properties_next(&reader, &property));
+    assert_string_equal(property.value, "/caf\xe9");
+    assert_true(stele_properties_next(&reader, &property));
+    assert_string_equal(property.value, "\xc3\xa9");
+}
+
 static void test_reading_continues_after_a_fault(void **state)
 {
     (void)state;
@@ -98,6 +114,7 @@ int main(void)
         cmocka_unit_test(test_escapes),
         cmocka_unit_test(test_dropped_backslashes_are_noted),
         cmocka_unit_test(test_byte_order_marks),
+        cmocka_unit_test(test_latin1),
         cmocka_unit_test(test_reading_continues_after_a_fault),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

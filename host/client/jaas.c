@@ -24,14 +24,39 @@ static char take_escape(const char **inout_at)
     return (char)(code < 0x80 ? code : 0);
 }
 
+/* The end of the block comment that starts here; NULL: none does. */
+static const char *block_comment_end(const char *at)
+{
+    const char *end = strncmp(at, "/*", 2) == 0 ? strstr(at + 2, "*/") : NULL;
+    return end != NULL ? end + 2 : NULL;
+}
+
+/* Moves past blanks and Java's two kinds of comments. */
+static const char *skip_space(const char *at)
+{
+    for (;;) {
+        at += strspn(at, BLANKS);
+        const char *end = strncmp(at, "//", 2) == 0 ? at + strcspn(at, "\r\n") : block_comment_end(at);
+        if (end == NULL)
+            return at;
+        at = end;
+    }
+}
+
+/* A value without quotes may contain two slashes, unless a line break shows that they start a comment. */
+static bool starts_comment(const char *at)
+{
+    return block_comment_end(at) != NULL || (strncmp(at, "//", 2) == 0 && strpbrk(at, "\r\n") != NULL);
+}
+
 /* A word or a quoted text. False: there is none, or it is too long. */
 static bool take_token(const char **inout_at, char out_token[TOKEN_BYTES])
 {
-    const char *at = *inout_at + strspn(*inout_at, BLANKS);
+    const char *at = skip_space(*inout_at);
     const bool is_quoted = *at == '"' || *at == '\'';
     const char *ends = !is_quoted ? BLANKS "=;\"'" : *at == '"' ? "\"" : "'";
     size_t count = 0;
-    for (at += is_quoted; strchr(ends, *at) == NULL; count++) {
+    for (at += is_quoted; strchr(ends, *at) == NULL && (is_quoted || !starts_comment(at)); count++) {
         char next = *at++;
         if (is_quoted && next == '\\')
             next = take_escape(&at);
@@ -48,7 +73,7 @@ static bool take_token(const char **inout_at, char out_token[TOKEN_BYTES])
 
 static bool take_sign(const char **inout_at, char sign)
 {
-    *inout_at += strspn(*inout_at, BLANKS);
+    *inout_at = skip_space(*inout_at);
     const bool is_there = **inout_at == sign;
     *inout_at += is_there;
     return is_there;
@@ -84,7 +109,6 @@ const char *stele_jaas_read(const char *text, struct stele_credentials *out_cred
         if (problem != NULL)
             return problem;
     }
-    const bool is_whole =
-        text[strspn(text, BLANKS)] == 0 && out_credentials->user[0] != 0 && out_credentials->password[0] != 0;
+    const bool is_whole = *skip_space(text) == 0 && out_credentials->user[0] != 0 && out_credentials->password[0] != 0;
     return is_whole ? NULL : malformed;
 }

@@ -79,6 +79,7 @@ static void take_properties(struct stele_node_config *config, const char *path, 
     struct stele_property property;
     stele_properties_init(&reader, text, bytes);
     reader.keeps_backslashes = has_literal_backslashes(text, bytes);
+    reader.raw_prefix = "log.dir"; /* a directory must keep the bytes of its name, or its data would seem to be gone */
     config->keeps_backslashes |= reader.keeps_backslashes;
     while (config->errors <= STELE_CONFIG_ERRORS_MAX && stele_properties_next(&reader, &property)) {
         char origin[256];

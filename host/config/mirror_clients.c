@@ -204,6 +204,9 @@ static enum stele_err read_file(struct loading *loading, const char *path, int *
     if (loading->file->bootstrap[0] == 0)
         return refuse(loading, "it must set bootstrap.servers to the source's addresses, the only ones for which a "
                                "mirror may use it");
+    if (stele_address_list_names_tls(loading->file->bootstrap) &&
+        strstr(stele_settings_text(loading->settings, "security.protocol"), "ssl") == NULL)
+        return refuse(loading, "bootstrap.servers names a TLS listener: set security.protocol to SSL or SASL_SSL");
     return take_credentials(loading);
 }
 

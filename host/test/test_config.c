@@ -735,6 +735,7 @@ static void test_client_properties_of_mirrors(void **state)
         {"security.protocol=sasl_ssl\nsasl.username=a\nsasl.password=hunter2", "must set bootstrap.servers"},
         {"bootstrap.servers=a:1\nsasl.username=a\nsasl.password=hunter2", "set security.protocol to SASL_SSL"},
         {"bootstrap.servers=a:1\nsecurity.protocol=sasl_ssl\nsasl.username=a", "SASL needs"},
+        {"bootstrap.servers=a:1, SSL://b:1", "names a TLS listener"},
         {"#\nsasl.mechanism=GSSAPI", "./client:2: sasl.mechanism=GSSAPI"},
         {"sasl.pasword=hunter2", "./client:1: not a client property"},
         {"sasl.jaas.config=hunter2", "./client:1: "},
