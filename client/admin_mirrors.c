@@ -128,6 +128,10 @@ static struct stele_result send_change(struct stele_client *client, const struct
     struct stele_error error = {.text = ""};
     if (body->definition.name == NULL || body->definition.name[0] == 0)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "the name of the mirror is empty");
+    if (stele_address_list_names_tls(body->definition.bootstrap)) /* only the nodes can read that file */
+        return stele_client__failure(STELE_INVALID_ARGUMENT,
+                                     "a name such as SSL:// does not turn TLS on: leave it out, and set "
+                                     "security.protocol in the source's client properties file (--source-config)");
     struct stele_mirror_outcome *outcome = stele_answer_new(client, sizeof(*outcome));
     if (outcome == NULL)
         return stele_client__result(STELE_NO_MEMORY, "");
@@ -139,7 +143,12 @@ static struct stele_result send_change(struct stele_client *client, const struct
                                   .is_sent_once = !body->validate_only && body->action == STELE_MIRROR_TRUNCATE};
     struct stele_request request = {.header.api = STELE_API_ALTER_MIRROR, .body.alter_mirror = *body};
     request.body.alter_mirror.timeout_ms = stele_client__timeout_ms(client);
-    const enum stele_err err = stele_client__wait_for(client, &waited, &request);
+    char *bootstrap = stele_mem_string(client->env->mem, STELE_MEM_CLIENT, body->definition.bootstrap);
+    if (bootstrap != NULL)
+        stele_address_list_drop_names(bootstrap);
+    request.body.alter_mirror.definition.bootstrap = bootstrap;
+    const enum stele_err err = bootstrap == NULL ? STELE_NO_MEMORY : stele_client__wait_for(client, &waited, &request);
+    stele_mem_free(client->env->mem, bootstrap);
     const bool is_short = stele_answer_of(outcome)->is_out_of_memory;
     if (out_outcome != NULL && !is_short && outcome->source_cluster_id != NULL)
         *out_outcome = outcome;

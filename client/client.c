@@ -82,6 +82,23 @@ static bool is_address_list(const char *text)
     }
 }
 
+/* client->bootstrap is a copy of `given`, and loses its listener names. */
+static enum stele_err take_bootstrap(struct stele_client *client, const char *given, struct stele_error *error)
+{
+    stele_address_list_drop_names(client->bootstrap);
+    if (!is_address_list(client->bootstrap))
+        return stele_error_set(error, STELE_INVALID_ARGUMENT,
+                               "invalid bootstrap address '%.200s': expected HOST:PORT[,HOST:PORT...]", given);
+    const char *protocol = stele_settings_text(client->settings, "security.protocol");
+    if (stele_address_list_names_tls(given) && strstr(protocol, "ssl") == NULL)
+        return stele_error_set(
+            error, STELE_INVALID_ARGUMENT,
+            "bootstrap address '%.200s' names a TLS listener, but security.protocol is %s: set it to "
+            "ssl or sasl_ssl",
+            given, protocol);
+    return STELE_OK;
+}
+
 static struct stele_client_part *part_of(struct stele_list *link)
 {
     return STELE_CONTAINER_OF(link, struct stele_client_part, link);
@@ -163,9 +180,6 @@ enum stele_err stele_client__new(struct stele_client_driver *driver, const char 
                                  struct stele_error *error)
 {
     struct stele_mem *mem = driver->env->mem;
-    if (!is_address_list(bootstrap))
-        return stele_error_set(error, STELE_INVALID_ARGUMENT,
-                               "invalid bootstrap address '%.200s': expected HOST:PORT[,HOST:PORT...]", bootstrap);
     struct stele_client *client = stele_mem_alloc(mem, STELE_MEM_CLIENT, sizeof(*client));
     if (client == NULL)
         return stele_error_set(error, STELE_NO_MEMORY, "out of memory");
@@ -181,6 +195,8 @@ enum stele_err stele_client__new(struct stele_client_driver *driver, const char 
     enum stele_err err = client->bootstrap == NULL || client->settings == NULL
                              ? stele_error_set(error, STELE_NO_MEMORY, "out of memory")
                              : stele_client__set_all(client->settings, settings, error);
+    if (err == STELE_OK)
+        err = take_bootstrap(client, bootstrap, error);
     if (err == STELE_OK)
         err = stele_client__take_credentials(client, settings, error);
     if (err != STELE_OK) {

@@ -37,6 +37,8 @@ struct stele_client_driver {
     bool (*leave_parent)(struct stele_client_driver *driver);
     /* As stele_password_read_file (host/system/password_file.h). May be NULL. */
     enum stele_err (*read_password)(const char *path, char *out_password, struct stele_error *error);
+    /* Tells the program's user of a likely mistake. May be NULL. */
+    void (*warn)(const char *text);
     struct stele_env *env;
     struct stele_net *net;
 };

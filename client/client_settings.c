@@ -80,6 +80,7 @@ static const struct stele_setting_row rows[] = {
     INT_ROW("delivery.timeout.ms", "120000", 1, INT32_MAX, MS,
             "The limit from sending a record to its acknowledgement."),
     INT_ROW("buffer.memory", "33554432", 1024, INT64_MAX, BYTES, "The memory for unacknowledged records."),
+    BOOL_ROW("warn.zero.timestamp", "true", "stele_producer_send warns once of a timestamp of 0."),
     INT_ROW("transaction.timeout.ms", "60000", 1, INT32_MAX, MS,
             "The time after which an open transaction is aborted."),
     STRING_ROW("auto.offset.reset", "latest", "earliest, latest, none or by_duration:DURATION."),

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -54,6 +55,7 @@ static enum stele_err read_settings(struct stele_producer *producer, struct stel
     producer->acks = strcmp(acks, "0") == 0 ? 0 : strcmp(acks, "1") == 0 ? 1 : -1;
     producer->retries_max = (int32_t)stele_settings_int(settings, "retries");
     producer->linger_ms = stele_settings_int(settings, "linger.ms");
+    producer->warns_of_zero = stele_settings_bool(settings, "warn.zero.timestamp");
     producer->request_timeout_ms = (int32_t)stele_settings_int(settings, "request.timeout.ms");
     producer->record_bytes_max = (size_t)stele_settings_int(settings, "max.request.size");
     producer->batch_bytes =
@@ -425,6 +427,20 @@ struct stele_result stele_producer__send_record(struct stele_producer *producer,
     return result;
 }
 
+/* A copy of old records can have this timestamp, so it is neither refused nor replaced. */
+static void warn_of_zero(struct stele_producer *producer, const struct stele_message *message)
+{
+    char text[600];
+    producer->warns_of_zero = false;
+    (void)snprintf(text, sizeof(text),
+                   "a record for topic '%.249s' has timestamp 0, the year 1970, so retention may delete it at once%s; "
+                   "initialize struct stele_message with STELE_MESSAGE_INIT, or set warn.zero.timestamp=false if you "
+                   "mean it",
+                   producer->topic, message->partition == 0 ? ", and goes to partition 0 whatever its key" : "");
+    if (producer->client->driver->warn != NULL)
+        producer->client->driver->warn(text);
+}
+
 struct stele_result stele_producer_send(struct stele_producer *producer, const struct stele_message *message,
                                         uint64_t tag)
 {
@@ -448,6 +464,8 @@ struct stele_result stele_producer_send(struct stele_producer *producer, const s
         tell_transactor(producer->transactor, &result);
         return result;
     }
+    if (message->timestamp == 0 && producer->warns_of_zero)
+        warn_of_zero(producer, message);
     const struct stele_record_in record = {
         .timestamp = message->timestamp == -1 ? stele_env_wall_ms(producer->client->env) : message->timestamp,
         .key = message->key,

@@ -79,6 +79,7 @@ struct stele_producer {
     bool is_dropping; /* it is aborted only until its transactor's next transaction */
     bool is_ending;   /* nothing is told or sent any more */
 
+    bool warns_of_zero; /* the next timestamp of 0 gets a warning */
     bool is_idempotent;
     bool has_sequences;       /* it is idempotent, or has a producer id to keep several batches in order */
     struct identity identity; /* the newest */

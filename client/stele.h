@@ -41,8 +41,9 @@ struct stele_setting {
     const char *name, *value;
 };
 
-/** A client that will talk to "HOST:PORT[,HOST:PORT...]". Nothing is sent yet. NULL on failure with *result set (result
- * may be NULL). */
+/** A client that will talk to "HOST:PORT[,HOST:PORT...]". An address may start with a listener name, such as
+ * PLAINTEXT://; one that names TLS, such as SSL://, is refused unless security.protocol has TLS. Nothing is sent yet.
+ * NULL on failure with *result set (result may be NULL). */
 STELE_EXPORT struct stele_client *stele_client_new(const char *bootstrap, const struct stele_setting *settings,
                                                    struct stele_result *result);
 /** Frees the client; its producers, consumers and transactors must be freed before. NULL is fine. */
@@ -554,11 +555,18 @@ STELE_EXPORT void stele_acl_decision_free(struct stele_acl_decision *decision);
 
 /* Client quotas. They need feature level 5. */
 
-/** The rates of a user, a client id, or a user's client id, in bytes per second on each node; 0: no limit. */
+/** The rates of a user, a client id, or a user's client id, in bytes per second on each node; 0: no limit. For
+ * stele_quota_alter start from STELE_QUOTA_INIT, because a rate of 0 removes that limit. */
 struct stele_quota {
     const char *user, *client_id; /* NULL: not part of the entity; "": the default for every name */
     int64_t producer_byte_rate, consumer_byte_rate;
 };
+
+/** No entity yet, and both rates stay as they are. */
+#define STELE_QUOTA_INIT                                                                                               \
+    {                                                                                                                  \
+        NULL, NULL, -1, -1                                                                                             \
+    }
 
 struct stele_quotas {
     size_t quota_count;
@@ -660,6 +668,8 @@ struct stele_header {
     size_t value_bytes;
 };
 
+/** Start from STELE_MESSAGE_INIT. Zeros are no defaults here: they mean partition 0, and the year 1970, which retention
+ * deletes. */
 struct stele_message {
     int32_t partition; /* -1: by key (murmur2 as Kafka's default partitioner), or sticky without key */
     int64_t timestamp; /* -1: now */
@@ -669,6 +679,12 @@ struct stele_message {
     const struct stele_header *headers;
     size_t header_count;
 };
+
+/** A record without key, value or headers, whose partition is chosen by its key and whose timestamp is now. */
+#define STELE_MESSAGE_INIT                                                                                             \
+    {                                                                                                                  \
+        -1, -1, NULL, NULL, 0, 0, NULL, 0                                                                              \
+    }
 
 /** How a record ended. `tag` is what send was given. Called once for each record, in order within a partition. */
 struct stele_delivery {
@@ -694,7 +710,9 @@ STELE_EXPORT struct stele_producer *
 stele_producer_new(struct stele_client *client, const char *topic, const struct stele_setting *settings,
                    void (*delivered)(void *arg, const struct stele_delivery *delivery), void *arg,
                    struct stele_result *result);
-/** Copies the record into a batch. code 1002 and is_retriable when buffer.memory is reached: poll, then try again. */
+/** Copies the record into a batch. code 1002 and is_retriable when buffer.memory is reached: poll, then try again.
+ * A timestamp of 0 is sent as it is, but the producer's first one gets a warning on standard error, unless
+ * warn.zero.timestamp is false. */
 STELE_EXPORT struct stele_result stele_producer_send(struct stele_producer *producer,
                                                      const struct stele_message *message, uint64_t tag);
 /** Polls until every record is delivered or failed, at most wait_ms (-1: as long as it takes). Code 7 when time ran
@@ -796,6 +814,12 @@ struct stele_topic_offset {
     int64_t offset;
     const char *metadata; /* stored with a commit; NULL: none */
 };
+
+/** For stele_group_consumer_assign: resume at the committed offset. An offset of 0 reads the partition again. */
+#define STELE_TOPIC_OFFSET_INIT                                                                                        \
+    {                                                                                                                  \
+        NULL, 0, STELE_OFFSET_COMMITTED, NULL                                                                          \
+    }
 
 /** A consumer that stores its positions in a group, and can share topics with the group's other members. Sends nothing
  * yet. Returns NULL on failure, with *result set (`result` may be NULL).

@@ -185,15 +185,15 @@ static size_t copy_headers(struct copier *copier, const struct stele_record_view
 static bool copy_record(struct copier *copier, const struct stele_record_view *record)
 {
     struct stele_header headers[HEADERS_MAX];
-    const struct stele_message message = {.partition =
-                                              record->partition % (int32_t)copier->output_ends->partition_count,
-                                          .timestamp = record->timestamp,
-                                          .key = record->key,
-                                          .key_bytes = record->key_bytes,
-                                          .value = record->value,
-                                          .value_bytes = record->value_bytes,
-                                          .headers = headers,
-                                          .header_count = copy_headers(copier, record, headers)};
+    struct stele_message message = STELE_MESSAGE_INIT;
+    message.partition = record->partition % (int32_t)copier->output_ends->partition_count;
+    message.timestamp = record->timestamp;
+    message.key = record->key;
+    message.key_bytes = record->key_bytes;
+    message.value = record->value;
+    message.value_bytes = record->value_bytes;
+    message.headers = headers;
+    message.header_count = copy_headers(copier, record, headers);
     struct stele_result result = stele_producer_send(copier->producer, &message, 0);
     while (result.is_retriable) {
         (void)stele_client_poll(copier->client, ROUND_MS);
@@ -297,7 +297,9 @@ static bool set_up(struct copier *copier, char **argv, const struct stele_settin
         if (!find_ends(copier, copier->input, &copier->input_ends) ||
             !find_ends(copier, copier->output, &copier->output_ends))
             continue;
-        copier->producer = stele_transactor_producer_new(copier->transactor, copier->output, NULL, NULL, NULL, &result);
+        const struct stele_setting copying[] = {{"warn.zero.timestamp", "false"}, {NULL, NULL}};
+        copier->producer =
+            stele_transactor_producer_new(copier->transactor, copier->output, copying, NULL, NULL, &result);
         (void)check(copier, result);
     }
     return copier->producer != NULL;

@@ -36,7 +36,9 @@ static void send_lines(struct state *state)
         if (end == NULL)
             return;
         size_t bytes = (size_t)(end - state->line);
-        struct stele_message message = {.partition = -1, .timestamp = -1, .value = state->line, .value_bytes = bytes};
+        struct stele_message message = STELE_MESSAGE_INIT;
+        message.value = state->line;
+        message.value_bytes = bytes;
         struct stele_result result = stele_producer_send(state->producer, &message, 0);
         if (result.code != 0 && result.is_retriable)
             return; /* tried again when the client had time */

@@ -33,7 +33,9 @@ static void delivered(void *arg, const struct stele_delivery *delivery)
 /* Waits while the buffer is full. Returns false when the record is refused. */
 static bool send_line(struct stele_client *client, struct progress *progress, const char *line, size_t bytes)
 {
-    struct stele_message message = {.partition = -1, .timestamp = -1, .value = line, .value_bytes = bytes};
+    struct stele_message message = STELE_MESSAGE_INIT;
+    message.value = line;
+    message.value_bytes = bytes;
     progress->lines++;
     for (;;) {
         struct stele_result result = stele_producer_send(progress->producer, &message, progress->lines);

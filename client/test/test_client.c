@@ -244,6 +244,10 @@ static const struct construct_case bad_clients[] = {
     {"a:65536", NULL, NULL, STELE_INVALID_ARGUMENT, "HOST:PORT"},
     {"::1:7835", NULL, NULL, STELE_INVALID_ARGUMENT, "HOST:PORT"},
     {"a:1, b:1", NULL, NULL, STELE_INVALID_ARGUMENT, "HOST:PORT"},
+    {"PLAINTEXT://a", NULL, NULL, STELE_INVALID_ARGUMENT, "HOST:PORT"},
+    {"X://SSL://a:1", NULL, NULL, STELE_INVALID_ARGUMENT, "HOST:PORT"},
+    {"SSL://a:1", NULL, NULL, STELE_INVALID_ARGUMENT, "names a TLS listener"},
+    {"a:1,SASL_SSL://b:1", "security.protocol", "SASL_PLAINTEXT", STELE_INVALID_ARGUMENT, "names a TLS listener"},
     {"a:1", "linger", "1", STELE_INVALID_CONFIG, "linger.ms"},
     {"a:1", "acks", "2", STELE_INVALID_CONFIG, "all,-1,0,1"},
 };

@@ -406,10 +406,54 @@ static void test_memory_failures(void **state)
     }
 }
 
+static int warnings;
+
+static void count_warning(const char *text)
+{
+    assert_non_null(strstr(text, "STELE_MESSAGE_INIT"));
+    warnings++;
+}
+
+/* The initializer spreads records by key. A message of zeros is still sent, with one warning. */
+static void test_initializer(void **state)
+{
+    struct producer_world *world = *state;
+    world->peer.partition_count = 3;
+    world->peer.driver.warn = count_warning;
+    struct stele_client *client = peer_client(&world->peer, NULL);
+    struct stele_producer *producer = world_producer(world, client, NULL);
+    unsigned partitions = 0;
+    uint64_t tag = 0;
+    for (char key = 'a'; key <= 'z'; key++) {
+        struct stele_message message = STELE_MESSAGE_INIT;
+        message.key = &key;
+        message.key_bytes = 1;
+        assert_int_equal(stele_producer_send(producer, &message, tag++).code, 0);
+    }
+    assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+    for (uint64_t i = 0; i < tag; i++)
+        partitions |= 1U << world->told.partitions[i];
+    assert_int_equal(partitions, 7);
+    assert_int_equal(warnings, 0);
+
+    const struct stele_message zeros = {.value = "v", .value_bytes = 1};
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(stele_producer_send(producer, &zeros, tag++).code, 0);
+    assert_int_equal(warnings, 1);
+    stele_producer_free(producer);
+    producer =
+        world_producer(world, client, (const struct stele_setting[]){{"warn.zero.timestamp", "false"}, {NULL, NULL}});
+    assert_int_equal(stele_producer_send(producer, &zeros, tag).code, 0);
+    assert_int_equal(warnings, 1);
+    stele_producer_free(producer);
+    stele_client_free(client);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_deliveries, producer_world_set_up, producer_world_tear_down),
+        cmocka_unit_test_setup_teardown(test_initializer, producer_world_set_up, producer_world_tear_down),
         cmocka_unit_test_setup_teardown(test_sticky, producer_world_set_up, producer_world_tear_down),
         cmocka_unit_test_setup_teardown(test_full_at_once, producer_world_set_up, producer_world_tear_down),
         cmocka_unit_test_setup_teardown(test_linger, producer_world_set_up, producer_world_tear_down),

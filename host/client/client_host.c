@@ -119,6 +119,11 @@ static void host_free(struct stele_client_driver *handle)
     free(driver);
 }
 
+static void host_warn(const char *text)
+{
+    (void)fprintf(stderr, "libstele: warning: %s\n", text);
+}
+
 static struct host_driver *new_driver(void)
 {
     struct host_driver *driver = calloc(1, sizeof(*driver));
@@ -132,6 +137,7 @@ static struct host_driver *new_driver(void)
     driver->driver.start_thread = host_start_thread;
     driver->driver.leave_parent = host_leave_parent;
     driver->driver.read_password = stele_password_read_file;
+    driver->driver.warn = host_warn;
     driver->pid = getpid();
     driver->loop = stele_loop_new(&(struct stele_loop_options){.mem = &driver->mem});
     driver->tcp = driver->loop == NULL ? NULL : stele_tcp_new(driver->loop);
