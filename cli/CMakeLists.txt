@@ -38,6 +38,7 @@ stele_module(cli
         common/format.c
         common/option_hints.c
         common/options.c
+        common/pairs.c
         common/password.c
         common/places.c
         common/profile.c
@@ -100,6 +101,7 @@ stele_test(test/test_replica_plan.c DEPS stele::cli)
 stele_test(test/test_time_mistakes.c DEPS stele::cli)
 stele_test(test/test_profile.c DEPS stele::cli)
 stele_fuzz(test/fuzz_foreign_properties.c DEPS stele::cli CORPUS test/corpus/foreign_properties)
+stele_fuzz(test/fuzz_pairs.c DEPS stele::cli CORPUS test/corpus/pairs)
 stele_fuzz(test/fuzz_plan_file.c DEPS stele::cli CORPUS test/corpus/plan_file)
 stele_fuzz(test/fuzz_input.c DEPS stele::cli CORPUS test/corpus/input)
 stele_fuzz(test/fuzz_jaas.c DEPS stele::cli CORPUS test/corpus/jaas)

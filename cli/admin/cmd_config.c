@@ -5,6 +5,7 @@
 #include "cli/common/document.h"
 #include "cli/common/format.h"
 #include "cli/common/options.h"
+#include "cli/common/pairs.h"
 #include "host/system/clock.h"
 #include "json/settings.h"
 
@@ -288,9 +289,11 @@ static int alter(const struct stele_cli *cli, const struct config *config, const
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
+    const char *subject = config->topic == NULL ? "" : config->topic;
     struct stele_config_shadows *shadows = NULL;
-    struct stele_result result = stele_config_alter_with_shadows(
-        client, kind, config->topic == NULL ? "" : config->topic, settings, config->is_check, &shadows);
+    stele_setting_risks_warn_of_units(client, kind, subject, settings);
+    struct stele_result result =
+        stele_config_alter_with_shadows(client, kind, subject, settings, config->is_check, &shadows);
     status = stele_cli_report(cli, &result);
     if (status != STELE_CLI_DONE) {
         stele_client_free(client);
@@ -333,7 +336,7 @@ static int run_set(const struct stele_cli *cli, void *line)
     for (int i = 0; i < config->words.count; i++)
         list.items[i] = config->words.items[i];
     if (!stele_cli_pairs(&list, &pairs, &bad))
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "%s: want NAME=VALUE", bad);
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "%s: want NAME=VALUE, and at most 64 settings", bad);
     return alter(cli, config, pairs.settings, true);
 }
 

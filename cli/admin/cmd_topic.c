@@ -3,6 +3,7 @@
 #include "cli/admin/setting_risks.h"
 #include "cli/common/document.h"
 #include "cli/common/options.h"
+#include "cli/common/pairs.h"
 #include "json/topics.h"
 
 #include <string.h>
@@ -25,7 +26,7 @@ static bool take_settings(const struct stele_cli *cli, const struct change *chan
 {
     const char *bad = "";
     if (!stele_cli_pairs(&change->settings, pairs, &bad)) {
-        (void)stele_cli_fail(cli, STELE_CLI_USAGE, "--config %s: want NAME=VALUE", bad);
+        (void)stele_cli_fail(cli, STELE_CLI_USAGE, "--config %s: want NAME=VALUE, and at most 64 settings", bad);
         return false;
     }
     if (pairs->count + change->unset.count > STELE_CLI_LIST_MAX) {
@@ -55,8 +56,10 @@ static int run_create(const struct stele_cli *cli, void *line)
     status = was_there ? STELE_CLI_DONE : stele_cli_report(cli, &result);
     if (status != STELE_CLI_DONE)
         return status;
-    if (!was_there)
+    if (!was_there) {
         stele_setting_risks_warn(pairs.settings, true);
+        stele_setting_risks_warn_of_units(NULL, STELE_CONFIG_TOPIC, change->words.items[0], pairs.settings);
+    }
     stele_document_init(&document);
     stele_document_text(&document, document.root, "topic", change->words.items[0]);
     stele_document_flag(&document, document.root, "created", !was_there);
@@ -128,6 +131,7 @@ static int run_alter(const struct stele_cli *cli, void *line)
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
+    stele_setting_risks_warn_of_units(client, STELE_CONFIG_TOPIC, topic, pairs.settings);
     if (pairs.count > 0)
         result = stele_config_alter(client, STELE_CONFIG_TOPIC, topic, pairs.settings, change->is_check);
     if (result.code == 0 && change->partitions >= 0)

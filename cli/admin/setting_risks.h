@@ -1,4 +1,4 @@
-/* Warns of a setting's value that deletes data, without a request to a node. */
+/* Warnings about settings whose value deletes data. */
 #ifndef STELE_CLI_SETTING_RISKS_H
 #define STELE_CLI_SETTING_RISKS_H
 
@@ -6,5 +6,10 @@
 
 /** Prints to standard error. A node has accepted the settings. They end with a NULL name; a NULL value is skipped. */
 void stele_setting_risks_warn(const struct stele_setting *settings, bool of_topic);
+/** Call before the change. Prints to standard error if it lowers a retention to a number that seems to lack its unit,
+ * such as retention.ms=7. `client` reads the present value; with NULL there is none, as for a new topic. `kind` and
+ * `subject` are those of stele_config_describe. */
+void stele_setting_risks_warn_of_units(struct stele_client *client, int kind, const char *subject,
+                                       const struct stele_setting *settings);
 
 #endif

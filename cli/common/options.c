@@ -366,24 +366,6 @@ bool stele_cli_range(const char **inout_at, int32_t *out_first, int32_t *out_las
     return **inout_at == 0 || (take_character(inout_at, ',') && **inout_at != 0);
 }
 
-bool stele_cli_pairs(const struct stele_cli_list *list, struct stele_cli_pairs *out_pairs, const char **out_bad)
-{
-    size_t at = 0;
-    for (size_t i = 0; i < list->count; i++) {
-        const char *equals = strchr(list->items[i], '=');
-        size_t name_bytes = equals == NULL ? 0 : (size_t)(equals - list->items[i]);
-        *out_bad = list->items[i];
-        if (name_bytes == 0 || name_bytes + 1 > sizeof(out_pairs->names) - at)
-            return false;
-        memcpy(out_pairs->names + at, list->items[i], name_bytes);
-        out_pairs->names[at + name_bytes] = 0;
-        out_pairs->settings[out_pairs->count++] =
-            (struct stele_setting){.name = out_pairs->names + at, .value = equals + 1};
-        at += name_bytes + 1;
-    }
-    return true;
-}
-
 static int hex_digit(char c)
 {
     if (c >= '0' && c <= '9')

@@ -61,15 +61,6 @@ bool stele_cli_partition(const char *text, struct stele_cli_partition *out_parti
  * is malformed or has ended. */
 bool stele_cli_range(const char **inout_at, int32_t *out_first, int32_t *out_last);
 
-/* Settings out of NAME=VALUE; a row of NULLs ends them. */
-struct stele_cli_pairs {
-    struct stele_setting settings[STELE_CLI_LIST_MAX + 1];
-    size_t count;
-    char names[8192];
-};
-/** Values point into the list. *out_pairs is all zero before. False: *out_bad has no name or no "=". */
-bool stele_cli_pairs(const struct stele_cli_list *list, struct stele_cli_pairs *out_pairs, const char **out_bad);
-
 /** One character of text that may be an escape: \n \t \r \0 \\ \xHH. Moves *inout_at behind it; false for an
  * escape that is none of these. */
 bool stele_cli_character(const char **inout_at, char *out_character);

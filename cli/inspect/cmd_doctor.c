@@ -51,7 +51,7 @@ static int run(const struct stele_cli *cli, void *line)
     if (client == NULL)
         return status;
     const struct stele_doctor_options run_options = {.mem = &mem,
-                                                     .bootstrap = cli->bootstrap,
+                                                     .bootstrap = client->bootstrap,
                                                      .tls = stele_client_tls(client),
                                                      .credentials = client->credentials,
                                                      .command_bootstrap = explicit_bootstrap(cli),

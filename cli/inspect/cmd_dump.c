@@ -10,6 +10,7 @@
 #include "host/system/loop.h"
 #include "proto/record_batch.h"
 #include "storage/files/checkpoint.h"
+#include "storage/inspect/file_window.h"
 #include "storage/inspect/verify.h"
 #include "storage/log/producer_state.h"
 #include "storage/segment/scan.h"
@@ -21,7 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { UNPACKED_BYTES_MAX = 1 << 30, SMALL_FILE_BYTES_MAX = 1 << 30 };
+enum { UNPACKED_BYTES_MAX = 1 << 30 };
 
 struct dump {
     struct stele_cli_words words;
@@ -263,25 +264,45 @@ static enum stele_err print_records(struct dump *dump, const struct stele_batch_
 }
 
 /* Batch by batch; a wrong checksum is printed as such, a size that makes no sense ends the file. */
-static void dump_log(struct dump *dump, const char *path, const uint8_t *bytes, size_t count)
+static void dump_batches(struct dump *dump, struct stele_file_window *window)
 {
+    const size_t count = window->file_bytes;
     size_t at = 0;
     while (count - at >= STELE_BATCH_HEADER_BYTES) {
         struct stele_batch_header header, checked;
-        int64_t size = stele_batch_size(bytes + at);
-        if (size < STELE_BATCH_HEADER_BYTES || (size_t)size > count - at ||
-            stele_batch_header_read(bytes + at, count - at, &header) != STELE_OK)
+        const uint8_t *batch = stele_file_window_at(window, at, STELE_BATCH_HEADER_BYTES);
+        int64_t size = batch != NULL ? stele_batch_size(batch) : 0;
+        if (size < STELE_BATCH_HEADER_BYTES || (size_t)size > count - at)
             break;
-        bool is_valid = stele_batch_check(bytes + at, (size_t)size, &checked) == STELE_OK;
+        batch = stele_file_window_at(window, at, (size_t)size);
+        if (batch == NULL || stele_batch_header_read(batch, (size_t)size, &header) != STELE_OK)
+            break;
+        bool is_valid = stele_batch_check(batch, (size_t)size, &checked) == STELE_OK;
         print_batch(dump, &header, (int64_t)at, is_valid);
-        if (!is_valid || print_records(dump, &header, bytes + at, (size_t)size) != STELE_OK)
+        if (!is_valid || print_records(dump, &header, batch, (size_t)size) != STELE_OK)
             dump->status = STELE_CLI_FAILED;
         at += (size_t)size;
     }
-    if (at < count) {
-        stele_format_line(stderr, "Found %zu invalid bytes at the end of %s", count - at, path);
+    if (at < count && window->err == STELE_OK) {
+        stele_format_line(stderr, "Found %zu invalid bytes at the end of %s", count - at, window->path);
         dump->status = STELE_CLI_FAILED;
     }
+}
+
+/* `base_offset` is -1 for a metadata snapshot. */
+static enum stele_err dump_log(struct dump *dump, const char *path, int64_t base_offset)
+{
+    struct stele_file_window window;
+    enum stele_err err = stele_file_window_open(&window, dump->env, path);
+    if (err != STELE_OK)
+        return err;
+    if (!dump->is_json)
+        stele_format_line(stdout, "Dumping %s", path);
+    if (!dump->is_json && base_offset >= 0)
+        printf("Log starting offset: %lld\n", (long long)base_offset);
+    dump_batches(dump, &window);
+    stele_file_window_close(&window);
+    return window.err;
 }
 
 /* The zeros of a preallocated index end it, as in Kafka's tool. */
@@ -361,38 +382,17 @@ static bool has_suffix(const char *path, const char *suffix)
     return bytes >= length && strcmp(path + bytes - length, suffix) == 0;
 }
 
-static void dump_file(struct dump *dump, const char *path)
+/* An index or a producer snapshot, which is small enough to be read whole. */
+static enum stele_err dump_small_file(struct dump *dump, const char *path, int64_t base_offset)
 {
-    const char *name = strrchr(path, '/'), *suffix;
-    int64_t base_offset = 0;
     uint8_t *bytes = NULL;
     size_t count = 0;
-    name = name == NULL ? path : name + 1;
-    bool is_checkpoint = stele_metadata_snapshot_name_is(name);
-    if (!is_checkpoint && !stele_segment_name_parse(name, &base_offset, &suffix)) {
-        stele_format_line(
-            stderr,
-            "stele dump: %s: want a file named by its offset: .log, .index, .timeindex, .txnindex, .snapshot, "
-            ".checkpoint",
-            path);
-        dump->status = STELE_CLI_FAILED;
-        return;
-    }
     enum stele_err err = stele_vfs_read_whole(dump->vfs, &dump->mem, STELE_MEM_TOOL, path, INT32_MAX, &bytes, &count);
-    if (err != STELE_OK) {
-        say_failure(path, err);
-        dump->status = stele_cli_exit_of((int)err);
-        return;
-    }
+    if (err != STELE_OK)
+        return err;
     if (!dump->is_json)
         stele_format_line(stdout, "Dumping %s", path);
-    if (is_checkpoint) {
-        dump_log(dump, path, bytes, count);
-    } else if (has_suffix(path, ".log")) {
-        if (!dump->is_json)
-            printf("Log starting offset: %lld\n", (long long)base_offset);
-        dump_log(dump, path, bytes, count);
-    } else if (has_suffix(path, ".timeindex") || has_suffix(path, ".index")) {
+    if (has_suffix(path, ".timeindex") || has_suffix(path, ".index")) {
         if (count == 0 && has_suffix(path, ".index") && !dump->is_json)
             stele_format_line(stdout, "%s is empty.", path);
         dump_index(dump, bytes, count, base_offset, has_suffix(path, ".timeindex"));
@@ -405,6 +405,30 @@ static void dump_file(struct dump *dump, const char *path)
         dump->status = STELE_CLI_FAILED;
     }
     stele_mem_free(&dump->mem, bytes);
+    return STELE_OK;
+}
+
+static void dump_file(struct dump *dump, const char *path)
+{
+    const char *name = strrchr(path, '/'), *suffix;
+    int64_t base_offset = -1;
+    name = name == NULL ? path : name + 1;
+    bool is_checkpoint = stele_metadata_snapshot_name_is(name);
+    if (!is_checkpoint && !stele_segment_name_parse(name, &base_offset, &suffix)) {
+        stele_format_line(
+            stderr,
+            "stele dump: %s: want a file named by its offset: .log, .index, .timeindex, .txnindex, .snapshot, "
+            ".checkpoint",
+            path);
+        dump->status = STELE_CLI_FAILED;
+        return;
+    }
+    enum stele_err err = is_checkpoint || has_suffix(path, ".log") ? dump_log(dump, path, base_offset)
+                                                                   : dump_small_file(dump, path, base_offset);
+    if (err != STELE_OK) {
+        say_failure(path, err);
+        dump->status = stele_cli_exit_of((int)err);
+    }
 }
 
 static void print_finding(void *arg, const struct stele_finding *finding)

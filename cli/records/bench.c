@@ -2,6 +2,7 @@
 
 #include "cli/common/connection.h"
 #include "cli/common/document.h"
+#include "cli/common/pairs.h"
 #include "host/system/clock.h"
 
 #include <signal.h>

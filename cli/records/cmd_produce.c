@@ -11,7 +11,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { SEPARATOR_BYTES = 64, TRANSACTION_TIMEOUT_MS = 60000 };
+enum {
+    SEPARATOR_BYTES = 64,
+    TRANSACTION_TIMEOUT_MS = 60000,
+    WHOLE_READ_BYTES = 4 << 20, /* a record up to this size is read to its end, so that a refusal can give its size */
+    JSON_GROWTH_MAX = 16,       /* JSON is at most this many times longer than its record, as for empty headers */
+};
 
 struct separator {
     const char *option; /* its text; NULL: not given */
@@ -33,7 +38,8 @@ struct produce {
     int64_t timestamp; /* of --timestamp */
     struct stele_header_in headers[STELE_CLI_LIST_MAX];
     struct stele_record_parser parser;
-    uint64_t number; /* of the last line, record or file */
+    uint64_t number;      /* of the last line, record or file */
+    uint64_t blank_lines; /* that were skipped */
 };
 
 /* Records */
@@ -56,6 +62,13 @@ static void send_record(struct produce *produce, int32_t partition, struct stele
                       produce->partition >= 0 ? (int32_t)produce->partition : partition, record);
 }
 
+/* In keyed input, a blank line is no record, unless -k, -Z or -D gives it a meaning. */
+static bool skips_blank_lines(const struct produce *produce)
+{
+    return produce->key_separator.option != NULL && produce->key == NULL && !produce->is_empty_null &&
+           produce->delimiter.option == NULL;
+}
+
 static void send_text(struct produce *produce, const char *text, size_t bytes)
 {
     const struct separator *separator = &produce->key_separator;
@@ -65,6 +78,10 @@ static void send_text(struct produce *produce, const char *text, size_t bytes)
                                      .headers = produce->headers,
                                      .header_count = (int32_t)produce->header_texts.count};
     const char *at = separator->count == 0 ? NULL : memmem(text, bytes, separator->bytes, separator->count);
+    if (at == NULL && skips_blank_lines(produce) && stele_record_parser_is_blank(text, bytes)) {
+        produce->blank_lines++;
+        return;
+    }
     if (at != NULL) {
         record.key = text;
         record.key_bytes = (int32_t)(at - text);
@@ -105,6 +122,11 @@ static bool is_standard_input(const char *path)
 
 static void read_more(struct produce *produce, struct stele_input *input, int fd, const char *path)
 {
+    const int64_t unfinished = (int64_t)stele_input_unfinished(input);
+    if (unfinished > WHOLE_READ_BYTES &&
+        !stele_sender_check_size(&produce->sender, produce->number + 1,
+                                 (unfinished - SEPARATOR_BYTES) / (produce->is_json ? JSON_GROWTH_MAX : 1)))
+        return;
     size_t bytes = 0;
     char *room = stele_input_room(input, &bytes);
     if (room == NULL) {
@@ -214,6 +236,9 @@ static int send_all(struct produce *produce)
     }
     stele_record_parser_deinit(&produce->parser);
     const int status = stele_sender_close(sender);
+    if (produce->blank_lines > 0)
+        (void)stele_cli_fail(sender->cli, STELE_CLI_DONE, "skipped %llu blank line%s",
+                             (unsigned long long)produce->blank_lines, produce->blank_lines == 1 ? "" : "s");
     for (size_t i = 1; status != STELE_CLI_DONE && i < produce->files.count && firsts[i] > 0; i++)
         (void)stele_cli_fail(sender->cli, STELE_CLI_FAILED, "%s starts at %s %llu", produce->files.items[i],
                              sender->outcomes.unit, (unsigned long long)firsts[i]);
@@ -323,7 +348,7 @@ static const struct stele_cli_option options[] = {
      .value = "SEP",
      .kind = STELE_CLI_TEXT,
      .at = offsetof(struct produce, key_separator.option),
-     .help = "the text before a line's first SEP is its key; a line without SEP has none"},
+     .help = "the text before a line's first SEP is its key; a line without SEP has none, and a blank line is skipped"},
     {.name = "-k",
      .alias = "--key",
      .value = "KEY",

@@ -25,7 +25,9 @@ char *stele_input_room(struct stele_input *input, size_t *out_bytes)
         size_t capacity = input->capacity == 0 ? CHUNK_BYTES : 2 * input->capacity;
         char *larger = capacity > STELE_INPUT_RECORD_BYTES_MAX ? NULL : realloc(input->text, capacity);
         if (larger == NULL) {
-            input->error = capacity > STELE_INPUT_RECORD_BYTES_MAX ? "the record has 1 GiB or more" : "out of memory";
+            input->error = capacity > STELE_INPUT_RECORD_BYTES_MAX
+                               ? "the record has 1 GiB or more"
+                               : "out of memory before the end of the record; split the input";
             return NULL;
         }
         input->text = larger;
@@ -39,6 +41,12 @@ void stele_input_filled(struct stele_input *input, size_t bytes)
 {
     input->held += bytes;
     input->has_ended = bytes == 0;
+}
+
+size_t stele_input_unfinished(const struct stele_input *input)
+{
+    const size_t bytes = (input->mode == STELE_INPUT_WHOLE ? input->held : input->searched) - input->start;
+    return input->encoding == STELE_INPUT_BYTES ? bytes : bytes / 2;
 }
 
 size_t stele_input_utf16(uint32_t first, uint32_t second, char *out_text)

@@ -38,6 +38,8 @@ enum stele_input_step stele_input_next(struct stele_input *input, char **out_rec
 char *stele_input_room(struct stele_input *input, size_t *out_bytes);
 /** `bytes` were put into the room. 0 ends the stream. */
 void stele_input_filled(struct stele_input *input, size_t bytes);
+/** After STELE_INPUT_MORE: the unfinished record has at least this many bytes. */
+size_t stele_input_unfinished(const struct stele_input *input);
 
 /** Writes the UTF-8 of one UTF-16 unit, or of a surrogate pair, and returns its 1 to 4 bytes. `second` counts only if
  * `first` is a high surrogate, which is when the result is 4. Returns 0 for an unpaired surrogate. */

@@ -244,6 +244,24 @@ void stele_sender_send(struct stele_sender *sender, uint64_t number, int32_t par
     sender->is_alone = false;
 }
 
+bool stele_sender_check_size(struct stele_sender *sender, uint64_t number, int64_t bytes)
+{
+    const char *setting = NULL;
+    if (bytes <= stele_topic_limits_record_max(&sender->limits, &setting))
+        return true;
+    drain(sender);
+    stele_topic_limits_read(&sender->limits, sender->client, sender->topic); /* the settings may have changed */
+    const int64_t max = stele_topic_limits_record_max(&sender->limits, &setting);
+    struct stele_result result = {.code = STELE_MESSAGE_TOO_LARGE};
+    (void)snprintf(result.text, sizeof(result.text),
+                   "the record is larger than %s=%lld of topic '%.249s', and is not read to its end; split the input, "
+                   "or raise that with stele config set",
+                   setting, (long long)max, sender->topic);
+    if (bytes > max && stele_sender_is_running(sender))
+        refuse(sender, number, &result);
+    return stele_sender_is_running(sender);
+}
+
 /* Throughput counts here, not the latency of one record. The topic limits the size of a record. */
 static bool connect_producer(struct stele_sender *sender)
 {

@@ -50,6 +50,9 @@ bool stele_sender_is_running(const struct stele_sender *sender);
 /** `number` must rise from call to call; `partition` -1 chooses by key. May poll. */
 void stele_sender_send(struct stele_sender *sender, uint64_t number, int32_t partition,
                        const struct stele_record_in *record);
+/** Whether record `number`, of which `bytes` have been read, may still fit into the topic. If not, the sender stops.
+ * May poll. */
+bool stele_sender_check_size(struct stele_sender *sender, uint64_t number, int64_t bytes);
 /** Handles responses until `fd` is readable or the sender stops. */
 void stele_sender_wait_for_input(struct stele_sender *sender, int fd);
 /** Stops for an error of the input, and prints it. The records before it are still delivered. */

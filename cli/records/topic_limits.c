@@ -103,3 +103,11 @@ struct stele_result stele_topic_limits_check(const struct stele_topic_limits *li
     }
     return result;
 }
+
+int64_t stele_topic_limits_record_max(const struct stele_topic_limits *limits, const char **out_setting)
+{
+    *out_setting = limits->is_compressed ? "max.unpacked.bytes" : "max.message.bytes";
+    if (!limits->is_known)
+        return INT64_MAX;
+    return limits->is_compressed ? limits->unpacked_bytes : limits->message_bytes;
+}

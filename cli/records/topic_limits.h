@@ -22,5 +22,7 @@ bool stele_topic_limits_may_refuse(const struct stele_topic_limits *limits, cons
 /** Code 10 if the record is certain to exceed max.message.bytes or max.unpacked.bytes; otherwise 0. */
 struct stele_result stele_topic_limits_check(const struct stele_topic_limits *limits, const char *topic,
                                              const struct stele_record_in *record);
+/** The size in bytes above which every record is refused, and the setting that says so. INT64_MAX: it is not known. */
+int64_t stele_topic_limits_record_max(const struct stele_topic_limits *limits, const char **out_setting);
 
 #endif

@@ -1,6 +1,8 @@
 /* Any text as inline PEM and as a list: the results fit, and restoring PEM text a second time changes nothing. */
 #include "host/client/foreign_properties.h"
 
+#include "base/address.h"
+
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +17,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     const bool is_valid = !stele_foreign_pem(text, pem, sizeof(pem)) ||
                           (stele_foreign_pem(pem, again, sizeof(again)) && strcmp(pem, again) == 0);
     stele_foreign_addresses(text);
+    (void)stele_address_list_names_tls(text);
+    stele_address_list_drop_names(text);
     stele_foreign_tls_versions(text);
     free(text);
     if (!is_valid)

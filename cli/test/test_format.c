@@ -2,6 +2,7 @@
 #include "cli/common/document.h"
 #include "cli/common/format.h"
 #include "cli/common/options.h"
+#include "cli/common/pairs.h"
 #include "cli/records/latency.h"
 
 #include <stdio.h>
@@ -160,6 +161,29 @@ static void test_pairs(void **state)
     list = (struct stele_cli_list){.items = {"a=1", "=x"}, .count = 2};
     assert_false(stele_cli_pairs(&list, &none, &bad));
     assert_string_equal(bad, "=x");
+}
+
+/* A comma ends a value only if a setting follows it. */
+static void test_pairs_with_commas(void **state)
+{
+    static const char *const rows[][2] = {
+        {"retention.ms=1,segment.ms=2", "<retention.ms|1><segment.ms|2>"},
+        {"cleanup.policy=compact,delete", "<cleanup.policy|compact,delete>"},
+        {"cleanup.policy=compact,delete, preallocate=true", "<cleanup.policy|compact,delete><preallocate|true>"},
+        {"a.b=[0:1,0:2],c.d=[],e.f=[x]", "<a.b|0:1,0:2><c.d|><e.f|x>"},
+        {"a.b=,c.d=", "<a.b|><c.d|>"},
+        {"a.b=User:cn=x,ou=y,2.5.4.5=z", "<a.b|User:cn=x,ou=y,2.5.4.5=z>"},
+        {"a.b=[::1]", "<a.b|[::1]>"}};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        struct stele_cli_pairs pairs = {.count = 0};
+        const char *bad = NULL;
+        char text[200] = "";
+        assert_true(stele_cli_pairs(&(struct stele_cli_list){.items = {rows[i][0]}, .count = 1}, &pairs, &bad));
+        for (const struct stele_setting *at = pairs.settings; at->name != NULL; at++)
+            (void)snprintf(text + strlen(text), sizeof(text) - strlen(text), "<%s|%s>", at->name, at->value);
+        assert_string_equal(text, rows[i][1]);
+    }
 }
 
 static const struct stele_view_column columns[] = {{"name", "NAME", STELE_VIEW_TEXT},
@@ -340,10 +364,10 @@ static void test_latency(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_sizes),   cmocka_unit_test(test_spans),     cmocka_unit_test(test_times),
-        cmocka_unit_test(test_places),  cmocka_unit_test(test_pairs),     cmocka_unit_test(test_table),
-        cmocka_unit_test(test_json),    cmocka_unit_test(test_memory),    cmocka_unit_test(test_long_cell),
-        cmocka_unit_test(test_latency), cmocka_unit_test(test_printable),
+        cmocka_unit_test(test_sizes),     cmocka_unit_test(test_spans),   cmocka_unit_test(test_times),
+        cmocka_unit_test(test_places),    cmocka_unit_test(test_pairs),   cmocka_unit_test(test_pairs_with_commas),
+        cmocka_unit_test(test_table),     cmocka_unit_test(test_json),    cmocka_unit_test(test_memory),
+        cmocka_unit_test(test_long_cell), cmocka_unit_test(test_latency), cmocka_unit_test(test_printable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

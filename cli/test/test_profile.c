@@ -104,6 +104,23 @@ static void test_a_java_client_properties_file(void **state)
     assert_non_null(strstr(errors, "other users can read the password"));
 }
 
+static void test_comments_in_jaas_and_latin1(void **state)
+{
+    static const char *const rows[][2] = {
+        {JAAS "/* password=old; */ username=a/**/password /* b */ = \"/*c*/ //d\" /* e */; // f", "/*c*/ //d"},
+        {JAAS "// password=old;\\n username=a password=b// c\\n; /* d */", "b"},
+        {JAAS "username=a password=b//c/*d;", "b//c/*d"},
+        {JAAS "username=a password=\"caf\xe9\";", "caf\xc3\xa9"},
+        {"# \xe9\n" JAAS "username=a password=\"caf\xc3\xa9\";", "caf\xc3\xa9"}};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        write_profile(rows[i][0], 0600);
+        assert_int_equal(take(), STELE_CLI_DONE);
+        assert_string_equal(stele_cli_property(&cli, "sasl.username"), "a");
+        assert_string_equal(stele_cli_property(&cli, "sasl.password"), rows[i][1]);
+    }
+}
+
 static void test_properties_of_other_clients(void **state)
 {
     static const char text[] = "metadata.broker.list=SASL_SSL://a:1 , [::1]:2\n"
@@ -120,7 +137,7 @@ static void test_properties_of_other_clients(void **state)
     write_profile(text, 0600);
     assert_int_equal(take(), STELE_CLI_DONE);
     assert_string_equal(errors, "");
-    assert_string_equal(cli.bootstrap, "a:1,[::1]:2");
+    assert_string_equal(cli.bootstrap, "SASL_SSL://a:1,[::1]:2");
     assert_string_equal(stele_cli_property(&cli, "compression.type"), "lz4");
     assert_string_equal(stele_cli_property(&cli, "ssl.enabled.protocols"), "TLSv1.2");
     FILE *file = fopen(stele_cli_property(&cli, "ssl.ca.location"), "re");
@@ -164,6 +181,7 @@ int main(void)
         cmocka_unit_test(test_the_command_line_wins_over_the_profile),
         cmocka_unit_test(test_errors_name_every_line_and_no_value),
         cmocka_unit_test(test_a_java_client_properties_file),
+        cmocka_unit_test(test_comments_in_jaas_and_latin1),
         cmocka_unit_test(test_properties_of_other_clients),
         cmocka_unit_test(test_unusable_credentials_are_refused),
     };

@@ -181,7 +181,7 @@ def open_transaction(cluster, transactional_id, *options):
 
 
 def reading_creates_no_topic(cluster):
-    assert run(cluster, "txn", "list").stdout.startswith(b"no open transactions")
+    assert run(cluster, "txn", "list").stdout == b"no open transactions\n"
     run(cluster, "txn", "describe", "typo", code=MISSING)
     run(cluster, "txn", "abort", "typo", "--yes", code=MISSING)
     run(cluster, "topic", "describe", STATE_TOPIC, code=MISSING)
@@ -439,6 +439,64 @@ def repeated_options(cluster):
     assert b"repeats" in run(cluster, "group", "list", "--state", "empty", "--state", "stable").stdout
 
 
+def in_little_memory(cluster, *arguments):
+    """Runs stele in 100 MB of address space, unless a sanitizer needs more for its shadow memory."""
+    limit = ["prlimit", f"--as={100 << 20}"]
+    if subprocess.run([*limit, *cluster.command("--help")], capture_output=True, check=False).returncode != 0:
+        limit = []
+    return subprocess.run([*limit, *cluster.command(*arguments)], capture_output=True, timeout=120, check=False)
+
+
+def large_inputs(cluster):
+    cluster.create_topic("huge")
+    endless = cluster.work / "endless"
+    endless.write_bytes(b'{"value":"a"}\n')
+    os.truncate(endless, 3 << 30)
+    for options in (["-l", endless], ["-l", endless, "--input=json"], ["-l", endless, "-D", "\\n"], [endless]):
+        done = in_little_memory(cluster, "produce", "huge", *options)
+        assert done.returncode == FAILED and b"larger than max.message.bytes=1048588" in done.stderr, done.stderr
+    assert len(records(cluster, "huge")) == 3
+
+    run(cluster, "topic", "alter", "huge", "-c", "max.message.bytes=6MiB,cleanup.policy=[delete]")
+    run(cluster, "produce", "huge", stdin=b"x" * (5 << 20))
+    segment = cluster.work / f"{0:020}.log"
+    segment.write_bytes((cluster[1].data / "huge-0" / segment.name).read_bytes())
+    os.truncate(segment, 200 << 20)
+    done = in_little_memory(cluster, "dump", segment)
+    assert done.stdout.count(b"isvalid: true") == 4 and b"invalid bytes at the end" in done.stderr, done.stderr
+    done = in_little_memory(cluster, "dump", "--verify", segment)
+    assert b"zeros at the end" in done.stdout and b" 4 batches" in done.stdout, done
+
+    segment.write_bytes(b"\1" * (3 << 19) + (cluster[1].data / "huge-0" / segment.name).read_bytes())
+    assert b" 4 batches" in run(cluster, "dump", "--verify", segment, code=FAILED).stdout
+
+
+def habits_from_kafka(cluster):
+    cluster.create_topic("habits", 1, {"cleanup.policy": "compact,delete"})
+    said = run(cluster, "produce", "habits", "-K:", stdin=b"a:1\n\nb:\r\n \r\n\n").stderr
+    assert b"skipped 3 blank lines" in said and read(cluster, "habits", "-K=") == b"a=1\nb=\n"
+
+    for setting, meant in [("retention.ms=7", "7d"), ("retention.ms=604800", "604800s"), ("retention.bytes=5", "5GiB")]:
+        assert f"={meant}".encode() in run(cluster, "config", "set", "-t", "habits", "--check", setting).stderr
+    assert run(cluster, "config", "set", "-t", "habits", "--check", "retention.ms=7ms,retention.bytes=1GiB").stderr == b""
+    assert b"milliseconds" in run(cluster, "topic", "create", "brief", "-c", "retention.ms=7").stderr
+
+    def through(address, *words):
+        return subprocess.run([cluster.programs / "stele", "-b", address, *words], capture_output=True, check=False)
+
+    assert b"habits" in through(f"PLAINTEXT://{cluster.bootstrap}", "topic", "list").stdout
+    assert through(f"PLAINTEXT://{cluster.bootstrap}", "doctor", "-ojson").stdout.startswith(b"{")
+    assert b"names a TLS listener" in through(f"SSL://{cluster.bootstrap}", "topic", "list").stderr
+    profile = cluster.work / "tls.properties"
+    profile.write_text(f"bootstrap.servers=SSL://{cluster.bootstrap}")
+    done = subprocess.run([cluster.programs / "stele", "-F", profile, "topic", "list"], capture_output=True, check=False)
+    assert done.returncode == USAGE and b"names a TLS listener" in done.stderr
+    mirror = ("mirror", "create", "m", "--topics", "habits", "--dry-run", "--from")
+    assert b"does not turn TLS on" in through(cluster.bootstrap, *mirror, f"SSL://{cluster.bootstrap}").stderr
+    plain = through(cluster.bootstrap, *mirror, cluster.bootstrap).stderr
+    assert through(cluster.bootstrap, *mirror, f"PLAINTEXT://{cluster.bootstrap}").stderr == plain
+
+
 def group_names_in_metrics(cluster):
     read(cluster, "three", "-G", 'a"\x1b\x9bä')
     wait_for("the group's lag", lambda: r'{group="a\"\\x1b\\xc2\\x9bä"}' in cluster[1].get("/metrics")[1])
@@ -473,6 +531,8 @@ def one_node(cluster: Cluster) -> None:
     retention_of_zero(cluster)
     partition_named_twice(cluster)
     repeated_options(cluster)
+    large_inputs(cluster)
+    habits_from_kafka(cluster)
     group_names_in_metrics(cluster)
 
 

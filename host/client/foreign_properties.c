@@ -197,10 +197,7 @@ void stele_foreign_addresses(char *inout_list)
 {
     char *to = inout_list, *item = inout_list;
     for (const char *at = inout_list; *at != 0; at++) {
-        if (strncmp(at, "://", 3) == 0) {
-            to = item;
-            at += 2;
-        } else if (strchr(BLANKS, *at) == NULL || (to > item && strchr(",", at[strspn(at, BLANKS)]) == NULL)) {
+        if (strchr(BLANKS, *at) == NULL || (to > item && strchr(",", at[strspn(at, BLANKS)]) == NULL)) {
             const char byte = *at;
             *to++ = byte;
             item = byte == ',' ? to : item;

@@ -25,7 +25,7 @@ const struct stele_foreign_property *stele_foreign_property_find(const char *nam
  * False: `text` is not a series of PEM blocks, or the result needs more than `capacity` bytes. */
 bool stele_foreign_pem(const char *text, char *out_pem, size_t capacity);
 
-/** Removes the blanks and the listener names, such as SASL_SSL://, from a list of addresses. */
+/** Removes the blanks around the addresses of a list. */
 void stele_foreign_addresses(char *inout_list);
 
 /** Removes the versions before TLS 1.2 from ssl.enabled.protocols, unless no other is listed. */
