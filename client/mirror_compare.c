@@ -263,7 +263,7 @@ static enum stele_err compare_headers(struct pass *pass)
     } fields[] = {
         {"first offset", a->base_offset, b->base_offset},
         {"last offset", stele_batch_last_offset(a), stele_batch_last_offset(b)},
-        {"leader epoch", a->partition_leader_epoch, b->partition_leader_epoch},
+        {"leader epoch", a->partition_leader_epoch, a->partition_leader_epoch == -1 ? -1 : b->partition_leader_epoch},
         {"producer id", a->producer_id, b->producer_id},
         {"producer epoch", a->producer_epoch, b->producer_epoch},
         {"base sequence", a->base_sequence, b->base_sequence},
@@ -280,7 +280,11 @@ static enum stele_err compare_headers(struct pass *pass)
 static enum stele_err compare_batches(struct pass *pass)
 {
     const struct cursor *source = &pass->source, *copy = &pass->copy;
-    const bool is_equal = are_equal(source->batch, source->bytes, copy->batch, copy->bytes);
+    /* The copy gives a leader epoch to a batch that has none. */
+    const bool lacks_epoch =
+        source->header.partition_leader_epoch == -1 && source->header.base_offset == copy->header.base_offset;
+    const size_t from = lacks_epoch ? STELE_BATCH_POS_MAGIC : 0;
+    const bool is_equal = are_equal(source->batch + from, source->bytes - from, copy->batch + from, copy->bytes - from);
     if (is_equal && !pass->logs->is_compacted)
         return STELE_OK;
     if (is_equal && pass->ledger.used_count == 0 && !is_control(&source->header))

@@ -36,7 +36,7 @@ void stele_copy_lead_anew(struct stele_copy *copy)
 void stele_copy_truncated(struct stele_copy *copy)
 {
     copy->complete_ms = copy->caught_up_ms; /* which only the source's agreement sets */
-    copy->accepted_below = copy->start_to_raise = 0;
+    copy->accepted_below = copy->start_to_raise = copy->first_end_offset = 0;
 }
 
 static bool is_empty(const struct stele_copy_log *log)
@@ -68,14 +68,22 @@ struct stele_copy_records stele_copy_records_begin(const struct stele_copy_ticke
         .base_offset = STELE_OFFSET_NONE, .end_offset = ticket->fetch_offset, .last_epoch = STELE_EPOCH_NONE};
 }
 
+int32_t stele_copy_missing_epoch(const struct stele_copy_ticket *ticket, const struct stele_copy_log *log,
+                                 const struct stele_copy_records *records)
+{
+    if (records->base_offset != STELE_OFFSET_NONE)
+        return records->last_epoch;
+    const int32_t epoch = ticket->is_probe ? ticket->last_fetched_epoch : log->last_epoch;
+    return epoch > 0 ? epoch : 0;
+}
+
 static enum stele_copy_refusal refusal_of(const struct stele_copy_ticket *ticket, const struct stele_copy_log *log,
                                           const struct stele_copy_batch *batch,
                                           const struct stele_copy_records *records)
 {
-    if (batch->epoch < 0)
-        return STELE_COPY_OLD_FORMAT;
-    if (batch->base_offset < 0 || batch->end_offset <= stele_max_i64(batch->base_offset, records->end_offset) ||
-        batch->record_count < 0 || batch->record_count > batch->end_offset - batch->base_offset)
+    if (batch->epoch < 0 || batch->base_offset < 0 ||
+        batch->end_offset <= stele_max_i64(batch->base_offset, records->end_offset) || batch->record_count < 0 ||
+        batch->record_count > batch->end_offset - batch->base_offset)
         return STELE_COPY_CORRUPT;
     if (records->base_offset != STELE_OFFSET_NONE) {
         if (batch->base_offset < records->end_offset || batch->epoch < records->last_epoch)
@@ -226,6 +234,8 @@ static struct stele_copy_update take_out_of_range(struct stele_copy *copy, const
         return diverge(copy, log, ticket->fetch_offset);
     if (start_offset > ticket->fetch_offset && copy->stop == STELE_COPY_DIVERGED)
         return stop(copy, STELE_COPY_DIVERGED);
+    if (start_offset > ticket->fetch_offset && response->is_promoted_since && !is_empty(log) && STELE_GUARD(438))
+        return diverge(copy, log, log->start_offset);
     if (start_offset > ticket->fetch_offset) {
         struct stele_copy_update update = act(STELE_COPY_FETCH, 0);
         update.skipped_to = start_offset;
@@ -248,12 +258,45 @@ static struct stele_copy_update take_out_of_range(struct stele_copy *copy, const
 
 /* Records. */
 
-static bool may_have_missed_tombstones(const struct stele_copy *copy, const struct stele_copy_log *log,
-                                       int64_t gaps_below, int64_t now_ms)
+/* Invariant 3. `end_offset` is the log's, once it has the response's records. */
+static void follow_start(struct stele_copy *copy, const struct stele_copy_log *log, int64_t start_offset,
+                         int64_t end_offset)
 {
-    return log->delete_retention_ms >= 0 && !is_empty(log) && gaps_below > copy->accepted_below &&
-           (copy->complete_ms == INT64_MIN || now_ms - copy->complete_ms > log->delete_retention_ms) &&
-           STELE_GUARD(324);
+    const int64_t offset = stele_min_i64(start_offset, end_offset);
+    if (copy->stop == STELE_COPY_RUNS && offset > log->start_offset && STELE_GUARD(434))
+        copy->start_to_raise = stele_max_i64(copy->start_to_raise, offset);
+}
+
+void stele_copy_follow_start(struct stele_copy *copy, const struct stele_copy_log *log,
+                             const struct stele_copy_response *response)
+{
+    const struct stele_copy_ticket ticket = stele_copy_ticket(copy, log);
+    const bool agrees = response->is_out_of_range
+                            ? response->start_offset > ticket.fetch_offset && !response->is_promoted_since
+                            : response->diverging.epoch < 0 && response->diverging.end_offset < 0;
+    if (!ticket.is_probe && (agrees || !STELE_GUARD(435)))
+        follow_start(copy, log, response->start_offset, log->end_offset);
+}
+
+/* A first copy may take longer than delete.retention.ms, and nothing dates an adopted log. A tombstone matters only if
+ * the log lacks it and has a value that it deleted. Those values were gone below the horizon at which the copy began.
+ * Kafka names no horizon, but its cleaner comes to rest when nobody writes. */
+static bool does_source_vouch(const struct stele_copy *copy, const struct stele_copy_log *log,
+                              const struct stele_copy_response *response)
+{
+    const bool is_first_copy = log->end_offset < copy->first_end_offset;
+    if (response->tombstone_horizon < 0)
+        return is_first_copy && (response->high_watermark == copy->first_end_offset || !STELE_GUARD(436));
+    return (is_first_copy || copy->complete_ms == INT64_MIN) &&
+           (response->tombstone_horizon <= stele_max_i64(log->end_offset, copy->accepted_below) || !STELE_GUARD(437));
+}
+
+static bool may_have_missed_tombstones(const struct stele_copy *copy, const struct stele_copy_log *log,
+                                       const struct stele_copy_response *response)
+{
+    return log->delete_retention_ms >= 0 && !is_empty(log) && response->records.gaps_below > copy->accepted_below &&
+           (copy->complete_ms == INT64_MIN || response->now_ms - copy->complete_ms > log->delete_retention_ms) &&
+           !does_source_vouch(copy, log, response) && STELE_GUARD(324);
 }
 
 /* The source has records from the fetch offset on, or it is empty there. */
@@ -265,26 +308,28 @@ static struct stele_copy_update go_on(struct stele_copy *copy, const struct stel
     const bool has_records = records->base_offset != STELE_OFFSET_NONE;
     /* The source's start may lie inside its first batch, or in a gap before it. */
     const int64_t from = has_records ? stele_min_i64(records->base_offset, ticket->fetch_offset) : ticket->fetch_offset;
-    const int64_t deleted_below = from > log->end_offset ? from : 0;
-    const int64_t gaps_below = stele_max_i64(deleted_below, records->gaps_below);
-    if (is_empty(log) ? from != log->end_offset : deleted_below > 0 && log->has_open_txn && STELE_GUARD(325)) {
+    if (is_empty(log) ? from != log->end_offset : from > log->end_offset && STELE_GUARD(325)) {
         run(copy);
         copy->source_start_offset = ticket->fetch_offset;
+        copy->start_to_raise = 0;
         return act(STELE_COPY_RESTART, from);
     }
-    if (may_have_missed_tombstones(copy, log, gaps_below, response->now_ms)) {
+    if (response->is_promoted_since && response->tombstone_horizon >= 0) /* a fail-back, however old the log is */
+        copy->first_end_offset = response->high_watermark;
+    if (may_have_missed_tombstones(copy, log, response)) {
         copy->stopped_ms = copy->stop == STELE_COPY_TOMBSTONES_MISSED ? copy->stopped_ms : response->now_ms;
         return stop(copy, STELE_COPY_TOMBSTONES_MISSED);
     }
     run(copy);
-    if (gaps_below > log->gaps_below && STELE_GUARD(326))
-        return act(STELE_COPY_STORE_GAPS,
-                   records->gaps_below > 0 ? stele_max_i64(gaps_below, response->high_watermark) : gaps_below);
+    if (records->gaps_below > log->gaps_below && STELE_GUARD(326))
+        return act(STELE_COPY_STORE_GAPS, stele_max_i64(records->gaps_below, response->high_watermark));
     if (is_empty(log)) {
         copy->complete_ms = stele_max_i64(copy->complete_ms, response->now_ms);
-        copy->start_to_raise = ticket->fetch_offset > log->start_offset ? ticket->fetch_offset : 0;
+        copy->first_end_offset = response->high_watermark;
+        copy->accepted_below = stele_max_i64(copy->accepted_below, response->tombstone_horizon);
     }
-    return has_records ? act(STELE_COPY_APPEND, 0) : act(STELE_COPY_SKIP, from);
+    follow_start(copy, log, stele_max_i64(response->start_offset, copy->source_start_offset), records->end_offset);
+    return act(STELE_COPY_APPEND, 0);
 }
 
 struct stele_copy_update stele_copy_step(struct stele_copy *copy, const struct stele_copy_log *log,
@@ -317,6 +362,7 @@ struct stele_copy_update stele_copy_step(struct stele_copy *copy, const struct s
     /* A response that is full of other partitions says nothing of the batches that stopped this one. */
     if (copy->stop == STELE_COPY_DIVERGED || response->high_watermark <= ticket.fetch_offset)
         run(copy);
+    follow_start(copy, log, response->start_offset, log->end_offset);
     stele_copy_heard(copy, log->end_offset, response->high_watermark, response->now_ms);
     return act(STELE_COPY_FETCH, 0);
 }

@@ -5,12 +5,13 @@
  *  1. A batch is appended with the source's offsets and leader epoch, and only if that epoch is below the local one.
  *  2. Every fetch names the epoch of the last record, so that the source validates the log. Only the source's epochs
  *     and batches show a divergence. Its high watermark may be below the log's end, as after a leader change.
- *  3. The machine never truncates. It restarts a log only if that is empty, or if the source has deleted the records
- *     that follow it while a transaction is open, whose marker may be among them.
+ *  3. The machine never truncates. It deletes only what the source has deleted: the log's start follows the source's
+ *     while the logs agree, and the log restarts if the source begins after its end. If the source was promoted
+ *     since, the log may have records that the source never had, so that counts as a divergence.
  *  4. Batches with missing offsets are appended only below the log's durable gaps_below. That is raised to the source's
  *     high watermark, so one write covers the whole compacted range.
  *  5. A compacted log that is not empty passes missing offsets only if it lacked nothing within delete.retention.ms, or
- *     if an operator has accepted them. */
+ *     if an operator has accepted them. During a first copy and after an adoption, the source can vouch instead. */
 #ifndef STELE_REPLICATION_MIRROR_H
 #define STELE_REPLICATION_MIRROR_H
 
@@ -25,7 +26,7 @@ enum stele_copy_stop { STELE_COPY_RUNS, STELE_COPY_DIVERGED, STELE_COPY_TOMBSTON
 enum stele_copy_refusal {
     STELE_COPY_TAKEN,
     STELE_COPY_CORRUPT,    /* it fails its CRC, or is out of order */
-    STELE_COPY_OLD_FORMAT, /* it is of a message format before version 2, or has no leader epoch */
+    STELE_COPY_OLD_FORMAT, /* it is of a message format before version 2 */
     STELE_COPY_NEW_EPOCH,  /* invariant 1 */
     STELE_COPY_OTHER_LOG   /* the first batch does not continue this log */
 };
@@ -38,7 +39,6 @@ struct stele_copy_log {
     int64_t batch_end_offset; /* below end_offset if the log ends in a gap */
     int64_t gaps_below;
     int64_t delete_retention_ms; /* -1: it is not compacted */
-    bool has_open_txn;
 };
 
 /** All times are monotonic. */
@@ -59,6 +59,7 @@ struct stele_copy {
     int64_t mark_offset, mark_ms; /* the source ended there then, and the log has yet to get there */
     int64_t complete_ms;          /* as caught_up_ms, or the log was empty then, or the metadata says so */
     int64_t accepted_below;       /* invariant 5 */
+    int64_t first_end_offset;     /* the source's, when a first copy or a fail-back began; 0: not known */
 };
 
 /** What a fetch asks for. A response counts only while stele_copy_ticket still returns the same. */
@@ -89,8 +90,10 @@ struct stele_copy_records {
 struct stele_copy_response {
     int64_t now_ms;
     bool is_out_of_range;
-    int64_t start_offset;   /* with is_out_of_range */
-    int64_t high_watermark; /* otherwise */
+    bool is_promoted_since;    /* the source's leader epoch is a promotion's distance above the log's last */
+    int64_t start_offset;      /* the source's; without is_out_of_range, 0 or less if it is not known */
+    int64_t high_watermark;    /* without is_out_of_range */
+    int64_t tombstone_horizon; /* the source has removed no tombstone or marker from it on; -1: it does not say */
     struct stele_epoch_end diverging;
     struct stele_epoch_end own_end; /* of stele_copy_parting_epoch, by this log's epoch index */
     struct stele_copy_records records;
@@ -101,7 +104,6 @@ enum stele_copy_action {
     STELE_COPY_APPEND,      /* the records; then call stele_copy_heard */
     STELE_COPY_STORE_GAPS,  /* raise gaps_below to `offset` durably, then fetch again */
     STELE_COPY_RESTART,     /* drop everything, begin empty at `offset`, then fetch again */
-    STELE_COPY_SKIP,        /* move the log's end to `offset` */
     STELE_COPY_RAISE_EPOCH, /* ask the controller for a leader epoch above records.refused_epoch */
     STELE_COPY_RETRY,       /* after a backoff, with fresh metadata of the source */
     STELE_COPY_STOP         /* fetch again only now and then, to see whether the cause is gone */
@@ -122,6 +124,10 @@ struct stele_copy_ticket stele_copy_ticket(const struct stele_copy *copy, const 
 bool stele_copy_ticket_equal(const struct stele_copy_ticket *a, const struct stele_copy_ticket *b);
 
 struct stele_copy_records stele_copy_records_begin(const struct stele_copy_ticket *ticket);
+/** The leader epoch to store for the next batch if the source has none. Kafka's cleaner writes such batches when it
+ * converts messages from before 0.11, but followers need an epoch. */
+int32_t stele_copy_missing_epoch(const struct stele_copy_ticket *ticket, const struct stele_copy_log *log,
+                                 const struct stele_copy_records *records);
 /** Offers the next batch, whose CRC is valid. False: it is refused, and no other may be offered. */
 bool stele_copy_takes(const struct stele_copy_ticket *ticket, const struct stele_copy_log *log,
                       const struct stele_copy_batch *batch, struct stele_copy_records *records);
@@ -130,10 +136,14 @@ int32_t stele_copy_parting_epoch(const struct stele_copy_ticket *ticket, const s
 struct stele_copy_update stele_copy_step(struct stele_copy *copy, const struct stele_copy_log *log,
                                          const struct stele_copy_response *response);
 
+/** In place of a step while the log cannot grow: takes only the source's start from a response without `records`. */
+void stele_copy_follow_start(struct stele_copy *copy, const struct stele_copy_log *log,
+                             const struct stele_copy_response *response);
+
 /** Where a log is truncated that must give up its records from `offset` on. If compaction may have removed earlier
  * records in favour of those, only a new copy brings them back, so the whole log goes. */
 int64_t stele_copy_truncation_offset(int64_t offset, int64_t start_offset, int64_t gaps_below);
-/** Whether every member of the ISR has fetched up to the end of a truncated leader, in its present epoch. */
+/** Whether every member of the ISR has fetched up to the leader's end in its present epoch, and so has no more. */
 bool stele_copy_has_isr_truncated(const struct stele_leader *leader);
 /** The log has refused the records of an APPEND as invalid. */
 void stele_copy_reject(struct stele_copy *copy);

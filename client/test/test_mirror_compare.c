@@ -437,9 +437,22 @@ static void test_each_allocation_may_fail(void **state)
     }
 }
 
+static void test_the_copy_gives_an_epoch_to_a_batch_without_one(void **state)
+{
+    (void)state;
+    for (int is_compacted = 0; is_compacted < 2; is_compacted++) {
+        given("abd c", "abd c", is_compacted);
+        stele_batch_stamp(batch_of(&source, 0), 0, -1);
+        expect(-1, "");
+        stele_batch_stamp(batch_of(&copy, 1), 3, -1);
+        expect(3, "leader epoch");
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_copy_gives_an_epoch_to_a_batch_without_one),
         cmocka_unit_test(test_equal_logs_agree),
         cmocka_unit_test(test_each_changed_field_is_named),
         cmocka_unit_test(test_no_flipped_bit_goes_unnoticed),

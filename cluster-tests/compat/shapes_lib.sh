@@ -100,6 +100,41 @@ write_transactional_shapes() {
 }
 has_lost_aborted_records() { [ -z "$(read_topic "$1" uncommitted)" ]; }
 
+# A single node beside the others. Its address is left in $beside.
+start_beside() { # DIRECTORY
+    rm -f "$work/out4"
+    "$bin/steled" --data "$work/$1" --listen 127.0.0.1:0 >"$work/out4" 2>>"$work/log4" &
+    nodes[4]=$!
+    eventually grep -qs ready "$work/out4"
+    read -r _ beside _ <"$work/out4"
+}
+
+append() { # TOPIC KEY
+    echo "$2:value" | "$stele" produce "$1" -K : --report "$work/report" >/dev/null
+    echo "$1 $(awk 'END { print $NF }' "$work/report") $2 value" >>"$work/expected"
+    rm "$work/report"
+}
+
+promote_from() { # SOURCE
+    "$stele" mirror create old --from "$1" --topics 'promoted.*' >/dev/null
+    eventually "$stele" mirror promote old --yes >/dev/null 2>&1
+}
+
+# Adds topics that were mirrored and promoted: with no record, with none after the promotion, and with some on both sides.
+promoted_shapes=(promoted-empty promoted-idle promoted)
+write_promoted_shapes() {
+    local topic key
+    start_beside source
+    for topic in "${promoted_shapes[@]}"; do
+        "$stele" -b "$beside" topic create "$topic" -p 1 -c retention.ms=-1 >/dev/null
+        [ "$topic" = promoted-empty ] || for key in a b c; do STELE_BOOTSTRAP=$beside append "$topic" $key; done
+    done
+    promote_from "$beside"
+    end 4 TERM
+    for key in d e; do append promoted $key; done
+    shapes+=("${promoted_shapes[@]}")
+}
+
 # A single node, whose directory opens at any address.
 start_alone() { # SETTING
     rm -f "$work/out1"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Every client reads every shape of log (shapes_lib.sh): from three nodes, and from a directory that release 0.4.0
-# cleaned. It has to get each record once, and then a record that is appended while it waits at the end.
+# Every client reads every shape of log (shapes_lib.sh): from three nodes, from a directory that release 0.4.0
+# cleaned, from one that 0.5.0 promoted, and from a mirror of that.
+# It has to get each record once, and then a record that is appended while it waits at the end.
 # Clients read with read_committed where they have that.
 # shellcheck source=cluster-tests/compat/compat_lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/compat_lib.sh"
@@ -40,7 +41,7 @@ wanted_by() { awk -v topics=" $(topics_of "$1") " 'index(topics, " " $1 " ")' "$
 read_by() { # READER
     case $1 in
     kafka-go | kafka-python-debian) # neither filters aborted records or markers, whose key starts with a zero byte
-        grep -avP '^\S+ \d+ (\x00|\S+ aborted$)' "$work/$1.records" || true ;;
+        grep -avP '^transactions\S* \d+ (\x00|\S+ aborted$)' "$work/$1.records" || true ;;
     *) cat "$work/$1.records" ;;
     esac
 }
@@ -58,7 +59,7 @@ check_readers() {
 }
 
 read_shapes() { # WHAT
-    local reader topic offset
+    local reader topic
     is_cleaned || die "stele consume read other records"
     for topic in "${shapes[@]}"; do
         timeout 60 kcat -b "$STELE_BOOTSTRAP" -C -t "$topic" -eq -X fetch.wait.max.ms=50 -f '%t %o %k %s\n' ||
@@ -73,12 +74,7 @@ read_shapes() { # WHAT
         started+=($!)
     done
     check_readers
-    for topic in "${shapes[@]}"; do
-        echo new:value | "$stele" produce "$topic" -K : --report "$work/report" >/dev/null
-        offset=$(awk 'END { print $NF }' "$work/report")
-        rm "$work/report"
-        echo "$topic $offset new value" >>"$work/expected"
-    done
+    for topic in "${shapes[@]}"; do append "$topic" new; done
     check_readers
     kill "${started[@]}"
     wait "${started[@]}" 2>/dev/null || true
@@ -111,6 +107,8 @@ start_cluster log.cleaner.backoff.ms=200 offsets.topic.num.partitions=1 transact
 write_shapes restart_nodes
 old_shapes=("${shapes[@]}")
 write_transactional_shapes
+write_promoted_shapes
+grep -qx 'promoted 3 d value' "$work/expected" || die "the promotion has taken an offset"
 read_shapes "three nodes"
 stop_cluster
 
@@ -118,4 +116,21 @@ shapes=("${old_shapes[@]}")
 zstd -dc "$here/cleaned-0.4.tar.zst" | tar -C "$work" -x
 start_alone log.cleaner.enable=false
 read_shapes "cleaned by 0.4.0"
+end 1 TERM
+
+shapes=("${promoted_shapes[@]}")
+unpack_promoted() { rm -r "$work/alone" && zstd -dc "$here/promoted-0.5.tar.zst" | tar -C "$work" -x; }
+unpack_promoted
+start_alone log.cleaner.enable=false
+read_shapes "promoted by 0.5.0"
+end 1 TERM
+
+unpack_promoted
+start_alone log.cleaner.enable=false
+start_beside copy
+source=$STELE_BOOTSTRAP
+STELE_BOOTSTRAP=$beside
+promote_from "$source"
+read_shapes "mirrored from logs that 0.5.0 promoted"
+end 4 TERM
 end 1 TERM

@@ -14,7 +14,7 @@ import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.requests.RequestUtils;
 
 public class Messages {
-    static final int ROUNDS = 60, UNKNOWN_TAG = 300;
+    static final int ROUNDS = 60, UNKNOWN_TAG = 300, FIRST_OWN_TAG = 10000;
     static final Pattern FIELD = Pattern.compile("(\\w+):(?:\\[\\])?(\\{|\\w+)");
     static final Pattern SUFFIX = Pattern.compile("(?:\\?[-+\\d]*)?(?:@(\\d+)(?:\\+|-(\\d+)))?(?:#(\\d+))?(?:=[-\\w]+)? *");
 
@@ -120,7 +120,7 @@ public class Messages {
             if (suffix.group(1) != null && version < Integer.parseInt(suffix.group(1))) continue;
             if (suffix.group(2) != null && version > Integer.parseInt(suffix.group(2))) continue;
             if (suffix.group(3) == null) names.append(name);
-            else tagged.put(Integer.valueOf(suffix.group(3)), name);
+            else if (Integer.parseInt(suffix.group(3)) < FIRST_OWN_TAG) tagged.put(Integer.valueOf(suffix.group(3)), name);
         }
         text.deleteCharAt(0);
         tagged.forEach((tag, name) -> names.append(tag + "=" + name));

@@ -340,6 +340,15 @@ table='
 347 node_mirrors      1    quick
 348 node_mirrors      1    quick
 349 mirror_sim        6    quick
+430 node_mirrors      1    quick
+431 node_mirrors      1    quick
+432 promotion_sim     4    quick
+433 node_mirrors      1    quick
+434 mirror            1    quick
+435 mirror            1    quick
+436 mirror            1    quick
+437 mirror            1    quick
+438 mirror            1    quick
 360 node_mirrors      1    quick
 361 node_mirrors      1    quick
 362 node_mirrors      1    quick
@@ -388,6 +397,9 @@ off() {
     mirror_sim)
         "$bin/stele-sim-mutations" --mutation "$guard" --mirror deposed --seed 1 --seeds "$seeds" --jobs 1 --failures 1
         ;;
+    promotion_sim)
+        "$bin/stele-sim-mutations" --mutation "$guard" --mirror collision --seed 1 --seeds "$seeds" --jobs 1 --failures 1
+        ;;
     group_model) env -u CMOCKA_TEST_ABORT "$bin/coordinator_model" "$guard" ;; # it names the seed at its end
     txn_machine) "$bin/coordinator_transactions" "$guard" ;;
     group_offsets) "$bin/coordinator_offsets" "$guard" ;;
@@ -432,6 +444,7 @@ on() {
     group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
     migration_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/migration.conf --seed "$seed" ;;
     mirror_sim) "$bin/stele-sim-mutations" --mirror deposed --seed "$seed" ;;
+    promotion_sim) "$bin/stele-sim-mutations" --mirror collision --seed "$seed" ;;
     group_model) "$bin/coordinator_model" ;;
     txn_machine) "$bin/coordinator_transactions" ;;
     group_offsets) "$bin/coordinator_offsets" ;;

@@ -13,8 +13,11 @@
 #ifndef STELE_NODE_API_CONSUMER_SESSION_H
 #define STELE_NODE_API_CONSUMER_SESSION_H
 
+#include "node/mirror/source.h"
 #include "node/net/server_call.h"
 #include "node/partition/operation.h"
+
+#include <string.h>
 
 enum { STELE_CONSUMER_SESSION_PARTITIONS_MAX = 50000 };
 
@@ -55,6 +58,12 @@ struct stele_session_request {
     enum stele_isolation isolation;
     const char *rack;
 };
+
+/** A mirror copies every batch, and is told the log's tombstone horizon. `client_id` may be NULL. */
+static inline bool stele_fetch_is_of_mirror(const char *client_id)
+{
+    return client_id != NULL && strcmp(client_id, STELE_MIRROR_CLIENT_ID) == 0;
+}
 
 /* Planning. */
 

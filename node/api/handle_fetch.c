@@ -163,7 +163,7 @@ static bool fill(struct fetch *all, struct stele_fetch_result *result, const str
         result->damaged_end_offset = read->damaged_end_offset;
     if (read->op.err != STELE_OK)
         return true;
-    if (read->is_of_repair) {
+    if (read->is_of_repair || all->call->session->is_kafka) {
         result->gaps_below = read->gaps_below;
         result->tombstone_horizon = read->tombstone_horizon;
     }
@@ -178,7 +178,8 @@ static int hole_count(const struct stele_read_op *read)
     return read->prune != NULL ? read->prune->hole_count : 0;
 }
 
-/* Gives the range of a read to its hold, and the pieces between its holes to the response. Returns their bytes. */
+/* Gives the range of a read to its hold, and the pieces between its holes to the response. Returns their bytes.
+ * A stand-in is a piece without a buffer or a file, which Kafka's encoder copies. */
 static uint32_t take_range(struct stele_server_call *call, struct fetch_part *part)
 {
     struct stele_read_op *read = &part->read;
@@ -193,6 +194,12 @@ static uint32_t take_range(struct stele_server_call *call, struct fetch_part *pa
     const size_t bytes_before = call->piece_bytes;
     const int64_t end = hold->slice.pos + (int64_t)hold->slice.bytes;
     int64_t pos = hold->slice.pos;
+    if (read->is_empty_tail && read->prune != NULL && pos < end) {
+        call->pieces[call->piece_count++] =
+            (struct stele_piece){.at = read->prune->stand_in, .bytes = STELE_BATCH_HEADER_BYTES};
+        call->piece_bytes += STELE_BATCH_HEADER_BYTES;
+        return STELE_BATCH_HEADER_BYTES;
+    }
     for (int i = 0; pos < end; i++) {
         const struct stele_segment_range hole =
             i < hole_count(read) ? read->prune->holes[i] : (struct stele_segment_range){.pos = end};
@@ -530,6 +537,7 @@ static void reset_read(struct fetch_part *part)
     read->doubted_offset = in->doubted_offset;
     read->is_of_repair = request->replica_id == STELE_REPAIRING_NODE && call->session->is_of_node;
     read->is_of_consumer = !read->is_of_repair;
+    read->hides_resets = call->session->is_kafka && !stele_fetch_is_of_mirror(call->request.header.client_id);
     read->diverging = (struct stele_epoch_end){STELE_EPOCH_NONE, STELE_OFFSET_NONE};
     read->read_replica = STELE_NO_NODE;
     read->cancelled = part_cancelled;

@@ -50,7 +50,7 @@ bool stele_mirror_state_report(struct stele_partition_state *state, int32_t send
     else if (report->report == STELE_REPORT_TRUNCATED && state->mirror_state == STELE_MIRROR_TRUNCATING)
         enter(state, STELE_MIRROR_COPYING, 0);
     else if (report->report == STELE_REPORT_PROMOTED && state->mirror_state == STELE_MIRROR_PROMOTING)
-        enter(state, STELE_MIRROR_NONE, 0);
+        enter(state, STELE_MIRROR_NONE, STELE_GUARD(431) ? state->leader_epoch + STELE_MIRROR_EPOCH_GAP : 0);
     else
         return false;
     return true;

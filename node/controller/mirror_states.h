@@ -4,18 +4,21 @@
  *
  * Invariants
  *  1. Every change raises the leader epoch, so a report from before it has no effect after it.
- *  2. Copying never raises the leader epoch far above STELE_MIRROR_EPOCH_MAX, so a promotion cannot overflow it. */
+ *  2. Copying never raises the leader epoch far above STELE_MIRROR_EPOCH_MAX, so a promotion cannot overflow it.
+ *  3. The leader epoch jumps both into and out of PROMOTING. A log forgets its idle producers at each jump, so the
+ *     second one removes those whose transactions the promotion has aborted. */
 #ifndef STELE_NODE_CONTROLLER_MIRROR_STATES_H
 #define STELE_NODE_CONTROLLER_MIRROR_STATES_H
 
 #include "proto/api.h"
 #include "replication/types.h"
+#include "storage/log/epoch_cache.h"
 
 enum {
     /* The leader epoch is set this far above the source's, so that few of the source's elections need a record here. */
     STELE_MIRROR_EPOCH_MARGIN = 16,
     /* A promotion skips at least this many epochs, which the source may still use for other records. */
-    STELE_MIRROR_EPOCH_GAP = 1 << 16,
+    STELE_MIRROR_EPOCH_GAP = STELE_PROMOTION_EPOCH_GAP,
     STELE_MIRROR_EPOCH_MAX = INT32_MAX - (1 << 26),
 };
 

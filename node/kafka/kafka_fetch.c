@@ -66,6 +66,8 @@ static bool fill_partition(struct kafka_call *kafka, const struct stele_fetch_ta
         (struct kafka_fetch_response_diverging_epoch){result->diverging_epoch, result->diverging_end_offset};
     out->current_leader = (struct kafka_fetch_response_current_leader){error.leader_id, error.leader_epoch};
     out->preferred_read_replica = result->preferred_read_replica;
+    if (result->records_bytes > 0 && stele_fetch_is_of_mirror(kafka->header.client_id))
+        out->tombstone_horizon = result->tombstone_horizon;
     if (!is_good || kafka->request.fetch.isolation_level == 0)
         return true;
     if (!KAFKA_ARRAY(kafka->arena, out->aborted_transactions, result->aborted_count))
@@ -100,6 +102,8 @@ static const struct stele_piece *take_records(const struct kafka_call *kafka, co
         out->count += piece->bytes;
     if (out->count == STELE_BATCH_HEADER_BYTES && kafka->header.version < EMPTY_BATCH_VERSION)
         *out = (struct kafka_records){.at = out->at};
+    if (out->piece != NULL && out->piece->file == NULL) /* the stand-in of log_prune.h */
+        *out = (struct kafka_records){.at = out->piece->at, .count = out->count};
     return piece;
 }
 

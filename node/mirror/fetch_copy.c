@@ -1,8 +1,10 @@
 /* One partition's response, from the source into the log. Invariants: fetch_struct.h and replication/mirror.h. */
 #include "node/mirror/fetch_struct.h"
 #include "proto/record_batch.h"
+#include "storage/log/epoch_cache.h"
 
 enum { BUSY_MS_FIRST = 2, BUSY_MS_MAX = 100, RETRY_MS_FIRST = 20, RETRY_MS_MAX = 1000, STOPPED_MS = 10000 };
+enum { FULL_DISK_FETCH_MS = 10000 };
 
 static struct stele_partition *partition_of(const struct stele_fetch_entry *entry)
 {
@@ -26,7 +28,16 @@ int32_t stele_fetch__fail(struct stele_fetch_entry *entry, int16_t error_code)
     return retry(entry);
 }
 
-/* 0 if the log may be extended now, otherwise for how long the entry rests. */
+/* The source may have deleted the records that fill the disk. So the entry still fetches now and then, for its start.
+ */
+static bool asks_for_start(const struct stele_fetch_entry *entry, const struct stele_mirrored_log *local)
+{
+    return (local->obstacle == STELE_MIRRORED_DISK_FULL || local->obstacle == STELE_MIRRORED_FOLLOWER_FULL) &&
+           local->log.start_offset < local->high_watermark &&
+           stele_fetch__now(entry->topic->feed) >= entry->start_due_ms;
+}
+
+/* 0 if the entry may fetch now, otherwise for how long it rests. */
 static int32_t read_log(struct stele_fetch_entry *entry, struct stele_mirrored_log *out_local)
 {
     const struct stele_partition *partition = partition_of(entry);
@@ -36,7 +47,7 @@ static int32_t read_log(struct stele_fetch_entry *entry, struct stele_mirrored_l
     if (out_local->state != STELE_MIRROR_COPYING || out_local->log.leader_epoch != entry->leader_epoch ||
         out_local->obstacle == STELE_MIRRORED_BUSY)
         return wait_briefly(entry);
-    return out_local->obstacle == STELE_MIRRORED_FREE ? 0 : retry(entry);
+    return out_local->obstacle == STELE_MIRRORED_FREE || asks_for_start(entry, out_local) ? 0 : retry(entry);
 }
 
 int32_t stele_fetch__ticket(struct stele_fetch_entry *entry, struct stele_copy_ticket *out_ticket)
@@ -54,15 +65,15 @@ bool stele_fetch__raise_start(struct stele_fetch_entry *entry)
     if (partition == NULL)
         return true;
     const struct stele_mirrored_log local = stele_mirrored_log_of(partition);
-    if (local.obstacle != STELE_MIRRORED_FREE || local.high_watermark < entry->copy.start_to_raise)
+    if (local.state == STELE_MIRROR_COPYING && local.unclean_epoch <= entry->leader_epoch &&
+        !stele_mirrored_raise_start(partition, entry->copy.start_to_raise))
         return false;
-    stele_mirrored_raise_start(partition, entry->copy.start_to_raise);
     entry->copy.start_to_raise = 0;
     return true;
 }
 
-/* A broker stamps a control batch, so whatever follows it is younger. That is what lets a fail-back pass the gaps of
- * the promoted side, whose first batch is one. */
+/* A broker stamps a control batch, so whatever follows it is younger. That lets a fail-back pass the gaps of a side
+ * that was promoted below feature level 7, which may name no tombstone horizon. */
 static void note_control(struct stele_fetch_entry *entry, const struct stele_batch_header *header,
                          const struct stele_copy_log *log, const struct stele_copy_records *records)
 {
@@ -94,6 +105,11 @@ static size_t take_batches(struct stele_fetch_entry *entry, const struct stele_c
             records->refusal = STELE_COPY_CORRUPT;
             break;
         }
+        if (header.partition_leader_epoch ==
+            STELE_EPOCH_NONE) { /* no CRC covers it, and nobody else reads the buffer */
+            header.partition_leader_epoch = stele_copy_missing_epoch(ticket, log, records);
+            stele_batch_stamp((uint8_t *)(uintptr_t)batch, header.base_offset, header.partition_leader_epoch);
+        }
         const struct stele_copy_batch offered = {header.base_offset, header.base_offset + header.last_offset_delta + 1,
                                                  header.partition_leader_epoch, header.record_count};
         if (!stele_copy_takes(ticket, log, &offered, records))
@@ -110,10 +126,8 @@ static void report_skipped(const struct stele_fetch_entry *entry, const struct s
     struct stele_env *env = entry->topic->feed->shard->env;
     STELE_METRIC_ADD(env->metrics, mirror_skipped, update->skipped_to - update->skipped_from);
     stele_trace(env, STELE_TRACE_MIRROR_SKIPPED, local->name,
-                local->log.has_open_txn ? "the earlier records are deleted too, because a transaction may have lost "
-                                          "its marker"
-                                        : "the copy continues after them",
-                update->skipped_from, update->skipped_to, 0);
+                "the copy continues after them, without its earlier records", update->skipped_from, update->skipped_to,
+                0);
 }
 
 static int32_t report_stop(struct stele_fetch_entry *entry, const struct stele_mirrored_log *local, bool is_new)
@@ -143,8 +157,49 @@ static int32_t extended(struct stele_fetch_entry *entry, const struct stele_mirr
     return 0;
 }
 
+static int32_t step(struct stele_fetch_entry *entry, const struct stele_mirrored_log *local,
+                    const struct stele_copy_response *response, const struct kafka_records *batches)
+{
+    struct stele_partition *partition = partition_of(entry);
+    const enum stele_copy_stop was = entry->copy.stop;
+    const struct stele_copy_update update = stele_copy_step(&entry->copy, &local->log, response);
+    entry->source_error = 0;
+    entry->local_err = STELE_OK;
+    entry->awaited_epoch = 0;
+    if (update.skipped_to > update.skipped_from)
+        report_skipped(entry, local, &update);
+    switch (update.action) {
+    case STELE_COPY_FETCH:
+        if (response->is_out_of_range || entry->ticket.is_probe || stele_epoch_end_is_known(&entry->copy.probe))
+            return 0;
+        entry->heard_end_offset = local->log.end_offset;
+        entry->is_heard = true;
+        return 0;
+    case STELE_COPY_APPEND:
+        return extended(entry, local, stele_mirrored_append(partition, batches->at, batches->count),
+                        response->records.end_offset, response);
+    case STELE_COPY_STORE_GAPS:
+        stele_mirrored_store_gaps(partition, update.offset);
+        return wait_briefly(entry);
+    case STELE_COPY_RESTART:
+        stele_mirrored_restart(partition, update.offset);
+        return wait_briefly(entry);
+    case STELE_COPY_RAISE_EPOCH:
+        entry->awaited_epoch = response->records.refused_epoch;
+        stele_mirrored_report_epoch(partition, response->records.refused_epoch);
+        return RETRY_MS_MAX / 2; /* the new epoch ends the rest */
+    case STELE_COPY_RETRY:
+        return stele_fetch__fail(
+            entry, stele_err_wire(response->is_out_of_range ? STELE_OFFSET_OUT_OF_RANGE : STELE_CORRUPT_MESSAGE));
+    case STELE_COPY_STOP:
+        break;
+    }
+    stele_fetch__mark_stale(entry->topic);
+    return report_stop(entry, local, entry->copy.stop != was);
+}
+
 int32_t stele_fetch__take(struct stele_fetch_entry *entry, const struct kafka_fetch_response_partitions *in,
-                          int64_t start_offset, int64_t at_ms)
+                          int64_t at_ms)
 {
     struct stele_mirrored_log local;
     const int32_t rest_ms = read_log(entry, &local);
@@ -156,48 +211,20 @@ int32_t stele_fetch__take(struct stele_fetch_entry *entry, const struct kafka_fe
         return wait_briefly(entry);
     struct stele_copy_response response = {.now_ms = at_ms,
                                            .is_out_of_range = in->error_code != 0,
-                                           .start_offset = start_offset,
+                                           .is_promoted_since = (int64_t)entry->source_epoch - local.log.last_epoch >=
+                                                                STELE_PROMOTION_EPOCH_GAP,
+                                           .start_offset = in->log_start_offset,
                                            .high_watermark = in->high_watermark,
+                                           .tombstone_horizon = in->tombstone_horizon,
                                            .diverging = {in->diverging_epoch.epoch, in->diverging_epoch.end_offset},
                                            .records = stele_copy_records_begin(&ticket)};
+    if (local.obstacle != STELE_MIRRORED_FREE) {
+        stele_copy_follow_start(&entry->copy, &local.log, &response);
+        entry->start_due_ms = at_ms + FULL_DISK_FETCH_MS;
+        return retry(entry);
+    }
     const size_t bytes = take_batches(entry, &ticket, &local.log, &in->records, &response.records);
     if (response.records.base_offset < 0 || response.diverging.epoch >= 0)
         response.own_end = stele_mirrored_epoch_end(partition, stele_copy_parting_epoch(&ticket, &response));
-    const enum stele_copy_stop was = entry->copy.stop;
-    const struct stele_copy_update update = stele_copy_step(&entry->copy, &local.log, &response);
-    entry->source_error = 0;
-    entry->local_err = STELE_OK;
-    entry->awaited_epoch = 0;
-    if (update.skipped_to > update.skipped_from)
-        report_skipped(entry, &local, &update);
-    switch (update.action) {
-    case STELE_COPY_FETCH:
-        if (response.is_out_of_range || ticket.is_probe || stele_epoch_end_is_known(&entry->copy.probe))
-            return 0;
-        entry->heard_end_offset = local.log.end_offset;
-        entry->is_heard = true;
-        return 0;
-    case STELE_COPY_APPEND:
-        return extended(entry, &local, stele_mirrored_append(partition, in->records.at, bytes),
-                        response.records.end_offset, &response);
-    case STELE_COPY_SKIP:
-        return extended(entry, &local, stele_mirrored_skip(partition, update.offset), update.offset, &response);
-    case STELE_COPY_STORE_GAPS:
-        stele_mirrored_store_gaps(partition, update.offset);
-        return wait_briefly(entry);
-    case STELE_COPY_RESTART:
-        stele_mirrored_restart(partition, update.offset);
-        return wait_briefly(entry);
-    case STELE_COPY_RAISE_EPOCH:
-        entry->awaited_epoch = response.records.refused_epoch;
-        stele_mirrored_report_epoch(partition, response.records.refused_epoch);
-        return RETRY_MS_MAX / 2; /* the new epoch ends the rest */
-    case STELE_COPY_RETRY:
-        return stele_fetch__fail(
-            entry, stele_err_wire(response.is_out_of_range ? STELE_OFFSET_OUT_OF_RANGE : STELE_CORRUPT_MESSAGE));
-    case STELE_COPY_STOP:
-        stele_fetch__mark_stale(entry->topic);
-        break;
-    }
-    return report_stop(entry, &local, entry->copy.stop != was);
+    return step(entry, &local, &response, &(struct kafka_records){.at = in->records.at, .count = bytes});
 }

@@ -132,13 +132,13 @@ static void fail_listed(struct stele_fetch_session *session)
 
 static void take_start(struct stele_fetch_entry *entry, const struct kafka_list_offsets_response_partitions *in)
 {
-    const struct kafka_fetch_response_partitions out_of_range = {.error_code = STELE_OFFSET_OUT_OF_RANGE,
-                                                                 .diverging_epoch = {-1, -1}};
+    const struct kafka_fetch_response_partitions out_of_range = {
+        .error_code = STELE_OFFSET_OUT_OF_RANGE, .log_start_offset = in->offset, .diverging_epoch = {-1, -1}};
     if (in->error_code != 0 || in->offset < 0 || in->offset > INT64_MAX - UINT32_MAX)
         rest(entry,
              stele_fetch__fail(entry, (int16_t)(in->error_code != 0 ? in->error_code : out_of_range.error_code)));
     else
-        go_on(entry, stele_fetch__take(entry, &out_of_range, in->offset, stele_fetch__now(entry->topic->feed)));
+        go_on(entry, stele_fetch__take(entry, &out_of_range, stele_fetch__now(entry->topic->feed)));
 }
 
 static void take_end(struct stele_fetch_entry *entry, const struct kafka_list_offsets_response_partitions *in)
@@ -250,8 +250,8 @@ static void take_partition(struct stele_fetch_entry *entry, const struct kafka_f
         stele_list_push(&session->starts, &entry->start);
         hurry(session, HURRY_MS);
     } else {
-        go_on(entry, in->error_code != 0 ? stele_fetch__fail(entry, in->error_code)
-                                         : stele_fetch__take(entry, in, STELE_OFFSET_NONE, at_ms));
+        go_on(entry,
+              in->error_code != 0 ? stele_fetch__fail(entry, in->error_code) : stele_fetch__take(entry, in, at_ms));
     }
 }
 

@@ -38,7 +38,8 @@ const char *stele_fetch__explain_stop(const struct stele_fetch_entry *entry, str
         (void)stele_error_set(why, STELE_OK,
                               "nothing shows that the copy was caught up within delete.retention.ms, so the source may "
                               "have removed tombstones or markers that it lacks; delete the local topic so that it is "
-                              "copied anew, or run `stele mirror resume %s --accept-gaps`",
+                              "copied anew, with a delete.retention.ms at the source that outlasts the copy, or run "
+                              "`stele mirror resume %s --accept-gaps`",
                               mirror);
     else
         (void)stele_error_set(why, STELE_OK,

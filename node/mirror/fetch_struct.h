@@ -45,6 +45,7 @@ struct stele_fetch_entry {
     int64_t heard_end_offset; /* with is_heard: the log's */
     struct stele_timer timer;
     int32_t backoff_ms;
+    int64_t start_due_ms; /* while a disk is full: when it next fetches to learn the source's start */
 
     /* Why it retries; all zero: it does not. */
     int16_t source_error; /* a code of the source */
@@ -182,10 +183,10 @@ const char *stele_fetch__explain_stop(const struct stele_fetch_entry *entry, str
 
 /* fetch_copy.c */
 
-/** Takes a partition's part of a response that was made at `at_ms`. With OFFSET_OUT_OF_RANGE, `start_offset` is the
- * source's. Returns for how long the entry must rest; 0: it fetches on. */
+/** Takes a partition's part of a response that was made at `at_ms`. It has the source's start also with
+ * OFFSET_OUT_OF_RANGE. Returns for how long the entry must rest; 0: it fetches on. */
 int32_t stele_fetch__take(struct stele_fetch_entry *entry, const struct kafka_fetch_response_partitions *in,
-                          int64_t start_offset, int64_t at_ms);
+                          int64_t at_ms);
 /** The same for an error code of the source. */
 int32_t stele_fetch__fail(struct stele_fetch_entry *entry, int16_t error_code);
 /** 0 and the ticket with which it would fetch now, or for how long it must rest. */

@@ -19,6 +19,9 @@
 #include "node/core/shard.h"
 #include "proto/kafka/kafka_codec.h"
 
+/** A Stele source recognizes a mirror's fetches by it, whatever their release. */
+#define STELE_MIRROR_CLIENT_ID "stele-mirror"
+
 enum {
     STELE_SOURCE_ANY_BROKER = -1,
     STELE_SOURCE_TIMEOUT_MS = 10000,

@@ -50,7 +50,7 @@ enum stele_err stele_source__encode(struct stele_source *source, int16_t api_key
     *out_header = (struct kafka_header){.api_key = api_key,
                                         .version = stele_source__version(api_key),
                                         .correlation_id = source->next_correlation_id,
-                                        .client_id = "stele-mirror"};
+                                        .client_id = STELE_MIRROR_CLIENT_ID};
     source->next_correlation_id = (source->next_correlation_id + 1) % INT32_MAX;
     stele_arena_init(&arena, source->shard->env->mem, STELE_MEM_MIRRORS, 0);
     const enum stele_err err = stele_kafka_request_encode(&arena, out_header, &own, &frame);

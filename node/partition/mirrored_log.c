@@ -24,6 +24,12 @@ void stele_mirrored_announce(struct stele_shard *shard)
     }
 }
 
+static bool is_in_use(const struct stele_partition *partition)
+{
+    return partition->replica.cut != STELE_CUT_NONE || stele_partition__is_held(partition) ||
+           partition->shard->is_stopping;
+}
+
 static enum stele_mirrored_obstacle obstacle_of(const struct stele_partition *partition)
 {
     const struct stele_replica *replica = &partition->replica;
@@ -36,10 +42,7 @@ static enum stele_mirrored_obstacle obstacle_of(const struct stele_partition *pa
     const bool are_followers_behind =
         stele_log_high_watermark(partition->log) < stele_log_end_offset(partition->log) &&
         replica->appended_bytes - partition->waiters.visible_bytes >= STELE_MIRRORED_UNCOMMITTED_BYTES_MAX;
-    return are_followers_behind || replica->cut != STELE_CUT_NONE || stele_partition__is_held(partition) ||
-                   partition->shard->is_stopping
-               ? STELE_MIRRORED_BUSY
-               : STELE_MIRRORED_FREE;
+    return are_followers_behind || is_in_use(partition) ? STELE_MIRRORED_BUSY : STELE_MIRRORED_FREE;
 }
 
 struct stele_mirrored_log stele_mirrored_log_of(const struct stele_partition *partition)
@@ -48,8 +51,6 @@ struct stele_mirrored_log stele_mirrored_log_of(const struct stele_partition *pa
     const struct stele_log_config *config = stele_log_config(log);
     const struct stele_compaction *compaction = stele_log_compaction(log);
     const int64_t end_offset = stele_log_end_offset(log);
-    struct stele_producer_entry oldest;
-    int64_t timestamp_ms = -1;
     return (struct stele_mirrored_log){
         .topic = partition->topic,
         .name = partition->name,
@@ -62,8 +63,7 @@ struct stele_mirrored_log stele_mirrored_log_of(const struct stele_partition *pa
                 .batch_end_offset =
                     end_offset > compaction->gaps_below ? end_offset : stele_log_trailing_gap_start(log),
                 .gaps_below = compaction->gaps_below,
-                .delete_retention_ms = config->cleanup_compact ? config->delete_retention_ms : -1,
-                .has_open_txn = stele_producers_oldest_open(stele_log_producers(log), &oldest, &timestamp_ms)},
+                .delete_retention_ms = config->cleanup_compact ? config->delete_retention_ms : -1},
         .unclean_epoch = partition->replica.state.unclean_epoch,
         .high_watermark = stele_log_high_watermark(log),
         .stored_bytes = stele_log_bytes(log),
@@ -89,8 +89,8 @@ static bool read_header(struct stele_log *log, int64_t offset, struct stele_batc
     return is_read;
 }
 
-/* A promotion writes abort markers, and then the only control batch without a producer. Markers alone prove nothing: an
- * old source writes them when it returns, however long it was away. */
+/* Below feature level 7, a promotion writes abort markers, and then the only control batch without a producer. Markers
+ * alone prove nothing: an old source writes them when it returns, however long it was away. */
 static int64_t promotion_ms_at(struct stele_log *log, int64_t offset)
 {
     enum { MARKERS_MAX = 64 };
@@ -187,15 +187,6 @@ enum stele_err stele_mirrored_append(struct stele_partition *partition, const ui
     return err;
 }
 
-enum stele_err stele_mirrored_skip(struct stele_partition *partition, int64_t offset)
-{
-    const enum stele_err err = stele_log_skip_to(partition->log, offset);
-    if (err == STELE_OK)
-        stele_replica__appended(partition, 0);
-    grown(partition);
-    return err;
-}
-
 void stele_mirrored_store_gaps(struct stele_partition *partition, int64_t gaps_below)
 {
     const struct stele_compaction_marks marks = {gaps_below, stele_log_compaction(partition->log)->tombstone_horizon};
@@ -207,12 +198,16 @@ void stele_mirrored_restart(struct stele_partition *partition, int64_t offset)
     stele_replica__begin_cut(partition, STELE_CUT_RESTART, offset);
 }
 
-void stele_mirrored_raise_start(struct stele_partition *partition, int64_t offset)
+bool stele_mirrored_raise_start(struct stele_partition *partition, int64_t offset)
 {
+    if (is_in_use(partition) || stele_log_high_watermark(partition->log) < offset)
+        return false;
     if (stele_log_set_start_offset(partition->log, offset) == STELE_OK)
         stele_partition__raise(partition, STELE_EVENT_TRIMMED);
     partition->shard->is_changed = true;
+    stele_partition__retain_soon(partition);
     stele_partition__check_log(partition);
+    return true;
 }
 
 void stele_mirrored_report_epoch(struct stele_partition *partition, int32_t source_epoch)

@@ -35,8 +35,8 @@ void stele_mirrored_announce(struct stele_shard *shard);
 
 struct stele_mirrored_log stele_mirrored_log_of(const struct stele_partition *partition);
 struct stele_epoch_end stele_mirrored_epoch_end(const struct stele_partition *partition, int32_t epoch);
-/** The time of the latest promotion that begins one of the log's last epochs; 0: none is found. It reads a few batch
- * headers, which blocks. After it the partition must be looked up again. */
+/** The time of the latest PRODUCER_RESET that begins one of the log's last epochs; 0: none is found. It reads a few
+ * batch headers, which blocks. After it the partition must be looked up again. */
 int64_t stele_mirrored_promotion_ms(struct stele_partition *partition);
 /** Puts the open transactions into `out`, in the arena. False: no memory. */
 STELE_MUST_CHECK bool stele_mirrored_list_open(const struct stele_partition *partition, struct stele_arena *arena,
@@ -48,13 +48,11 @@ STELE_MUST_CHECK bool stele_mirrored_list_open(const struct stele_partition *par
  * Errors: those of stele_log_append. */
 STELE_MUST_CHECK enum stele_err stele_mirrored_append(struct stele_partition *partition, const uint8_t *bytes,
                                                       size_t count);
-/** Errors: those of stele_log_skip_to. */
-STELE_MUST_CHECK enum stele_err stele_mirrored_skip(struct stele_partition *partition, int64_t offset);
 /** These two end later. The partition is BUSY until then. */
 void stele_mirrored_store_gaps(struct stele_partition *partition, int64_t gaps_below);
 void stele_mirrored_restart(struct stele_partition *partition, int64_t offset);
-/** `offset` is at most the high watermark. */
-void stele_mirrored_raise_start(struct stele_partition *partition, int64_t offset);
+/** Deletes the records below `offset`, also despite an obstacle. False: not now, as when it is not committed yet. */
+STELE_MUST_CHECK bool stele_mirrored_raise_start(struct stele_partition *partition, int64_t offset);
 /** Asks the controller for a leader epoch above `source_epoch`. The caller repeats it until the epoch changes. */
 void stele_mirrored_report_epoch(struct stele_partition *partition, int32_t source_epoch);
 

@@ -140,6 +140,7 @@ struct stele_read_op {
     bool is_of_repair; /* of a coordinator, or a node of release 0.4 that repairs its copy: from the leader of the epoch
                           it names it gets all that is in the log */
     bool is_of_consumer; /* batches without records are passed over, which raises `offset`, or listed as holes */
+    bool hides_resets;   /* with that, so is a PRODUCER_RESET */
     struct stele_fetch_watch *watch; /* borrowed; the read arms it. NULL: none */
 
     struct stele_slice slice; /* to be released on the partition's shard */
@@ -149,9 +150,10 @@ struct stele_read_op {
     int64_t gaps_below, tombstone_horizon; /* of the log when the slice was taken */
     struct stele_aborted_txn *aborted;     /* tag LOG, the asker frees */
     size_t aborted_count;
-    struct stele_log_prune *prune; /* NULL, or it has holes of the slice that are not to be sent; the asker frees */
-    int64_t seen_bytes;            /* what readers could see of the log, ever, when it was read */
-    int32_t last_epoch;            /* of the log */
+    struct stele_log_prune
+        *prune; /* NULL, or it has holes of the slice, or with is_empty_tail a stand-in for it; the asker frees */
+    int64_t seen_bytes; /* what readers could see of the log, ever, when it was read */
+    int32_t last_epoch; /* of the log */
     bool was_following;
     bool is_empty_tail;         /* the slice is the last readable batch, and has no record from `offset` on */
     int64_t damaged_end_offset; /* with DAMAGED_RANGE: the first offset after it; 0: not known */

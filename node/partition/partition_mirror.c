@@ -10,6 +10,9 @@
 
 _Static_assert((int)STELE_FOLLOWER_MIRROR_TRUNCATING == (int)STELE_MIRROR_TRUNCATING, "one number");
 
+/* Older nodes forget the source's producers only at a control batch, which takes an offset. */
+enum { STELE_FEATURE_PROMOTION_BY_EPOCH = 7 };
+
 enum { WAIT_MS_MIN = 2, WAIT_MS_MAX = 200, REPORT_AGAIN_MS = 500 };
 
 enum stele_err stele_partition__check_writable(const struct stele_partition *partition, struct stele_error *error)
@@ -67,7 +70,8 @@ static enum stele_err reset_producers(struct stele_partition *partition)
                     open.txn_first_offset, 0);
     }
     const struct stele_control reset = {.type = STELE_CONTROL_PRODUCER_RESET};
-    return STELE_GUARD(332) ? append_control(partition, STELE_NO_PRODUCER_ID, -1, &reset) : STELE_OK;
+    const bool needs_batch = partition->shard->node->feature_level < STELE_FEATURE_PROMOTION_BY_EPOCH;
+    return needs_batch && STELE_GUARD(332) ? append_control(partition, STELE_NO_PRODUCER_ID, -1, &reset) : STELE_OK;
 }
 
 static bool promote(struct stele_partition *partition)
@@ -84,6 +88,9 @@ static bool promote(struct stele_partition *partition)
     }
     if (!STELE_GUARD(333))
         return true;
+    /* A follower may have more of the source's records than this log, and could lead with them. */
+    if (!stele_copy_has_isr_truncated(leader) && STELE_GUARD(432))
+        return false;
     if (leader->isr.count == 1 && stele_log_recovery_point(partition->log) < mirror->reset_end_offset) {
         if (partition->flush.running == NULL)
             stele_partition__flush(partition);

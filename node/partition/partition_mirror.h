@@ -6,8 +6,9 @@
  *     older one. Towards followers and consumers it acts as if its epoch began at the log's end.
  *  2. In TRUNCATING a replica leads only once its log ends at or below mirror_offset. It reports when every member of
  *     the ISR has fetched up to its end in this leader epoch without diverging.
- *  3. In PROMOTING the leader aborts every open transaction and then appends the batch that resets the producers. It
- *     reports when that batch would be acknowledged with acks=all, and is synced if no other replica has it. */
+ *  3. In PROMOTING the leader aborts every open transaction. Below feature level 7 it then appends a PRODUCER_RESET.
+ *     It reports when every member of the ISR has fetched up to its end in this leader epoch, and that end would be
+ *     acknowledged with acks=all, and is synced if no other replica has it. */
 #ifndef STELE_NODE_PARTITION_PARTITION_MIRROR_H
 #define STELE_NODE_PARTITION_PARTITION_MIRROR_H
 

@@ -222,6 +222,12 @@ static void finish_read(struct stele_partition *partition, struct stele_read_op 
     stele_op__finish(&read->op, err);
 }
 
+static void drop_prune(struct stele_partition *partition, struct stele_read_op *read)
+{
+    stele_mem_free(partition->shard->env->mem, read->prune);
+    read->prune = NULL;
+}
+
 static void start_pruning(struct stele_partition *partition, struct stele_read_op *read);
 
 static void read_again(struct stele_op *op);
@@ -238,12 +244,13 @@ static void read_hot(struct stele_partition *partition, struct stele_read_op *re
         read->slice = (struct stele_slice){.base_offset = read->offset};
         read->file = NULL;
         read->is_empty_tail = false;
+        drop_prune(partition, read);
         stele_partition__await_txn_check(partition, read, check_base, read_again);
         return;
     }
     if (err == STELE_OK && read->is_of_consumer && !read->is_empty_tail) {
         const struct stele_read in = log_read_of(partition, read);
-        err = stele_log_prune_begin(partition->log, &in, &read->slice, &read->prune);
+        err = stele_log_prune_begin(partition->log, &in, &read->slice, read->hides_resets, &read->prune);
         if (read->prune != NULL) {
             start_pruning(partition, read);
             return;
@@ -329,13 +336,7 @@ static void read_from_offset(struct stele_partition *partition, struct stele_rea
     }
 }
 
-/* Pruning, for consumers of a compacted range. */
-
-static void drop_prune(struct stele_partition *partition, struct stele_read_op *read)
-{
-    stele_mem_free(partition->shard->env->mem, read->prune);
-    read->prune = NULL;
-}
+/* Pruning, for consumers (log_prune.h). */
 
 static bool is_end_of_reading(struct stele_partition *partition, const struct stele_read_op *read, int64_t offset)
 {
@@ -360,7 +361,8 @@ static void read_after_skipped(struct stele_partition *partition, struct stele_r
     read->is_empty_tail = is_end_of_reading(partition, read, read->prune->next_offset);
     read->offset =
         stele_max_i64(read->offset, read->is_empty_tail ? read->prune->last_base_offset : read->prune->next_offset);
-    drop_prune(partition, read);
+    if (!read->is_empty_tail || !read->prune->has_stand_in)
+        drop_prune(partition, read);
     if (read->is_empty_tail)
         read_hot(partition, read);
     else

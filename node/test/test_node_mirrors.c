@@ -522,16 +522,14 @@ static void test_accept_gaps(void **unused)
     assert_int_equal(ACT(test.new, ACCEPT_GAPS).partition_count, 0);
     test.new->holds_fetches = true;
     world_pair_pass(test.pair, 11000); /* the fetch that was waiting times out */
-    for (int i = 0; i < 3; i++)
+    assert_ok(set_config(test.old, "a", "segment.ms", "100"));
+    for (int i = 0; i < 3; i++) {
+        world_pair_pass(test.pair, 200);
         assert_ok(produce(test.old, "a", 0));
-    assert_ok(set_config(test.old, "a", "cleanup.policy", "compact,delete"));
+    }
+    assert_ok(set_config(test.old, "a", "cleanup.policy", "compact")); /* which removes records without a key */
     assert_ok(set_config(test.old, "a", "delete.retention.ms", "1000"));
-    const struct stele_delete_records_partition trimmed = {topic_of(test.old, "a")->topic_id, 0, -1, 5};
-    const struct stele_request trim = {
-        .header.api = STELE_API_DELETE_RECORDS,
-        .body.delete_records = {.timeout_ms = 1000, .partitions = &trimmed, .partition_count = 1}};
-    assert_ok(pair_side_ask(test.old, trim).body.delete_records.results[0].err);
-    world_pair_pass(test.pair, POLL_MS);
+    world_pair_pass(test.pair, 20000);
     test.new->holds_fetches = false;
     world_pair_pass(test.pair, (int64_t)2 * POLL_MS);
     assert_int_equal(ACT(test.new, ACCEPT_GAPS, .validate_only = true).partition_count, 1);
@@ -1014,6 +1012,12 @@ static void assert_range(const struct pair_side *side, int64_t start_offset, int
     assert_int_equal(stele_log_high_watermark(partition_of(side)->log), end_offset);
 }
 
+static void promote_at(struct test *test, int32_t feature_level)
+{
+    log_of(test->new)->image.level = feature_level;
+    expect(ACT(test->new, FAILOVER), OK, "");
+}
+
 static void test_the_source_deletes_records(void **unused)
 {
     struct test test = start_with_topic(20, NULL, 0);
@@ -1035,14 +1039,14 @@ static void test_the_source_deletes_records(void **unused)
         assert_ok(trim(test.old, start_offset).err);
         assert_int_equal(progress_of(test.new).stop, STELE_MIRROR_PAUSED);
         steer(&test, false, 0);
-        assert_range(test.new, 15, end_of(test.old, "t", 0));
+        assert_range(test.new, start_offset, end_of(test.old, "t", 0));
     }
     assert_int_equal(progress_of(test.new).skipped_records, 15 + 20);
     pair_side_kill(test.new);
     pair_side_start(test.new);
     (void)open_transaction(test.old);
     world_pair_pass(test.pair, 1000);
-    assert_range(test.new, 15, 61);
+    assert_range(test.new, 60, 61);
 
     steer(&test, true, 0);
     assert_ok(put(test.old, ten).err);
@@ -1088,29 +1092,46 @@ static void test_a_compacted_topic(void **unused)
     world_pair_free(test.pair);
 }
 
-static void test_a_compacted_topic_fails_back(void **unused)
+/* Writes a tombstone, and more records until the cleaner has removed it. */
+static void lose_a_tombstone(struct test *test)
+{
+    const int64_t end_offset = end_of(test->old, "t", 0);
+    struct node_world *world = test->old->world;
+    assert_ok(send_batch(test->old, keyed_batch(&world->own.mem, world->wall_ms, 7, KEYED_DELETED), NULL).err);
+    write_keys(test, 1);
+    write_keys(test, 1);
+    assert_true(stele_log_compaction(partition_of(test->old)->log)->tombstone_horizon > end_offset);
+}
+
+static void fail_back_compacted(int32_t feature_level, int64_t promotion_offsets)
 {
     struct test test = start_with_topic(
         24, PAIRS({"cleanup.policy", "compact"}, {"segment.bytes", "1024"}, {"min.cleanable.dirty.ratio", "0.01"}));
     struct test back = {test.pair, test.new, test.old};
-    (void)unused;
     write_keys(&test, 1);
     begin_copy(&test);
-    expect(ACT(test.new, PROMOTE), OK, "");
+    promote_at(&test, feature_level);
     write_keys(&back, 2);
     assert_ok(set_config(test.old, "", "mirror.poll.interval.ms", "60000"));
     expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
     world_pair_pass(test.pair, 1000);
-    assert_range(test.old, 0, 25);
+    assert_range(test.old, 0, 24 + promotion_offsets);
 
-    /* The metadata has no caught_up_ms yet, so the next leader finds the promotion in its log. */
+    /* The metadata has no caught_up_ms yet for the next leader. */
     assert_int_equal(topic_of(test.old, "t")->binding->caught_up_ms, 0);
     pair_side_stop(test.old);
     write_keys(&back, 3);
     pair_side_start(test.old);
     world_pair_pass(test.pair, 1000);
-    assert_range(test.old, 0, 37);
+    assert_range(test.old, 0, 36 + promotion_offsets);
     world_pair_free(test.pair);
+}
+
+static void test_a_compacted_topic_fails_back(void **unused)
+{
+    (void)unused;
+    fail_back_compacted(7, 0);
+    fail_back_compacted(6, 1);
 }
 
 static void test_a_truncated_promotion_vouches_for_nothing(void **unused)
@@ -1122,9 +1143,9 @@ static void test_a_truncated_promotion_vouches_for_nothing(void **unused)
     write_keys(&test, 1);
     begin_copy(&test);
     pair_side_kill(test.new);
-    write_keys(&test, 2);
+    lose_a_tombstone(&test);
     pair_side_start(test.new);
-    expect(ACT(test.new, FAILOVER), OK, "");
+    promote_at(&test, 6);
     expect(ACT(test.new, DELETE), OK, "");
     expect(ACT(test.new, ADOPT, .definition = OF_OLD), OK, "");
     world_pair_pass(test.pair, 300);
@@ -1135,8 +1156,7 @@ static void test_a_truncated_promotion_vouches_for_nothing(void **unused)
     world_pair_free(test.pair);
 }
 
-/* The old source writes a marker when it returns. If the other side has deleted those offsets, no truncation follows.
- */
+/* The old source writes a marker when it returns. If the other side has deleted those offsets, the copy begins anew. */
 static void test_a_late_marker_vouches_for_nothing(void **unused)
 {
     (void)unused;
@@ -1149,7 +1169,7 @@ static void test_a_late_marker_vouches_for_nothing(void **unused)
         begin_copy(&test);
         pair_side_kill(test.old);
         expect(ACT(test.new, FAILOVER), OK, "");
-        write_keys(&back, 2);
+        lose_a_tombstone(&back);
         if (is_trimmed)
             assert_ok(trim(test.new, 10).err);
         pair_side_start(test.old);
@@ -1164,7 +1184,9 @@ static void test_a_late_marker_vouches_for_nothing(void **unused)
         world_pair_pass(test.pair, 300);
         expect(truncate_listed(test.old, "t"), OK, "");
         world_pair_pass(test.pair, 1000);
-        assert_int_equal(progress_of(test.old).stop, STELE_MIRROR_TOMBSTONES_MISSED);
+        assert_int_equal(progress_of(test.old).stop,
+                         is_trimmed ? STELE_MIRROR_RUNNING : STELE_MIRROR_TOMBSTONES_MISSED);
+        assert_int_equal(stele_log_start_offset(partition_of(test.old)->log), is_trimmed ? 10 : 0);
         world_pair_free(test.pair);
     }
 }
@@ -1400,9 +1422,122 @@ static void test_epochs_and_producers_across_a_promotion(void **unused)
     pair_side_kill(test.new);
     sim_disk_crash(test.new->world->disk, SIM_DISK_ADVERSARIAL);
     pair_side_start(test.new);
-    assert_int_equal(stele_log_last_stable_offset(partition_of(test.new)->log), 6);
-    assert_int_equal(put(test.new, idempotent).base_offset, 6);
-    assert_range(test.new, 0, 9);
+    assert_int_equal(stele_log_last_stable_offset(partition_of(test.new)->log), 5);
+    assert_true(stele_producers_is_empty(stele_log_producers(partition_of(test.new)->log)));
+    assert_int_equal(put(test.new, idempotent).base_offset, 5);
+    assert_range(test.new, 0, 8);
+    world_pair_free(test.pair);
+}
+
+/* The first batch that a Kafka consumer gets at the offset, and the bytes of all. */
+static size_t consume_at(struct pair_side *side, int version, int64_t offset, struct stele_batch_header *out_first)
+{
+    struct node_conn *conn = node_world_connect(side->world, STELE_SHARD_DATA);
+    struct kafka_fetch_request_partitions partition = {
+        .current_leader_epoch = -1, .fetch_offset = offset, .last_fetched_epoch = -1, .partition_max_bytes = 1 << 20};
+    struct kafka_fetch_request_topics topic = {.topic = "t", .partitions = &partition, .partitions_count = 1};
+    union kafka_request request;
+    union kafka_response response;
+    stele_kafka_defaults(KAFKA_TYPE_FETCH_REQUEST, &request);
+    request.fetch.topics = &topic;
+    request.fetch.topics_count = 1;
+    node_kafka_send(conn, KAFKA_FETCH, version, &request);
+    world_pair_pass(side->pair, 100);
+    assert_true(node_kafka_poll(conn, KAFKA_FETCH, version, &response));
+    const struct kafka_fetch_response_partitions *got = &response.fetch.responses[0].partitions[0];
+    assert_true(got->error_code == 0 && got->tombstone_horizon == -1);
+    for (size_t at = 0; at < got->records.count; at += (size_t)stele_batch_size(got->records.at + at)) {
+        struct stele_batch_header header;
+        assert_ok(stele_batch_check(got->records.at + at, (size_t)stele_batch_size(got->records.at + at), &header));
+        assert_int_equal(header.attributes & STELE_BATCH_CONTROL, 0);
+        if (at == 0)
+            *out_first = header;
+    }
+    return got->records.count;
+}
+
+static int64_t offset_at(struct pair_side *side, int64_t timestamp)
+{
+    node_conn_send_list(side->conn, &topic_of(side, "t")->topic_id, 0, timestamp);
+    return pair_side_take(side).body.list_offsets.results[0].offset;
+}
+
+static void test_no_kafka_consumer_gets_the_reset_batch(void **unused)
+{
+    struct test test = start_with_topic(28, NULL, 0);
+    const struct node_shape idempotent = {.count = 1, .producer_id = 77};
+    struct stele_batch_header first = {.base_offset = -1};
+    (void)unused;
+    assert_ok(put(test.old, idempotent).err);
+    const size_t batch_bytes = consume_at(test.old, 12, 0, &first);
+    begin_copy(&test);
+    const int64_t before_ms = test.new->world->wall_ms;
+    promote_at(&test, 6);
+    assert_range(test.new, 0, 2);
+    assert_int_equal(consume_at(test.new, 12, 0, &first), batch_bytes);
+    assert_int_equal(consume_at(test.new, 12, 1, &first), STELE_BATCH_HEADER_BYTES);
+    assert_true(first.base_offset == 1 && first.last_offset_delta == 0 && first.record_count == 0);
+    assert_int_equal(consume_at(test.new, 4, 1, &first), 0);
+    assert_int_equal(offset_at(test.new, before_ms), -1);
+    assert_int_equal(offset_at(test.new, STELE_TIME_MAX_TIMESTAMP), 0);
+
+    assert_int_equal(put(test.new, idempotent).base_offset, 2);
+    expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
+    world_pair_pass(test.pair, 1000);
+    assert_int_equal(stele_log_bytes(partition_of(test.old)->log), stele_log_bytes(partition_of(test.new)->log));
+    for (int i = 0; i < 4; i++) { /* the second time, the log remembers what it has read */
+        struct pair_side *side = i < 2 ? test.new : test.old;
+        assert_int_equal(consume_at(side, 12, 0, &first), 2 * batch_bytes);
+        assert_int_equal(consume_at(side, 4, 1, &first), batch_bytes);
+        assert_true(first.base_offset == 2 && offset_at(side, before_ms) == 2);
+    }
+    world_pair_free(test.pair);
+}
+
+static void test_a_full_standby_follows_the_start_of_the_source(void **unused)
+{
+    struct test test = prepare(31);
+    struct sim_disk *disk = test.new->world->disk;
+    (void)unused;
+    node_world_set(test.new->world, "log.dir.reserve.bytes", "500000");
+    (void)start(test);
+    create_topic(test.old, "t", 1, NULL, 0);
+    assert_ok(put(test.old, (struct node_shape){.count = 10}).err);
+    begin_copy(&test);
+    assert_ok(trim(test.old, 4).err);
+    world_pair_pass(test.pair, 1000);
+    assert_range(test.new, 4, 10);
+
+    sim_disk_set_quota(disk, sim_disk_used_bytes(disk) + 400000);
+    assert_copy_waits(&test, 10, "disk is full");
+    assert_ok(trim(test.old, 11).err);
+    world_pair_pass(test.pair, 15000);
+    assert_range(test.new, 10, 10);
+    assert_int_equal(stele_log_bytes(partition_of(test.new)->log), 0);
+    world_pair_free(test.pair);
+}
+
+static void test_batches_without_a_leader_epoch_are_copied(void **unused)
+{
+    struct test test = start_with_topic(32, NULL, 0);
+    const struct node_shape three = {.count = 3};
+    struct stele_buf *batch = node_world_batch(test.old->world, &three, 1);
+    struct stele_appended appended;
+    (void)unused;
+    world_pair_pass(test.pair, 100);
+    stele_batch_stamp(batch->bytes, 0, -1);
+    assert_ok(stele_log_append(partition_of(test.old)->log,
+                               &(struct stele_append){batch->bytes, batch->count, STELE_ORIGIN_REPLICATION, 0, false},
+                               &appended));
+    stele_buf_unref(batch);
+    pair_side_stop(test.old);
+    pair_side_start(test.old);
+    begin_copy(&test);
+    assert_range(test.new, 0, 3);
+    assert_int_equal(stele_epoch_cache_latest(stele_log_epochs(partition_of(test.new)->log)), 0);
+    assert_ok(put(test.old, three).err);
+    world_pair_pass(test.pair, 1000);
+    assert_range(test.new, 0, 6);
     world_pair_free(test.pair);
 }
 
@@ -1691,7 +1826,7 @@ static void test_a_diverged_partition_keeps_its_offsets(void **unused)
     for (int i = 0; i < 5; i++)
         assert_ok(produce(i < 2 ? test.old : test.new, "a", 0));
     commit(test.old, "a", 3);
-    commit(test.new, "a", 7);
+    commit(test.new, "a", 6);
     test.old->holds_fetches = true;
     expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");
     world_pair_pass(test.pair, POLL_MS);
@@ -1702,7 +1837,7 @@ static void test_a_diverged_partition_keeps_its_offsets(void **unused)
     assert_int_equal(committed(test.old), 3);
     expect(truncate_listed(test.old, "a"), OK, "");
     world_pair_pass(test.pair, (int64_t)2 * POLL_MS);
-    assert_int_equal(committed(test.old), 7);
+    assert_int_equal(committed(test.old), 6);
     world_pair_free(test.pair);
 }
 
@@ -1862,6 +1997,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_two_mirrors_of_one_source),
         cmocka_unit_test(test_a_copy_waits_for_room_and_replicas),
         cmocka_unit_test(test_epochs_and_producers_across_a_promotion),
+        cmocka_unit_test(test_no_kafka_consumer_gets_the_reset_batch),
+        cmocka_unit_test(test_a_full_standby_follows_the_start_of_the_source),
+        cmocka_unit_test(test_batches_without_a_leader_epoch_are_copied),
         cmocka_unit_test(test_a_throttled_copy_knows_its_lag),
         cmocka_unit_test(test_the_source_has_a_quota),
         cmocka_unit_test(test_offsets_are_clamped_and_written_once),

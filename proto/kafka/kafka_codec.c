@@ -31,7 +31,7 @@ enum {
 struct field {
     uint8_t kind, is_array, is_null_by_default;
     int8_t first, last, null_from; /* versions */
-    int8_t tag;                    /* -1: none */
+    int16_t tag;                   /* -1: none */
     uint16_t offset, type;
     int64_t number; /* the default */
 };

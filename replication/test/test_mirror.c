@@ -13,6 +13,8 @@ struct copying {
     struct stele_copy copy;
     struct stele_copy_log log;
     int64_t now_ms;
+    int64_t source_start_offset, tombstone_horizon; /* of every response with no error */
+    bool is_promoted_since;
 };
 
 /* Its epochs are 2 from offset 0, 4 from 40 and 6 from 70. */
@@ -23,7 +25,8 @@ static struct copying copying_to(int64_t end_offset)
                                  .end_offset = end_offset,
                                  .batch_end_offset = end_offset,
                                  .delete_retention_ms = -1},
-                         .now_ms = (int64_t)10 * HOUR_MS};
+                         .now_ms = (int64_t)10 * HOUR_MS,
+                         .tombstone_horizon = -1};
     stele_copy_init(&it.copy);
     return it;
 }
@@ -42,6 +45,10 @@ static struct stele_copy_update respond(struct copying *it, struct stele_copy_re
 {
     const struct stele_copy_ticket ticket = stele_copy_ticket(&it->copy, &it->log);
     response.now_ms = it->now_ms;
+    response.tombstone_horizon = it->tombstone_horizon;
+    response.is_promoted_since = it->is_promoted_since;
+    if (!response.is_out_of_range)
+        response.start_offset = it->source_start_offset;
     response.records = stele_copy_records_begin(&ticket);
     for (size_t i = 0; i < count && stele_copy_takes(&ticket, &it->log, &batches[i], &response.records);)
         i++;
@@ -55,7 +62,6 @@ static struct stele_copy_update respond(struct copying *it, struct stele_copy_re
         it->log.gaps_below = update.offset;
     } else if (update.action == STELE_COPY_RESTART) {
         it->log.start_offset = it->log.end_offset = it->log.batch_end_offset = update.offset;
-        it->log.has_open_txn = false;
     }
     return update;
 }
@@ -149,30 +155,106 @@ static void test_a_new_copy_begins_where_the_source_does(void **state)
     assert_update(give_nothing(&it, 505), STELE_COPY_RESTART, 505);
 }
 
-static void test_records_stay_when_the_source_deletes_ahead(void **state)
+static void test_the_log_restarts_when_the_source_deletes_ahead(void **state)
 {
     (void)state;
     struct copying it = copying_to(100);
-    const struct stele_copy_update found = out_of_range(&it, 155);
-    assert_int_equal(found.skipped_to - found.skipped_from, 55);
-    assert_update(GIVE(&it, 900, {150, 160, 6, 10}), STELE_COPY_STORE_GAPS, 150);
-    assert_update(GIVE(&it, 900, {150, 160, 6, 10}), STELE_COPY_APPEND, 0);
-    assert_int_equal(it.log.start_offset + it.copy.start_to_raise, 0);
-    (void)out_of_range(&it, 900);
-    assert_update(give_nothing(&it, 900), STELE_COPY_STORE_GAPS, 900);
-    assert_update(give_nothing(&it, 900), STELE_COPY_SKIP, 900);
-    assert_int_equal(it.copy.skipped_records, 55 + 740);
-}
-
-static void test_an_open_transaction_goes_with_its_marker(void **state)
-{
-    (void)state;
-    struct copying it = copying_to(100);
-    it.log.has_open_txn = true;
     (void)out_of_range(&it, 105); /* inside the next batch, so nothing is missing */
     assert_update(GIVE(&it, 900, {100, 110, 6, 10}), STELE_COPY_APPEND, 0);
-    (void)out_of_range(&it, 150);
+    assert_int_equal(it.copy.start_to_raise, 105);
+
+    it = copying_to(100);
+    const struct stele_copy_update found = out_of_range(&it, 155);
+    assert_int_equal(found.skipped_to - found.skipped_from, 55);
     assert_update(GIVE(&it, 900, {150, 160, 6, 10}), STELE_COPY_RESTART, 150);
+    assert_update(GIVE(&it, 900, {150, 160, 6, 10}), STELE_COPY_APPEND, 0);
+    assert_int_equal(it.copy.start_to_raise, 155);
+    (void)out_of_range(&it, 900);
+    assert_update(give_nothing(&it, 900), STELE_COPY_RESTART, 900);
+    assert_int_equal(it.copy.skipped_records, 55 + 740);
+
+    it = copying_to(100);
+    it.is_promoted_since = true;
+    assert_update(out_of_range(&it, 155), STELE_COPY_STOP, 0);
+    assert_true(it.copy.stop == STELE_COPY_DIVERGED && it.copy.diverged_offset == 0);
+}
+
+static void test_the_start_follows_a_source_that_agrees(void **state)
+{
+    (void)state;
+    struct copying it = copying_to(100);
+    it.source_start_offset = 40;
+    (void)give_nothing(&it, 100);
+    assert_int_equal(it.copy.start_to_raise, 40);
+    it.source_start_offset = 115; /* it rose during the fetch */
+    (void)GIVE(&it, 120, {100, 110, 6, 10});
+    assert_int_equal(it.copy.start_to_raise, 110);
+
+    it = copying_to(100);
+    it.source_start_offset = 95;
+    assert_update(diverge_at(&it, 6, 90), STELE_COPY_STOP, 0);
+    assert_int_equal(it.copy.start_to_raise, 0);
+
+    it = copying_to(100); /* on a full disk */
+    stele_copy_follow_start(&it.copy, &it.log, &(struct stele_copy_response){.start_offset = 95, .diverging = {6, 90}});
+    assert_int_equal(it.copy.start_to_raise, 0);
+    stele_copy_follow_start(&it.copy, &it.log,
+                            &(struct stele_copy_response){.is_out_of_range = true, .start_offset = 500});
+    assert_int_equal(it.copy.start_to_raise, 100);
+}
+
+/* It has the first batch of 900 offsets, and delete.retention.ms has passed since. */
+static struct copying slow_first_copy(int64_t tombstone_horizon)
+{
+    struct copying it = copying_to(0);
+    it.log.delete_retention_ms = 100;
+    it.log.gaps_below = 1000;
+    it.tombstone_horizon = tombstone_horizon;
+    assert_update(GIVE(&it, 900, {0, 10, 6, 9}), STELE_COPY_APPEND, 0);
+    it.now_ms += HOUR_MS;
+    return it;
+}
+
+static void test_the_source_vouches_for_a_slow_first_copy(void **state)
+{
+    (void)state;
+    struct copying it = slow_first_copy(-1);
+    assert_update(GIVE(&it, 900, {20, 30, 6, 9}), STELE_COPY_APPEND, 0);
+    assert_update(GIVE(&it, 901, {40, 50, 6, 9}), STELE_COPY_STOP, 0);
+
+    it = slow_first_copy(300);
+    assert_update(GIVE(&it, 950, {400, 410, 6, 9}), STELE_COPY_APPEND, 0);
+    it.tombstone_horizon = 410;
+    assert_update(GIVE(&it, 950, {420, 430, 6, 9}), STELE_COPY_APPEND, 0);
+    it.tombstone_horizon = 431;
+    assert_update(GIVE(&it, 900, {440, 450, 6, 9}), STELE_COPY_STOP, 0);
+}
+
+static void test_the_source_vouches_for_a_fail_back(void **state)
+{
+    (void)state;
+    for (int64_t horizon = 99; horizon <= 101; horizon++) {
+        struct copying it = copying_to(100);
+        it.log.delete_retention_ms = HOUR_MS;
+        it.log.gaps_below = 900;
+        it.is_promoted_since = true;
+        it.tombstone_horizon = horizon == 99 ? -1 : horizon;
+        (void)stele_copy_vouched(&it.copy, 0, false); /* by an earlier promotion */
+        assert_update(GIVE(&it, 900, {110, 120, 7, 10}), horizon == 100 ? STELE_COPY_APPEND : STELE_COPY_STOP, 0);
+    }
+}
+
+static void test_a_batch_without_an_epoch_continues_the_last(void **state)
+{
+    (void)state;
+    for (int64_t end_offset = 0; end_offset <= 100; end_offset += 100) {
+        const struct copying it = copying_to(end_offset);
+        const struct stele_copy_ticket ticket = stele_copy_ticket(&it.copy, &it.log);
+        struct stele_copy_records records = stele_copy_records_begin(&ticket);
+        assert_int_equal(stele_copy_missing_epoch(&ticket, &it.log, &records), end_offset > 0 ? 6 : 0);
+        assert_true(stele_copy_takes(&ticket, &it.log, &(struct stele_copy_batch){100, 110, 8, 10}, &records));
+        assert_int_equal(stele_copy_missing_epoch(&ticket, &it.log, &records), 8);
+    }
 }
 
 static void test_divergence_is_found_without_truncating(void **state)
@@ -265,7 +347,7 @@ static void test_bad_batches_stop_the_copy_after_retries(void **state)
     struct copying it = copying_to(100);
     assert_update(GIVE(&it, 200, {164, 174, 6, 10}, {110, 120, 6, 10}), STELE_COPY_RETRY, 0);
     assert_update(GIVE(&it, 200, {100, 110, 6, 11}), STELE_COPY_RETRY, 0);
-    assert_update(GIVE(&it, 200, {100, 110, -1, 10}), STELE_COPY_STOP, 0);
+    assert_update(GIVE(&it, 200, {100, 110, -2, 10}), STELE_COPY_STOP, 0);
     assert_int_equal(it.copy.stop, STELE_COPY_BAD_BATCH);
     assert_int_equal(it.log.end_offset, 100);
 }
@@ -292,8 +374,11 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_low_high_watermark_is_no_divergence),
         cmocka_unit_test(test_one_write_covers_the_compacted_range),
         cmocka_unit_test(test_a_new_copy_begins_where_the_source_does),
-        cmocka_unit_test(test_records_stay_when_the_source_deletes_ahead),
-        cmocka_unit_test(test_an_open_transaction_goes_with_its_marker),
+        cmocka_unit_test(test_the_log_restarts_when_the_source_deletes_ahead),
+        cmocka_unit_test(test_the_start_follows_a_source_that_agrees),
+        cmocka_unit_test(test_the_source_vouches_for_a_slow_first_copy),
+        cmocka_unit_test(test_the_source_vouches_for_a_fail_back),
+        cmocka_unit_test(test_a_batch_without_an_epoch_continues_the_last),
         cmocka_unit_test(test_divergence_is_found_without_truncating),
         cmocka_unit_test(test_divergence_that_the_source_cannot_name),
         cmocka_unit_test(test_a_log_cleaned_past_the_divergence_is_given_up_whole),

@@ -7,10 +7,14 @@
 
 #include "base/env.h"
 
+/** A mirror's promotion raises the leader epoch by at least this much. Elections raise it by one. */
+enum { STELE_PROMOTION_EPOCH_GAP = 1 << 16 };
+
 struct stele_epoch_entry {
     int32_t epoch;
     int64_t start_offset;
     int32_t below, above; /* how far the epochs of its batches are known to stray; not stored */
+    bool has_data;        /* a read has met a data batch of it (log_prune.h); not stored */
 };
 
 struct stele_epoch_cache {

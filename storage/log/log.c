@@ -483,6 +483,7 @@ void stele_log_set_high_watermark(struct stele_log *log, int64_t offset)
 
 enum stele_err stele_log_begin_epoch(struct stele_log *log, int32_t epoch, int64_t offset)
 {
+    stele_producers_enter_epoch(log->producers, epoch);
     return stele_epoch_cache_assign(&log->epochs, epoch, offset);
 }
 

@@ -112,7 +112,8 @@ int64_t stele_log_cut_count(const struct stele_log *log);
  */
 void stele_log_set_high_watermark(struct stele_log *log, int64_t offset);
 
-/** A leader's epoch begins at `offset`, the end, whether or not anything will be appended in it. Errors: NO_MEMORY. */
+/** A leader's epoch begins at `offset`, the end, whether or not anything will be appended in it. The producers enter it
+ * (stele_producers_enter_epoch) even after an error. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_begin_epoch(struct stele_log *log, int32_t epoch, int64_t offset);
 
 struct stele_append {

@@ -447,6 +447,7 @@ static enum stele_err apply_batches(struct appending *a)
         const struct stele_control *control = has_control(header) ? &log->controls[i] : NULL;
         struct stele_completed_txn txn;
         log->has_txns = log->has_txns || (header->attributes & STELE_BATCH_TRANSACTIONAL) != 0;
+        stele_producers_enter_epoch(log->producers, header->partition_leader_epoch);
         if (stele_producers_apply(log->producers, header, control, &txn) && txn.is_aborted) {
             struct stele_aborted_txn aborted = {.producer_id = txn.producer_id,
                                                 .first_offset = txn.first_offset,

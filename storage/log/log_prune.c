@@ -1,6 +1,8 @@
 #include "storage/log/log_prune.h"
 
+#include "base/guard.h"
 #include "storage/log/log_struct.h"
+#include "storage/segment/batch_order.h"
 
 enum {
     WINDOW_BYTES = 16 << 10,
@@ -8,26 +10,43 @@ enum {
     SKIPPED_BYTES_MAX = 1 << 20, /* by one job */
 };
 
+static bool may_have_reset(const struct stele_log *log, int64_t offset, int64_t end_offset)
+{
+    for (int i = log->epochs.count - 1; i >= 0 && log->epochs.entries[i].epoch >= STELE_PROMOTION_EPOCH_GAP; i--) {
+        const struct stele_epoch_entry *entry = &log->epochs.entries[i];
+        if (entry->start_offset < end_offset && !entry->has_data)
+            return STELE_GUARD(433);
+        if (entry->start_offset <= offset)
+            break;
+    }
+    return false;
+}
+
 enum stele_err stele_log_prune_begin(struct stele_log *log, const struct stele_read *read,
-                                     const struct stele_slice *slice, struct stele_log_prune **out)
+                                     const struct stele_slice *slice, bool hides_resets, struct stele_log_prune **out)
 {
     *out = NULL;
-    if (slice->bytes == 0 || slice->base_offset >= log->compaction.state.gaps_below)
+    if (slice->bytes == 0)
         return STELE_OK;
     const int at = stele_log__floor(log, stele_max_i64(slice->base_offset, read->offset));
     const struct stele_segment *seg = log->segments[at];
+    const int64_t end_offset = stele_min_i64(stele_log__bound(log, at), read->bound);
+    if (slice->base_offset >= log->compaction.state.gaps_below &&
+        !(hides_resets && may_have_reset(log, read->offset, end_offset)))
+        return STELE_OK;
     const int64_t slice_end = slice->pos + (int64_t)slice->bytes;
     if (slice->base_offset >= read->offset && slice->pos >= seg->dense_pos && slice_end <= seg->dense_end)
         return STELE_OK;
     *out = stele_mem_raw(log->env->mem, STELE_MEM_REQUEST, sizeof(**out));
     if (*out == NULL)
         return STELE_NO_MEMORY;
-    const int64_t next_base = at + 1 < log->segment_count ? log->segments[at + 1]->base_offset : log->log_end_offset;
     **out = (struct stele_log_prune){.next_offset = -1,
+                                     .hides_resets = hides_resets,
+                                     .data_offset = -1,
                                      .mem = log->env->mem,
                                      .file = stele_cached_file_send(slice->file)->file,
                                      .offset = read->offset,
-                                     .end_offset = stele_min_i64(next_base, read->bound),
+                                     .end_offset = end_offset,
                                      .cut_count = log->cut_count,
                                      .pos = slice->pos,
                                      .slice_end = slice_end,
@@ -44,10 +63,26 @@ struct header_walk {
     uint8_t window[WINDOW_BYTES];
 };
 
+/* Whether the consumer is not to see the batch, wherever its offset is. */
+static bool is_hidden(const struct header_walk *walk)
+{
+    return walk->header.record_count == 0 || (walk->prune->hides_resets && stele_batch_is_reset(&walk->header));
+}
+
+/* One flipped bit makes a data batch look like a control batch. */
+static enum stele_err check_reset(struct header_walk *walk)
+{
+    uint8_t bytes[STELE_MARKER_BYTES];
+    const enum stele_err err = stele_file_read(walk->prune->file, bytes, sizeof(bytes), walk->pos);
+    if (err != STELE_OK)
+        return err == STELE_END ? STELE_CORRUPT : err;
+    return stele_batch_check(bytes, sizeof(bytes), &walk->header) == STELE_OK ? STELE_OK : STELE_CORRUPT;
+}
+
 /* Errors: END (after the last readable batch), CORRUPT, IO. */
 static enum stele_err next_header(struct header_walk *walk)
 {
-    const struct stele_log_prune *prune = walk->prune;
+    struct stele_log_prune *prune = walk->prune;
     struct stele_batch_header *header = &walk->header;
     walk->pos += walk->bytes;
     const int64_t left = prune->readable_end - walk->pos;
@@ -73,7 +108,11 @@ static enum stele_err next_header(struct header_walk *walk)
     if (header->record_count == 0 && stele_batch_check(at, STELE_BATCH_HEADER_BYTES, header) != STELE_OK)
         return STELE_CORRUPT;
     walk->next_offset = stele_batch_last_offset(header) + 1;
-    return STELE_OK;
+    if ((header->attributes & STELE_BATCH_CONTROL) == 0 && header->record_count > 0) {
+        prune->data_offset = walk->next_offset - 1;
+        prune->data_epoch = header->partition_leader_epoch;
+    }
+    return stele_batch_is_reset(header) ? check_reset(walk) : STELE_OK;
 }
 
 /* Whether the batch has a record from the consumer's offset on. True if that cannot be told. */
@@ -81,7 +120,7 @@ static bool has_records(const struct header_walk *walk)
 {
     const struct stele_log_prune *prune = walk->prune;
     const struct stele_batch_header *header = &walk->header;
-    if (header->record_count == 0)
+    if (is_hidden(walk))
         return false;
     if (header->record_count > prune->offset - header->base_offset)
         return true;
@@ -89,6 +128,16 @@ static bool has_records(const struct header_walk *walk)
     const struct stele_time_search search = {.timestamp = INT64_MIN + 1, .offset_min = prune->offset};
     struct stele_time_found found;
     return stele_segment_time_in_batch(prune->mem, prune->file, &range, &search, &found) != STELE_END;
+}
+
+static void write_stand_in(const struct stele_batch_header *reset, uint8_t out[STELE_BATCH_HEADER_BYTES])
+{
+    struct stele_batch_header header = *reset;
+    header.length = STELE_BATCH_HEADER_BYTES - STELE_BATCH_PREFIX_BYTES;
+    header.base_timestamp = STELE_NO_TIMESTAMP;
+    header.record_count = 0;
+    stele_batch_header_write(&header, out);
+    stele_batch_restamp_time(out, STELE_BATCH_HEADER_BYTES, 0, header.max_timestamp);
 }
 
 /* No CRC covers an offset, so the end of a skipped batch counts only once the next header agrees with it. */
@@ -99,8 +148,11 @@ static enum stele_err skip_leading(struct header_walk *walk)
     do {
         prune->last_base_offset = walk->header.base_offset;
         prune->next_offset = walk->next_offset;
+        prune->has_stand_in = stele_batch_is_reset(&walk->header);
+        if (prune->has_stand_in)
+            write_stand_in(&walk->header, prune->stand_in);
         err = next_header(walk);
-    } while (err == STELE_OK && walk->header.record_count == 0 && walk->pos - prune->pos < SKIPPED_BYTES_MAX);
+    } while (err == STELE_OK && is_hidden(walk) && walk->pos - prune->pos < SKIPPED_BYTES_MAX);
     return err;
 }
 
@@ -122,13 +174,16 @@ static enum stele_err find_holes(struct header_walk *walk)
 {
     struct stele_log_prune *prune = walk->prune;
     enum stele_err err = STELE_OK;
-    prune->dense = (struct stele_segment_range){.pos = walk->pos, .bytes = walk->bytes};
+    prune->dense =
+        (struct stele_segment_range){.pos = walk->pos, .bytes = stele_batch_is_reset(&walk->header) ? 0 : walk->bytes};
     while (walk->pos + walk->bytes < prune->slice_end && (err = next_header(walk)) == STELE_OK) {
-        if (walk->header.record_count == 0) {
+        if (is_hidden(walk)) {
             if (!add_hole(prune, walk->pos, walk->bytes))
                 prune->slice_end = walk->pos;
             continue;
         }
+        if (stele_batch_is_reset(&walk->header)) /* another consumer is not to see it */
+            continue;
         if (prune->dense.pos + prune->dense.bytes < walk->pos)
             prune->dense = (struct stele_segment_range){.pos = walk->pos};
         prune->dense.bytes += walk->bytes;
@@ -158,6 +213,9 @@ void stele_log_prune_end(struct stele_log *log, const struct stele_log_prune *pr
     }
     if (prune->dense.bytes == 0 || prune->cut_count != log->cut_count || stele_log__usable(log) != STELE_OK)
         return;
+    struct stele_epoch_entry *entry = stele_epoch_cache_entry_at(&log->epochs, prune->data_offset);
+    if (entry != NULL && entry->epoch == prune->data_epoch)
+        entry->has_data = true;
     struct stele_segment *seg = log->segments[stele_log__floor(log, stele_max_i64(slice->base_offset, prune->offset))];
     const int64_t pos = prune->dense.pos, end = pos + prune->dense.bytes;
     if (seg->file != slice->file) /* retention has deleted it */

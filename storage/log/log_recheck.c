@@ -96,8 +96,11 @@ static enum stele_err check_order(struct recheck *recheck)
 static bool apply_header(void *arg, const struct stele_batch_header *header)
 {
     struct recheck *recheck = arg;
-    recheck->err =
-        check_header(recheck, header) ? stele_producers_apply_late(recheck->log->producers, header) : STELE_CORRUPT;
+    const int64_t epochs_since =
+        (int64_t)stele_epoch_cache_latest(&recheck->log->epochs) - header->partition_leader_epoch;
+    recheck->err = check_header(recheck, header) ? STELE_OK : STELE_CORRUPT;
+    if (recheck->err == STELE_OK && epochs_since < STELE_PROMOTION_EPOCH_GAP) /* or its producer is forgotten */
+        recheck->err = stele_producers_apply_late(recheck->log->producers, header);
     return recheck->err == STELE_OK;
 }
 

@@ -151,6 +151,9 @@ STELE_MUST_CHECK enum stele_err stele_log__pin_range(struct stele_segment *seg, 
                                                      struct stele_slice *out);
 /** Replays producer state up to `offset` from the newest snapshot at or below it and the batches after. */
 STELE_MUST_CHECK enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offset);
+/** stele_producers_enter_epoch for a replayed batch, unless the epoch index shows that its epoch is corrupt. */
+void stele_log__replay_epoch(const struct stele_log *log, struct stele_producers *producers,
+                             const struct stele_batch_header *header);
 /** Whether `producers`, the snapshot at `offset`, has an open transaction whose marker the cleaner may have removed. */
 bool stele_log__is_snapshot_stale(const struct stele_log *log, const struct stele_producers *producers, int64_t offset);
 /** The first record of a whole control batch that has one. */

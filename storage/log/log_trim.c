@@ -41,12 +41,20 @@ static enum stele_err load_snapshot(struct stele_log *log, int64_t offset)
     return err == STELE_OK ? stele_producers_load_file(log->producers, log->env->vfs, path, offset) : err;
 }
 
+void stele_log__replay_epoch(const struct stele_log *log, struct stele_producers *producers,
+                             const struct stele_batch_header *header)
+{
+    if (!stele_epoch_cache_contradicts(&log->epochs, header->base_offset, header->partition_leader_epoch))
+        stele_producers_enter_epoch(producers, header->partition_leader_epoch);
+}
+
 static enum stele_err apply_scanned(struct stele_log *log, const struct stele_scanned *batch)
 {
     struct stele_control control;
     struct stele_completed_txn txn;
     bool has_control =
         (batch->header.attributes & STELE_BATCH_CONTROL) != 0 && batch->header.record_count > 0 && batch->batch != NULL;
+    stele_log__replay_epoch(log, log->producers, &batch->header);
     enum stele_err err = stele_producers_reserve(log->producers, batch->header.producer_id, 1);
     if (err == STELE_OK && has_control)
         err = stele_log__read_control(log->env, batch->batch, &batch->header, &control);
@@ -113,6 +121,7 @@ static enum stele_err rebuild_producers(struct stele_log *log, int64_t offset)
         from = search.best;
     else
         stele_producers_clear(log->producers, from);
+    stele_producers_resume_epoch(log->producers, stele_epoch_cache_epoch_at(&log->epochs, from - 1));
     log->last_snapshot = search.best;
     stele_scan_init(&scan, log->env->mem);
     err = STELE_OK;

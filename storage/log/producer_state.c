@@ -1,6 +1,8 @@
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/guard.h"
 #include "storage/files/resync.h"
+#include "storage/log/epoch_cache.h"
 #include "storage/log/producer_struct.h"
 
 #pragma GCC diagnostic push
@@ -338,8 +340,18 @@ static bool apply_marker(struct stele_producers *producers, struct stele_known_p
     return was_open;
 }
 
-/* The entries stay as if they were only reserved, because a later batch of the same append may have reserved one. They
- * go with the next expiry. */
+/* The entry stays as if it were only reserved, because a later batch of the same append may have reserved it. It goes
+ * with the next expiry. */
+static void forget(struct stele_known_producer *producer)
+{
+    producer->is_new = true;
+    producer->epoch = -1;
+    producer->coordinator_epoch = -1;
+    producer->last_timestamp = -1;
+    producer->batch_count = 0;
+    producer->lacks_batches = false;
+}
+
 static void reset_all(struct stele_producers *producers)
 {
     for (struct stele_known_producer *producer = producers->table; producer != NULL; producer = producer->hh.next) {
@@ -349,12 +361,24 @@ static void reset_all(struct stele_producers *producers)
             stele_producers__unlink(producer);
             stele_producers__touch(producer);
         }
-        producer->is_new = true;
-        producer->epoch = -1;
-        producer->coordinator_epoch = -1;
-        producer->last_timestamp = -1;
-        producer->batch_count = 0;
-        producer->lacks_batches = false;
+        forget(producer);
+    }
+}
+
+void stele_producers_resume_epoch(struct stele_producers *producers, int32_t leader_epoch)
+{
+    producers->leader_epoch = leader_epoch > 0 ? leader_epoch : 0;
+}
+
+void stele_producers_enter_epoch(struct stele_producers *producers, int32_t leader_epoch)
+{
+    if (leader_epoch < 0)
+        return;
+    const bool is_promotion = leader_epoch - producers->leader_epoch >= STELE_PROMOTION_EPOCH_GAP && STELE_GUARD(430);
+    producers->leader_epoch = leader_epoch;
+    for (struct stele_known_producer *at = producers->table; is_promotion && at != NULL; at = at->hh.next) {
+        if (at->txn_first_offset < 0)
+            forget(at);
     }
 }
 

@@ -56,6 +56,13 @@ STELE_MUST_CHECK enum stele_err stele_producers_reserve(struct stele_producers *
  * transaction. After a PRODUCER_RESET no producer is known. */
 bool stele_producers_apply(struct stele_producers *producers, const struct stele_batch_header *header,
                            const struct stele_control *control, struct stele_completed_txn *out_txn);
+/** Due before a batch of `leader_epoch` is applied, and when a leader begins that epoch. If it is at least
+ * STELE_PROMOTION_EPOCH_GAP above the last one, the producers so far are another cluster's, whose ids this one gives
+ * out too. Those without an open transaction are then forgotten. Reservations stay valid. */
+void stele_producers_enter_epoch(struct stele_producers *producers, int32_t leader_epoch);
+/** After a load, names the leader epoch of the batch before map_end. With -1, that batch is deleted, and a promotion
+ * may have followed it: any epoch that a promotion can have begun then counts as one. */
+void stele_producers_resume_epoch(struct stele_producers *producers, int32_t leader_epoch);
 /** Applies a batch below map_end that a replay skipped, unless its producer has written since. The batch must be
  * outside any transaction. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_producers_apply_late(struct stele_producers *producers,

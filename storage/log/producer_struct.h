@@ -60,6 +60,7 @@ struct stele_producers {
     struct stele_completed_txn *done;
     int done_count, done_capacity;
     int64_t map_end, high_watermark;
+    int32_t leader_epoch;             /* the last that was entered or resumed; at least 0 */
     int64_t hidden_markers_end;       /* the offset of the loaded snapshot, if a marker came before it; otherwise 0 */
     struct stele_producer_pool *pool; /* NULL: none */
     int64_t bytes;                    /* with the tag PRODUCERS */

@@ -521,6 +521,7 @@ static void settle_offsets(struct stele_recovery *rec, bool is_clean)
                              : stele_max_i64(log->last_snapshot, rec->files.snapshots[rec->files.snapshot_count - 1]);
     log->is_as_closed = is_clean && is_as_closed(rec);
     log->has_new_names = !log->is_as_closed;
+    stele_producers_resume_epoch(log->producers, stele_epoch_cache_latest(&log->epochs));
     stele_producers_on_log_start(log->producers, rec->start);
     stele_producers_on_high_watermark(log->producers, log->high_watermark);
 }

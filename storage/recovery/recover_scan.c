@@ -304,8 +304,10 @@ static enum stele_err take_batch(struct segment_scan *scan, const struct stele_s
             stele_max_i64(rec->point, stele_max_i64(scan->skipped_end, stele_log__active(rec->log)->base_offset));
     if (err != STELE_OK)
         return err;
-    if (scan->producers != NULL)
+    if (scan->producers != NULL) {
+        stele_producers_enter_epoch(scan->producers, header->partition_leader_epoch);
         err = apply_producer(rec, scan->producers, batch, scan->is_rebuilding ? scan : NULL);
+    }
     if (err == STELE_OK && scan->is_rebuilding)
         err = stele_segment_index_batch(scan->seg, &rec->log->config, batch->pos, batch->bytes, header);
     if (err == STELE_INVALID_ARGUMENT)
@@ -834,6 +836,8 @@ static enum stele_err replay_segment(struct stele_recovery *rec, struct stele_pr
         }
         if (err != STELE_OK || batch.header.base_offset >= target)
             break;
+        if (batch.header.base_offset >= stele_producers_map_end(producers))
+            stele_log__replay_epoch(rec->log, producers, &batch.header);
         err = apply_producer(rec, producers, &batch, NULL);
     }
     stele_cached_file_unpin(seg->file);
@@ -875,6 +879,7 @@ enum stele_err stele_recovery_state_at(struct stele_recovery *rec, struct stele_
     if (err != STELE_OK)
         return stele_recovery_fail(rec, err, NULL, "a producer snapshot cannot be read");
     int64_t map_end = stele_producers_map_end(producers);
+    stele_producers_resume_epoch(producers, stele_epoch_cache_epoch_at(&rec->log->epochs, map_end - 1));
     rec->is_snapshot_behind = map_end < target;
     for (int at = stele_log__floor(rec->log, map_end); at < rec->log->segment_count && map_end < target; at++) {
         struct stele_segment *seg = rec->log->segments[at];

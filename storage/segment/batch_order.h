@@ -30,6 +30,13 @@ static inline enum stele_batch_place stele_batch_place(const struct stele_batch_
     return STELE_BATCH_FOLLOWS;
 }
 
+/** In a topic's log, the only control batch without a producer is a promotion's PRODUCER_RESET. */
+static inline bool stele_batch_is_reset(const struct stele_batch_header *header)
+{
+    return (header->attributes & STELE_BATCH_CONTROL) != 0 && header->producer_id == STELE_NO_PRODUCER_ID &&
+           header->length + STELE_BATCH_PREFIX_BYTES == STELE_MARKER_BYTES;
+}
+
 /** The offset of the batch that is nearest to `offset`. */
 static inline int64_t stele_batch_offset_near(const struct stele_batch_header *header, int64_t offset)
 {

@@ -45,7 +45,7 @@ struct stele_segment {
     int joint_count;
     struct stele_segment_recent recent[STELE_RECENT_MAX]; /* the latest at recent_count - 1, modulo their number */
     uint32_t recent_count;
-    int32_t dense_pos, dense_end; /* a range of the file that is known to have no empty batch (log_prune.h) */
+    int32_t dense_pos, dense_end; /* a range of the file that is known to have nothing to prune (log_prune.h) */
     bool is_unsynced;             /* since a flush last took its files: a roll changes them behind the recovery point */
 };
 

@@ -9,6 +9,7 @@
 #include "proto/record_stream.h"
 #include "storage/files/history.h"
 #include "storage/files/resync.h"
+#include "storage/segment/batch_order.h"
 #include "storage/segment/scan.h"
 #include "storage/segment/segment.h"
 
@@ -574,6 +575,8 @@ enum stele_err stele_segment_time_in_batch(struct stele_mem *mem, struct stele_f
     enum stele_err err = stele_stored_read(file, batch, bytes, range->pos);
     if (err == STELE_OK)
         err = as_stored(stele_batch_check(batch, bytes, &header));
+    if (err == STELE_OK && stele_batch_is_reset(&header)) /* no consumer gets its record */
+        err = STELE_END;
     if (err == STELE_OK) {
         stele_record_stream_init(&stream, mem, batch, STELE_STREAM_UNLIMITED);
         while ((search->wants_largest || found.offset < 0) &&

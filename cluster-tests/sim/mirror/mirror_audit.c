@@ -90,15 +90,20 @@ static int64_t find_own_offset(struct mirror_run *run, int era, int topic, int32
     return offset;
 }
 
-/* MR4 and MR6: a read_committed consumer reaches the end on this replica. */
+/* MR4, MR6 and MR9: on this replica, a read_committed consumer gets from the source's start to the end. */
 static struct mirror_log read_replica(struct audit *audit, const struct mirror_node *node, bool is_read_committed,
                                       int64_t end_offset)
 {
     struct mirror_run *run = audit->run;
-    struct mirror_log log = {.topic = audit->topic, .partition = audit->partition};
+    const int64_t start_offset = run->topics[audit->topic].partitions[audit->partition].start_offset;
+    struct mirror_log log = {.topic = audit->topic, .partition = audit->partition, .end_offset = start_offset};
     struct cluster_kafka *kafka = sim_alloc(sizeof(*kafka));
     kafka->sim = &run->operator;
     audit->node = node;
+    for (const int64_t since_us = run->world.now_us;
+         start_offset > 0 && !mirror_log_refuses(run, kafka, node, &log, start_offset - 1);)
+        mirror_retry(run, &run->operator, since_us, "MR9: a replica to delete what the source has",
+                     node->server.address);
     for (const int64_t since_us = run->world.now_us; log.end_offset < end_offset;) {
         const int64_t before = log.end_offset;
         if (mirror_log_fetch(run, kafka, node, is_read_committed, &log) && log.end_offset > before)
@@ -201,18 +206,22 @@ static bool has_producer(const struct mirror_log *log, int64_t below, int64_t pr
     return false;
 }
 
-/* MR5 and MR6: the promotion has aborted what was open and reset the producers. Only then do new records follow. */
+/* MR5 and MR6: the promotion has aborted what was open. Only then do new records follow. */
 static void check_own(const struct audit *audit, const struct mirror_log *log)
 {
     struct mirror_run *run = audit->run;
-    bool is_reset = false;
+    int64_t last_marker = -1; /* of the source's transactions */
     for (int64_t i = 0; i < log->count; i++) {
         const struct mirror_entry *entry = &log->entries[i];
-        if (entry->offset < audit->own_offset)
+        if (entry->offset < audit->own_offset) {
+            if (entry->marker_offset >= audit->own_offset && entry->is_committed)
+                fail(audit, "MR5", entry->offset, "a transaction of the source is committed after the promotion");
+            last_marker = stele_max_i64(last_marker, entry->marker_offset);
             continue;
-        is_reset = is_reset || entry->control == MIRROR_CONTROL_RESET;
-        if (!is_reset && entry->control != STELE_CONTROL_ABORT)
-            fail(audit, "MR5", entry->offset, "a record precedes the reset of the producers");
+        }
+        if (entry->tag >= 0 && entry->offset < last_marker)
+            fail(audit, "MR5", entry->offset, "a record precedes the promotion's marker at %lld",
+                 (long long)last_marker);
         if (entry->tag >= 0 && run->records[entry->tag].era != audit->era + 1)
             fail(audit, "MR5", entry->offset, "a record of the source follows the promotion");
         run->reached[MIRROR_POINT_COLLIDED] +=
@@ -260,7 +269,8 @@ static void check_acknowledged(const struct audit *audit, const struct mirror_lo
     const struct mirror_run *run = audit->run;
     for (int64_t tag = 0; tag < run->record_count; tag++) {
         const struct mirror_record *record = &run->records[tag];
-        if (!is_here(audit, record) || !is_due(run, record))
+        if (!is_here(audit, record) || !is_due(run, record) ||
+            record->offset < run->topics[audit->topic].partitions[audit->partition].start_offset)
             continue;
         const struct mirror_entry *entry = entry_at(log, record->offset);
         const bool may_be_gone =

@@ -221,13 +221,19 @@ static bool is_in_sync(struct mirror_run *run, const struct mirror_node *node)
     return is_so;
 }
 
-/* A follower that cannot truncate must leave the ISR before the command ends, or it could lead with the old records. */
-static void truncate_without_a_follower(struct mirror_run *run)
+static struct mirror_node *plain_follower_of_the_copy(struct mirror_run *run)
 {
     const struct mirror_node *leader = mirror_leader(run, 1, 0, 0), *controller = mirror_controller(run, 1);
     struct mirror_node *follower = run->nodes[1];
     while (follower == leader || follower == controller)
         follower++;
+    return follower;
+}
+
+/* A follower that cannot truncate must leave the ISR before the command ends, or it could lead with the old records. */
+static void truncate_without_a_follower(struct mirror_run *run)
+{
+    struct mirror_node *follower = plain_follower_of_the_copy(run);
     mirror_faults_isolate(follower, true);
     mirror_truncate_once(run, 0);
     if (is_in_sync(run, follower))
@@ -279,28 +285,94 @@ static void play_unclean(struct mirror_run *run)
     finish_era(run, 0, false);
 }
 
-/* Colliding producer ids. The first producer of each cluster gets the same id, and both send the same sequences. The
- * leader that takes the second one has written the reset, has replicated it, or has replayed it. */
-static void play_collision(struct mirror_run *run)
+/* Colliding producer ids. */
+
+/* The same holds for a promotion: the follower may have copied more than the leader. */
+static void promote_without_a_follower(struct mirror_run *run)
 {
-    (void)mirror_topic_create(run, &(struct mirror_topic){.name = "plain", .partition_count = 1}, MIRROR_NODES);
-    write_batches(run, 0, 0, 0, 3);
-    mirror_create(run, 0);
-    mirror_promote(run, 0, -1, false);
+    struct mirror_node *follower = plain_follower_of_the_copy(run);
+    mirror_faults_isolate(follower, true);
+    mirror_promote(run, 0, -1, true);
+    if (is_in_sync(run, follower))
+        sim_world_fail(&run->world, "MR4: the promotion has ended, and %s is in the ISR without having fetched",
+                       follower->server.address);
+    mirror_faults_isolate(follower, false);
+}
+
+enum upset { UPSET_NONE, UPSET_LEADER_DIES, UPSET_ALL_DIE, UPSET_ALL_STOP, UPSET_COUNT };
+
+static void upset_the_copy(struct mirror_run *run, enum upset upset)
+{
     const struct mirror_node *leader = mirror_leader(run, 1, 0, 0);
-    const uint64_t way = run->world.seed % 4;
     for (int i = 0; i < MIRROR_NODES; i++) {
         struct mirror_node *node = &run->nodes[1][i];
-        if (way == 3)
+        if (upset == UPSET_ALL_STOP)
             sim_server_stop(&node->server); /* which leaves a snapshot of the producers */
-        else if (way == 2 || (way == 1 && node == leader))
+        else if (upset == UPSET_ALL_DIE || (upset == UPSET_LEADER_DIES && node == leader))
             mirror_node_kill(node, SIM_DEATH_KILL, MIRROR_SECOND_US);
     }
     mirror_faults_end(run);
-    write_batches(run, 1, 0, 0, 5);
-    finish_era(run, 0, false);
+}
+
+/* The first producer of each cluster gets the same id, and both send the same sequences. The leader that takes the
+ * second one has led, followed or replayed the promotion, with or without a batch after it. */
+static void play_collision(struct mirror_run *run)
+{
+    const enum upset upset = (enum upset)(run->world.seed % UPSET_COUNT);
+    const int upset_before = (int)(run->world.seed / UPSET_COUNT % 2);
+    struct mirror_writer writer;
+    (void)mirror_topic_create(run, &(struct mirror_topic){.name = "plain", .partition_count = 1}, MIRROR_NODES);
+    write_batches(run, 0, 0, 0, 3);
+    mirror_create(run, 0);
+    await_copied(run, 3);
+    const bool is_failover = run->world.seed % 3 == 1;
+    if (is_failover)
+        promote_without_a_follower(run);
+    else
+        mirror_promote(run, 0, -1, false);
+    await_metadata(run);
+    mirror_writer_open(&writer, run, &run->operator, 1, NULL);
+    for (int i = 0; i < 5; i++) {
+        if (i == upset_before)
+            upset_the_copy(run, upset);
+        must_write(&writer, 0, 0, 1);
+    }
+    mirror_writer_close(&writer);
+    if (run->records[3].offset != 3)
+        sim_world_fail(&run->world, "MR5: the promotion has taken an offset");
+    finish_era(run, 0, is_failover);
     if (run->reached[MIRROR_POINT_COLLIDED] == 0)
         sim_world_fail(&run->world, "the case tests nothing: no producer id has collided");
+}
+
+/* The source deletes records, as Kafka Streams does, before or after they are copied. Nodes of the copy die meanwhile.
+ */
+static void play_purged(struct mirror_run *run)
+{
+    int64_t end_offset = 0;
+    (void)mirror_topic_create(run, &(struct mirror_topic){.name = "plain", .partition_count = 1}, MIRROR_NODES);
+    mirror_create(run, 0);
+    run->may_skip = true;
+    for (int round = 0; round < 8; round++) {
+        const int64_t count = mirror_draw(run, 1, 6);
+        const bool is_unseen = mirror_one_in(run, 3);
+        if (is_unseen)
+            mirror_faults_separate(run, true);
+        write_batches(run, 0, 0, 0, count);
+        end_offset += count;
+        if (mirror_one_in(run, 2))
+            mirror_node_kill(&run->nodes[1][mirror_draw(run, 0, MIRROR_NODES - 1)],
+                             run->flushes ? SIM_DEATH_POWER_ADVERSARIAL : SIM_DEATH_KILL,
+                             mirror_draw(run, 1, 6 * MIRROR_SECOND_US));
+        mirror_records_delete(run, 0, 0, end_offset - (mirror_one_in(run, 2) ? 0 : mirror_draw(run, 0, count)));
+        if (is_unseen)
+            mirror_faults_separate(run, false);
+        pass(run, 0, 3);
+    }
+    mirror_faults_end(run);
+    mirror_promote(run, 0, -1, false);
+    upset_the_copy(run, (enum upset)mirror_draw(run, 0, UPSET_COUNT - 1));
+    finish_era(run, 0, false);
 }
 
 /* The source's leader is cut off from its cluster, and still serves the mirror, while its successor takes records. */
@@ -373,11 +445,9 @@ static void play_crashes(struct mirror_run *run)
 
 const struct mirror_case *mirror_case_named(const char *name)
 {
-    static const struct mirror_case cases[] = {{"faults", play_faults},
-                                               {"unclean", play_unclean},
-                                               {"collision", play_collision},
-                                               {"deposed", play_deposed},
-                                               {"crashes", play_crashes}};
+    static const struct mirror_case cases[] = {{"faults", play_faults},       {"unclean", play_unclean},
+                                               {"collision", play_collision}, {"purged", play_purged},
+                                               {"deposed", play_deposed},     {"crashes", play_crashes}};
     for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
         if (strcmp(cases[i].name, name) == 0)
             return &cases[i];

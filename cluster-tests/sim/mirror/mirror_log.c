@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "cluster-tests/sim/runtime/cluster_log.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
+#include "storage/log/epoch_cache.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -69,6 +70,9 @@ static void add_batch(struct mirror_run *run, struct mirror_log *log, const uint
             entry.control = (int16_t)(record.key[2] << 8 | record.key[3]);
         else
             entry.tag = identify(run, log, &batch, &record);
+        if (entry.tag < 0 && entry.control != STELE_CONTROL_ABORT && entry.control != STELE_CONTROL_COMMIT)
+            sim_world_fail(&run->world, "MR5: offset %lld of %s-%d is neither a record nor a marker",
+                           (long long)entry.offset, run->topics[log->topic].name, (int)log->partition);
         log->entries = sim_grow(log->entries, &log->capacity, log->count + 1, sizeof(entry));
         log->entries[log->count++] = entry;
     }
@@ -109,8 +113,9 @@ static void add_fetched(struct mirror_run *run, struct mirror_log *log,
         hide_aborted(log, first, fetched);
 }
 
-bool mirror_log_fetch(struct mirror_run *run, struct cluster_kafka *kafka, const struct mirror_node *node,
-                      bool is_read_committed, struct mirror_log *log)
+/* Returns the partition's error code. */
+static int fetch(struct mirror_run *run, struct cluster_kafka *kafka, const struct mirror_node *node,
+                 bool is_read_committed, struct mirror_log *log)
 {
     struct kafka_fetch_request_partitions asked = {.partition = log->partition,
                                                    .current_leader_epoch = -1,
@@ -133,12 +138,27 @@ bool mirror_log_fetch(struct mirror_run *run, struct cluster_kafka *kafka, const
     stele_arena_init(&arena, &run->mem, STELE_MEM_CLIENT, UNPACKED_MAX);
     const bool is_fetched = (kafka->conn != NULL || cluster_kafka_connect(kafka, node->server.address, TIMEOUT_MS)) &&
                             cluster_kafka_call(kafka, &arena, KAFKA_FETCH, 12, &request, TIMEOUT_MS, &response) &&
-                            response.fetch.responses_count == 1 &&
-                            response.fetch.responses[0].partitions[0].error_code == 0;
-    if (is_fetched)
+                            response.fetch.responses_count == 1;
+    const int code = is_fetched ? response.fetch.responses[0].partitions[0].error_code : STELE_REQUEST_TIMED_OUT;
+    if (code == 0)
         add_fetched(run, log, &response.fetch.responses[0].partitions[0]);
     stele_arena_deinit(&arena);
-    return is_fetched;
+    return code;
+}
+
+bool mirror_log_fetch(struct mirror_run *run, struct cluster_kafka *kafka, const struct mirror_node *node,
+                      bool is_read_committed, struct mirror_log *log)
+{
+    return fetch(run, kafka, node, is_read_committed, log) == 0;
+}
+
+bool mirror_log_refuses(struct mirror_run *run, struct cluster_kafka *kafka, const struct mirror_node *node,
+                        const struct mirror_log *log, int64_t offset)
+{
+    struct mirror_log below = {.topic = log->topic, .partition = log->partition, .end_offset = offset};
+    const int code = fetch(run, kafka, node, false, &below);
+    free(below.entries);
+    return code == STELE_OFFSET_OUT_OF_RANGE;
 }
 
 static void dir_of(const struct mirror_run *run, int topic, int32_t partition, char out_dir[DIR_BYTES])
@@ -154,8 +174,11 @@ struct loading {
 static void add_stored(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
 {
     const struct loading *loading = arg;
-    (void)header; /* invalid bytes fail in add_batch */
-    add_batch(loading->run, loading->log, bytes, count);
+    const struct mirror_log *log = loading->log;
+    /* Invalid bytes fail in add_batch. */
+    if (header == NULL ||
+        header->base_offset >= loading->run->topics[log->topic].partitions[log->partition].start_offset)
+        add_batch(loading->run, loading->log, bytes, count);
 }
 
 void mirror_log_load(struct mirror_run *run, const struct mirror_node *node, struct mirror_log *log)
@@ -186,7 +209,9 @@ void mirror_log_resolve(struct mirror_log *log)
         entry->marker_offset = entry->is_committed ? entry->offset : -1;
         for (int64_t k = i + 1; k < log->count && entry->marker_offset < 0; k++) {
             const struct mirror_entry *later = &log->entries[k];
-            if (later->control == MIRROR_CONTROL_RESET) /* after it, the id is another producer's */
+            /* After a promotion's abort markers, the id is another producer's. */
+            if (later->tag >= 0 &&
+                later->batch.partition_leader_epoch - entry->batch.partition_leader_epoch >= STELE_PROMOTION_EPOCH_GAP)
                 break;
             if (later->tag >= 0 || later->batch.producer_id != entry->batch.producer_id)
                 continue;

@@ -46,6 +46,18 @@ void mirror_topic_grow(struct mirror_run *run, int topic)
     it->partition_count++;
 }
 
+void mirror_records_delete(struct mirror_run *run, int topic, int32_t partition, int64_t offset)
+{
+    int64_t *start_offset = &run->topics[topic].partitions[partition].start_offset;
+    for (const int64_t since_us = run->world.now_us;;) {
+        const struct stele_result result =
+            stele_records_delete(run->admins[0], run->topics[topic].name, partition, offset, start_offset);
+        if (result.code == 0)
+            return;
+        retry(run, since_us, "a deletion of records", result.text);
+    }
+}
+
 struct mirror_node *mirror_leader(struct mirror_run *run, int side, int topic, int32_t partition)
 {
     for (const int64_t since_us = run->world.now_us;;) {

@@ -1,5 +1,5 @@
 /* One run with two clusters. An operator follows a case (mirror_cases.c) as straight code: it starts writers and
- * faults, gives the mirror's commands, and audits the result. The rules MR1 to MR8 are in docs/dev/simulator.md. They
+ * faults, gives the mirror's commands, and audits the result. The rules MR1 to MR9 are in docs/dev/simulator.md. They
  * use only what clients, log lines and files show, and have no excuses.
  *
  * An *era* is the time in which one cluster takes the writes. Cluster `era % 2` does, and the other is its copy. */
@@ -19,8 +19,7 @@ enum {
     MIRROR_TOPICS_MAX = 48,
     MIRROR_PARTITIONS_MAX = 3,
     MIRROR_CUTS_MAX = 8,
-    MIRROR_KEYS = 24,         /* of each era */
-    MIRROR_CONTROL_RESET = 7, /* the type of the control record that clears all producer state */
+    MIRROR_KEYS = 24, /* of each era */
     MIRROR_SECOND_US = 1000000
 };
 
@@ -52,6 +51,7 @@ struct mirror_record {
 };
 
 struct mirror_partition {
+    int64_t start_offset;            /* the operator has deleted the source's records below it */
     int64_t seen_end;                /* after the last mirrored record that a client has read from the copy */
     int64_t seen_commit;             /* the last group offset that a client has read from the copy */
     int64_t own_offset;              /* the first that the last promotion did not take from the source */
@@ -144,6 +144,7 @@ struct mirror_run {
     struct sim_event fault;
     int64_t faults_until_us;
     bool may_stop, may_truncate; /* a mirrored partition may, because the case has made it diverge */
+    bool may_skip;               /* the case deletes records that may not be copied yet */
     struct mirror_topic topics[MIRROR_TOPICS_MAX];
     int topic_count;
     struct mirror_record *records;
@@ -226,6 +227,8 @@ void mirror_watcher_stop(struct mirror_run *run);
 /** Creates a topic on the source of era 0 and returns its number. */
 int mirror_topic_create(struct mirror_run *run, const struct mirror_topic *shape, int32_t replicas);
 void mirror_topic_grow(struct mirror_run *run, int topic);
+/** Deletes the source's records below `offset`, which is the first of a batch. */
+void mirror_records_delete(struct mirror_run *run, int topic, int32_t partition, int64_t offset);
 /** The leader of a partition; NULL never. */
 struct mirror_node *mirror_leader(struct mirror_run *run, int side, int topic, int32_t partition);
 struct mirror_node *mirror_controller(struct mirror_run *run, int side);
@@ -250,6 +253,9 @@ void mirror_promote(struct mirror_run *run, int era, int topic, bool is_failover
 /** One fetch from any replica, at the log's end. It compares each record with the ledger. False: it has failed. */
 bool mirror_log_fetch(struct mirror_run *run, struct cluster_kafka *kafka, const struct mirror_node *node,
                       bool is_read_committed, struct mirror_log *log);
+/** Whether the replica responds that `offset` is out of range. */
+bool mirror_log_refuses(struct mirror_run *run, struct cluster_kafka *kafka, const struct mirror_node *node,
+                        const struct mirror_log *log, int64_t offset);
 /** Reads the whole log from the node's files, likewise. */
 void mirror_log_load(struct mirror_run *run, const struct mirror_node *node, struct mirror_log *log);
 /** Sets is_committed and marker_offset. */

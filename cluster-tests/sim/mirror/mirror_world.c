@@ -88,7 +88,8 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
     struct mirror_run *run = ((struct mirror_node *)server->arg)->run;
     run->reached[MIRROR_POINT_TRUNCATED] += event->kind == STELE_TRACE_MIRROR_TRUNCATED;
     run->reached[MIRROR_POINT_ABORTED] += event->kind == STELE_TRACE_MIRROR_TXN_ABORTED;
-    if ((event->kind == STELE_TRACE_MIRROR_STOPPED && !run->may_stop) || event->kind == STELE_TRACE_MIRROR_SKIPPED ||
+    if ((event->kind == STELE_TRACE_MIRROR_STOPPED && !run->may_stop) ||
+        (event->kind == STELE_TRACE_MIRROR_SKIPPED && !run->may_skip) ||
         (event->kind == STELE_TRACE_MIRROR_TRUNCATED && !run->may_truncate)) {
         char text[512];
         (void)stele_trace_text(event, text, sizeof(text));
