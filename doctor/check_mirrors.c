@@ -297,7 +297,7 @@ static void check_replicas(struct stele_survey *survey, const struct mirror *mir
         survey, finding,
         "A topic gets the source's replication factor. After the promotion, one failed disk loses records.");
     fix(survey, finding, mirror, "alter --replicas N",
-        "Set the factor of new topics, or confirm 1. Then delete each topic here, so that it is copied anew.");
+        "Set the factor of new topics, or confirm 1. Give existing topics more with stele partition reassign.");
 }
 
 static void check_lag(struct stele_survey *survey, const struct mirror *mirror)

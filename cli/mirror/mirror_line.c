@@ -1,5 +1,6 @@
 #include "cli/mirror/mirror_line.h"
 
+#include "base/address.h"
 #include "cli/common/connection.h"
 #include "cli/common/format.h"
 #include "cli/common/progress.h"
@@ -53,6 +54,16 @@ static int connect_and_run(const struct stele_cli *cli, const struct mirror_line
     return status;
 }
 
+static int drop_listener_names(const struct stele_cli *cli, const struct mirror_line *line, char *from)
+{
+    if (stele_address_list_names_tls(from) && (line->source_config == NULL || line->source_config[0] == 0))
+        return stele_cli_fail(
+            cli, STELE_CLI_USAGE,
+            "--from names a TLS listener; give --source-config, whose security.protocol turns TLS on");
+    stele_address_list_drop_names(from);
+    return STELE_CLI_DONE;
+}
+
 int stele_mirror_command_run(const struct stele_cli *cli, const struct mirror_line *line, unsigned flags,
                              int (*run)(struct mirror_command *command))
 {
@@ -73,6 +84,8 @@ int stele_mirror_command_run(const struct stele_cli *cli, const struct mirror_li
             stele_mirror_join_list(cli, lists[i].option, lists[i].values, lists[i].text != &joined.from, &texts[i]);
         *lists[i].text = texts[i];
     }
+    if (status == STELE_CLI_DONE && texts[0] != NULL)
+        status = drop_listener_names(cli, line, texts[0]);
     if (status == STELE_CLI_DONE)
         status = connect_and_run(cli, &joined, flags, run);
     for (size_t i = 0; i < STELE_ARRAY_LEN(lists); i++)

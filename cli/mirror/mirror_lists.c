@@ -62,16 +62,6 @@ static char *put_item(char *out, struct item item, bool is_pattern)
     return out;
 }
 
-/* As in Kafka's clients, an address may begin with a listener's name, such as PLAINTEXT://, which means nothing. */
-static struct item without_listener(struct item item)
-{
-    int bytes = 0;
-    while (bytes < item.bytes && (isalnum((unsigned char)item.at[bytes]) || strchr("_-", item.at[bytes]) != NULL))
-        bytes++;
-    const int skipped = bytes > 0 && strncmp(item.at + bytes, "://", 3) == 0 ? bytes + 3 : 0;
-    return (struct item){.at = item.at + skipped, .bytes = item.bytes - skipped};
-}
-
 int stele_mirror_join_list(const struct stele_cli *cli, const char *option, const struct stele_cli_list *values,
                            bool is_pattern, char **out_text)
 {
@@ -87,7 +77,7 @@ int stele_mirror_join_list(const struct stele_cli *cli, const char *option, cons
             return stele_cli_fail(cli, STELE_CLI_USAGE, "%s has an empty item; remove the extra comma", option);
         if (out != *out_text)
             *out++ = is_pattern ? '|' : ',';
-        out = put_item(out, is_pattern ? item : without_listener(item), is_pattern);
+        out = put_item(out, item, is_pattern);
     }
     return STELE_CLI_DONE;
 }

@@ -32,6 +32,8 @@ for topic in orders payments tmp-1; do run 0 topic create $topic -p 2; done
 for id in münchen.1 münchenx1 'a+(b,c' 'my app'; do run 0 group reset-offsets "$id" orders --to 0 --create; done
 
 export STELE_BOOTSTRAP=$b
+run 2 mirror create m --from "$a, SSL://$a" --topics orders
+said --source-config
 create=(mirror create m --from "PLAINTEXT://$a")
 for dry_run in --dry-run ''; do
     run 3 "${create[@]}" --topics orders,paymnets --groups 'my ap' --exclude tmp.1 ${dry_run:+"$dry_run"}

@@ -47,7 +47,13 @@ function mirrorsCard(mirrors) {
       ({ name, poll_error: error }) =>
         error && notice('warning', h('strong', {}, name), ' cannot follow its source. ', sentence(error)),
     ),
-    mirrors.map(({ name, unmatched }) => listNotice(name, 'has items that match nothing', unmatched.map(({ item }) => item))),
+    mirrors.map(({ name, unmatched }) =>
+      listNotice(
+        name,
+        'has items that match nothing',
+        unmatched.map(({ item }) => item),
+      ),
+    ),
     mirrors.map(({ name, refused_groups: groups }) => listNotice(name, 'cannot store the ids of these groups', groups)),
     table(
       mirrors,

@@ -72,7 +72,7 @@ static void choose_topics(struct stele_mirror_action_run *run)
             stele_survey_refuse(task, topic, STELE_POLICY_VIOLATION,
                                 "the mirror does not select it, so it stays writable");
         }
-        if (topic->is_adopted && topic->is_readable) {
+        if (local != NULL && topic->is_adopted && topic->is_readable) {
             const char *why = obstacle(task, topic, local);
             topic->shown.err = why != NULL ? STELE_TOPIC_ALREADY_EXISTS : STELE_OK;
             topic->shown.message = why != NULL ? why : "";
