@@ -106,7 +106,6 @@ struct steled {
     struct stele_node_config config;   /* fills `settings` */
     const struct stele_log_sink *sink; /* while it serves */
     int ready_fd;                      /* of host/health.h */
-    bool check_only;
 };
 
 static int fail(int code, const char *text)
@@ -266,7 +265,7 @@ static int parse(struct steled *steled, int argc, char **argv)
             int code = run_special(steled, argv[i]);
             if (code >= 0)
                 return code;
-            steled->check_only |= strcmp(argv[i], "--check") == 0;
+            steled->config.is_check |= strcmp(argv[i], "--check") == 0;
             if (strcmp(argv[i], "--check") == 0 || strcmp(argv[i], "--kafka-image") == 0)
                 continue;
             if (i + 1 == argc || argv[i][0] != '-') {
@@ -405,7 +404,7 @@ int main(int argc, char **argv)
     steled.config = (struct stele_node_config){.settings = steled.settings, .report = report};
     int code = parse(&steled, argc, argv);
     if (code < 0)
-        code = steled.check_only ? STELE_EXIT_OK : serve(&steled);
+        code = steled.config.is_check ? STELE_EXIT_OK : serve(&steled);
     stele_settings_free(steled.settings);
     stele_vfs_posix_free(steled.vfs);
     return code;

@@ -155,6 +155,21 @@ def rejections(cluster: Cluster) -> None:
     assert "security.protocol" in run("kcat", "-L", "-m", 1, "-b", at["open"], check=False).stderr
 
 
+def check_refuses_what_a_reload_refuses(cluster: Cluster) -> None:
+    ours, theirs = cluster.authority, Authority(cluster.work / "other", "Other CA")
+    common = [cluster.steled, "--data", cluster.work / "unused", "--listen", "SSL://127.0.0.1:1"]
+    common += ["--set", f"ssl.truststore.location={ours.path}", "--set", "ssl.client.auth=required"]
+    peers = ["--peers", "127.0.0.1:1,127.0.0.1:2,127.0.0.1:3"]
+    for issued, text, code_alone in [
+        (ours.issue("server", ["127.0.0.1"], usage="serverAuth"), "serverAuth and clientAuth", 0),
+        (theirs.issue("stranger", ["127.0.0.1"]), "first add its CA", 0),
+        (ours.issue("old", ["127.0.0.1"], days=-1), "or an issuer, expired at", 2),
+    ]:
+        for words, code in (peers, 2), ([*peers, "--check"], 2), (["--check"], code_alone):
+            done = run(*common, "--set", f"ssl.keystore.location={issued.keystore}", *words, check=False)
+            assert done.returncode == code and text in done.stderr, done
+
+
 def files(cluster: Cluster) -> None:
     node, issued = cluster[1], cluster.authority.issue("node", ["127.0.0.1"])
     store, der, locked, cut = (cluster.work / name for name in ("store.p12", "cert.der", "locked.key", "cut.pem"))
@@ -181,6 +196,8 @@ def files(cluster: Cluster) -> None:
         words = [word for name, value in settings.items() for word in ("--set", f"{name}={value}")]
         done = run(cluster.steled, "--check", "--listen", "SSL://127.0.0.1:1", *words, check=False)
         assert done.returncode == 2 and text in done.stderr and "hunter" not in done.stderr, done
+
+    check_refuses_what_a_reload_refuses(cluster)
 
     node.listener = "SSL"
     node.settings |= apart | {"ssl.key.password": "hunter2", "http.ssl.enable": "true"}

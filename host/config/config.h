@@ -24,6 +24,7 @@ struct stele_node_config {
     const char *image_root;     /* what precedes the paths of that image; NULL except in tests */
     int errors;                 /* the node must not start unless it is 0 */
     int lookup_errors;          /* those of them that a name lookup caused, so that another start may succeed */
+    bool is_check;              /* of --check: no node will start */
     bool is_finishing;          /* the sources are read; further values are derived from them */
     bool keeps_backslashes;     /* a file was read as release 0.3 read it */
     char zookeeper_origin[256]; /* where zookeeper.connect was given; empty if it was not */

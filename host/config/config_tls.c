@@ -3,6 +3,7 @@
 #include "host/config/config.h"
 #include "host/system/heap.h"
 #include "host/tls/tls_node.h"
+#include "node/core/peer_list.h"
 #include "node/core/settings.h"
 
 #include <stdio.h>
@@ -137,6 +138,31 @@ static void check_certificate_names(struct stele_node_config *config, const stru
     }
 }
 
+/* What a reload refuses. A start goes on if the certificate keeps only some clients out, because the node's other
+ * listeners and its replicas still work, and a renewed file needs no restart. */
+static void check_certificates(struct stele_node_config *config, const struct stele_listeners *listeners,
+                               const struct stele_node_tls *tls)
+{
+    struct stele_peer_list peers = {.count = 0};
+    struct stele_error error;
+    const bool has_peers =
+        stele_peer_list_parse(stele_settings_text(config->settings, "peers"), &peers, &error) == STELE_OK &&
+        peers.count > 1;
+    for (int i = 0; i <= listeners->count; i++) {
+        const struct stele_tls *own = stele_node_tls_of(tls, i < listeners->count ? i : STELE_NODE_TLS_HTTP);
+        const char *name = i < listeners->count ? listeners->items[i].name : STELE_HTTP_SCOPE;
+        const bool is_for_peers = has_peers && own == stele_node_tls_of_peers(tls);
+        if (own != NULL && stele_tls_check_dates(own, &error) != STELE_OK)
+            stele_config_report(config, is_for_peers || config->is_check ? STELE_LEVEL_ERROR : STELE_LEVEL_WARN, NULL,
+                                "listener %s: %s", name, error.text);
+        /* A single node without a truststore has nothing to compare its certificate with. */
+        if (own != NULL && (is_for_peers || stele_tls_has_truststore(own)) &&
+            stele_tls_check_trust(own, &error) != STELE_OK)
+            stele_config_report(config, is_for_peers ? STELE_LEVEL_ERROR : STELE_LEVEL_WARN, NULL, "listener %s: %s",
+                                name, error.text);
+    }
+}
+
 void stele_config__check_tls(struct stele_node_config *config)
 {
     struct stele_listeners listeners;
@@ -150,9 +176,11 @@ void stele_config__check_tls(struct stele_node_config *config)
     check_plaintext(config, &listeners);
     check_listeners(config, &listeners);
     stele_mem_init(&mem, stele_heap_source(), 0);
-    if (stele_node_tls_new(&mem, config->settings, &listeners, &tls, &error) != STELE_OK)
+    if (stele_node_tls_new(&mem, config->settings, &listeners, &tls, &error) != STELE_OK) {
         stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
-    else
-        check_certificate_names(config, &listeners, tls);
+        return;
+    }
+    check_certificate_names(config, &listeners, tls);
+    check_certificates(config, &listeners, tls);
     stele_node_tls_free(tls);
 }

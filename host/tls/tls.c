@@ -111,6 +111,11 @@ struct stele_tls_status stele_tls_status(struct stele_tls *tls)
     return status;
 }
 
+bool stele_tls_has_truststore(const struct stele_tls *tls)
+{
+    return tls->options.ca.path[0] != 0;
+}
+
 static bool covers(const struct stele_tls_loaded *loaded, const char *host)
 {
     X509 *certificate = SSL_CTX_get0_certificate(loaded->context);
@@ -145,32 +150,56 @@ bool stele_tls_name_warning(const struct stele_tls *tls, struct stele_error *out
     return true;
 }
 
+static enum stele_err check_dates(const struct stele_tls_options *options, const struct stele_tls_loaded *loaded,
+                                  struct stele_error *error)
+{
+    const int64_t now_s = stele_clock_wall_ms() / 1000;
+    const bool has_expired = loaded->status.expiry_s != 0 && loaded->status.expiry_s <= now_s;
+    char time[STELE_TLS_TIME_BYTES];
+    if (!has_expired && loaded->valid_from_s <= now_s)
+        return STELE_OK;
+    stele_tls_format_time(has_expired ? loaded->status.expiry_s : loaded->valid_from_s, time);
+    return stele_error_set(error, STELE_INVALID_CONFIG, "the certificate in %.200s, or an issuer, %s %s: %s",
+                           options->certificate.path, has_expired ? "expired at" : "is not valid before", time,
+                           has_expired ? "renew it" : "check this machine's clock");
+}
+
+static enum stele_err check_trust(const struct stele_tls_options *options, const struct stele_tls_loaded *loaded,
+                                  struct stele_error *error)
+{
+    if (!options->is_node || !options->connects || loaded->own_verdict == X509_V_OK)
+        return STELE_OK;
+    return stele_error_set(error, STELE_INVALID_CONFIG, "other nodes would reject the certificate in %.200s (%s): %s",
+                           options->certificate.path, X509_verify_cert_error_string(loaded->own_verdict),
+                           loaded->own_verdict == X509_V_ERR_INVALID_PURPOSE
+                               ? "issue it with the extended key usages serverAuth and clientAuth"
+                               : "first add its CA to ssl.truststore.location on every node");
+}
+
+enum stele_err stele_tls_check_dates(const struct stele_tls *tls, struct stele_error *error)
+{
+    return check_dates(&tls->options, &tls->loaded, error);
+}
+
+enum stele_err stele_tls_check_trust(const struct stele_tls *tls, struct stele_error *error)
+{
+    return check_trust(&tls->options, &tls->loaded, error);
+}
+
 /* A mistake would show only at the next connection, possibly days later. */
 static enum stele_err check_replacement(const struct stele_tls *tls, const struct stele_tls_loaded *next,
                                         struct stele_error *error)
 {
     const struct stele_tls_options *options = &tls->options;
-    const int64_t now_s = stele_clock_wall_ms() / 1000;
-    const bool has_expired = next->status.expiry_s != 0 && next->status.expiry_s <= now_s;
-    char time[STELE_TLS_TIME_BYTES];
-    if (has_expired || next->valid_from_s > now_s) {
-        stele_tls_format_time(has_expired ? next->status.expiry_s : next->valid_from_s, time);
-        return stele_error_set(error, STELE_INVALID_CONFIG, "the certificate in %.200s, or an issuer, %s %s",
-                               options->certificate.path, has_expired ? "expired at" : "is not valid before", time);
-    }
+    const enum stele_err err = check_dates(options, next, error);
+    if (err != STELE_OK)
+        return err;
     if (covers(&tls->loaded, options->host) && !covers(next, options->host))
         return stele_error_set(error, STELE_INVALID_CONFIG,
                                "the certificate in %.200s is not valid for %.200s, which this node advertises: add "
                                "that to its subjectAltName",
                                options->certificate.path, options->host);
-    if (options->is_node && options->connects && tls->loaded.own_verdict == X509_V_OK && next->own_verdict != X509_V_OK)
-        return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "other nodes would reject the certificate in %.200s (%s): %s", options->certificate.path,
-                               X509_verify_cert_error_string(next->own_verdict),
-                               next->own_verdict == X509_V_ERR_INVALID_PURPOSE
-                                   ? "issue it with the extended key usages serverAuth and clientAuth"
-                                   : "first add its CA to ssl.truststore.location on every node");
-    return STELE_OK;
+    return tls->loaded.own_verdict == X509_V_OK ? check_trust(options, next, error) : STELE_OK;
 }
 
 static enum stele_tls_reload replace(struct stele_tls *tls, struct stele_error *error)

@@ -54,6 +54,14 @@ struct stele_tls_status stele_tls_status(struct stele_tls *tls);
 /** Whether peers that check host names would reject a node's certificate; `out_warning` then says why. Not while
  * another thread may reload it. */
 bool stele_tls_name_warning(const struct stele_tls *tls, struct stele_error *out_warning);
+bool stele_tls_has_truststore(const struct stele_tls *tls);
+
+/* Two of the checks of a reload, for the files that are loaded. Not while another thread may reload them.
+ * Errors: INVALID_CONFIG. */
+/** Whether the certificate and its issuers are valid now. */
+STELE_MUST_CHECK enum stele_err stele_tls_check_dates(const struct stele_tls *tls, struct stele_error *error);
+/** Whether a node that `connects` would accept its own certificate from a peer, with its key usages. */
+STELE_MUST_CHECK enum stele_err stele_tls_check_trust(const struct stele_tls *tls, struct stele_error *error);
 
 /** Loads the files again if they have changed; open connections keep their certificates. A node waits until two calls
  * in a row see the same files, so that a certificate and its key can be replaced one after the other.
