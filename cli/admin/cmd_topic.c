@@ -5,10 +5,11 @@
 #include "cli/common/options.h"
 #include "cli/common/pairs.h"
 #include "json/topics.h"
+#include "node/core/settings.h"
 
 #include <string.h>
 
-enum { PARTITIONS_MAX = 100000, REPLICAS_MAX = 16 };
+enum { REPLICAS_MAX = 16 };
 
 /* create and alter */
 
@@ -82,7 +83,7 @@ static const struct stele_cli_option create_options[] = {
      .kind = STELE_CLI_NUMBER,
      .at = offsetof(struct change, partitions),
      .min = 1,
-     .max = PARTITIONS_MAX,
+     .max = STELE_PARTITIONS_MAX,
      .help = "the number of partitions (the cluster's num.partitions)"},
     {.name = "-r",
      .alias = "--replicas",
@@ -156,7 +157,7 @@ static const struct stele_cli_option alter_options[] = {
      .kind = STELE_CLI_NUMBER,
      .at = offsetof(struct change, partitions),
      .min = 1,
-     .max = PARTITIONS_MAX,
+     .max = STELE_PARTITIONS_MAX,
      .help = "raise the number of partitions to this; keys then map to other partitions, and it cannot be undone"},
     CONFIG_OPTION,
     {.name = "--unset",

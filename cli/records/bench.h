@@ -5,6 +5,7 @@
 #include "cli/common/options.h"
 #include "cli/common/progress.h"
 #include "cli/records/latency.h"
+#include "node/core/settings.h"
 
 enum { STELE_BENCH_STAMP_BYTES = 16 };
 
@@ -127,7 +128,7 @@ void stele_bench_print(const struct stele_bench *bench, const struct stele_bench
      .kind = STELE_CLI_NUMBER,                                                                                         \
      .at = offsetof(struct stele_bench, partitions),                                                                   \
      .min = 1,                                                                                                         \
-     .max = 100000,                                                                                                    \
+     .max = STELE_PARTITIONS_MAX,                                                                                      \
      .help = "create the topic with this many partitions if it does not exist"},                                       \
     {                                                                                                                  \
         .name = "--set", .value = "NAME=VALUE", .kind = STELE_CLI_LIST, .at = offsetof(struct stele_bench, settings),  \

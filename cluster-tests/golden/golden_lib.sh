@@ -46,8 +46,8 @@ offsets() { # GROUP, PARTITION and committed OFFSET of every group
             python3 -c 'import json, sys; [print(g["name"], p["topic"], p["partition"], p["offset"]) for g in json.load(sys.stdin)["groups"] for p in g["partitions"] if p["offset"] is not None]'
     done
 }
-configs() { # what feature level 6 stores
-    "$bin/stele" config describe --topic many | grep -oE 'min.cleanable.dirty.ratio +[^ ]+' | tr -s ' '
+configs() { # what feature levels 6 and 7 store
+    "$bin/stele" config describe --topic many | grep -oE '(min.cleanable.dirty.ratio|local.retention.ms) +[^ ]+' | tr -s ' '
     "$bin/stele" cluster status -o json | python3 -c 'import json, sys; print("cordoned", [n["node"] for n in json.load(sys.stdin)["nodes"] if n.get("cordoned")])'
 }
 mirrors() { # the definitions, and the state of each topic

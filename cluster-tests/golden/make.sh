@@ -62,7 +62,7 @@ for group, protocol, topic in (("classic", "classic", "many"), ("mixed", "classi
     members[-1].commit(offsets=[TopicPartition("many", members[-1].assignment()[0].partition, 7)], asynchronous=False)
 os._exit(0)  # the members stay in their groups
 P
-    "$bin/stele" config set --topic many min.cleanable.dirty.ratio=1.0E-4
+    "$bin/stele" config set --topic many min.cleanable.dirty.ratio=1.0E-4 local.retention.ms=-2
 }
 
 # Committed, aborted and open transactions with offsets, in several segments, and an id that has had none.

@@ -11,6 +11,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 void stele_config_report(struct stele_node_config *config, enum stele_trace_level level, const char *origin,
@@ -79,10 +80,13 @@ enum stele_err stele_config__set(struct stele_node_config *config, struct stele_
     return err;
 }
 
-/* Release 0.4 accepted and ignored any value of these, so a bad one must not stop a node that is upgraded. */
-static bool tolerates_bad_value(const char *name)
+/* A value that an earlier release accepted must not stop a node that is upgraded. Release 0.5 took a num.partitions up
+ * to 100,000, and release 0.4 ignored any value of the others. */
+static bool tolerates_bad_value(const char *name, const char *value)
 {
     static const char prefix[] = "transaction.state.log.";
+    if (strcmp(name, "num.partitions") == 0)
+        return strtoll(value, NULL, 10) > STELE_PARTITIONS_MAX && strtoll(value, NULL, 10) <= 100000;
     return strncmp(name, prefix, sizeof(prefix) - 1) == 0 || strcmp(name, "transaction.max.timeout.ms") == 0 ||
            strcmp(name, "transactional.id.expiration.ms") == 0;
 }
@@ -133,7 +137,7 @@ void stele_config_take(struct stele_node_config *config, const char *name, const
     if (is_kafka_list(name) && strncmp(origin, "--", 2) != 0)
         value = without_empty_items(value, items);
     const char *hint = syntax_hint(value);
-    const bool is_tolerant = tolerates_bad_value(name);
+    const bool is_tolerant = tolerates_bad_value(name, value);
     if (stele_config__take_scoped(config, name, value, origin))
         return;
     if (find_row(name) == NULL)

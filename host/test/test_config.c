@@ -151,6 +151,10 @@ static void test_kafka_settings(void **state)
     assert_refused("delete.topic.enable=false", "delete.topic.enable can only be true");
     assert_refused("remote.log.storage.system.enable=true", "there is no tiered storage");
     assert_refused("metadata.log.dir=/m", "can only be empty");
+    assert_accepted("num.partitions=20000"); /* as release 0.5 did */
+    assert_reported("WARN f:1: num.partitions=20000: the value must be between 1 and 10000");
+    assert_value("num.partitions", "1");
+    assert_refused("num.partitions=100001", "num.partitions");
 }
 
 /* A row for one of Stele's own settings would never apply. */

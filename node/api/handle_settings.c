@@ -114,6 +114,12 @@ static enum stele_err find_subject(struct settings_call *settings, const char *s
     return STELE_INVALID_REQUEST;
 }
 
+static bool has_own(const struct stele_image_topic *topic, const char *name)
+{
+    const struct stele_image_change *own = stele_image_setting(&topic->settings, name);
+    return own != NULL && own->value != NULL;
+}
+
 /* Describe. */
 
 struct view {
@@ -313,20 +319,24 @@ static enum stele_err check_names(const struct view *view, struct stele_error *e
     return STELE_OK;
 }
 
-/* A fixed config is shown only to a request that names it. */
+/* A fixed config is shown to a request that names it, and listed if the topic sets it. */
 static void view_fixed_config(struct view *view, const struct stele_setting_row *row)
 {
+    const struct stele_image_topic *topic = view->settings->topic;
+    const bool is_own = topic != NULL && has_own(topic, row->name);
     size_t at = 0;
     while (at < view->request->name_count && strcmp(view->request->names[at], row->name) != 0)
         at++;
-    if (at < view->request->name_count)
-        view->out[view->count++] = (struct stele_described_setting){.name = row->name,
-                                                                    .value = row->default_text,
-                                                                    .origin = STELE_SETTING_OF_DEFAULT,
-                                                                    .origin_detail = "",
-                                                                    .default_value = row->default_text,
-                                                                    .doc = view->request->with_doc ? row->doc : "",
-                                                                    .warning = ""};
+    if (at < view->request->name_count || (is_own && view->request->name_count == 0))
+        view->out[view->count++] =
+            (struct stele_described_setting){.name = row->name,
+                                             .value = row->default_text,
+                                             .origin = is_own ? STELE_SETTING_OF_TOPIC : STELE_SETTING_OF_DEFAULT,
+                                             .is_dynamic = true,
+                                             .origin_detail = "",
+                                             .default_value = row->default_text,
+                                             .doc = view->request->with_doc ? row->doc : "",
+                                             .warning = ""};
 }
 
 /* False: memory ran out. */
@@ -418,6 +428,8 @@ static enum stele_err check_one(const struct settings_call *settings, size_t at,
     bool of_topic = settings->kind == STELE_SUBJECT_TOPIC;
     int count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    if (of_topic && stele_fixed_config(wanted->name) != NULL)
+        return STELE_OK; /* drop_fixed_configs has checked its value */
     const struct stele_setting_row *row = stele_settings_find(rows, count, wanted->name, of_topic, error);
     if (row == NULL)
         return STELE_INVALID_CONFIG;
@@ -445,7 +457,8 @@ static enum stele_err drop_fixed_configs(const struct settings_call *settings, s
     if (kept == NULL)
         return stele_error_set(error, STELE_NO_MEMORY, "memory ran out");
     for (size_t i = 0; i < request->setting_count && error->err == STELE_OK; i++) {
-        if (!stele_is_fixed_config(request->settings[i].name, request->settings[i].value, error))
+        if (!stele_fixed_config_is_dropped(settings->services->mlog->image.level, request->settings[i].name,
+                                           request->settings[i].value, error))
             kept[count++] = request->settings[i];
     }
     request->settings = kept;
@@ -453,7 +466,7 @@ static enum stele_err drop_fixed_configs(const struct settings_call *settings, s
     return error->err;
 }
 
-/* A topic's settings as they would be: its own that stay, then the new ones. */
+/* A topic's settings as they would be: its own that stay, then the new ones. Fixed configs have no effect. */
 static enum stele_err try_topic(const struct settings_call *settings, struct stele_settings **out,
                                 struct stele_error *error)
 {
@@ -466,7 +479,7 @@ static enum stele_err try_topic(const struct settings_call *settings, struct ste
     if (names == NULL || values == NULL)
         return STELE_NO_MEMORY;
     for (int i = 0; i < own->count; i++) {
-        bool stays = true;
+        bool stays = stele_fixed_config(own->names[i]) == NULL;
         for (size_t k = 0; k < request->setting_count; k++)
             stays = stays && strcmp(request->settings[k].name, own->names[i]) != 0;
         if (!stays)
@@ -475,7 +488,7 @@ static enum stele_err try_topic(const struct settings_call *settings, struct ste
         values[count++] = own->values[i];
     }
     for (size_t k = 0; k < request->setting_count; k++) {
-        if (request->settings[k].value == NULL)
+        if (request->settings[k].value == NULL || stele_fixed_config(request->settings[k].name) != NULL)
             continue;
         names[count] = request->settings[k].name;
         values[count++] = request->settings[k].value;
@@ -578,12 +591,6 @@ static void turn_done(struct stele_active_turn *turn, enum stele_err err)
     stele_broker_take_new_settings(services->broker);
     stele_reconcile_look(&services->broker->reconcile);
     answer_alter(settings, STELE_OK, "");
-}
-
-static bool has_own(const struct stele_image_topic *topic, const char *name)
-{
-    const struct stele_image_change *own = stele_image_setting(&topic->settings, name);
-    return own != NULL && own->value != NULL;
 }
 
 static enum stele_err settle_topic(struct settings_call *settings, const struct stele_image_topic *topic)

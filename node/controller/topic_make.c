@@ -32,7 +32,9 @@ static enum stele_err check_one(struct stele_topic_make *make, size_t at)
     const struct stele_setting_pair *setting = &make->settings[at];
     if (setting->value == NULL)
         return stele_error_set(&make->error, STELE_INVALID_CONFIG, "%s has no value", setting->name);
-    enum stele_err err = stele_settings_check_topic(rows, count, setting->name, setting->value, &make->error);
+    enum stele_err err = stele_fixed_config(setting->name) != NULL
+                             ? STELE_OK
+                             : stele_settings_check_topic(rows, count, setting->name, setting->value, &make->error);
     for (size_t i = 0; i < at && err == STELE_OK; i++) {
         if (strcmp(make->settings[i].name, setting->name) == 0)
             err = stele_error_set(&make->error, STELE_INVALID_REQUEST, "%s is given twice", setting->name);
@@ -47,7 +49,8 @@ static enum stele_err drop_fixed_configs(struct stele_topic_make *make)
     if (kept == NULL)
         return stele_error_set(&make->error, STELE_NO_MEMORY, "memory ran out");
     for (size_t i = 0; i < make->setting_count && make->error.err == STELE_OK; i++) {
-        if (!stele_is_fixed_config(make->settings[i].name, make->settings[i].value, &make->error))
+        if (!stele_fixed_config_is_dropped(make->active->mlog->image.level, make->settings[i].name,
+                                           make->settings[i].value, &make->error))
             kept[count++] = make->settings[i];
     }
     make->settings = kept;
@@ -63,17 +66,19 @@ static enum stele_err check_settings(struct stele_topic_make *make)
     const char **values = stele_arena_array(&make->turn->arena, make->setting_count, sizeof(*values));
     struct stele_settings *trial = NULL;
     struct stele_log_config config;
+    int count = 0;
     if (make->setting_count > 0 && (names == NULL || values == NULL))
         return stele_error_set(&make->error, STELE_NO_MEMORY, "memory ran out");
     for (size_t i = 0; i < make->setting_count; i++) {
         enum stele_err err = check_one(make, i);
         if (err != STELE_OK)
             return err;
-        names[i] = make->settings[i].name;
-        values[i] = make->settings[i].value;
+        if (stele_fixed_config(make->settings[i].name) != NULL)
+            continue;
+        names[count] = make->settings[i].name;
+        values[count++] = make->settings[i].value;
     }
-    enum stele_err err =
-        stele_settings_overlay(active->node->settings, names, values, (int)make->setting_count, &trial, &make->error);
+    enum stele_err err = stele_settings_overlay(active->node->settings, names, values, count, &trial, &make->error);
     if (err != STELE_OK)
         return err;
     stele_node_log_config(trial, &config);

@@ -10,8 +10,7 @@
 
 #include "base/arena.h"
 #include "node/controller/active.h"
-
-enum { STELE_PARTITIONS_MAX = 10000 }; /* of a topic */
+#include "node/core/settings.h"
 
 struct stele_assigned_partition;
 

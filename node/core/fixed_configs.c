@@ -36,12 +36,12 @@ const struct stele_setting_row *stele_fixed_config(const char *name)
     return NULL;
 }
 
-bool stele_is_fixed_config(const char *name, const char *value, struct stele_error *error)
+bool stele_fixed_config_is_dropped(int32_t level, const char *name, const char *value, struct stele_error *error)
 {
     char buffer[STELE_SETTING_CANONICAL_BYTES];
     const struct stele_setting_row *row = stele_fixed_config(name);
     if (row != NULL && value != NULL &&
         strcmp(stele_setting_canonical(row, name, value, buffer), row->default_text) != 0)
         (void)stele_error_set(error, STELE_INVALID_CONFIG, "%s can only be %s: %s", name, row->default_text, row->doc);
-    return row != NULL;
+    return row != NULL && level < STELE_FEATURE_FIXED_CONFIGS;
 }

@@ -1,6 +1,7 @@
 #include "node/core/settings.h"
 
 #include "base/ratio.h"
+#include "node/core/fixed_configs.h"
 #include "replication/min_isr.h"
 
 #include <stddef.h>
@@ -166,6 +167,8 @@ enum stele_err stele_node_overlay_log_config(const char *const *names, const cha
 {
     for (int i = 0; i < count; i++) {
         int64_t number = 0;
+        if (stele_fixed_config(names[i]) != NULL)
+            continue;
         enum stele_err err =
             stele_settings_topic_number(rows, (int)STELE_ARRAY_LEN(rows), names[i], values[i], &number, error);
         if (err != STELE_OK)
@@ -200,6 +203,11 @@ enum stele_err stele_node_setting_to_store(struct stele_arena *arena, int32_t le
     char buffer[STELE_SETTING_CANONICAL_BYTES];
     if (*inout_value == NULL)
         return STELE_OK;
+    const struct stele_setting_row *fixed = of_topic ? stele_fixed_config(name) : NULL;
+    if (fixed != NULL) {
+        *inout_value = fixed->default_text;
+        return STELE_OK;
+    }
     const struct stele_setting_row *row = stele_settings_find(rows, (int)STELE_ARRAY_LEN(rows), name, of_topic, error);
     if (row == NULL)
         return STELE_INVALID_CONFIG;

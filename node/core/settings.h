@@ -6,6 +6,8 @@
 #include "base/settings.h"
 #include "storage/segment/log_config.h"
 
+enum { STELE_PARTITIONS_MAX = 10000 }; /* of a topic */
+
 /** The rows of settings.def. */
 const struct stele_setting_row *stele_node_setting_rows(int *out_count);
 

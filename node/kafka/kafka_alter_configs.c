@@ -96,6 +96,7 @@ static const char *edit_list(struct kafka_call *kafka, struct alteration *one,
 static size_t add_changes(struct kafka_call *kafka, struct alteration *one, bool replaces,
                           struct stele_altered_setting *out)
 {
+    const int32_t level = kafka->call->shard->node->feature_level; /* an older controller refuses a fixed config */
     size_t count = 0;
     for (size_t i = 0; i < one->resource->configs_count && one->error.err == STELE_OK; i++) {
         const struct kafka_incremental_alter_configs_request_configs *config = &one->resource->configs[i];
@@ -106,7 +107,7 @@ static size_t add_changes(struct kafka_call *kafka, struct alteration *one, bool
                                   config->name);
         else if (config->config_operation >= OPERATION_APPEND)
             out[count++] = (struct stele_altered_setting){config->name, edit_list(kafka, one, config)};
-        else if (!stele_is_fixed_config(config->name, value, &one->error)) /* an older controller would refuse it */
+        else if (!stele_fixed_config_is_dropped(level, config->name, value, &one->error))
             out[count++] = (struct stele_altered_setting){config->name, value};
     }
     return count;

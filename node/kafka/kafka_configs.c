@@ -69,6 +69,8 @@ static bool fill_config(struct kafka_call *kafka, const struct stele_described_s
     int row_count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&row_count);
     const struct stele_setting_row *row = stele_settings_find(rows, row_count, setting->name, is_of_topic, NULL);
+    if (row == NULL)
+        row = stele_fixed_config(setting->name);
     out->name = setting->name;
     out->value = setting->value;
     out->read_only = !setting->is_dynamic;
@@ -88,6 +90,15 @@ static bool fill_config(struct kafka_call *kafka, const struct stele_described_s
     return true;
 }
 
+static bool is_described(const struct stele_describe_settings_response *native, const char *name)
+{
+    for (size_t i = 0; i < native->setting_count; i++) {
+        if (strcmp(native->settings[i].name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
 static bool fill_configs(struct kafka_call *kafka, const struct kafka_describe_configs_request_resources *resource,
                          const struct stele_describe_settings_response *native,
                          struct kafka_describe_configs_response_results *out)
@@ -104,7 +115,7 @@ static bool fill_configs(struct kafka_call *kafka, const struct kafka_describe_c
     }
     for (size_t i = 0; is_of_topic && i < fixed_count; i++) {
         const struct stele_setting_row *fixed = &fixed_rows[i];
-        if (is_wanted(resource, fixed->name))
+        if (is_wanted(resource, fixed->name) && !is_described(native, fixed->name))
             out->configs[count++] = (struct kafka_describe_configs_response_configs){.name = fixed->name,
                                                                                      .value = fixed->default_text,
                                                                                      .config_source = SOURCE_DEFAULT,

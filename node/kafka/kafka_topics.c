@@ -46,7 +46,8 @@ static bool add_creation(struct kafka_call *kafka, struct kafka_item *item,
         return false;
     for (size_t i = 0; i < topic->configs_count && error.err == STELE_OK; i++) {
         /* A controller of an older release would refuse a fixed config. */
-        if (!stele_is_fixed_config(topic->configs[i].name, topic->configs[i].value, &error))
+        if (!stele_fixed_config_is_dropped(kafka->call->shard->node->feature_level, topic->configs[i].name,
+                                           topic->configs[i].value, &error))
             settings[setting_count++] = (struct stele_setting_pair){topic->configs[i].name, topic->configs[i].value};
     }
     if (topic->assignments_count > 0 && (topic->num_partitions != -1 || topic->replication_factor != -1))

@@ -1,5 +1,6 @@
 /* Kafka's administration APIs on one node: what the translation adds to the native handlers. */
 #include "node/kafka/kafka_configs.h"
+#include "node/node_struct.h"
 #include "node/test/node_world_kafka.h"
 
 #include <stdio.h>
@@ -206,6 +207,13 @@ static struct kafka_alter_configs_request_configs kafka_defaults[] = {
     {"unclean.leader.election.enable", "false"},
 };
 
+static bool is_own(const char *topic, const char *config)
+{
+    const struct kafka_describe_configs_response_results result = describe(KAFKA_RESOURCE_TOPIC, topic, config);
+    assert_int_equal(result.configs_count, 1);
+    return result.configs[0].config_source == 1;
+}
+
 static void test_the_topic_configs_of_kafka_are_accepted_and_read_back(void **state)
 {
     (void)state;
@@ -216,10 +224,17 @@ static void test_the_topic_configs_of_kafka_are_accepted_and_read_back(void **st
     for (size_t i = 0; i < STELE_ARRAY_LEN(kafka_defaults); i++) {
         const char *name = kafka_defaults[i].name, *value = kafka_defaults[i].value;
         assert_string_equal(value_of(name), value);
+        assert_true(is_own("t", name));
         assert_ok(create(name, 1, name, value).error_code);
-        assert_ok(alter(KAFKA_RESOURCE_TOPIC, name, name, SET, value));
+        assert_true(is_own(name, name));
         assert_ok(alter(KAFKA_RESOURCE_TOPIC, name, name, DELETE, NULL));
+        assert_false(is_own(name, name));
+        assert_ok(alter(KAFKA_RESOURCE_TOPIC, name, name, SET, value));
+        assert_true(is_own(name, name));
     }
+    resource.configs_count = 0;
+    assert_ok(node_kafka_call(conn, KAFKA_ALTER_CONFIGS, 2, &request).alter_configs.responses[0].error_code);
+    assert_false(is_own("t", "local.retention.ms"));
     assert_ok(alter(KAFKA_RESOURCE_TOPIC, "t", "remote.storage.enable", SET, " FALSE"));
     assert_int_equal(create("u", 1, "max.decompressed.message.bytes", "1000").error_code, STELE_INVALID_CONFIG);
     assert_int_equal(alter(KAFKA_RESOURCE_TOPIC, "t", "errors.deadletterqueue.group.enable", SET, "true"),
@@ -229,6 +244,15 @@ static void test_the_topic_configs_of_kafka_are_accepted_and_read_back(void **st
         assert_ok(alter(KAFKA_RESOURCE_TOPIC, "t", "min.cleanable.dirty.ratio", SET, ratios[i]));
         assert_string_equal(value_of("min.cleanable.dirty.ratio"), ratios[i]);
     }
+}
+
+static void test_fixed_configs_are_not_stored_below_their_level(void **state)
+{
+    (void)state;
+    world->node->control.mlog.image.level = 6;
+    assert_ok(create("u", 1, "local.retention.ms", "-2").error_code);
+    assert_ok(alter(KAFKA_RESOURCE_TOPIC, "u", "remote.storage.enable", SET, "false"));
+    assert_int_equal(stele_image_topic_named(&world->node->control.mlog.image, "u")->settings.count, 0);
 }
 
 static int16_t reassign(int32_t node_id)
@@ -394,6 +418,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_topic_that_is_named_twice_is_left_alone, begin, end),
         cmocka_unit_test_setup_teardown(test_api_versions_has_the_feature_level, begin, end),
         cmocka_unit_test_setup_teardown(test_the_topic_configs_of_kafka_are_accepted_and_read_back, begin, end),
+        cmocka_unit_test_setup_teardown(test_fixed_configs_are_not_stored_below_their_level, begin, end),
         cmocka_unit_test_setup_teardown(test_a_single_node_reassigns_to_itself, begin, end),
         cmocka_unit_test_setup_teardown(test_configs_are_edited_and_replaced, begin, end),
         cmocka_unit_test_setup_teardown(test_the_cluster_defaults_are_edited_and_replaced, begin, end),
