@@ -10,6 +10,7 @@ stele_module(storage
         cleaner/offset_map.c
         dirs/log_dirs.c
         dirs/log_dirs_delete.c
+        dirs/log_dirs_duplicate.c
         dirs/log_dirs_move.c
         dirs/log_dirs_open.c
         dirs/log_dirs_space.c

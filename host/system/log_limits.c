@@ -38,6 +38,7 @@ static const struct policy *policy_of(enum stele_trace_kind kind)
     case STELE_TRACE_REPLICA_REFILLS:
     case STELE_TRACE_CLEANER_FAILED:
     case STELE_TRACE_COORDINATOR_FAILED:
+    case STELE_TRACE_PARTITION_DUPLICATE:
     case STELE_TRACE_PARTITION_STRAY:
     case STELE_TRACE_MOVE_FAILED:
     case STELE_TRACE_DIR_FAILED:

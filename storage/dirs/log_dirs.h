@@ -57,7 +57,7 @@ STELE_MUST_CHECK enum stele_err stele_log_dirs_open(const struct stele_log_dirs_
  * is not found may be in it: it is not to be made anew elsewhere. */
 int stele_log_dirs_found_count(const struct stele_log_dirs *dirs);
 const struct stele_found_log *stele_log_dirs_found(const struct stele_log_dirs *dirs, int index);
-/** Returns CORRUPT, with an `error` that asks the operator to choose between `found` and the one in its `other_dir`. */
+/** Returns CORRUPT, with an `error` that says whether to keep `found` or the one in its `other_dir`. Lists both. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_refuse_duplicate(const struct stele_log_dirs *dirs,
                                                                 const struct stele_found_log *found,
                                                                 struct stele_error *error);

@@ -421,12 +421,13 @@ static void settle_futures(struct stele_log_dirs *dirs)
     dirs->future_count = kept;
 }
 
-enum stele_err stele_log_dirs_refuse_duplicate(const struct stele_log_dirs *dirs, const struct stele_found_log *found,
-                                               struct stele_error *error)
+/* Logs the previous refusal, so that one start names every duplicate. */
+static enum stele_err refuse_duplicate(const struct stele_log_dirs *dirs, const struct stele_found_log *found,
+                                       enum stele_err previous, struct stele_error *error)
 {
-    return stele_error_set(error, STELE_CORRUPT, "%s-%d is in %.100s and in %.100s; move one of them away",
-                           found->topic, found->partition, dirs->dirs[found->dir].path,
-                           dirs->dirs[found->other_dir].path);
+    if (previous != STELE_OK && error != NULL)
+        stele_trace(dirs->env, STELE_TRACE_PARTITION_DUPLICATE, NULL, error->text, 0, 0, 0);
+    return stele_log_dirs_refuse_duplicate(dirs, found, error);
 }
 
 /* Puts what was found in order; a partition may be in one place only. Those of offline directories are left out. Of two
@@ -434,6 +435,7 @@ enum stele_err stele_log_dirs_refuse_duplicate(const struct stele_log_dirs *dirs
  * without an id may also belong to two topics. */
 static enum stele_err settle_found(struct stele_log_dirs *dirs, struct stele_error *error)
 {
+    enum stele_err err = STELE_OK;
     int kept = 0;
     for (int i = 0; i < dirs->found_count; i++) {
         if (!dirs->dirs[dirs->found[i].dir].is_offline)
@@ -453,12 +455,13 @@ static enum stele_err settle_found(struct stele_log_dirs *dirs, struct stele_err
                 continue;
             one->other_dir = two->dir;
             two->other_dir = one->dir;
-            if (!stele_uuid_is_zero(&one->topic_id))
-                return stele_log_dirs_refuse_duplicate(dirs, one, error);
-            one->is_ambiguous = two->is_ambiguous = true;
+            if (stele_uuid_is_zero(&one->topic_id))
+                one->is_ambiguous = two->is_ambiguous = true;
+            else
+                err = refuse_duplicate(dirs, one, err, error);
         }
     }
-    return STELE_OK;
+    return err;
 }
 
 /* A damaged checkpoint counts as absent: recovery starts at 0, the log at its first segment. */
