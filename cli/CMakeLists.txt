@@ -26,6 +26,7 @@ stele_module(cli
         cluster/cmd_recover.c
         cluster/cordon.c
         cluster/dir_moves.c
+        cluster/move_check.c
         cluster/move_throttle.c
         cluster/move_watch.c
         cluster/plan_file.c
@@ -61,6 +62,7 @@ stele_module(cli
         mirror/cmd_mirror_verify.c
         mirror/mirror_line.c
         mirror/mirror_lists.c
+        mirror/mirror_prompt.c
         records/bench.c
         records/cmd_bench.c
         records/cmd_bench_consume.c
@@ -91,6 +93,9 @@ endif()
 stele_test(test/test_format.c DEPS stele::cli)
 stele_test(test/test_input.c DEPS stele::cli)
 stele_test(test/test_line.c DEPS stele::cli)
+stele_test(test/test_move_check.c DEPS stele::cli)
+target_sources(cli_move_check PRIVATE cluster/move_check.c) # built anew, with the guards that can be off
+target_compile_definitions(cli_move_check PRIVATE STELE_MUTATIONS)
 stele_test(test/test_outcomes.c DEPS stele::cli)
 stele_test(test/test_output.c DEPS stele::cli)
 stele_test(test/test_plan_file.c DEPS stele::cli)

@@ -86,21 +86,38 @@ static void take_reassigned(struct stele_waited *waited, const struct stele_resp
     stele_answer_sort_outcomes(outcomes);
 }
 
-struct stele_result stele_partitions_reassign(struct stele_client *client, const struct stele_partition_wish *wishes,
-                                              size_t count, struct stele_partition_results **out_outcomes)
+/* False: the topic id is not valid. */
+static bool take_expectation(const struct stele_partition_expectation *from, struct stele_reassigned_partition *to)
+{
+    to->expected_replicas = from->replicas;
+    to->expected_replica_count = from->replicas == NULL ? 0 : from->replica_count;
+    return from->topic_id == NULL ||
+           stele_uuid_parse(from->topic_id, strlen(from->topic_id), &to->expected_topic_id) == STELE_OK;
+}
+
+struct stele_result stele_partitions_reassign_if(struct stele_client *client, const struct stele_partition_wish *wishes,
+                                                 const struct stele_partition_expectation *expectations, size_t count,
+                                                 struct stele_partition_results **out_outcomes)
 {
     struct stele_mem *mem = client->env->mem;
     struct stele_reassigned_partition *partitions =
         stele_mem_array(mem, STELE_MEM_CLIENT, count + 1, sizeof(*partitions));
     if (partitions == NULL)
         return stele_client__result(STELE_NO_MEMORY, "");
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         partitions[i] = (struct stele_reassigned_partition){
             .topic = wishes[i].topic,
             .partition = wishes[i].partition,
             .replicas = wishes[i].replicas,
             .replica_count = wishes[i].replicas == NULL ? 0 : wishes[i].replica_count,
             .is_cancelled = wishes[i].replicas == NULL};
+        if (expectations != NULL && !take_expectation(&expectations[i], &partitions[i])) {
+            stele_mem_free(mem, partitions);
+            return stele_client__failure(STELE_INVALID_ARGUMENT,
+                                         "'%.40s' is not a topic id; pass the one that stele_topic_describe gave",
+                                         expectations[i].topic_id);
+        }
+    }
     struct stele_request request = {.header.api = STELE_API_REASSIGN,
                                     .body.reassign = {.partitions = partitions,
                                                       .partition_count = count,
@@ -108,6 +125,12 @@ struct stele_result stele_partitions_reassign(struct stele_client *client, const
     struct stele_result result = ask(client, &request, take_reassigned, out_outcomes);
     stele_mem_free(mem, partitions);
     return result;
+}
+
+struct stele_result stele_partitions_reassign(struct stele_client *client, const struct stele_partition_wish *wishes,
+                                              size_t count, struct stele_partition_results **out_outcomes)
+{
+    return stele_partitions_reassign_if(client, wishes, NULL, count, out_outcomes);
 }
 
 /* Electing */

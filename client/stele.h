@@ -610,6 +610,22 @@ STELE_EXPORT struct stele_result stele_partitions_reassign(struct stele_client *
                                                            const struct stele_partition_wish *wishes, size_t count,
                                                            struct stele_partition_results **out_outcomes);
 
+/** The state of a partition on which a reassignment was planned, as stele_topic_describe gave it. */
+struct stele_partition_expectation {
+    const char *topic_id;    /* NULL: any */
+    const int32_t *replicas; /* in order; during a reassignment, without those in `removing`. NULL: any */
+    size_t replica_count;
+};
+
+/** As stele_partitions_reassign, with one expectation for each wish. A partition that differs from it is left as it is
+ * and has code 95, unless it has the wished replicas already. Below feature level 7 a node of release 0.5 may ignore
+ * the expectations, so compare them with stele_topic_describe first. Code 1005: a topic id is not valid. */
+STELE_EXPORT struct stele_result stele_partitions_reassign_if(struct stele_client *client,
+                                                              const struct stele_partition_wish *wishes,
+                                                              const struct stele_partition_expectation *expectations,
+                                                              size_t count,
+                                                              struct stele_partition_results **out_outcomes);
+
 struct stele_partition_choice {
     const char *topic;
     int32_t partition;

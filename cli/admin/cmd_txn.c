@@ -210,20 +210,38 @@ static int terminate(const struct stele_cli *cli, struct stele_client *client,
                             : stele_cli_report_coded(cli, &result);
 }
 
+static bool is_same_transaction(const struct stele_txn_description *a, const struct stele_txn_description *b)
+{
+    return a->producer_id == b->producer_id && a->producer_epoch == b->producer_epoch &&
+           (b->open_ms < 0 || a->start_time_ms == b->start_time_ms);
+}
+
+static int report_changed(const struct stele_cli *cli)
+{
+    return stele_cli_fail(cli, STELE_CLI_FAILED,
+                          "the producer or its transaction changed while the command waited, so nothing was aborted; "
+                          "run it again, with --yes to abort whichever is open");
+}
+
 static int abort_by_id(const struct stele_cli *cli, struct stele_client *client, const struct txn_line *options,
                        struct stele_document *document)
 {
     const char *id = options->words.items[0];
-    struct stele_txn_description *transaction = NULL;
-    int status = options->is_confirmed ? STELE_CLI_DONE : describe(cli, client, id);
-    if (status == STELE_CLI_DONE && !options->is_confirmed) {
+    struct stele_txn_description *shown = NULL, *transaction = NULL;
+    struct stele_result result = stele_txn_describe(client, id, options->is_confirmed ? &transaction : &shown);
+    int status = stele_cli_report_coded(cli, &result);
+    if (shown != NULL && (status = describe(cli, client, id)) == STELE_CLI_DONE) {
         puts("\nThis fences the producer that uses this id, and aborts its open transaction if it has one.");
         status = stele_cli_confirm(cli, "abort");
     }
-    if (status != STELE_CLI_DONE)
-        return status;
-    const struct stele_result result = stele_txn_describe(client, id, &transaction);
-    status = transaction != NULL ? terminate(cli, client, transaction) : stele_cli_report_coded(cli, &result);
+    if (shown != NULL && status == STELE_CLI_DONE) {
+        result = stele_txn_describe(client, id, &transaction);
+        status = stele_cli_report_coded(cli, &result);
+    }
+    if (transaction != NULL)
+        status = shown == NULL || is_same_transaction(shown, transaction) ? terminate(cli, client, transaction)
+                                                                          : report_changed(cli);
+    stele_txn_description_free(shown);
     stele_document_text(document, document->root, "transactional_id", id);
     stele_document_text(document, document->root, "state_before", transaction != NULL ? transaction->state : NULL);
     stele_document_flag(document, document->root, "fenced", true);
@@ -231,9 +249,9 @@ static int abort_by_id(const struct stele_cli *cli, struct stele_client *client,
     return status;
 }
 
-/* Refuses a transaction that is known not to hang. */
+/* Refuses a transaction that is known not to hang, or is of another producer than *inout_producer_id (-1: any). */
 static int check_hanging(const struct stele_cli *cli, const struct txn_line *options,
-                         const struct stele_txn_blockers *blockers)
+                         const struct stele_txn_blockers *blockers, int64_t *inout_producer_id)
 {
     const struct stele_txn_blocker *blocker = NULL;
     for (size_t i = 0; blockers != NULL && i < blockers->blocker_count; i++) {
@@ -247,6 +265,9 @@ static int check_hanging(const struct stele_cli *cli, const struct txn_line *opt
         return stele_cli_fail(cli, STELE_CLI_MISSING,
                               "no transaction that starts at offset %lld blocks %s-%lld; see stele txn list",
                               (long long)options->start_offset, options->topic, (long long)options->partition);
+    if (*inout_producer_id >= 0 && *inout_producer_id != blocker->producer_id)
+        return report_changed(cli);
+    *inout_producer_id = blocker->producer_id;
     if (blocker->status == STELE_BLOCKER_LIVE)
         return stele_cli_fail(cli, STELE_CLI_FAILED,
                               "this transaction does not hang, and aborting it in one partition would tear it apart; "
@@ -263,7 +284,8 @@ static int abort_hanging(const struct stele_cli *cli, struct stele_client *clien
 {
     const char *const topics[] = {options->topic, NULL};
     struct stele_txn_blockers *blockers = find_blockers(cli, client, topics);
-    int status = check_hanging(cli, options, blockers);
+    int64_t producer_id = -1;
+    int status = check_hanging(cli, options, blockers, &producer_id);
     stele_txn_blockers_free(blockers);
     if (status == STELE_CLI_DONE && !options->is_confirmed) {
         stele_format_line(stdout,
@@ -271,6 +293,11 @@ static int abort_hanging(const struct stele_cli *cli, struct stele_client *clien
                           "other partitions, its records in this one are lost to read_committed consumers.",
                           (long long)options->start_offset, options->topic, (long long)options->partition);
         status = stele_cli_confirm(cli, "abort");
+    }
+    if (status == STELE_CLI_DONE && !options->is_confirmed) { /* the topic may have been created again meanwhile */
+        blockers = find_blockers(cli, client, topics);
+        status = check_hanging(cli, options, blockers, &producer_id);
+        stele_txn_blockers_free(blockers);
     }
     if (status != STELE_CLI_DONE)
         return status;

@@ -53,9 +53,11 @@ static bool allocate(struct stele_layout *layout)
     plan->partitions = calloc(count, sizeof(*plan->partitions));
     layout->partitions = calloc(count, sizeof(const struct stele_partition_description *));
     layout->targets = calloc(count, sizeof(*layout->targets));
+    layout->expectations = calloc(count, sizeof(*layout->expectations));
     layout->bytes = calloc(count, sizeof(*layout->bytes));
     return plan->nodes != NULL && layout->nodes_before != NULL && plan->partitions != NULL &&
-           layout->partitions != NULL && layout->targets != NULL && layout->bytes != NULL;
+           layout->partitions != NULL && layout->targets != NULL && layout->expectations != NULL &&
+           layout->bytes != NULL;
 }
 
 static int add_topic(const struct stele_cli *cli, struct stele_layout *layout, size_t index,
@@ -131,6 +133,7 @@ void stele_layout_free(struct stele_layout *layout)
     free(layout->nodes_before);
     free((void *)layout->partitions);
     free(layout->targets);
+    free(layout->expectations);
     free(layout->bytes);
     stele_topic_descriptions_free(layout->topics);
     stele_cluster_description_free(layout->cluster);
@@ -166,6 +169,10 @@ int stele_layout_list_moves(const struct stele_cli *cli, struct stele_layout *la
                                   topic, (int)now->partition);
         const int64_t bytes = next->bytes * count_new_replicas(now, next);
         layout->bytes[layout->move_count] = bytes;
+        layout->expectations[layout->move_count] =
+            (struct stele_partition_expectation){.topic_id = layout->topics->topics[next->topic]->topic_id,
+                                                 .replicas = now->replicas,
+                                                 .replica_count = now->replica_count};
         layout->targets[layout->move_count++] = (struct stele_partition_wish){.topic = topic,
                                                                               .partition = now->partition,
                                                                               .replicas = next->replicas,
@@ -178,6 +185,25 @@ int stele_layout_list_moves(const struct stele_cli *cli, struct stele_layout *la
         stele_document_number(document, row, "bytes", bytes);
     }
     return STELE_CLI_DONE;
+}
+
+void stele_layout_warn_of_racks(const struct stele_cli *cli, const struct stele_layout *layout)
+{
+    char first[300] = "";
+    size_t count = 0;
+    for (size_t i = 0; i < layout->plan.partition_count; i++) {
+        const struct stele_plan_partition *next = &layout->plan.partitions[i];
+        const struct stele_partition_description *now = layout->partitions[i];
+        if (stele_plan_rack_count(&layout->plan, next->replicas, next->replica_count) <
+                stele_plan_rack_count(&layout->plan, now->replicas, now->replica_count) &&
+            count++ == 0)
+            stele_layout_name(layout, next, first, sizeof(first));
+    }
+    if (count > 0)
+        (void)stele_cli_fail(cli, STELE_CLI_DONE,
+                             "warning: the plan puts %zu partition%s into fewer racks, such as %s, because no node of "
+                             "another rack can take a replica; when one can, run 'stele cluster rebalance'",
+                             count, count == 1 ? "" : "s", first);
 }
 
 void stele_layout_list_nodes(const struct stele_layout *layout, struct stele_document *document)

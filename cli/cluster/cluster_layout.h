@@ -14,7 +14,8 @@ struct stele_layout {
     const struct stele_partition_description **partitions; /* as plan.partitions, before any change */
     /* Set by stele_layout_list_moves. */
     struct stele_partition_wish *targets;
-    int64_t *bytes;
+    struct stele_partition_expectation *expectations; /* for each target, what the plan saw */
+    int64_t *bytes;                                   /* for each target, what its new replicas have to copy */
     size_t move_count;
 };
 
@@ -27,6 +28,8 @@ void stele_layout_free(struct stele_layout *layout);
 /** Lists the partitions that the plan has changed, in `layout` and as "moves" in the document. Fails if one of them has
  * no leader to copy from. */
 int stele_layout_list_moves(const struct stele_cli *cli, struct stele_layout *layout, struct stele_document *document);
+/** Warns on standard error if the plan puts partitions into fewer racks. */
+void stele_layout_warn_of_racks(const struct stele_cli *cli, const struct stele_layout *layout);
 /** Adds "nodes" to the document: each node's replicas and preferred leaders, before and after. */
 void stele_layout_list_nodes(const struct stele_layout *layout, struct stele_document *document);
 /** Prints both lists as tables. */

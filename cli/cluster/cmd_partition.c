@@ -1,12 +1,14 @@
 /* partition: where the replicas of partitions lie, and who leads. */
 #include "base/err.h"
 #include "cli/cluster/dir_moves.h"
+#include "cli/cluster/move_check.h"
 #include "cli/cluster/move_throttle.h"
 #include "cli/cluster/move_watch.h"
 #include "cli/cluster/plan_source.h"
 #include "cli/common/document.h"
 #include "cli/common/options.h"
 #include "cli/common/progress.h"
+#include "host/system/clock.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -57,18 +59,20 @@ struct reassign {
 struct wishes {
     const struct stele_plan_file *plan;
     struct stele_partition_wish *items;
+    struct stele_move_trace *traces; /* for each item */
     size_t count;
     const char **topics; /* each once; a NULL ends them */
     size_t topic_count;
 };
 
-/* False: out of memory. The caller frees `items` and `topics`. */
+/* False: out of memory. The caller frees `items`, `traces` and `topics`. */
 static bool make_wishes(const struct stele_plan_file *plan, bool is_cancel, struct wishes *out_wishes)
 {
     *out_wishes = (struct wishes){.plan = plan,
                                   .items = calloc(plan->count + 1, sizeof(*out_wishes->items)),
+                                  .traces = calloc(plan->count + 1, sizeof(*out_wishes->traces)),
                                   .topics = calloc(plan->count + 1, sizeof(*out_wishes->topics))};
-    if (out_wishes->items == NULL || out_wishes->topics == NULL)
+    if (out_wishes->items == NULL || out_wishes->traces == NULL || out_wishes->topics == NULL)
         return false;
     for (size_t i = 0; i < plan->count; i++) {
         const struct stele_plan_entry *entry = &plan->entries[i];
@@ -86,23 +90,6 @@ static bool make_wishes(const struct stele_plan_file *plan, bool is_cancel, stru
     return true;
 }
 
-static int compare_topic(const void *name, const void *topic)
-{
-    return strcmp(name, (*(const struct stele_topic_description *const *)topic)->name);
-}
-
-/* NULL: there is no such partition, or the user may not describe it. */
-static const struct stele_partition_description *find_partition(const struct stele_topic_descriptions *topics,
-                                                                const struct stele_partition_wish *wish)
-{
-    const struct stele_topic_description *const *topic =
-        topics->topic_count == 0
-            ? NULL
-            : bsearch(wish->topic, topics->topics, topics->topic_count, sizeof(void *), compare_topic);
-    return topic != NULL && (size_t)wish->partition < (*topic)->partition_count ? (*topic)->partitions[wish->partition]
-                                                                                : NULL;
-}
-
 /* A list that is too short is an easy slip, and costs copies of the data. `topics` is the state before the request. */
 static void warn_of_fewer_replicas(const struct stele_cli *cli, const struct stele_topic_descriptions *topics,
                                    const struct wishes *wishes, const struct stele_partition_results *outcomes)
@@ -111,7 +98,7 @@ static void warn_of_fewer_replicas(const struct stele_cli *cli, const struct ste
     size_t count = 0;
     for (size_t i = 0; topics != NULL && i < wishes->count; i++) {
         const struct stele_partition_wish *wish = &wishes->items[i];
-        const struct stele_partition_description *partition = find_partition(topics, wish);
+        const struct stele_partition_description *partition = stele_move_partition(topics, wish);
         const size_t before = partition != NULL ? partition->replica_count - partition->adding_count : 0;
         bool is_reduced = wish->replicas != NULL && wish->replica_count < before;
         for (size_t k = 0; is_reduced && k < outcomes->outcome_count; k++) {
@@ -191,28 +178,28 @@ static int run_moves(const struct stele_cli *cli, struct stele_client *client)
     return status;
 }
 
-/* Whether the partition lies where it shall: whoever answers may not have heard yet that it is to. */
-static bool is_there(const struct stele_partition_description *partition, const struct stele_partition_wish *wish)
-{
-    if (is_moving(partition))
-        return false;
-    return wish->replicas == NULL ||
-           (partition->replica_count == wish->replica_count &&
-            memcmp(partition->replicas, wish->replicas, wish->replica_count * sizeof(*wish->replicas)) == 0);
-}
-
-/* How many of the wishes are under way still. */
-static int count_moving(const struct stele_topic_descriptions *topics, const struct wishes *wishes)
+/* Returns how many of the wishes are still in progress. Names each that has ended without success. */
+static int follow(const struct stele_cli *cli, const struct stele_topic_descriptions *topics,
+                  const struct wishes *wishes, bool *inout_has_failed)
 {
     int count = 0;
     for (size_t i = 0; i < wishes->count; i++) {
-        const struct stele_partition_description *partition = find_partition(topics, &wishes->items[i]);
-        count += partition != NULL && !is_there(partition, &wishes->items[i]);
+        const struct stele_partition_wish *wish = &wishes->items[i];
+        struct stele_move_trace *trace = &wishes->traces[i];
+        if (trace->stage != STELE_MOVE_RUNS)
+            continue;
+        stele_move_follow(trace, topics, wish, stele_clock_mono_us());
+        count += trace->stage == STELE_MOVE_RUNS;
+        if (trace->reason == NULL)
+            continue;
+        *inout_has_failed = true;
+        (void)stele_cli_fail(cli, STELE_CLI_FAILED, "%s/%d did not get the requested replicas: %s", wish->topic,
+                             (int)wish->partition, trace->reason);
     }
     return count;
 }
 
-/* A topic that the user may not describe would look like a deleted one, which has nothing left to move. */
+/* A topic that the user may not describe would look like a deleted one. */
 static int check_visible(const struct stele_cli *cli, const struct stele_topic_descriptions *topics)
 {
     for (size_t i = 0; i < topics->topic_count; i++) {
@@ -230,6 +217,7 @@ static int wait_for(const struct stele_cli *cli, struct stele_client *client, co
     struct stele_progress progress;
     struct stele_move_watch watch = {.next_us = 0};
     int status = STELE_CLI_DONE, left = 1;
+    bool has_failed = false;
     stele_progress_init(&progress);
     while (status == STELE_CLI_DONE && left > 0) {
         struct stele_topic_descriptions *topics = NULL;
@@ -238,7 +226,7 @@ static int wait_for(const struct stele_cli *cli, struct stele_client *client, co
         status = stele_cli_report(cli, &result);
         if (status == STELE_CLI_DONE)
             status = check_visible(cli, topics);
-        left = status == STELE_CLI_DONE ? count_moving(topics, wishes) : 0;
+        left = status == STELE_CLI_DONE ? follow(cli, topics, wishes, &has_failed) : 0;
         if (left > 0)
             stele_move_watch_check(&watch, client, topics, &progress);
         stele_topic_descriptions_free(topics);
@@ -248,7 +236,7 @@ static int wait_for(const struct stele_cli *cli, struct stele_client *client, co
             (void)stele_client_poll(client, LOOK_MS);
     }
     stele_progress_end(&progress);
-    return status;
+    return status == STELE_CLI_DONE && has_failed ? STELE_CLI_FAILED : status;
 }
 
 static int reassign_now(const struct stele_cli *cli, struct stele_client *client, const struct reassign *options,
@@ -335,6 +323,7 @@ static int run_reassign(const struct stele_cli *cli, void *line)
         status = wishes.count == 0 ? run_moves(cli, client) : reassign(cli, client, options, &wishes);
     stele_client_free(client);
     free(wishes.items);
+    free(wishes.traces);
     free(wishes.topics);
     stele_plan_file_deinit(&plan);
     return status;

@@ -3,6 +3,8 @@
 #include "cli/cluster/cordon.h"
 #include "cli/cluster/replica_moves.h"
 
+enum { OUTDATED_PLANS_MAX = 5 }; /* of a decommission */
+
 struct line {
     struct stele_cli_words words;
     bool is_dry_run;
@@ -14,7 +16,8 @@ struct command {
     const struct line *line;
     struct stele_client *client;
     struct stele_document document;
-    int32_t node_id; /* to decommission */
+    int32_t node_id;                  /* to decommission */
+    struct stele_replica_moves moves; /* of the last plan */
 };
 
 /* Shows the plan if `is_first`, and carries it out. */
@@ -27,12 +30,18 @@ static int execute(struct command *command, struct stele_layout *layout, bool is
         stele_layout_list_nodes(layout, &command->document);
     if (is_first && !stele_cli_is_json(command->cli))
         stele_layout_view(command->cli, &command->document);
-    const struct stele_replica_moves moves = {.targets = layout->targets,
-                                              .bytes = layout->bytes,
-                                              .count = layout->move_count,
-                                              .batch = (size_t)command->line->batch,
-                                              .bytes_per_second = command->line->bytes_per_second};
-    return command->line->is_dry_run ? status : stele_replica_moves_run(command->cli, command->client, &moves);
+    stele_layout_warn_of_racks(command->cli, layout);
+    return command->line->is_dry_run ? status
+                                     : stele_replica_moves_run(command->cli, command->client, layout, &command->moves);
+}
+
+static int report_skipped(const struct command *command)
+{
+    const size_t count = command->moves.skipped_count;
+    return stele_cli_fail(command->cli, STELE_CLI_FAILED,
+                          "skipped %zu partition%s, because the cluster changed after the plan was made; run the "
+                          "command again for a new plan",
+                          count, count == 1 ? "" : "s");
 }
 
 static int run(struct command *command, int (*body)(struct command *command))
@@ -43,8 +52,13 @@ static int run(struct command *command, int (*body)(struct command *command))
         return status;
     stele_document_init(&command->document);
     stele_document_flag(&command->document, command->document.root, "dry_run", command->line->is_dry_run);
+    (void)stele_document_list(&command->document, command->document.root, "skipped");
+    command->moves = (struct stele_replica_moves){.batch = (size_t)command->line->batch,
+                                                  .bytes_per_second = command->line->bytes_per_second,
+                                                  .cordoned_id = -1,
+                                                  .document = &command->document};
     status = body(command);
-    if (status == STELE_CLI_DONE)
+    if (status == STELE_CLI_DONE || command->moves.skipped_count > 0)
         (void)stele_document_print(&command->document, command->cli, &status);
     stele_document_deinit(&command->document);
     stele_client_free(command->client);
@@ -93,7 +107,7 @@ static int rebalance(struct command *command)
     if (status == STELE_CLI_DONE)
         status = execute(command, &layout, true);
     stele_layout_free(&layout);
-    return status;
+    return status == STELE_CLI_DONE && command->moves.skipped_count > 0 ? report_skipped(command) : status;
 }
 
 static int run_rebalance(const struct stele_cli *cli, void *line)
@@ -163,37 +177,54 @@ static int plan_decommission(const struct command *command, struct stele_layout 
 }
 
 /* Below feature level 6, or without the right to change settings, the decommission goes on without a cordon. */
-static void cordon(const struct command *command)
+static void cordon(struct command *command, const struct standing *standing)
 {
-    const struct stele_result result = stele_cli_cordon(command->client, command->node_id);
-    if (result.code != 0)
+    struct stele_result result = {.code = 0};
+    if (!standing->is_cordoned)
+        result = stele_cli_cordon(command->client, command->node_id);
+    if (result.code == 0)
+        command->moves.cordoned_id = command->node_id;
+    else
         (void)stele_cli_fail(command->cli, STELE_CLI_DONE,
                              "warning: node %d cannot be cordoned, so create no topics or partitions until it is "
                              "unregistered: %s",
                              (int)command->node_id, result.text);
 }
 
-/* The node may have got new replicas before it was cordoned, so this plans again until nothing is left. */
+static int drain_once(struct command *command, struct stele_layout *layout, bool is_first,
+                      struct standing *out_standing)
+{
+    const int status = plan_decommission(command, layout, out_standing);
+    if (status != STELE_CLI_DONE)
+        return status;
+    if (is_first && !out_standing->is_registered && !out_standing->is_voter &&
+        !stele_layout_has_replica(layout, command->node_id))
+        return stele_cli_fail(command->cli, STELE_CLI_MISSING,
+                              "there is no node %d; 'stele cluster status' lists the nodes", (int)command->node_id);
+    if (command->moves.cordoned_id >= 0 && out_standing->is_registered && !out_standing->is_cordoned)
+        return stele_cli_uncordoned(command->cli, command->node_id);
+    if (is_first && !command->line->is_dry_run && out_standing->is_registered)
+        cordon(command, out_standing);
+    return execute(command, layout, is_first);
+}
+
+/* The node may have got new replicas before it was cordoned, and moves may be outdated, so this plans again until
+ * nothing is left. It does not repeat a move that an operator has cancelled. */
 static int drain(struct command *command, struct standing *out_standing)
 {
-    int status = STELE_CLI_DONE;
+    int status = STELE_CLI_DONE, outdated_count = 0;
     for (bool is_first = true, goes_on = true; goes_on && status == STELE_CLI_DONE; is_first = false) {
         struct stele_layout layout;
         status = stele_layout_read(command->cli, command->client, &layout);
         if (status == STELE_CLI_DONE)
-            status = plan_decommission(command, &layout, out_standing);
-        if (status == STELE_CLI_DONE && is_first && !out_standing->is_registered && !out_standing->is_voter &&
-            !stele_layout_has_replica(&layout, command->node_id))
-            status =
-                stele_cli_fail(command->cli, STELE_CLI_MISSING,
-                               "there is no node %d; 'stele cluster status' lists the nodes", (int)command->node_id);
-        if (status == STELE_CLI_DONE && is_first && !command->line->is_dry_run && out_standing->is_registered &&
-            !out_standing->is_cordoned)
-            cordon(command);
-        if (status == STELE_CLI_DONE)
-            status = execute(command, &layout, is_first);
+            status = drain_once(command, &layout, is_first, out_standing);
         goes_on = (is_first || layout.move_count > 0) && !command->line->is_dry_run;
         stele_layout_free(&layout);
+        if (status != STELE_CLI_DONE || command->moves.skipped_count == 0)
+            continue;
+        if (command->moves.overruled_count > 0 || ++outdated_count == OUTDATED_PLANS_MAX)
+            return report_skipped(command);
+        (void)fputs("planning again for the skipped partitions\n", stderr);
     }
     return status;
 }
@@ -274,11 +305,12 @@ static const struct stele_cli_option options[] = {
 const struct stele_cli_command stele_cmd_cluster_rebalance = {
     .name = "cluster rebalance",
     .arguments = "",
-    .summary = "spread replicas and leaders evenly over the nodes",
+    .summary = "spread replicas and leaders evenly over the racks and nodes",
     .details =
-        "It evens out the number of replicas and of preferred leaders, not their size or load, and never puts "
-        "a partition into fewer racks. Every node must be online, and one that is cordoned or has a full disk gets "
-        "nothing. " INTERRUPT_HELP,
+        "It spreads each partition over the racks, and then evens out the number of replicas and of preferred "
+        "leaders, not their size or load. Every node must be online, and one that is cordoned or has a full disk gets "
+        "nothing. A move whose topic, replicas or nodes change meanwhile is skipped, and the exit code is "
+        "1. " INTERRUPT_HELP,
     .options = options,
     .line_bytes = sizeof(struct line),
     .initial = &initial,

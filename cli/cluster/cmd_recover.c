@@ -199,7 +199,7 @@ static void view_plan(const struct stele_cli *cli, const cJSON *root)
 
 static int plan(struct command *command)
 {
-    const int status = check_quorum_is_lost(command);
+    int status = check_quorum_is_lost(command);
     if (status != STELE_CLI_DONE)
         return status;
     add_plan(command);
@@ -207,8 +207,10 @@ static int plan(struct command *command)
         return stele_cli_fail(command->cli, STELE_CLI_FAILED, "out of memory");
     if (!stele_cli_is_json(command->cli))
         view_plan(command->cli, command->document.root);
-    return command->line->is_dry_run || command->line->is_confirmed ? STELE_CLI_DONE
-                                                                    : stele_cli_confirm(command->cli, "recover");
+    if (command->line->is_dry_run || command->line->is_confirmed)
+        return STELE_CLI_DONE;
+    status = stele_cli_confirm(command->cli, "recover");
+    return status == STELE_CLI_DONE ? check_quorum_is_lost(command) : status; /* it may have returned meanwhile */
 }
 
 static void view_result(const struct command *command)

@@ -35,3 +35,11 @@ struct stele_result stele_cli_uncordon(struct stele_client *client, int32_t node
 {
     return set_cordon(client, node_id, NULL);
 }
+
+int stele_cli_uncordoned(const struct stele_cli *cli, int32_t node_id)
+{
+    return stele_cli_fail(cli, STELE_CLI_FAILED,
+                          "node %d was uncordoned meanwhile, so it is not decommissioned; run the command again to "
+                          "continue",
+                          (int)node_id);
+}

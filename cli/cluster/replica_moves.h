@@ -1,21 +1,28 @@
-/* Carries out many reassignments, a batch at a time, under a throttle and with progress on standard error. */
+/* Carries out a plan's reassignments, a batch at a time, under a throttle and with progress on standard error. */
 #ifndef STELE_CLI_REPLICA_MOVES_H
 #define STELE_CLI_REPLICA_MOVES_H
 
-#include "cli/common/options.h"
+#include "cli/cluster/cluster_layout.h"
 
 struct stele_replica_moves {
-    const struct stele_partition_wish *targets;
-    const int64_t *bytes; /* for each target, what its new replicas have to copy */
-    size_t count;
-    size_t batch;             /* partitions that move at once: 1 to STELE_CLI_LIST_MAX */
-    int64_t bytes_per_second; /* for each node; 0: no throttle */
+    size_t batch;                    /* partitions that move at once: 1 to STELE_CLI_LIST_MAX */
+    int64_t bytes_per_second;        /* for each node; 0: no throttle */
+    int32_t cordoned_id;             /* the run stops if this node is uncordoned; -1: none */
+    struct stele_document *document; /* its list "skipped" gets a row for each skipped move */
+
+    /* Set by the run. */
+    size_t skipped_count;
+    size_t overruled_count; /* of those, the moves that another command cancelled or replaced */
 };
 
-/** Returns an exit code when every partition has its target replicas and a preferred leader was requested, or after the
- * first error, which it has reported. SIGINT, SIGTERM and SIGHUP cancel the current batch. It removes its
+/** Call it after stele_layout_list_moves. Compares each move with the present cluster just before it is sent, and has
+ * the controller do the same. A move whose topic, replicas or new nodes have changed is skipped and named on standard
+ * error; that alone is no error.
+ *
+ * Returns an exit code when every other partition has its target replicas and a preferred leader was requested, or
+ * after the first error, which it has reported. SIGINT, SIGTERM and SIGHUP cancel the current batch. It removes its
  * throttle, or prints the commands that do. */
-int stele_replica_moves_run(const struct stele_cli *cli, struct stele_client *client,
-                            const struct stele_replica_moves *moves);
+int stele_replica_moves_run(const struct stele_cli *cli, struct stele_client *client, const struct stele_layout *layout,
+                            struct stele_replica_moves *moves);
 
 #endif

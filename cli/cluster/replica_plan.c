@@ -90,6 +90,21 @@ static int in_rack(const struct stele_plan *plan, const struct stele_plan_partit
     return count;
 }
 
+size_t stele_plan_rack_count(const struct stele_plan *plan, const int32_t *replicas, size_t count)
+{
+    size_t racks = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct stele_plan_node *node = find_node(plan, replicas[i]);
+        bool is_first = node != NULL;
+        for (size_t k = 0; k < i && is_first; k++) {
+            const struct stele_plan_node *earlier = find_node(plan, replicas[k]);
+            is_first = earlier == NULL || strcmp(earlier->rack, node->rack) != 0;
+        }
+        racks += is_first;
+    }
+    return racks;
+}
+
 static bool is_better_node(const struct stele_plan *plan, const struct stele_plan_partition *partition, size_t at,
                            const struct stele_plan_node *node, const struct stele_plan_node *than)
 {
@@ -101,8 +116,9 @@ static bool is_better_node(const struct stele_plan *plan, const struct stele_pla
     return *topic_replicas(plan, partition, node) < *topic_replicas(plan, partition, than);
 }
 
-/* Puts the best free node at `at`. False if there is none. */
-static bool fill(struct stele_plan *plan, struct stele_plan_partition *partition, size_t at)
+/* The best free node for the replica at `at`; NULL: there is none. */
+static const struct stele_plan_node *best_node(const struct stele_plan *plan,
+                                               const struct stele_plan_partition *partition, size_t at)
 {
     const struct stele_plan_node *best = NULL;
     for (size_t i = 0; i < plan->node_count && at < STELE_PLAN_REPLICAS_MAX; i++) {
@@ -111,6 +127,13 @@ static bool fill(struct stele_plan *plan, struct stele_plan_partition *partition
             (best == NULL || is_better_node(plan, partition, at, node, best)))
             best = node;
     }
+    return best;
+}
+
+/* False if there is no free node. */
+static bool fill(struct stele_plan *plan, struct stele_plan_partition *partition, size_t at)
+{
+    const struct stele_plan_node *best = best_node(plan, partition, at);
     if (best != NULL)
         put(plan, partition, at, best->id);
     return best != NULL;
@@ -140,6 +163,36 @@ const struct stele_plan_partition *stele_plan_grow(struct stele_plan *plan, size
         }
     }
     return NULL;
+}
+
+/* A cordoned node gives up a replica only if no other can. */
+static bool gives_up_sooner(const struct stele_plan_node *node, const struct stele_plan_node *than)
+{
+    return node->takes_replicas != than->takes_replicas ? node->takes_replicas : node->replicas >= than->replicas;
+}
+
+/* Moves a replica from the partition's most crowded rack to one that has at least two fewer. False: none can take it.
+ */
+static bool spread_one(struct stele_plan *plan, struct stele_plan_partition *partition)
+{
+    const struct stele_plan_node *from = NULL;
+    int most = 1;
+    for (size_t at = 0; at < partition->replica_count; at++) {
+        const struct stele_plan_node *node = find_node(plan, partition->replicas[at]);
+        const int neighbours = node != NULL ? in_rack(plan, partition, at, node->rack) : 0;
+        if (neighbours > most || (neighbours == most && (from == NULL || gives_up_sooner(node, from)))) {
+            from = node;
+            most = neighbours;
+        }
+    }
+    if (from == NULL)
+        return false;
+    const size_t at = position_of(partition, from->id);
+    const struct stele_plan_node *to = best_node(plan, partition, at);
+    if (to == NULL || in_rack(plan, partition, at, to->rack) >= most)
+        return false;
+    put(plan, partition, at, to->id);
+    return true;
 }
 
 /* False if no replica can go from the one node to the other. */
@@ -199,9 +252,13 @@ static bool hand_over_leadership(struct stele_plan *plan, struct stele_plan_part
     return true;
 }
 
-/* Each step lowers the sum of the squared counts, so both loops end. */
+/* Each step lowers a sum of squared counts, so every loop ends. */
 void stele_plan_balance(struct stele_plan *plan)
 {
+    for (size_t i = 0; i < plan->partition_count; i++) {
+        while (spread_one(plan, &plan->partitions[i]))
+            continue;
+    }
     while (move_between_extremes(plan))
         continue;
     for (bool is_changed = true; is_changed;) {

@@ -42,8 +42,11 @@ void stele_plan_deinit(struct stele_plan *plan);
 const struct stele_plan_partition *stele_plan_drain(struct stele_plan *plan, int32_t node_id);
 /** Adds replicas until each partition has `replica_count`. Returns NULL, or the first for which nodes are lacking. */
 const struct stele_plan_partition *stele_plan_grow(struct stele_plan *plan, size_t replica_count);
-/** Evens out the replica counts of the nodes that take replicas, as far as the racks allow, and then their counts of
- * preferred leaders. It prefers the topics that are spread least evenly, and among those the smallest partitions. */
+/** Spreads each partition over the racks as evenly as the nodes with room allow. Without undoing that, it then evens
+ * out the replica counts of the nodes that take replicas, and their counts of preferred leaders. For this it prefers
+ * the topics that are spread least evenly, and among those the smallest partitions. */
 void stele_plan_balance(struct stele_plan *plan);
+/** In how many racks these nodes are. One that is not in `nodes` does not count. */
+size_t stele_plan_rack_count(const struct stele_plan *plan, const int32_t *replicas, size_t count);
 
 #endif

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "cli/common/format.h"
 #include "cli/mirror/mirror_line.h"
+#include "cli/mirror/mirror_prompt.h"
 
 #include <string.h>
 
@@ -161,7 +162,7 @@ static int ask_and_act(struct mirror_command *command, int action, const char *w
                                      : "This stops copying these topics for good, and opens them for writes.");
     }
     if (status == STELE_CLI_DONE && !line->is_dry_run)
-        status = stele_cli_confirm(command->cli, word);
+        status = stele_mirror_confirm(command, word);
     if (status == STELE_CLI_DONE && !line->is_dry_run)
         status = carry_out(command, action, plan);
     stele_mirror_outcome_free(plan);

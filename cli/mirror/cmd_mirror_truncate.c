@@ -1,5 +1,6 @@
 /* The commands that give up records: mirror truncate, and mirror create --fail-back. */
 #include "cli/mirror/mirror_lists.h"
+#include "cli/mirror/mirror_prompt.h"
 
 #include <string.h>
 
@@ -92,7 +93,7 @@ static int truncate_planned(struct mirror_command *command, const struct stele_m
     if (line->is_dry_run)
         stele_mirror_command_say(command, "Dry run: nothing was changed.");
     else if (!is_reviewed && count_losses(plan) > 0 && !line->is_confirmed)
-        status = stele_cli_confirm(command->cli, "truncate");
+        status = stele_mirror_confirm(command, "truncate");
     if (status != STELE_CLI_DONE || plan->partition_count == 0 || line->is_dry_run)
         return status;
     const struct stele_result result =

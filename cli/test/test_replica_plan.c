@@ -176,6 +176,103 @@ static void test_growing_keeps_the_replicas_that_exist(void **unused)
     stele_plan_deinit(&plan);
 }
 
+/* Random racks, cordons and full disks, and replicas on random nodes. */
+static struct stele_plan scattered(uint64_t seed)
+{
+    struct stele_prng prng;
+    stele_prng_init(&prng, seed, 0);
+    const uint64_t node_count = 2 + stele_prng_below(&prng, NODES_MAX - 1);
+    struct stele_plan plan = striped(node_count, 1, 1 + stele_prng_below(&prng, 40), 1, 0);
+    stele_plan_deinit(&plan);
+    for (size_t i = 0; i < node_count; i++) {
+        nodes[i].rack = stele_prng_below(&prng, 8) == 0 ? "" : racks[stele_prng_below(&prng, 3)];
+        nodes[i].takes_replicas = stele_prng_below(&prng, 8) != 0;
+        nodes[i].is_full = stele_prng_below(&prng, 8) == 0;
+    }
+    for (struct stele_plan_partition *partition = partitions; partition < partitions + plan.partition_count;
+         partition++) {
+        const size_t count = 1 + stele_prng_below(&prng, node_count < 5 ? node_count : 5);
+        for (partition->replica_count = 0; partition->replica_count < count;) {
+            const int32_t id = 1 + (int32_t)stele_prng_below(&prng, node_count);
+            if ((node_bits(partition) & 1U << id) == 0)
+                partition->replicas[partition->replica_count++] = id;
+        }
+    }
+    memcpy(before, partitions, sizeof(before));
+    assert_true(stele_plan_init(&plan));
+    return plan;
+}
+
+static int replicas_in(const struct stele_plan_partition *partition, const char *rack)
+{
+    int count = 0;
+    for (size_t at = 0; at < partition->replica_count; at++)
+        count += strcmp(nodes[partition->replicas[at] - 1].rack, rack) == 0;
+    return count;
+}
+
+static bool could_take(const struct stele_plan_node *node, const struct stele_plan_partition *partition)
+{
+    return node->takes_replicas && !node->is_full && (node_bits(partition) & 1U << node->id) == 0;
+}
+
+/* The factor stays, and only nodes with room get replicas. */
+static void check_safety(const struct stele_plan *plan)
+{
+    (void)check(plan);
+    for (size_t i = 0; i < plan->partition_count; i++) {
+        assert_int_equal(partitions[i].replica_count, before[i].replica_count);
+        assert_int_equal(stele_plan_rack_count(plan, partitions[i].replicas, partitions[i].replica_count),
+                         racks_of(&partitions[i]));
+        for (size_t k = 0; k < plan->node_count; k++) {
+            if (node_bits(&partitions[i]) & ~node_bits(&before[i]) & 1U << nodes[k].id)
+                assert_true(could_take(&nodes[k], &before[i]));
+        }
+    }
+}
+
+static void test_balancing_spreads_over_the_racks(void **unused)
+{
+    (void)unused;
+    for (uint64_t seed = 1; seed <= 1000; seed++) {
+        struct stele_plan plan = scattered(seed);
+        stele_plan_balance(&plan);
+        check_safety(&plan);
+        for (size_t i = 0; i < plan.partition_count; i++) {
+            assert_true(racks_of(&partitions[i]) >= racks_of(&before[i]));
+            for (size_t pair = 0; pair < plan.node_count * plan.node_count; pair++) {
+                const struct stele_plan_node *a = &nodes[pair / plan.node_count], *b = &nodes[pair % plan.node_count];
+                if (could_take(b, &partitions[i]) &&
+                    replicas_in(&partitions[i], a->rack) > replicas_in(&partitions[i], b->rack) + 1)
+                    fail_msg("seed %d: partition %zu could move to node %d", (int)seed, i, (int)b->id);
+            }
+        }
+        memcpy(before, partitions, sizeof(before));
+        stele_plan_balance(&plan);
+        if (memcmp(before, partitions, sizeof(before)) != 0)
+            fail_msg("seed %d: a second plan is not empty", (int)seed);
+        stele_plan_deinit(&plan);
+    }
+}
+
+static void test_draining_loses_a_rack_only_without_a_choice(void **unused)
+{
+    (void)unused;
+    for (uint64_t seed = 1; seed <= 1000; seed++) {
+        struct stele_plan plan = scattered(seed);
+        assert_true(stele_plan_drain(&plan, 1) != NULL || nodes[0].replicas == 0);
+        check_safety(&plan);
+        for (size_t i = 0; i < plan.partition_count; i++) {
+            assert_int_equal(node_bits(&before[i]) & ~node_bits(&partitions[i]) & ~(1U << 1), 0);
+            for (size_t k = 0; k < plan.node_count && racks_of(&partitions[i]) < racks_of(&before[i]); k++) {
+                if (could_take(&nodes[k], &partitions[i]) && replicas_in(&partitions[i], nodes[k].rack) == 0)
+                    fail_msg("seed %d: partition %zu could keep its racks with node %zu", (int)seed, i, k + 1);
+            }
+        }
+        stele_plan_deinit(&plan);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -183,6 +280,8 @@ int main(void)
         cmocka_unit_test(test_the_smallest_partition_moves),
         cmocka_unit_test(test_balancing_keeps_racks_and_is_stable),
         cmocka_unit_test(test_draining_moves_only_that_node_and_keeps_racks),
+        cmocka_unit_test(test_balancing_spreads_over_the_racks),
+        cmocka_unit_test(test_draining_loses_a_rack_only_without_a_choice),
         cmocka_unit_test(test_draining_needs_an_online_node),
         cmocka_unit_test(test_a_full_node_gets_no_replica_and_no_leadership),
         cmocka_unit_test(test_growing_keeps_the_replicas_that_exist),

@@ -239,7 +239,10 @@ def all_or_nothing(cluster):
     assert json.loads(summary)["transaction"] == "aborted" and json.loads(summary)["not_stored"] == [[1, None]]
     run(cluster, "txn", "abort", "missing", "--yes", code=MISSING)
 
+    prompt = cluster.spawn(cluster.command("txn", "abort", "load"), **PIPES)
+    assert any(b"This fences" in line for line in prompt.stdout)
     producer = open_transaction(cluster, "load")
+    assert b"nothing was aborted" in prompt.communicate(b"abort\n", timeout=120)[1] and prompt.returncode == FAILED
     producer.terminate()
     assert producer.wait(timeout=120) == -signal.SIGTERM and b"stored: nothing" in producer.stderr.read()
 

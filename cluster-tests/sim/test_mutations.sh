@@ -233,6 +233,11 @@ table='
 381 admin_mirrors     1    quick
 382 admin_mirrors     1    quick
 390 node_node         1    quick
+460 active_partitions 1    quick
+461 active_partitions 1    quick
+462 move_check        1    quick
+463 move_check        1    quick
+464 move_check        1    quick
 180 salvage           1    quick
 181 salvage           1    quick
 182 salvage           1    quick
@@ -420,6 +425,8 @@ off() {
     transactor | producer_once | mirror_compare | admin_mirrors) "$bin/client_$program" "$guard" ;;
     salvage) "$bin/storage_salvage" "$guard" ;;
     config) "$bin/host_config" "$guard" ;;
+    active_partitions) "$bin/node_active_partitions_guarded" "$guard" ;;
+    move_check) "$bin/cli_move_check" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
     compacted_repair) "$bin/compacted_repair_guarded" "$guard" ;;
@@ -465,6 +472,8 @@ on() {
     transactor | producer_once | mirror_compare | admin_mirrors) "$bin/client_$program" ;;
     salvage) "$bin/storage_salvage" ;;
     config) "$bin/host_config" ;;
+    active_partitions) "$bin/node_active_partitions_guarded" ;;
+    move_check) "$bin/cli_move_check" ;;
     compaction_rules) "$bin/replication_compaction" ;;
     compaction) "$bin/compaction_guarded" ;;
     compacted_repair) "$bin/compacted_repair_guarded" ;;

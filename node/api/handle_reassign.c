@@ -1,5 +1,6 @@
 /* REASSIGN (facts 4.9): which replicas partitions have, begun or taken back, at the active controller. How far it is
  * DESCRIBE_TOPIC says. */
+#include "base/guard.h"
 #include "node/api/services.h"
 #include "node/api/turn_call.h"
 #include "node/controller/active_partitions.h"
@@ -64,11 +65,10 @@ static const char *why(enum stele_err err, const struct stele_reassigned_partiti
 }
 
 /* Whether the partition has these replicas in this order, or is being reassigned to them. */
-static bool changes_nothing(const struct stele_partition_state *state, const struct stele_reassigned_partition *asked)
+static bool has_target(const struct stele_partition_state *state, const int32_t *ids, size_t id_count)
 {
     const size_t count = (size_t)(state->replicas.count - state->removing.count); /* those that leave come last */
-    return count > 0 && asked->replica_count == count &&
-           memcmp(asked->replicas, state->replicas.ids, count * sizeof(int32_t)) == 0;
+    return count > 0 && id_count == count && memcmp(ids, state->replicas.ids, count * sizeof(int32_t)) == 0;
 }
 
 /* `error` is set only if there is more to say than `why` does. */
@@ -87,8 +87,15 @@ static enum stele_err change_one(struct reassign *reassign, const struct stele_r
         return STELE_UNKNOWN_TOPIC_OR_PARTITION;
     if (partition->is_in_turn)
         return STELE_INVALID_REQUEST;
-    if (!asked->is_cancelled && changes_nothing(&partition->state, asked))
-        return STELE_OK;
+    if (STELE_GUARD(460) && !stele_uuid_is_zero(&asked->expected_topic_id) &&
+        !stele_uuid_equal(&asked->expected_topic_id, &topic->topic_id))
+        return stele_error_set(error, STELE_INVALID_UPDATE_VERSION, "its topic was deleted and created again");
+    if (!asked->is_cancelled && has_target(&partition->state, asked->replicas, asked->replica_count))
+        return STELE_OK; /* also the retry of a request that was executed */
+    if (STELE_GUARD(461) && asked->expected_replica_count > 0 &&
+        !has_target(&partition->state, asked->expected_replicas, asked->expected_replica_count))
+        return stele_error_set(error, STELE_INVALID_UPDATE_VERSION,
+                               "its replicas have changed since the plan was made");
     if (!asked->is_cancelled)
         err = stele_replica_list_check(reassign->nodes, reassign->node_count, asked->replicas, asked->replica_count,
                                        &change.target, error);

@@ -23,6 +23,9 @@ static void describe_log(const struct stele_log *log, int64_t recent_ms, struct 
     out->log_end_offset = stele_log_end_offset(log);
     out->bytes = stele_log_bytes(log);
     out->segments = stele_log_segment_count(log);
+    /* Recovery puts an empty segment in the place of missing first ones. */
+    out->has_lost_files = stele_log_damaged_count(log) > 0 && stele_log_segment(log, 0)->bytes == 0 &&
+                          stele_log_damaged(log, 0)->segment_base == stele_log_segment(log, 0)->base_offset;
     out->recent_ms = growth.period_ms;
     out->recent_bytes = growth.bytes;
     out->recent_segments = growth.segments;

@@ -1,9 +1,11 @@
 /* What the active controller makes of partitions when leaders and people ask: ALTER_PARTITION, ELECT_LEADERS, REASSIGN,
  * and the look for preferred leaders. The nodes 2 to 5 are only registered; they never come. */
+#include "base/guard.h"
 #include "node/controller/active.h"
 #include "node/node_struct.h"
 #include "node/test/node_world.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 enum { FIRST_NODE = 2, NODES = 4, PARTITIONS = 4 };
@@ -486,9 +488,15 @@ static void test_reassign(void **state)
 {
     static const int32_t target[] = {5, 2, 3}, twice[] = {2, 2}, unknown[] = {2, 9}, many[17] = {0};
     static const struct stele_reassigned_partition asked[] = {
-        {"t", 0, target, 3, false},  {"t", 1, target, 3, false}, {"t", 2, twice, 2, false},
-        {"t", 2, unknown, 2, false}, {"t", 2, NULL, 0, false},   {"t", 2, many, 17, false},
-        {"t", 2, NULL, 0, true},     {"x", 0, target, 3, false}, {"t", 0, target, 3, false},
+        {.topic = "t", .partition = 0, .replicas = target, .replica_count = 3},
+        {.topic = "t", .partition = 1, .replicas = target, .replica_count = 3},
+        {.topic = "t", .partition = 2, .replicas = twice, .replica_count = 2},
+        {.topic = "t", .partition = 2, .replicas = unknown, .replica_count = 2},
+        {.topic = "t", .partition = 2},
+        {.topic = "t", .partition = 2, .replicas = many, .replica_count = 17},
+        {.topic = "t", .partition = 2, .is_cancelled = true},
+        {.topic = "x", .partition = 0, .replicas = target, .replica_count = 3},
+        {.topic = "t", .partition = 0, .replicas = target, .replica_count = 3},
     };
     static const enum stele_err errs[] = {STELE_OK,
                                           STELE_OK,
@@ -500,7 +508,7 @@ static void test_reassign(void **state)
                                           STELE_UNKNOWN_TOPIC_OR_PARTITION,
                                           STELE_INVALID_REQUEST};
     static const struct wish join = {0, 3, 6, "2345", 0};
-    static const struct stele_reassigned_partition cancel = {"t", 1, NULL, 0, true};
+    static const struct stele_reassigned_partition cancel = {.topic = "t", .partition = 1, .is_cancelled = true};
     struct node_answer answer;
     struct test test;
     (void)state;
@@ -533,12 +541,43 @@ static void test_reassign(void **state)
     end(&test);
 }
 
+static void test_reassign_as_planned(void **state)
+{
+    static const int32_t seen[] = {2, 3, 4}, target[] = {5, 2, 3}, reordered[] = {3, 2, 4};
+    struct node_answer answer;
+    struct test test;
+    (void)state;
+    begin(&test, 6);
+    struct stele_reassigned_partition asked = {.topic = "t",
+                                               .replicas = target,
+                                               .replica_count = 3,
+                                               .expected_topic_id = TOPIC_ID,
+                                               .expected_replicas = reordered,
+                                               .expected_replica_count = 3};
+    assert_int_equal(reassign(&test, &asked, 1, &answer)->results[0].err, STELE_INVALID_UPDATE_VERSION);
+    asked.expected_replicas = seen;
+    asked.expected_topic_id.bytes[0] ^= 1;
+    assert_int_equal(reassign(&test, &asked, 1, &answer)->results[0].err, STELE_INVALID_UPDATE_VERSION);
+    assert_set(&state_of(&test, 0)->replicas, "234");
+    asked.expected_topic_id = TOPIC_ID;
+    for (int tries = 0; tries < 2; tries++)
+        assert_ok(reassign(&test, &asked, 1, &answer)->results[0].err);
+    asked.is_cancelled = true; /* of a reassignment to other replicas */
+    assert_int_equal(reassign(&test, &asked, 1, &answer)->results[0].err, STELE_INVALID_UPDATE_VERSION);
+    assert_set(&state_of(&test, 0)->adding, "5");
+    asked.expected_replicas = target;
+    assert_ok(reassign(&test, &asked, 1, &answer)->results[0].err);
+    assert_set(&state_of(&test, 0)->replicas, "234");
+    end(&test);
+}
+
 /* Everything that is asked may find no memory: it is refused or the connection ends, and the node goes on. */
 static void test_no_memory(void **state)
 {
     static const struct wish shrink = {0, 3, 5, "23", 0};
     static const int32_t target[] = {5, 2, 3};
-    static const struct stele_reassigned_partition move = {"t", 1, target, 3, false};
+    static const struct stele_reassigned_partition move = {
+        .topic = "t", .partition = 1, .replicas = target, .replica_count = 3};
     static const struct stele_partition_name name = {"t", 2};
     struct stele_isr_member members[STELE_REPLICAS_MAX];
     struct stele_altered_partition partition = altered(&shrink, members);
@@ -649,8 +688,14 @@ static void test_drop(void **state)
     end(&test);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_alter),
         cmocka_unit_test(test_alter_refused),
@@ -661,6 +706,7 @@ int main(void)
         cmocka_unit_test(test_elect_forced_refused),
         cmocka_unit_test(test_scan),
         cmocka_unit_test(test_reassign),
+        cmocka_unit_test(test_reassign_as_planned),
         cmocka_unit_test(test_no_memory),
         cmocka_unit_test(test_no_memory_to_ask),
         cmocka_unit_test(test_drop),
