@@ -11,6 +11,7 @@ stele_module(doctor
         check_mirrors.c
         check_nodes.c
         check_quorum.c
+        check_racks.c
         check_rights.c
         check_segments.c
         check_throttles.c

@@ -135,7 +135,9 @@ static void fix_by_deleting(const struct disk *disk, struct stele_finding *findi
                        "mirror status %s", stele_rule_argument(survey, topic->mirror));
     else if (is_full && replica->segments < 3) /* retention.bytes would keep the segment */
         stele_rule_fix(
-            survey, finding, STELE_FIX_STELE_LOSSY, "Delete all records of the largest partition.",
+            survey, finding, STELE_FIX_STELE_LOSSY,
+            stele_rule_text(survey, "Delete all records of %s/%d, on every replica.", replica->topic,
+                            (int)replica->partition),
             "topic trim --before end %s",
             stele_rule_argument(survey, stele_rule_text(survey, "%s/%d", replica->topic, (int)replica->partition)));
     else

@@ -5,14 +5,13 @@
 
 struct affected {
     struct stele_subjects partitions;
-    const struct stele_replica_health *first;
+    const struct stele_replica_health *first; /* of `partitions`; every fix is about it */
 };
 
 static void note(struct stele_survey *survey, struct affected *affected, const struct stele_replica_health *replica)
 {
-    if (affected->first == NULL)
+    if (stele_subjects_add(survey, &affected->partitions, replica->topic, replica->partition))
         affected->first = replica;
-    stele_subjects_add(survey, &affected->partitions, replica->topic, replica->partition);
 }
 
 /* NULL: not known. */
@@ -124,6 +123,22 @@ static void fix_by_salvage(struct stele_survey *survey, struct stele_finding *fi
                    "test -d %s && %s", salvaged, renames);
 }
 
+/* Only an open log has a leader and reports its cleanup.policy. Internal and mirrored topics refuse the change. */
+static void fix_by_trimming(struct stele_survey *survey, struct stele_finding *finding, const struct affected *lost)
+{
+    const struct stele_replica_health *replica = lost->first;
+    const struct stele_described_topic *topic = stele_survey_topic(survey, replica->topic);
+    if (!replica->is_open || topic->is_internal || topic->mirror != NULL)
+        return;
+    const char *first_step = stele_rule_text(
+        survey, "Set the cleanup.policy of %s to compact,delete and its retention.ms to -1. Then delete", topic->name);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY,
+                   stele_rule_text(survey,
+                                   "%s all records of %s up to the end of the range, which 'stele log explain' shows.",
+                                   replica->is_deleting ? "Delete" : first_step, lost->partitions.names[0]),
+                   "topic trim --before OFFSET %s", first_name(survey, lost));
+}
+
 static void report_lost(struct stele_survey *survey, const struct stele_doctor_node *node, const struct affected *lost)
 {
     struct stele_finding *finding =
@@ -132,12 +147,31 @@ static void report_lost(struct stele_survey *survey, const struct stele_doctor_n
                      "No replica is intact, so nothing is refetched, moved or deleted. Consumers fail at the corrupt "
                      "range, and acks=all writes can fail.");
     fix_by_salvage(survey, finding, &(struct stele_survey_replica){.health = lost->first, .node = node});
-    stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY,
-                   lost->first->is_deleting
-                       ? "Delete all records up to the end of the range, which 'stele log explain' shows."
-                       : "Set the topic's cleanup.policy to compact,delete and its retention.ms to -1. Then delete "
-                         "all records up to the end of the range, which 'stele log explain' shows.",
-                   "topic trim --before OFFSET %s", first_name(survey, lost));
+    fix_by_trimming(survey, finding, lost);
+}
+
+/* Release 0.5 does not say so, but a damaged log without a byte has nothing that could be corrupt. */
+static bool has_lost_files(const struct stele_replica_health *replica)
+{
+    return replica->has_lost_files || (replica->is_open && replica->bytes == 0);
+}
+
+static void report_missing(struct stele_survey *survey, const struct stele_doctor_node *node,
+                           const struct affected *missing)
+{
+    struct stele_finding *finding =
+        report(survey, node, missing, "files_missing", STELE_SEVERITY_CRITICAL, "is missing the files of");
+    stele_rule_cause(survey, finding,
+                     "A disk is not mounted, a directory is left out of log.dirs, or the files were deleted. No other "
+                     "replica is intact, so consumers fail at the missing records.");
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                   stele_rule_text(survey,
+                                   "Stop node %d and look for the disk. Mount it, or put its directory back into "
+                                   "log.dirs, and start the node. First copy what was written under the mount point.",
+                                   (int)node->id),
+                   "lsblk --fs");
+    fix_by_salvage(survey, finding, &(struct stele_survey_replica){.health = missing->first, .node = node});
+    fix_by_trimming(survey, finding, missing);
 }
 
 static bool is_refetching(const struct stele_survey *survey, const struct stele_doctor_node *node,
@@ -149,7 +183,8 @@ static bool is_refetching(const struct stele_survey *survey, const struct stele_
 
 static void report_node(struct stele_survey *survey, const struct stele_doctor_node *node)
 {
-    struct affected lost = {.first = NULL}, corrupt = lost, refetching = lost, offline = lost, uncleanable = lost;
+    struct affected lost = {.first = NULL}, missing = lost, corrupt = lost, refetching = lost, offline = lost,
+                    uncleanable = lost;
     for (size_t i = 0; i < node->replicas->replica_count; i++) {
         const struct stele_replica_health *replica = &node->replicas->replicas[i];
         const struct stele_node_directory *directory =
@@ -157,7 +192,7 @@ static void report_node(struct stele_survey *survey, const struct stele_doctor_n
         if (replica->is_damaged && may_have_intact_copy(survey, replica))
             note(survey, is_refetching(survey, node, replica) ? &refetching : &corrupt, replica);
         else if (replica->is_damaged && salvaging_node(survey, replica) == node->id)
-            note(survey, &lost, replica);
+            note(survey, has_lost_files(replica) ? &missing : &lost, replica);
         else if (replica->is_offline && (directory == NULL || !directory->is_offline))
             note(survey, &offline, replica);
         else if (replica->is_uncleanable)
@@ -165,6 +200,8 @@ static void report_node(struct stele_survey *survey, const struct stele_doctor_n
     }
     if (lost.first != NULL)
         report_lost(survey, node, &lost);
+    if (missing.first != NULL)
+        report_missing(survey, node, &missing);
     if (corrupt.first != NULL) {
         struct stele_finding *finding =
             report(survey, node, &corrupt, "corrupt", STELE_SEVERITY_WARNING, "has corrupt records in");

@@ -1,18 +1,26 @@
 /* Partitions without a leader, and replicas that are not in the ISR. Findings are grouped by the node at fault. */
 #include "doctor/rules.h"
 
-/* The partitions whose ISR lacks one node; the first of them explains why. */
-struct absence {
-    struct stele_subjects partitions, under_min_isr;
-    const struct stele_described_topic *topic;
-    int32_t partition;
-};
-
-struct offline {
+/* Some partitions, and the first of them, which explains why they are affected. */
+struct affected {
     struct stele_subjects partitions;
-    const struct stele_described_topic *topic; /* of the first */
+    const struct stele_described_topic *topic;
     const struct stele_described_partition *partition;
 };
+
+/* The partitions whose ISR lacks one node. */
+struct absence {
+    struct affected all, under_min_isr;
+};
+
+static void note(struct stele_survey *survey, struct affected *affected, const struct stele_described_topic *topic,
+                 const struct stele_described_partition *partition)
+{
+    if (stele_subjects_add(survey, &affected->partitions, topic->name, partition->partition)) {
+        affected->topic = topic;
+        affected->partition = partition;
+    }
+}
 
 static bool contains(const int32_t *ids, size_t count, int32_t id)
 {
@@ -44,13 +52,9 @@ static void note_absences(struct stele_survey *survey, const struct stele_descri
             continue;
         const struct stele_member *member = stele_survey_member(survey, id);
         struct absence *absence = &absences[member != NULL ? (size_t)(member - survey->members) : survey->member_count];
-        if (absence->partitions.count == 0) {
-            absence->topic = topic;
-            absence->partition = partition->partition;
-        }
-        stele_subjects_add(survey, &absence->partitions, topic->name, partition->partition);
+        note(survey, &absence->all, topic, partition);
         if ((int64_t)partition->isr_count < min_isr(survey, topic, partition))
-            stele_subjects_add(survey, &absence->under_min_isr, topic->name, partition->partition);
+            note(survey, &absence->under_min_isr, topic, partition);
     }
 }
 
@@ -61,12 +65,13 @@ static const char *partition_argument(struct stele_survey *survey, const char *t
 }
 
 static void explain_running(struct stele_survey *survey, struct stele_finding *finding,
-                            const struct stele_member *member, const struct absence *absence)
+                            const struct stele_member *member, const struct affected *shown)
 {
-    const char *topic = absence->topic->name;
-    const struct stele_survey_replica *replica = stele_survey_replica(survey, topic, absence->partition, member->id);
+    const char *topic = shown->topic->name;
+    const struct stele_survey_replica *replica =
+        stele_survey_replica(survey, topic, shown->partition->partition, member->id);
     const struct stele_node_directory *directory = replica != NULL ? stele_survey_directory(replica) : NULL;
-    const char *throttled = stele_survey_override(absence->topic, "follower.replication.throttled.replicas");
+    const char *throttled = stele_survey_override(shown->topic, "follower.replication.throttled.replicas");
     if (directory != NULL && directory->is_full) {
         stele_rule_cause(survey, finding, "Its log directory %s is full.", directory->path);
         stele_rule_fix(
@@ -98,17 +103,18 @@ static void explain_running(struct stele_survey *survey, struct stele_finding *f
 static void report_absence(struct stele_survey *survey, const struct stele_member *member,
                            const struct absence *absence)
 {
-    bool is_refusing = absence->under_min_isr.count > 0;
+    const bool is_refusing = absence->under_min_isr.topic != NULL;
+    const struct affected *shown = is_refusing ? &absence->under_min_isr : &absence->all;
     const char *who = member != NULL ? stele_rule_text(survey, "Node %d", (int)member->id) : "An unregistered node";
     struct stele_finding *finding = stele_rule_finding(
         survey, STELE_CHECK_ISR, is_refusing ? "under_min_isr" : "under_replicated",
         is_refusing ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING, member != NULL ? member->id : -1,
-        "%s is missing from the ISR of %s%s", who, stele_rule_count(survey, absence->partitions.count, "partition"),
-        is_refusing ? stele_rule_text(survey, "; acks=all writes fail on %zu", absence->under_min_isr.count) : "");
-    finding->weight = (int64_t)absence->partitions.count;
-    stele_rule_subjects(survey, finding, is_refusing ? &absence->under_min_isr : &absence->partitions);
+        "%s is missing from the ISR of %s%s", who, stele_rule_count(survey, absence->all.partitions.count, "partition"),
+        is_refusing ? stele_rule_text(survey, "; acks=all writes fail on %zu", shown->partitions.count) : "");
+    finding->weight = (int64_t)absence->all.partitions.count;
+    stele_rule_subjects(survey, finding, &shown->partitions);
     if (member != NULL && stele_member_is_up(member)) {
-        explain_running(survey, finding, member, absence);
+        explain_running(survey, finding, member, shown);
         return;
     }
     stele_rule_cause(survey, finding,
@@ -116,7 +122,7 @@ static void report_absence(struct stele_survey *survey, const struct stele_membe
     if (member == NULL) {
         stele_rule_fix(survey, finding, STELE_FIX_STELE, "Move each of the replicas to another node.",
                        "partition reassign %s",
-                       partition_argument(survey, absence->topic->name, absence->partition, "=NODES"));
+                       partition_argument(survey, shown->topic->name, shown->partition->partition, "=NODES"));
         return;
     }
     stele_rule_fix_start(survey, finding, member->id);
@@ -124,7 +130,7 @@ static void report_absence(struct stele_survey *survey, const struct stele_membe
                    "node decommission %d", (int)member->id);
 }
 
-static void report_offline(struct stele_survey *survey, const struct offline *offline)
+static void report_offline(struct stele_survey *survey, const struct affected *offline)
 {
     const struct stele_described_partition *partition = offline->partition;
     const char *down = "", *name = partition_argument(survey, offline->topic->name, partition->partition, "");
@@ -170,7 +176,7 @@ void stele_check_isr(struct stele_survey *survey)
                                                       : "the metadata is stale without a quorum");
         return;
     }
-    struct offline offline = {.topic = NULL};
+    struct affected offline = {.topic = NULL};
     struct absence *absences = stele_survey_array(survey, survey->member_count + 1, sizeof(*absences));
     if (absences == NULL)
         return;
@@ -178,19 +184,16 @@ void stele_check_isr(struct stele_survey *survey)
         const struct stele_described_topic *topic = survey->topics[i];
         for (size_t k = 0; k < topic->partition_count; k++) {
             const struct stele_described_partition *partition = &topic->partitions[k];
-            if (partition->leader_id >= 0) {
+            if (partition->leader_id >= 0)
                 note_absences(survey, topic, partition, absences);
-                continue;
-            }
-            if (offline.topic == NULL)
-                offline = (struct offline){.topic = topic, .partition = partition};
-            stele_subjects_add(survey, &offline.partitions, topic->name, partition->partition);
+            else
+                note(survey, &offline, topic, partition);
         }
     }
     if (offline.topic != NULL)
         report_offline(survey, &offline);
     for (size_t i = 0; i <= survey->member_count; i++) {
-        if (absences[i].topic != NULL)
+        if (absences[i].all.topic != NULL)
             report_absence(survey, i < survey->member_count ? &survey->members[i] : NULL, &absences[i]);
     }
 }

@@ -66,8 +66,9 @@ void stele_check_losses(struct stele_survey *survey)
         report(survey, &unknown, "only_replica_lost", "with one replica may have lost records");
     stele_rule_cause(
         survey, finding,
-        "The only replica of %s/%d was elected uncleanly %s ago. If its disk was replaced, all its records "
-        "are lost; after a crash, those that were not synced.",
+        "The only replica of %s/%d was elected uncleanly %s ago. If its disk is not mounted or is left out of "
+        "log.dirs, stop the node and bring the disk back. If it was replaced, all its records are lost; after a "
+        "crash, those that were not synced.",
         unknown.topic, (int)unknown.latest->partition, stele_rule_span(survey, unknown.latest->age_ms));
     stele_rule_fix(survey, finding, STELE_FIX_STELE,
                    "To survive the next failure, give every partition a second replica.",

@@ -22,7 +22,6 @@ static bool is_reassigned(const struct stele_described_topic *topic)
 void stele_check_throttles(struct stele_survey *survey)
 {
     struct stele_subjects topics = {.count = 0};
-    const char *first = NULL;
     if (survey->facts->quorum == NULL)
         return; /* the ISR check reports that the metadata is stale */
     for (size_t i = 0; i < survey->topic_count; i++) {
@@ -31,10 +30,9 @@ void stele_check_throttles(struct stele_survey *survey)
             return; /* its command removes the lists of all its topics at the end */
         if (!has_list(topic, LEADER_LIST) && !has_list(topic, FOLLOWER_LIST))
             continue;
-        first = first != NULL ? first : topic->name;
         stele_subjects_add(survey, &topics, topic->name, -1);
     }
-    if (first == NULL)
+    if (topics.count == 0)
         return;
     struct stele_finding *finding =
         stele_rule_finding(survey, STELE_CHECK_ISR, "unused_throttle", STELE_SEVERITY_INFO, -1,
@@ -45,5 +43,5 @@ void stele_check_throttles(struct stele_survey *survey)
                      "A killed command may have left it. A listed replica that falls behind catches up only at the "
                      "throttled rate.");
     stele_rule_fix(survey, finding, STELE_FIX_STELE, "Unless you want the throttle, remove it from each topic.",
-                   "config unset --topic %s " LEADER_LIST " " FOLLOWER_LIST, stele_rule_quote(survey, first));
+                   "config unset --topic %s " LEADER_LIST " " FOLLOWER_LIST, stele_rule_quote(survey, topics.names[0]));
 }

@@ -171,7 +171,7 @@ void stele_rule_cause(struct stele_survey *survey, struct stele_finding *finding
     finding->cause = stele_rule_prose(survey, cause);
 }
 
-void stele_subjects_add(struct stele_survey *survey, struct stele_subjects *subjects, const char *name,
+bool stele_subjects_add(struct stele_survey *survey, struct stele_subjects *subjects, const char *name,
                         int32_t partition)
 {
     const bool is_internal = strncmp(name, "__", 2) == 0;
@@ -182,6 +182,7 @@ void stele_subjects_add(struct stele_survey *survey, struct stele_subjects *subj
         subjects->user_count += !is_internal;
     }
     subjects->count++;
+    return at == 0;
 }
 
 void stele_rule_subjects(struct stele_survey *survey, struct stele_finding *finding,

@@ -92,8 +92,9 @@ struct stele_subjects {
     size_t count;
     size_t user_count; /* of `names`, those at the front that are not internal topics */
 };
-/** Adds "name", or "name/partition" unless `partition` is negative. Internal topics go behind all others. */
-void stele_subjects_add(struct stele_survey *survey, struct stele_subjects *subjects, const char *name,
+/** Adds "name", or "name/partition" unless `partition` is negative. Internal topics go behind all others.
+ * Returns whether it is now the first subject: the one that the finding's cause and commands are to be about. */
+bool stele_subjects_add(struct stele_survey *survey, struct stele_subjects *subjects, const char *name,
                         int32_t partition);
 
 struct stele_finding *stele_rule_finding(struct stele_survey *survey, enum stele_check check, const char *rule,
@@ -136,6 +137,7 @@ void stele_check_disks(struct stele_survey *survey);
 bool stele_disk_hangs(const struct stele_doctor_node *node);
 void stele_check_isr(struct stele_survey *survey);
 void stele_check_losses(struct stele_survey *survey);
+void stele_check_racks(struct stele_survey *survey);
 void stele_check_throttles(struct stele_survey *survey);
 void stele_check_limits(struct stele_survey *survey);
 void stele_check_clocks(struct stele_survey *survey);

@@ -69,7 +69,7 @@ static void init_node(struct sample *sample, int32_t id)
     node->listeners[0] = (struct stele_listener_address){.name = "PLAINTEXT", .host = hosts[id - 1], .port = 7835};
     sample->voters[id - 1] = (struct stele_described_voter){.node_id = id, .host = hosts[id - 1], .port = 7835};
     sample->members[id - 1] =
-        (struct stele_described_node){.node_id = id, .listeners = node->listeners, .listener_count = 1};
+        (struct stele_described_node){.node_id = id, .rack = "", .listeners = node->listeners, .listener_count = 1};
     sample->endpoints[id - 1] = (struct stele_doctor_endpoint){
         .address = addresses[id - 1], .is_bootstrap = true, .node_id = id, .cluster_id = "ours"};
     sample->nodes[id - 1] = (struct stele_doctor_node){.id = id,

@@ -875,7 +875,74 @@ static void test_segment_integrity(void **state)
     assert_contains(report.findings[0]->fixes[2].text, "Delete all records");
     sample.of[0].replicas[0].is_deleting = false;
     expect("c:segments.corrupt_everywhere@1");
-    assert_contains(report.findings[0]->fixes[2].text, "cleanup.policy to compact,delete");
+    assert_contains(report.findings[0]->fixes[2].text, "cleanup.policy of logs to compact,delete");
+    sample.of[0].replicas[0].is_open = false; /* so its cleanup.policy is not known */
+    expect("c:segments.corrupt_everywhere@1");
+    assert_int_equal(report.findings[0]->fix_count, 2);
+}
+
+/* It then comes before "orders" by name, and after it among a finding's subjects. */
+static void make_logs_internal(void)
+{
+    sample.topics[SAMPLE_LOGS].name = "__consumer_offsets";
+    sample.topics[SAMPLE_LOGS].is_internal = true;
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_LOGS, replica->topic = "__consumer_offsets"; replica->is_deleting = false);
+}
+
+static void test_every_fix_is_about_the_first_subject(void **state)
+{
+    (void)state;
+    make_logs_internal();
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_LOGS, replica->is_damaged = replica->partition == 0);
+    expect("c:segments.corrupt_everywhere@1");
+    assert_int_equal(report.findings[0]->fix_count, 2); /* an internal topic cannot be trimmed */
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->is_damaged = replica->partition == 0);
+    expect("c:segments.corrupt_everywhere@1");
+    assert_contains(report.findings[0]->fixes[0].command, "salvage /data/orders-0 ");
+    assert_contains(report.findings[0]->fixes[2].text, "Delete all records of orders/0 ");
+    assert_fix(0, 2, "stele topic trim --before OFFSET orders/0");
+
+    sample_init(&sample);
+    make_logs_internal();
+    sample.partitions[SAMPLE_LOGS][0].leader_id = sample.partitions[SAMPLE_ORDERS][1].leader_id = -1;
+    expect("c:isr.offline");
+    assert_contains(report.findings[0]->cause, "orders/1");
+    assert_fix(0, 1, "stele partition elect --unclean orders/1");
+
+    sample_init(&sample);
+    sample.partitions[SAMPLE_LOGS][0].isr_count = sample.partitions[SAMPLE_ORDERS][0].isr_count = 2;
+    sample.of[0].replicas[2].min_isr = 3;
+    sample.of[2].replicas[2].is_damaged = true;
+    expect("c:isr.under_min_isr@3 w:segments.refetching@3");
+    assert_string_equal(report.findings[0]->subjects[0], "orders/0");
+    assert_contains(report.findings[0]->cause, "damaged");
+}
+
+static void test_missing_files_are_no_corruption(void **state)
+{
+    (void)state;
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_LOGS, replica->is_damaged = replica->has_lost_files = replica->partition == 0);
+    expect("c:segments.files_missing@1");
+    assert_contains(report.findings[0]->fixes[0].text, "look for the disk");
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_LOGS, replica->has_lost_files = false; replica->bytes = 0); /* release 0.5 */
+    expect("c:segments.files_missing@1");
+}
+
+static void test_a_partition_in_one_rack(void **state)
+{
+    (void)state;
+    sample.members[0].rack = sample.members[1].rack = sample.members[2].rack = "a";
+    expect("");
+    sample.members[2].rack = "b";
+    expect("");
+    sample.partitions[SAMPLE_ORDERS][1].replica_count = sample.partitions[SAMPLE_ORDERS][1].isr_count = 2;
+    sample.partitions[SAMPLE_LOGS][0].replica_count = sample.partitions[SAMPLE_LOGS][0].isr_count = 1;
+    expect("w:isr.single_rack");
+    assert_int_equal(report.findings[0]->subject_count, 1);
+    assert_contains(report.findings[0]->cause, "orders/1 is only in rack a");
+    assert_fix(0, 0, "stele cluster rebalance");
+    sample.members[2].is_cordoned = true;
+    expect("");
 }
 
 static void test_a_follower_behind_a_damaged_leader_is_no_intact_copy(void **state)
@@ -1016,6 +1083,9 @@ int main(void)
         TEST(test_every_cause_of_small_segments_is_named),
         TEST(test_segments_without_a_cause),
         TEST(test_segment_integrity),
+        TEST(test_every_fix_is_about_the_first_subject),
+        TEST(test_missing_files_are_no_corruption),
+        TEST(test_a_partition_in_one_rack),
         TEST(test_a_follower_behind_a_damaged_leader_is_no_intact_copy),
         TEST(test_many_partitions_give_one_finding),
         TEST(test_each_allocation_may_fail),
