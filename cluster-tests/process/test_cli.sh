@@ -147,6 +147,8 @@ gives 1 "nearest is" "$stele" config set --topic orders retention.mss=1
 gives 2 "want one of --topic" "$stele" config set retention.ms=1
 gives 2 "want one of --topic" "$stele" config set --cluster --node num.partitions=1
 gives 2 "want NAME=VALUE" "$stele" config set --cluster num.partitions
+gives 2 "10000" "$stele" topic create too-many -p 10001
+gives 1 "between 1 and 10000" "$stele" config set --cluster num.partitions=10001
 gives 3 "" "$stele" config describe --topic missing
 
 # bench
@@ -199,7 +201,7 @@ done <"$work/commands"
 gives 2 "the nearest is 'topic create'" "$stele" topic craete x
 gives 2 "the nearest is 'produce'" "$stele" prodcue x
 gives 2 "the nearest is --partitions" "$stele" topic create x --partition 3
-gives 2 "want a number from 1 to 100000" "$stele" topic create x -p 0
+gives 2 "want a number from 1 to 10000;" "$stele" topic create x -p 0
 gives 2 "TOPIC is missing" "$stele" consume
 gives 2 "commands:" "$stele" topic
 gives 2 "usage: stele COMMAND" "$stele"
