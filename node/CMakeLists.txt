@@ -302,7 +302,8 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
         target_link_libraries(node_${test}_guarded PRIVATE stele_flags stele_guarded stele_node_world)
     endforeach()
     target_sources(node_node_guarded PRIVATE ${PROJECT_SOURCE_DIR}/storage/log/log_flush.c)
-    target_sources(node_node_mirrors_guarded PRIVATE test/keyed_log.c)
+    target_sources(node_node_mirrors_guarded PRIVATE test/keyed_log.c ${PROJECT_SOURCE_DIR}/storage/log/log_prune.c
+        ${PROJECT_SOURCE_DIR}/storage/log/producer_state.c)
 endif()
 
 stele_test(test/test_access_table.c DEPS stele_node_world)
