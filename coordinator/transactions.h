@@ -105,6 +105,10 @@ enum stele_txn_next {
     /* An EndTxn of the first protocol may be a delayed one of an earlier transaction. Close its connection without a
      * response; a live client connects again and retries. The response is COORDINATOR_NOT_AVAILABLE. */
     STELE_TXN_CLOSE,
+    /* The same, but the transaction was loaded after the connection was accepted, so their order is not known. A client
+     * closes a connection whose request it has given up. If this one stays open for a moment, run the step again with
+     * `is_connection_alive`. KafkaJS retries neither an error nor a closed connection. */
+    STELE_TXN_WATCH_CONNECTION,
 };
 
 /** What every step is given, and what it returns besides a response. */
@@ -118,7 +122,7 @@ struct stele_txn_step {
 
     /* Of a request. */
     struct stele_arena *arena;       /* everything that the response points to is copied here, or is static */
-    struct stele_txn_waiter *waiter; /* unlinked; NULL: the request cannot wait, and `next` is RESPOND or CLOSE */
+    struct stele_txn_waiter *waiter; /* unlinked; NULL: the request cannot wait, and `next` links none */
     struct stele_payer payer;        /* charged for what the step adds; all zeros: whoever was charged for the id */
     const char *client;              /* for the log; may be NULL */
     /* An unused producer id, for init and end. A step that needs one and has none responds with
@@ -128,6 +132,10 @@ struct stele_txn_step {
     /* Of add and end: a positive number that is higher for a connection that this node accepted later. Of loaded: a
      * number above that of every earlier connection, and not above that of any later one. 0: nothing is compared. */
     int64_t connection_order;
+    bool is_connection_alive; /* see STELE_TXN_WATCH_CONNECTION */
+    /* Of a listing: whether the user may be told of a transactional id. NULL: of all. */
+    bool (*may_see)(const void *viewer, const char *transactional_id);
+    const void *viewer;
 
     /* Out. */
     int64_t wait_offset; /* the end of the last record that the response depends on; 0: none */

@@ -22,13 +22,24 @@ static bool repeat(struct stele_transactions *txns, const struct txn_id *id, boo
     return true;
 }
 
+/** The first protocol does not name the transaction, so only the request's connection can tell that it is delayed. */
+static enum stele_txn_next judge_connection(const struct stele_txn_step *step, const struct txn_open *open)
+{
+    if (step->connection_order <= 0)
+        return STELE_TXN_RESPOND;
+    if (step->connection_order < open->connection_order && STELE_GUARD(213))
+        return STELE_TXN_CLOSE;
+    return step->connection_order < open->load_order && !step->is_connection_alive && STELE_GUARD(448)
+               ? STELE_TXN_WATCH_CONNECTION
+               : STELE_TXN_RESPOND;
+}
+
 static bool end_v1(struct stele_transactions *txns, struct txn_id *id, bool is_commit)
 {
-    struct stele_txn_step *step = txns->step;
     if (id->state != STELE_TXN_ONGOING)
         return repeat(txns, id, is_commit);
-    if (step->connection_order > 0 && step->connection_order < id->open->connection_order && STELE_GUARD(213)) {
-        step->next = STELE_TXN_CLOSE;
+    txns->step->next = judge_connection(txns->step, id->open);
+    if (txns->step->next != STELE_TXN_RESPOND) {
         stele_error_set(&txns->error, STELE_COORDINATOR_NOT_AVAILABLE,
                         "this connection is older than the transaction, so the request may be meant for an earlier "
                         "one; retry on a new connection");

@@ -29,7 +29,8 @@ struct txn_open {
     size_t partition_count, partition_bytes;
     int64_t topics_version;
     int64_t opened_ms;        /* monotonic */
-    int64_t connection_order; /* the highest of its explicit adds, or that of the load */
+    int64_t connection_order; /* the highest of its explicit adds at this coordinator */
+    int64_t load_order;       /* the connection order at which it was loaded; 0: it began here */
     struct stele_timer timer;
     struct stele_list link;             /* in `timed_out` or `undelivered`, or in neither */
     struct stele_txn_decision decision; /* in Prepare */

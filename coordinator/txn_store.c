@@ -177,7 +177,7 @@ static void resume(struct stele_transactions *txns, struct txn_id *id)
     int64_t open_ms = (is_dated || !STELE_GUARD(204)) && id->start_ms >= 0 ? txn_age_ms(step, id->start_ms) : 0;
     resolve_topics(txns, open);
     open->opened_ms = step->now_ms - open_ms;
-    open->connection_order = step->connection_order;
+    open->load_order = step->connection_order;
     id->end_offset = txns->change_end_offset;
     if (id->state == STELE_TXN_ONGOING) {
         stele_txn__start_timer(txns, open, open_ms);

@@ -46,5 +46,13 @@ public class Transactions {
             write(second, "second", 0);
             second.commitTransaction();
         }
+        var input = new Scanner(System.in);
+        for (String value; !(value = input.nextLine()).isEmpty();) {
+            write(second, value, 0);
+            System.out.println(value);
+            input.nextLine();
+            second.commitTransaction();
+            System.out.println("committed");
+        }
     }
 }

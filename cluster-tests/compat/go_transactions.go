@@ -2,7 +2,9 @@
 package main
 
 import (
+	"bufio"
 	"errors"
+	"fmt"
 	"log"
 	"os"
 	"strings"
@@ -59,4 +61,11 @@ func main() {
 	}
 	write(second, "second", 0)
 	check(second.CommitTxn())
+	for input := bufio.NewScanner(os.Stdin); input.Scan() && input.Text() != ""; {
+		write(second, input.Text(), 0)
+		fmt.Println(input.Text())
+		input.Scan()
+		check(second.CommitTxn())
+		fmt.Println("committed")
+	}
 }

@@ -1,5 +1,6 @@
 // The steps of test_transactional_clients.sh:  kafkajs_transactions.js NAME SERVERS
 const assert = require('node:assert/strict');
+const readline = require('node:readline');
 const { Kafka, Partitioners, logLevel } = require('kafkajs');
 
 const name = process.argv[2];
@@ -34,6 +35,15 @@ async function main() {
   const last = await write(second, 'second'); // KafkaJS sends InitProducerId with its first transaction
   await assert.rejects(fenced.commit(), { type: 'INVALID_PRODUCER_EPOCH' });
   await last.commit();
+  const input = readline.createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+  for (let value; (value = (await input.next()).value); ) {
+    const transaction = await write(second, value);
+    console.log(value);
+    await input.next();
+    await transaction.commit();
+    console.log('committed');
+  }
+  process.stdin.destroy();
   await Promise.all([first.disconnect(), second.disconnect()]);
 }
 

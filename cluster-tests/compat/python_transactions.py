@@ -96,3 +96,9 @@ else:
     sys.exit("the fenced producer committed")
 second.write(b"second", None)
 second.commit()
+while value := input():
+    second.write(value.encode(), None)
+    print(value, flush=True)
+    input()
+    second.commit()
+    print("committed", flush=True)

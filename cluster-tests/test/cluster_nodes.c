@@ -98,6 +98,16 @@ struct cluster_ask *cluster_nodes_send(struct cluster_nodes *nodes, int32_t node
     return ask;
 }
 
+struct cluster_ask *cluster_ask_send_next(struct cluster_ask *ask, const struct stele_request *request)
+{
+    STELE_ASSERT(ask->is_done && ask->records == NULL);
+    ask->request = *request;
+    ask->is_done = false;
+    ask->call = (struct stele_call){.done = call_done};
+    sim_event_after(&ask->nodes->world, &ask->send, 1);
+    return ask;
+}
+
 const struct stele_response *cluster_nodes_ask(struct cluster_nodes *nodes, int32_t node_id,
                                                const struct stele_request *request)
 {

@@ -51,7 +51,9 @@ struct stele_controller *cluster_nodes_control(struct cluster_nodes *nodes, int3
 /** Sends a copy of the request to a node, a moment from now. */
 struct cluster_ask *cluster_nodes_send(struct cluster_nodes *nodes, int32_t node_id,
                                        const struct stele_request *request);
-/** The same, and runs until it is answered. */
+/** Sends another request over the connection of `ask`, which is done. Its response is no longer valid. */
+struct cluster_ask *cluster_ask_send_next(struct cluster_ask *ask, const struct stele_request *request);
+/** As cluster_nodes_send, and runs until it is answered. */
 const struct stele_response *cluster_nodes_ask(struct cluster_nodes *nodes, int32_t node_id,
                                                const struct stele_request *request);
 void cluster_ask_end(struct cluster_ask *ask);

@@ -665,6 +665,99 @@ static void test_a_delayed_end_does_not_end_the_next_transaction(void **state)
     end();
 }
 
+/* A client keeps one connection to each node. Index 0 is not used. */
+static void connect_to_all(struct cluster_ask *out_asks[CLUSTER_NODES + 1])
+{
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+        (void)call(id, &(struct stele_request){.header.api = STELE_API_METADATA});
+        out_asks[id] = last_ask;
+        last_ask = NULL;
+    }
+}
+
+static struct cluster_ask *send_commit_over(struct cluster_ask *ask, const struct producer *producer)
+{
+    return cluster_ask_send_next(ask, &(struct stele_request){.header.api = STELE_API_END_TXN,
+                                                              .body.end_txn = {.transactional_id = producer->id,
+                                                                               .producer_id = producer->producer_id,
+                                                                               .producer_epoch = producer->epoch,
+                                                                               .is_commit = true,
+                                                                               .is_txn_v1 = producer->is_v1}});
+}
+
+static void end_connections(struct cluster_ask *asks[CLUSTER_NODES + 1], int32_t ended_id)
+{
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+        if (id != ended_id)
+            cluster_ask_end(asks[id]);
+    }
+}
+
+enum move { BY_STOP, BY_ELECTION, BY_REASSIGNMENT, MOVE_COUNT };
+
+static void move_coordinator(enum move move)
+{
+    const int32_t old = coordinator, replicas[] = {node_after(old, 1), node_after(old, 2), old};
+    const struct stele_partition_name name = {.topic = STELE_TXN_TOPIC_NAME};
+    const struct stele_reassigned_partition moved = {
+        .topic = STELE_TXN_TOPIC_NAME, .replicas = replicas, .replica_count = move == BY_ELECTION ? 3 : 2};
+    if (move == BY_STOP)
+        sim_server_stop(&cluster.nodes[old - 1]);
+    else
+        assert_ok(call(old,
+                       &(struct stele_request){
+                           .header.api = STELE_API_REASSIGN,
+                           .body.reassign = {.partitions = &moved, .partition_count = 1, .timeout_ms = 10000}})
+                      ->body.reassign.results->err);
+    if (move == BY_ELECTION)
+        assert_ok(call(old,
+                       &(struct stele_request){
+                           .header.api = STELE_API_ELECT_LEADERS,
+                           .body.elect_leaders = {.partitions = &name, .partition_count = 1, .timeout_ms = 10000}})
+                      ->body.elect_leaders.results->err);
+    cluster_nodes_run(&cluster, 5 * (int64_t)SECOND_US);
+    cluster_nodes_until(&cluster, has_coordinator, "there is a coordinator");
+    assert_int_not_equal(coordinator, old);
+}
+
+/* KafkaJS sends EndTxn once, over the connection that it already has to the new coordinator. */
+static void test_a_commit_needs_no_retry_after_its_coordinator_has_moved(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2 * MOVE_COUNT; i++) {
+        struct cluster_ask *connections[CLUSTER_NODES + 1];
+        begin_cluster(15, 3);
+        struct producer producer = producer_of("a", i < MOVE_COUNT);
+        connect_to_all(connections);
+        write_all(&producer);
+        move_coordinator((enum move)(i % MOVE_COUNT));
+        assert_ok(take_end(&producer, send_commit_over(connections[coordinator], &producer)));
+        end_connections(connections, coordinator);
+        write_all(&producer);
+        assert_ok(end_txn(&producer, true));
+        expect_log(1, 4, 0);
+        end();
+    }
+}
+
+static void test_an_abandoned_end_does_not_end_a_loaded_transaction(void **state)
+{
+    struct cluster_ask *connections[CLUSTER_NODES + 1];
+    (void)state;
+    begin_cluster(15, 3);
+    struct producer producer = producer_of("a", true);
+    connect_to_all(connections);
+    write_to(&producer, 1);
+    move_coordinator(BY_ELECTION);
+    delay_next(STELE_API_END_TXN, false, 500);
+    (void)send_commit_over(connections[coordinator], &producer);
+    cluster_nodes_until(&cluster, are_delayed, "the EndTxn is sent");
+    end_connections(connections, STELE_NO_NODE);
+    cluster_nodes_run(&cluster, 2 * (int64_t)SECOND_US);
+    assert_int_equal(describe("a")->state, STELE_TXN_ONGOING);
+    end();
+}
+
 static void test_a_deposed_coordinator_sends_no_fatal_error(void **state)
 {
     (void)state;
@@ -1128,6 +1221,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_lost_marker_response_adds_no_marker),
         cmocka_unit_test(test_a_topic_that_is_created_again_gets_no_marker),
         cmocka_unit_test(test_a_delayed_end_does_not_end_the_next_transaction),
+        cmocka_unit_test(test_a_commit_needs_no_retry_after_its_coordinator_has_moved),
+        cmocka_unit_test(test_an_abandoned_end_does_not_end_a_loaded_transaction),
         cmocka_unit_test(test_a_deposed_coordinator_sends_no_fatal_error),
         cmocka_unit_test(test_an_operator_aborts_an_open_transaction),
         cmocka_unit_test(test_a_fenced_marker_reloads_the_coordinator_once),

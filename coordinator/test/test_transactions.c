@@ -293,14 +293,20 @@ static void test_a_delayed_end_closes_its_connection(void **state)
     struct txn_producer producer = rig_start(rig, "t");
     rig->step.connection_order = 2;
     begin(rig, producer, V1);
-    for (int64_t order = 1; order <= 2; order++) {
-        rig->step.connection_order = order;
-        begin(rig, producer, V1); /* a delayed add does not make the connection current */
-        assert_err(end(rig, producer, V1, COMMIT), COORDINATOR_NOT_AVAILABLE);
-        assert_int_equal(rig->step.next, STELE_TXN_CLOSE);
-        rig->step.connection_order = 3;
-        assert_ok(rig_load(rig));
-    }
+    rig->step.connection_order = 1;
+    rig->step.is_connection_alive = true;
+    begin(rig, producer, V1); /* a delayed add does not make the connection current */
+    assert_err(end(rig, producer, V1, COMMIT), COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(rig->step.next, STELE_TXN_CLOSE);
+
+    rig->step.connection_order = 3;
+    assert_ok(rig_load(rig));
+    rig->step.connection_order = 2;
+    rig->step.is_connection_alive = false;
+    begin(rig, producer, V1);
+    assert_err(end(rig, producer, V1, COMMIT), COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(rig->step.next, STELE_TXN_WATCH_CONNECTION);
+    rig->step.is_connection_alive = true;
     assert_ok(end(rig, producer, V1, COMMIT));
 }
 

@@ -12,11 +12,16 @@ struct txn_call {
     char client[STELE_BUDGET_CLIENT_BYTES];
 };
 
+static void submit_as(struct stele_server_call *call, const char *transactional_id, bool is_connection_alive);
+
 static void finish(struct stele_txn_request *txn)
 {
     struct stele_server_call *call = STELE_CONTAINER_OF(txn, struct txn_call, txn)->call;
-    call->stages.wait_us = txn->request.held_us;
-    if (txn->next == STELE_TXN_CLOSE)
+    const bool is_watched = txn->next == STELE_TXN_WATCH_CONNECTION && txn->request.error.err == STELE_OK;
+    call->stages.wait_us += txn->request.held_us;
+    if (is_watched && call->session->conn != NULL && !call->session->is_cut)
+        submit_as(call, call->request.body.end_txn.transactional_id, true);
+    else if (is_watched || txn->next == STELE_TXN_CLOSE)
         stele_server_call_fail(call, "an EndTxn on an older connection may belong to an earlier transaction");
     else
         stele_server_call_done(call);
@@ -40,7 +45,7 @@ static bool identify(struct txn_call *txn_call)
     return host != NULL;
 }
 
-static void submit(struct stele_server_call *call, const char *transactional_id)
+static void submit_as(struct stele_server_call *call, const char *transactional_id, bool is_connection_alive)
 {
     const enum stele_api api = call->request.header.api;
     struct txn_call *txn_call = stele_arena_alloc(&call->arena, sizeof(*txn_call));
@@ -49,7 +54,8 @@ static void submit(struct stele_server_call *call, const char *transactional_id)
                                               .out = &call->response,
                                               .arena = &call->arena,
                                               .done = finish,
-                                              .connection_order = call->session->order},
+                                              .connection_order = call->session->order,
+                                              .is_connection_alive = is_connection_alive},
                                       .call = call};
     const bool may_grow = api == STELE_API_INIT_TRANSACTIONS || api == STELE_API_ADD_PARTITIONS_TO_TXN;
     if (txn_call == NULL || (may_grow && !identify(txn_call))) {
@@ -61,6 +67,11 @@ static void submit(struct stele_server_call *call, const char *transactional_id)
     if (api == STELE_API_END_TXN && call->request.body.end_txn.visible_wait_ms > 0) /* other holds are short */
         call->hurry = hurry;
     stele_txn_request_submit(&txn_call->txn, call->shard, transactional_id);
+}
+
+static void submit(struct stele_server_call *call, const char *transactional_id)
+{
+    submit_as(call, transactional_id, false);
 }
 
 void stele_handle_init_transactions(struct stele_server_call *call)

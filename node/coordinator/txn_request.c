@@ -6,6 +6,8 @@
 #include "node/coordinator/txn_service.h"
 
 enum { HOLD_MS = 1000, VISIBLE_WAIT_MS_MAX = 60000 };
+/* The close of an abandoned connection travels right behind its last request, and may be retransmitted once. */
+enum { WATCH_CONNECTION_MS = 250 };
 
 static struct stele_txn_request *txn_request_of(struct stele_coordinator_request *request)
 {
@@ -84,6 +86,7 @@ static enum stele_err run(struct stele_coordinator_request *request, struct stel
     step.has_spare = spare_id >= 0;
     step.spare_producer_id = spare_id;
     step.connection_order = txn->connection_order;
+    step.is_connection_alive = txn->is_connection_alive;
     const enum stele_err err = run_step(txn, stele_txn_machine_of(coordinator), &step);
     if (step.is_spare_used)
         stele_spare_ids_pop(&service->spare);
@@ -93,9 +96,11 @@ static enum stele_err run(struct stele_coordinator_request *request, struct stel
     }
     txn->next = step.next;
     request->wait_offset = stele_max_i64(request->wait_offset, step.wait_offset);
-    request->runs_again = step.next != STELE_TXN_AWAIT_VISIBLE;
+    request->runs_again = step.next != STELE_TXN_AWAIT_VISIBLE && step.next != STELE_TXN_WATCH_CONNECTION;
     if (step.next == STELE_TXN_AWAIT_VISIBLE) {
         request->hold_ms = stele_min_i64(txn->in->body.end_txn.visible_wait_ms, VISIBLE_WAIT_MS_MAX);
+    } else if (step.next == STELE_TXN_WATCH_CONNECTION) {
+        request->hold_ms = request->reason == STELE_RUN_EXPIRED ? 0 : WATCH_CONNECTION_MS;
     } else if (step.next == STELE_TXN_RUN_AGAIN) {
         request->hold_ms = hold_ms;
     } else if (hold_ms > 0 && lacks_producer_id(txn, &step)) {

@@ -19,8 +19,9 @@ struct stele_txn_request {
     struct stele_payer payer;
     const char *client;
     int64_t connection_order;
+    bool is_connection_alive;
 
-    enum stele_txn_next next; /* of the last step */
+    enum stele_txn_next next; /* of the last step; WATCH_CONNECTION comes after the moment has passed */
     struct stele_coordinator_request request;
     struct stele_txn_waiter waiter; /* private */
 };
