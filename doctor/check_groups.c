@@ -16,9 +16,10 @@ struct cache {
 /* A group's partitions of one topic. */
 struct reading {
     const char *group, *topic;
-    struct stele_subjects deleted, expiring, ahead;
+    struct stele_subjects deleted, expiring, ahead, outside;
     double lost_records;
-    double worst; /* the highest lag, as a part of a retention limit */
+    bool may_have_gaps; /* `lost_records` counts offsets, and some of them may have had no record */
+    double worst;       /* the highest lag, as a part of a retention limit */
     const char *setting;
     int64_t limit, lag; /* of that setting, and in its unit */
 };
@@ -26,7 +27,7 @@ struct reading {
 static double unread_bytes(const struct stele_group_offset *offset, const struct stele_replica_health *log)
 {
     double records = (double)log->log_end_offset - (double)log->log_start_offset;
-    if (records <= 0 || offset->lag_records <= 0)
+    if (records <= 0 || offset->lag_records <= 0 || offset->is_caught_up)
         return 0;
     return (double)log->bytes * ((double)offset->lag_records < records ? (double)offset->lag_records / records : 1);
 }
@@ -47,9 +48,14 @@ static bool note_limit(struct reading *reading, const char *setting, double lag,
 static void note_offset(struct stele_survey *survey, struct reading *reading, const struct stele_group_offset *offset,
                         const struct stele_replica_health *log)
 {
-    if (offset->offset < log->log_start_offset) {
-        reading->lost_records += (double)log->log_start_offset - (double)offset->offset;
+    const double records_end = (double)log->log_start_offset - (double)log->deleted_tail_offsets;
+    if ((double)offset->offset < records_end) {
+        reading->lost_records += records_end - (double)offset->offset;
+        reading->may_have_gaps = reading->may_have_gaps || log->deleted_tail_offsets > 0 || log->is_compacted;
         stele_subjects_add(survey, &reading->deleted, offset->topic, offset->partition);
+    } else if (offset->offset < log->log_start_offset) {
+        if (!offset->is_caught_up && offset->high_watermark > log->log_start_offset)
+            stele_subjects_add(survey, &reading->outside, offset->topic, offset->partition);
     } else if (offset->high_watermark >= 0 &&
                offset->offset > stele_max_i64(offset->high_watermark, log->log_end_offset)) {
         stele_subjects_add(survey, &reading->ahead, offset->topic, offset->partition);
@@ -82,11 +88,25 @@ static void report_ahead(struct stele_survey *survey, const struct reading *read
     fix_by_clamping(survey, finding, reading, "Stop its consumers, and move those offsets to the end of the log.");
 }
 
+static void report_outside(struct stele_survey *survey, const struct reading *reading)
+{
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_GROUPS, "offset_before_start", STELE_SEVERITY_WARNING, -1,
+                           "Group %s has committed offsets before the start of %s", reading->group, reading->topic);
+    stele_rule_cause(
+        survey, finding,
+        "It has missed nothing, because only markers or aborted records were deleted after those offsets. With "
+        "auto.offset.reset=latest, its consumers would skip the records that were written since.");
+    stele_rule_subjects(survey, finding, &reading->outside);
+    fix_by_clamping(survey, finding, reading, "Stop its consumers, and move those offsets to the oldest record.");
+}
+
 static void report_deleted(struct stele_survey *survey, const struct reading *reading)
 {
-    struct stele_finding *finding = stele_rule_finding(
-        survey, STELE_CHECK_GROUPS, "records_deleted", STELE_SEVERITY_WARNING, -1,
-        "Group %s has missed %.0f records of %s", reading->group, reading->lost_records, reading->topic);
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_GROUPS, "records_deleted", STELE_SEVERITY_WARNING, -1,
+                           "Group %s has missed %s%.0f records of %s", reading->group,
+                           reading->may_have_gaps ? "up to " : "", reading->lost_records, reading->topic);
     finding->weight = (int64_t)reading->deleted.count;
     stele_rule_cause(survey, finding,
                      "They were deleted before it read them. With auto.offset.reset=latest, its consumers would also "
@@ -188,6 +208,8 @@ static bool check_group(struct stele_survey *survey, const struct stele_doctor_g
         }
         if (reading.deleted.count > 0)
             report_deleted(survey, &reading);
+        if (reading.outside.count > 0)
+            report_outside(survey, &reading);
         if (reading.ahead.count > 0)
             report_ahead(survey, &reading);
         if (reading.setting != NULL)

@@ -42,6 +42,7 @@ stele_module(storage
         log/log_append.c
         log/log_compaction.c
         log/log_copy.c
+        log/log_deleted_tail.c
         log/log_doubt.c
         log/log_extent.c
         log/log_flush.c

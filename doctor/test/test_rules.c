@@ -448,6 +448,25 @@ static void test_groups_and_retention(void **state)
     assert_string_equal(report.findings[0]->subjects[0], "orders/1");
 }
 
+static void test_markers_are_not_unread_records(void **state)
+{
+    struct stele_group_offset *offset = &sample.offsets[1];
+    (void)state;
+    *offset = (struct stele_group_offset){
+        .topic = "orders", .partition = 1, .offset = 3000, .lag_records = 8000, .is_caught_up = true};
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->retention_bytes = 9 * SAMPLE_GIB);
+    expect("");
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->deleted_tail_offsets = 2);
+    offset->offset = 998;
+    expect("");
+    *offset = (struct stele_group_offset){
+        .topic = "orders", .partition = 1, .offset = 998, .high_watermark = 1001, .lag_records = 3};
+    expect("w:groups.offset_before_start");
+    offset->offset = 997;
+    expect("w:groups.records_deleted");
+    assert_contains(report.findings[0]->summary, "missed up to 1 record");
+}
+
 static void test_groups_and_the_page_cache(void **state)
 {
     struct stele_group_offset *offset = &sample.offsets[1];
@@ -1069,6 +1088,7 @@ int main(void)
         TEST(test_tls),
         TEST(test_groups_and_retention),
         TEST(test_groups_and_the_page_cache),
+        TEST(test_markers_are_not_unread_records),
         TEST(test_a_long_transaction),
         TEST(test_a_hanging_transaction),
         TEST(test_no_transaction_hangs_without_proof),

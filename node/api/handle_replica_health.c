@@ -20,6 +20,7 @@ static void describe_log(const struct stele_log *log, int64_t recent_ms, struct 
     const struct stele_log_growth growth = stele_log_recent_growth(log, recent_ms);
     out->is_open = true;
     out->log_start_offset = stele_log_start_offset(log);
+    out->deleted_tail_offsets = out->log_start_offset - stele_log_deleted_records_end(log);
     out->log_end_offset = stele_log_end_offset(log);
     out->bytes = stele_log_bytes(log);
     out->segments = stele_log_segment_count(log);

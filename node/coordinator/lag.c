@@ -32,7 +32,8 @@ static void set_lag(struct stele_group_offset *offset, const struct stele_offset
     if (offset->offset < 0)
         return;
     offset->lag_records = stele_max_i64(result->high_watermark - offset->offset, 0);
-    if (stele_max_i64(offset->offset, result->log_start_offset) >= result->high_watermark)
+    offset->is_caught_up = result->is_caught_up;
+    if (result->is_caught_up || stele_max_i64(offset->offset, result->log_start_offset) >= result->high_watermark)
         offset->lag_ms = 0;
     else if (result->timestamp_ms >= 0)
         offset->lag_ms = stele_max_i64(now_ms - result->timestamp_ms, 0);

@@ -1,18 +1,70 @@
 #include "node/coordinator/offset_lookup.h"
 
-enum { READS_PER_TURN = 128 };
+enum {
+    READS_PER_TURN = 128,
+    READS_PER_PARTITION = 256, /* after so many, a batch counts as records whatever it is */
+    /* Listing aborted transactions may have to verify a segment first. A group that is further behind has real lag. */
+    ABORTED_OFFSETS_MAX = 100000,
+};
 
 static void go_on(struct stele_task *task);
 
-static int64_t timestamp_of(const struct stele_read_op *read)
+static bool read_header(const struct stele_read_op *read, struct stele_batch_header *out_header)
 {
     uint8_t bytes[STELE_BATCH_HEADER_BYTES];
+    return read->slice.bytes >= sizeof(bytes) &&
+           stele_file_read(read->file, bytes, sizeof(bytes), read->slice.pos) == STELE_OK &&
+           stele_batch_header_read(bytes, sizeof(bytes), out_header) == STELE_OK;
+}
+
+static bool is_aborted(const struct stele_read_op *read, const struct stele_batch_header *header)
+{
+    for (size_t i = 0; (header->attributes & STELE_BATCH_TRANSACTIONAL) != 0 && i < read->aborted_count; i++) {
+        const struct stele_aborted_txn *txn = &read->aborted[i];
+        if (txn->producer_id == header->producer_id && txn->first_offset <= header->base_offset &&
+            header->base_offset <= txn->last_offset)
+            return true;
+    }
+    return false;
+}
+
+/* Takes a successful read. False: the partition has to be read again, as `at` now says. */
+static bool take_batch(struct stele_lookup_position *at, const struct stele_read_op *read,
+                       struct stele_offset_lag_result *result)
+{
     struct stele_batch_header header;
-    if (read->slice.bytes < sizeof(bytes) ||
-        stele_file_read(read->file, bytes, sizeof(bytes), read->slice.pos) != STELE_OK ||
-        stele_batch_header_read(bytes, sizeof(bytes), &header) != STELE_OK)
-        return -1;
-    return stele_max_i64(header.max_timestamp, -1);
+    if (read->is_empty_tail || read->slice.bytes == 0) {
+        result->is_caught_up = !at->checks_aborts;
+        return true;
+    }
+    if (!read_header(read, &header))
+        return true;
+    const bool may_go_on = ++at->reads < READS_PER_PARTITION;
+    if (may_go_on &&
+        ((header.attributes & STELE_BATCH_CONTROL) != 0 || header.record_count == 0 || is_aborted(read, &header))) {
+        at->offset = stele_batch_last_offset(&header) + 1;
+        at->checks_aborts = false;
+        return false;
+    }
+    if (may_go_on && !at->checks_aborts && (header.attributes & STELE_BATCH_TRANSACTIONAL) != 0 &&
+        read->last_stable_offset > header.base_offset && read->high_watermark - read->offset <= ABORTED_OFFSETS_MAX) {
+        at->checks_aborts = true;
+        return false;
+    }
+    result->timestamp_ms = stele_max_i64(header.max_timestamp, -1);
+    return true;
+}
+
+static void release_read(struct stele_offset_lookup *lookup)
+{
+    struct stele_read_op *read = &lookup->read;
+    stele_slice_release(&read->slice);
+    if (read->aborted != NULL || read->prune != NULL) {
+        stele_mem_free(lookup->shard->env->mem, read->aborted);
+        stele_mem_free(lookup->shard->env->mem, read->prune);
+    }
+    read->aborted = NULL;
+    read->prune = NULL;
 }
 
 static void read_done(struct stele_op *op)
@@ -20,17 +72,17 @@ static void read_done(struct stele_op *op)
     struct stele_offset_lookup *lookup = STELE_CONTAINER_OF(op, struct stele_offset_lookup, read.op);
     struct stele_read_op *read = &lookup->read;
     bool is_known = op->err == STELE_OK || op->err == STELE_OFFSET_OUT_OF_RANGE || op->err == STELE_DAMAGED_RANGE;
-    if (op->err == STELE_OFFSET_OUT_OF_RANGE && read->offset < read->log_start_offset) {
-        lookup->start_offset = read->log_start_offset;
-    } else {
-        lookup->results[lookup->next++] =
-            (struct stele_offset_lag_result){.err = is_known ? STELE_OK : op->err,
+    struct stele_offset_lag_result result = {.err = is_known ? STELE_OK : op->err,
                                              .high_watermark = is_known ? read->high_watermark : -1,
                                              .log_start_offset = is_known ? read->log_start_offset : -1,
-                                             .timestamp_ms = op->err == STELE_OK ? timestamp_of(read) : -1};
-        lookup->start_offset = 0;
+                                             .timestamp_ms = -1};
+    if (op->err == STELE_OFFSET_OUT_OF_RANGE && read->offset < read->log_start_offset) {
+        lookup->at.offset = read->log_start_offset;
+    } else if (op->err != STELE_OK || take_batch(&lookup->at, read, &result)) {
+        lookup->results[lookup->next++] = result;
+        lookup->at = (struct stele_lookup_position){.offset = 0};
     }
-    stele_slice_release(&read->slice);
+    release_read(lookup);
     lookup->is_reading = false;
     if (!lookup->is_submitting)
         lookup->shard->env->ops->post(lookup->shard->env, &lookup->task);
@@ -38,20 +90,23 @@ static void read_done(struct stele_op *op)
 
 static void read_one(struct stele_offset_lookup *lookup, const struct stele_offset_lag_partition *partition)
 {
-    int64_t offset = partition->offset < 0 ? INT64_MAX : stele_max_i64(partition->offset, lookup->start_offset);
-    lookup->read = (struct stele_read_op){.op = {.home = lookup->shard,
-                                                 .origin = lookup,
-                                                 .topic_id = partition->topic_id,
-                                                 .number = partition->partition,
-                                                 .leader_epoch = -1,
-                                                 .run = stele_partition_read,
-                                                 .done = read_done},
-                                          .offset = offset,
-                                          .max_bytes = STELE_BATCH_HEADER_BYTES,
-                                          .listener = "",
-                                          .rack = "",
-                                          .last_fetched_epoch = -1,
-                                          .doubted_offset = -1};
+    int64_t offset = partition->offset < 0 ? INT64_MAX : stele_max_i64(partition->offset, lookup->at.offset);
+    lookup->read =
+        (struct stele_read_op){.op = {.home = lookup->shard,
+                                      .origin = lookup,
+                                      .topic_id = partition->topic_id,
+                                      .number = partition->partition,
+                                      .leader_epoch = -1,
+                                      .run = stele_partition_read,
+                                      .done = read_done},
+                               .offset = offset,
+                               .max_bytes = STELE_BATCH_HEADER_BYTES,
+                               .isolation = lookup->at.checks_aborts ? STELE_READ_COMMITTED : STELE_READ_UNCOMMITTED,
+                               .is_of_consumer = true,
+                               .listener = "",
+                               .rack = "",
+                               .last_fetched_epoch = -1,
+                               .doubted_offset = -1};
     lookup->is_submitting = lookup->is_reading = true;
     stele_op_submit(&lookup->read.op);
     lookup->is_submitting = false;
@@ -101,5 +156,5 @@ void stele_offset_lookup_begin(struct stele_offset_lookup *lookup)
 
 void stele_offset_lookup_drop(struct stele_offset_lookup *lookup)
 {
-    stele_slice_release(&lookup->read.slice);
+    release_read(lookup);
 }

@@ -1,6 +1,6 @@
-/* Serves OffsetLag: finds the high watermark of partitions that this node leads, and the time of the batch at an
- * offset. It visits the data shards in turn and reads one partition at a time, so its memory does not grow with the
- * request. */
+/* Serves OffsetLag: finds the high watermark of partitions that this node leads, and the time of the first record
+ * to consume at an offset. Markers, aborted records and compacted gaps are passed over. It visits the data shards in
+ * turn and reads one partition at a time, so its memory does not grow with the request. */
 #ifndef STELE_NODE_COORDINATOR_OFFSET_LOOKUP_H
 #define STELE_NODE_COORDINATOR_OFFSET_LOOKUP_H
 
@@ -20,7 +20,11 @@ struct stele_offset_lookup {
     /* Private. */
     struct stele_shard *shard;
     size_t next;
-    int64_t start_offset; /* of the next partition, if its requested offset is deleted */
+    struct stele_lookup_position { /* in the partition `next` */
+        int64_t offset;            /* no record is left between the requested offset and this one */
+        int reads;
+        bool checks_aborts; /* the batch there is of a transaction that has ended */
+    } at;
     bool is_submitting, is_reading;
     struct stele_read_op read;
     struct stele_task task;

@@ -307,6 +307,81 @@ static void test_the_feature_follows_the_level_and_the_setting(void **state)
     (void)end(state);
 }
 
+static struct stele_response ask(struct stele_request request)
+{
+    return access_ask(admin, request);
+}
+
+static struct stele_group_offset lag_at(int64_t offset)
+{
+    assert_ok(ask((struct stele_request){.header.api = STELE_API_OFFSET_COMMIT,
+                                         .body.offset_commit = {.group_id = "g",
+                                                                .member_epoch = -1,
+                                                                ONE(partitions, partition_count, commit_partition,
+                                                                    .topic = "t", .offset = offset)}})
+                  .body.offset_commit.results->err);
+    return *ask((struct stele_request){.header.api = STELE_API_DESCRIBE_GROUP, .body.describe_group = {"g", true}})
+                .body.describe_group.offsets;
+}
+
+/* A record and its marker, and then a second passes. */
+static void transact(int16_t epoch, bool is_commit)
+{
+    assert_ok(produce(PRODUCE_V2, epoch));
+    assert_ok(end_txn(V2, epoch, is_commit).error_code);
+    node_world_pass(world, 1000);
+}
+
+static void test_markers_and_aborted_records_have_no_lag_in_time(void **state)
+{
+    (void)state;
+    transact(0, true);
+    assert_true(lag_at(0).lag_ms == 1000 && !lag_at(0).is_caught_up);
+    assert_true(lag_at(1).lag_ms == 0 && lag_at(1).lag_records == 1 && lag_at(1).is_caught_up);
+    transact(1, false);
+    assert_true(lag_at(1).lag_ms == 0 && lag_at(1).lag_records == 3 && lag_at(1).is_caught_up);
+    assert_ok(produce(PRODUCE_V2, 2));
+    node_world_pass(world, 500);
+    assert_int_equal(lag_at(1).lag_ms, 500); /* the open transaction may commit */
+    assert_ok(end_txn(V2, 2, true).error_code);
+    node_world_pass(world, 100);
+    assert_true(lag_at(1).lag_ms == 600 && !lag_at(1).is_caught_up);
+}
+
+static int64_t deleted_tail(void)
+{
+    const struct stele_replica_health_response health =
+        ask((struct stele_request){.header.api = STELE_API_REPLICA_HEALTH}).body.replica_health;
+    for (size_t i = 0; i < health.replica_count; i++) {
+        if (strcmp(health.replicas[i].topic, "t") == 0 && health.replicas[i].partition == 0)
+            return health.replicas[i].deleted_tail_offsets;
+    }
+    return -1;
+}
+
+static void test_a_log_remembers_that_its_last_deleted_offsets_had_no_records(void **state)
+{
+    static const int64_t rows[][2] = {{1, 0}, {2, 1}, {4, 3}, {5, 0}, {8, 3}}; /* the log start offset, and the tail */
+    (void)state;
+    for (int16_t epoch = 0; epoch < 4; epoch++)
+        transact(epoch, epoch % 2 == 0);
+    const struct stele_uuid id = lag_at(0).topic_id;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        assert_ok(
+            ask((struct stele_request){.header.api = STELE_API_DELETE_RECORDS,
+                                       .body.delete_records = {.timeout_ms = 1000,
+                                                               ONE(partitions, partition_count,
+                                                                   delete_records_partition, id, 0, -1, rows[i][0])}})
+                .body.delete_records.results->err);
+        assert_int_equal(deleted_tail(), rows[i][1]);
+    }
+    node_world_pass(world, 1000); /* the segment is deleted */
+    assert_ok(node_world_stop(world));
+    node_world_start(world);
+    admin = node_world_greet(world, STELE_SHARD_DATA);
+    assert_int_equal(deleted_tail(), 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +392,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_fenced_producer_gets_the_code_of_its_version, begin, end),
         cmocka_unit_test_setup_teardown(test_an_operator_finds_and_aborts_a_transaction, begin, end),
         cmocka_unit_test_setup_teardown(test_a_full_offsets_budget_is_abortable, begin, end),
+        cmocka_unit_test_setup_teardown(test_markers_and_aborted_records_have_no_lag_in_time, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_log_remembers_that_its_last_deleted_offsets_had_no_records, begin, end),
         cmocka_unit_test(test_the_feature_follows_the_level_and_the_setting),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,6 +9,7 @@
  *   i64  the ten fields of struct stele_log_state before `damage`, in their order
  *   i64  first offset and end offset of each of the 16 entries of `damage`
  *   i64  aside_committed
+ *   i64  first offset and end offset of `deleted_tail`
  *   zeros */
 #ifndef STELE_STORAGE_LOG_STATE_H
 #define STELE_STORAGE_LOG_STATE_H
@@ -39,6 +40,9 @@ struct stele_log_state {
     } damage[STELE_LOG_STATE_DAMAGE_MAX];
 
     int64_t aside_committed; /* while segments are set aside: `committed_offset` of the plan; 0: not known */
+
+    /* Offsets just below the log start offset that had no record to consume. It only explains; all zero: none. */
+    struct stele_offset_span deleted_tail;
 };
 
 #define STELE_LOG_STATE_NONE ((struct stele_log_state){.first_base = -1, .first_roll = INT64_MAX})

@@ -77,6 +77,9 @@ void stele_log_free(struct stele_log *log);
 const char *stele_log_name(const struct stele_log *log);
 const char *stele_log_dir(const struct stele_log *log);
 int64_t stele_log_start_offset(const struct stele_log *log);
+/** From this offset to the log start offset there were only markers, aborted records and compacted gaps. It is the log
+ * start offset if nothing is known. */
+int64_t stele_log_deleted_records_end(const struct stele_log *log);
 int64_t stele_log_end_offset(const struct stele_log *log);
 int64_t stele_log_high_watermark(const struct stele_log *log);
 int64_t stele_log_last_stable_offset(const struct stele_log *log);

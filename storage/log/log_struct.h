@@ -99,6 +99,9 @@ static inline void stele_log__touch(struct stele_log *log)
 {
     log->is_as_closed = log->is_as_created = false;
 }
+/** Before the log start offset rises: reads the last batches below it, for stele_log_deleted_records_end. The result is
+ * stored when segments are next deleted. */
+void stele_log__note_deleted_tail(struct stele_log *log, int64_t start_offset);
 /** Writes log->state. Errors: as stele_log_state_write. */
 STELE_MUST_CHECK enum stele_err stele_log__write_state(struct stele_log *log, bool syncs);
 /** Writes a line of history; a failure of it is not the operation's. */

@@ -428,6 +428,7 @@ enum stele_err stele_log_set_start_offset(struct stele_log *log, int64_t offset)
     if (offset <= log->log_start_offset)
         return STELE_OK;
     stele_log__touch(log);
+    stele_log__note_deleted_tail(log, offset);
     log->log_start_offset = offset; /* the recovery point stays: what is deleted is not synced by that */
     stele_epoch_cache_truncate_from_start(&log->epochs, offset);
     stele_producers_on_log_start(log->producers, offset);

@@ -411,7 +411,7 @@ static const struct operation operations[] = {
     {"truncation at the end", NULL, truncate_at_end, 0, false, false},
     {"restart above the end", go_above, restart, RESTARTS | NO_MEMORY_FAILS, true, true},
     {"restart below the start", go_below, restart, RESTARTS | NO_MEMORY_FAILS, true, true},
-    {"deletion of records", NULL, set_start, DROPS, false, false},
+    {"deletion of records", NULL, set_start, DROPS, true, false},
     {"retention of some", retain_some, retain, DROPS, true, true},
     {"retention of none", retain_none, retain, DROPS, true, true},
     {"retention by start offset", raise_start, retain, DROPS, true, true},
