@@ -496,9 +496,29 @@ static void test_share_groups_have_no_coordinator(void **state)
     end();
 }
 
+/* As in Kafka 4.4, so a monitor that sends only DescribeGroups, such as kafka_exporter, counts no member. */
+static void test_describe_groups_does_not_show_a_consumer_group(void **state)
+{
+    const char *names[] = {"g"}, *topics[] = {"t"};
+    (void)state;
+    begin(1);
+    assert_ok(CALL(consumer_group_heartbeat, CONSUMER_GROUP_HEARTBEAT, 1, .group_id = "g", .member_id = "m",
+                   .rebalance_timeout_ms = 1000, .subscribed_topic_names = topics, .subscribed_topic_names_count = 1)
+                  .error_code);
+    for (int version = 0; version <= 6; version++) {
+        const struct kafka_describe_groups_response_groups *group =
+            CALL(describe_groups, DESCRIBE_GROUPS, version, names, 1, false).groups;
+        assert_int_equal(group->error_code, version == 6 ? STELE_GROUP_ID_NOT_FOUND : 0);
+        assert_string_equal(group->group_state, "Dead");
+        assert_int_equal(group->members_count, 0);
+    }
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_describe_groups_does_not_show_a_consumer_group),
         cmocka_unit_test(test_a_classic_member_in_every_version),
         cmocka_unit_test(test_joins_are_held_and_assignments_wait_for_the_log),
         cmocka_unit_test(test_a_loading_coordinator_sends_errors_that_clients_retry),
