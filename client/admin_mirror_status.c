@@ -135,6 +135,7 @@ static void make_mirror(struct stele_answer_memory *memory, const struct stele_d
                                             .is_promoted = from->is_promoted,
                                             .groups_copied = from->groups_copied,
                                             .groups_skipped = from->groups_skipped,
+                                            .hidden_count = from->hidden_count,
                                             .topic_count = from->topic_count,
                                             .topics =
                                                 stele_client__mirror_topics(memory, from->topics, from->topic_count)};

@@ -1350,6 +1350,7 @@ struct stele_mirror_description {
     /* At most 20 groups whose offsets are not copied, because their ids are not 1 to 255 bytes of UTF-8. Each is
      * written as a pattern for exclude.groups. */
     const char *const *refused_groups;
+    int32_t hidden_count; /* topics that are left out, because the user may not describe them */
 };
 
 struct stele_mirror_descriptions {

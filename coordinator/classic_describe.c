@@ -2,6 +2,8 @@
 #include "coordinator/classic_state.h"
 #include "coordinator/consumer_protocol.h"
 
+#include <string.h>
+
 enum { DECODED_MAX = 2 * STELE_GROUP_OFFSETS_MAX }; /* topics and partitions in one description */
 
 const char *stele_group_state_name(enum stele_group_state state)
@@ -108,6 +110,55 @@ void stele_classic_describe(struct stele_groups *groups, const struct coord_grou
     }
 }
 
+static size_t count_visible(const struct stele_group_step *step, struct stele_topic_list list)
+{
+    size_t count = 0;
+    for (struct stele_topic_entry topic; stele_topic_list_next(&list, &topic);)
+        count += step->may_see(step->viewer, topic.name);
+    return count;
+}
+
+/** A subscription or an assignment of version 0 with the visible topics of `list`, which took `list_bytes`. */
+static struct kafka_bytes write_visible(struct stele_groups *groups, struct stele_topic_list list, size_t list_bytes)
+{
+    const struct stele_group_step *step = groups->step;
+    const size_t capacity = STELE_ASSIGNMENT_BYTES + list_bytes;
+    uint8_t *bytes = stele_coord_arena_alloc(groups, step->arena, capacity, 1);
+    if (bytes == NULL)
+        return (struct kafka_bytes){0};
+    struct stele_writer writer = stele_writer_of(bytes, capacity);
+    stele_classic_assignment_begin(&writer, 0, count_visible(step, list)); /* both begin and end alike */
+    for (struct stele_topic_entry topic; stele_topic_list_next(&list, &topic);) {
+        if (!step->may_see(step->viewer, topic.name))
+            continue;
+        stele_write_i16(&writer, (int16_t)strlen(topic.name));
+        stele_write_bytes(&writer, topic.name, strlen(topic.name));
+        if (list.has_partitions)
+            stele_write_i32(&writer, (int32_t)topic.partition_count);
+        if (topic.partition_count > 0)
+            stele_write_bytes(&writer, topic.partitions, topic.partition_count * sizeof(int32_t));
+    }
+    stele_classic_assignment_end(&writer);
+    return (struct kafka_bytes){bytes, stele_writer_pos(&writer)};
+}
+
+/** If a consumer names a topic that the user may not see, its bytes are written anew without it. Its user data goes
+ * too, because assignors keep topic names there. */
+static void hide_topics(struct stele_groups *groups, struct kafka_describe_groups_response_members *entry)
+{
+    const struct stele_group_step *step = groups->step;
+    struct stele_classic_subscription subscription;
+    struct stele_classic_assignment assignment;
+    stele_classic_subscription_read(entry->member_metadata, &subscription);
+    stele_classic_assignment_read(entry->member_assignment, &assignment);
+    if (count_visible(step, subscription.topics) == subscription.topics.topic_count &&
+        count_visible(step, subscription.owned) == subscription.owned.topic_count &&
+        count_visible(step, assignment.topics) == assignment.topics.topic_count)
+        return;
+    entry->member_metadata = write_visible(groups, subscription.topics, entry->member_metadata.count);
+    entry->member_assignment = write_visible(groups, assignment.topics, entry->member_assignment.count);
+}
+
 /** As in Kafka, only a stable group shows its protocol and its members' bytes. */
 static void describe_members(struct stele_groups *groups, const struct coord_classic *classic,
                              struct kafka_describe_groups_response_groups *out)
@@ -129,6 +180,8 @@ static void describe_members(struct stele_groups *groups, const struct coord_cla
         entry->member_metadata = stele_classic_copy(groups, arena, stele_classic_metadata(member));
         entry->member_assignment =
             stele_classic_copy(groups, arena, (struct kafka_bytes){member->assignment, member->assignment_bytes});
+        if (groups->step->may_see != NULL && coord_text_equal(classic->protocol_type, STELE_CONSUMER_PROTOCOL_TYPE))
+            hide_topics(groups, entry);
     }
 }
 

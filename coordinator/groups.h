@@ -158,7 +158,7 @@ struct stele_group_step {
     int64_t connection_id;             /* unique on this node; 0: closing it is not reported */
     struct stele_group_waiter *waiter; /* linked if the response has nothing new; may be NULL */
     bool keeps_topics, keeps_pattern;  /* the request's subscription lacks that part, which is unchanged */
-    /* Whether the member may be told of a topic that its pattern matches. NULL: of all. */
+    /* Whether the user may be told of a topic that its request does not name. NULL: of all. */
     bool (*may_see)(const void *viewer, const char *topic);
     const void *viewer;
 

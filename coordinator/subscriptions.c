@@ -138,6 +138,8 @@ static bool match_topic(struct stele_groups *groups, struct coord_subscription *
     if (topic->is_internal && strstr(subscription->pattern, topic->name) == NULL)
         return true;
     const size_t steps_max = subscription->ticket.is_costly ? 0 : STELE_PACER_NAME_WORK;
+    if (error != NULL && groups->step->may_see != NULL && !groups->step->may_see(groups->step->viewer, topic->name))
+        error = NULL; /* it would name the topic */
     stele_pattern_limit(subscription->matcher, steps_max);
     enum stele_err err = stele_pattern_match(subscription->matcher, topic->name, &is_match, error);
     const size_t steps = stele_pattern_steps(subscription->matcher);

@@ -1,4 +1,5 @@
 /* DescribeTransactions and ListTransactions. */
+#include "base/guard.h"
 #include "base/sort.h"
 #include "coordinator/pattern.h"
 #include "coordinator/txn_state.h"
@@ -83,6 +84,7 @@ struct listing {
     size_t work_left;
     struct stele_listed_transaction *entries;
     size_t count, capacity;
+    bool has_hidden;
 };
 
 static int compare_i64(const void *left, const void *right)
@@ -146,11 +148,17 @@ static bool matches_pattern(struct listing *listing, const char *name)
     return false;
 }
 
+/** Nothing in a response may depend on the name of a hidden id. So no pattern is matched against one, and slice 0 tells
+ * of those of all slices: a user chooses the slices, and could test the hash of a name. */
 static bool is_listed(struct listing *listing, const struct txn_id *id)
 {
     const struct stele_list_transactions_request *request = listing->request;
-    if ((listing->states >> id->state & 1) == 0 ||
-        (request->slice_count > 0 && id->hash % (uint32_t)request->slice_count != (uint32_t)request->slice))
+    const struct stele_txn_step *step = listing->txns->step;
+    const bool is_in_slice =
+        request->slice_count <= 0 || id->hash % (uint32_t)request->slice_count == (uint32_t)request->slice;
+    const bool tells_of_hidden = step->may_see != NULL && listing->pattern == NULL && !listing->has_hidden &&
+                                 (STELE_GUARD(449) ? request->slice == 0 : is_in_slice);
+    if ((listing->states >> id->state & 1) == 0 || !(is_in_slice || tells_of_hidden))
         return false;
     int64_t producer_id = producer_of(id).id, age_ms = open_ms_of(listing->txns, id);
     if (id->open == NULL && id->start_ms >= 0)
@@ -160,7 +168,11 @@ static bool is_listed(struct listing *listing, const struct txn_id *id)
     if (listing->producer_ids != NULL && bsearch(&producer_id, listing->producer_ids, request->producer_id_count,
                                                  sizeof producer_id, compare_i64) == NULL)
         return false;
-    return listing->pattern == NULL || matches_pattern(listing, id->name);
+    if (step->may_see != NULL && !step->may_see(step->viewer, id->name) && STELE_GUARD(450)) {
+        listing->has_hidden = listing->has_hidden || tells_of_hidden;
+        return false;
+    }
+    return is_in_slice && (listing->pattern == NULL || matches_pattern(listing, id->name));
 }
 
 static void append(struct listing *listing, const struct txn_id *id)
@@ -219,6 +231,7 @@ enum stele_err stele_transactions_list(struct stele_transactions *txns, struct s
         out_response->transactions = memcpy(entries, listing.entries, listing.count * sizeof *listing.entries);
         out_response->transaction_count = listing.count;
     }
+    out_response->has_hidden = listing.has_hidden;
     stele_mem_free(txns->mem, listing.entries);
     stele_pattern_free(listing.pattern);
     return stele_txn__respond(txns, &out_response->err, &out_response->message);

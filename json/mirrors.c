@@ -153,6 +153,7 @@ static void add_mirror(struct stele_document *document, cJSON *row, const struct
                         mirror->partition_count > 0 ? states[all.urgency]
                         : mirror->is_promoted       ? "promoted"
                         : mirror->is_paused         ? "paused"
+                        : mirror->hidden_count > 0  ? "hidden"
                                                     : "empty");
     stele_document_text(document, row, "source", mirror->bootstrap);
     stele_document_text(document, row, "source_cluster_id", mirror->source_cluster_id);
@@ -164,6 +165,7 @@ static void add_mirror(struct stele_document *document, cJSON *row, const struct
     add_unmatched(document, row, mirror->unmatched, mirror->unmatched_count);
     add_texts(document, row, "refused_groups", mirror->refused_groups, mirror->refused_group_count);
     stele_document_flag(document, row, "acls", mirror->copies_acls);
+    stele_document_number(document, row, "hidden_topics", mirror->hidden_count);
     stele_document_flag(document, row, "paused", mirror->is_paused);
     stele_document_known(document, row, "throttle_bytes", mirror->bytes_per_s > 0 ? mirror->bytes_per_s : -1);
     stele_document_known(document, row, "replicas", mirror->replication_factor > 0 ? mirror->replication_factor : -1);

@@ -270,6 +270,7 @@ endif()
 
 # A node with its shards, jobs and connections in drawn order, for the tests.
 add_library(stele_node_world STATIC
+    test/access_table.c
     test/access_world.c
     test/fake_source.c
     test/node_script.c
@@ -296,7 +297,7 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     endforeach()
     target_compile_definitions(stele_guarded PRIVATE STELE_MUTATIONS)
     target_link_libraries(stele_guarded PRIVATE stele_flags stele::node)
-    foreach(test active_partitions authorizer mirror_selection node node_fetch node_mirrors node_source node_partition_txn)
+    foreach(test active_partitions authorizer hidden_names mirror_selection node node_fetch node_mirrors node_source node_partition_txn)
         add_executable(node_${test}_guarded test/test_${test}.c)
         target_compile_definitions(node_${test}_guarded PRIVATE STELE_MUTATIONS)
         target_link_libraries(node_${test}_guarded PRIVATE stele_flags stele_guarded stele_node_world)
@@ -307,6 +308,7 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
 endif()
 
 stele_test(test/test_access_table.c DEPS stele_node_world)
+stele_test(test/test_hidden_names.c DEPS stele_node_world)
 stele_test(test/test_active_partitions.c DEPS stele_node_world)
 stele_test(test/test_authorizer.c DEPS stele::node stele_test_support)
 stele_test(test/test_formation_file.c DEPS stele_node_world)

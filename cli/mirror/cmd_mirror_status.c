@@ -25,6 +25,13 @@ static struct stele_result describe(struct mirror_command *command, size_t parti
     stele_document_init(&command->document);
     if (mirrors != NULL)
         stele_json_mirrors(&command->document, command->document.root, mirrors, partitions_max);
+    for (size_t i = 0; mirrors != NULL && i < mirrors->mirror_count; i++) {
+        if (mirrors->mirrors[i]->hidden_count > 0)
+            (void)stele_cli_fail(
+                command->cli, STELE_CLI_DONE,
+                "warning: mirror %s has topics that the user may not describe (%d); its state and lag leave them out",
+                mirrors->mirrors[i]->name, (int)mirrors->mirrors[i]->hidden_count);
+    }
     stele_mirror_descriptions_free(mirrors);
     return result;
 }

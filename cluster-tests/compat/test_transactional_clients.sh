@@ -52,7 +52,8 @@ run() {
     exec {to}>"$work/to" {from}<"$work/from"
     for how in "${moves[@]}"; do
         echo "$how" >&$to
-        read -r said <&$from && [ "$said" = "$how" ] || die "$test failed before the $how: $(head -n 30 "$work/client.errors")"
+        read -r said <&$from || true
+        [ "$said" = "$how" ] || die "$test failed before the $how: $(head -n 30 "$work/client.errors")"
         [ "$how" = end ] || move_coordinator "$how"
         echo commit >&$to
         read -r said <&$from || die "$test failed after the $how: $(head -n 30 "$work/client.errors")"

@@ -4,6 +4,8 @@ import base64
 import http.client
 import json
 import re
+import subprocess
+from pathlib import Path
 
 from harness import Feature, run_test, wait_for
 from harness.common import require_programs, run
@@ -137,6 +139,61 @@ def rights_are_granted_and_revoked(cluster):
         assert cluster.stele("acl", "add", "--allow", "alice", *wrong, check=False).returncode == 2, wrong
 
 
+def plant_hidden_names(cluster):
+    """A mirrored topic, a topic that an open transaction blocks, a group of both topics, and a user."""
+    address = cluster.free_address()
+    source = cluster.spawn([cluster.programs / "steled", "--data", cluster.work / "source", "--listen", address], stdout=subprocess.PIPE)
+    assert source.stdout.readline().startswith(b"ready")
+    run(cluster.programs / "stele", "-b", address, "topic", "create", "hidden-topic-copy")
+    cluster.stele("mirror", "create", "old", "--from", address, "--topics", "hidden-topic-.*")
+    admin = User(cluster, cluster.sasl_properties("admin", "admin-secret"))
+    for topic in "hidden-topic", "shown":
+        cluster.create_topic(topic)
+        admin.stele("produce", topic)
+        producer = cluster.spawn(
+            [cluster.programs / "stele", "-b", cluster.bootstrap, *admin.options, "produce", topic, "--transactional-id", f"hidden-id-{len(topic)}"],
+            stdin=subprocess.PIPE,
+        )
+        producer.stdin.write(b"x\n")
+        producer.stdin.flush()
+    for group in "hidden-group", "shown":
+        cluster.stele("group", "reset-offsets", group, "hidden-topic", "shown", "--create", "--to", "earliest")
+    cluster.stele("user", "create", "hidden-user", stdin="secret\n")
+    cluster.stele("quota", "set", "--user", "hidden-user", "--produce", "1MiB")
+    wait_for("the open transactions", lambda: len(json.loads(console(cluster[1], "/api/blockers", "admin:admin-secret")[1])["blocks"]) == 2)
+
+
+def no_console_route_reveals_a_hidden_name(cluster):
+    """It takes the routes from the console's table. A new one that needs other parameters fails until it gets them here."""
+    routes = re.findall(r'\.path = "(/api/[^"]+)"', (Path(__file__).resolve().parents[2] / "console/api.c").read_text())
+    query = "?topic={}&group={}&partition=0&node=1&offset=0&ranges=0:0-1&internal=1"
+    plant_hidden_names(cluster)
+    for user in "nobody", "monitor", "owner":
+        cluster.stele("user", "create", user, stdin="secret\n")
+    change(cluster, "add", "--allow", "owner", "--operation", "All", "--topic", "shown", "--group", "shown")
+    change(cluster, "add", "--allow", "monitor", "--operation", "Describe", "--cluster")
+    seen = ""
+    for route in routes:
+        responses = [console(cluster[1], route + asked, "admin:admin-secret") for asked in ("", query.format("shown", "shown"))]
+        assert any(status == 200 for status, _ in responses), (route, responses)
+        seen += str(responses)
+        for user in "nobody", "monitor", "owner":
+            hidden = "hidden-(topic|id)" if user == "monitor" else "hidden-"  # it sees all groups and users, as in Kafka
+            for asked in "", query.format("shown", "shown"):
+                body = console(cluster[1], route + asked, f"{user}:secret")[1]
+                assert not re.search(hidden, body), (user, route + asked, body)
+            present, absent = (
+                console(cluster[1], route + query.format(f"{word}-topic", f"{word}-group"), f"{user}:secret")
+                for word in ("hidden", "absent")
+            )
+            if responses[0][0] != 200 or (present[0], absent[0]) != (200, 200):  # a listing changes with time
+                assert str(present).replace("hidden-", "absent-") == str(absent), (user, route, present, absent)
+    assert all(name in seen for name in ("hidden-topic-copy", "hidden-id", "hidden-group", "hidden-user")), routes
+
+    status = User(cluster, cluster.sasl_properties("monitor", "secret")).stele("mirror", "status", "old", "-o", "json")
+    assert json.loads(status.stdout)["mirrors"][0]["hidden_topics"] == 1 and "may not describe (1)" in status.stderr, status
+
+
 def findings(user):
     done = user.stele("doctor", "-o", "json", check=False)
     return done.returncode, {f"{row['check']}.{row['rule']}": row for row in json.loads(done.stdout)["findings"]}
@@ -241,6 +298,7 @@ def a_controller_of_release_0_3_takes_forwarded_requests(cluster):
 
 run_test(
     rights_are_granted_and_revoked,
+    no_console_route_reveals_a_hidden_name,
     missing_rights_are_not_taken_for_health,
     features=[Feature.SASL],
     settings={**SETTINGS, "super.users": "User:node;User:admin"},

@@ -335,6 +335,10 @@ table='
 445 authorizer        1    quick
 446 authorizer        1    quick
 447 authorizer        1    quick
+448 txn_service       1    quick
+449 hidden_names      1    quick
+450 hidden_names      1    quick
+451 hidden_names      1    quick
 340 node_mirrors      1    quick
 341 node_mirrors      1    quick
 342 node_mirrors      1    quick

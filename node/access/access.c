@@ -2,6 +2,7 @@
 
 #include "base/utf8.h"
 #include "coordinator/groups.h"
+#include "coordinator/transactions.h"
 #include "node/metadata/metadata_view.h"
 #include "node/net/identity.h"
 #include "node/net/session.h"
@@ -124,6 +125,14 @@ bool stele_access_allows_any_topic(struct stele_server_call *call, enum stele_op
     return stele_authorize_any(&authorizer, operation, STELE_RESOURCE_TOPIC);
 }
 
+bool stele_access_allows_every_topic(struct stele_server_call *call, enum stele_operation operation)
+{
+    if (call->access == NULL)
+        return true;
+    const struct stele_authorizer authorizer = authorizer_on(call, call->shard);
+    return stele_authorize_all(&authorizer, operation, STELE_RESOURCE_TOPIC);
+}
+
 /* Denials. */
 
 static const char *why_denied(const struct stele_decision *decision)
@@ -208,9 +217,25 @@ static bool may_describe(const void *viewer, const char *topic)
 void stele_access_limit_step(const struct stele_server_call *call, const struct stele_shard *shard,
                              struct stele_authorizer *viewer, struct stele_group_step *step)
 {
-    if (call->access == NULL)
+    if (call->access == NULL || call->access->is_super_user)
         return;
     *viewer = authorizer_on(call, shard);
     step->may_see = may_describe;
+    step->viewer = viewer;
+}
+
+static bool may_describe_id(const void *viewer, const char *transactional_id)
+{
+    return stele_authorize(viewer, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TRANSACTIONAL_ID, transactional_id)
+        .is_allowed;
+}
+
+void stele_access_limit_txn_step(const struct stele_server_call *call, const struct stele_shard *shard,
+                                 struct stele_authorizer *viewer, struct stele_txn_step *step)
+{
+    if (call->access == NULL || call->access->is_super_user)
+        return;
+    *viewer = authorizer_on(call, shard);
+    step->may_see = may_describe_id;
     step->viewer = viewer;
 }

@@ -56,6 +56,8 @@ bool stele_access_allows(struct stele_server_call *call, enum stele_operation op
                          const char *name);
 /** Whether the operation is allowed on at least one topic. */
 bool stele_access_allows_any_topic(struct stele_server_call *call, enum stele_operation operation);
+/** Whether it is allowed on every topic, existing or not. */
+bool stele_access_allows_every_topic(struct stele_server_call *call, enum stele_operation operation);
 /** OK, or the resource type's authorization error, which is logged and counted. With an error, `out_message`, if given,
  * gets a text in the call's arena that names the missing right. */
 STELE_MUST_CHECK enum stele_err stele_access_require(struct stele_server_call *call, enum stele_operation operation,
@@ -76,6 +78,10 @@ struct stele_authorizer stele_access_authorizer(const struct stele_shard *shard,
 struct stele_group_step;
 void stele_access_limit_step(const struct stele_server_call *call, const struct stele_shard *shard,
                              struct stele_authorizer *viewer, struct stele_group_step *step);
+/** The same for a listing of transactional ids. */
+struct stele_txn_step;
+void stele_access_limit_txn_step(const struct stele_server_call *call, const struct stele_shard *shard,
+                                 struct stele_authorizer *viewer, struct stele_txn_step *step);
 
 /** On any shard: names the call's principal in a request that goes to the controller for it. */
 static inline void stele_access_forward(const struct stele_server_call *call, struct stele_request_header *header)

@@ -1,5 +1,6 @@
 #include "node/access/access_filters.h"
 
+#include "base/guard.h"
 #include "coordinator/groups.h"
 #include "node/metadata/metadata_view.h"
 
@@ -33,6 +34,37 @@ static bool may_see_topic(struct stele_server_call *call, const char *name)
 static bool may_see_group(struct stele_server_call *call, const char *name)
 {
     return stele_access_allows(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_GROUP, name);
+}
+
+/* Steps over one element of a regular expression. `*out_literal` is the character that it spells, or 0. */
+static const char *next_in_pattern(const char *at, char *out_literal)
+{
+    const bool is_escape = at[0] == '\\' && at[1] != 0;
+    const char letter = at[is_escape];
+    const bool is_literal = is_escape       ? letter == '.' || letter == '-' || letter == '_'
+                            : letter == '.' ? at[1] != '*' && at[1] != '+'
+                                            : strchr("\\^$|?*+()[]{}", letter) == NULL;
+    *out_literal = (char)(is_literal ? letter : 0);
+    if (!is_escape && (letter == '[' || letter == '{'))
+        return at + 1 + strcspn(at + 1, "]}");
+    return at + is_escape + 1;
+}
+
+/* A pattern is shown only if each name or prefix that it spells is one that the user may describe. That does not depend
+ * on the topics that exist, so a user learns nothing by trying patterns of its own. */
+static const char *shown_pattern(struct stele_server_call *call, const char *pattern)
+{
+    char word[STELE_ACL_NAME_BYTES_MAX + 1];
+    for (const char *at = pattern; at != NULL && *at != 0;) {
+        size_t length = 0;
+        do
+            at = next_in_pattern(at, &word[length]);
+        while (word[length] != 0 && ++length < sizeof(word) - 1 && *at != 0);
+        word[length] = 0;
+        if (length > 0 && !may_see_topic(call, word))
+            return "(hidden)";
+    }
+    return pattern;
 }
 
 /* Keeps the elements of an array of a response for which `condition`, an expression of `item`, is true. */
@@ -216,6 +248,7 @@ static void filter_partitions(struct stele_server_call *call, const struct stele
 static void filter_member(struct stele_server_call *call, struct stele_group_member *member)
 {
     KEEP(const char *, member->topics, member->topic_count, may_see_topic(call, *item));
+    member->pattern = shown_pattern(call, member->pattern);
     filter_partitions(call, member->assignment, &member->assignment_count);
     filter_partitions(call, member->revoking, &member->revoking_count);
     filter_partitions(call, member->target, &member->target_count);
@@ -256,14 +289,11 @@ void stele_filter_describe_transaction(struct stele_server_call *call)
     filter_partitions(call, response->topics, &response->topic_count);
 }
 
+/* The coordinators have left out the hidden ids. If they did not know the ACLs, that was all of them, and this decision
+ * makes the call fail (invariant 2 of access.h). */
 void stele_filter_list_transactions(struct stele_server_call *call)
 {
-    struct stele_list_transactions_response *response = &call->response.body.list_transactions;
-    const size_t count = response->transaction_count;
-    KEEP(struct stele_listed_transaction, response->transactions, response->transaction_count,
-         stele_access_allows(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TRANSACTIONAL_ID, item->transactional_id));
-    /* With patterns, the flag would spell out a hidden id letter by letter. */
-    response->has_hidden = response->transaction_count < count && call->request.body.list_transactions.pattern[0] == 0;
+    (void)stele_access_allows(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TRANSACTIONAL_ID, "");
 }
 
 /* Listings of the cluster and of a node. */
@@ -303,21 +333,30 @@ void stele_filter_replica_health(struct stele_server_call *call)
     KEEP(struct stele_replica_health, response->replicas, response->replica_count, may_see_topic(call, item->topic));
 }
 
-/* `metric` is NAME or NAME{LABEL="VALUE"}. */
+static bool may_see_clients(struct stele_server_call *call)
+{
+    return stele_access_allows(call, STELE_OPERATION_ALTER, STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE);
+}
+
+static bool begins_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+/* `metric` is NAME, or NAME{LABEL="VALUE"} with one or two labels. A partition's value is TOPIC-NUMBER. */
 static bool may_see_metric(struct stele_server_call *call, const char *metric)
 {
-    static const char of_topic[] = "{topic=\"", of_group[] = "{group=\"";
     char value[STELE_GROUP_ID_BYTES_MAX + 1];
-    const char *label = strchr(metric, '{');
-    bool is_of_topic = label != NULL && strncmp(label, of_topic, strlen(of_topic)) == 0;
-    if (!is_of_topic && (label == NULL || strncmp(label, of_group, strlen(of_group)) != 0))
-        return true;
-    const char *start = strchr(label, '"') + 1, *end = strrchr(label, '"');
-    if (end < start || (size_t)(end - start) >= sizeof(value))
+    const char *label = metric + strcspn(metric, "{");
+    const bool is_of_group = begins_with(label, "{group=\""), is_of_partition = begins_with(label, "{partition=\"");
+    if (!is_of_group && !is_of_partition && !begins_with(label, "{topic=\""))
+        return strstr(label, ",client=\"") == NULL || may_see_clients(call);
+    const char *start = strchr(label, '"') + 1, *end = strrchr(label, is_of_partition ? '-' : '"');
+    if (end == NULL || end < start || (size_t)(end - start) >= sizeof(value))
         return false;
     memcpy(value, start, (size_t)(end - start));
     value[end - start] = 0;
-    return is_of_topic ? may_see_topic(call, value) : may_see_group(call, value);
+    return is_of_group ? may_see_group(call, value) : may_see_topic(call, value);
 }
 
 void stele_filter_node_status(struct stele_server_call *call)
@@ -325,8 +364,38 @@ void stele_filter_node_status(struct stele_server_call *call)
     struct stele_node_status_response *response = &call->response.body.node_status;
     struct stele_slow_request *slow = stele_access_writable(response->slow_requests);
     KEEP(struct stele_node_metric, response->metrics, response->metric_count, may_see_metric(call, item->name));
-    if (stele_access_allows(call, STELE_OPERATION_ALTER, STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE))
+    if (may_see_clients(call))
         return;
     for (size_t i = 0; i < response->slow_request_count; i++) /* they identify other users' clients */
         slow[i].client_id = slow[i].peer = "";
+}
+
+/* Mirrors. The controller filters a forwarded response, and the node that forwarded the request does so again. */
+
+static void filter_mirror(struct stele_server_call *call, struct stele_described_mirror *mirror)
+{
+    const size_t count = mirror->topic_count;
+    KEEP(struct stele_mirror_topic, mirror->topics, mirror->topic_count, may_see_topic(call, item->name));
+    mirror->hidden_count += (int32_t)(count - mirror->topic_count);
+    mirror->definition.topics = shown_pattern(call, mirror->definition.topics);
+    mirror->definition.excluded_topics = shown_pattern(call, mirror->definition.excluded_topics);
+    KEEP(struct stele_mirror_item, mirror->unmatched_items, mirror->unmatched_item_count,
+         item->is_group || shown_pattern(call, item->text) == item->text);
+    if (mirror->err != STELE_OK && !stele_access_allows_every_topic(call, STELE_OPERATION_DESCRIBE))
+        mirror->message =
+            "the last poll of the source failed; its cause may name a topic, so it needs Describe on every topic";
+}
+
+void stele_filter_describe_mirrors(struct stele_server_call *call)
+{
+    const struct stele_describe_mirrors_response *response = &call->response.body.describe_mirrors;
+    for (size_t i = 0; i < response->mirror_count && STELE_GUARD(451); i++)
+        filter_mirror(call, stele_access_writable(&response->mirrors[i]));
+}
+
+void stele_filter_mirror_progress(struct stele_server_call *call)
+{
+    struct stele_mirror_progress_response *response = &call->response.body.mirror_progress;
+    KEEP(struct stele_mirror_partition, response->partitions, response->partition_count,
+         may_see_topic(call, item->topic));
 }

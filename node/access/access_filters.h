@@ -39,5 +39,7 @@ void stele_filter_alter_settings(struct stele_server_call *call);
 void stele_filter_describe_log_dirs(struct stele_server_call *call);
 void stele_filter_replica_health(struct stele_server_call *call);
 void stele_filter_node_status(struct stele_server_call *call);
+void stele_filter_describe_mirrors(struct stele_server_call *call);
+void stele_filter_mirror_progress(struct stele_server_call *call);
 
 #endif

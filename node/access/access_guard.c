@@ -469,6 +469,21 @@ static bool guard_alter_log_dirs(struct stele_server_call *call)
     return false;
 }
 
+/* Mirrors. A user with Alter on the cluster can read the source, and could grant itself any right. Its listings are
+ * complete, because it verifies and promotes by them. */
+
+static bool guard_describe_mirrors(struct stele_server_call *call)
+{
+    return REQUIRE_CLUSTER(describe_mirrors, DESCRIBE) &&
+           (allows_cluster(call, STELE_OPERATION_ALTER) || with_filter(call, stele_filter_describe_mirrors));
+}
+
+static bool guard_mirror_progress(struct stele_server_call *call)
+{
+    return REQUIRE_CLUSTER(mirror_progress, DESCRIBE) &&
+           (allows_cluster(call, STELE_OPERATION_ALTER) || with_filter(call, stele_filter_mirror_progress));
+}
+
 /* The table. */
 
 #define RULE_OPEN true

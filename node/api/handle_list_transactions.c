@@ -31,6 +31,7 @@ static void respond(const struct stele_listing *listing)
                                                           .needed_slice_count = listing->needed_slice_count};
     for (size_t i = 0; i < listing->count; i++) {
         const struct stele_list_transactions_response *part = &listing->parts[i].response.transactions;
+        response->has_hidden = response->has_hidden || part->has_hidden;
         for (size_t k = 0; k < part->transaction_count; k++)
             all[response->transaction_count++] = part->transactions[k];
     }
@@ -52,6 +53,8 @@ static int64_t count_ids(const struct stele_server_call *call, const struct stel
 static enum stele_err list(struct stele_listing_part *part, struct stele_coordinator *coordinator)
 {
     struct stele_txn_step step = stele_txn_step_now(coordinator, &part->arena);
+    struct stele_authorizer viewer;
+    stele_access_limit_txn_step(part->listing->call, coordinator->all->shard, &viewer, &step);
     enum stele_err err =
         stele_transactions_list(stele_txn_machine_of(coordinator), &step,
                                 &part->listing->call->request.body.list_transactions, &part->response.transactions);

@@ -1,117 +1,13 @@
 /* Tries every API of both protocols against the rights that node/test/access_cases.def states for it. */
-#include "node/metadata/metadata_replay.h"
 #include "node/node_struct.h"
-#include "node/test/access_world.h"
+#include "node/test/access_table.h"
 
 #include <string.h>
 
-struct right {
-    enum stele_operation operation; /* UNKNOWN ends a list */
-    enum stele_resource_type type;
-    const char *name;
-};
-
-struct outcome {
-    int err;                 /* CLOSED: there was no response */
-    struct stele_buf *bytes; /* the response; NULL without one */
-};
-
-struct access_case {
-    const char *label;
-    bool is_kafka;
-    int api;
-    struct right rights[4];
-    struct outcome (*send)(const struct access_world *access, const char *user, const struct stele_buf *batch);
-};
-
-static const uint8_t key[32] = {1};
-
-static struct stele_buf *encode(struct node_world *world, struct stele_response response)
-{
-    struct stele_buf *bytes = NULL;
-    response.header.correlation_id = 0;
-    assert_ok(stele_response_encode(&world->arena, &response, 0, &bytes));
-    return bytes;
-}
-
-static struct stele_buf *encode_kafka(struct node_world *world, int api, int version,
-                                      const union kafka_response *response)
-{
-    struct kafka_frame frame;
-    const struct kafka_header header = {.api_key = (int16_t)api, .version = (int16_t)version};
-    assert_ok(stele_kafka_response_encode(&world->arena, &header, response, &frame));
-    return frame.buf;
-}
-
-#define SEND_FUNCTION(name)                                                                                            \
-    static struct outcome name(const struct access_world *access, const char *user, const struct stele_buf *batch)
-#define NATIVE(label, API, stem, rights, outcome_of_r, ...)                                                            \
-    SEND_FUNCTION(native_##label)                                                                                      \
-    {                                                                                                                  \
-        __attribute__((unused)) const struct stele_uuid id = access->topic_id;                                         \
-        const struct stele_request request = {.header.api = STELE_API_##API, .body.stem = {__VA_ARGS__}};              \
-        struct stele_response response;                                                                                \
-        const struct stele_##stem##_response *r = &response.body.stem;                                                 \
-        if (!access_try(access_greet(access, user), request, request.header.api == STELE_API_PRODUCE ? batch : NULL,   \
-                        &response))                                                                                    \
-            return (struct outcome){STELE_CLOSED, NULL};                                                               \
-        return (struct outcome){(outcome_of_r), encode(access->world, response)};                                      \
-    }
-#define KAFKA(label, API, stem, version, rights, outcome_of_r, ...)                                                    \
-    SEND_FUNCTION(by_kafka_##label)                                                                                    \
-    {                                                                                                                  \
-        __attribute__((unused)) const struct stele_uuid id = access->topic_id;                                         \
-        const union kafka_request request = {.stem = {__VA_ARGS__}};                                                   \
-        const union kafka_response response =                                                                          \
-            node_kafka_call(access_connect(access, user), KAFKA_##API, version, &request);                             \
-        const struct kafka_##stem##_response *r = &response.stem;                                                      \
-        (void)batch;                                                                                                   \
-        return (struct outcome){(outcome_of_r), encode_kafka(access->world, KAFKA_##API, version, &response)};         \
-    }
-#include "node/test/access_cases.def"
-#undef NATIVE
-#undef KAFKA
-
-#define TOPIC(operation)                                                                                               \
-    {                                                                                                                  \
-        STELE_OPERATION_##operation, STELE_RESOURCE_TOPIC, "t"                                                         \
-    }
-#define NEW(operation)                                                                                                 \
-    {                                                                                                                  \
-        STELE_OPERATION_##operation, STELE_RESOURCE_TOPIC, "new"                                                       \
-    }
-#define GROUP(operation)                                                                                               \
-    {                                                                                                                  \
-        STELE_OPERATION_##operation, STELE_RESOURCE_GROUP, "g"                                                         \
-    }
-#define TXN(operation)                                                                                                 \
-    {                                                                                                                  \
-        STELE_OPERATION_##operation, STELE_RESOURCE_TRANSACTIONAL_ID, "x"                                              \
-    }
-#define CLUSTER(operation)                                                                                             \
-    {                                                                                                                  \
-        STELE_OPERATION_##operation, STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE                                    \
-    }
-#define NOTHING                                                                                                        \
-    {                                                                                                                  \
-        .operation = STELE_OPERATION_UNKNOWN                                                                           \
-    }
-#define LIST(...)                                                                                                      \
-    {                                                                                                                  \
-        __VA_ARGS__                                                                                                    \
-    }
-
-static const struct access_case cases[] = {
-#define NATIVE(label, API, stem, rights, ...) {"native " #label, false, STELE_API_##API, LIST rights, native_##label},
-#define KAFKA(label, API, stem, version, rights, ...)                                                                  \
-    {"kafka " #label, true, KAFKA_##API, LIST rights, by_kafka_##label},
-#include "node/test/access_cases.def"
-};
-
 static void expect_case(bool is_kafka, int api, const char *name)
 {
-    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
-        if (cases[i].is_kafka == is_kafka && cases[i].api == api)
+    for (size_t i = 0; i < access_case_count; i++) {
+        if (access_cases[i].is_kafka == is_kafka && access_cases[i].api == api)
             return;
     }
     fail_msg("add a %s row for %s to node/test/access_cases.def", is_kafka ? "KAFKA" : "NATIVE", name);
@@ -126,15 +22,10 @@ static void test_every_api_has_a_case(void **state)
 #include "node/kafka/kafka_handlers.def"
 }
 
-static bool is_transactional(const struct access_case *of)
-{
-    return of->rights->type == STELE_RESOURCE_TRANSACTIONAL_ID;
-}
-
 static struct access_world world_for(const struct access_case *of)
 {
     struct access_world access = access_world_new(1, "transaction.state.log.num.partitions", "1");
-    if (!is_transactional(of))
+    if (!access_case_is_transactional(of))
         return access;
     struct stele_request request = {.header.api = STELE_API_FIND_COORDINATOR,
                                     .body.find_coordinator.transactional_id = "x"};
@@ -151,20 +42,9 @@ static struct access_world world_for(const struct access_case *of)
     return access;
 }
 
-static struct outcome try_as(const struct access_world *access, const struct access_case *of, const char *user)
-{
-    struct stele_buf *batch = node_world_batch(access->world, &(struct node_shape){.count = 1, .value_bytes = 16}, 7);
-    if (is_transactional(of))
-        node_batch_join_transaction(batch, access->producer_id, 0, 0);
-    struct outcome outcome = of->send(access, user, batch);
-    stele_buf_unref(batch);
-    node_world_run(access->world);
-    return outcome;
-}
-
 static int error_as(const struct access_world *access, const struct access_case *of, const char *user)
 {
-    struct outcome outcome = try_as(access, of, user);
+    struct outcome outcome = access_case_try(access, of, user);
     stele_buf_unref(outcome.bytes);
     return outcome.err;
 }
@@ -188,7 +68,7 @@ static void take_state(const struct access_world *access, struct stele_buf *out_
          .body.list_offsets = {
              ONE(partitions, partition_count, list_offsets_partition, access->topic_id, 0, -1, STELE_TIME_EARLIEST)}}};
     for (size_t i = 0; i < STELE_ARRAY_LEN(requests); i++)
-        out_state[i] = encode(access->world, access_ask(access->admin, requests[i]));
+        out_state[i] = access_encode(access->world, access_ask(access->admin, requests[i]));
 }
 
 static void expect_denial(const struct access_world *access, const struct access_case *of, const char *user,
@@ -267,8 +147,8 @@ static void check_case(const struct access_case *of)
 static void test_every_case_needs_exactly_its_rights(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++)
-        check_case(&cases[i]);
+    for (size_t i = 0; i < access_case_count; i++)
+        check_case(&access_cases[i]);
 }
 
 /* The user has the case's rights on groups, transactional ids and the cluster, but none on the topic. A topic id is not
@@ -277,14 +157,14 @@ static void test_a_response_does_not_tell_whether_a_topic_exists(void **state)
 {
     int compared = 0;
     (void)state;
-    for (const struct access_case *of = cases; of < cases + STELE_ARRAY_LEN(cases); of++) {
+    for (const struct access_case *of = access_cases; of < access_cases + access_case_count; of++) {
         const struct right *last = of->rights;
         while (last[1].operation != STELE_OPERATION_UNKNOWN)
             last++;
         if (last->type != STELE_RESOURCE_TOPIC || of->rights->type == STELE_RESOURCE_CLUSTER)
             continue;
         struct access_world access = world_for(of);
-        for (const struct right *right = of->rights; is_transactional(of) && right < last; right++)
+        for (const struct right *right = of->rights; access_case_is_transactional(of) && right < last; right++)
             grant(&access, "User:u", right);
         if (of->rights->type == STELE_RESOURCE_GROUP) {
             struct stele_uuid other; /* keeps the group alive */
@@ -297,7 +177,7 @@ static void test_a_response_does_not_tell_whether_a_topic_exists(void **state)
                                                                            ONE(partitions, partition_count,
                                                                                commit_partition, .topic = "other")}});
         }
-        const struct outcome with = try_as(&access, of, "u");
+        const struct outcome with = access_case_try(&access, of, "u");
         struct stele_uuid made;
         if (strcmp(last->name, "new") == 0)
             assert_ok(node_conn_create_topic(access.admin, "new", 1, &made));
@@ -305,7 +185,7 @@ static void test_a_response_does_not_tell_whether_a_topic_exists(void **state)
             assert_ok(access_ask(access.admin, (struct stele_request){.header.api = STELE_API_DELETE_TOPIC,
                                                                       .body.delete_topic.name = "t"})
                           .body.delete_topic.err);
-        const struct outcome without = try_as(&access, of, "u");
+        const struct outcome without = access_case_try(&access, of, "u");
         if (!is_same(with.bytes, without.bytes) && without.err != STELE_UNKNOWN_TOPIC_ID)
             fail_msg("%s: the responses differ; the errors are %d and %d", of->label, with.err, without.err);
         compared += without.err != STELE_UNKNOWN_TOPIC_ID;
