@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures consumer groups on three nodes, beside Kafka where it applies. docs/bench.md describes the method."""
+"""Measures consumer groups on three nodes, beside Kafka where it applies. docs/dev/benchmarks.md has the method."""
 
 import argparse
 import os

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Draws docs/bench.svg from the first table of docs/bench.md: for some rows, Stele's median beside Kafka's."""
+"""Draws docs/bench.svg from the comparison in docs/bench.md: for some rows, Stele's median beside Kafka's."""
 
 import sys
 from html import escape
@@ -9,32 +9,35 @@ from harness import ROOT  # noqa: E402
 
 ROWS = [
     "Produce: MB/s",
+    "Consume: MB/s",
     "Single records, 1 producer: requests/s",
     "End to end, 1 partition: records/s",
     "End to end, 1,000 partitions: records/s",
     "Produce: server CPU, s per GB",
-    "End to end, 1,000 partitions, 200 records/s: server CPU, µs per record",
-    "End to end, 1,000 partitions, 200 records/s: p99, ms",
+    "End to end, 1 partition, 200 records/s: p99, ms",
 ]
 COLORS = {"Kafka": "#8c959f", "Stele": "#0969da"}
 WIDTH, BAR_LEFT, BAR_WIDTH, BAR_HEIGHT, ROW_HEIGHT = 720, 64, 540, 14, 64
 
 
-def read_table(page: str) -> dict[str, dict[str, str]]:
-    """Returns the cells by row and column."""
-    table = next(block for block in page.split("\n\n") if block.startswith("| Median"))
-    header, _, *rows = ([cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines())
-    return {row[0]: dict(zip(header[1:], row[1:], strict=True)) for row in rows}
+def read_tables(page: str) -> dict[str, dict[str, str]]:
+    """Returns the cells of the comparison's tables that have a column for each system, by row and column."""
+    section = next(part for part in page.split("\n## ") if part.startswith("Comparison with Kafka"))
+    cells: dict[str, dict[str, str]] = {}
+    for table in (block for block in section.split("\n\n") if block.startswith("| Median")):
+        header, _, *rows = ([cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines())
+        if header[1:] == list(COLORS):
+            cells.update({row[0]: dict(zip(COLORS, row[1:], strict=True)) for row in rows})
+    return cells
 
 
 def draw_row(top: int, label: str, cells: dict[str, str]) -> list[str]:
-    texts = {name: cells[f"{name}, librdkafka"] for name in COLORS}
-    medians = {name: float(text.split()[0].replace(",", "")) for name, text in texts.items()}
+    medians = {name: float(text.split()[0].replace(",", "")) for name, text in cells.items()}
     better = "higher" if label.endswith("/s") else "lower"
     parts = [f'<text x="12" y="{top + 12}" font-weight="600">{escape(label)} ({better} is better)</text>']
     for index, (name, color) in enumerate(COLORS.items()):
         y, width = top + 20 + index * (BAR_HEIGHT + 3), max(1, round(BAR_WIDTH * medians[name] / max(medians.values())))
-        figure = texts[name].split()[0] + " †" * texts[name].endswith("†")
+        figure = cells[name].split()[0] + " †" * cells[name].endswith("†")
         parts += [
             f'<text x="12" y="{y + 11}">{name}</text>',
             f'<rect x="{BAR_LEFT}" y="{y}" width="{width}" height="{BAR_HEIGHT}" fill="{color}"/>',
@@ -44,9 +47,9 @@ def draw_row(top: int, label: str, cells: dict[str, str]) -> list[str]:
 
 
 def main() -> None:
-    table = read_table((ROOT / "docs/bench.md").read_text())
+    table = read_tables((ROOT / "docs/bench.md").read_text())
     if missing := [label for label in ROWS if label not in table]:
-        sys.exit(f"chart.py: the first table of docs/bench.md lacks the row '{missing[0]}'")
+        sys.exit(f"chart.py: the comparison in docs/bench.md lacks the row '{missing[0]}'")
     height = len(ROWS) * ROW_HEIGHT + 12
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" font-family="sans-serif" '

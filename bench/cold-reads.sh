@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # What producers and tailing consumers notice of one that reads the same partition from its beginning, from the disk. Prints a table of
-# medians; docs/bench.md says what a row means. Takes about three minutes.
+# medians; docs/dev/benchmarks.md explains the rows. Takes about three minutes.
 #
 #   cold-reads.sh [--rounds N] [--mb N] [--seconds N] [--dir DIR]
 #

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What a node costs: consumers of one partition, small records, many partitions, one and two shards. Prints a table a question; docs/bench.md
+# What a node costs: consumers of one partition, small records, many partitions, one and two shards. Prints a table a question; docs/dev/benchmarks.md
 # says what a row means. Takes five to ten minutes.
 #
 #   node.sh [--rounds N] [--dir DIR] [partitions|consumers|records|shards]...

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Time of the stele commands and of a restart, for one topic with many partitions. See docs/bench.md.
+# Time of the stele commands and of a restart, for one topic with many partitions. See docs/dev/benchmarks.md.
 #
 #   partitions.sh [--dir DIR] [PARTITIONS]...
 #

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints the table of every measurement that there is (docs/bench.md says what a row means); `make bench` builds first.
+# Prints the table of every measurement that there is (docs/dev/benchmarks.md explains the rows); `make bench` builds first.
 # Its arguments go to the programs: --rounds N, --dir DIR (where the files are written; default: here).
 set -euo pipefail
 bin=$(cd "$(dirname "${BASH_SOURCE[0]}")/../build/release/bin" && pwd)

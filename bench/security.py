@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures what TLS and ACLs cost one node, and prints Markdown tables. docs/bench.md describes the method."""
+"""Measures what TLS and ACLs cost one node, and prints Markdown tables. docs/dev/benchmarks.md has the method."""
 
 import argparse
 import shutil

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares Stele with Kafka and NATS JetStream, and prints a Markdown table. docs/bench.md describes the method."""
+"""Compares Stele with Kafka and NATS JetStream, and prints a Markdown table. docs/dev/benchmarks.md has the method."""
 
 import argparse
 import shutil

@@ -75,6 +75,8 @@ class Report:
             yield "**Smoke run: these figures are not valid.**"
         if options.delay_ms:
             yield f"The round trip between nodes is {options.delay_ms:g} ms."
+        if any(workload.command == wl.FRANZ for workload in self.workloads.values()):
+            yield "The client of the End to end rows is franz-go, not librdkafka."
         if self.bare_program:
             yield f"A bare program that replicates the bytes of a produce round: {cell(self.bare_program)} s of CPU per GB."
         yield self.machine()
