@@ -530,7 +530,7 @@ static void test_only_replica(void **unused)
         const enum sim_file_loss loss = (enum sim_file_loss)(i / 3);
         const enum situation situation = situations[i % 3];
         if (loss == SIM_LOSS_FIRST_SEGMENT && situation == ALL_KILLED_LATER)
-            continue; /* it looks like retention: docs/durability.md */
+            continue; /* it looks like retention: docs/corruption.md */
         print_message("situation %d, loss %d\n", (int)situation, (int)loss);
         set_up(1, 0);
         cluster_nodes_run(&cluster, CHECKPOINT_US);

@@ -330,7 +330,7 @@ static void flip_bit(struct cluster_node *node, const char *path, int64_t at, in
                   mask);
 }
 
-/* A limit in docs/durability.md: the headers of the last few batches are trusted for a second after an append. */
+/* A limit in docs/corruption.md: the headers of the last few batches are trusted for a second after an append. */
 static bool is_fresh(const struct cluster_node *node, const char *dir, const char *path, struct cluster_log_place place)
 {
     struct stele_batch_header next;
@@ -389,7 +389,7 @@ void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *faul
     } else if (fault->kind == CLUSTER_HEADER_ROT) {
         if (is_fresh(node, dir, path, place))
             return;
-        /* In a cleaned range, a corrupt base offset can pass for a gap: a limit in docs/durability.md. */
+        /* In a cleaned range, a corrupt base offset can pass for a gap: a limit in docs/corruption.md. */
         const bool is_of_epoch = stele_prng_chance(&prng, 1, 2) || files.is_compacted;
         const int bit = (int)stele_prng_below(&prng, is_of_epoch ? 32 : 64);
         if (is_of_epoch && may_pass(node, dir, place, choice.epoch_before,
