@@ -20,6 +20,7 @@ add_library(stele_host_client OBJECT
     system/heap.c
     system/jobs.c
     system/log_limits.c
+    system/log_line.c
     system/log_output.c
     system/log_sink.c
     system/loop.c

@@ -419,6 +419,7 @@ static void node_settings_changed(void *arg, const struct stele_settings *settin
 {
     struct server *server = arg;
     struct stele_error error = {.text = "memory ran out"};
+    server->options->sink->level_min = stele_log_level_of(stele_settings_text(settings, "log.level"));
     if (stele_conn_limits_take(server->limits, settings, &error) != STELE_OK) {
         say(server, STELE_LEVEL_WARN, "the limits of connections stay as they were:");
         say(server, STELE_LEVEL_WARN, error.text);

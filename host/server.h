@@ -12,7 +12,7 @@ struct stele_server_options {
     struct stele_mem *mem;
     struct stele_vfs *vfs;           /* of host/disk/vfs_posix.h */
     struct stele_settings *settings; /* of node/core/settings.h */
-    const struct stele_log_sink *sink;
+    struct stele_log_sink *sink;     /* its level follows log.level */
     /* On the calling thread: connections are served at `addresses`, as the ready line of steled --help has them. */
     void (*ready)(void *arg, const char *addresses);
     void *arg;

@@ -15,6 +15,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -55,10 +56,11 @@ static const struct {
 };
 
 static const char beginning[] = "Serves a log. Without arguments: data in ./stele-data, clients at 127.0.0.1:7835.";
-static const char ending[] = "Prints one line on standard output when it serves: ready HOST:PORT, and behind it "
-                             "NAME://HOST:PORT of each listener\n"
-                             "after the first. Everything else goes to standard error.\n"
-                             "SIGTERM, SIGINT and SIGHUP stop it cleanly.";
+static const char ending[] =
+    "Prints one line on standard output when it serves: ready HOST:PORT, and behind it "
+    "NAME://HOST:PORT of each listener\n"
+    "after the first. The log goes to standard error; see the settings log.level and log.format.\n"
+    "SIGTERM, SIGINT and SIGHUP stop it cleanly.";
 
 static void print_usage(void)
 {
@@ -105,25 +107,47 @@ struct steled {
     struct stele_settings *settings;
     struct stele_node_config config;   /* fills `settings` */
     const struct stele_log_sink *sink; /* while it serves */
-    int ready_fd;                      /* of host/health.h */
+    FILE *reports;                     /* of the configuration, until the log's format is known; may be NULL */
+    char *reports_text;                /* of each: a digit for its level, its text and a zero byte */
+    size_t reports_bytes;
+    int ready_fd; /* of host/health.h */
 };
-
-static int fail(int code, const char *text)
-{
-    stele_log_start_error(text);
-    return code;
-}
 
 /* Arguments */
 
 static void report(void *arg, enum stele_trace_level level, const char *text)
 {
-    char line[STELE_LOG_LINE_BYTES];
-    (void)arg;
-    if (level == STELE_LEVEL_ERROR)
-        stele_log_start_error(text);
-    else
-        (void)fwrite(line, 1, stele_log_format(line, level, text), stderr);
+    const struct steled *steled = arg;
+    if (steled->reports == NULL || fprintf(steled->reports, "%d%s%c", (int)level, text, 0) < 0)
+        stele_log_directly(level, text);
+}
+
+static enum stele_trace_level level_at_start(const struct steled *steled)
+{
+    return stele_log_level_of(stele_settings_text(steled->settings, "log.level"));
+}
+
+/* --check is for a person, so it prints every report as text. */
+static void begin_log(struct steled *steled)
+{
+    stele_log_use_json(!steled->config.is_check &&
+                       strcmp(stele_settings_text(steled->settings, "log.format"), "json") == 0);
+    if (steled->reports != NULL)
+        (void)fclose(steled->reports);
+    steled->reports = NULL;
+    for (size_t at = 0; steled->reports_text != NULL && at < steled->reports_bytes;
+         at += strlen(steled->reports_text + at) + 1) {
+        const enum stele_trace_level level = (enum stele_trace_level)(steled->reports_text[at] - '0');
+        if (steled->config.is_check || level >= level_at_start(steled))
+            stele_log_directly(level, steled->reports_text + at + 1);
+    }
+    free(steled->reports_text);
+}
+
+static int fail(struct steled *steled, int code, const char *text)
+{
+    report(steled, STELE_LEVEL_ERROR, text);
+    return code;
 }
 
 static void set_pair(struct steled *steled, const char *pair)
@@ -207,7 +231,7 @@ static int print_page(struct steled *steled, bool is_example)
     char *page = is_example ? stele_settings_example(&steled->mem, rows, count)
                             : stele_settings_reference(&steled->mem, rows, count);
     if (page == NULL)
-        return fail(STELE_EXIT_FAILED, "out of memory");
+        return fail(steled, STELE_EXIT_FAILED, "out of memory");
     fputs(page, stdout);
     stele_mem_free(&steled->mem, page);
     return STELE_EXIT_OK;
@@ -284,7 +308,7 @@ static int parse(struct steled *steled, int argc, char **argv)
     }
     stele_config_finish(&steled->config);
     if (steled->config.errors > STELE_CONFIG_ERRORS_MAX)
-        return fail(STELE_EXIT_USAGE, "there are more errors; is this a properties file?");
+        return fail(steled, STELE_EXIT_USAGE, "there are more errors; is this a properties file?");
     if (steled->config.errors == 0)
         return -1;
     /* A service manager does not restart a node after EXIT_USAGE. */
@@ -303,21 +327,33 @@ static void print_ready(void *arg, const char *addresses)
     stele_notify("READY=1\nSTATUS=serving");
 }
 
-/* What a container's user meets first, whose directory was made by root. What becomes of the directory is not decided
- * here. */
-static void warn_of_rights(const struct steled *steled)
+static void tell_directory(const struct steled *steled, const char *path)
 {
-    const char *at = stele_settings_text(steled->settings, "log.dirs");
-    while (*(at += strspn(at, " ,")) != 0) {
-        char path[PATH_MAX];
-        int bytes = (int)strcspn(at, ",");
-        (void)snprintf(path, sizeof(path), "%.*s", bytes, at);
-        struct stat stat_of;
-        bool is_dir = stat(path, &stat_of) != 0 || S_ISDIR(stat_of.st_mode);
-        if (is_dir && access(path, R_OK | W_OK | X_OK) != 0 && errno == EACCES)
-            fprintf(stderr, "steled: user %d, who runs this, may not read and write %s\n", (int)geteuid(), path);
-        at += bytes;
+    char text[STELE_LOG_LINE_BYTES], here[PATH_MAX] = "";
+    const bool is_relative = path[0] != '/' && getcwd(here, sizeof(here)) != NULL;
+    (void)snprintf(text, sizeof(text), "data directory: %.400s%s%.500s", is_relative ? here : "",
+                   is_relative && strcmp(here, "/") != 0 ? "/" : "",
+                   path + (is_relative && strncmp(path, "./", 2) == 0 ? 2 : 0));
+    stele_log_sink_line(steled->sink, STELE_LEVEL_INFO, text);
+
+    /* What a container's user meets first, whose directory was made by root. */
+    struct stat stat_of;
+    const bool is_dir = stat(path, &stat_of) != 0 || S_ISDIR(stat_of.st_mode);
+    if (is_dir && access(path, R_OK | W_OK | X_OK) != 0 && errno == EACCES) {
+        (void)snprintf(text, sizeof(text), "user %d, who runs this, may not read and write %.900s", (int)geteuid(),
+                       path);
+        stele_log_directly(STELE_LEVEL_ERROR, text);
     }
+}
+
+static void tell_start(const struct steled *steled)
+{
+    char text[100], path[PATH_MAX];
+    (void)snprintf(text, sizeof(text), "Stele %s is starting as node %d", STELE_VERSION,
+                   (int)stele_settings_int(steled->settings, "node.id"));
+    stele_log_sink_line(steled->sink, STELE_LEVEL_INFO, text);
+    for (const char *at = stele_settings_text(steled->settings, "log.dirs"); stele_config__next_dir(&at, path);)
+        tell_directory(steled, path);
 }
 
 /* The rest of the container's memory is for the page cache and the kernel's socket buffers. */
@@ -365,20 +401,21 @@ static int serve(struct steled *steled)
 {
     static struct stele_log_output output; /* its thread can outlast this call */
     static struct stele_log_limits limits = {.lock = PTHREAD_MUTEX_INITIALIZER};
-    static struct stele_log_sink sink = {.output = &output, .limits = &limits, .level_min = STELE_LEVEL_INFO};
+    static struct stele_log_sink sink = {.output = &output, .limits = &limits};
     struct stele_server_options options = {.mem = &steled->mem,
                                            .vfs = steled->vfs,
                                            .settings = steled->settings,
                                            .sink = &sink,
                                            .ready = print_ready,
                                            .arg = steled};
+    sink.level_min = level_at_start(steled);
     steled->sink = &sink;
     steled->ready_fd = -1;
     stele_log_output_init(&output, STDERR_FILENO);
     stele_vfs_posix_on_error(steled->vfs, log_io_error, &sink);
     steled->mem.machine_bytes = stele_max_i64(sysconf(_SC_PHYS_PAGES), 0) / 4 * 3 * sysconf(_SC_PAGESIZE);
+    tell_start(steled);
     limit_memory(steled, &sink);
-    warn_of_rights(steled);
     stele_node_limit_memory(steled->settings, &steled->mem);
     tell_request_limit(steled, &sink);
     if (steled->mem.limit_bytes > 0)
@@ -400,9 +437,11 @@ int main(int argc, char **argv)
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
     steled.settings = stele_settings_new(&steled.mem, rows, count);
     if (steled.vfs == NULL || steled.settings == NULL)
-        return fail(STELE_EXIT_FAILED, "out of memory");
-    steled.config = (struct stele_node_config){.settings = steled.settings, .report = report};
+        return fail(&steled, STELE_EXIT_FAILED, "out of memory");
+    steled.config = (struct stele_node_config){.settings = steled.settings, .report = report, .arg = &steled};
+    steled.reports = open_memstream(&steled.reports_text, &steled.reports_bytes);
     int code = parse(&steled, argc, argv);
+    begin_log(&steled);
     if (code < 0)
         code = steled.config.is_check ? STELE_EXIT_OK : serve(&steled);
     stele_settings_free(steled.settings);

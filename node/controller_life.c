@@ -436,6 +436,9 @@ static enum stele_err open_metadata(struct stele_controller *control)
     if (err == STELE_OK)
         err = stele_log_open(&open, &control->opened, &control->report, &control->error);
     if (err == STELE_OK)
+        stele_trace(control->shard->env, STELE_TRACE_METADATA_OPENED, STELE_METADATA_TOPIC_NAME "-0", NULL,
+                    stele_log_end_offset(control->opened), 0, 0);
+    if (err == STELE_OK)
         err = stele_metadata_log_replay(control->opened, control->shard->env, &control->mlog.image,
                                         control->node->node_id, &control->begin, &control->error);
     /* What a kill left in the page cache is committed by being synced now. */

@@ -63,6 +63,7 @@ for group, protocol, topic in (("classic", "classic", "many"), ("mixed", "classi
 os._exit(0)  # the members stay in their groups
 P
     "$bin/stele" config set --topic many min.cleanable.dirty.ratio=1.0E-4 local.retention.ms=-2
+    "$bin/stele" config set --cluster log.level=info
 }
 
 # Committed, aborted and open transactions with offsets, in several segments, and an id that has had none.

@@ -1,6 +1,7 @@
 """See test_host.sh."""
 
 import fcntl
+import json
 import os
 import resource
 import signal
@@ -98,6 +99,45 @@ def changed_settings_are_logged(cluster: Cluster) -> None:
     wait_for("both log lines", lambda: all(line in cluster[1].log_text() for line in lines))
 
 
+def a_healthy_start_is_short(cluster: Cluster) -> None:
+    node = cluster[1]
+    cluster.start()
+    cluster.create_topic("t", 20)
+    node.stop()
+    node.log.write_text("")
+    node.start()
+    wait_for("the node to be online", lambda: "this node, 1, is online" in node.log_text())
+    text = node.log_text()
+    assert f"INFO  data directory: {node.data}\n" in text and "fenced" not in text and text.count("\n") < 15, text
+
+
+def the_log_as_json(cluster: Cluster) -> None:
+    def entries() -> list[dict]:
+        return [json.loads(line) for line in node.log.read_bytes().decode().split("\n")[:-1]]
+
+    def logged(topic: str) -> set[str]:
+        cluster.create_topic(topic)
+        cluster.stele("produce", topic, stdin="x")
+        return {entry["level"] for entry in entries() if entry["subject"] in (topic, f"{topic}-0")}
+
+    node = cluster[1]
+    node.settings |= {"log.retention.bytes": 0, "log.format": "json", "log.level": "warn"}
+    cluster.start()
+    assert logged("quiet") == set() and {entry["level"] for entry in entries()} == {"WARN"}
+    cluster.stele("config", "set", "--cluster", "log.level=debug")
+    assert "DEBUG" in logged("loud")
+    cluster.stele("config", "set", "--node", 1, "log.level=info")
+    assert "DEBUG" not in logged("usual")
+    cluster.stele("consume", "usual", "-e", "--group", 'a"\n\x1b}ä')
+    assert any(entry["event"] == "group_rebalanced" and 'a"\\x0a\\x1b}ä' in entry["message"] for entry in entries())
+    cluster.stele("config", "unset", "--node", 1, "log.level")
+    assert "DEBUG" in logged("loud-again")
+    assert {tuple(entry) for entry in entries()} == {("time", "level", "event", "subject", "message")}
+
+    refused = subprocess.run([cluster.steled, "--set", b"\xff\n=1", "--set", "log.format=json"], capture_output=True, check=False)
+    assert refused.returncode == 2 and json.loads(refused.stderr)["level"] == "ERROR", refused
+
+
 def client_errors_name_the_errno(cluster: Cluster) -> None:
     failed = cluster.stele("topic", "list", "-X", "request.timeout.ms=1000", check=False)
     assert "no connection could be made: Connection refused" in failed.stderr.splitlines()[-1], failed
@@ -112,6 +152,8 @@ run_test(
     unread_standard_error,
     no_room_to_preallocate,
     changed_settings_are_logged,
+    a_healthy_start_is_short,
+    the_log_as_json,
     client_errors_name_the_errno,
     size=1,
     start=False,

@@ -1,7 +1,7 @@
 #include "host/system/log_output.h"
 
 #include "host/system/clock.h"
-#include "host/system/log_sink.h"
+#include "host/system/log_line.h"
 #include "host/system/thread.h"
 
 #include <errno.h>
@@ -31,7 +31,8 @@ static void append_notice(struct stele_log_output *output)
     char text[100];
     (void)snprintf(text, sizeof(text), "%lld log lines were dropped because standard error was not read",
                    (long long)output->dropped);
-    output->end = stele_log_format(output->backlog, STELE_LEVEL_WARN, text);
+    output->end = stele_log_format(
+        output->backlog, &(struct stele_log_entry){.level = STELE_LEVEL_WARN, .event = "lines_dropped", .text = text});
     output->dropped = 0;
 }
 

@@ -1,18 +1,17 @@
-/* Trace events as lines of text on a descriptor: "2026-11-30T06:10:19.123Z INFO  sentence". Each line is one write, so
- * lines of different threads stay whole. */
+/* Trace events as lines (host/system/log_line.h) on a descriptor. Each line is one write, so lines of different threads
+ * stay whole. */
 #ifndef STELE_HOST_LOG_SINK_H
 #define STELE_HOST_LOG_SINK_H
 
 #include "base/trace.h"
 #include "host/system/log_limits.h"
+#include "host/system/log_line.h"
 #include "host/system/log_output.h"
-
-enum { STELE_LOG_LINE_BYTES = 1024 };
 
 struct stele_log_sink {
     struct stele_log_output *output;
     struct stele_log_limits *limits;
-    enum stele_trace_level level_min; /* lower ones are dropped */
+    _Atomic enum stele_trace_level level_min; /* lower ones are dropped; any thread may change it */
 };
 
 /** From any thread. The event is logged unless a rate limit suppresses it. */
@@ -24,9 +23,5 @@ void stele_log_sink_line(const struct stele_log_sink *sink, enum stele_trace_lev
 void stele_log_sink_tick(const struct stele_log_sink *sink);
 /** Before the process ends: logs the remaining summaries, and gives a slow reader of the log one second. */
 void stele_log_sink_flush(const struct stele_log_sink *sink);
-/** Writes a line with the time and its newline, without a terminator, and returns its length; 0: there is no time. */
-size_t stele_log_format(char out_line[STELE_LOG_LINE_BYTES], enum stele_trace_level level, const char *text);
-/** For errors at start: writes "steled: TEXT" to standard error, with control characters escaped as in the log. */
-void stele_log_start_error(const char *text);
 
 #endif

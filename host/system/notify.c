@@ -1,5 +1,7 @@
 #include "host/system/notify.h"
 
+#include "host/system/log_line.h"
+
 #include <errno.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -37,6 +39,9 @@ void stele_notify(const char *state)
 {
     const char *path = getenv("NOTIFY_SOCKET");
     const int number = path != NULL && path[0] != 0 ? send_state(path, state) : 0;
-    if (number != 0)
-        (void)fprintf(stderr, "steled: cannot notify the service manager at NOTIFY_SOCKET: %s\n", strerror(number));
+    if (number == 0)
+        return;
+    char text[200];
+    (void)snprintf(text, sizeof(text), "cannot notify the service manager at NOTIFY_SOCKET: %s", strerror(number));
+    stele_log_directly(STELE_LEVEL_ERROR, text);
 }

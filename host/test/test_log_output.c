@@ -39,7 +39,7 @@ static void close_pipe(void)
 /* Without the time. */
 static const char *read_line(void)
 {
-    static char line[STELE_LOG_LINE_BYTES];
+    static char line[STELE_LOG_LINE_BYTES + 1];
     assert_non_null(fgets(line, sizeof(line), reader));
     return line + strcspn(line, " ") + 1;
 }
@@ -105,9 +105,29 @@ static void test_control_characters_are_escaped(void **state)
     close_pipe();
 }
 
+static void test_json_lines(void **state)
+{
+    char text[2 * STELE_LOG_LINE_BYTES] = "", line[STELE_LOG_FORMATTED_BYTES];
+    (void)state;
+    stele_log_use_json(true);
+    struct stele_log_entry entry = {STELE_LEVEL_WARN, "LOG_ROLLED", "a\"\n", "\"}\n{ \\ \xff \xe2\x80\xa8 \xc3\xa4"};
+    size_t bytes = stele_log_format(line, &entry);
+    assert_int_equal(bytes, strlen(line));
+    assert_memory_equal(line, "{\"time\":\"2", 10);
+    assert_string_equal(strchr(line, 'Z'),
+                        "Z\",\"level\":\"WARN\",\"event\":\"log_rolled\",\"subject\":\"a\\\"\\\\x0a\","
+                        "\"message\":\"\\\"}\\\\x0a{ \\\\ \\\\xff \\\\xe2\\\\x80\\\\xa8 \xc3\xa4\"}\n");
+    memset(text, '"', sizeof(text) - 1);
+    bytes = stele_log_format(line, &(struct stele_log_entry){.subject = text, .text = text});
+    assert_in_range(bytes, 2 * STELE_LOG_LINE_BYTES, STELE_LOG_FORMATTED_BYTES - 1);
+    assert_string_equal(line + bytes - 5, "\\\"\"}\n");
+    stele_log_use_json(false);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_unread_pipe), cmocka_unit_test(test_io_errors_are_limited),
-                                       cmocka_unit_test(test_control_characters_are_escaped)};
+                                       cmocka_unit_test(test_control_characters_are_escaped),
+                                       cmocka_unit_test(test_json_lines)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -197,16 +197,17 @@ static enum stele_err send(struct stele_life *life, struct stele_life_update *up
 
 /* The machine. */
 
-static void tell_state(const struct stele_life *life)
+static void tell_state(struct stele_life *life)
 {
     static const char *const texts[] = {
-        [STELE_LIFE_STARTING] = "is not registered",
-        [STELE_LIFE_FENCED] = "is registered, and fenced",
-        [STELE_LIFE_RUNNING] = "serves",
-        [STELE_LIFE_LEAVING] = "leaves",
+        [STELE_LIFE_STARTING] = "is not registered", [STELE_LIFE_FENCED] = "is fenced",
+        [STELE_LIFE_RUNNING] = "is online",          [STELE_LIFE_LEAVING] = "leaves",
         [STELE_LIFE_STOPPED] = "has left",
     };
-    stele_trace(env_of(life), STELE_TRACE_LIFE_CHANGED, NULL, texts[life->machine.state], life->broker->node->node_id,
+    const enum stele_life_state state = life->machine.state;
+    life->was_online |= state == STELE_LIFE_RUNNING;
+    const char *text = state == STELE_LIFE_FENCED && !life->was_online ? "is joining the cluster" : texts[state];
+    stele_trace(env_of(life), STELE_TRACE_LIFE_CHANGED, NULL, text, life->broker->node->node_id,
                 life->machine.node_epoch, 0);
 }
 

@@ -18,7 +18,8 @@ struct stele_broker;
 struct stele_life {
     struct stele_broker *broker;
     bool is_begun;
-    bool is_known; /* the image has this life's registration, as was told to those who rest on it */
+    bool was_online; /* until then, being fenced is a normal step of the start */
+    bool is_known;   /* the image has this life's registration, as was told to those who rest on it */
     struct stele_node_life machine;
     struct stele_node_request request; /* as it registers */
     struct stele_list calls;           /* not answered */

@@ -201,6 +201,11 @@ enum stele_err stele_node_setting_to_store(struct stele_arena *arena, int32_t le
                                            const char **inout_value, struct stele_error *error)
 {
     char buffer[STELE_SETTING_CANONICAL_BYTES];
+    if (strcmp(name, "log.level") == 0 && level < STELE_FEATURE_LOG_LEVEL)
+        return stele_error_set(error, STELE_INVALID_CONFIG,
+                               "changing log.level at run time needs feature level %d, and the cluster is at level %d: "
+                               "upgrade every node and run stele cluster level %d, or set it at the node's start",
+                               STELE_FEATURE_LOG_LEVEL, (int)level, STELE_FEATURE_LOG_LEVEL);
     if (*inout_value == NULL)
         return STELE_OK;
     const struct stele_setting_row *fixed = of_topic ? stele_fixed_config(name) : NULL;

@@ -45,6 +45,9 @@ STELE_MUST_CHECK enum stele_err stele_node_check_log_config(const struct stele_l
  * unclean.leader.election.enable or flush.ms=0. */
 enum { STELE_FEATURE_KAFKA_SETTINGS = 4 };
 
+/** Below this feature level a node of release 0.5 may be a member, which does not know log.level. */
+enum { STELE_FEATURE_LOG_LEVEL = 7 };
+
 /** Replaces a valid value, or leaves NULL, with the form for the metadata log, allocated in `arena` if it differs.
  * Errors: INVALID_CONFIG (feature level `level` is too low for it), NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_node_setting_to_store(struct stele_arena *arena, int32_t level, bool of_topic,

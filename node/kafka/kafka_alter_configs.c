@@ -93,6 +93,18 @@ static const char *edit_list(struct kafka_call *kafka, struct alteration *one,
 
 /* Changes. */
 
+/* Sets `error` unless the config sets or deletes the root logger's level. */
+static const char *logger_setting(struct alteration *one,
+                                  const struct kafka_incremental_alter_configs_request_configs *config)
+{
+    if (strcmp(config->name, KAFKA_ROOT_LOGGER) != 0)
+        (void)stele_error_set(&one->error, STELE_INVALID_CONFIG,
+                              "there is no logger %.100s: the only one is " KAFKA_ROOT_LOGGER, config->name);
+    else if (config->config_operation >= OPERATION_APPEND)
+        (void)stele_error_set(&one->error, STELE_INVALID_REQUEST, "a logger's level is not a list: set it instead");
+    return KAFKA_ROOT_LOGGER_SETTING;
+}
+
 static size_t add_changes(struct kafka_call *kafka, struct alteration *one, bool replaces,
                           struct stele_altered_setting *out)
 {
@@ -105,6 +117,8 @@ static size_t add_changes(struct kafka_call *kafka, struct alteration *one, bool
             (value == NULL && config->config_operation != OPERATION_DELETE && !replaces))
             (void)stele_error_set(&one->error, STELE_INVALID_REQUEST, "%.100s has no value or an unknown operation",
                                   config->name);
+        else if (one->resource->resource_type == KAFKA_RESOURCE_BROKER_LOGGER)
+            out[count++] = (struct stele_altered_setting){logger_setting(one, config), value};
         else if (config->config_operation >= OPERATION_APPEND)
             out[count++] = (struct stele_altered_setting){config->name, edit_list(kafka, one, config)};
         else if (!stele_fixed_config_is_dropped(level, config->name, value, &one->error))
@@ -217,6 +231,8 @@ static bool alter(struct kafka_call *kafka, struct kafka_item *item)
     if (ended != NULL && ended->request.header.api == STELE_API_ALTER_SETTINGS)
         return set_result(kafka, item, ended->response.body.alter_settings.err,
                           ended->response.body.alter_settings.message);
+    if (all->replaces && one.resource->resource_type == KAFKA_RESOURCE_BROKER_LOGGER)
+        return set_result(kafka, item, STELE_INVALID_REQUEST, "a broker logger needs IncrementalAlterConfigs");
     const char *name = one.resource->resource_name;
     if (stele_kafka_subject_kind(one.resource->resource_type, name, &one.kind, &one.error) != STELE_OK ||
         (ended == NULL && repeats_config(kafka, &one)))

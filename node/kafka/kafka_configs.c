@@ -9,6 +9,7 @@
 #include <string.h>
 
 enum { SOURCE_TOPIC = 1, SOURCE_BROKER = 2, SOURCE_ALL_BROKERS = 3, SOURCE_STATIC = 4, SOURCE_DEFAULT = 5 };
+enum { SOURCE_LOGGER = 6 };
 enum { TYPE_BOOLEAN = 1, TYPE_STRING = 2, TYPE_INT = 3, TYPE_LONG = 5, TYPE_DOUBLE = 6, TYPE_LIST = 7 };
 
 int8_t stele_kafka_config_source(enum stele_setting_origin origin)
@@ -24,9 +25,11 @@ int8_t stele_kafka_config_source(enum stele_setting_origin origin)
 enum stele_err stele_kafka_subject_kind(int8_t type, const char *name, enum stele_subject_kind *out_kind,
                                         struct stele_error *error)
 {
-    if (type != KAFKA_RESOURCE_TOPIC && type != KAFKA_RESOURCE_BROKER)
+    if (type == KAFKA_RESOURCE_BROKER_LOGGER && name[0] == 0)
+        return stele_error_set(error, STELE_INVALID_REQUEST, "a broker logger needs the id of its broker");
+    if (type != KAFKA_RESOURCE_TOPIC && type != KAFKA_RESOURCE_BROKER && type != KAFKA_RESOURCE_BROKER_LOGGER)
         return stele_error_set(error, STELE_INVALID_REQUEST,
-                               "resource type %d has no configs: only topics and brokers have", type);
+                               "resource type %d has no configs: only topics, brokers and broker loggers have", type);
     *out_kind = type == KAFKA_RESOURCE_TOPIC ? STELE_SUBJECT_TOPIC
                 : name[0] == 0               ? STELE_SUBJECT_CLUSTER
                                              : STELE_SUBJECT_NODE;
@@ -99,10 +102,29 @@ static bool is_described(const struct stele_describe_settings_response *native, 
     return false;
 }
 
+static bool fill_loggers(struct kafka_call *kafka, const struct kafka_describe_configs_request_resources *resource,
+                         const struct stele_describe_settings_response *native,
+                         struct kafka_describe_configs_response_results *out)
+{
+    for (size_t i = 0; i < native->setting_count && is_wanted(resource, KAFKA_ROOT_LOGGER); i++) {
+        if (strcmp(native->settings[i].name, KAFKA_ROOT_LOGGER_SETTING) != 0)
+            continue;
+        if (!KAFKA_ARRAY(kafka->arena, out->configs, 1))
+            return false;
+        out->configs[0] = (struct kafka_describe_configs_response_configs){.name = KAFKA_ROOT_LOGGER,
+                                                                           .value = native->settings[i].value,
+                                                                           .config_source = SOURCE_LOGGER,
+                                                                           .config_type = TYPE_STRING};
+    }
+    return true;
+}
+
 static bool fill_configs(struct kafka_call *kafka, const struct kafka_describe_configs_request_resources *resource,
                          const struct stele_describe_settings_response *native,
                          struct kafka_describe_configs_response_results *out)
 {
+    if (resource->resource_type == KAFKA_RESOURCE_BROKER_LOGGER)
+        return fill_loggers(kafka, resource, native, out);
     bool is_of_topic = resource->resource_type == KAFKA_RESOURCE_TOPIC;
     size_t count = 0, fixed_count = 0;
     const struct stele_setting_row *fixed_rows = stele_fixed_config_rows(&fixed_count);

@@ -4,7 +4,11 @@
 
 #include "node/kafka/kafka_items.h"
 
-enum { KAFKA_RESOURCE_TOPIC = 2, KAFKA_RESOURCE_BROKER = 4 };
+enum { KAFKA_RESOURCE_TOPIC = 2, KAFKA_RESOURCE_BROKER = 4, KAFKA_RESOURCE_BROKER_LOGGER = 8 };
+
+/* A broker has one logger, whose level is this setting of the node. */
+#define KAFKA_ROOT_LOGGER "root"
+#define KAFKA_ROOT_LOGGER_SETTING "log.level"
 
 int8_t stele_kafka_config_source(enum stele_setting_origin origin);
 

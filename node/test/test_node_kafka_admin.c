@@ -1,4 +1,5 @@
 /* Kafka's administration APIs on one node: what the translation adds to the native handlers. */
+#include "node/core/settings.h"
 #include "node/kafka/kafka_configs.h"
 #include "node/node_struct.h"
 #include "node/test/node_world_kafka.h"
@@ -410,12 +411,34 @@ static void test_every_advertised_version_answers_an_empty_request(void **state)
     assert_false(conn->is_closed);
 }
 
+static void test_the_root_logger_is_the_log_level(void **state)
+{
+    (void)state;
+    assert_int_equal(alter(KAFKA_RESOURCE_BROKER_LOGGER, "1", "root", SET, "debug"), 0);
+    assert_string_equal(describe(KAFKA_RESOURCE_BROKER_LOGGER, "1", "root").configs[0].value, "DEBUG");
+    assert_string_equal(describe(KAFKA_RESOURCE_BROKER, "1", "log.level").configs[0].value, "DEBUG");
+    assert_int_equal(describe(KAFKA_RESOURCE_BROKER_LOGGER, "1", "kafka.controller").configs_count, 0);
+    assert_int_equal(alter(KAFKA_RESOURCE_BROKER_LOGGER, "1", "kafka.controller", SET, "WARN"), STELE_INVALID_CONFIG);
+    assert_int_equal(alter(KAFKA_RESOURCE_BROKER_LOGGER, "1", "root", SET, "LOUD"), STELE_INVALID_CONFIG);
+    assert_int_equal(alter(KAFKA_RESOURCE_BROKER_LOGGER, "1", "root", APPEND, "WARN"), STELE_INVALID_REQUEST);
+    assert_int_equal(alter(KAFKA_RESOURCE_BROKER_LOGGER, "", "root", SET, "WARN"), STELE_INVALID_REQUEST);
+    assert_int_equal(alter(KAFKA_RESOURCE_BROKER_LOGGER, "1", "root", DELETE, NULL), 0);
+    assert_string_equal(describe(KAFKA_RESOURCE_BROKER_LOGGER, "1", "root").configs[0].value, "INFO");
+
+    struct stele_error error = {.text = ""};
+    const char *value = "WARN";
+    assert_int_equal(stele_node_setting_to_store(NULL, STELE_FEATURE_LOG_LEVEL - 1, false, "log.level", &value, &error),
+                     STELE_INVALID_CONFIG);
+    assert_non_null(strstr(error.text, "stele cluster level 7"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_topics_are_created_grown_and_deleted, begin, end),
         cmocka_unit_test_setup_teardown(test_a_request_with_many_items, begin, end),
         cmocka_unit_test_setup_teardown(test_a_topic_that_is_named_twice_is_left_alone, begin, end),
+        cmocka_unit_test_setup_teardown(test_the_root_logger_is_the_log_level, begin, end),
         cmocka_unit_test_setup_teardown(test_api_versions_has_the_feature_level, begin, end),
         cmocka_unit_test_setup_teardown(test_the_topic_configs_of_kafka_are_accepted_and_read_back, begin, end),
         cmocka_unit_test_setup_teardown(test_fixed_configs_are_not_stored_below_their_level, begin, end),
