@@ -4,8 +4,8 @@
 #include "cli/common/document.h"
 #include "cli/common/options.h"
 #include "cli/common/pairs.h"
-#include "json/topics.h"
 #include "node/core/settings.h"
+#include "json/topics.h"
 
 #include <string.h>
 
