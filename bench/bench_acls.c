@@ -9,29 +9,32 @@
 
 enum { ASKED = 1000, TEXT_BYTES = 48 };
 
-enum shape { TOPICS, PREFIXES, PRINCIPALS, SHAPES };
+enum shape { TOPICS, PREFIXES, PRINCIPALS, RANGES, SHAPES };
 
 /* The topic and the user of the ACL `number`. Prefixes have 20 different lengths. */
 static void name(enum shape shape, int number, char out_topic[TEXT_BYTES], char out_principal[TEXT_BYTES])
 {
     (void)snprintf(out_topic, TEXT_BYTES, "team.%0*d.", shape == PREFIXES ? 6 + number % 20 : 6,
-                   shape == PRINCIPALS ? 0 : number);
-    (void)snprintf(out_principal, TEXT_BYTES, "User:app-%d", number);
+                   shape >= PRINCIPALS ? 0 : number);
+    (void)snprintf(out_principal, TEXT_BYTES, "User:app-%d", shape == RANGES ? 0 : number);
 }
 
 static void fill(struct stele_image_security *image, struct stele_mem *mem, enum shape shape, int count)
 {
-    char topic[TEXT_BYTES], principal[TEXT_BYTES];
+    char topic[TEXT_BYTES], principal[TEXT_BYTES], host[TEXT_BYTES] = "*";
     const struct stele_acl_binding acl = {STELE_RESOURCE_TOPIC,
                                           topic,
                                           shape == PREFIXES ? STELE_PATTERN_PREFIXED : STELE_PATTERN_LITERAL,
                                           principal,
-                                          "*",
+                                          host,
                                           STELE_OPERATION_WRITE,
                                           STELE_PERMISSION_ALLOW};
     const struct stele_metadata_record record = {.kind = STELE_METADATA_ACL, .u.acl = {.acls = &acl, .acl_count = 1}};
     for (int i = 0; i < count; i++) {
         name(shape, i, topic, principal);
+        if (shape == RANGES) /* of 8 lengths; the first has the client */
+            (void)snprintf(host, sizeof(host), "%d.%d.%d.0/%d", 192 + i / 65536, i / 256 % 256, (i + 2) % 256,
+                           24 + i % 8);
         bench_check(stele_image_security_apply(image, mem, &record), "adding an ACL");
     }
 }
@@ -59,7 +62,7 @@ static double decision_ns(const struct stele_security *security, enum shape shap
 
 int main(int argc, char **argv)
 {
-    static const char *const shapes[] = {"a topic each", "a prefix each", "all on one topic"};
+    static const char *const shapes[] = {"a topic each", "a prefix each", "all on one topic", "a range each"};
     const bool is_quick = argc > 1 && strcmp(argv[1], "--quick") == 0;
     struct stele_mem mem;
     stele_mem_init(&mem, stele_heap_source(), 0);

@@ -30,7 +30,7 @@ static void report_hidden_topics(struct stele_survey *survey, size_t count)
 
 static const char *describe_acl(struct stele_survey *survey, const struct stele_acl_binding *acl)
 {
-    return stele_rule_text(survey, "%s %s from %s: %s on %s %s%s",
+    return stele_rule_text(survey, "(%s %s from %s: %s on %s %s%s)",
                            acl->permission == STELE_PERMISSION_DENY ? "deny" : "allow", acl->principal, acl->host,
                            stele_operation_name(acl->operation), stele_resource_type_name(acl->resource_type),
                            acl->pattern_type == STELE_PATTERN_PREFIXED ? "prefix " : "", acl->name);

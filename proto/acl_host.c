@@ -161,7 +161,7 @@ const char *stele_acl_host_problem(const char *host)
     if (strcmp(host, "*") == 0)
         return NULL;
     if (is_range && !stele_ip_range_read(host, &range))
-        return "the host is no valid address range; write 192.0.2.0/24 or 2001:db8::/32, and IPv4 never as ::ffff:...";
+        return "the host is no valid address range; write it like 192.0.2.0/24 or 2001:db8::/32, and not IPv4-mapped";
     if (!is_range && !stele_ip_address_read(host, &range))
         return "the host must be an IP address, a range such as 192.0.2.0/24, or *; host names are not resolved";
     if (range.prefix_bits == (range.is_ipv6 ? IPV6_BITS : IPV4_BITS) &&

@@ -2,6 +2,7 @@
 #include "base/test/support.h"
 #include "cluster-tests/test/cluster_nodes.h"
 #include "node/core/route.h"
+#include "proto/acl.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -323,12 +324,31 @@ static void test_producer_ids(void **state)
     cluster_nodes_deinit(&nodes);
 }
 
+/* A controller of release 0.5 would store the range, so the refusal must be that of the node that was asked. */
+static void test_an_acl_range_is_not_forwarded_below_its_level(void **state)
+{
+    const struct stele_acl_binding acl = {
+        STELE_RESOURCE_TOPIC, "t", STELE_PATTERN_LITERAL, "User:*", "10.0.0.0/8", STELE_OPERATION_WRITE,
+        STELE_PERMISSION_DENY};
+    const struct stele_request request = {.header.api = STELE_API_CREATE_ACLS, .body.create_acls = {&acl, 1}};
+    (void)state;
+    begin(1);
+    const int32_t other = other_than(cluster_nodes_leader(&nodes));
+    nodes.nodes[other - 1].node->context.feature_level = STELE_FEATURE_ACL_RANGES - 1;
+    const struct stele_create_acls_response *response = &cluster_nodes_ask(&nodes, other, &request)->body.create_acls;
+    assert_int_equal(response->err, STELE_UNSUPPORTED_VERSION);
+    assert_non_null(strstr(response->message, "stele cluster level 7"));
+    cluster_nodes_deinit(&nodes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_own_writes),  cmocka_unit_test(test_node_setting),  cmocka_unit_test(test_no_leader),
-        cmocka_unit_test(test_leader_dies), cmocka_unit_test(test_leader_starts), cmocka_unit_test(test_asked_dies),
-        cmocka_unit_test(test_no_memory),   cmocka_unit_test(test_producer_ids),  cmocka_unit_test(test_leader_freezes),
+        cmocka_unit_test(test_own_writes),     cmocka_unit_test(test_node_setting),
+        cmocka_unit_test(test_no_leader),      cmocka_unit_test(test_leader_dies),
+        cmocka_unit_test(test_leader_starts),  cmocka_unit_test(test_asked_dies),
+        cmocka_unit_test(test_no_memory),      cmocka_unit_test(test_producer_ids),
+        cmocka_unit_test(test_leader_freezes), cmocka_unit_test(test_an_acl_range_is_not_forwarded_below_its_level),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -304,6 +304,28 @@ static void test_a_repeated_fetch_verifies_the_batch_that_was_sent(void **unused
     tear_down();
 }
 
+static struct stele_offset_lag_result lag_at(int64_t offset)
+{
+    const struct stele_offset_lag_partition partition = {.topic_id = topic_id, .offset = offset};
+    return *ask((struct stele_request){.header.api = STELE_API_OFFSET_LAG, .body.offset_lag = {&partition, 1}}, NULL)
+                .body.offset_lag.results;
+}
+
+static void test_removed_records_have_no_lag_in_time(void **state)
+{
+    (void)state;
+    set_up(1, "1048576");
+    produce(STELE_CODEC_NONE, (const uint8_t[]){1, 2}, 2, "v");
+    put(2, NULL);
+    (void)cleaned_log();
+    (void)cleaned_log(); /* the tombstone goes too */
+    assert_false(lag_at(0).is_caught_up);
+    assert_true(lag_at(1).is_caught_up && lag_at(2).is_caught_up && lag_at(1).high_watermark == 3);
+    put(3, "v");
+    assert_int_equal(lag_at(1).timestamp_ms, world->wall_ms);
+    tear_down();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -313,6 +335,7 @@ int main(void)
         cmocka_unit_test(test_a_known_range_needs_no_job),
         cmocka_unit_test(test_a_corrupt_offset_of_an_empty_batch_skips_no_record),
         cmocka_unit_test(test_a_repeated_fetch_verifies_the_batch_that_was_sent),
+        cmocka_unit_test(test_removed_records_have_no_lag_in_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
