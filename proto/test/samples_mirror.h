@@ -31,7 +31,7 @@ static const struct stele_mirror_partition sample_mirror_partition[] = {
      7, sample_mirror_transaction, 1}};
 static const struct stele_described_mirror sample_described_mirror[] = {
     {SAMPLE_MIRROR, "MkU3OEVBNTcwNTJENDM2Qk", STELE_REQUEST_TIMED_OUT, "no response", 2500, sample_mirror_topic, 1, 4,
-     1, true, NULL, 0, NULL, 0}};
+     1, true, NULL, 0, NULL, 0, 0}};
 static const struct stele_source_partition sample_source_partition[] = {
     {"orders", 1, STELE_NOT_LEADER_OR_FOLLOWER, 10, 95}};
 static const struct stele_source_offset sample_source_offset[] = {{"billing", "orders", 1, 80}};
