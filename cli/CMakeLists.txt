@@ -60,6 +60,7 @@ stele_module(cli
         mirror/cmd_mirror_status.c
         mirror/cmd_mirror_truncate.c
         mirror/cmd_mirror_verify.c
+        mirror/mirror_differences.c
         mirror/mirror_line.c
         mirror/mirror_lists.c
         mirror/mirror_prompt.c

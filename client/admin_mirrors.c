@@ -3,6 +3,7 @@
 
 #include "base/sort.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum field_kind { FIELD_TEXT, FIELD_FLAG, FIELD_INT32, FIELD_INT64 };
@@ -99,6 +100,43 @@ static int compare_partitions(const void *a, const void *b)
     return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
 }
 
+void stele_client__mirror_finding(struct stele_answer_memory *memory, const struct stele_mirror_finding *from,
+                                  struct stele_mirror_difference *to)
+{
+    *to = (struct stele_mirror_difference){.kind = stele_answer_text(memory, from->kind),
+                                           .topic = stele_answer_text(memory, from->topic),
+                                           .partition = from->partition,
+                                           .offset = -1,
+                                           .group_id = stele_answer_text(memory, from->group_id),
+                                           .text = stele_answer_text(memory, from->text),
+                                           .name = stele_answer_text(memory, from->name),
+                                           .is_accepted = from->is_accepted};
+}
+
+struct stele_mirror_finding stele_client__unlisted_finding(int64_t count, char text[STELE_ERROR_TEXT_BYTES])
+{
+    (void)snprintf(text, STELE_ERROR_TEXT_BYTES, "%lld more are not listed; name fewer topics to see them",
+                   (long long)count);
+    return (struct stele_mirror_finding){.kind = "unchecked", .name = "", .topic = "", .partition = -1, .text = text};
+}
+
+static void take_differences(struct stele_mirror_outcome *to, const struct stele_alter_mirror_response *from)
+{
+    struct stele_answer_memory *memory = stele_answer_of(to);
+    const size_t count = from->difference_count + (from->unlisted_differences > 0);
+    const struct stele_mirror_difference **list = stele_answer_list(memory, count);
+    struct stele_mirror_difference *items = stele_answer_alloc(memory, (count + 1) * sizeof(*items));
+    char text[STELE_ERROR_TEXT_BYTES];
+    const struct stele_mirror_finding rest = stele_client__unlisted_finding(from->unlisted_differences, text);
+    for (size_t i = 0; i < count && list != NULL && items != NULL; i++) {
+        stele_client__mirror_finding(memory, i < from->difference_count ? &from->differences[i] : &rest, &items[i]);
+        list[i] = &items[i];
+    }
+    to->is_compared = from->is_compared;
+    to->difference_count = count;
+    to->differences = list;
+}
+
 static void take_outcome(struct stele_waited *waited, const struct stele_response *response)
 {
     const struct stele_alter_mirror_response *from = &response->body.alter_mirror;
@@ -116,6 +154,7 @@ static void take_outcome(struct stele_waited *waited, const struct stele_respons
         .unmatched = stele_client__mirror_unmatched(memory, from->unmatched_items, from->unmatched_item_count),
         .refused_group_count = from->refused_group_count,
         .refused_groups = stele_client__mirror_texts(memory, from->refused_groups, from->refused_group_count)};
+    take_differences(to, from);
     STELE_ANSWER_LIST(memory, to->partitions, from->partition_count, from->partitions,
                       struct stele_mirror_partition_status, stele_client__mirror_partition);
     if (!memory->is_out_of_memory)
@@ -241,6 +280,19 @@ struct stele_result stele_mirror_act(struct stele_client *client, const char *na
     if (action < STELE_MIRROR_DO_PROMOTE || action > STELE_MIRROR_DO_ACCEPT_GAPS)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "%d is not a STELE_MIRROR_DO_ value", action);
     return send_for_topics(client, new_request(actions[action], name, flags), topics, out_outcome);
+}
+
+struct stele_result stele_mirror_promote(struct stele_client *client, const char *name, const char *const *topics,
+                                         const char *const *accepted, unsigned flags,
+                                         struct stele_mirror_outcome **out_outcome)
+{
+    struct stele_alter_mirror_request request = new_request(STELE_MIRROR_PROMOTE, name, flags);
+    if (out_outcome != NULL)
+        *out_outcome = NULL;
+    request.accepted = accepted;
+    while (accepted != NULL && accepted[request.accepted_count] != NULL)
+        request.accepted_count++;
+    return send_for_topics(client, request, topics, out_outcome);
 }
 
 struct stele_result stele_mirror_truncate(struct stele_client *client, const char *name, const char *const *topics,

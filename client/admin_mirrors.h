@@ -18,5 +18,9 @@ const struct stele_mirror_unmatched *const *
 stele_client__mirror_unmatched(struct stele_answer_memory *memory, const struct stele_mirror_item *items, size_t count);
 void stele_client__mirror_partition(struct stele_answer_memory *memory, const struct stele_mirror_partition *from,
                                     struct stele_mirror_partition_status *to);
+void stele_client__mirror_finding(struct stele_answer_memory *memory, const struct stele_mirror_finding *from,
+                                  struct stele_mirror_difference *to);
+/** Stands for the `count` findings that a response has no room for. It borrows `text`. */
+struct stele_mirror_finding stele_client__unlisted_finding(int64_t count, char text[STELE_ERROR_TEXT_BYTES]);
 
 #endif

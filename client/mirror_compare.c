@@ -463,7 +463,9 @@ static enum stele_err run_pass(struct pass *pass)
     if (err == STELE_OK && pass->ledger.used_count > 0)
         err = settle(pass);
     pass->result->expired_offsets = stele_max_i64(stele_min_i64(pass->from, pass->until) - lowest_start, 0);
-    pass->result->start_offset = pass->from;
+    pass->result->expired_from = lowest_start;
+    pass->result->expired_side =
+        pass->copy.range.start_offset > pass->source.range.start_offset ? STELE_SIDE_COPY : STELE_SIDE_SOURCE;
     pass->result->source_end_offset = pass->source.range.end_offset;
     return err == STELE_OK ? compare_ends(pass, source_end, copy_end) : err;
 }

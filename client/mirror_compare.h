@@ -34,7 +34,8 @@ struct stele_comparison {
     int64_t offset; /* of the first difference */
     char text[256]; /* what differs; it contains no key or value */
     int64_t batch_count, bytes, compacted_records, expired_offsets;
-    int64_t start_offset; /* the higher of the two log starts */
+    int64_t expired_from;  /* the first of the expired offsets */
+    unsigned expired_side; /* that has deleted them */
     int64_t source_end_offset;
 };
 

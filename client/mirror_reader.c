@@ -1,11 +1,19 @@
 #include "client/mirror_reader.h"
 
+#include "base/guard.h"
 #include "base/sort.h"
 #include "client/admin_mirrors.h"
 
 #include <string.h>
 
-enum { READ_BYTES = 1 << 20 };
+enum { READ_BYTES = 1 << 20, THROTTLED_MS_MAX = 600000 };
+
+void stele_client__pause(struct stele_client *client, int64_t ms)
+{
+    const int64_t until = stele_client__now_ms(client) + ms;
+    for (int64_t left_ms; (left_ms = until - stele_client__now_ms(client)) > 0;)
+        (void)stele_client_poll(client, (int)left_ms);
+}
 
 /* The source's offsets */
 
@@ -21,42 +29,11 @@ static int compare_partitions(const void *a, const void *b)
     return compare_places(left->topic, left->partition, right->topic, right->partition);
 }
 
-int stele_source_offset_compare(const void *a, const void *b)
-{
-    const struct stele_source_offset *left = a, *right = b;
-    const int order = strcmp(left->group_id, right->group_id);
-    return order != 0 ? order : compare_places(left->topic, left->partition, right->topic, right->partition);
-}
-
+/* A node of release 0.5 sends the group offsets too, in pages. The last page has the partitions. */
 struct paging {
     struct stele_source_view *view;
-    size_t offset_capacity;
     int64_t cursor;
 };
-
-static void take_offsets(struct paging *paging, const struct stele_source_offset *offsets, size_t count)
-{
-    struct stele_source_view *view = paging->view;
-    struct stele_answer_memory *memory = stele_answer_of(view);
-    if (view->offset_count + count >= paging->offset_capacity) {
-        const size_t capacity = 2 * view->offset_count + count + 1;
-        struct stele_source_offset *grown = stele_answer_alloc(memory, capacity * sizeof(*grown));
-        if (grown == NULL)
-            return;
-        for (size_t i = 0; i < view->offset_count; i++)
-            grown[i] = view->offsets[i];
-        view->offsets = grown;
-        paging->offset_capacity = capacity;
-    }
-    struct stele_source_offset last = {.group_id = "", .topic = ""};
-    for (size_t i = 0; i < count && !memory->is_out_of_memory; i++) {
-        struct stele_source_offset next = offsets[i];
-        next.group_id =
-            strcmp(next.group_id, last.group_id) == 0 ? last.group_id : stele_answer_text(memory, next.group_id);
-        next.topic = strcmp(next.topic, last.topic) == 0 ? last.topic : stele_answer_text(memory, next.topic);
-        view->offsets[view->offset_count++] = last = next;
-    }
-}
 
 static void take_page(struct stele_waited *waited, const struct stele_response *response)
 {
@@ -72,7 +49,6 @@ static void take_page(struct stele_waited *waited, const struct stele_response *
     if (from->err != STELE_OK)
         return;
     paging->cursor = from->next_cursor;
-    take_offsets(paging, from->offsets, from->offset_count);
     view->partitions = stele_answer_alloc(memory, (from->partition_count + 1) * sizeof(*view->partitions));
     for (size_t i = 0; i < from->partition_count && !memory->is_out_of_memory; i++) {
         view->partitions[i] = from->partitions[i];
@@ -82,7 +58,6 @@ static void take_page(struct stele_waited *waited, const struct stele_response *
         return;
     view->partition_count = from->partition_count;
     stele_sort(view->partitions, view->partition_count, sizeof(*view->partitions), compare_partitions);
-    stele_sort(view->offsets, view->offset_count, sizeof(*view->offsets), stele_source_offset_compare);
 }
 
 struct stele_result stele_client__view_source(struct stele_client *client, const char *mirror,
@@ -99,7 +74,8 @@ struct stele_result stele_client__view_source(struct stele_client *client, const
                                                                         .topics = topics,
                                                                         .topic_count = topic_count,
                                                                         .timeout_ms = stele_client__timeout_ms(client),
-                                                                        .cursor = paging.cursor}};
+                                                                        .cursor = paging.cursor,
+                                                                        .skips_groups = true}};
         err = stele_client__wait_for(client, &waited, &request);
         has_more = err == STELE_OK && paging.cursor != 0 && !stele_answer_of(paging.view)->is_out_of_memory;
     }
@@ -131,6 +107,7 @@ const struct stele_source_partition *stele_source_view_partition(const struct st
 struct read {
     struct stele_buf **frame;
     int64_t offset;
+    int32_t throttle_ms;
     struct stele_batch_range *range; /* its offsets are set by the caller of take_range */
 };
 
@@ -155,9 +132,11 @@ static void take_range(struct stele_waited *waited, enum stele_err err, const ch
 static void take_source(struct stele_waited *waited, const struct stele_response *response)
 {
     const struct stele_fetch_mirror_source_response *from = &response->body.fetch_mirror_source;
-    const struct read *read = waited->arg;
+    struct read *read = waited->arg;
     *read->range = (struct stele_batch_range){.start_offset = from->start_offset, .end_offset = from->end_offset};
+    read->throttle_ms = STELE_GUARD(415) ? from->throttle_ms : 0;
     take_range(waited, from->err, from->message);
+    waited->is_final = waited->is_final || read->throttle_ms > 0;
 }
 
 static void take_copy(struct stele_waited *waited, const struct stele_response *response)
@@ -176,14 +155,23 @@ static void take_copy(struct stele_waited *waited, const struct stele_response *
 
 static enum stele_err fetch_source(struct stele_mirror_reader *reader, struct read *read)
 {
-    struct stele_waited waited = {.take = take_source, .error = &reader->error, .arg = read};
     struct stele_request request = {.header.api = STELE_API_FETCH_MIRROR_SOURCE,
                                     .body.fetch_mirror_source = {.name = reader->mirror,
                                                                  .topic = reader->topic,
                                                                  .partition = reader->partition,
                                                                  .offset = read->offset,
                                                                  .max_bytes = READ_BYTES}};
-    return stele_client__wait_for(reader->client, &waited, &request);
+    for (int64_t paused_ms = 0;;) {
+        struct stele_waited waited = {.take = take_source, .error = &reader->error, .arg = read};
+        stele_client__pause(reader->client, reader->throttle_ms);
+        paused_ms += reader->throttle_ms;
+        read->throttle_ms = 0;
+        const enum stele_err err = stele_client__wait_for(reader->client, &waited, &request);
+        reader->throttle_ms = read->throttle_ms;
+        if (err == STELE_OK || err == STELE_OFFSET_OUT_OF_RANGE || stele_err_class(err) == STELE_CLASS_FATAL ||
+            read->throttle_ms <= 0 || paused_ms > THROTTLED_MS_MAX)
+            return err;
+    }
 }
 
 /* The leaders are looked up again only after a failure, because that costs as much as the topic has partitions. */

@@ -1,10 +1,11 @@
-/* Verifies a mirror: its topics, the batches of each partition, and then the group offsets.
+/* Verifies a mirror: its topics and the batches of each partition. The controller then compares all the rest.
  *
  * The source may be in use. So its offsets are read once at the start, the mirror gets some time to reach them, and
  * whatever is newer is only counted. */
 #include "client/mirror_reader.h"
 
 #include "base/guard.h"
+#include "client/admin_mirrors.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -15,11 +16,12 @@ enum { LEDGER_SLOTS = 1 << 21, PAUSE_MS = 250 };
 struct verification {
     struct stele_client *client;
     const struct stele_mirror_description *mirror;
-    struct stele_source_view *view; /* from the start, with each start_offset as compared; NULL: no topic is copied */
+    struct stele_source_view *view; /* from the start; NULL: no topic is copied */
     const char **named;             /* the topics of the view; none: all */
     size_t named_count;
+    const char *const *accepted; /* may be NULL */
     struct stele_mirror_verdict *verdict;
-    size_t capacity; /* of its differences */
+    size_t difference_capacity, omission_capacity;
     int64_t wait_left_ms;
     void (*on_progress)(void *arg, const struct stele_mirror_verdict *so_far);
     void *arg;
@@ -28,34 +30,72 @@ struct verification {
     int64_t read_bytes; /* of the source's partition */
 };
 
-static STELE_PRINTF(3, 4) void add_difference(struct verification *verification, struct stele_mirror_difference place,
-                                              const char *format, ...)
+/* Returns the new item, or NULL without memory. */
+static struct stele_mirror_difference *append(struct stele_answer_memory *memory,
+                                              const struct stele_mirror_difference *const **inout_list,
+                                              size_t *inout_count, size_t *inout_capacity)
+{
+    const struct stele_mirror_difference **list = (void *)(uintptr_t)*inout_list;
+    if (*inout_count == *inout_capacity) {
+        list = stele_answer_list(memory, 2 * *inout_count + 8);
+        if (list == NULL)
+            return NULL;
+        for (size_t i = 0; i < *inout_count; i++)
+            list[i] = (*inout_list)[i];
+        *inout_list = list;
+        *inout_capacity = 2 * *inout_count + 8;
+    }
+    struct stele_mirror_difference *item = stele_answer_alloc(memory, sizeof(*item));
+    if (item != NULL)
+        list[(*inout_count)++] = item;
+    return item;
+}
+
+static void add_finding(struct verification *verification, bool is_difference,
+                        const struct stele_mirror_finding *finding, int64_t offset)
 {
     struct stele_mirror_verdict *verdict = verification->verdict;
     struct stele_answer_memory *memory = stele_answer_of(verdict);
-    const struct stele_mirror_difference **list = (void *)(uintptr_t)verdict->differences;
-    char text[2 * STELE_ERROR_TEXT_BYTES];
+    struct stele_mirror_difference *item =
+        is_difference
+            ? append(memory, &verdict->differences, &verdict->difference_count, &verification->difference_capacity)
+            : append(memory, &verdict->omissions, &verdict->omission_count, &verification->omission_capacity);
+    if (item == NULL)
+        return;
+    stele_client__mirror_finding(memory, finding, item);
+    item->offset = offset;
+    verdict->accepted_count += item->is_accepted;
+}
+
+static bool is_accepted(const struct verification *verification, const char *name)
+{
+    const size_t kind_bytes = strcspn(name, ":") + 1;
+    for (const char *const *at = verification->accepted; name[0] != 0 && at != NULL && *at != NULL; at++) {
+        if (strcmp(*at, name) == 0 || (strncmp(*at, name, kind_bytes) == 0 && strcmp(*at + kind_bytes, "*") == 0))
+            return true;
+    }
+    return false;
+}
+
+/* A difference of a topic has the name that the controller gives it. */
+static STELE_PRINTF(3, 4) void add_difference(struct verification *verification, struct stele_mirror_difference place,
+                                              const char *format, ...)
+{
+    char text[2 * STELE_ERROR_TEXT_BYTES], name[STELE_ERROR_TEXT_BYTES] = "";
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    if (verdict->difference_count == verification->capacity) {
-        list = stele_answer_list(memory, 2 * verification->capacity + 8);
-        if (list == NULL)
-            return;
-        for (size_t i = 0; i < verdict->difference_count; i++)
-            list[i] = verdict->differences[i];
-        verdict->differences = list;
-        verification->capacity = 2 * verification->capacity + 8;
-    }
-    struct stele_mirror_difference *difference = stele_answer_alloc(memory, sizeof(*difference));
-    if (difference == NULL)
-        return;
-    *difference = place;
-    difference->topic = stele_answer_text(memory, place.topic);
-    difference->group_id = stele_answer_text(memory, place.group_id);
-    difference->text = stele_answer_text(memory, text);
-    list[verdict->difference_count++] = difference;
+    if (strcmp(place.kind, "topic") == 0)
+        (void)snprintf(name, sizeof(name), "topic:%s", place.topic);
+    place.name = place.name != NULL ? place.name : name;
+    const struct stele_mirror_finding finding = {.kind = place.kind,
+                                                 .name = place.name,
+                                                 .is_accepted = is_accepted(verification, place.name),
+                                                 .topic = place.topic,
+                                                 .partition = place.partition,
+                                                 .text = text};
+    add_finding(verification, true, &finding, place.offset);
 }
 
 static struct stele_mirror_difference place(const char *kind, const char *topic, int32_t partition, int64_t offset)
@@ -66,12 +106,9 @@ static struct stele_mirror_difference place(const char *kind, const char *topic,
 /* False, at once, when the time to wait is used up. */
 static bool wait_a_moment(struct verification *verification)
 {
-    struct stele_client *client = verification->client;
     const int64_t pause_ms = stele_min_i64(verification->wait_left_ms, PAUSE_MS);
-    const int64_t until = stele_client__now_ms(client) + pause_ms;
     verification->wait_left_ms -= pause_ms;
-    for (int64_t left_ms; (left_ms = until - stele_client__now_ms(client)) > 0;)
-        (void)stele_client_poll(client, (int)left_ms);
+    stele_client__pause(verification->client, pause_ms);
     return pause_ms > 0;
 }
 
@@ -97,13 +134,6 @@ static bool is_gone(enum stele_err err)
            err == STELE_INCONSISTENT_TOPIC_ID;
 }
 
-/* Whether the error of a view means that groups of the source are between two coordinators. */
-static bool is_failing_over(int code)
-{
-    return code == STELE_COORDINATOR_NOT_AVAILABLE || code == STELE_COORDINATOR_LOAD_IN_PROGRESS ||
-           code == STELE_NOT_COORDINATOR;
-}
-
 static const struct stele_mirror_topic_status *find_topic(const struct stele_mirror_description *mirror,
                                                           const char *name)
 {
@@ -118,6 +148,15 @@ static const struct stele_mirror_topic_status *find_topic(const struct stele_mir
             high = middle;
     }
     return NULL;
+}
+
+/* `names` ends with NULL, or is NULL. */
+static size_t count_names(const char *const *names)
+{
+    size_t count = 0;
+    while (names != NULL && names[count] != NULL)
+        count++;
+    return count;
 }
 
 /* Records */
@@ -148,8 +187,21 @@ static const struct stele_mirror_partition_status *find_stop(const struct verifi
     return NULL;
 }
 
+/* Unless the topic is promoted, the controller also reports log start offsets that stay apart as a difference. */
+static void note_expired(struct verification *verification, const struct stele_source_partition *source,
+                         const struct stele_comparison *found)
+{
+    char text[128];
+    (void)snprintf(text, sizeof(text), "offsets %lld to %lld are below the %s's log start offset",
+                   (long long)found->expired_from, (long long)(found->expired_from + found->expired_offsets - 1),
+                   found->expired_side == STELE_SIDE_COPY ? "copy" : "source");
+    const struct stele_mirror_finding finding = {
+        .kind = "log-start", .name = "", .topic = source->topic, .partition = source->partition, .text = text};
+    add_finding(verification, false, &finding, -1);
+}
+
 /* Returns false if the source cannot be read. */
-static bool verify_partition(struct verification *verification, struct stele_source_partition *source,
+static bool verify_partition(struct verification *verification, const struct stele_source_partition *source,
                              struct stele_compared_logs logs)
 {
     struct stele_mirror_verdict *verdict = verification->verdict;
@@ -169,7 +221,8 @@ static bool verify_partition(struct verification *verification, struct stele_sou
                        text[0] != 0 ? text : stele_err_text(err));
         return is_of_copy || is_corrupt;
     }
-    source->start_offset = found.start_offset;
+    if (found.expired_offsets > 0)
+        note_expired(verification, source, &found);
     verdict->partition_count++;
     verdict->batch_count += found.batch_count;
     verdict->bytes += found.bytes;
@@ -228,7 +281,7 @@ static struct stele_result find_policy(struct stele_client *client, const char *
 static bool verify_topic(struct verification *verification, const struct stele_mirror_topic_status *topic)
 {
     const struct stele_source_view *view = verification->view;
-    const struct stele_source_partition *first =
+    const struct stele_source_partition *sources =
         is_copied(topic) ? stele_source_view_partition(view, topic->name, 0) : NULL;
     const struct stele_mirror_difference whole = place("topic", topic->name, -1, -1);
     struct stele_compared_logs logs = {.mem = verification->client->env->mem,
@@ -236,7 +289,7 @@ static bool verify_topic(struct verification *verification, const struct stele_m
                                        .arg = verification,
                                        .is_promoted = is_promoted(topic),
                                        .slots_max = LEDGER_SLOTS};
-    if (first == NULL || is_gone(first->err)) {
+    if (sources == NULL || is_gone(sources->err)) {
         add_difference(verification, whole, "%s%s%s",
                        is_copied(topic)
                            ? "the source has deleted or re-created the topic, or hides it from the mirror's user"
@@ -245,7 +298,6 @@ static bool verify_topic(struct verification *verification, const struct stele_m
                        topic->text[0] != 0 ? ": " : "", topic->text);
         return true;
     }
-    struct stele_source_partition *sources = &view->partitions[first - view->partitions];
     size_t count = 0;
     while (sources + count < view->partitions + view->partition_count && strcmp(sources[count].topic, topic->name) == 0)
         count++;
@@ -278,130 +330,72 @@ static bool verify_topic(struct verification *verification, const struct stele_m
     return is_readable;
 }
 
-/* Group offsets */
+/* Everything but the records */
 
-/* An offset outside the log is copied as the log's nearest end. */
-static int64_t clamp(const struct stele_source_partition *log, int64_t offset)
+/* Whether one of the first `count` differences says that this topic differs. */
+static bool has_topic_difference(const struct stele_mirror_verdict *verdict, size_t count, const char *name)
 {
-    if (log == NULL || log->err != STELE_OK || offset < 0)
-        return offset;
-    return stele_max_i64(stele_min_i64(offset, log->end_offset), log->start_offset);
-}
-
-static bool has_members(struct stele_client *client, const char *group_id)
-{
-    struct stele_group_description *group = NULL;
-    (void)stele_group_describe(client, group_id, 0, &group);
-    const bool has_some = group != NULL && group->member_count > 0;
-    stele_group_description_free(group);
-    return has_some;
-}
-
-/* The copy agrees with what the source had at the start. If the group runs at the source, the copy may be newer; it
- * then lies between that and what the source has `now`. */
-static bool offsets_agree(const struct verification *verification, const struct stele_source_offset *before,
-                          const struct stele_source_view *now, size_t *inout_at, int64_t copied)
-{
-    const struct stele_source_partition *log =
-        stele_source_view_partition(verification->view, before->topic, before->partition);
-    int64_t latest = before->offset;
-    for (; *inout_at < now->offset_count; ++*inout_at) {
-        const int order = stele_source_offset_compare(&now->offsets[*inout_at], before);
-        latest = order == 0 ? now->offsets[*inout_at].offset : latest;
-        if (order >= 0)
-            break;
+    for (size_t i = 0; i < count && strncmp(name, "topic:", strlen("topic:")) == 0; i++) {
+        if (strcmp(verdict->differences[i]->name, name) == 0)
+            return true;
     }
-    if (copied >= stele_min_i64(before->offset, latest) && copied <= stele_max_i64(before->offset, latest))
-        return true;
-    return clamp(log, copied) == clamp(log, before->offset) && (log == NULL || copied <= log->end_offset);
+    return false;
 }
 
-/* Reads this cluster's offset for each of the view's. Returns false after it has noted why it cannot. */
-static bool read_copied(struct verification *verification, struct stele_partition_choice *choices, int64_t *out_copied)
+static void take_comparison(struct stele_waited *waited, const struct stele_response *response)
 {
-    const struct stele_source_view *view = verification->view;
-    for (size_t first = 0, end = 0; first < view->offset_count; first = end) {
-        const char *group_id = view->offsets[first].group_id;
-        struct stele_committed_offsets *found = NULL;
-        for (; end < view->offset_count && strcmp(view->offsets[end].group_id, group_id) == 0; end++)
-            choices[end] = (struct stele_partition_choice){view->offsets[end].topic, view->offsets[end].partition};
-        const struct stele_result result =
-            stele_group_offsets(verification->client, group_id, choices + first, end - first, &found);
-        for (size_t i = 0; found != NULL && i < end - first; i++)
-            out_copied[first + i] = i < found->offset_count ? found->offsets[i]->offset : -1;
-        stele_committed_offsets_free(found);
-        if (result.code != 0) {
-            struct stele_mirror_difference where = place("unchecked", "", -1, -1);
-            where.group_id = group_id;
-            add_difference(verification, where, "its offsets here cannot be read: %s", result.text);
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Returns whether waiting could remove one of the differences that it adds. */
-static bool compare_offsets(struct verification *verification, const struct stele_source_view *now,
-                            const int64_t *copied)
-{
+    const struct stele_alter_mirror_response *from = &response->body.alter_mirror;
+    struct verification *verification = waited->arg;
     struct stele_mirror_verdict *verdict = verification->verdict;
-    const char *asked_id = "";
-    bool is_here = false, may_catch_up = false;
-    for (size_t i = 0, at = 0; i < verification->view->offset_count; i++) {
-        const struct stele_source_offset *source = &verification->view->offsets[i];
-        if (source->offset < 0)
-            continue;
-        verdict->group_offset_count++;
-        if (offsets_agree(verification, source, now, &at, copied[i]))
-            continue;
-        const bool was_promoted = is_promoted(find_topic(verification->mirror, source->topic));
-        if (!was_promoted && strcmp(asked_id, source->group_id) != 0) {
-            asked_id = source->group_id;
-            is_here = has_members(verification->client, asked_id);
-        }
-        if (copied[i] > source->offset && (was_promoted || is_here)) {
-            verdict->moved_offsets++;
-            continue;
-        }
-        char here[32] = "nothing";
-        struct stele_mirror_difference where = place("group", source->topic, source->partition, -1);
-        where.group_id = source->group_id;
-        if (copied[i] >= 0)
-            (void)snprintf(here, sizeof(here), "%lld", (long long)copied[i]);
-        add_difference(verification, where, "it has committed %lld at the source and %s here%s",
-                       (long long)source->offset, here,
-                       was_promoted ? ", and offsets are not copied after a promotion"
-                       : is_here    ? ", and has members here, whose commits the mirror does not replace"
-                                    : "");
-        may_catch_up = may_catch_up || (!was_promoted && !is_here && !verification->mirror->is_paused);
+    const size_t known = verdict->difference_count;
+    char text[STELE_ERROR_TEXT_BYTES];
+    if (from->err == STELE_OK && !from->is_compared && STELE_GUARD(416))
+        stele_client__end_mirror_call(waited, STELE_UNSUPPORTED_VERSION,
+                                      "a node runs a release before 0.6; upgrade every node");
+    else
+        stele_client__end_mirror_call(waited, from->err, from->message);
+    if (waited->err != STELE_OK)
+        return;
+    verdict->group_offset_count = from->compared_offsets;
+    verdict->moved_offsets = from->moved_offsets;
+    for (size_t i = 0; i < from->difference_count && !stele_answer_of(verdict)->is_out_of_memory; i++) {
+        if (!has_topic_difference(verdict, known, from->differences[i].name))
+            add_finding(verification, true, &from->differences[i], -1);
     }
-    return may_catch_up;
+    for (size_t i = 0; i < from->omission_count; i++)
+        add_finding(verification, false, &from->omissions[i], -1);
+    for (int is_difference = 0; is_difference < 2; is_difference++) {
+        const int64_t count = is_difference ? from->unlisted_differences : from->unlisted_omissions;
+        const struct stele_mirror_finding rest = stele_client__unlisted_finding(count, text);
+        if (count > 0)
+            add_finding(verification, is_difference, &rest, -1);
+    }
 }
 
-/* The offsets here are read before the source's, so that a running group cannot put them ahead. */
-static void verify_groups(struct verification *verification)
+static void verify_rest(struct verification *verification, int wait_ms)
 {
-    struct stele_mirror_verdict *verdict = verification->verdict;
-    struct stele_answer_memory *memory = stele_answer_of(verification->view);
-    const size_t count = verification->view->offset_count, difference_count = verdict->difference_count;
-    struct stele_partition_choice *choices = stele_answer_alloc(memory, (count + 1) * sizeof(*choices));
-    int64_t *copied = stele_answer_alloc(memory, (count + 1) * sizeof(*copied));
-    stele_answer_of(verdict)->is_out_of_memory |= choices == NULL || copied == NULL;
-    for (bool goes_on = count > 0 && choices != NULL && copied != NULL; goes_on;) {
-        struct stele_source_view *now = NULL;
-        verdict->difference_count = difference_count;
-        verdict->group_offset_count = verdict->moved_offsets = 0;
-        if (!read_copied(verification, choices, copied))
-            return;
-        const struct stele_result result = stele_client__view_source(
-            verification->client, verification->mirror->name, verification->named, verification->named_count, &now);
-        if (now == NULL)
-            add_difference(verification, place("unchecked", "", -1, -1),
-                           "the source's group offsets cannot be read: %s", result.text);
-        goes_on = (now != NULL ? compare_offsets(verification, now, copied) : is_failing_over(result.code)) &&
-                  wait_a_moment(verification);
-        stele_answer_free(now);
-    }
+    struct stele_error error = {.text = ""};
+    struct stele_waited waited = {.take = take_comparison, .error = &error, .arg = verification};
+    struct stele_request request = {.header.api = STELE_API_ALTER_MIRROR,
+                                    .body.alter_mirror = {.action = STELE_MIRROR_FAILOVER,
+                                                          .validate_only = true,
+                                                          .compares_only = true,
+                                                          .definition = {.name = verification->mirror->name,
+                                                                         .bootstrap = "",
+                                                                         .topics = "",
+                                                                         .groups = "",
+                                                                         .client_config = ""},
+                                                          .topics = verification->named,
+                                                          .topic_count = verification->named_count,
+                                                          .timeout_ms = stele_client__timeout_ms(verification->client),
+                                                          .accepted = verification->accepted,
+                                                          .accepted_count = count_names(verification->accepted),
+                                                          .wait_ms = wait_ms}};
+    const enum stele_err err = stele_client__wait_for(verification->client, &waited, &request);
+    if (err != STELE_OK)
+        add_difference(verification, place("unchecked", "", -1, -1),
+                       "configs, log start offsets, group offsets and ACLs are not compared: %s",
+                       error.text[0] != 0 ? error.text : stele_err_text(err));
 }
 
 /* The call */
@@ -413,14 +407,6 @@ static bool is_wanted(const char *const *topics, const char *name)
             return true;
     }
     return topics == NULL;
-}
-
-static size_t count_topics(const char *const *topics)
-{
-    size_t count = 0;
-    while (topics != NULL && topics[count] != NULL)
-        count++;
-    return count;
 }
 
 /* Whether this entry of the view is the first of a topic that the mirror's description lacks. */
@@ -452,7 +438,7 @@ static bool is_unsettled(const struct verification *verification, const char *co
 static struct stele_result view_source(struct verification *verification, const char *const *topics)
 {
     const struct stele_mirror_description *mirror = verification->mirror;
-    verification->named = stele_answer_list(stele_answer_of(verification->verdict), count_topics(topics));
+    verification->named = stele_answer_list(stele_answer_of(verification->verdict), count_names(topics));
     verification->named_count = 0;
     if (verification->named == NULL)
         return stele_client__result(STELE_NO_MEMORY, "");
@@ -481,8 +467,7 @@ static struct stele_result describe_settled(struct verification *verification, c
             return result;
         verification->mirror = (*out_mirrors)->mirrors[0];
         result = view_source(verification, topics);
-        if (!(result.code == 0 ? is_unsettled(verification, topics) : is_failing_over(result.code)) ||
-            !wait_a_moment(verification))
+        if (result.code != 0 || !is_unsettled(verification, topics) || !wait_a_moment(verification))
             return result;
         stele_answer_free(verification->view);
         verification->view = NULL;
@@ -507,8 +492,10 @@ static void verify(struct verification *verification, const char *const *topics,
         add_difference(verification, place("unchecked", "", -1, -1),
                        "the mirror has no topics, so nothing is compared");
     else if (mirror->poll_code != 0 && topics == NULL)
-        add_difference(verification, place("unchecked", "", -1, -1), "the mirror's last poll failed: %s",
-                       mirror->poll_text);
+        add_difference(verification,
+                       (struct stele_mirror_difference){
+                           .kind = "unchecked", .name = "unchecked:poll", .topic = "", .partition = -1, .offset = -1},
+                       "the mirror's last poll failed: %s", mirror->poll_text);
     bool is_readable = true;
     for (size_t i = 0; i < mirror->topic_count; i++) {
         const struct stele_mirror_topic_status *topic = mirror->topics[i];
@@ -517,15 +504,15 @@ static void verify(struct verification *verification, const char *const *topics,
         else if (is_wanted(topics, topic->name))
             add_difference(verification, place("unchecked", topic->name, -1, -1), "skipped, since the source failed");
     }
-    verification->wait_left_ms = wait_ms;
-    if (view != NULL && is_readable)
-        verify_groups(verification);
+    if (view != NULL)
+        verify_rest(verification, wait_ms);
 }
 
-struct stele_result stele_mirror_verify(struct stele_client *client, const char *name, const char *const *topics,
-                                        int wait_ms,
-                                        void (*on_progress)(void *arg, const struct stele_mirror_verdict *so_far),
-                                        void *arg, struct stele_mirror_verdict **out_verdict)
+struct stele_result stele_mirror_verify_accepting(struct stele_client *client, const char *name,
+                                                  const char *const *topics, const char *const *accepted, int wait_ms,
+                                                  void (*on_progress)(void *arg,
+                                                                      const struct stele_mirror_verdict *so_far),
+                                                  void *arg, struct stele_mirror_verdict **out_verdict)
 {
     struct stele_mirror_descriptions *mirrors = NULL;
     if (name == NULL || wait_ms < 0 || (topics != NULL && topics[0] == NULL))
@@ -533,6 +520,7 @@ struct stele_result stele_mirror_verify(struct stele_client *client, const char 
                                      "verify needs a name, a wait_ms that is not negative, and some topics or NULL");
     struct verification verification = {.client = client,
                                         .verdict = stele_answer_new(client, sizeof(struct stele_mirror_verdict)),
+                                        .accepted = accepted,
                                         .wait_left_ms = wait_ms,
                                         .on_progress = on_progress,
                                         .arg = arg};
@@ -550,6 +538,14 @@ struct stele_result stele_mirror_verify(struct stele_client *client, const char 
     else
         stele_answer_free(verification.verdict);
     return result;
+}
+
+struct stele_result stele_mirror_verify(struct stele_client *client, const char *name, const char *const *topics,
+                                        int wait_ms,
+                                        void (*on_progress)(void *arg, const struct stele_mirror_verdict *so_far),
+                                        void *arg, struct stele_mirror_verdict **out_verdict)
+{
+    return stele_mirror_verify_accepting(client, name, topics, NULL, wait_ms, on_progress, arg, out_verdict);
 }
 
 void stele_mirror_verdict_free(struct stele_mirror_verdict *verdict)

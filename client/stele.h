@@ -1366,6 +1366,20 @@ STELE_EXPORT struct stele_result stele_mirror_describe(struct stele_client *clie
                                                        struct stele_mirror_descriptions **out_mirrors);
 STELE_EXPORT void stele_mirror_descriptions_free(struct stele_mirror_descriptions *mirrors);
 
+struct stele_mirror_difference {
+    /* "records", "behind" (the copy has not reached the source's end), "log-start", "topic", "config", "group", "acl",
+     * "item" (of a list, which matches nothing), or "unchecked" (a side could not be read). */
+    const char *kind;
+    const char *topic;
+    int32_t partition;
+    int64_t offset;
+    const char *group_id; /* NULL, unless it concerns a group */
+    const char *text;
+    /* By which stele_mirror_promote accepts it, such as "group:billing". Several may share one. "": it has none. */
+    const char *name;
+    bool is_accepted;
+};
+
 /** What a change concerns. Unlike other objects it is also set after a refusal, to show the cause. It is NULL if no
  * node responded. */
 struct stele_mirror_outcome {
@@ -1378,6 +1392,11 @@ struct stele_mirror_outcome {
     size_t unmatched_count, refused_group_count;
     const struct stele_mirror_unmatched *const *unmatched;
     const char *const *refused_groups;
+    /* Of a promotion or a failover. Not compared: it was refused before that, the topics were promoted already, or the
+     * controller runs a release before 0.6. */
+    bool is_compared;
+    size_t difference_count;
+    const struct stele_mirror_difference *const *differences;
 };
 
 enum {
@@ -1405,7 +1424,7 @@ STELE_EXPORT struct stele_result stele_mirror_alter(struct stele_client *client,
 STELE_EXPORT struct stele_result stele_mirror_delete(struct stele_client *client, const char *name);
 
 enum {
-    STELE_MIRROR_DO_PROMOTE = 1,    /* opens topics for writes; refused while the source grows or the copy lags */
+    STELE_MIRROR_DO_PROMOTE = 1,    /* opens topics for writes; refused while the source grows or the copy differs */
     STELE_MIRROR_DO_FAILOVER = 2,   /* the same without the source; what was not copied is missing */
     STELE_MIRROR_DO_ACCEPT_GAPS = 3 /* partitions that may have missed tombstones continue */
 };
@@ -1415,6 +1434,12 @@ enum {
 STELE_EXPORT struct stele_result stele_mirror_act(struct stele_client *client, const char *name, int action,
                                                   const char *const *topics, unsigned flags,
                                                   struct stele_mirror_outcome **out_outcome);
+/** STELE_MIRROR_DO_PROMOTE, despite the differences whose names are in `accepted`, which ends with NULL or is NULL.
+ * "KIND:*" accepts all of a kind. Code 44: the outcome lists other differences, or the source grows or the copy lags.
+ */
+STELE_EXPORT struct stele_result stele_mirror_promote(struct stele_client *client, const char *name,
+                                                      const char *const *topics, const char *const *accepted,
+                                                      unsigned flags, struct stele_mirror_outcome **out_outcome);
 /** Makes the diverged partitions of `topics` (as in stele_mirror_act) give up the records that the source lacks. Call
  * it with STELE_MIRROR_DRY_RUN first, and pass that outcome as `confirmed`. If the truncation would give up an offset
  * that `confirmed` does not list, nothing is changed, and the code is 44. NULL lists none. A dry run ignores
@@ -1425,17 +1450,6 @@ STELE_EXPORT struct stele_result stele_mirror_truncate(struct stele_client *clie
                                                        struct stele_mirror_outcome **out_outcome);
 STELE_EXPORT void stele_mirror_outcome_free(struct stele_mirror_outcome *outcome);
 
-struct stele_mirror_difference {
-    /* "records", "behind" (the copy has not reached the source's end), "topic", "group", or "unchecked" (a side could
-     * not be read). */
-    const char *kind;
-    const char *topic;
-    int32_t partition;
-    int64_t offset;
-    const char *group_id; /* NULL, unless it concerns a group */
-    const char *text;
-};
-
 struct stele_mirror_verdict {
     int64_t topic_count, partition_count, batch_count, bytes, group_offset_count; /* that were compared */
     int64_t compacted_records; /* only one side has them, and compaction explains it */
@@ -1444,17 +1458,27 @@ struct stele_mirror_verdict {
     int64_t moved_offsets;     /* group offsets that are ahead, because the group continues in this cluster */
     size_t difference_count;   /* 0: the two sides agree */
     const struct stele_mirror_difference *const *differences; /* of a partition's records only the first */
+    /* What is not compared and is no difference: the mirror's definition leaves it out, or retention has deleted it. */
+    size_t omission_count;
+    const struct stele_mirror_difference *const *omissions;
+    size_t accepted_count; /* of the differences */
 };
 
-/** Compares `topics` (as in stele_mirror_act) and their group offsets with the source, as it was at the start of the
- * call. It waits at most wait_ms for the mirror to catch up with that, and again for the group offsets. It reads every
- * batch of both sides, and keeps at most about 200 MiB besides the group offsets. Each request has its own
- * request.timeout.ms. `on_progress` may be NULL; it sees the counts so far, and must not use the client. Differences
- * are no error of the call. */
+/** Compares `topics` (as in stele_mirror_act) with the source in both directions: their records, configs and group
+ * offsets, the ACLs if the mirror copies them, and with NULL the lists of topics. It waits at most wait_ms for the
+ * records that the source had at the start of the call, and again for the rest. It reads every batch of both sides, and
+ * keeps at most about 200 MiB. Each request has its own request.timeout.ms. `on_progress` may be NULL; it sees the
+ * counts so far, and must not use the client. Differences are no error of the call. */
 STELE_EXPORT struct stele_result
 stele_mirror_verify(struct stele_client *client, const char *name, const char *const *topics, int wait_ms,
                     void (*on_progress)(void *arg, const struct stele_mirror_verdict *so_far), void *arg,
                     struct stele_mirror_verdict **out_verdict);
+/** The same, and marks the differences whose names are in `accepted`, as for stele_mirror_promote. */
+STELE_EXPORT struct stele_result
+stele_mirror_verify_accepting(struct stele_client *client, const char *name, const char *const *topics,
+                              const char *const *accepted, int wait_ms,
+                              void (*on_progress)(void *arg, const struct stele_mirror_verdict *so_far), void *arg,
+                              struct stele_mirror_verdict **out_verdict);
 STELE_EXPORT void stele_mirror_verdict_free(struct stele_mirror_verdict *verdict);
 
 /* SASL users. Changes need feature level 5 (otherwise code 35). The library computes a salted hash of the password and

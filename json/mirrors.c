@@ -198,6 +198,24 @@ void stele_json_mirrors(struct stele_document *document, cJSON *to, const struct
     }
 }
 
+static void add_differences(struct stele_document *document, cJSON *to, const char *key,
+                            const struct stele_mirror_difference *const *differences, size_t count)
+{
+    cJSON *list = stele_document_list(document, to, key);
+    for (size_t i = 0; i < count; i++) {
+        const struct stele_mirror_difference *difference = differences[i];
+        cJSON *row = stele_document_row(document, list);
+        stele_document_text(document, row, "kind", difference->kind);
+        stele_document_text(document, row, "topic", or_null(difference->topic));
+        stele_document_known(document, row, "partition", difference->partition);
+        stele_document_known(document, row, "offset", difference->offset);
+        stele_document_text(document, row, "group", difference->group_id);
+        stele_document_text(document, row, "message", difference->text);
+        stele_document_text(document, row, "name", or_null(difference->name));
+        stele_document_flag(document, row, "accepted", difference->is_accepted);
+    }
+}
+
 void stele_json_mirror_outcome(struct stele_document *document, cJSON *to, const struct stele_mirror_outcome *outcome)
 {
     stele_document_text(document, to, "source_cluster_id", or_null(outcome->source_cluster_id));
@@ -210,6 +228,8 @@ void stele_json_mirror_outcome(struct stele_document *document, cJSON *to, const
     add_texts(document, to, "warnings", outcome->warnings, outcome->warning_count);
     add_unmatched(document, to, outcome->unmatched, outcome->unmatched_count);
     add_texts(document, to, "refused_groups", outcome->refused_groups, outcome->refused_group_count);
+    stele_document_flag(document, to, "compared", outcome->is_compared);
+    add_differences(document, to, "differences", outcome->differences, outcome->difference_count);
 }
 
 void stele_json_mirror_verdict(struct stele_document *document, cJSON *to, const struct stele_mirror_verdict *verdict)
@@ -224,15 +244,6 @@ void stele_json_mirror_verdict(struct stele_document *document, cJSON *to, const
     stele_document_number(document, to, "expired_offsets", verdict->expired_offsets);
     stele_document_number(document, to, "newer_offsets", verdict->newer_offsets);
     stele_document_number(document, to, "moved_group_offsets", verdict->moved_offsets);
-    cJSON *list = stele_document_list(document, to, "differences");
-    for (size_t i = 0; i < verdict->difference_count; i++) {
-        const struct stele_mirror_difference *difference = verdict->differences[i];
-        cJSON *row = stele_document_row(document, list);
-        stele_document_text(document, row, "kind", difference->kind);
-        stele_document_text(document, row, "topic", or_null(difference->topic));
-        stele_document_known(document, row, "partition", difference->partition);
-        stele_document_known(document, row, "offset", difference->offset);
-        stele_document_text(document, row, "group", difference->group_id);
-        stele_document_text(document, row, "message", difference->text);
-    }
+    add_differences(document, to, "differences", verdict->differences, verdict->difference_count);
+    add_differences(document, to, "omissions", verdict->omissions, verdict->omission_count);
 }

@@ -161,17 +161,25 @@ stele_module(node
         mirror/action_steps.c
         mirror/bound_topics.c
         mirror/caught_up.c
+        mirror/comparison.c
         mirror/definition.c
+        mirror/differences_acls.c
+        mirror/differences_groups.c
+        mirror/differences_items.c
+        mirror/differences_topics.c
         mirror/fetch_copy.c
         mirror/fetch_lookup.c
         mirror/fetch_session.c
         mirror/fetch_status.c
         mirror/fetch_tables.c
+        mirror/findings.c
         mirror/group_reader.c
+        mirror/local_offsets.c
         mirror/mirror_commit.c
         mirror/mirror_fetcher.c
         mirror/mirror_progress.c
         mirror/offset_copier.c
+        mirror/offset_inventory.c
         mirror/poll_report.c
         mirror/poller.c
         mirror/selection.c
@@ -179,6 +187,7 @@ stele_module(node
         mirror/source_brokers.c
         mirror/source_connection.c
         mirror/source_errors.c
+        mirror/source_inventory.c
         mirror/source_setup.c
         mirror/source_transactions.c
         mirror/survey.c
@@ -297,7 +306,8 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     endforeach()
     target_compile_definitions(stele_guarded PRIVATE STELE_MUTATIONS)
     target_link_libraries(stele_guarded PRIVATE stele_flags stele::node)
-    foreach(test active_partitions authorizer hidden_names mirror_selection node node_fetch node_mirrors node_source node_partition_txn)
+    foreach(test active_partitions authorizer hidden_names mirror_selection node node_fetch node_mirror_differences
+                 node_mirrors node_source node_partition_txn)
         add_executable(node_${test}_guarded test/test_${test}.c)
         target_compile_definitions(node_${test}_guarded PRIVATE STELE_MUTATIONS)
         target_link_libraries(node_${test}_guarded PRIVATE stele_flags stele_guarded stele_node_world)
@@ -338,6 +348,7 @@ stele_test(test/test_node_kafka_transactions.c DEPS stele_node_world)
 stele_test(test/test_mirror_selection.c DEPS stele_node_world)
 stele_test(test/test_node_log.c DEPS stele_node_world)
 stele_test(test/test_node_login.c DEPS stele_node_world)
+stele_test(test/test_node_mirror_differences.c DEPS stele_node_world)
 stele_test(test/test_node_mirrors.c DEPS stele_node_world)
 target_sources(node_node_mirrors PRIVATE test/keyed_log.c)
 stele_test(test/test_node_moves.c DEPS stele_node_world)

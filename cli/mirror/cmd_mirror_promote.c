@@ -1,7 +1,7 @@
 /* mirror: promote, failover. */
 #include "base/err.h"
 #include "cli/common/format.h"
-#include "cli/mirror/mirror_line.h"
+#include "cli/mirror/mirror_differences.h"
 #include "cli/mirror/mirror_prompt.h"
 
 #include <string.h>
@@ -85,6 +85,10 @@ static void say_outcome(const struct mirror_command *command, const struct stele
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
     stele_mirror_command_table(command, "topics", columns);
     say_transactions(command, outcome, is_done);
+    if (outcome->difference_count > 0 && stele_mirror_command_talks(command)) {
+        stele_mirror_command_say(command, "\nDifferences between this cluster and the source:");
+        stele_mirror_list_differences(stdout, "  ", outcome->differences, outcome->difference_count);
+    }
     if (action == STELE_MIRROR_DO_FAILOVER)
         say_missing(command, outcome);
 }
@@ -120,16 +124,44 @@ static bool shows_the_same(const struct stele_mirror_outcome *plan, const struct
         is_same = before->end_offset == now->end_offset && before->source_end_offset == now->source_end_offset &&
                   before->transaction_count == now->transaction_count;
     }
+    is_same = is_same && plan->difference_count == outcome->difference_count;
+    for (size_t i = 0; is_same && i < outcome->difference_count; i++)
+        is_same = strcmp(plan->differences[i]->name, outcome->differences[i]->name) == 0;
     return is_same;
+}
+
+/* Sends the request, and reports a refusal with its differences. Returns the exit code. */
+static int act(struct mirror_command *command, int action, unsigned flags, struct stele_result *out_result,
+               struct stele_mirror_outcome **out_outcome)
+{
+    *out_result = action == STELE_MIRROR_DO_PROMOTE
+                      ? stele_mirror_promote(command->client, command->name, command->topics,
+                                             command->line->accepted.items, flags, out_outcome)
+                      : stele_mirror_act(command->client, command->name, action, command->topics, flags, out_outcome);
+    const struct stele_mirror_outcome *outcome = *out_outcome;
+    const int status = stele_mirror_command_report(command, out_result, outcome);
+    bool is_copying = false;
+    if (outcome == NULL)
+        return status;
+    if (out_result->code == STELE_POLICY_VIOLATION && action == STELE_MIRROR_DO_PROMOTE) {
+        stele_mirror_list_differences(stderr, "  ", outcome->differences, outcome->difference_count);
+        stele_mirror_suggest_acceptance(command, outcome->differences, outcome->difference_count);
+    }
+    for (size_t i = 0; i < outcome->partition_count; i++)
+        is_copying = is_copying || strncmp(outcome->partitions[i]->state, "promot", strlen("promot")) != 0;
+    if (status == STELE_CLI_DONE && is_copying && !outcome->is_compared)
+        (void)stele_cli_fail(command->cli, STELE_CLI_DONE,
+                             "warning: configs, log start offsets, group offsets and ACLs are not compared, because a "
+                             "node runs a release before 0.6");
+    return status;
 }
 
 /* `plan` is what the user has confirmed, or NULL. */
 static int carry_out(struct mirror_command *command, int action, const struct stele_mirror_outcome *plan)
 {
     struct stele_mirror_outcome *outcome = NULL;
-    const struct stele_result result =
-        stele_mirror_act(command->client, command->name, action, command->topics, 0, &outcome);
-    int status = stele_mirror_command_report(command, &result, outcome);
+    struct stele_result result;
+    int status = act(command, action, 0, &result, &outcome);
     if (outcome == NULL)
         return status;
     /* After a timeout it may have begun, and a repeated command could not report the transactions any more. */
@@ -151,9 +183,8 @@ static int ask_and_act(struct mirror_command *command, int action, const char *w
     struct stele_mirror_outcome *plan = NULL;
     if (line->is_confirmed && !line->is_dry_run)
         return carry_out(command, action, NULL);
-    const struct stele_result result =
-        stele_mirror_act(command->client, command->name, action, command->topics, STELE_MIRROR_DRY_RUN, &plan);
-    int status = stele_mirror_command_report(command, &result, plan);
+    struct stele_result result;
+    int status = act(command, action, STELE_MIRROR_DRY_RUN, &result, &plan);
     if (status == STELE_CLI_DONE && plan != NULL) {
         say_outcome(command, plan, action, false);
         stele_mirror_command_say(command, "\n%s",
@@ -189,11 +220,12 @@ static int run_failover(const struct stele_cli *cli, void *line)
     return stele_mirror_command_run(cli, line, MIRROR_SELECTS_TOPICS | MIRROR_ASKS | MIRROR_NEEDS_SOURCE, failover);
 }
 
-static const struct stele_cli_option options[] = {
-    MIRROR_TOPICS_OPTION, MIRROR_FLAG("--dry-run", is_dry_run, "check and report, and change nothing"),
-    MIRROR_YES_OPTION,    MIRROR_WAIT_OPTION("how long to wait until every partition takes writes (30)"),
-    {.name = NULL},
-};
+#define SHARED_OPTIONS                                                                                                 \
+    MIRROR_TOPICS_OPTION, MIRROR_FLAG("--dry-run", is_dry_run, "check and report, and change nothing"),                \
+        MIRROR_YES_OPTION, MIRROR_WAIT_OPTION("how long to wait until every partition takes writes (30)")
+
+static const struct stele_cli_option promote_options[] = {SHARED_OPTIONS, MIRROR_ACCEPT_OPTION, {.name = NULL}};
+static const struct stele_cli_option failover_options[] = {SHARED_OPTIONS, {.name = NULL}};
 
 const struct stele_cli_command stele_cmd_mirror_promote = {
     .name = "mirror promote",
@@ -201,10 +233,11 @@ const struct stele_cli_command stele_cmd_mirror_promote = {
     .words_min = 1,
     .summary = "stop copying topics that are complete, and open them for writes",
     .details = "Stop the source's producers and consumers first. The command refuses while the source still grows or "
-               "the copy lags. It copies the group offsets once more, and aborts the transactions that the source has "
-               "left open. It cannot be undone.\n\n"
+               "the copy lags. It copies the group offsets and ACLs once more. It then compares all that 'stele mirror "
+               "verify' does except the records, and refuses on a difference that --accept does not name. It aborts "
+               "the transactions that the source has left open. It cannot be undone.\n\n"
                "A partition without a leader is promoted when it gets one, and holds up no other.",
-    .options = options,
+    .options = promote_options,
     MIRROR_COMMAND_FIELDS,
     .run = run_promote,
 };
@@ -216,8 +249,10 @@ const struct stele_cli_command stele_cmd_mirror_failover = {
     .summary = "promote topics without their source, and report what may be missing",
     .details = "Use it when the source is gone. Records that were not copied are missing, and new records get their "
                "offsets. Open transactions are aborted. Partitions lag differently, so a transaction may be committed "
-               "in one and aborted or missing in another. It cannot be undone.",
-    .options = options,
+               "in one and aborted or missing in another. It cannot be undone.\n\n"
+               "It lists the differences from the source if that responds within 5 seconds, and otherwise what was "
+               "not compared.",
+    .options = failover_options,
     MIRROR_COMMAND_FIELDS,
     .run = run_failover,
 };

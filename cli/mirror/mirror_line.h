@@ -15,6 +15,7 @@ struct mirror_line {
     bool allows_missing;
     int64_t throttle, replicas; /* -1: not given */
     int64_t wait_s;
+    struct stele_cli_list accepted;
     bool has_acls, has_no_acls, is_fail_back, is_dry_run, is_confirmed, accepts_gaps, is_watching, has_partitions;
 };
 

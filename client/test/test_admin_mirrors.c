@@ -20,10 +20,11 @@ static struct {
     struct stele_described_topic topic;
     struct stele_source_partition sources[2];
     size_t source_count;
-    struct stele_source_offset committed;
-    int64_t commit_step; /* by which the source's group advances after each request */
-    struct stele_group_offset copied;
-    size_t member_count;
+    struct stele_mirror_finding findings[2]; /* of the controller's comparison */
+    size_t finding_count;
+    int64_t unlisted;
+    bool is_old; /* the controller does not compare */
+    int throttled_fetches;
     enum stele_err refusal;
     int changes;
     struct stele_mirror_loss loss; /* the last of the request, without its topic */
@@ -33,6 +34,14 @@ static struct {
 
 static void alter(const struct stele_alter_mirror_request *request, struct stele_alter_mirror_response *response)
 {
+    if (request->compares_only) {
+        assert_true(request->validate_only);
+        *response = (struct stele_alter_mirror_response){.is_compared = !script.is_old,
+                                                         .differences = script.findings,
+                                                         .difference_count = script.finding_count,
+                                                         .unlisted_differences = script.unlisted};
+        return;
+    }
     script.changes++;
     script.loss_count = request->loss_count;
     if (request->loss_count > 0)
@@ -52,8 +61,6 @@ static void alter(const struct stele_alter_mirror_request *request, struct stele
 static void admin(struct peer *self, const struct stele_request *request, struct stele_response *response)
 {
     static const struct stele_described_setting policy = {.name = "cleanup.policy", .value = "delete"};
-    static const struct stele_group_member member = {.member_id = "a"};
-    static struct stele_source_offset committed;
     const enum stele_api api = request->header.api;
     if (api == STELE_API_ALTER_MIRROR) {
         alter(&request->body.alter_mirror, &response->body.alter_mirror);
@@ -67,35 +74,25 @@ static void admin(struct peer *self, const struct stele_request *request, struct
         response->body.describe_topic =
             (struct stele_describe_topic_response){.topics = &script.topic, .topic_count = 1};
     } else if (api == STELE_API_DESCRIBE_MIRROR_SOURCE) {
-        committed = script.committed;
-        script.committed.offset += script.commit_step;
-        response->body.describe_mirror_source =
-            (struct stele_describe_mirror_source_response){.partitions = script.sources,
-                                                           .partition_count = script.source_count,
-                                                           .offsets = &committed,
-                                                           .offset_count = 1};
+        response->body.describe_mirror_source = (struct stele_describe_mirror_source_response){
+            .partitions = script.sources, .partition_count = script.source_count};
+    } else if (api == STELE_API_FETCH_MIRROR_SOURCE && script.throttled_fetches > 0) {
+        script.throttled_fetches--;
+        response->body.fetch_mirror_source =
+            (struct stele_fetch_mirror_source_response){.err = STELE_THROTTLING_QUOTA_EXCEEDED, .throttle_ms = 5000};
     } else if (api == STELE_API_FETCH_MIRROR_SOURCE) {
         response->body.fetch_mirror_source =
             (struct stele_fetch_mirror_source_response){.err = script.refusal,
                                                         .start_offset = script.sources[0].start_offset,
                                                         .end_offset = script.sources[0].end_offset};
-    } else if (api == STELE_API_DESCRIBE_SETTINGS) {
+    } else {
+        assert_int_equal(api, STELE_API_DESCRIBE_SETTINGS);
         response->body.describe_settings =
             (struct stele_describe_settings_response){.settings = &policy, .setting_count = 1};
-    } else if (api == STELE_API_FIND_COORDINATOR) {
-        response->body.find_coordinator =
-            (struct stele_find_coordinator_response){.node_id = 1, .host = "peer", .port = 1};
-    } else if (api == STELE_API_OFFSET_FETCH) {
-        response->body.offset_fetch =
-            (struct stele_offset_fetch_response){.offsets = &script.copied, .offset_count = 1};
-    } else {
-        assert_int_equal(api, STELE_API_DESCRIBE_GROUP);
-        response->body.describe_group =
-            (struct stele_describe_group_response){.members = &member, .member_count = script.member_count};
     }
 }
 
-/* Both sides of partition 0 are empty at offset 10, where the group "g" has committed. */
+/* Both sides of partition 0 are empty at offset 10. */
 static int set_up(void **state)
 {
     (void)state;
@@ -123,8 +120,6 @@ static int set_up(void **state)
     script.sources[0] = (struct stele_source_partition){.topic = "t", .start_offset = 10, .end_offset = 10};
     script.sources[1] = (struct stele_source_partition){.topic = "t", .partition = 1};
     script.source_count = 1;
-    script.committed = (struct stele_source_offset){.group_id = "g", .topic = "t", .offset = 10};
-    script.copied = (struct stele_group_offset){.topic = "t", .offset = 10};
     client = NULL;
     return 0;
 }
@@ -232,6 +227,7 @@ static void expect_verdict(const char *expected)
 static void test_verify_topics(void **state)
 {
     (void)state;
+    peer_cluster(&peer, 1); /* so that the client knows whom to ask for the progress */
     client = peer_client(&peer, quick);
     expect_verdict("");
     script.mirror.topic_count = 2;
@@ -260,26 +256,40 @@ static void test_verify_topics(void **state)
     expect_verdict("topic: the source has deleted or re-created the topic");
 }
 
-static void test_verify_group_offsets(void **state)
+static void test_verify_takes_the_controllers_findings(void **state)
+{
+    static const char *const accepted[] = {"topic:*", NULL};
+    struct stele_mirror_verdict *verdict = NULL;
+    (void)state;
+    client = peer_client(&peer, quick);
+    script.is_old = true;
+    expect_verdict("unchecked: configs, log start offsets, group offsets and ACLs are not compared: a node runs");
+    script.is_old = false;
+    script.unlisted = 7;
+    expect_verdict("unchecked: 7 more are not listed");
+    script.unlisted = 0;
+    script.findings[0] = (struct stele_mirror_finding){.kind = "group", .name = "group:g", .text = "only here"};
+    script.finding_count = 1;
+    expect_verdict("group: only here");
+
+    script.findings[1] = (struct stele_mirror_finding){.kind = "topic", .name = "topic:u", .text = "found twice"};
+    script.finding_count = script.mirror.topic_count = 2;
+    assert_int_equal(stele_mirror_verify_accepting(client, "m", NULL, accepted, 0, NULL, NULL, &verdict).code, 0);
+    assert_true(verdict->difference_count == 2 && verdict->accepted_count == 1);
+    assert_true(verdict->differences[0]->is_accepted && strcmp(verdict->differences[0]->name, "topic:u") == 0);
+    stele_mirror_verdict_free(verdict);
+}
+
+/* Each pause is longer than request.timeout.ms. */
+static void test_verify_waits_for_a_quota(void **state)
 {
     (void)state;
     client = peer_client(&peer, quick);
-    script.copied.offset = -1;
-    expect_verdict("group: it has committed 10 at the source and nothing here");
-    script.copied.offset = 11;
-    expect_verdict("group: it has committed 10 at the source and 11 here");
-    script.member_count = 1;
+    script.throttled_fetches = 100;
     expect_verdict("");
-    script.member_count = 0;
-    script.topics[0].state = STELE_MIRROR_NONE;
-    expect_verdict("");
-    script.topics[0].state = STELE_MIRROR_COPYING;
-    script.commit_step = 2;
-    expect_verdict("");
-    script.commit_step = 0;
-    script.committed.offset = 99; /* beyond the end, so it is copied as the end */
-    script.copied.offset = 10;
-    expect_verdict("");
+    assert_int_equal(script.throttled_fetches, 0);
+    script.throttled_fetches = 1000;
+    expect_verdict("unchecked: the source cannot be read");
 }
 
 static void test_memory(void **state)
@@ -310,7 +320,8 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(test_changes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_no_partition_is_dropped, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_verify_topics, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_verify_group_offsets, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_verify_takes_the_controllers_findings, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_verify_waits_for_a_quota, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_memory, set_up, tear_down),
     };
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;

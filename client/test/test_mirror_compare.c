@@ -180,17 +180,18 @@ static void test_each_changed_field_is_named(void **state)
                    {RECORD + AT_VALUE, 3, "record's value differs"},
                    {RECORD + AT_HEADER_KEY, 3, "record's headers differ"},
                    {RECORD + AT_TIME, 3, "record's timestamp differs"},
-                   {STELE_BATCH_POS_EPOCH + 3, 2, "leader epoch is 0 at the source and 8 in the copy"},
+                   {STELE_BATCH_POS_EPOCH + 3, 2, "leader epoch is"},
                    {STELE_BATCH_POS_PRODUCER_ID + 7, 2, "producer id"},
                    {STELE_BATCH_POS_PRODUCER_EPOCH + 1, 2, "producer epoch"},
                    {STELE_BATCH_POS_BASE_SEQUENCE + 3, 2, "base sequence"},
                    {STELE_BATCH_POS_ATTRIBUTES + 1, 2, "attributes"}};
     (void)state;
-    for (size_t i = 0; i < 2 * STELE_ARRAY_LEN(changes); i++) {
+    for (size_t i = 0; i < 4 * STELE_ARRAY_LEN(changes); i++) {
+        struct log *changed = i / 2 % 2 == 0 ? &copy : &source;
         given("ab cd e", "ab cd e", i % 2);
-        batch_of(&copy, 1)[changes[i / 2].at] ^= 8;
-        seal(&copy, 1);
-        expect(changes[i / 2].offset, changes[i / 2].text);
+        batch_of(changed, 1)[changes[i / 4].at] ^= 8;
+        seal(changed, 1);
+        expect(changes[i / 4].offset, changes[i / 4].text);
     }
     given("ab cd", "ab c d", false);
     expect(2, "last offset is 3 at the source and 2 in the copy");
@@ -247,7 +248,7 @@ static void test_retention_on_either_side(void **state)
     given("xy cd ef", "ab cd ef", false);
     copy.start = 3;
     expect(-1, "");
-    assert_int_equal(found.expired_offsets, 3);
+    assert_true(found.expired_offsets == 3 && found.expired_from == 0 && found.expired_side == STELE_SIDE_COPY);
     copy.start = 0;
     logs.from = source.start = 2;
     expect(-1, "");

@@ -109,7 +109,7 @@ mirror() {
     STELE_BOOTSTRAP=$own
     "$bin/stele" mirror create old --from 127.61.7.4:27091 --topics '.*' --exclude-topics excluded \
         --exclude-groups 'console-.*' >/dev/null
-    until "$bin/stele" mirror promote old --dry-run >/dev/null; do
+    until "$bin/stele" mirror promote old --topics copied,promoted,retired --dry-run >/dev/null; do
         [ $SECONDS -lt $deadline ] || { echo "the mirror did not catch up" >&2 && exit 1; }
     done
     "$bin/stele" mirror promote old --topics promoted,retired --yes >/dev/null

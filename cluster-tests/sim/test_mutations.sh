@@ -232,6 +232,25 @@ table='
 423 mirror_selection  1    quick
 381 admin_mirrors     1    quick
 382 admin_mirrors     1    quick
+400 differences       1    quick
+401 differences       1    quick
+402 differences       1    quick
+403 differences       1    quick
+404 differences       1    quick
+405 differences       1    quick
+406 differences       1    quick
+407 differences       1    quick
+408 differences       1    quick
+409 differences       1    quick
+410 differences       1    quick
+411 differences       1    quick
+412 differences       1    quick
+413 differences       1    quick
+414 differences       1    quick
+415 admin_mirrors     1    quick
+416 admin_mirrors     1    quick
+417 differences       1    quick
+418 differences       1    quick
 390 node_node         1    quick
 460 active_partitions 1    quick
 461 active_partitions 1    quick
@@ -423,6 +442,7 @@ off() {
     mirror_selection) "$bin/node_mirror_selection_guarded" "$guard" ;;
     partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
     node_mirrors) "$bin/node_node_mirrors_guarded" "$guard" ;;
+    differences) "$bin/node_node_mirror_differences_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
     aborted | set_aside | rot | swap | txn_service | fetch_limits) "$bin/${program}_guarded" "$guard" ;;
@@ -470,6 +490,7 @@ on() {
     mirror_selection) "$bin/node_mirror_selection_guarded" ;;
     partition_txn) "$bin/node_node_partition_txn_guarded" ;;
     node_mirrors) "$bin/node_node_mirrors_guarded" ;;
+    differences) "$bin/node_node_mirror_differences_guarded" ;;
     file_loss) "$bin/file_loss_guarded" ;;
     aborted | set_aside | rot | swap | txn_service | fetch_limits) "$bin/${program}_guarded" ;;
     disks) "$bin/disks_guarded" ;;

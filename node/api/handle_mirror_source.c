@@ -147,8 +147,12 @@ static void fetched(struct stele_source_call *source_call, const struct stele_er
     *response = (struct stele_fetch_mirror_source_response){
         .message = reading->error.text,
         .start_offset = partition != NULL ? partition->log_start_offset : -1,
-        .end_offset = partition != NULL ? partition->high_watermark : -1};
-    if (partition == NULL || partition->error_code != 0) {
+        .end_offset = partition != NULL ? partition->high_watermark : -1,
+        .throttle_ms = (int32_t)stele_min_i64(stele_max_i64(body->throttle_time_ms, 0), STELE_SOURCE_THROTTLE_MS_MAX)};
+    if (body->responses_count == 0 && body->error_code == 0 && response->throttle_ms > 0) {
+        response->err = stele_error_set(&reading->error, STELE_THROTTLING_QUOTA_EXCEEDED,
+                                        "its quota for the client id stele-mirror is used up; raise that quota");
+    } else if (partition == NULL || partition->error_code != 0) {
         response->err = stele_source_explain(reading->source, STELE_SOURCE_FETCH,
                                              (int16_t)(partition != NULL ? partition->error_code : body->error_code),
                                              call->request.body.fetch_mirror_source.topic, &reading->error);
@@ -531,7 +535,7 @@ static void read_offsets(struct stele_source_call *source_call, const struct ste
                                                   .done = groups_read};
     if (!prepare_partitions(reading) || add_unbound_topics(reading, &refusal) != STELE_OK)
         fail(reading, &refusal);
-    else if (reading->groups.pattern[0] != 0)
+    else if (reading->groups.pattern[0] != 0 && !call->request.body.describe_mirror_source.skips_groups)
         stele_group_reader_begin(&reading->groups);
     else
         list_next(reading);

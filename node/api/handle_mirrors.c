@@ -1,4 +1,6 @@
 /* AlterMirror and DescribeMirrors: the call goes to the control shard of the active controller, and comes back. */
+#include "base/guard.h"
+#include "node/access/access.h"
 #include "node/api/services.h"
 #include "node/mirror/definition.h"
 
@@ -13,9 +15,41 @@ struct mirror_call {
     bool has_no_memory;
 };
 
+static bool may_describe(struct stele_server_call *call, const struct stele_mirror_finding *finding)
+{
+    return (finding->topic[0] == 0 ||
+            stele_access_allows(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TOPIC, finding->topic)) &&
+           (finding->group_id == NULL ||
+            stele_access_allows(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_GROUP, finding->group_id));
+}
+
+/* A hidden difference stays in the list, so that it still counts. Alter on the cluster allows to list the ACLs. */
+static void hide_findings(struct stele_server_call *call, struct stele_findings *findings)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < findings->difference_count; i++) {
+        struct stele_mirror_finding *finding = &findings->differences[i];
+        if (!may_describe(call, finding) && STELE_GUARD(414))
+            *finding = (struct stele_mirror_finding){
+                .kind = finding->kind,
+                .name = "",
+                .topic = "",
+                .partition = -1,
+                .text = "a topic or group differs that you may not describe; repeat the command as a user who may",
+                .is_accepted = finding->is_accepted};
+    }
+    for (size_t i = 0; i < findings->omission_count; i++) {
+        if (may_describe(call, &findings->omissions[i]))
+            findings->omissions[count++] = findings->omissions[i];
+    }
+    call->response.body.alter_mirror.omission_count = count;
+}
+
 static void came_home(struct stele_task *task)
 {
     struct mirror_call *state = STELE_CONTAINER_OF(task, struct mirror_call, task);
+    if (state->run.is_compared)
+        hide_findings(state->call, &state->run.findings);
     if (state->has_no_memory)
         stele_server_call_fail(state->call, "memory ran out");
     else

@@ -1,12 +1,13 @@
 #include "node/mirror/acl_copier.h"
 
+#include "base/sort.h"
 #include "node/controller/admission.h"
 #include "node/mirror/orphan.h"
 #include "proto/acl.h"
 
 #include <string.h>
 
-enum { TURN_ACLS_MAX = 1000 };
+enum { TURN_ACLS_MAX = 1000, SURPLUS_BYTES_MAX = 1 << 20 };
 
 struct stele_acl_work {
     struct stele_orphan orphan;
@@ -14,7 +15,7 @@ struct stele_acl_work {
     struct stele_active *active;
     struct stele_source_call call;
     struct stele_active_turn turn;
-    bool has_turn, is_refused;
+    bool has_turn, is_refused, has_response;
     int adding;
     struct stele_arena arena;
     struct kafka_describe_acls_response response;
@@ -61,6 +62,77 @@ static struct stele_acl_binding binding_of(const struct kafka_describe_acls_resp
         .operation = (enum stele_operation)known(acl->operation, STELE_OPERATION_TWO_PHASE_COMMIT),
         .permission = (enum stele_permission)known(acl->permission_type, STELE_PERMISSION_ALLOW)};
 }
+
+static int by_binding(const void *a, const void *b)
+{
+    return stele_acl_compare(a, b);
+}
+
+enum stele_err stele_acls_diff(struct stele_mem *mem, const struct kafka_describe_acls_response *response,
+                               const struct stele_security_table *local, stele_acl_visit *visit, void *arg)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < response->resources_count; i++)
+        count += response->resources[i].acls_count;
+    struct stele_acl_binding *source = stele_mem_array(mem, STELE_MEM_MIRRORS, count + 1, sizeof(*source));
+    if (source == NULL)
+        return STELE_NO_MEMORY;
+    for (size_t i = 0, at = 0; i < response->resources_count; i++) {
+        for (size_t k = 0; k < response->resources[i].acls_count; k++)
+            source[at++] = binding_of(&response->resources[i], &response->resources[i].acls[k]);
+    }
+    stele_sort(source, count, sizeof(*source), by_binding);
+    for (size_t i = 0, k = 0; i < count || k < local->count;) {
+        const int order = i == count          ? 1
+                          : k == local->count ? -1
+                                              : stele_acl_compare(&source[i], &local->entries[k]->acl);
+        if (order != 0)
+            visit(arg, order < 0 ? &source[i] : &local->entries[k]->acl, order < 0);
+        i += order <= 0;
+        k += order >= 0;
+    }
+    stele_mem_free(mem, source);
+    return STELE_OK;
+}
+
+/* The surplus. */
+
+void stele_acl_surplus_deinit(struct stele_acl_surplus *surplus)
+{
+    if (surplus->arena.mem != NULL)
+        stele_arena_deinit(&surplus->arena);
+    *surplus = (struct stele_acl_surplus){.first = NULL};
+}
+
+/* Without memory, the list is shorter. */
+static void keep_surplus(void *arg, const struct stele_acl_binding *acl, bool is_at_source)
+{
+    struct stele_acl_surplus *surplus = arg;
+    struct stele_surplus_acl *kept = is_at_source ? NULL : stele_arena_alloc(&surplus->arena, sizeof(*kept));
+    if (kept == NULL)
+        return;
+    *kept = (struct stele_surplus_acl){.next = surplus->first, .acl = *acl};
+    kept->acl.name = stele_arena_string(&surplus->arena, acl->name, strlen(acl->name));
+    kept->acl.principal = stele_arena_string(&surplus->arena, acl->principal, strlen(acl->principal));
+    kept->acl.host = stele_arena_string(&surplus->arena, acl->host, strlen(acl->host));
+    if (kept->acl.name != NULL && kept->acl.principal != NULL && kept->acl.host != NULL)
+        surplus->first = kept;
+}
+
+/* Usually this cluster has all of the source's ACLs, and their number shows that it has no others. */
+static void note_surplus(const struct stele_acl_work *work, struct stele_acl_surplus *surplus)
+{
+    const struct stele_security_table *local = &work->active->mlog->image.security.tables.acls;
+    size_t count = 0;
+    for (size_t i = 0; i < work->response.resources_count; i++)
+        count += work->response.resources[i].acls_count;
+    stele_acl_surplus_deinit(surplus);
+    stele_arena_init(&surplus->arena, work->arena.mem, STELE_MEM_MIRRORS, SURPLUS_BYTES_MAX);
+    if (work->error.err != STELE_OK || count != local->count)
+        (void)stele_acls_diff(work->arena.mem, &work->response, local, keep_surplus, surplus);
+}
+
+/* The copy. */
 
 static void note_invalid(struct stele_acl_work *work, const struct stele_acl_binding *binding, const char *problem)
 {
@@ -137,6 +209,8 @@ static void go_on(struct stele_acl_work *work)
 {
     struct stele_acl_binding binding;
     if (!find_missing(work, &binding)) {
+        if (work->has_response && work->copy->surplus != NULL)
+            note_surplus(work, work->copy->surplus);
         finish(work);
         return;
     }
@@ -160,6 +234,7 @@ static void described(struct stele_source_call *call, const struct stele_error *
                               "or stop copying ACLs");
     else
         work->response = reply->response->describe_acls;
+    work->has_response = work->error.err == STELE_OK;
     go_on(work);
 }
 

@@ -1,6 +1,7 @@
 #include "node/mirror/action.h"
 
 #include "node/mirror/action_steps.h"
+#include "node/mirror/comparison.h"
 #include "node/mirror/definition.h"
 #include "node/mirror/offset_copier.h"
 
@@ -15,6 +16,9 @@ static void cancel_waits(struct stele_mirror_task *task)
     stele_offset_copier_free(run->offsets);
     run->offsets = NULL;
     stele_action_cancel_check(run);
+    stele_acl_copy_cancel(&run->acls);
+    stele_comparison_free(run->comparison);
+    run->comparison = NULL;
     stele_timer_cancel(task->active->shard->wheel, &run->deadline);
     stele_poll_release(run->actions->pollers, &run->hold);
     stele_list_remove(&run->link);
@@ -27,6 +31,19 @@ static enum stele_err code_of(const struct stele_mirror_task *task)
     if (!task->is_source_error)
         return task->error.err;
     return stele_err_class(task->error.err) == STELE_CLASS_FATAL ? STELE_INVALID_CONFIG : STELE_BROKER_NOT_AVAILABLE;
+}
+
+static void add_findings(struct stele_alter_mirror_response *response, const struct stele_findings *findings)
+{
+    response->is_compared = true;
+    response->differences = findings->differences;
+    response->difference_count = findings->difference_count;
+    response->omissions = findings->omissions;
+    response->omission_count = findings->omission_count;
+    response->unlisted_differences = findings->unlisted_differences;
+    response->unlisted_omissions = findings->unlisted_omissions;
+    response->compared_offsets = findings->compared_offsets;
+    response->moved_offsets = findings->moved_offsets;
 }
 
 static void ended(struct stele_mirror_task *task)
@@ -61,6 +78,8 @@ static void ended(struct stele_mirror_task *task)
                                                          .unmatched_item_count = run->unmatched.count,
                                                          .refused_groups = run->refused_groups,
                                                          .refused_group_count = run->refused_group_count};
+    if (run->is_compared)
+        add_findings(&run->response, &run->findings);
     run->done(run);
 }
 
@@ -156,6 +175,9 @@ static void dispatch(struct stele_mirror_task *task)
         stele_mirror_task_fail(task, STELE_INVALID_REQUEST,
                                "a request names at most %d topics; without any it applies to all",
                                STELE_MIRROR_NAMED_TOPICS_MAX);
+    else if (request->accepted_count > STELE_FINDINGS_MAX)
+        stele_mirror_task_fail(task, STELE_INVALID_REQUEST, "a request accepts at most %d names; KIND:* accepts a kind",
+                               STELE_FINDINGS_MAX);
     else if (run->actions->count > STELE_MIRROR_ACTIONS_MAX)
         stele_mirror_task_fail(task, STELE_THROTTLING_QUOTA_EXCEEDED,
                                "%d changes of mirrors are under way; retry when one has ended",
@@ -171,6 +193,7 @@ void stele_mirror_action_begin(struct stele_mirror_actions *actions, struct stel
         run->request->timeout_ms > 0 ? stele_min_i64(run->request->timeout_ms, TIMEOUT_MS_MAX) : TIMEOUT_MS_DEFAULT;
     ms -= stele_min_i64(ms / EARLY_DIVISOR, EARLY_MS_MAX);
     run->actions = actions;
+    run->timeout_ms = ms;
     actions->count++;
     stele_list_push(&actions->running, &run->link);
     stele_timer_init(&run->deadline, timed_out);
@@ -183,6 +206,7 @@ void stele_mirror_action_begin(struct stele_mirror_actions *actions, struct stel
 void stele_mirror_action_drop(struct stele_mirror_action_run *run)
 {
     stele_mirror_task_drop(&run->task);
+    stele_findings_deinit(&run->findings);
 }
 
 void stele_mirror_actions_init(struct stele_mirror_actions *actions, struct stele_mirror_pollers *pollers)

@@ -7,6 +7,8 @@
 #ifndef STELE_NODE_MIRROR_ACTION_H
 #define STELE_NODE_MIRROR_ACTION_H
 
+#include "node/mirror/acl_copier.h"
+#include "node/mirror/findings.h"
 #include "node/mirror/poller.h"
 #include "node/mirror/selection.h"
 #include "node/mirror/task.h"
@@ -33,11 +35,16 @@ struct stele_mirror_action_run {
     struct stele_mirror_task task;
     struct stele_timer deadline;
     struct stele_poll_hold hold;
+    int64_t timeout_ms;
     struct stele_offset_copier *offsets;
     struct stele_definition_check *check;
     struct stele_mirror_items unmatched; /* these three are for the response */
     const char *const *refused_groups;
     size_t refused_group_count;
+    struct stele_acl_copy acls;
+    struct stele_mirror_comparison *comparison;
+    struct stele_findings findings;
+    bool is_compared; /* `findings` is complete */
     struct stele_chosen_topic *chosen;
     size_t chosen_count, cursor;
     struct stele_mirror_partition *partitions; /* those of the response */

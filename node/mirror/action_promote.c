@@ -1,15 +1,16 @@
 /* Promotion and failover. A promotion reads the source twice, and goes on only if the source stood still in between and
- * this cluster has committed all of it, and if the source commits no transaction that is open here. A failover skips
- * those checks. */
+ * this cluster has committed all of it, if the two sides have no difference that was not accepted, and if the source
+ * commits no transaction that is open here. A failover lists the differences, and skips the other checks. */
 #include "base/guard.h"
 #include "node/controller/active_partitions.h"
 #include "node/controller/mirror_states.h"
 #include "node/mirror/action_steps.h"
+#include "node/mirror/comparison.h"
 #include "node/mirror/poller_offsets.h"
 #include "node/mirror/source_transactions.h"
 #include "node/mirror/topic_sync.h"
 
-enum { STILL_MS = 1000 };
+enum { STILL_MS = 1000, SETTLE_MS = 1500, FAILOVER_SOURCE_MS = 5000 };
 
 static bool is_whole(const struct stele_mirror_action_run *run)
 {
@@ -32,6 +33,23 @@ static void fail_for_truncation(struct stele_mirror_task *task, const struct ste
         task, STELE_POLICY_VIOLATION,
         "a truncation of %s is under way; repeat the command when it has finished, or name the other topics",
         stele_name_list_text(task, truncating));
+}
+
+static bool has_copying(const struct stele_mirror_action_run *run)
+{
+    for (size_t i = 0; i < run->chosen_count; i++) {
+        if (is_copying(&run->chosen[i]))
+            return true;
+    }
+    return false;
+}
+
+static void check_not_empty(struct stele_mirror_action_run *run)
+{
+    if (run->chosen_count == 0 && !run->task.mirror->is_promoted && STELE_GUARD(412))
+        stele_mirror_task_fail(&run->task, STELE_POLICY_VIOLATION,
+                               "mirror %s has no topics, so there is nothing to promote; see stele mirror status %s",
+                               run->task.definition.name, run->task.definition.name);
 }
 
 /* The writes. */
@@ -169,10 +187,34 @@ static void fail_over(struct stele_mirror_task *task)
     write_promotion(task);
 }
 
+static void collect_for_failover(struct stele_mirror_task *task)
+{
+    stele_mirror_task_collect(task, fail_over);
+}
+
+static void finish_comparison(struct stele_mirror_task *task)
+{
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    stele_comparison_finish(run, run->request->compares_only ? stele_mirror_task_end : collect_for_failover);
+}
+
 void stele_action_failover(struct stele_mirror_task *task)
 {
-    stele_action_choose(stele_action_of(task));
-    stele_mirror_task_collect(task, fail_over);
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    if (run->request->compares_only) {
+        const int64_t wait_ms = stele_min_i64(run->request->wait_ms, run->timeout_ms * 3 / 4);
+        stele_comparison_begin(run, (struct stele_comparison_options){.covers_promoted = true, .wait_ms = wait_ms},
+                               finish_comparison);
+        return;
+    }
+    stele_action_choose(run);
+    check_not_empty(run);
+    /* A source that is silent must not use up the request's time. */
+    const int64_t source_ms = stele_max_i64(stele_min_i64(run->timeout_ms / 4, FAILOVER_SOURCE_MS), 1);
+    if (has_copying(run))
+        stele_comparison_begin(run, (struct stele_comparison_options){.source_ms = source_ms}, finish_comparison);
+    else
+        collect_for_failover(task);
 }
 
 /* Promotion, from its last step to its first. */
@@ -253,6 +295,43 @@ static void check_transactions(struct stele_mirror_action_run *run)
         write_promotion(&run->task);
 }
 
+/* The message names nothing, because the caller may not be allowed to describe it. */
+static void check_differences(struct stele_mirror_task *task)
+{
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    const long long count = run->findings.unaccepted_count;
+    if (count > 0 && STELE_GUARD(401))
+        stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
+                               "nothing is promoted, because the copy and the source have %lld difference%s; remove "
+                               "%s, or accept %s by name with --accept, which stele has from release 0.6 on",
+                               count, count == 1 ? "" : "s", count == 1 ? "it" : "them", count == 1 ? "it" : "them");
+    check_transactions(run);
+}
+
+/* The comparison names the ACLs that are missing after an error. */
+static void acls_copied(struct stele_acl_copy *copy)
+{
+    struct stele_mirror_action_run *run = STELE_CONTAINER_OF(copy, struct stele_mirror_action_run, acls);
+    if (copy->error.err != STELE_OK)
+        stele_action_warn(run, stele_mirror_task_text(&run->task, "%s", copy->error.text));
+    stele_comparison_finish(run, check_differences);
+}
+
+static void copy_acls(struct stele_mirror_action_run *run)
+{
+    struct stele_mirror_task *task = &run->task;
+    run->acls = (struct stele_acl_copy){.active = task->active, .source = task->source, .done = acls_copied};
+    if (!stele_mirror_task_continues(task))
+        return;
+    task->doing = "copying the ACLs";
+    if (!task->definition.copies_acls || !STELE_GUARD(413)) {
+        stele_comparison_finish(run, check_differences);
+    } else if (stele_acl_copy_begin(&run->acls) != STELE_OK) {
+        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
+        stele_mirror_task_end(task);
+    }
+}
+
 static void offsets_copied(void *arg, const struct stele_offset_copy_result *result)
 {
     struct stele_mirror_action_run *run = arg;
@@ -285,13 +364,13 @@ static void offsets_copied(void *arg, const struct stele_offset_copy_result *res
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
                                "nothing is promoted, because the group offsets cannot be copied: %.400s",
                                result->error.text);
-    check_transactions(run);
+    copy_acls(run);
 }
 
 /* A dry run copies them too, as the next poll would: only that shows whether they can be copied. */
-static void copy_offsets(struct stele_mirror_action_run *run)
+static void copy_offsets(struct stele_mirror_task *task)
 {
-    struct stele_mirror_task *task = &run->task;
+    struct stele_mirror_action_run *run = stele_action_of(task);
     const struct stele_offset_copy copy = {.source = task->source,
                                            .mirror = task->definition.name,
                                            .groups = STELE_GUARD(346) ? task->definition.groups : "",
@@ -367,8 +446,7 @@ static void compare(struct stele_mirror_task *task)
     struct stele_mirror_action_run *run = stele_action_of(task);
     list_partitions(run);
     compare_ends(run);
-    if (stele_mirror_task_continues(task))
-        copy_offsets(run);
+    stele_comparison_begin(run, (struct stele_comparison_options){.wait_ms = SETTLE_MS}, copy_offsets);
 }
 
 static void leaders_confirmed(struct stele_mirror_task *task)
@@ -413,36 +491,12 @@ static void open_questions(struct stele_mirror_action_run *run)
     }
 }
 
-/* After a promotion of the whole mirror they would never be copied. That is accepted only for a name that is taken. */
-static void check_uncopied(struct stele_mirror_action_run *run)
-{
-    struct stele_mirror_task *task = &run->task;
-    struct stele_name_list taken = {.count = 0};
-    for (size_t i = 0; is_whole(run) && i < task->survey->count; i++) {
-        const struct stele_mirror_topic *topic = &task->survey->topics[i].shown;
-        if (topic->err == STELE_TOPIC_ALREADY_EXISTS)
-            stele_name_list_add(&taken, topic->name, -1);
-        else if (!topic->is_bound && STELE_GUARD(347))
-            stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
-                                   "the source's topic %s is not copied: %.250s. Wait for it, take it out of the "
-                                   "pattern, or name the topics to promote",
-                                   topic->name, topic->err != STELE_OK ? topic->message : "it is new");
-    }
-    if (taken.count > 0)
-        stele_action_warn(
-            run,
-            stele_mirror_task_text(
-                task,
-                "these topics of the source were not copied, because this cluster has others of the same names: %s",
-                stele_name_list_text(task, &taken)));
-}
-
 static void read_second_ends(struct stele_mirror_task *task)
 {
     struct stele_mirror_action_run *run = stele_action_of(task);
     stele_action_choose(run);
     open_questions(run);
-    check_uncopied(run);
+    check_not_empty(run);
     stele_survey_ask_leaders(task, STELE_SOURCE_LIST_OFFSETS, second_ends_read);
 }
 
@@ -478,10 +532,8 @@ static void sync_first(struct stele_mirror_task *task)
 void stele_action_promote(struct stele_mirror_task *task)
 {
     struct stele_mirror_action_run *run = stele_action_of(task);
-    bool needs_source = is_whole(run) && !task->mirror->is_promoted;
     stele_action_choose(run);
-    for (size_t i = 0; i < run->chosen_count; i++)
-        needs_source = needs_source || is_copying(&run->chosen[i]);
+    const bool needs_source = (is_whole(run) && !task->mirror->is_promoted) || has_copying(run);
     if (needs_source && task->definition.is_paused)
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION, "mirror %s is paused; resume it, and let it catch up",
                                task->definition.name);

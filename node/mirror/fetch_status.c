@@ -172,6 +172,8 @@ static bool visit_entry(struct stele_fetch_entry *entry, struct stele_arena *are
                                          .message = "",
                                          .high_watermark = local.high_watermark,
                                          .end_offset = local.log.end_offset,
+                                         .start_offset = local.log.start_offset,
+                                         .tells_start = true,
                                          .lag_bytes = -1,
                                          .lag_ms = -1,
                                          .diverged_offset = -1,

@@ -18,6 +18,7 @@ struct poller {
     struct stele_timer timer;
     struct stele_poll_report report;
     struct stele_offset_copier *offsets; /* NULL until it is needed */
+    struct stele_acl_surplus surplus;
 
     /* The poll under way. */
     struct stele_mirror_task task;
@@ -48,6 +49,7 @@ static void poller_free(struct poller *poller)
     stele_mirror_task_drop(&poller->task);
     stele_offset_copier_free(poller->offsets);
     stele_poll_report_deinit(&poller->report);
+    stele_acl_surplus_deinit(&poller->surplus);
     stele_mirror_unref(poller->mirror);
     stele_mem_free(shard_of(poller)->env->mem, poller);
 }
@@ -99,7 +101,8 @@ static void acls_copied(struct stele_acl_copy *copy)
 static void copy_acls(struct stele_mirror_task *task)
 {
     struct poller *poller = poller_of(task);
-    poller->acls = (struct stele_acl_copy){.active = task->active, .source = task->source, .done = acls_copied};
+    poller->acls = (struct stele_acl_copy){
+        .active = task->active, .source = task->source, .surplus = &poller->surplus, .done = acls_copied};
     if (!task->definition.copies_acls) {
         stele_mirror_task_end(task);
     } else if (stele_acl_copy_begin(&poller->acls) != STELE_OK) {
@@ -217,6 +220,12 @@ const struct stele_offset_copier *stele_poller_offsets(const struct stele_mirror
 {
     const struct poller *poller = find(pollers, name);
     return poller != NULL ? poller->offsets : NULL;
+}
+
+const struct stele_acl_surplus *stele_poller_surplus(const struct stele_mirror_pollers *pollers, const char *name)
+{
+    const struct poller *poller = find(pollers, name);
+    return poller != NULL ? &poller->surplus : NULL;
 }
 
 static bool add_poller(struct stele_mirror_pollers *pollers, struct stele_mirror *mirror)

@@ -134,7 +134,7 @@ enum stele_err stele_source_call(struct stele_source *source, struct stele_sourc
     exchange->connection = connection;
     exchange->call = call;
     exchange->timeout_ms = call->timeout_ms > 0 ? call->timeout_ms : STELE_SOURCE_TIMEOUT_MS;
-    exchange->deadline_ms = stele_env_mono_ms(env) + exchange->timeout_ms;
+    exchange->deadline_ms = stele_max_i64(stele_env_mono_ms(env), connection->throttled_ms) + exchange->timeout_ms;
     call->exchange = exchange;
     stele_list_push(&connection->queue, &exchange->link);
     stele_source__connection_wake(connection);

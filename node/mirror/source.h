@@ -12,7 +12,8 @@
  *  2. `done` is called from the loop, never from inside a function of this header.
  *  3. A call fails when the connection attempt that it waits for fails. The next attempt waits for a backoff, so a
  *     caller may call again at once. A request is never sent twice.
- *  4. A properties file is used only with bootstrap addresses that it lists, and with the brokers that those name. */
+ *  4. A properties file is used only with bootstrap addresses that it lists, and with the brokers that those name.
+ *  5. The throttle time of a response does not count against the timeout of the calls after it. */
 #ifndef STELE_NODE_MIRROR_SOURCE_H
 #define STELE_NODE_MIRROR_SOURCE_H
 
@@ -25,6 +26,7 @@
 enum {
     STELE_SOURCE_ANY_BROKER = -1,
     STELE_SOURCE_TIMEOUT_MS = 10000,
+    STELE_SOURCE_THROTTLE_MS_MAX = 60000, /* a longer throttle time counts as this */
     STELE_SOURCE_RESPONSE_BYTES_MAX = 128 << 20,
     STELE_SOURCE_BROKERS_MAX = 1024,
     STELE_SOURCE_CLUSTER_ID_BYTES = 64, /* with the NUL */

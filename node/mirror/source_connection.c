@@ -363,6 +363,44 @@ static void take_head(struct stele_source_connection *connection)
     }
 }
 
+static int32_t throttle_ms_of(enum stele_source_api api, const union kafka_response *response)
+{
+    switch (api) {
+    case STELE_SOURCE_FETCH:
+        return response->fetch.throttle_time_ms;
+    case STELE_SOURCE_LIST_OFFSETS:
+        return response->list_offsets.throttle_time_ms;
+    case STELE_SOURCE_METADATA:
+        return response->metadata.throttle_time_ms;
+    case STELE_SOURCE_OFFSET_FETCH:
+        return response->offset_fetch.throttle_time_ms;
+    case STELE_SOURCE_FIND_COORDINATOR:
+        return response->find_coordinator.throttle_time_ms;
+    case STELE_SOURCE_LIST_GROUPS:
+        return response->list_groups.throttle_time_ms;
+    case STELE_SOURCE_OFFSET_FOR_LEADER_EPOCH:
+        return response->offset_for_leader_epoch.throttle_time_ms;
+    case STELE_SOURCE_DESCRIBE_ACLS:
+        return response->describe_acls.throttle_time_ms;
+    case STELE_SOURCE_DESCRIBE_CONFIGS:
+        return response->describe_configs.throttle_time_ms;
+    case STELE_SOURCE_LIST_TRANSACTIONS:
+        return response->list_transactions.throttle_time_ms;
+    }
+    return 0;
+}
+
+/* Invariant 5. */
+static void note_throttle(struct stele_source_connection *connection, const union kafka_response *response)
+{
+    const int64_t ms = throttle_ms_of((enum stele_source_api)connection->awaited.api_key, response);
+    if (ms <= 0 || !STELE_GUARD(400))
+        return;
+    connection->throttled_ms = stele_env_mono_ms(env_of(connection)) + stele_min_i64(ms, STELE_SOURCE_THROTTLE_MS_MAX);
+    for (struct stele_list *at = connection->queue.next; at != &connection->queue; at = at->next)
+        exchange_at(at)->deadline_ms = connection->throttled_ms + exchange_at(at)->timeout_ms;
+}
+
 static void take_frame(struct stele_source_connection *connection, struct stele_buf *frame)
 {
     struct stele_source_exchange *sent = connection->sent;
@@ -384,6 +422,7 @@ static void take_frame(struct stele_source_connection *connection, struct stele_
     } else {
         connection->sent = NULL;
         connection->backoff = (struct stele_backoff){0};
+        note_throttle(connection, &response);
         stele_source__note_brokers(connection->source, connection->awaited.api_key, &response);
         finish(sent, NULL, &(struct stele_source_reply){&response, frame, connection->broker_id});
     }

@@ -49,6 +49,7 @@ struct stele_source_connection {
     struct stele_timer timer;
     int64_t setup_deadline_ms; /* of the current step */
     int64_t expiry_ms;         /* from then on it is replaced before the next request */
+    int64_t throttled_ms;      /* until then the broker reads no request, because of a quota */
     bool serves[STELE_SOURCE_API_KEYS];
 
     struct stele_list queue;

@@ -89,6 +89,9 @@ enum stele_retention_scope stele_partition__retention_scope(const struct stele_p
 {
     if (STELE_GUARD(29) && partition->replica.role != STELE_REPLICA_LEADER)
         return STELE_RETENTION_FOLLOWER;
+    /* A copy has other segments than its source, so its own retention would delete records that the source serves. */
+    if (STELE_GUARD(418) && stele_mirror_part_copies(&partition->mirror))
+        return STELE_RETENTION_FOLLOWER;
     return clock.is_trusted ? STELE_RETENTION_FULL : STELE_RETENTION_NO_TIME;
 }
 

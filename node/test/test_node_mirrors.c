@@ -18,6 +18,7 @@ enum { POLL_MS = 2500, ALLOCATION_STRIDE = 13 };
 #define PAIRS(...)                                                                                                     \
     (struct stele_setting_pair[]){__VA_ARGS__}, STELE_ARRAY_LEN(((struct stele_setting_pair[]){__VA_ARGS__}))
 #define ONLY(name) .topics = (const char *[]){name}, .topic_count = 1
+#define ACCEPT(name) .accepted = (const char *[]){name}, .accepted_count = 1
 #define ACT(side, what, ...) act(side, (struct stele_alter_mirror_request){.action = STELE_MIRROR_##what, __VA_ARGS__})
 
 static const struct stele_mirror_definition OF_OLD = {
@@ -446,7 +447,10 @@ static void test_budget(void **unused)
     const struct stele_alter_mirror_response response = ACT(test.new, CREATE, .definition = OF_OLD);
     assert_contains(response.topics[0].message, "memory.budget.metadata");
     assert_true(topic_of(test.new, "large") == NULL && topic_of(test.new, "small") != NULL);
-    expect(ACT(test.new, PROMOTE), POLICY_VIOLATION, "topic large is not copied");
+    const struct stele_alter_mirror_response refusal = ACT(test.new, PROMOTE);
+    expect(refusal, POLICY_VIOLATION, "1 difference");
+    assert_string_equal(refusal.differences[0].name, "topic:large");
+    assert_contains(refusal.differences[0].text, "memory.budget.metadata");
     expect(ACT(test.new, PROMOTE, ONLY("small")), OK, "");
     world_pair_free(test.pair);
 }
@@ -601,7 +605,7 @@ static void test_promote(void **unused)
     assert_ok(grow(test.old, "a", 3));
     assert_ok(produce(test.old, "a", 2));
     const int32_t epoch = topic_of(test.new, "a")->partitions[0].state.leader_epoch;
-    expect(ACT(test.new, PROMOTE), OK, "");
+    expect(ACT(test.new, PROMOTE, ACCEPT("topic:fills-a-snapshot")), OK, "");
     assert_int_equal(state_of(test.new, "a"), STELE_MIRROR_NONE);
     assert_true(topic_of(test.new, "a")->partitions[0].state.leader_epoch > epoch + STELE_MIRROR_EPOCH_GAP);
     assert_int_equal(committed(test.new), 2);
@@ -871,7 +875,7 @@ static void test_failover_and_back(void **unused)
     assert_int_equal(end_of(test.old, "a", 0), end_of(test.new, "a", 0));
     assert_int_equal(topic_of(test.old, "b")->partition_count, 3);
     assert_int_equal(truncate_listed(test.old, "a").partition_count, 0);
-    expect(ACT(test.old, PROMOTE), OK, "");
+    expect(ACT(test.old, PROMOTE, ACCEPT("topic:unrelated")), OK, "");
     assert_ok(produce(test.old, "a", 0));
     world_pair_free(test.pair);
 }
@@ -1637,7 +1641,7 @@ static void test_local_offsets_stay_until_the_next_adoption(void **unused)
     pair_side_start(test.new);
     world_pair_pass(test.pair, POLL_MS);
     assert_int_equal(describe(test.new).groups_skipped, 1);
-    expect(ACT(test.new, PROMOTE), OK, "");
+    expect(ACT(test.new, PROMOTE, ACCEPT("group:g")), OK, "");
     assert_int_equal(committed(test.new), 1);
 
     expect(ACT(test.old, ADOPT, .definition = OF_NEW), OK, "");

@@ -136,7 +136,11 @@ static void take(struct stele_waited *waited, const struct stele_response *respo
 {
     struct status *status = waited->arg;
     if (response->header.api == STELE_API_ALTER_MIRROR) {
-        stele_waited_end(waited, response->body.alter_mirror.err, response->body.alter_mirror.message);
+        const struct stele_alter_mirror_response *body = &response->body.alter_mirror;
+        for (size_t i = 0; i < body->difference_count; i++)
+            sim_world_log(&status->run->world, "operator: %s: %s", body->differences[i].name,
+                          body->differences[i].text);
+        stele_waited_end(waited, body->err, body->message);
     } else if (response->header.api == STELE_API_DESCRIBE_MIRRORS) {
         const struct stele_describe_mirrors_response *body = &response->body.describe_mirrors;
         if (body->mirror_count == 1)
@@ -212,8 +216,12 @@ static bool alter(struct status *status, int era, enum stele_mirror_action actio
     struct mirror_run *run = status->run;
     const char *name = topic < 0 ? NULL : run->topics[topic].name;
     struct stele_mirror_loss losses[MIRROR_TOPICS_MAX * MIRROR_PARTITIONS_MAX];
+    /* After a fail-back the group may keep an offset that the failover had left behind. MR7 checks its offsets. */
+    static const char *const accepted[] = {"group:" MIRROR_GROUP};
     const struct stele_alter_mirror_request body = {
         .action = action,
+        .accepted = accepted,
+        .accepted_count = era > 0 ? 1 : 0,
         .losses = losses,
         .loss_count = action == STELE_MIRROR_TRUNCATE ? list_losses(status, losses) : 0,
         .definition = {.name = MIRROR_NAME,
