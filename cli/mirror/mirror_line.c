@@ -54,12 +54,13 @@ static int connect_and_run(const struct stele_cli *cli, const struct mirror_line
     return status;
 }
 
-static int drop_listener_names(const struct stele_cli *cli, const struct mirror_line *line, char *from)
+/* Only the nodes can read the client properties file, so nothing here shows that it turns TLS on. */
+static int drop_listener_names(const struct stele_cli *cli, char *from)
 {
-    if (stele_address_list_names_tls(from) && (line->source_config == NULL || line->source_config[0] == 0))
-        return stele_cli_fail(
-            cli, STELE_CLI_USAGE,
-            "--from names a TLS listener; give --source-config, whose security.protocol turns TLS on");
+    if (stele_address_list_names_tls(from))
+        return stele_cli_fail(cli, STELE_CLI_USAGE,
+                              "a name such as SSL:// in --from does not turn TLS on: leave it out, and set "
+                              "security.protocol in the file of --source-config");
     stele_address_list_drop_names(from);
     return STELE_CLI_DONE;
 }
@@ -85,7 +86,7 @@ int stele_mirror_command_run(const struct stele_cli *cli, const struct mirror_li
         *lists[i].text = texts[i];
     }
     if (status == STELE_CLI_DONE && texts[0] != NULL)
-        status = drop_listener_names(cli, line, texts[0]);
+        status = drop_listener_names(cli, texts[0]);
     if (status == STELE_CLI_DONE)
         status = connect_and_run(cli, &joined, flags, run);
     for (size_t i = 0; i < STELE_ARRAY_LEN(lists); i++)

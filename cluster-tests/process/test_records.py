@@ -495,7 +495,8 @@ def habits_from_kafka(cluster):
     done = subprocess.run([cluster.programs / "stele", "-F", profile, "topic", "list"], capture_output=True, check=False)
     assert done.returncode == USAGE and b"names a TLS listener" in done.stderr
     mirror = ("mirror", "create", "m", "--topics", "habits", "--dry-run", "--from")
-    assert b"does not turn TLS on" in through(cluster.bootstrap, *mirror, f"SSL://{cluster.bootstrap}").stderr
+    for config in ([], ["--source-config", "plain.properties"]):
+        assert b"does not turn TLS on" in through(cluster.bootstrap, *mirror, f"SSL://{cluster.bootstrap}", *config).stderr
     plain = through(cluster.bootstrap, *mirror, cluster.bootstrap).stderr
     assert through(cluster.bootstrap, *mirror, f"PLAINTEXT://{cluster.bootstrap}").stderr == plain
 
