@@ -55,6 +55,7 @@ says 0 'Promoted 1 topic' eval "'$stele' mirror promote old --yes $accept"
 at_copy mirror create empty --from "$source" --topics 'nothing-.*' 2>/dev/null
 says 1 'has no topics' "$stele" mirror promote empty --yes
 
-for k in 1 2 3; do end $k TERM; done
+end 1 TERM
+for k in 2 3; do end $k KILL; done # one of two voters would wait for the other
 no_races
 echo "$name: ok"

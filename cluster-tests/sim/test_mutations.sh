@@ -232,7 +232,7 @@ table='
 423 mirror_selection  1    quick
 381 admin_mirrors     1    quick
 382 admin_mirrors     1    quick
-400 differences       1    quick
+400 node_source       1    quick
 401 differences       1    quick
 402 differences       1    quick
 403 differences       1    quick

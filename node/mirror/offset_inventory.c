@@ -2,6 +2,8 @@
 
 #include "base/crc32c.h"
 #include "base/sort.h"
+#include "base/utf8.h"
+#include "coordinator/records.h"
 
 #include <string.h>
 
@@ -75,6 +77,17 @@ void stele_offset_inventory_add_group(struct stele_offset_inventory *inventory, 
         (void)stele_error_set(&inventory->error, STELE_NO_MEMORY, "out of memory");
 }
 
+/* A native response has U+FFFD where Kafka's has a NUL, with which librdkafka's clients may end their metadata. */
+static uint32_t crc_of(const char *metadata)
+{
+    uint32_t crc = 0;
+    for (const char *nul; (nul = strstr(metadata, STELE_HELD_NUL)) != NULL; metadata = nul + strlen(STELE_HELD_NUL)) {
+        crc = stele_crc32c(crc, metadata, (size_t)(nul - metadata));
+        crc = stele_crc32c(crc, STELE_UTF8_REPLACEMENT, strlen(STELE_UTF8_REPLACEMENT));
+    }
+    return stele_crc32c(crc, metadata, strlen(metadata));
+}
+
 void stele_offset_inventory_add(struct stele_offset_inventory *inventory, const char *topic, int32_t partition,
                                 int64_t offset, const char *metadata)
 {
@@ -85,14 +98,13 @@ void stele_offset_inventory_add(struct stele_offset_inventory *inventory, const 
                                                        &inventory->offset_capacity, sizeof(*offsets));
     if (offsets == NULL)
         return;
-    metadata = metadata != NULL ? metadata : "";
     inventory->offsets = offsets;
     inventory->groups[inventory->group_count - 1].count++;
     offsets[inventory->offset_count++] =
         (struct stele_inventory_offset){.topic = (int32_t)(bound - inventory->topics->items),
                                         .partition = partition,
                                         .offset = offset,
-                                        .metadata_crc = stele_crc32c(0, metadata, strlen(metadata))};
+                                        .metadata_crc = crc_of(metadata != NULL ? metadata : "")};
 }
 
 static int by_id(const void *a, const void *b)

@@ -100,6 +100,7 @@ static void list_groups(const struct fake_source *fake, struct kafka_list_groups
 {
     struct stele_arena *arena = &fake->world->arena;
     assert_true(KAFKA_ARRAY(arena, out->groups, fake->denies_groups ? 0 : (size_t)fake->group_count));
+    out->throttle_time_ms = fake->throttle_ms;
     for (size_t i = 0; i < out->groups_count; i++) {
         char name[32];
         out->groups[i].group_id = stele_arena_string(arena, name, (size_t)snprintf(name, sizeof(name), "g%zu", i));

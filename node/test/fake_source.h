@@ -29,6 +29,7 @@ struct fake_source {
     int64_t session_lifetime_ms;
     int group_count; /* "g0" and so on, each with the offset of its number for t-0 */
     bool denies_groups;
+    int32_t throttle_ms;              /* of ListGroups */
     int16_t coordinator_error;        /* of FindCoordinator */
     bool moves_groups;                /* the offsets topic has a new leader epoch in each response */
     bool is_silent;                   /* it responds only to the requests that set up a connection */

@@ -313,7 +313,7 @@ static void test_a_healthy_mirror_names_what_it_leaves_out(void **unused)
     (void)unused;
     create_topic(test.copy, "private");
     set_config(test.copy, "t", "min.insync.replicas", "1");
-    commit(test.source, "g", 9, ""); /* beyond the end, so it is copied as the end */
+    commit(test.source, "g", 9, "a\xc0\x80"); /* beyond the end, so it is copied as the end; its metadata has a NUL */
     const struct stele_alter_mirror_response response = COMPARE(&test, .wait_ms = 5000);
     expect(response, STELE_OK, "", "");
     assert_int_equal(response.compared_offsets, 1);
@@ -534,8 +534,7 @@ static void test_an_item_that_matches_nothing(void **unused)
     world_pair_free(test.pair);
 }
 
-/* The source does not read the connection for longer than a call's timeout. */
-static void test_the_source_has_a_quota(void **unused)
+static void test_a_fetch_reports_the_throttle_time(void **unused)
 {
     const struct test test = start(true);
     const struct stele_request quota = {.header.api = STELE_API_ALTER_QUOTA,
@@ -604,7 +603,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_what_cannot_be_read_is_a_difference),
         cmocka_unit_test(test_groups_without_a_coordinator),
         cmocka_unit_test(test_an_item_that_matches_nothing),
-        cmocka_unit_test(test_the_source_has_a_quota),
+        cmocka_unit_test(test_a_fetch_reports_the_throttle_time),
         cmocka_unit_test(test_a_comparison_ends_at_any_step),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

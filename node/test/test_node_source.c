@@ -183,6 +183,22 @@ static void test_a_long_poll_delays_nothing(void **state)
     stele_source_release(source);
 }
 
+/* Kafka reads nothing from a connection for the throttle time of its last response. */
+static void test_a_throttle_time_extends_the_next_timeout(void **state)
+{
+    struct fake_source *fake = *state;
+    struct stele_source *source = acquire(fake, "seed:1", "", "old");
+    struct probe probe;
+    fake->throttle_ms = 30000;
+    expect(fake, source, STELE_SOURCE_ANY_BROKER, STELE_OK, "");
+    fake->is_silent = true;
+    send_probe(source, &probe, STELE_SOURCE_LIST_GROUPS, STELE_SOURCE_ANY_BROKER);
+    fake_source_pass(fake, fake->throttle_ms + STELE_SOURCE_TIMEOUT_MS / 2, NULL);
+    assert_false(probe.is_done);
+    await(fake, &probe, STELE_REQUEST_TIMED_OUT, "did not respond in time");
+    stele_source_release(source);
+}
+
 static void test_sasl_outlasts_its_session_and_follows_the_file(void **state)
 {
     static struct stele_source_config files[] = {
@@ -376,6 +392,7 @@ int main(int argc, char **argv)
         TEST(test_an_api_that_is_needed_later_is_missed_at_once),
         TEST(test_bad_responses_fail_the_call),
         TEST(test_a_long_poll_delays_nothing),
+        TEST(test_a_throttle_time_extends_the_next_timeout),
         TEST(test_sasl_outlasts_its_session_and_follows_the_file),
         TEST(test_a_file_is_used_only_for_its_addresses),
         cmocka_unit_test(test_the_node_ends_at_any_step_of_a_login),
