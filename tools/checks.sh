@@ -13,7 +13,18 @@ mkdir -p build/logs
 
 log_of() { echo "build/logs/${1//\//_}.log"; }
 
-# record NAME STATUS SECONDS: status 0 passes, 77 is a skip (the last line of the log says why), any other fails.
+# timed FILE LOG COMMAND...: runs the command, and writes its status, seconds and CPU seconds to FILE. The CPU time is
+# that of the processes which the command has waited for.
+timed() {
+    local TIMEFORMAT='%0R %0U %0S' status wall user system
+    { time "${@:3}" >"$2" 2>&1; } 2>"$1.times"
+    status=$?
+    read -r wall user system < <(tail -n 1 "$1.times")
+    echo "$status $wall $((user + system))" >"$1"
+}
+
+# record NAME STATUS SECONDS CPU_SECONDS: status 0 passes, 77 is a skip (the last line of the log says why), any other
+# fails.
 record() {
     local name=$1 result reason
     case $2 in
@@ -25,27 +36,24 @@ record() {
         ;;
     *) result=FAIL failures+=("$name") ;;
     esac
-    results+=("$(printf '%-4s %5d s  %s' "$result" "$3" "$name")")
+    results+=("$(printf '%-4s %5d s %5d s CPU  %s' "$result" "$3" "$4" "$name")")
     echo "${results[-1]}"
 }
 
 # check NAME COMMAND...
 check() {
-    local from=$SECONDS
-    "${@:2}" >"$(log_of "$1")" 2>&1
-    record "$1" $? $((SECONDS - from))
+    local status seconds cpu
+    (timed "$work/foreground" "$(log_of "$1")" "${@:2}") # A subshell counts no other check's processes.
+    read -r status seconds cpu <"$work/foreground" && rm "$work/foreground"
+    record "$1" "${status:-1}" "${seconds:-0}" "${cpu:-0}"
 }
 
 # start_in_background NAME COMMAND...: starts a check under SCHED_IDLE, which every other process preempts at once.
 # The check must not depend on timing, open ports or sync files. One at a time; wait_for_background records it.
 start_in_background() {
-    local from=$SECONDS
     background_name=$1
     set -m # A process group of its own lets the EXIT trap stop its children too.
-    (
-        chrt --idle --pid 0 "$BASHPID" && "${@:2}"
-        echo "$? $((SECONDS - from))" >"$work/background"
-    ) >"$(log_of "$1")" 2>&1 </dev/null &
+    (chrt --idle --pid 0 "$BASHPID" && timed "$work/background" "$(log_of "$1")" "${@:2}") </dev/null &
     background_pid=$!
     set +m
 }
@@ -53,12 +61,12 @@ start_in_background() {
 has_background_ended() { [ -s "$work/background" ]; }
 
 wait_for_background() {
-    local status=1 seconds=0
+    local status=1 seconds=0 cpu=0
     [ -n "$background_pid" ] || return 0
     wait "$background_pid"
-    read -r status seconds <"$work/background" && rm "$work/background"
+    read -r status seconds cpu <"$work/background" && rm "$work/background"
     background_pid=''
-    record "$background_name" "$status" "$seconds"
+    record "$background_name" "$status" "$seconds" "$cpu"
 }
 
 # build PRESET [TARGET...]: without targets, builds those that CMakePresets.json names for the preset.
