@@ -20,7 +20,7 @@ find_coordinator() {
     successor=$((coordinator % 3 + 1)) bystander=$(((coordinator + 1) % 3 + 1))
 }
 has_moved() { find_coordinator 2>/dev/null && [ "$coordinator" != "$1" ]; } # FROM
-is_in_sync() { ! "$stele" topic describe --under-replicated -o json | grep -q '"partition"'; }
+is_in_sync() { ! "$stele" topic describe --under-replicated -o json | grep '"partition"' >/dev/null; }
 reassign() { "$stele" partition reassign "__transaction_state/0=$1" --wait >"$work/reassign.errors" 2>&1; }
 
 move_coordinator() { # HOW

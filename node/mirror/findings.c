@@ -57,7 +57,8 @@ static bool has_accepted(const struct stele_findings *findings, const char *kind
 
 static const char *keep_text(struct stele_findings *findings, const char *text)
 {
-    const char *kept = stele_arena_string(&findings->arena, text, strnlen(text, NAME_BYTES));
+    const size_t length = strlen(text);
+    const char *kept = stele_arena_string(&findings->arena, text, length < NAME_BYTES ? length : NAME_BYTES);
     findings->has_no_memory = findings->has_no_memory || kept == NULL;
     return kept != NULL ? kept : "";
 }
