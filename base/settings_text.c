@@ -1,4 +1,4 @@
-/* The pages that are made from a settings table: the reference for people and the example file. */
+/* The texts that are made from a settings table: a table of the reference page, and the example file. */
 #include "base/settings.h"
 
 #include <stdarg.h>
@@ -85,12 +85,8 @@ char *stele_settings_reference(struct stele_mem *mem, const struct stele_setting
 {
     static const char *const scopes[] = {"node", "cluster", "topic"};
     struct page page = {.mem = mem};
-    add(&page,
-        "# Settings\n\nMade from `node/core/settings.def` by `steled --settings-reference`; do not edit.\n\n"
-        "A topic's own value beats the node's. Of several names of one setting, the first listed that is set wins.\n"
-        "Sizes and durations [take units](configuration.md#sizes-and-durations), such as `1GiB` and `7d`.\n\n"
-        "| node setting | topic setting | default | values | scope | changes | what it does |\n"
-        "|---|---|---|---|---|---|---|\n");
+    add(&page, "| node setting | topic setting | default | values | scope | changes | what it does |\n"
+               "|---|---|---|---|---|---|---|\n");
     for (int i = 0; i < count; i++) {
         const struct stele_setting_row *row = &rows[i];
         add(&page, "| `%s`", row->name);

@@ -69,6 +69,7 @@ stele_module(host
         http/http_console.c
         http/http_head.c
         http/http_login.c
+        reference.c
         server.c
         system/container.c
         system/fd_budget.c

@@ -3,6 +3,7 @@
 #include "host/disk/io_errors.h"
 #include "host/disk/vfs_posix.h"
 #include "host/health.h"
+#include "host/reference.h"
 #include "host/server.h"
 #include "host/system/container.h"
 #include "host/system/heap.h"
@@ -224,12 +225,11 @@ static void check_repeat(struct steled *steled, char **argv, int at)
     }
 }
 
-static int print_page(struct steled *steled, bool is_example)
+static int print_example(struct steled *steled)
 {
     int count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
-    char *page = is_example ? stele_settings_example(&steled->mem, rows, count)
-                            : stele_settings_reference(&steled->mem, rows, count);
+    char *page = stele_settings_example(&steled->mem, rows, count);
     if (page == NULL)
         return fail(steled, STELE_EXIT_FAILED, "out of memory");
     fputs(page, stdout);
@@ -237,32 +237,14 @@ static int print_page(struct steled *steled, bool is_example)
     return STELE_EXIT_OK;
 }
 
-/* The table of docs/observe.md. */
-static int print_metrics(void)
-{
-    static const char *const rows[][5] = {
-#define STELE_METRIC(field, kind, name, unit, help) {#kind, name, "", unit, help},
-#define STELE_METRIC_FAMILY(field, name, label, unit, help) {"COUNTER", name, label, unit, help},
-#define STELE_METRIC_HISTOGRAM(field, scale, name, unit, help) {"HISTOGRAM", name, "", unit, help},
-#define STELE_METRIC_VIEW(field, kind, name, label, unit, help) {#kind, name, label, unit, help},
-#include "base/metrics.def"
-    };
-    puts("| metric | kind | label | unit | what it is |\n|---|---|---|---|---|");
-    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
-        const char *const *row = rows[i];
-        const char *kind = row[0][0] == 'C' ? "counter" : row[0][0] == 'H' ? "histogram" : "gauge";
-        printf("| `%s` | %s | %s | %s | %s |\n", row[1], kind, row[2], row[3], row[4]);
-    }
-    return STELE_EXIT_OK;
-}
-
 /* An option after which nothing is served. -1: it is none. */
 static int run_special(struct steled *steled, const char *option)
 {
-    if (strcmp(option, "--settings-reference") == 0 || strcmp(option, "--settings-example") == 0)
-        return print_page(steled, strcmp(option, "--settings-example") == 0);
-    if (strcmp(option, "--metrics-reference") == 0)
-        return print_metrics();
+    if (strcmp(option, "--settings-reference") == 0)
+        return stele_reference_print_settings(&steled->mem) ? STELE_EXIT_OK
+                                                            : fail(steled, STELE_EXIT_FAILED, "out of memory");
+    if (strcmp(option, "--settings-example") == 0)
+        return print_example(steled);
     if (strcmp(option, "--health") == 0)
         return stele_health_check();
     if (strcmp(option, "--help") == 0)
@@ -271,6 +253,8 @@ static int run_special(struct steled *steled, const char *option)
         printf("steled %s\n", STELE_VERSION);
     else if (strcmp(option, "--manual") == 0)
         print_manual();
+    else if (strcmp(option, "--metrics-reference") == 0)
+        stele_reference_print_metrics();
     else
         return -1;
     return STELE_EXIT_OK;

@@ -35,9 +35,10 @@ def promtool() -> Path:
 def rules_and_queries(cluster: Cluster) -> None:
     run(promtool(), "test", "rules", FILES / "alerts_test.yml")
     page = (ROOT / "docs/operations.md").read_text()
+    responses = (ROOT / "docs/operations-reference.md").read_text()
     for alert in re.findall(r"alert: (\w+)", RULES):
         assert f'alertname="{alert}"' in (FILES / "alerts_test.yml").read_text(), f"{alert} has no test"
-        assert f"`{alert}`" in page, f"docs/operations.md does not list {alert}"
+        assert f"`{alert}`" in responses, f"docs/operations-reference.md does not list {alert}"
 
     # promtool parses the dashboard's queries as recording rules, together with the page's configuration.
     records = [{"record": f"q{n}", "expr": query.replace("$__rate_interval", "1m")} for n, query in enumerate(QUERIES)]

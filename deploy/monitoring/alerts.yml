@@ -1,5 +1,5 @@
 # Prometheus alert rules for Stele. Scrape each cluster as one job whose name begins with "stele".
-# docs/operations.md has the procedures.
+# docs/operations-reference.md says what to do for each alert.
 groups:
   - name: stele
     rules:
