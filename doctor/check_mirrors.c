@@ -1,5 +1,6 @@
 /* Mirrors: partitions that have stopped, a source that cannot be read, lag, and promotions that wait. */
 #include "doctor/rules.h"
+#include "proto/mirror_text.h"
 
 #include <string.h>
 
@@ -165,11 +166,10 @@ static void add_source_fixes(struct stele_survey *survey, struct stele_finding *
                    "mirror failover %s", stele_rule_argument(survey, mirror->name));
 }
 
-/* A leader that cannot store records says so first (node/mirror/fetch_status.c). */
 static bool has_local_cause(const struct stele_mirror_partition *partition)
 {
-    return strstr(partition->message, "the copy resumes") != NULL ||
-           strstr(partition->message, "the records cannot be stored") != NULL;
+    return strstr(partition->message, STELE_MIRROR_TEXT_RESUMES) != NULL ||
+           strstr(partition->message, STELE_MIRROR_TEXT_NOT_STORED) != NULL;
 }
 
 static void check_source(struct stele_survey *survey, const struct mirror *mirror)

@@ -1,6 +1,7 @@
 /* What a shard reports of its mirrored partitions, and the way out of each stop. */
 #include "node/mirror/fetch_struct.h"
 #include "node/mirror/mirror_fetcher.h"
+#include "proto/mirror_text.h"
 
 #include <string.h>
 
@@ -55,12 +56,12 @@ static const char *explain_obstacle(enum stele_mirrored_obstacle obstacle)
 {
     switch (obstacle) {
     case STELE_MIRRORED_DISK_FULL:
-        return "the leader's disk is full; make room, and the copy resumes by itself";
+        return "the leader's disk is full; make room, and " STELE_MIRROR_TEXT_RESUMES " by itself";
     case STELE_MIRRORED_FOLLOWER_FULL:
-        return "the disk of a follower that min.insync.replicas needs is full; make room, and the copy resumes by "
-               "itself";
+        return "the disk of a follower that min.insync.replicas needs is full; make room, "
+               "and " STELE_MIRROR_TEXT_RESUMES " by itself";
     case STELE_MIRRORED_UNDER_MIN_ISR:
-        return "fewer than min.insync.replicas replicas are in sync; the copy resumes when they are back";
+        return "fewer than min.insync.replicas replicas are in sync; " STELE_MIRROR_TEXT_RESUMES " when they are back";
     case STELE_MIRRORED_FREE:
     case STELE_MIRRORED_BUSY:
         break;
@@ -86,7 +87,7 @@ static const char *explain_retry(const struct stele_fetch_entry *entry, const st
     else if (entry->source_error != 0)
         (void)stele_source_explain(feed->source, STELE_SOURCE_FETCH, entry->source_error, topic->name, why);
     else if (entry->local_err != STELE_OK)
-        (void)stele_error_set(why, STELE_OK, "the records cannot be stored: %s", stele_err_text(entry->local_err));
+        (void)stele_error_set(why, STELE_OK, STELE_MIRROR_TEXT_NOT_STORED ": %s", stele_err_text(entry->local_err));
     else if (entry->awaited_epoch > 0)
         (void)stele_error_set(why, STELE_OK,
                               "waiting for the controller to raise the leader epoch above the source's %d",
