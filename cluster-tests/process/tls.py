@@ -162,12 +162,24 @@ def check_refuses_what_a_reload_refuses(cluster: Cluster) -> None:
     peers = ["--peers", "127.0.0.1:1,127.0.0.1:2,127.0.0.1:3"]
     for issued, text, code_alone in [
         (ours.issue("server", ["127.0.0.1"], usage="serverAuth"), "serverAuth and clientAuth", 0),
-        (theirs.issue("stranger", ["127.0.0.1"]), "first add its CA", 0),
+        (theirs.issue("stranger", ["127.0.0.1"], usage="serverAuth"), "serverAuth and clientAuth", 0),
         (ours.issue("old", ["127.0.0.1"], days=-1), "or an issuer, expired at", 2),
     ]:
         for words, code in (peers, 2), ([*peers, "--check"], 2), (["--check"], code_alone):
             done = run(*common, "--set", f"ssl.keystore.location={issued.keystore}", *words, check=False)
             assert done.returncode == code and text in done.stderr, done
+
+
+def each_node_trusts_only_the_other(cluster: Cluster) -> None:
+    authorities = [cluster.authority, Authority(cluster.work / "other", "Other CA")]
+    for node, own, other in zip(cluster.nodes, authorities, reversed(authorities), strict=True):
+        node.listener = "SSL"
+        node.settings["ssl.keystore.location"] = own.issue(f"node{node.id}", ["127.0.0.1"]).keystore
+        node.settings |= {"ssl.truststore.location": other.path, "ssl.client.auth": "required"}
+        node.start(wait=False)
+    for node in cluster.nodes:
+        node.wait_ready()
+        assert "first add its CA" in node.log_text()
 
 
 def files(cluster: Cluster) -> None:
@@ -334,6 +346,7 @@ def rolling_move_to_tls(cluster: Cluster) -> None:
 
 run_test(cluster_over_mutual_tls, features=[Feature.TLS], settings={"num.network.threads": 3, "offsets.topic.num.partitions": 1})
 run_test(rejections, files, unfinished_handshakes, size=1, start=False)
+run_test(each_node_trusts_only_the_other, size=2, start=False)
 run_test(reloading, size=1, features=[Feature.TLS], start=False)
 run_test(a_running_consumer_names_the_rejected_certificate, size=1, features=[Feature.TLS])
 run_test(rolling_move_to_tls)

@@ -155,11 +155,13 @@ static void check_certificates(struct stele_node_config *config, const struct st
         if (own != NULL && stele_tls_check_dates(own, &error) != STELE_OK)
             stele_config_report(config, is_for_peers || config->is_check ? STELE_LEVEL_ERROR : STELE_LEVEL_WARN, NULL,
                                 "listener %s: %s", name, error.text);
-        /* A single node without a truststore has nothing to compare its certificate with. */
+        /* A single node without a truststore has nothing to compare its certificate with. An unknown CA is no proof
+         * either, because each node may trust only the CAs of the others. */
         if (own != NULL && (is_for_peers || stele_tls_has_truststore(own)) &&
             stele_tls_check_trust(own, &error) != STELE_OK)
-            stele_config_report(config, is_for_peers ? STELE_LEVEL_ERROR : STELE_LEVEL_WARN, NULL, "listener %s: %s",
-                                name, error.text);
+            stele_config_report(config,
+                                is_for_peers && stele_tls_lacks_usage(own) ? STELE_LEVEL_ERROR : STELE_LEVEL_WARN, NULL,
+                                "listener %s: %s", name, error.text);
     }
 }
 

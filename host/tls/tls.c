@@ -169,11 +169,20 @@ static enum stele_err check_trust(const struct stele_tls_options *options, const
 {
     if (!options->is_node || !options->connects || loaded->own_verdict == X509_V_OK)
         return STELE_OK;
-    return stele_error_set(error, STELE_INVALID_CONFIG, "other nodes would reject the certificate in %.200s (%s): %s",
-                           options->certificate.path, X509_verify_cert_error_string(loaded->own_verdict),
-                           loaded->own_verdict == X509_V_ERR_INVALID_PURPOSE
-                               ? "issue it with the extended key usages serverAuth and clientAuth"
-                               : "first add its CA to ssl.truststore.location on every node");
+    if (loaded->lacks_usage || loaded->own_verdict == X509_V_ERR_INVALID_PURPOSE)
+        return stele_error_set(error, STELE_INVALID_CONFIG,
+                               "other nodes would reject the certificate in %.200s (%s): issue it with the extended "
+                               "key usages serverAuth and clientAuth",
+                               options->certificate.path, X509_verify_cert_error_string(X509_V_ERR_INVALID_PURPOSE));
+    return stele_error_set(error, STELE_INVALID_CONFIG,
+                           "other nodes would reject the certificate in %.200s (%s) if they have this node's "
+                           "truststore: first add its CA to ssl.truststore.location on every node",
+                           options->certificate.path, X509_verify_cert_error_string(loaded->own_verdict));
+}
+
+bool stele_tls_lacks_usage(const struct stele_tls *tls)
+{
+    return tls->loaded.lacks_usage;
 }
 
 enum stele_err stele_tls_check_dates(const struct stele_tls *tls, struct stele_error *error)

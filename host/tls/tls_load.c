@@ -293,6 +293,9 @@ static enum stele_err inspect(struct load *load, struct stele_tls_loaded *loaded
         return STELE_OK;
     loaded->valid_from_s = stele_tls__unix_time(X509_get0_notBefore(own));
     (void)stele_tls_name_text(X509_get_subject_name(own), loaded->status.subject, sizeof(loaded->status.subject));
+    loaded->lacks_usage =
+        X509_check_purpose(own, X509_PURPOSE_SSL_SERVER, 0) != 1 ||
+        (load->options->client_auth != STELE_TLS_AUTH_NONE && X509_check_purpose(own, X509_PURPOSE_SSL_CLIENT, 0) != 1);
     /* With dates, as in a handshake: OpenSSL then prefers the valid copy of a renewed CA to the expired one. */
     enum stele_err err = verify_own(load, 0, 0, &loaded->own_verdict, &loaded->status.expiry_s);
     if (err == STELE_OK)

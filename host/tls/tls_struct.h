@@ -14,7 +14,8 @@ struct stele_tls_loaded {
     SSL_CTX *context;
     struct stele_tls_status status;
     int64_t valid_from_s;
-    int own_verdict; /* X509_V_OK, or why its own CAs reject its certificate, dates aside */
+    int own_verdict;  /* X509_V_OK, or why its own CAs reject its certificate, dates aside */
+    bool lacks_usage; /* its key usages forbid what peers need, whichever CAs they trust */
 };
 
 struct stele_tls {
