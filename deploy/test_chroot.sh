@@ -36,5 +36,5 @@ from=$SECONDS
 # The tour serves on the default port, which is this machine's too: one at a time.
 exec 9>"${TMPDIR:-/tmp}/stele-tour.lock"
 flock -w 120 9
-inside "docs/tour.sh README.md" 9>&-
+inside "cluster-tests/manual/tour.sh README.md" 9>&-
 echo "the tour: $((SECONDS - from)) s"

@@ -10,7 +10,7 @@
 enum { PATTERNS_MAX = 16 };
 
 /* A name belongs to the first group that has a shell pattern for it. The last group takes every name, so that a new
- * one is never left out; docs/test_settings.sh and docs/test_observe.sh require that group to be empty. */
+ * one is never left out; the tests in cluster-tests/manual require that group to be empty. */
 struct group {
     const char *title;
     const char *patterns[PATTERNS_MAX];

@@ -9,7 +9,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/checks.sh"
 
 # `make test` runs these scripts. `make test-full` runs every other script that the third list matches.
-docs_scripts=(docs/test_*.sh) # last, because one of them uses the dev build too
+manual_scripts=(cluster-tests/manual/test_*.sh) # last, because one of them uses the dev build too
 test_scripts=(cluster-tests/golden/test_*.sh
     cluster-tests/process/test_{steled,cli,cluster,failover,groups,install,demo}.sh cluster-tests/kafka/test_clients.sh)
 full_scripts=()
@@ -24,7 +24,7 @@ check_release-tools() { make test-programs bench-programs; }
 check_pipelines() { tools/pipelines.sh; }
 check_floors() { tools/floors.sh build/release; }
 
-check_dev-build() { build dev unit_programs sim_cluster sim_log_crash; } # docs/test_readme.sh runs the last
+check_dev-build() { build dev unit_programs sim_cluster sim_log_crash; } # test_readme.sh runs the last
 check_lint() { tools/lint.sh; }
 check_lint-changed() { tools/lint.sh --changed; }
 check_few-seeds() {
@@ -64,7 +64,7 @@ check_tsan() {
 # The check that builds the programs which check $1 uses.
 prerequisite() {
     case $1 in
-    *.sh) [[ " ${test_scripts[*]} ${docs_scripts[*]} " == *" $1 "* ]] && echo release-build || echo release-tools ;;
+    *.sh) [[ " ${test_scripts[*]} ${manual_scripts[*]} " == *" $1 "* ]] && echo release-build || echo release-tools ;;
     release-tools | floors) echo release-build ;;
     lint* | unit* | few-seeds) echo dev-build ;;
     seeds | sim) echo sim-build ;;
@@ -92,7 +92,7 @@ run() {
 
 spare=() # checks that may start early, when the one in the background has ended
 case "$*" in
-'') names=(pipelines floors dev-build "${test_scripts[@]}" unit few-seeds "${docs_scripts[@]}") ;;
+'') names=(pipelines floors dev-build "${test_scripts[@]}" unit few-seeds "${manual_scripts[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
 --full) names=(release-tools seeds "${full_scripts[@]}" sim lint asan tsan fuzz) spare=(asan-build lint) ;;
 --compat) names=(cluster-tests/compat/test_*.sh) ;;

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# A check runs every command in README.md and docs/. docs/commands.txt names the check; this script runs the rest, on
+# A check runs every command in README.md and docs/. commands.txt names the check; this script runs the rest, on
 # installed programs.
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 die() { echo "test_readme: $*"; exit 1; }
 
-"$root/docs/check_commands.py"
+"$root/cluster-tests/manual/check_commands.py"
 
 # The tours, on installed programs. They use fixed ports, so only one runs at a time.
 make -s -C "$root" install PREFIX="$work/prefix" >"$work/log" 2>&1 || { cat "$work/log"; die "make install fails"; }
@@ -18,7 +18,8 @@ grep -lx '<!-- tour -->' "$root/README.md" "$root"/docs/*.md | while read -r pag
     home=$(mktemp -d -p "$work")
     mkdir "$home/build"
     ln -s "$bin" "$home/build/bin"
-    (cd "$home" && PATH=$bin:$PATH timeout 120 "$root/docs/tour.sh" "$page" "make build" 9>&- </dev/null)
+    (cd "$home" && PATH=$bin:$PATH timeout 120 "$root/cluster-tests/manual/tour.sh" "$page" "make build" \
+        9>&- </dev/null)
 done
 exec 9>&-
 

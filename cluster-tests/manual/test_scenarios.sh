@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The table of scenarios (docs/dev/scenarios.md) has a row for each number, and every check that it names is there and runs.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 python3 - <<'PYTHON'
 import glob, os, re, subprocess, sys
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The example client of docs/protocol.md and the stele command read each other's records.
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 stele=$root/build/bin/stele
 work=$(mktemp -d)
 mkfifo "$work/ready"

@@ -102,7 +102,7 @@ expect() {
         "stele quorum status"*) prints '^leader +[123]$' '127.0.0.1:7851' '127.0.0.1:7852' '127.0.0.1:7853' ;;
         "stele topic describe orders"*) prints '^ +2 +[123] .* [123],[123],[123] ' ' PARTITION EPOCH .* ISR .* HIGH WATERMARK ' ;;
         "stele topic describe --unhealthy"*) silent ;;
-        *) die "has no expectation in docs/tour.sh" ;;
+        *) die "has no expectation in cluster-tests/manual/tour.sh" ;;
     esac
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The page of metrics is the one that the program prints.
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 "$root/build/bin/steled" --metrics-reference | diff - "$root/docs/metrics.md"
 # Every metric is in exactly one table, and the first table has ten.
 diff <(grep -oP '^STELE_METRIC[^"]*"\K[^"]+' "$root/base/metrics.def" | sort) \

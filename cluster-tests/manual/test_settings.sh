@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The settings page and the example file are those that the program prints.
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 "$root/build/bin/steled" --settings-reference | cmp - "$root/docs/settings.md"
 # Every setting is in exactly one table, and the first table has ten.
 diff <(grep -oP '^ROW_[A-Z_]+\("\K[^"]+' "$root/node/core/settings.def" | sort) \

@@ -5,9 +5,9 @@ A command is:
 - every line of a fenced block marked sh, bash or shell; a trailing backslash continues the line;
 - a code span, an indented line or a line of an unmarked fenced block, if its first word is a program.
 
-Blocks with any other mark (text, python, ...) hold no commands. docs/tour.sh runs the blocks that follow a
+Blocks with any other mark (text, python, ...) hold no commands. tour.sh runs the blocks that follow a
 "<!-- tour -->" comment, and cluster-tests/process/operations.py those that follow "<!-- procedure -->". Every other
-command needs a row in docs/commands.txt, except in the tables of docs/kafka-commands.md, which only name equivalents.
+command needs a row in commands.txt, except in the tables of docs/kafka-commands.md, which only name equivalents.
 
 On every page, the subcommand and the options of a `stele` command must be in its manual page: the text of --help.
 """
@@ -20,7 +20,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = {"make", "stele", "steled", "stele-sim", "cc", "cmake", "ctest", "export", "kill", "apt-cache", "docker"}
 PROGRAMS |= {"helm", "kubectl"}
 
@@ -43,7 +43,7 @@ def starts_with_program(text: str, is_whole_line: bool) -> bool:
 
 
 def commands(page: Path) -> Iterator[tuple[int, str, bool]]:
-    """Yields the line number and text of each command, and whether docs/tour.sh runs it."""
+    """Yields the line number and text of each command, and whether cluster-tests/manual/tour.sh runs it."""
     language = None  # of the open fenced block
     is_toured = False
     pending = ""
@@ -91,7 +91,7 @@ def unknown_words(text: str, options: dict[str, set[str]]) -> Iterator[str]:
 
 
 def main() -> int:
-    table = (ROOT / "docs/commands.txt").read_text(encoding="utf-8").splitlines()
+    table = (ROOT / "cluster-tests/manual/commands.txt").read_text(encoding="utf-8").splitlines()
     rows = [line.split(" | ", 2) for line in table if line and not line.startswith("#")]
     found = [
         (f"{page.relative_to(ROOT)}:{number}", text, is_toured)
@@ -107,13 +107,13 @@ def main() -> int:
             continue
         matches = [row[0] for row in rows if fnmatch.fnmatchcase(text, row[0].replace("[", "[[]"))]
         if not matches:
-            errors.append(f"{place}: no check runs '{text}'; add a row to docs/commands.txt")
+            errors.append(f"{place}: no check runs '{text}'; add a row to cluster-tests/manual/commands.txt")
         used.update(matches)
     for pattern, file, text in rows:
         if pattern not in used:
-            errors.append(f"docs/commands.txt: no page shows '{pattern}'; remove its row")
+            errors.append(f"cluster-tests/manual/commands.txt: no page shows '{pattern}'; remove its row")
         if file != "-" and not ((ROOT / file).is_file() and text in (ROOT / file).read_text(encoding="utf-8")):
-            errors.append(f"docs/commands.txt: {file} does not contain '{text}'")
+            errors.append(f"cluster-tests/manual/commands.txt: {file} does not contain '{text}'")
     exceptions = sum(row[1] == "-" for row in rows)
     print("\n".join(errors) or f"{len(found)} commands; the tours run {len(toured)}; {exceptions} rows are exceptions")
     return 1 if errors else 0
