@@ -218,6 +218,7 @@ static void view_plan(struct mirror_command *command, const struct stele_mirror_
     }
     stele_mirror_command_table(command, "topics", columns);
     stele_mirror_command_say(command, "\nThe topics become read-only copies of cluster %s.", plan->source_cluster_id);
+    stele_mirror_command_say(command, "Records that were deleted there, also by retention, are deleted here too.");
     stele_mirror_command_say(command, "Topics and groups that were deleted there stay here until you delete them.");
     say_losses(command, plan);
 }

@@ -103,6 +103,7 @@ start 1
 on "$a"
 await holds orders "$(seq 110)" # its partitions have leaders again
 says 'orders/0: 100 to 109' "$stele" mirror create back --from "$b" --topics '.*' --fail-back --dry-run
+says 'are deleted here too' "$stele" mirror create back --from "$b" --topics '.*' --fail-back --dry-run
 holds orders "$(seq 110)" || die "the dry run has changed the old source"
 says 'orders/0: 100 to 109' "$stele" mirror create back --from "$b" --topics '.*' --fail-back --yes
 "$stele" mirror verify back >"$work/verify.errors" 2>&1 || die "the fail-back is not verified"
