@@ -1,4 +1,5 @@
 import json
+import shutil
 import subprocess
 
 from harness import Cluster, run_test, wait_for
@@ -117,17 +118,40 @@ def changing_cluster(cluster):
     the_quorum_returns_during_the_prompt_of_a_recovery(cluster)
 
 
+def diverge(cluster, source):
+    """Restores the source from a backup that lacks the copy's last record."""
+
+    def has_diverged():
+        return "diverged" in cluster.stele("mirror", "status", "m", check=False).stdout
+
+    node, backup = source[1], source.work / "backup"
+    source.stele("produce", "old", stdin="kept\n")
+    node.stop()
+    shutil.copytree(node.data, backup)
+    source.start()
+    source.stele("produce", "old", stdin="lost\n")
+    cluster.stele("mirror", "create", "m", "--from", source.bootstrap, "--topics", ".*")
+    cluster.stele("consume", "old", "--from", 0, "-n", 2)
+    node.stop()
+    shutil.rmtree(node.data)
+    backup.rename(node.data)
+    source.start()
+    wait_for("the divergence", has_diverged)
+
+
 def a_topic_joins_a_mirror_during_the_prompt(cluster):
     with Cluster(cluster.programs, 1) as source:
         source.start()
-        source.create_topic("old")
-        cluster.stele("mirror", "create", "m", "--from", source.bootstrap, "--topics", ".*")
-        process = cluster.spawn(cluster.command("mirror", "failover", "m"), **PIPES)
-        await_prompt(process)
-        source.create_topic("new")
-        wait_for("the copy", lambda: ("new", 0) in cluster.partitions())
-        _, said = process.communicate("failover\n", timeout=120)
-        assert process.returncode == 1 and "topic new was created or joined the mirror" in said, said
+        source.create_topic("old", 1)
+        diverge(cluster, source)
+        for verb in "truncate", "failover":
+            process = cluster.spawn(cluster.command("mirror", verb, "m"), **PIPES)
+            await_prompt(process)
+            source.create_topic(verb)
+            wait_for("the copy", lambda topic=verb: (topic, 0) in cluster.partitions())
+            _, said = process.communicate(f"{verb}\n", timeout=120)
+            assert process.returncode == 1 and f"topic {verb} was created or joined the mirror" in said, said
+        assert cluster.stele("consume", "old", "--to", "end").stdout == "kept\nlost\n"
 
 
 run_test(a_topic_joins_a_mirror_during_the_prompt, size=1, settings={"mirror.poll.interval.ms": 100})

@@ -169,14 +169,14 @@ def committed(cluster, *arguments):
     return read(cluster, *arguments, "--isolation-level", "read_committed")
 
 
-def open_transaction(cluster, transactional_id, *options):
+def open_transaction(cluster, transactional_id, *options, partition="atomic/0"):
     """Returns once its first line blocks the topic."""
-    command = cluster.command("produce", "atomic/0", "--transactional-id", transactional_id, "-ojson", *options)
-    end = len(read(cluster, "atomic/0"))
+    command = cluster.command("produce", partition, "--transactional-id", transactional_id, "-ojson", *options)
+    end = len(read(cluster, partition))
     producer = cluster.spawn(command, **PIPES)
     producer.stdin.write(b"open\n")
     producer.stdin.flush()
-    wait_for("the first record", lambda: len(read(cluster, "atomic/0")) > end, interval=0.01)
+    wait_for("the first record", lambda: len(read(cluster, partition)) > end, interval=0.01)
     return producer
 
 
@@ -185,6 +185,23 @@ def reading_creates_no_topic(cluster):
     run(cluster, "txn", "describe", "typo", code=MISSING)
     run(cluster, "txn", "abort", "typo", "--yes", code=MISSING)
     run(cluster, "topic", "describe", STATE_TOPIC, code=MISSING)
+
+
+def a_live_transaction_replaces_a_hanging_one_during_the_prompt(cluster, topic):
+    offset = records(cluster, topic)[-1]["offset"]
+    abort = cluster.spawn(cluster.command("txn", "abort", "--topic", topic, "--partition=0", "--start-offset", offset), **PIPES)
+    said = b""
+    while not said.endswith(b"to continue: "):
+        said += (byte := abort.stderr.read(1))
+        assert byte, said
+    run(cluster, "topic", "delete", topic)
+    cluster.create_topic(topic, 1)
+    run(cluster, "produce", topic, stdin=b"x\n" * offset)
+    producer = open_transaction(cluster, "live", partition=f"{topic}/0")
+    said = abort.communicate(b"abort\n", timeout=120)[1]
+    assert abort.returncode == FAILED and b"changed while the command waited" in said, said
+    producer.communicate(timeout=120)
+    assert read(cluster, topic, "--isolation-level=read_committed").endswith(b"open\n")
 
 
 def unknown_and_hanging(cluster):
@@ -202,11 +219,15 @@ def unknown_and_hanging(cluster):
 
     # A copy of a segment holds a transaction that its coordinator ends only in the original.
     cluster.create_topic("hung", 1)
+    cluster.create_topic("replaced", 1)
     producer = open_transaction(cluster, "lost")
     producer.kill()
     node.stop()
-    shutil.copy(node.data / "atomic-0" / f"{0:020}.log", node.data / "hung-0")
+    for copy in "hung-0", "replaced-0":
+        shutil.copy(node.data / "atomic-0" / f"{0:020}.log", node.data / copy)
     node.start()
+    run(cluster, "txn", "abort", "lost", "--yes", code=FAILED)
+    a_live_transaction_replaces_a_hanging_one_during_the_prompt(cluster, "replaced")
     said = run(cluster, "txn", "abort", "lost", "--yes", code=FAILED).stderr.decode()
     assert "hangs in hung-0" in said, said
     run(cluster, *said.split("with: stele ")[1].split(), "--yes")
