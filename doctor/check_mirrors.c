@@ -1,5 +1,6 @@
 /* Mirrors: partitions that have stopped, a source that cannot be read, lag, and promotions that wait. */
 #include "doctor/rules.h"
+#include "proto/hidden.h"
 #include "proto/mirror_text.h"
 
 #include <string.h>
@@ -271,6 +272,10 @@ static void check_groups(struct stele_survey *survey, const struct mirror *mirro
     stele_rule_cause(survey, finding,
                      "A group id must have 1 to 255 bytes of UTF-8. A promotion is refused while such a group has "
                      "offsets at the source.");
+    if (strcmp(described->refused_groups[0], STELE_HIDDEN_NAME) == 0) {
+        fix(survey, finding, mirror, "status", "List these groups as a user who may describe every group.");
+        return;
+    }
     stele_rule_fix(survey, finding, STELE_FIX_STELE,
                    "Give each application another group id, and leave the old ones out.",
                    "mirror alter --exclude-groups=%s %s", stele_rule_quote(survey, excluded),

@@ -1,6 +1,7 @@
 /* mirror: list, status. */
 #include "cli/common/format.h"
 #include "cli/mirror/mirror_lists.h"
+#include "proto/hidden.h"
 #include "json/mirrors.h"
 
 #include <stdlib.h>
@@ -132,10 +133,12 @@ static void view_selection(const cJSON *mirror)
     }
     cJSON_ArrayForEach(item, refused)
     {
-        stele_format_line(stdout,
-                          "A group is not copied, because its id is not 1 to 255 bytes of UTF-8. To leave it out, add "
-                          "to --exclude-groups: '%s'",
-                          cJSON_GetStringValue(item));
+        static const char cause[] = "A group is not copied, because its id is not 1 to 255 bytes of UTF-8.";
+        const char *pattern = cJSON_GetStringValue(item);
+        if (strcmp(pattern, STELE_HIDDEN_NAME) == 0)
+            stele_format_line(stdout, "%s Seeing it needs Describe on every group.", cause);
+        else
+            stele_format_line(stdout, "%s To leave it out, add to --exclude-groups: '%s'", cause, pattern);
     }
 }
 

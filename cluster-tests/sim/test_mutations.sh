@@ -358,6 +358,7 @@ table='
 449 hidden_names      1    quick
 450 hidden_names      1    quick
 451 hidden_names      1    quick
+510 hidden_names      1    quick
 340 node_mirrors      1    quick
 341 node_mirrors      1    quick
 342 node_mirrors      1    quick

@@ -761,6 +761,9 @@ static void test_what_a_mirror_leaves_out(void **state)
     mirror.described.refused_group_count = 1;
     expect("w:mirrors.group_refused");
     assert_fix(0, 0, "stele mirror alter --exclude-groups='a|^$' old");
+    mirror.described.refused_groups = (const char *[]){"(hidden)"};
+    expect("w:mirrors.group_refused");
+    assert_fix(0, 0, "stele mirror status old");
 
     add_mirror();
     mirror.topic.replication_factor = 1;

@@ -125,12 +125,13 @@ bool stele_access_allows_any_topic(struct stele_server_call *call, enum stele_op
     return stele_authorize_any(&authorizer, operation, STELE_RESOURCE_TOPIC);
 }
 
-bool stele_access_allows_every_topic(struct stele_server_call *call, enum stele_operation operation)
+bool stele_access_allows_every(struct stele_server_call *call, enum stele_operation operation,
+                               enum stele_resource_type type)
 {
     if (call->access == NULL)
         return true;
     const struct stele_authorizer authorizer = authorizer_on(call, call->shard);
-    return stele_authorize_all(&authorizer, operation, STELE_RESOURCE_TOPIC);
+    return stele_authorize_all(&authorizer, operation, type);
 }
 
 /* Denials. */

@@ -56,8 +56,9 @@ bool stele_access_allows(struct stele_server_call *call, enum stele_operation op
                          const char *name);
 /** Whether the operation is allowed on at least one topic. */
 bool stele_access_allows_any_topic(struct stele_server_call *call, enum stele_operation operation);
-/** Whether it is allowed on every topic, existing or not. */
-bool stele_access_allows_every_topic(struct stele_server_call *call, enum stele_operation operation);
+/** Whether it is allowed on every resource of the type, existing or not. */
+bool stele_access_allows_every(struct stele_server_call *call, enum stele_operation operation,
+                               enum stele_resource_type type);
 /** OK, or the resource type's authorization error, which is logged and counted. With an error, `out_message`, if given,
  * gets a text in the call's arena that names the missing right. */
 STELE_MUST_CHECK enum stele_err stele_access_require(struct stele_server_call *call, enum stele_operation operation,

@@ -3,6 +3,7 @@
 #include "base/guard.h"
 #include "coordinator/groups.h"
 #include "node/metadata/metadata_view.h"
+#include "proto/hidden.h"
 
 #include <string.h>
 
@@ -62,7 +63,7 @@ static const char *shown_pattern(struct stele_server_call *call, const char *pat
         while (word[length] != 0 && ++length < sizeof(word) - 1 && *at != 0);
         word[length] = 0;
         if (length > 0 && !may_see_topic(call, word))
-            return "(hidden)";
+            return STELE_HIDDEN_NAME;
     }
     return pattern;
 }
@@ -372,18 +373,46 @@ void stele_filter_node_status(struct stele_server_call *call)
 
 /* Mirrors. The controller filters a forwarded response, and the node that forwarded the request does so again. */
 
+static const char *hidden_group_pattern(const char *pattern)
+{
+    return pattern == NULL || pattern[0] == 0 || strcmp(pattern, ".*") == 0 ? pattern : STELE_HIDDEN_NAME;
+}
+
+/* A group id can have any character, so the words of a pattern do not tell which groups it spells. The items stay in
+ * their lists, so that the user still learns that the mirror leaves something out. */
+static void hide_mirror_groups(struct stele_described_mirror *mirror)
+{
+    struct stele_mirror_item *items = stele_access_writable(mirror->unmatched_items);
+    const char **refused = stele_access_writable(mirror->refused_groups);
+    mirror->definition.groups = hidden_group_pattern(mirror->definition.groups);
+    mirror->definition.excluded_groups = hidden_group_pattern(mirror->definition.excluded_groups);
+    for (size_t i = 0; i < mirror->unmatched_item_count; i++) {
+        if (items[i].is_group)
+            items[i].text = STELE_HIDDEN_NAME;
+    }
+    for (size_t i = 0; i < mirror->refused_group_count; i++)
+        refused[i] = STELE_HIDDEN_NAME;
+}
+
 static void filter_mirror(struct stele_server_call *call, struct stele_described_mirror *mirror)
 {
+    const bool sees_groups = stele_access_allows_every(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_GROUP);
+    struct stele_mirror_item *unmatched = stele_access_writable(mirror->unmatched_items);
     const size_t count = mirror->topic_count;
     KEEP(struct stele_mirror_topic, mirror->topics, mirror->topic_count, may_see_topic(call, item->name));
     mirror->hidden_count += (int32_t)(count - mirror->topic_count);
     mirror->definition.topics = shown_pattern(call, mirror->definition.topics);
     mirror->definition.excluded_topics = shown_pattern(call, mirror->definition.excluded_topics);
-    KEEP(struct stele_mirror_item, mirror->unmatched_items, mirror->unmatched_item_count,
-         item->is_group || shown_pattern(call, item->text) == item->text);
-    if (mirror->err != STELE_OK && !stele_access_allows_every_topic(call, STELE_OPERATION_DESCRIBE))
-        mirror->message =
-            "the last poll of the source failed; its cause may name a topic, so it needs Describe on every topic";
+    for (size_t i = 0; i < mirror->unmatched_item_count; i++) {
+        if (!unmatched[i].is_group)
+            unmatched[i].text = shown_pattern(call, unmatched[i].text);
+    }
+    if (!sees_groups && STELE_GUARD(510))
+        hide_mirror_groups(mirror);
+    if (mirror->err != STELE_OK &&
+        !(sees_groups && stele_access_allows_every(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TOPIC)))
+        mirror->message = "the last poll of the source failed; its cause may name a topic or a group, so it needs "
+                          "Describe on every topic and group";
 }
 
 void stele_filter_describe_mirrors(struct stele_server_call *call)

@@ -18,17 +18,20 @@ struct names {
     const char *topic, *group, *id;
     const char *hidden_topic, *mirrored_topic, *mirror_pattern, *excluded_pattern, *hidden_group, *hidden_id,
         *hidden_user, *hidden_principal;
+    const char *source_group, *group_pattern, *excluded_groups; /* of the mirror; this cluster has none of them */
 };
 
 #define NAMES(topic, group, id, twin)                                                                                  \
     {                                                                                                                  \
         topic, group, id, "hidden-topic-" twin "-of-the-payroll-department", "hidden-topic-" twin "-copy",             \
             "hidden-topic-" twin ".*", "hidden-topic-" twin "-absent", "hidden-group-" twin,                           \
-            "hidden-id-" twin "-producer", "hidden-user-" twin, "User:hidden-user-" twin                               \
+            "hidden-id-" twin "-producer", "hidden-user-" twin, "User:hidden-user-" twin,                              \
+            "hidden-source-" twin "-broken-X", "hidden-source-" twin ".*|hidden-source-" twin "-typo",                 \
+            "hidden-source-" twin "-excluded"                                                                          \
     }
 
 static const struct names first_names = NAMES("t", "g", "x", "1"), second_names = NAMES("u", "h", "y", "2");
-static const char *const markers[] = {"hidden-topic", "hidden-id", "hidden-group", "hidden-user"};
+static const char *const markers[] = {"hidden-topic", "hidden-id", "hidden-source", "hidden-group", "hidden-user"};
 
 /* The rights of the user "viewer". */
 struct viewer {
@@ -136,19 +139,29 @@ static void add_user(const struct twin *twin)
     (void)ASK(access_greet(&twin->access, twin->names.hidden_user), METADATA, metadata, .all_topics = true);
 }
 
-/* It copies one topic, and later finds another whose name is taken here. */
+/* It copies one topic, and later finds another whose name is taken here. It cannot store the id of a group. */
 static void add_mirror(const struct twin *twin)
 {
     struct pair_side *source = &twin->pair->sides[PAIR_OLD];
     struct stele_uuid id;
     assert_ok(node_conn_create_topic(source->conn, twin->names.mirrored_topic, 1, &id));
+    source->renamed[0] = "broken-X";
+    source->renamed[1] = "broken-\xff";
+    (void)ASK(source->conn, FIND_COORDINATOR, find_coordinator, .group_id = twin->names.source_group);
+    world_pair_pass(twin->pair, 100);
+    assert_ok(ASK(source->conn, OFFSET_COMMIT, offset_commit, .group_id = twin->names.source_group, .member_epoch = -1,
+                  .partitions = &(struct stele_commit_partition){.topic = twin->names.mirrored_topic},
+                  .partition_count = 1)
+                  .results->err);
     const struct stele_request request = {
         .header.api = STELE_API_ALTER_MIRROR,
         .body.alter_mirror = {.action = STELE_MIRROR_CREATE,
                               .definition = {.name = "m",
                                              .bootstrap = "old:1",
                                              .topics = twin->names.mirror_pattern,
-                                             .excluded_topics = twin->names.excluded_pattern}}};
+                                             .excluded_topics = twin->names.excluded_pattern,
+                                             .groups = twin->names.group_pattern,
+                                             .excluded_groups = twin->names.excluded_groups}}};
     assert_ok(pair_side_ask(&twin->pair->sides[PAIR_NEW], request).body.alter_mirror.err);
     assert_ok(node_conn_create_topic(source->conn, twin->names.hidden_topic, 1, &id));
 }
@@ -188,6 +201,7 @@ static struct twin twin_new(struct names names, const struct viewer *viewer)
     twin.access.world = side->world;
     for (size_t i = 0; i < STELE_ARRAY_LEN(settings); i++)
         node_world_set(side->world, settings[i][0], settings[i][1]);
+    node_world_set(twin.pair->sides[PAIR_OLD].world, "offsets.topic.num.partitions", "1");
     pair_side_start(&twin.pair->sides[PAIR_OLD]);
     pair_side_start(side);
     struct node_conn *admin = twin.access.admin = side->conn = access_greet(&twin.access, "admin");
@@ -250,7 +264,7 @@ static bool has_marker(const struct stele_buf *bytes, const char *marker)
 static void expect_nothing_revealed(const char *label, const struct viewer *viewer, struct stele_buf *first,
                                     struct stele_buf *second)
 {
-    for (size_t i = 0; i < (viewer->describes_cluster ? 2 : STELE_ARRAY_LEN(markers)); i++) {
+    for (size_t i = 0; i < (viewer->describes_cluster ? 3 : STELE_ARRAY_LEN(markers)); i++) {
         if (has_marker(first, markers[i]))
             fail_msg("%s: the response to a user with %s has the name %s", label, viewer->label, markers[i]);
     }
@@ -296,6 +310,9 @@ static void test_no_api_reveals_a_hidden_name(void **state)
 static void test_a_super_user_sees_the_hidden_names(void **state)
 {
     static const char *const rows[][2] = {{"native describe_mirrors", "hidden-topic-1-of"},
+                                          {"native describe_mirrors", "hidden-source-1-broken"},
+                                          {"native describe_mirrors", "hidden-source-1-excluded"},
+                                          {"native describe_mirrors", "hidden-source-1-typo"},
                                           {"native mirror_progress", "hidden-topic-1-copy"},
                                           {"native node_status", "{partition=\"hidden-topic"},
                                           {"native alter_cluster_settings", "hidden-topic"},
@@ -376,14 +393,42 @@ static void test_a_mirror_shows_as_much_as_the_user_may_see(void **state)
     struct stele_described_mirror mirror = mirror_of(&twin);
     assert_true(mirror.topic_count == 0 && mirror.hidden_count == 2 && mirror.err != STELE_OK);
     assert_string_equal(mirror.definition.topics, "(hidden)");
+    assert_true(mirror.unmatched_item_count == 3 && mirror.refused_group_count == 1); /* hidden, but not left out */
     acl.pattern_type = STELE_PATTERN_PREFIXED;
     access_add(&twin.access, acl);
     mirror = mirror_of(&twin);
-    assert_true(mirror.topic_count == 2 && mirror.hidden_count == 0 && mirror.unmatched_item_count == 1);
+    assert_true(mirror.topic_count == 2 && mirror.hidden_count == 0);
+    assert_string_equal(mirror.unmatched_items[0].text, first_names.excluded_pattern);
     assert_string_equal(mirror.definition.topics, first_names.mirror_pattern);
     assert_non_null(strstr(mirror.message, "needs Describe on every topic"));
     access_add(&twin.access, access_acl("User:viewer", STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TOPIC, "*"));
-    assert_non_null(strstr(mirror_of(&twin).message, "old:1"));
+    assert_non_null(strstr(mirror_of(&twin).message, "every topic and group"));
+    access_add(&twin.access, access_acl("User:viewer", STELE_OPERATION_DESCRIBE, STELE_RESOURCE_GROUP, "*"));
+    mirror = mirror_of(&twin);
+    assert_non_null(strstr(mirror.message, "old:1"));
+    assert_string_equal(mirror.definition.groups, first_names.group_pattern);
+    assert_string_equal(mirror.refused_groups[0], "hidden-source-1-broken-\\x{fffd}");
+    acl = access_acl("User:viewer", STELE_OPERATION_DESCRIBE, STELE_RESOURCE_GROUP, "one");
+    acl.permission = STELE_PERMISSION_DENY;
+    access_add(&twin.access, acl);
+    assert_string_equal(mirror_of(&twin).definition.groups, "(hidden)");
+    world_pair_free(twin.pair);
+}
+
+/* Its differences and omissions name groups and ACLs. */
+static void test_the_comparison_of_a_mirror_needs_alter(void **state)
+{
+    const struct twin twin = twin_new(first_names, &(struct viewer){.describes_cluster = true, .alters_configs = true});
+    const struct stele_request request = {
+        .header.api = STELE_API_ALTER_MIRROR,
+        .body.alter_mirror = {
+            .action = STELE_MIRROR_FAILOVER, .definition.name = "m", .validate_only = true, .compares_only = true}};
+    (void)state;
+    assert_true(pair_side_ask(&twin.pair->sides[PAIR_NEW], request).body.alter_mirror.difference_count > 0);
+    const struct stele_alter_mirror_response denied =
+        access_ask(access_greet(&twin.access, "viewer"), request).body.alter_mirror;
+    assert_int_equal(denied.err, STELE_CLUSTER_AUTHORIZATION_FAILED);
+    assert_true(denied.difference_count == 0 && denied.omission_count == 0 && denied.refused_group_count == 0);
     world_pair_free(twin.pair);
 }
 
@@ -415,6 +460,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_super_user_sees_the_hidden_names),
         cmocka_unit_test(test_patterns_and_slices_do_not_find_hidden_names),
         cmocka_unit_test(test_a_mirror_shows_as_much_as_the_user_may_see),
+        cmocka_unit_test(test_the_comparison_of_a_mirror_needs_alter),
         cmocka_unit_test(test_a_classic_member_keeps_its_visible_topics),
         cmocka_unit_test(test_no_api_reveals_a_hidden_name),
     };
