@@ -170,7 +170,7 @@ const char *stele_acl_host_problem(const char *host)
     write_address(&range, compared);
     if (is_range || strcmp(compared, host) == 0)
         return NULL;
-    return range.is_ipv6 ? "write an IPv6 host with all eight groups, in lower case and without leading zeros: "
+    return range.is_ipv6 ? "write an IPv6 host with all eight groups, in lower case, without leading zeros or a zone: "
                            "0:0:0:0:0:0:0:1"
                          : "write an IPv4 host as four numbers without leading zeros: 192.0.2.7";
 }

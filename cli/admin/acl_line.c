@@ -138,11 +138,20 @@ const char *stele_acl_why_unenforced(const struct stele_acl *acl)
                                                          .permission = (enum stele_permission)acl->permission});
 }
 
+/* One line can stand for many ACLs, so the message names the one that is refused. */
+static void refuse_acl(struct reading *reading, const struct stele_acl *acl, const char *why)
+{
+    reading->status = stele_cli_fail(reading->cli, STELE_CLI_USAGE, "%s on %s %s for %s: %s",
+                                     stele_operation_name((enum stele_operation)acl->operation),
+                                     stele_resource_type_name((enum stele_resource_type)acl->resource_type), acl->name,
+                                     acl->principal, why);
+}
+
 static void append(struct reading *reading, const struct stele_acl *acl)
 {
     struct stele_acl_set *set = reading->set;
-    if (reading->use == STELE_ACL_TO_ADD && stele_acl_why_unenforced(acl) != NULL)
-        refuse(reading, stele_acl_why_unenforced(acl));
+    if (reading->use == STELE_ACL_TO_ADD && reading->status == STELE_CLI_DONE && stele_acl_why_unenforced(acl) != NULL)
+        refuse_acl(reading, acl, stele_acl_why_unenforced(acl));
     if (set->count == ACLS_MAX)
         refuse(reading, "the options combine to more than 10,000 ACLs; split the command");
     else
@@ -162,7 +171,8 @@ static void add_resource(struct reading *reading, int type, const char *name, un
     struct stele_acl acl = {.resource_type = type, .name = name, .pattern_type = pattern_of(reading, type, name)};
     if (reading->use == STELE_ACL_TO_ADD && acl.pattern_type == STELE_ACL_PREFIXED && name != NULL &&
         strchr(name, '*') != NULL)
-        refuse(reading, "a prefix is taken literally, so leave out the '*'");
+        refuse(reading, strcmp(name, "*") == 0 ? "'*' means every name only without --prefixed"
+                                               : "a prefix is taken literally, so leave out the '*'");
     for (size_t i = 0; i < reading->principal_count * reading->host_count; i++) {
         acl.principal = reading->principals[i / reading->host_count];
         acl.permission = reading->permissions[i / reading->host_count];
@@ -184,7 +194,7 @@ int stele_acl_set_read(const struct stele_cli *cli, const struct stele_acl_line 
                        struct stele_acl_set *out_set)
 {
     struct reading reading = {.cli = cli, .line = line, .use = use, .set = out_set};
-    *out_set = (struct stele_acl_set){.acls = calloc(ACLS_MAX, sizeof(*out_set->acls))};
+    *out_set = (struct stele_acl_set){.line = line, .acls = calloc(ACLS_MAX, sizeof(*out_set->acls))};
     if (out_set->acls == NULL)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
     read_principals(&reading, &line->allowed, STELE_ACL_ALLOW);
@@ -208,6 +218,60 @@ int stele_acl_set_read(const struct stele_cli *cli, const struct stele_acl_line 
     if (out_set->count == 0)
         add_resource(&reading, STELE_ACL_ANY, NULL, 0);
     return reading.status;
+}
+
+/* Values that select nothing. */
+
+typedef bool has_fn(const struct stele_acl *acl, int kind, const char *value);
+
+static bool has_principal(const struct stele_acl *acl, int permission, const char *value)
+{
+    const char *prefix = strchr(value, ':') != NULL ? "" : "User:";
+    return (permission == STELE_ACL_ANY || acl->permission == permission) &&
+           strncmp(acl->principal, prefix, strlen(prefix)) == 0 && strcmp(acl->principal + strlen(prefix), value) == 0;
+}
+
+static bool has_host(const struct stele_acl *acl, int unused, const char *value)
+{
+    char host[STELE_ACL_HOST_BYTES_MAX + 1];
+    (void)unused;
+    stele_acl_host(value, host);
+    return strcmp(acl->host, value) == 0 || strcmp(acl->host, host) == 0;
+}
+
+static bool has_resource(const struct stele_acl *acl, int type, const char *value)
+{
+    return acl->resource_type == type && strcmp(acl->name, value) == 0;
+}
+
+int stele_acl_line_check_removed(const struct stele_cli *cli, const struct stele_acl_line *line,
+                                 const struct stele_acls *removed)
+{
+    const struct {
+        const char *option;
+        const struct stele_cli_list *values;
+        has_fn *has;
+        int kind;
+    } rows[] = {{"--principal", &line->principals, has_principal, STELE_ACL_ANY},
+                {"--allow", &line->allowed, has_principal, STELE_ACL_ALLOW},
+                {"--deny", &line->denied, has_principal, STELE_ACL_DENY},
+                {"--host", &line->hosts, has_host, 0},
+                {"--topic", &line->topics, has_resource, STELE_ACL_TOPIC},
+                {"--group", &line->groups, has_resource, STELE_ACL_GROUP},
+                {"--transactional-id", &line->transactional_ids, has_resource, STELE_ACL_TRANSACTIONAL_ID}};
+    int status = STELE_CLI_DONE;
+    for (size_t row = 0; row < STELE_ARRAY_LEN(rows); row++) {
+        for (size_t i = 0; i < rows[row].values->count; i++) {
+            const char *value = rows[row].values->items[i];
+            size_t at = 0;
+            while (at < removed->acl_count && !rows[row].has(removed->acls[at], rows[row].kind, value))
+                at++;
+            if (at == removed->acl_count)
+                status = stele_cli_fail(cli, STELE_CLI_MISSING, "no ACL was removed for %s %s; see stele acl list",
+                                        rows[row].option, value);
+        }
+    }
+    return status;
 }
 
 void stele_acl_set_free(struct stele_acl_set *set)

@@ -15,6 +15,7 @@ enum stele_acl_use { STELE_ACL_TO_ADD, STELE_ACL_TO_REMOVE, STELE_ACL_TO_LIST, S
 
 /** Every combination of the line's resources, principals, hosts and operations. */
 struct stele_acl_set {
+    const struct stele_acl_line *line;
     struct stele_acl *acls;
     size_t count;
     char *texts[4 * STELE_CLI_LIST_MAX]; /* principals and hosts in their stored form */
@@ -26,6 +27,10 @@ int stele_acl_set_read(const struct stele_cli *cli, const struct stele_acl_line 
                        struct stele_acl_set *out_set);
 /** Why no node enforces the ACL, as a constant sentence. NULL: it is enforced. */
 const char *stele_acl_why_unenforced(const struct stele_acl *acl);
+/** Names each principal, host and resource of the line that none of the removed ACLs has, and then returns
+ * STELE_CLI_MISSING. Otherwise STELE_CLI_DONE. */
+int stele_acl_line_check_removed(const struct stele_cli *cli, const struct stele_acl_line *line,
+                                 const struct stele_acls *removed);
 void stele_acl_set_free(struct stele_acl_set *set);
 
 #endif

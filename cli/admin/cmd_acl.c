@@ -6,6 +6,7 @@
 #include "json/acls.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 static void view_table(const struct stele_cli *cli, const cJSON *root)
 {
@@ -46,13 +47,12 @@ static int add(const struct stele_cli *cli, struct stele_client *client, const s
     return stele_cli_report_controlled(cli, &result);
 }
 
-static size_t take_acls(struct stele_document *document, cJSON *list, struct stele_acls *acls)
+static void take_acls(struct stele_document *document, cJSON *list, struct stele_acls *acls)
 {
     const size_t count = acls != NULL ? acls->acl_count : 0;
     for (size_t i = 0; i < count; i++)
         stele_json_acl(document, list, acls->acls[i]);
     stele_acls_free(acls);
-    return count;
 }
 
 static int remove_acls(const struct stele_cli *cli, struct stele_client *client, const struct stele_acl_set *set,
@@ -60,10 +60,15 @@ static int remove_acls(const struct stele_cli *cli, struct stele_client *client,
 {
     struct stele_acls *acls = NULL;
     const struct stele_result result = stele_acl_delete(client, set->acls, set->count, &acls);
-    if (take_acls(document, list, acls) == 0 && result.code == 0)
-        return stele_cli_fail(cli, STELE_CLI_MISSING,
-                              "no ACL matches; see stele acl list, and give --prefixed for a prefix");
-    return stele_cli_report_controlled(cli, &result);
+    int status = stele_cli_report_controlled(cli, &result);
+    if (status == STELE_CLI_DONE && (acls == NULL || acls->acl_count == 0))
+        status = stele_cli_fail(
+            cli, STELE_CLI_MISSING,
+            "no ACL matches; see stele acl list. Write a range as it is listed, and give --prefixed for a prefix");
+    else if (status == STELE_CLI_DONE)
+        status = stele_acl_line_check_removed(cli, set->line, acls);
+    take_acls(document, list, acls);
+    return status;
 }
 
 static int list_acls(const struct stele_cli *cli, struct stele_client *client, const struct stele_acl_set *set,
@@ -71,7 +76,7 @@ static int list_acls(const struct stele_cli *cli, struct stele_client *client, c
 {
     struct stele_acls *acls = NULL;
     const struct stele_result result = stele_acl_list(client, set->acls, set->count, &acls);
-    (void)take_acls(document, list, acls);
+    take_acls(document, list, acls);
     return stele_cli_report(cli, &result);
 }
 
@@ -98,6 +103,31 @@ static void put_reason(struct stele_document *document, const struct stele_acl_d
     stele_document_text(document, document->root, "explanation", text);
 }
 
+/* Without --host the node considers only the ACLs for every host, while each real client has an address. */
+static int warn_of_hosts(const struct stele_cli *cli, struct stele_client *client, const struct stele_acl *access)
+{
+    const struct stele_acl filter = {.resource_type = access->resource_type,
+                                     .name = access->name,
+                                     .pattern_type = STELE_ACL_MATCH,
+                                     .operation = STELE_ACL_ANY,
+                                     .permission = STELE_ACL_ANY};
+    struct stele_acls *acls = NULL;
+    const struct stele_result result = stele_acl_list(client, &filter, 1, &acls);
+    for (size_t i = 0; acls != NULL && i < acls->acl_count; i++) {
+        const struct stele_acl *acl = acls->acls[i];
+        if (strcmp(acl->host, "*") != 0 &&
+            (strcmp(acl->principal, access->principal) == 0 || strcmp(acl->principal, STELE_ANY_PRINCIPAL) == 0)) {
+            (void)stele_cli_fail(cli, STELE_CLI_DONE,
+                                 "warning: ACLs for particular hosts, such as %s, were not considered; give the "
+                                 "client's address with --host",
+                                 acl->host);
+            break;
+        }
+    }
+    stele_acls_free(acls);
+    return stele_cli_report(cli, &result);
+}
+
 static int explain(const struct stele_cli *cli, struct stele_client *client, const struct stele_acl_set *set,
                    struct stele_document *document, cJSON *list)
 {
@@ -107,8 +137,10 @@ static int explain(const struct stele_cli *cli, struct stele_client *client, con
         put_reason(document, decision);
     if (decision != NULL && decision->acl != NULL)
         stele_json_acl(document, list, decision->acl);
+    const bool ignores_hosts =
+        decision != NULL && set->acls->host == NULL && decision->reason != STELE_ACL_BY_SUPER_USER;
     stele_acl_decision_free(decision);
-    return stele_cli_report(cli, &result);
+    return ignores_hosts ? warn_of_hosts(cli, client, set->acls) : stele_cli_report(cli, &result);
 }
 
 static void view_unenforced(const struct stele_cli *cli, const cJSON *root)
@@ -145,7 +177,7 @@ static int remove_unenforced(const struct stele_cli *cli, struct stele_client *c
     const struct stele_result result = stele_acl_list(client, set->acls, set->count, &acls);
     if (acls == NULL)
         return stele_cli_report(cli, &result);
-    struct stele_acl_set exact = {.acls = calloc(acls->acl_count + 1, sizeof(*exact.acls))};
+    struct stele_acl_set exact = {.line = set->line, .acls = calloc(acls->acl_count + 1, sizeof(*exact.acls))};
     for (size_t i = 0; exact.acls != NULL && i < acls->acl_count; i++) {
         if (stele_acl_why_unenforced(acls->acls[i]) != NULL)
             exact.acls[exact.count++] = *acls->acls[i];
@@ -165,14 +197,17 @@ static int run(const struct stele_cli *cli, const struct stele_acl_line *line, e
     int status = stele_acl_set_read(cli, line, use, &set);
     struct stele_client *client = status == STELE_CLI_DONE ? stele_cli_client(cli, &status) : NULL;
     stele_document_init(&document);
+    cJSON *list = stele_document_list(&document, document.root, "acls");
     if (client != NULL)
-        status = action(cli, client, &set, &document, stele_document_list(&document, document.root, "acls"));
+        status = action(cli, client, &set, &document, list);
     stele_client_free(client);
     stele_acl_set_free(&set);
-    return stele_document_show(&document, cli, status,
-                               use == STELE_ACL_TO_EXPLAIN ? view_decision
-                               : line->is_unenforced       ? view_unenforced
-                                                           : view_acls);
+    const bool has_removed = use == STELE_ACL_TO_REMOVE && cJSON_GetArraySize(list) > 0; /* also after a failure */
+    const int shown = stele_document_show(&document, cli, has_removed ? STELE_CLI_DONE : status,
+                                          use == STELE_ACL_TO_EXPLAIN ? view_decision
+                                          : line->is_unenforced       ? view_unenforced
+                                                                      : view_acls);
+    return status != STELE_CLI_DONE ? status : shown;
 }
 
 static int run_add(const struct stele_cli *cli, void *line)

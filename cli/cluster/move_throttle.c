@@ -113,8 +113,8 @@ static int refuse_throttles(const struct stele_cli *cli, const struct stele_conf
     if (!has_rates && !has_any)
         return STELE_CLI_DONE;
     (void)stele_cli_fail(cli, STELE_CLI_FAILED,
-                         "the cluster or a topic already has a replication throttle. If no other command is using it, "
-                         "remove it with:");
+                         "the cluster or a topic already has a replication throttle. To keep it, give --throttle 0, or "
+                         "for partition reassign no --throttle. If no other command is using it, remove it with:");
     if (has_rates)
         print_removal(NULL);
     for (size_t i = 0; i < topics->topic_count; i++) {

@@ -126,8 +126,20 @@ def rights_are_granted_and_revoked(cluster):
     change(cluster, "add", "--deny", "User:*", "--host", "127.9.9.9/8", "--operation", "Read", "--topic", "shop.orders")
     alice.denied("needs Read on the topic", "consume", "shop.orders")
     assert [explain(cluster, "read", "shop.orders", "--host", host)["allowed"] for host in ("127.1.2.3", "128.0.0.1")] == [False, True]
+    for more, warns in ([], True), (["--host", "128.0.0.1"], False):
+        done = cluster.stele("acl", "explain", "--principal", "alice", "--operation", "Read", "--topic", "shop.orders", *more)
+        assert done.stdout.startswith("allowed") and ("--host" in done.stderr) == warns, done
     assert cluster.json("acl", "list", "--unenforced")["acls"] == []
     assert len(change(cluster, "remove", "--topic", "shop.orders", "--host", "127.9.9.9/8")) == 1
+
+    right = ["--allow", "bob", "--host", "::1", "--operation", "Read", "--topic", "a", "--group", "g"]
+    for option, value in ("--allow", "bbo"), ("--deny", "bob"), ("--host", "::2"), ("--topic", "g"), ("--group", "a"):
+        change(cluster, "add", *right)
+        done = cluster.stele("acl", "remove", *right, option, value, check=False)
+        assert done.returncode == 3 and done.stdout.count("User:bob") == 2, done
+        assert done.stderr.count("no ACL was removed") == 1 and f"{option} {value}" in done.stderr, done
+    done = cluster.stele("acl", "add", "--deny", "bob", "--operation", "Write", "--topic", "a", "--group", "g", check=False)
+    assert done.returncode == 2 and "Write on Group g for User:bob" in done.stderr, done
 
     assert len(change(cluster, "remove", "--principal", "alice")) == 6
     assert cluster.stele("acl", "remove", "--principal", "alice", check=False).returncode == 3

@@ -82,7 +82,8 @@ static void ask(struct alter *all, size_t at)
     stele_list_init(&wish->ask.link);
     if (wish->ask.dir < 0) {
         result->err = STELE_LOG_DIR_NOT_FOUND;
-        result->message = "the directory is not in this node's log.dirs";
+        result->message =
+            "the directory is not in this node's log.dirs; write it as it is there, which stele node replicas shows";
     } else if (topic == NULL || in->partition < 0 || in->partition >= topic->partition_count) {
         result->err = STELE_UNKNOWN_TOPIC_OR_PARTITION;
     } else {
