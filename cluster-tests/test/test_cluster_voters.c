@@ -272,7 +272,7 @@ static void test_level_of_others(void **state)
             member = member->next;
         member->level_max = STELE_METADATA_LEVEL - 1;
         assert_non_null(strstr(ask_level(leader, STELE_METADATA_LEVEL, STELE_FEATURE_UPDATE_FAILED),
-                               "supports feature levels 1 to 5"));
+                               "supports feature levels 1 to 6"));
         member->level_max = STELE_METADATA_LEVEL;
         member->node_id = 99;
         assert_non_null(
