@@ -115,6 +115,7 @@ static struct reader open_reader(struct stele_console_call *call)
     const struct stele_setting settings[] = {
         {"auto.offset.reset", "earliest"},
         {"max.partition.fetch.bytes", "262144"},
+        {"fetch.max.wait.ms", "5"}, /* a step back waits for the fetch that the last one left at the end of the log */
         {"isolation.level", query->uncommitted == 1 ? "read_uncommitted" : "read_committed"},
         {NULL, NULL}};
     struct reader reader = {
