@@ -187,8 +187,11 @@ static int format_and_print(struct stele_consume *consume)
         return stele_cli_fail(consume->cli, STELE_CLI_USAGE,
                               "-K and -D take at most %d characters; escapes are \\t \\n \\r \\0 \\\\ \\xHH",
                               SEPARATOR_BYTES_MAX);
+    const char *null_text = consume->shows_null ? "NULL" : "";
+    if (consume->null_text != NULL)
+        null_text = consume->null_text;
     bool has_format = stele_printer_init(&consume->printer, consume->cli,
-                                         consume->format != NULL ? consume->format : format, consume->shows_null);
+                                         consume->format != NULL ? consume->format : format, null_text);
     int status = has_format ? print_records(consume) : STELE_CLI_USAGE;
     stele_printer_deinit(&consume->printer);
     return status;
@@ -293,6 +296,11 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct stele_consume, shows_null),
      .help = "print a null key or value, such as a tombstone's, as NULL instead of nothing; JSON always has null"},
+    {.name = "--null-text",
+     .value = "TEXT",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct stele_consume, null_text),
+     .help = "like -Z, but print TEXT instead of NULL"},
     {.name = "--isolation-level",
      .value = "read_uncommitted|read_committed",
      .kind = STELE_CLI_CHOICE,

@@ -7,7 +7,7 @@
 
 struct stele_consume {
     struct stele_cli_words words; /* TOPIC[/PARTITIONS] */
-    const char *format, *key_separator, *delimiter, *rack, *client_id;
+    const char *format, *key_separator, *delimiter, *null_text, *rack, *client_id;
     const char *isolation;            /* NULL: not given */
     struct stele_cli_list partitions; /* of -p */
     int64_t limit, last;              /* of records; -1: none */

@@ -60,8 +60,8 @@ static void put_headers(struct stele_printer *printer, const struct stele_record
 
 static void put_nullable(struct stele_printer *printer, const void *bytes, size_t count)
 {
-    if (bytes == NULL && printer->shows_null)
-        put(printer, "NULL", 4);
+    if (bytes == NULL)
+        put(printer, printer->null_text, strlen(printer->null_text));
     else
         put(printer, bytes, count);
 }
@@ -163,10 +163,11 @@ static void on_alarm(int signal_number)
     (void)signal_number;
 }
 
-bool stele_printer_init(struct stele_printer *printer, const struct stele_cli *cli, const char *format, bool shows_null)
+bool stele_printer_init(struct stele_printer *printer, const struct stele_cli *cli, const char *format,
+                        const char *null_text)
 {
     (void)sigaction(SIGALRM, &(const struct sigaction){.sa_handler = on_alarm}, NULL);
-    *printer = (struct stele_printer){.cli = cli, .shows_null = shows_null};
+    *printer = (struct stele_printer){.cli = cli, .null_text = null_text};
     return parse_format(printer, format);
 }
 

@@ -16,7 +16,7 @@ struct stele_printer_piece {
 
 struct stele_printer {
     const struct stele_cli *cli;
-    bool shows_null;
+    const char *null_text;
     char *literals;
     struct stele_printer_piece pieces[STELE_PRINTER_PIECES_MAX];
     int piece_count;
@@ -26,9 +26,10 @@ struct stele_printer {
     int error; /* errno of the first failure; nothing is written after it */
 };
 
-/** Borrows `cli`. False: the format is wrong, and the reason is on stderr. Call deinit in either case. */
+/** Borrows `cli` and `null_text`, which is printed for a null key or value.
+ * False: the format is wrong, and the reason is on stderr. Call deinit in either case. */
 bool stele_printer_init(struct stele_printer *printer, const struct stele_cli *cli, const char *format,
-                        bool shows_null);
+                        const char *null_text);
 void stele_printer_deinit(struct stele_printer *printer);
 /** Appends the record to the buffer and writes nothing. */
 void stele_printer_add(struct stele_printer *printer, const char *topic, const struct stele_record_view *record);

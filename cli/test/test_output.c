@@ -27,7 +27,7 @@ static void start(struct fixture *fixture, int writer)
     assert_int_equal(dup2(writer, STDOUT_FILENO), STDOUT_FILENO);
     (void)close(writer);
     fixture->cli = (struct stele_cli){.output = "table"};
-    assert_true(stele_printer_init(&fixture->printer, &fixture->cli, "%s", false));
+    assert_true(stele_printer_init(&fixture->printer, &fixture->cli, "%s", ""));
     stele_output_init(&fixture->output, &fixture->printer);
 }
 
