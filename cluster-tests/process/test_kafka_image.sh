@@ -120,7 +120,13 @@ prints $'dated:0:0\ndated:1:3' kafka-get-offsets.sh --topic dated
 prints $'dated:1:0\norders:0:0' kafka-get-offsets.sh --topic-partitions 'orders:-1,dat.*:1' --time -2
 prints dated:1:0 kafka-get-offsets.sh --topic dated --time "$now"
 refused "no topic matches" kafka-get-offsets.sh --topic date
-cub kafka-ready -b "$broker" 1 20
+cub kafka-ready -b "PLAINTEXT://$broker" 1 20
+refused "names a TLS listener" kafka-topics.sh --bootstrap-server "SSL://$broker" --list
+refused "names a TLS listener" cub kafka-ready -b "SASL_SSL://$broker" 1 20
+printf '%s\n' '{"value":""}' '{"key":"","value":null}' | "$stele" produce dated -p 0 --input json
+nulls=(kafka-console-consumer.sh --topic dated --partition 0 --offset 0 --max-messages 2 --property print.key=true)
+prints $'null\t\n\tnull' "${nulls[@]}"
+prints $'NIL\t\n\tNIL' "${nulls[@]}" --property null.literal=NIL
 unset STELE_READY_FILE
 end 7 TERM
 rm "$work/mnt/shared/config/server.properties"
@@ -134,13 +140,21 @@ launch 7 env 'KAFKA_LISTENER_NAME_SECURE_SCRAM-SHA-512_SASL_JAAS_CONFIG=org.apac
 ready 7
 printf '%s\n' security.protocol=SASL_SSL "ssl.ca.location=$work/certificate" ssl.endpoint.identification.algorithm=none \
     sasl.mechanism=SCRAM-SHA-512 sasl.username=app 'sasl.password=a b' | install -m 600 /dev/stdin "$work/client"
-prints orders kafka-topics.sh --bootstrap-server "${address%% *}" --command-config "$work/client" --list --topic orders
+prints orders kafka-topics.sh --bootstrap-server "SASL_SSL://${address%% *}" --command-config "$work/client" --list --topic orders
 end 7 TERM
 rm "$work/etc/kafka/scram-users"
 launch 7 kafka-server-start.sh "$work/opt/kafka/config/server.properties" \
     --override listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0
 ready 7
 prints orders kafka-topics.sh --bootstrap-server "${address%% *}" --list --topic orders
+end 7 TERM
+
+# The variables of wurstmeister/kafka, and a properties file in a place that is not read.
+echo num.partitions=5 >>"$work/opt/kafka/config/server.properties"
+start 7 KAFKA_CONTROLLER_LISTENER_NAMES= KAFKA_PORT="${ports[0]}" KAFKA_ADVERTISED_HOST_NAME=127.0.0.2
+ready 7
+[[ $("$stele" -b "127.0.0.1:${ports[0]}" cluster status) == *"127.0.0.2:${ports[0]}"* ]] || die "the host is not advertised"
+grep -q 'config/server.properties is not read' "$work/log7" || die "settings are ignored without a warning"
 end 7 TERM
 
 # Controllers 0 to 2, and brokers 3 and 4 that have no controller listener.

@@ -13,7 +13,7 @@ while [ $# -gt 0 ]; do
     [[ $1 != --*=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
     [[ $1 != -* || $# -gt 1 ]] || refuse "$1 needs a value"
     case $1 in
-    -b | --bootstrap*) connection+=(--bootstrap "$(sed -E 's|[A-Za-z0-9_-]+://||g' <<<"$2")") && shift ;;
+    -b | --bootstrap*) connection+=(--bootstrap "$2") && shift ;;
     -c | --config) connection+=(--profile "$(realpath "$2")") && shift ;;
     -s | --security*) connection+=(-X "security.protocol=$2") && shift ;;
     -z | --zookeeper*) refuse "there is no ZooKeeper; name the brokers with -b" ;;

@@ -23,6 +23,6 @@ printf '%s\n' root:x:0:0:root:/:/bin/bash appuser:x:1000:1000::/home/appuser:/bi
 printf '%s\n' root:x:0: appuser:x:1000: >"$dir/etc/group"
 install -d -m 1777 "$dir/tmp"
 # A new volume takes the owner of the directory that it is mounted on.
-mkdir -p "$dir"/{usr/sbin,home/appuser,var/lib/kafka/data,bitnami/kafka,tmp/kafka-logs,tmp/kraft-combined-logs}
-chown -R 1000:0 "$dir"/{home/appuser,var/lib/kafka,bitnami,tmp/*,opt/kafka,etc/kafka,etc/confluent,mnt/shared/config}
-chmod -R g+w "$dir"/{var/lib/kafka,bitnami,tmp/*}
+mkdir -p "$dir"/{usr/sbin,home/appuser,var/lib/kafka/data,bitnami/kafka,kafka,tmp/kafka-logs,tmp/kraft-combined-logs}
+chown -R 1000:0 "$dir"/{home/appuser,var/lib/kafka,bitnami,kafka,tmp/*,opt/kafka,etc/kafka,etc/confluent,mnt/shared/config}
+chmod -R g+w "$dir"/{var/lib/kafka,bitnami,kafka,tmp/*}

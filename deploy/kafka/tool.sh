@@ -17,7 +17,7 @@ kafka-console-producer)
     known=(--topic --property --reader-property --producer.config)
     ;;
 kafka-console-consumer)
-    instead="stele consume" properties=(print.{timestamp,partition,offset,key,value} key.separator)
+    instead="stele consume" properties=(print.{timestamp,partition,offset,key,value} key.separator null.literal)
     known=(--topic --property --formatter-property --from-beginning --max-messages --timeout-ms --group --partition
         --offset --isolation-level --consumer.config)
     ;;
@@ -43,7 +43,7 @@ take_property() { # NAME=VALUE
     local name=${1%%=*} value=${1#*=}
     [[ $1 = *=* && " ${properties[*]} " == *" $name "* ]] ||
         refuse "the property $name is not supported in this image; see $instead --help"
-    [ "$name" = key.separator ] || value=${value,,}
+    [[ $name = key.separator || $name = null.literal ]] || value=${value,,}
     given[$name]=$value
 }
 
@@ -66,7 +66,7 @@ consume() {
     ! is_on print.key || fields+=(%k)
     ! is_on print.value true || fields+=(%s)
     for field in "${fields[@]}"; do format+=${format:+$between}$field; done
-    exec stele consume "$topic" --from "$from" --format "$format\\n" "${options[@]}" \
+    exec stele consume "$topic" --from "$from" --format "$format\\n" --null-text "${given[null.literal]-null}" "${options[@]}" \
         ${given[--partition]:+--partition "${given[--partition]}"} \
         ${given[--timeout-ms]:+--idle-timeout "${given[--timeout-ms]}"} "${connection[@]}" -X allow.auto.create.topics=true
 }
@@ -139,7 +139,7 @@ while [ $# -gt 0 ]; do
     esac
     [ $# -gt 0 ] || refuse "$option needs a value"
     case $tool:$option in
-    *:--bootstrap-* | *:--broker-list | *:-b) connection+=(--bootstrap "$(sed -E 's|[A-Za-z0-9_-]+://||g' <<<"$1")") ;;
+    *:--bootstrap-* | *:--broker-list | *:-b) connection+=(--bootstrap "$1") ;;
     *:--command-config | *.config) connection+=(--profile "$(realpath "$1")") ;;
     *property) take_property "$1" ;;
     *:--topic | *:--partition | *:--offset | *:--timeout-ms | kafka-get-offsets:*)

@@ -134,6 +134,8 @@ void stele_config_take(struct stele_node_config *config, const char *name, const
 {
     struct stele_error error = {.text = ""};
     char items[STELE_PROPERTY_VALUE_BYTES];
+    if (strcmp(name, "broker.id") == 0 && strcmp(value, "-1") == 0) /* Kafka's default, which asks for a generated id */
+        return;
     if (is_kafka_list(name) && strncmp(origin, "--", 2) != 0)
         value = without_empty_items(value, items);
     const char *hint = syntax_hint(value);

@@ -185,6 +185,9 @@ static void take_kafka_variables(struct stele_node_config *config, char *const *
                 add_name(&of_jvm, variable.name);
             } else if (is_of_bitnami_script(&variable)) {
                 add_name(&of_bitnami, variable.name);
+            } else if (matches(&variable, "KAFKA_CREATE_TOPICS")) {
+                stele_config_report(config, STELE_LEVEL_WARN, NULL,
+                                    "%s is ignored: create the topics with kafka-topics.sh --create", variable.name);
             } else if (alias_of(&variable) != NULL) {
                 take_trimmed(config, &variable, alias_of(&variable));
             } else if (matches(&variable, "KAFKA_*")) {

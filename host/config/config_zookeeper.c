@@ -3,8 +3,10 @@
 #include "base/guard.h"
 #include "host/config/config.h"
 
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
+#include <string.h>
 
 enum { SIGN_BYTES = 80 };
 
@@ -12,7 +14,41 @@ enum { SIGN_BYTES = 80 };
     "for a cluster, set controller.quorum.voters to ID@HOST:PORT of each broker's inter-broker listener; for a "       \
     "single node, remove zookeeper.connect"
 
-/* Finds a setting that a single broker would not have. Ids usually count from 0, 1, 101 or 1001. */
+/* Such as kafka2 or broker-03.example.com. */
+static bool is_later_host(const char *host)
+{
+    char label[STELE_HOST_BYTES];
+    size_t bytes = strcspn(host, ".");
+    if (bytes == 0 || host[bytes - 1] < '2' || host[bytes - 1] > '9')
+        return false;
+    for (bytes--; bytes > 0 && strchr("0-_", host[bytes - 1]) != NULL;)
+        bytes--;
+    (void)snprintf(label, sizeof(label), "%.*s", (int)bytes, host);
+    return fnmatch("*kafka", label, 0) == 0 || fnmatch("*broker", label, 0) == 0;
+}
+
+/* Whether the node's id or host is that of a second or later broker. Ids usually count from 0, 1, 11, 101 or 1001. */
+static bool is_later_broker(const struct stele_settings *settings, char out_sign[SIGN_BYTES])
+{
+    const long long id = stele_settings_int(settings, "node.id");
+    struct stele_listeners listeners;
+    if (id <= 1 && stele_settings_is_set(settings, "node.id"))
+        return false;
+    if (stele_listeners_read(settings, &listeners, NULL) != STELE_OK) /* reported later */
+        listeners.count = 0;
+    for (const struct stele_listener *each = listeners.items; each < listeners.items + listeners.count; each++) {
+        const char *host = each->is_advertised ? each->told_host : each->host;
+        if (strcmp(host, "kafka") == 0 || strcmp(host, "broker") == 0) /* at most one broker has that name */
+            return false;
+        (void)snprintf(out_sign, SIGN_BYTES, "the host %.60s", host);
+        if (is_later_host(host))
+            return true;
+    }
+    (void)snprintf(out_sign, SIGN_BYTES, "broker.id=%lld", id);
+    return id % 100 < 20 && id % 10 >= 2;
+}
+
+/* Finds a setting that a single broker would not have. */
 static bool suggests_cluster(const struct stele_settings *settings, char out_sign[SIGN_BYTES])
 {
     static const char *const counts[] = {"offsets.topic.replication.factor", "default.replication.factor",
@@ -23,9 +59,7 @@ static bool suggests_cluster(const struct stele_settings *settings, char out_sig
         if (count > 1)
             return true;
     }
-    const long long id = stele_settings_int(settings, "node.id");
-    (void)snprintf(out_sign, SIGN_BYTES, "broker.id=%lld", id);
-    return id % 100 >= 2 && id % 100 <= 9;
+    return is_later_broker(settings, out_sign);
 }
 
 static bool has_data(const struct stele_settings *settings)
@@ -50,9 +84,9 @@ void stele_config__check_zookeeper(struct stele_node_config *config)
 {
     const char *origin = config->zookeeper_origin;
     char sign[SIGN_BYTES];
-    const bool is_of_cluster = suggests_cluster(config->settings, sign);
     if (origin[0] == 0)
         return;
+    const bool is_of_cluster = suggests_cluster(config->settings, sign);
     if (names_quorum(config->settings))
         stele_config_report(config, STELE_LEVEL_INFO, origin, "zookeeper.connect is ignored: there is no ZooKeeper");
     else if (STELE_GUARD(487) && is_of_cluster && !has_data(config->settings))

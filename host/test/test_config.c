@@ -20,7 +20,7 @@ static struct stele_node_config config;
 static char reports[1 << 16], work[64];
 static bool is_kafka_image;
 static char *variables[32];
-static const char *mount_point = "";
+static const char *mount_point = "", *other_mount_point = "";
 
 /* A machine without a resolver. */
 int real_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
@@ -39,7 +39,7 @@ int wrapped_statx(int dir, const char *path, int flags, unsigned mask, struct st
 int wrapped_statx(int dir, const char *path, int flags, unsigned mask, struct statx *out)
 {
     const int result = real_statx(dir, path, flags, mask, out);
-    if (result == 0 && strcmp(path, mount_point) == 0)
+    if (result == 0 && (strcmp(path, mount_point) == 0 || strcmp(path, other_mount_point) == 0))
         out->stx_attributes |= STATX_ATTR_MOUNT_ROOT;
     return result;
 }
@@ -549,7 +549,7 @@ static int remove_entry(const char *path, const struct stat *status, int kind, s
 static int remove_root(void **state)
 {
     (void)state;
-    mount_point = "";
+    mount_point = other_mount_point = "";
     return nftw("root", remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }
 
@@ -568,12 +568,14 @@ static void test_new_node_of_image_uses_the_mounted_volume(void **state)
                                           {"root/tmp/kafka-logs", "root/tmp/kafka-logs"},
                                           {"root/tmp/kraft-combined-logs", "root/tmp/kraft-combined-logs"},
                                           {"root/bitnami/kafka", "root/bitnami/kafka/data"},
-                                          {"root/bitnami", "root/bitnami/kafka/data"}};
+                                          {"root/bitnami", "root/bitnami/kafka/data"},
+                                          {"root/kafka", "root/kafka/kafka-logs"}};
     (void)state;
     create(VOLUME "/lost+found/");
     create("root/tmp/kafka-logs/");
     create("root/tmp/kraft-combined-logs/");
     create("root/bitnami/kafka/");
+    create("root/kafka/lost+found/");
     for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
         mount_point = rows[i][0];
         assert_image_uses("", rows[i][1]);
@@ -582,6 +584,31 @@ static void test_new_node_of_image_uses_the_mounted_volume(void **state)
     }
     create(VOLUME "/meta.properties");
     assert_image_uses("", VOLUME);
+}
+
+static void test_image_warns_of_data_outside_the_mounted_volume(void **state)
+{
+    (void)state;
+    create(VOLUME "/");
+    create("root/tmp/");
+    create("root/kafka/certificates/");
+    other_mount_point = VOLUME; /* as in every container */
+    mount_point = "root/kafka";
+    assert_image_uses("", VOLUME);
+    assert_reported("WARN the volume on root/kafka is not used");
+    assert_image_uses("KAFKA_LOG_DIRS=root/kafka/logs/1", "root/kafka/logs/1");
+    assert_string_equal(reports, "");
+    create("root/kafka/kafka-logs/meta.properties");
+    assert_image_uses("", "root/kafka/kafka-logs");
+    assert_string_equal(reports, "");
+    assert_int_equal(unlink("root/kafka/kafka-logs/meta.properties"), 0);
+
+    mount_point = "root/tmp";
+    assert_image_uses("KAFKA_LOG_DIRS=root/tmp/logs", "root/tmp/logs");
+    assert_reported("WARN environment variable KAFKA_LOG_DIRS: root/tmp/logs is not on a volume");
+    mount_point = "root/var/lib/kafka";
+    assert_image_uses("", VOLUME);
+    assert_reported("WARN the volume on root/var/lib/kafka does not hold " VOLUME);
 }
 
 static void test_image_finds_data_of_release_0_5(void **state)
@@ -611,6 +638,7 @@ static void test_brokers_that_share_a_zookeeper(void **state)
 #define ZOOKEEPER "zookeeper.connect=z:2181\nlog.dirs=root/new,root/data\n"
     static const char *const of_cluster[] = {"broker.id=2",
                                              "broker.id=103",
+                                             "broker.id=12",
                                              "offsets.topic.replication.factor=3",
                                              "default.replication.factor=2",
                                              "min.insync.replicas=2",
@@ -625,6 +653,16 @@ static void test_brokers_that_share_a_zookeeper(void **state)
     assert_int_equal(load_in(true, "", "KAFKA_ZOOKEEPER_CONNECT=z:2181\nKAFKA_BROKER_ID=3"), 1);
     assert_int_equal(load_in(true, "", "KAFKA_CFG_ZOOKEEPER_CONNECT=z:2181\nKAFKA_CFG_BROKER_ID=3"), 1);
     assert_int_equal(load_in(true, "", "KAFKA_ZOOKEEPER_CONNECT=z:2181\nKAFKA_BROKER_ID=1001"), 0);
+    assert_refused(ZOOKEEPER "broker.id=20\nlisteners=A://:1\nadvertised.listeners=A://kafka2:1",
+                   "host kafka2 suggests");
+    assert_refused(ZOOKEEPER "broker.id=-1\nlisteners=A://my-broker-03.example:1",
+                   "host my-broker-03.example suggests");
+    assert_accepted(ZOOKEEPER "broker.id=-1\nlisteners=A://kafka1:1");
+    assert_accepted(ZOOKEEPER "broker.id=42\nlisteners=A://build2:1");
+    assert_accepted(ZOOKEEPER "broker.id=1\nlisteners=A://kafka2:1");
+    assert_accepted(ZOOKEEPER "broker.id=2\nlisteners=A://:1\nadvertised.listeners=A://kafka:1");
+    assert_int_equal(load_in(true, "", "KAFKA_CREATE_TOPICS=a:1:1"), 0);
+    assert_reported("WARN KAFKA_CREATE_TOPICS is ignored: create the topics with kafka-topics.sh");
     assert_accepted(ZOOKEEPER "broker.id=1\noffsets.topic.replication.factor=1");
     assert_accepted(ZOOKEEPER "broker.id=2\ncontroller.quorum.voters=1@a:1,2@b:1,3@c:1");
     assert_value("peers", "a:1,b:1,c:1");
@@ -802,6 +840,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_security_settings_that_ask_for_nothing),
         cmocka_unit_test_teardown(test_new_node_of_image_uses_the_mounted_volume, remove_root),
         cmocka_unit_test_teardown(test_image_finds_data_of_release_0_5, remove_root),
+        cmocka_unit_test_teardown(test_image_warns_of_data_outside_the_mounted_volume, remove_root),
         cmocka_unit_test_teardown(test_brokers_that_share_a_zookeeper, remove_root),
         cmocka_unit_test(test_quorums_of_kafka_image),
         cmocka_unit_test(test_replication_keeps_its_tls_settings),
