@@ -1,5 +1,10 @@
 #!/usr/bin/env python3
-"""Compares README.md and the pages in docs/ with each other and with the source. Needs no build."""
+"""Compares README.md and the pages in docs/ with each other and with the source. Needs no build.
+
+Usage: check_pages.py [DIRECTORY]
+
+With a directory, it checks only the links of the manual that is installed there.
+"""
 
 import re
 import subprocess
@@ -28,13 +33,18 @@ def anchors(page: Path) -> set[str]:
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
-def broken_references() -> Iterator[str]:
-    for page in PAGES:
-        for link in re.findall(r"\]\((?!https?:)([^)]+)\)", prose(page)):
+def broken_links(pages: list[Path]) -> Iterator[str]:
+    for page in pages:
+        for link in re.findall(r'(?:\]\(|<img src=")(?!https?:)([^)"]+)', prose(page)):
             name, _, anchor = link.partition("#")
             target = page.parent / name if name else page
             if not target.exists() or (anchor and anchor not in anchors(target)):
                 yield f"{page.name}: broken link to {link}"
+
+
+def broken_references() -> Iterator[str]:
+    yield from broken_links(PAGES)
+    for page in PAGES:
         for path in re.findall(f"`({SOURCE_PATH})`", prose(page)):
             if not (ROOT / path).exists():
                 yield f"{page.name}: {path} does not exist"
@@ -107,6 +117,9 @@ def kafka_api_differences() -> Iterator[str]:
 
 
 if __name__ == "__main__":
+    if len(sys.argv) > 1:
+        installed = Path(sys.argv[1]).resolve()
+        sys.exit("\n".join(broken_links([installed / page.relative_to(ROOT) for page in PAGES])) or 0)
     errors = [*broken_references(), *undefined_labels(), *protocol_differences(), *kafka_api_differences()]
     print("\n".join(errors) or f"{len(PAGES)} pages: links, paths, labels and the protocol match the source")
     sys.exit(1 if errors else 0)

@@ -19,6 +19,8 @@ done
 for file in "$root"/docs/man/*.1; do
     [ ! -f "$file" ] || [ -f "$prefix/share/man/man1/$(basename "$file")" ] || die "$(basename "$file") is not installed"
 done
+"$root/cluster-tests/manual/check_pages.py" "$prefix/share/doc/stele" ||
+    die "the installed manual has dead links; add their files to deploy/CMakeLists.txt"
 [ "$(find "$prefix/include" -type f | wc -l)" = 1 ] || die "more headers than one"
 
 # The library shows what its header declares, each name with its version, and nothing else.

@@ -21,6 +21,8 @@ for file in stele/{usr/bin/{stele,steled},etc/stele/steled.conf,usr/share/man/ma
     libstele-dev/usr/share/doc/libstele-dev/examples/consume_group.c; do
     [ -f "$file" ] || die "$file is missing"
 done
+"$root/cluster-tests/manual/check_pages.py" stele/usr/share/doc/stele ||
+    die "the packaged manual has dead links; see stele.install and dh_compress in deploy/debian"
 [ ! -e stele/var ] || die "dpkg would own the data directory"
 grep -qx /etc/stele/steled.conf stele/DEBIAN/conffiles || die "an upgrade would overwrite the configuration"
 
