@@ -1,4 +1,4 @@
-/* The member "records" of a response, with the limits of docs/console.md. */
+/* The member "records" of a response, with the limits of docs/console-api.md. */
 #ifndef STELE_CONSOLE_RECORD_LIST_H
 #define STELE_CONSOLE_RECORD_LIST_H
 

@@ -131,7 +131,8 @@ mirror "$stele" mirror delete old
 "$stele" topic create back -p 1 >/dev/null
 printf '%s\n' '{"key":"order:17","value":"a\nb","headers":{"h":"1"}}' '{"value":"no key"}' '{"key":"deleted","value":null}' \
     '{"key":"","value":""}' '{"key":"binary","value_base64":"/wA="}' | "$stele" produce back --input json
-sed -n '/^# python3 way_back.py/,/^check(/p' "$root/docs/migrate.md" | "${load[0]}" - "$peers" "$source" back 0 0
+sed -n '/^# python3 way_back.py/,/^check(/p' "$root/docs/migrate-reference.md" |
+    "${load[0]}" - "$peers" "$source" back 0 0
 dump() { kcat -b "$1" -C -t back -e -q -f '%K %k %S %s %h %T\n'; } # SERVERS
 cmp <(dump "$peers") <(dump "$source") || die "the way back has changed records"
 echo "$(wc -l <"$work/expected") records for each group and $(written exact-words | wc -l) counts, each once"
