@@ -202,7 +202,9 @@ static bool check_group(struct stele_survey *survey, const struct stele_doctor_g
             if (offset->offset < 0 || leader == NULL)
                 continue;
             struct cache *cache = &caches[leader->node - survey->facts->nodes];
-            note_offset(survey, &reading, offset, leader->health);
+            /* A copied offset is up to one poll old, and a commit here would keep the mirror from copying it. */
+            if (topic->mirror == NULL || description->member_count > 0)
+                note_offset(survey, &reading, offset, leader->health);
             cache->unread_bytes += unread_bytes(offset, leader->health);
             cache->lag_ms = stele_max_i64(cache->lag_ms, offset->lag_ms);
         }

@@ -103,7 +103,13 @@ static void report_cause(struct stele_survey *survey, enum cause cause, const st
     const char *text =
         stele_rule_text(survey, "Raise it to %s. This needs no restart.", unit(survey, culprit->advised));
     const char *change = stele_rule_text(survey, "%s=%lld", name, (long long)culprit->advised);
-    if (is_of_node)
+    const char *mirror = is_inherited || cause == BY_INDEX ? NULL : stele_survey_topic(survey, log->topic)->mirror;
+    if (mirror != NULL) /* the topic refuses the change */
+        stele_rule_fix(
+            survey, finding, STELE_FIX_STELE,
+            stele_rule_text(survey, "The topic is mirrored, so set %s at the source that this shows.", change),
+            "mirror status %s", stele_rule_argument(survey, mirror));
+    else if (is_of_node)
         stele_rule_fix_at(survey, finding, node, text, stele_rule_text(survey, "config set --node %s", change));
     else if (is_inherited)
         stele_rule_fix(survey, finding, STELE_FIX_STELE, text, "config set --cluster %s", change);

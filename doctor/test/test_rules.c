@@ -446,6 +446,12 @@ static void test_groups_and_retention(void **state)
     expect("w:groups.records_deleted");
     assert_contains(report.findings[0]->summary, "missed 600 records");
     assert_string_equal(report.findings[0]->subjects[0], "orders/1");
+    sample.topics[SAMPLE_ORDERS].mirror = "old";
+    expect(""); /* the offset is a copy */
+    sample.description.member_count = 1;
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->bytes = 1000); /* the page cache holds it */
+    offset->lag_ms = 0;
+    expect("w:groups.records_deleted");
 }
 
 static void test_markers_are_not_unread_records(void **state)
@@ -852,6 +858,10 @@ static void test_every_cause_of_small_segments_is_named(void **state)
     assert_int_equal(report.findings[1]->subject_count, 2);
     assert_fix(2, 0, "stele config set --cluster log.segment.bytes=1073741824");
     assert_fix(3, 0, "stele config set --topic logs segment.bytes=104857600");
+    sample.topics[SAMPLE_LOGS].mirror = "old";
+    expect("w:segments.low_index_limit@1 w:segments.short_roll_time w:segments.small_segment_size "
+           "w:segments.small_segment_size");
+    assert_fix(3, 0, "stele mirror status old");
 }
 
 static void test_segments_without_a_cause(void **state)
