@@ -320,6 +320,7 @@ static enum stele_err compare_next(struct pass *pass)
     const bool in_copy =
         copy->batch != NULL && (source->batch == NULL || copy->header.base_offset <= last_offset(source));
     pass->result->batch_count++;
+    pass->result->shares_a_batch = pass->result->shares_a_batch || (in_source && in_copy);
     pass->result->bytes += (int64_t)(in_source ? source : copy)->bytes;
     const enum stele_err err = in_source && in_copy
                                    ? compare_batches(pass)

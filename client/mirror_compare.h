@@ -37,6 +37,7 @@ struct stele_comparison {
     int64_t expired_from;  /* the first of the expired offsets */
     unsigned expired_side; /* that has deleted them */
     int64_t source_end_offset;
+    bool shares_a_batch; /* so a promotion was not among the expired offsets */
 };
 
 /** Errors: those of `read`, NO_MEMORY, and TOO_LARGE if 4,096 slices of the keys are too few. */

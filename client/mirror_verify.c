@@ -17,6 +17,7 @@ struct verification {
     struct stele_client *client;
     const struct stele_mirror_description *mirror;
     struct stele_source_view *view; /* from the start; NULL: no topic is copied */
+    bool *is_settled;               /* for each partition of the view: its records have shown how it ends */
     const char **named;             /* the topics of the view; none: all */
     size_t named_count;
     const char *const *accepted; /* may be NULL */
@@ -223,6 +224,8 @@ static bool verify_partition(struct verification *verification, const struct ste
     }
     if (found.expired_offsets > 0)
         note_expired(verification, source, &found);
+    verification->is_settled[source - verification->view->partitions] =
+        found.shares_a_batch || found.likeness != STELE_LOGS_AGREE;
     verdict->partition_count++;
     verdict->batch_count += found.batch_count;
     verdict->bytes += found.bytes;
@@ -290,12 +293,15 @@ static bool verify_topic(struct verification *verification, const struct stele_m
                                        .is_promoted = is_promoted(topic),
                                        .slots_max = LEDGER_SLOTS};
     if (sources == NULL || is_gone(sources->err)) {
-        add_difference(verification, whole, "%s%s%s",
-                       is_copied(topic)
-                           ? "the source has deleted or re-created the topic, or hides it from the mirror's user"
-                       : topic->code != 0 ? "it matches, but is not copied"
-                                          : "it is not copied yet",
-                       topic->text[0] != 0 ? ": " : "", topic->text);
+        if (is_copied(topic))
+            add_difference(verification, whole, "%s",
+                           topic->text[0] != 0
+                               ? topic->text
+                               : "the source has deleted or re-created the topic, or hides it from the mirror's user");
+        else
+            add_difference(verification, whole, "%s%s%s",
+                           topic->code != 0 ? "it matches, but is not copied" : "it is not copied yet",
+                           topic->text[0] != 0 ? ": " : "", topic->text);
         return true;
     }
     size_t count = 0;
@@ -342,6 +348,16 @@ static bool has_topic_difference(const struct stele_mirror_verdict *verdict, siz
     return false;
 }
 
+/* The controller judges the end of a promoted partition by offsets alone. The records are the better evidence. */
+static bool is_settled(const struct verification *verification, const struct stele_mirror_finding *finding)
+{
+    const struct stele_source_partition *source =
+        strcmp(finding->kind, "topic") == 0 && finding->partition >= 0
+            ? stele_source_view_partition(verification->view, finding->topic, finding->partition)
+            : NULL;
+    return source != NULL && verification->is_settled[source - verification->view->partitions];
+}
+
 static void take_comparison(struct stele_waited *waited, const struct stele_response *response)
 {
     const struct stele_alter_mirror_response *from = &response->body.alter_mirror;
@@ -359,7 +375,8 @@ static void take_comparison(struct stele_waited *waited, const struct stele_resp
     verdict->group_offset_count = from->compared_offsets;
     verdict->moved_offsets = from->moved_offsets;
     for (size_t i = 0; i < from->difference_count && !stele_answer_of(verdict)->is_out_of_memory; i++) {
-        if (!has_topic_difference(verdict, known, from->differences[i].name))
+        if (!has_topic_difference(verdict, known, from->differences[i].name) &&
+            !is_settled(verification, &from->differences[i]))
             add_finding(verification, true, &from->differences[i], -1);
     }
     for (size_t i = 0; i < from->omission_count; i++)
@@ -527,7 +544,9 @@ struct stele_result stele_mirror_verify_accepting(struct stele_client *client, c
     if (verification.verdict == NULL)
         return stele_client__result(STELE_NO_MEMORY, "");
     struct stele_result result = describe_settled(&verification, name, topics, &mirrors);
-    if (result.code == 0)
+    const size_t partition_count = verification.view != NULL ? verification.view->partition_count : 0;
+    verification.is_settled = stele_answer_alloc(stele_answer_of(verification.verdict), partition_count + 1);
+    if (result.code == 0 && verification.is_settled != NULL)
         verify(&verification, topics, wait_ms);
     stele_answer_free(verification.view);
     stele_mirror_descriptions_free(mirrors);

@@ -54,8 +54,10 @@ static void say_omissions(const struct mirror_command *command, const struct ste
     for (size_t i = 0; i < verdict->omission_count; i++) {
         struct stele_mirror_difference omission = *verdict->omissions[i];
         const struct stele_mirror_difference *list = &omission;
+        const bool is_said =
+            strcmp(omission.kind, "topic") == 0 || (strcmp(omission.kind, "group") == 0 && omission.group_id != NULL);
         omission.name = "";
-        if (strcmp(omission.kind, "topic") != 0 && omission.group_id == NULL && count++ < (size_t)2 * NAMED_MAX)
+        if (!is_said && count++ < (size_t)2 * NAMED_MAX)
             stele_mirror_list_differences(stdout, "  ", &list, 1);
     }
     if (count > (size_t)2 * NAMED_MAX)

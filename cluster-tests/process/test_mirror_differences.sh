@@ -52,6 +52,13 @@ says 1 '"name":' "$stele" mirror promote old --dry-run --accept 'group:*' -o jso
 says 0 'only the differences that you have accepted' eval "'$stele' mirror verify old $accept"
 says 0 'Promoted 1 topic' eval "'$stele' mirror promote old --yes $accept"
 
+# A record that only the source has is one difference, also after the copy has deleted that offset.
+echo late | at_source produce orders
+seq 3 | at_copy produce orders
+says 1 'not verified: 1 problem' eval "'$stele' mirror verify old --wait 0 $accept"
+at_copy topic trim orders/0 --before 12
+says 1 "without the source's offsets 10 to 10" eval "'$stele' mirror verify old --wait 0 $accept"
+
 at_copy mirror create empty --from "$source" --topics 'nothing-.*' 2>/dev/null
 says 1 'has no topics' "$stele" mirror promote empty --yes
 

@@ -6,7 +6,8 @@
 static void enter(struct stele_partition_state *state, enum stele_mirror_state next, int32_t epoch_min)
 {
     state->mirror_state = (int32_t)next;
-    state->mirror_offset = 0;
+    if (next != STELE_MIRROR_NONE) /* a promoted partition keeps the end of its promotion */
+        state->mirror_offset = 0;
     state->leader_epoch = epoch_min > state->leader_epoch ? epoch_min : state->leader_epoch + 1;
     state->partition_epoch++;
 }
@@ -27,11 +28,18 @@ void stele_mirror_state_truncate(struct stele_partition_state *state, int64_t of
     state->start_offset = stele_min_i64(state->start_offset, offset);
 }
 
-void stele_mirror_state_promote(struct stele_partition_state *state, uint64_t random)
+void stele_mirror_state_promote(struct stele_partition_state *state, uint64_t random, int64_t end_offset)
 {
-    STELE_ASSERT(state->mirror_state == STELE_MIRROR_COPYING);
+    STELE_ASSERT(state->mirror_state == STELE_MIRROR_COPYING && end_offset >= -1 && end_offset < INT64_MAX);
     const int32_t gap = STELE_GUARD(340) ? STELE_MIRROR_EPOCH_GAP + (int32_t)(random % STELE_MIRROR_EPOCH_GAP) : 0;
     enter(state, STELE_MIRROR_PROMOTING, state->leader_epoch + gap);
+    state->mirror_offset = end_offset + 1;
+}
+
+int64_t stele_mirror_state_promoted_end(const struct stele_partition_state *state)
+{
+    const bool is_promoted = state->mirror_state == STELE_MIRROR_NONE || state->mirror_state == STELE_MIRROR_PROMOTING;
+    return is_promoted && state->mirror_offset > 0 ? state->mirror_offset - 1 : -1;
 }
 
 bool stele_is_mirror_report(int32_t report)

@@ -27,8 +27,12 @@ enum {
 void stele_mirror_state_copy(struct stele_partition_state *state, int32_t source_epoch);
 /** COPYING -> TRUNCATING. The new leader epoch counts as unclean, so that followers give up committed records. */
 void stele_mirror_state_truncate(struct stele_partition_state *state, int64_t offset);
-/** COPYING -> PROMOTING. `random` keeps two copies of one source from choosing the same epochs. */
-void stele_mirror_state_promote(struct stele_partition_state *state, uint64_t random);
+/** COPYING -> PROMOTING. `random` keeps two copies of one source from choosing the same epochs. `end_offset` is the
+ * source's end if it has no records but the copied ones and aborts its open transactions; -1: not known. The state
+ * keeps it in `mirror_offset`, plus one, which older releases ignore. */
+void stele_mirror_state_promote(struct stele_partition_state *state, uint64_t random, int64_t end_offset);
+/** That `end_offset`. -1: the partition is not promoted, or an older release has promoted it. */
+int64_t stele_mirror_state_promoted_end(const struct stele_partition_state *state);
 
 bool stele_is_mirror_report(int32_t report);
 /** Applies a report from node `sender_id`, of which nothing is trusted. False: it is stale or invalid, and the state is

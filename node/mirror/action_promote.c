@@ -99,6 +99,16 @@ static void check_unchanged(struct stele_mirror_action_run *run)
         check_nothing_lost(run);
 }
 
+/* The source ends each open transaction with one marker. -1: not known. */
+static int64_t promoted_end(struct stele_mirror_task *task, const struct stele_image_topic *topic, int32_t number)
+{
+    const struct stele_mirror_partition *report = stele_mirror_task_progress_of(task, topic, number);
+    if (report == NULL || report->end_offset < 0 ||
+        report->end_offset >= INT64_MAX - (int64_t)report->transaction_count)
+        return -1;
+    return report->end_offset + (int64_t)report->transaction_count;
+}
+
 static void add_batch(struct stele_mirror_task *task, struct stele_active_turn *turn)
 {
     struct stele_mirror_action_run *run = stele_action_of(task);
@@ -122,7 +132,7 @@ static void add_batch(struct stele_mirror_task *task, struct stele_active_turn *
             struct stele_partition_state state = topic->partitions[number].state;
             if (state.mirror_state != STELE_MIRROR_COPYING)
                 continue;
-            stele_mirror_state_promote(&state, env->ops->random(env));
+            stele_mirror_state_promote(&state, env->ops->random(env), promoted_end(task, topic, number));
             stele_mirror_task_add_partition(task, &topic->topic_id, number, &state);
         }
     }

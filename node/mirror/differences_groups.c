@@ -13,6 +13,7 @@ struct group_sides {
     int64_t count;
     struct stele_finding_place place;
     char text[300];
+    bool has_remark;
 };
 
 static const struct stele_bound_topic *topic_of(const struct group_sides *group,
@@ -42,6 +43,33 @@ static int64_t clamp(const struct group_sides *group, const struct stele_invento
     return end >= 0 ? stele_min_i64(offset->offset, end) : offset->offset;
 }
 
+/* Lists the group's first offset that has another value here without being a difference. */
+static void remark(struct group_sides *group, const struct stele_inventory_offset *source, int64_t here,
+                   const char *why)
+{
+    const struct stele_finding_place place = {.kind = "offset",
+                                              .subject = group->place.group_id,
+                                              .topic = topic_of(group, source)->local->topic.name,
+                                              .group_id = group->place.group_id,
+                                              .has_partition = true,
+                                              .partition = source->partition};
+    if (!group->has_remark)
+        stele_findings_omit(group->sides->findings, place, "it has committed %lld at the source and %lld here; %s",
+                            (long long)source->offset, (long long)here, why);
+    group->has_remark = true;
+}
+
+static const char *why_not_replaced(const struct stele_compared_sides *sides, bool is_promoted, bool is_here)
+{
+    if (is_promoted)
+        return ", and offsets are not copied after a promotion";
+    if (sides->task->definition.is_paused)
+        return ", and the mirror is paused";
+    return is_here ? "; the mirror does not replace a commit of this cluster until you run `stele group delete GROUP "
+                     "--offsets TOPIC`"
+                   : "";
+}
+
 static void compare_source_offset(struct group_sides *group, const struct stele_inventory_offset *before)
 {
     const struct stele_compared_sides *sides = group->sides;
@@ -59,21 +87,21 @@ static void compare_source_offset(struct group_sides *group, const struct stele_
         if (is_still && here->metadata_crc != now->metadata_crc && !is_promoted && !has_members &&
             note(group, before, true))
             (void)snprintf(group->text, sizeof(group->text), "its offset has other metadata here than at the source");
+        if (clamp(group, before) < before->offset && here->offset < before->offset)
+            remark(group, before, here->offset, "an offset beyond the end of the log is copied as the end");
         return;
     }
     if (here != NULL && here->offset > before->offset && (is_promoted || has_members)) {
         sides->findings->moved_offsets++;
+        if (is_promoted && group->before->has_members)
+            remark(group, before, here->offset, "it still has members at the source, which may commit there");
         return;
     }
     if (here != NULL)
         (void)snprintf(copied, sizeof(copied), "%lld", (long long)here->offset);
     if (STELE_GUARD(407) && note(group, before, !is_promoted && !has_members))
         (void)snprintf(group->text, sizeof(group->text), "it has committed %lld at the source and %s here%s",
-                       (long long)before->offset, copied,
-                       is_promoted    ? ", and offsets are not copied after a promotion"
-                       : here != NULL ? "; the mirror does not replace a commit of this cluster until you run "
-                                        "`stele group delete GROUP --offsets TOPIC`"
-                                      : "");
+                       (long long)before->offset, copied, why_not_replaced(sides, is_promoted, here != NULL));
 }
 
 /* A group that reads a promoted topic, or has members here, is this cluster's own. */

@@ -1,5 +1,6 @@
 #include "base/guard.h"
 #include "base/sort.h"
+#include "node/controller/mirror_states.h"
 #include "node/mirror/differences.h"
 #include "node/mirror/survey.h"
 
@@ -80,6 +81,22 @@ static void compare_start(const struct stele_compared_sides *sides, const struct
     }
 }
 
+/* The logs show where a partition was promoted only until one side deletes those records. */
+static void compare_promoted_end(const struct stele_compared_sides *sides, const struct stele_bound_topic *topic,
+                                 const struct stele_image_topic *local, int32_t number)
+{
+    const int64_t promoted = stele_mirror_state_promoted_end(&local->partitions[number].state),
+                  end = sides->now->logs[topic->first + (size_t)number].end_offset;
+    struct stele_finding_place place = place_of("topic", local->name, false);
+    place.has_partition = true;
+    place.partition = number;
+    if (promoted >= 0 && end > promoted)
+        stele_findings_differ(sides->findings, place,
+                              "the copy was promoted without the source's offsets %lld to %lld; if they are new, a "
+                              "producer still writes to the source",
+                              (long long)promoted, (long long)end - 1);
+}
+
 /* A topic that is bound to the mirror. */
 
 static void compare_bound(const struct stele_compared_sides *sides, const struct stele_config_defaults *defaults,
@@ -109,8 +126,12 @@ static void compare_bound(const struct stele_compared_sides *sides, const struct
     else
         stele_findings_differ(sides->findings, place_of("unchecked", name, false), "its configs are not compared: %s",
                               source->problem != NULL ? source->problem : "the source's response lacks them");
-    for (size_t i = 0; i < stele_min_size(topic->local->topic.partition_count, source_count) && !is_promoted; i++)
-        compare_start(sides, topic, (int32_t)i);
+    for (size_t i = 0; i < stele_min_size(topic->local->topic.partition_count, source_count); i++) {
+        if (is_promoted)
+            compare_promoted_end(sides, topic, local, (int32_t)i);
+        else
+            compare_start(sides, topic, (int32_t)i);
+    }
 }
 
 /* The topics that are not bound. */

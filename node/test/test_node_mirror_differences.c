@@ -270,7 +270,7 @@ static const struct change {
     {add_foreign_group, COPY, NEEDS_ACCEPTANCE, "group:grüße", "1 here and nothing at the source"},
     {delete_group, SOURCE, NEEDS_ACCEPTANCE, "group:g", "2 here and nothing at the source"},
     {delete_group, COPY, IS_REPAIRED, "group:g", "2 at the source and nothing here"},
-    {advance_group, SOURCE, IS_REPAIRED, "group:g", "3 at the source and 2 here"},
+    {advance_group, SOURCE, IS_REPAIRED, "group:g", "3 at the source and 2 here, and the mirror is paused"},
     {advance_group, COPY, NEEDS_ACCEPTANCE, "group:g", "2 at the source and 3 here"},
     {rewind_group, SOURCE, IS_REPAIRED, "group:g", "1 at the source and 2 here"},
     {rewind_group, COPY, NEEDS_ACCEPTANCE, "group:g", "2 at the source and 1 here"},
@@ -308,7 +308,7 @@ static void test_each_change_is_found(void **unused)
 
 static void test_a_healthy_mirror_names_what_it_leaves_out(void **unused)
 {
-    static const char *const omitted[] = {"group:private", "config:t", "topic:private"};
+    static const char *const omitted[] = {"offset:g", "group:private", "config:t", "topic:private"};
     const struct test test = start(true);
     (void)unused;
     create_topic(test.copy, "private");
@@ -375,6 +375,27 @@ static void test_after_a_promotion_only_the_source_must_stand_still(void **unuse
     commit(test.source, "g3", 1, "");
     expect(COMPARE(&test), STELE_OK, "group:g3", "not copied after a promotion");
     world_pair_free(test.pair);
+}
+
+/* No log shows the promotion's offset any longer. */
+static void test_late_records_count_after_their_deletion(void **unused)
+{
+    (void)unused;
+    for (int is_failover = 0; is_failover < 2; is_failover++) {
+        const struct test test = start(true);
+        expect(is_failover ? ACT(&test, FAILOVER) : ACT(&test, PROMOTE), STELE_OK, "", "");
+        for (int i = 0; i < 3; i++)
+            produce(test.copy, 16);
+        assert_ok(stele_log_set_start_offset(log_of(test.copy), 6));
+        expect(COMPARE(&test), STELE_OK, "", "");
+        for (int i = 0; i < 2; i++)
+            produce(test.source, 16);
+        assert_ok(stele_log_set_start_offset(log_of(test.source), 5));
+        pair_side_stop(test.copy);
+        pair_side_start(test.copy);
+        expect(COMPARE(&test, .wait_ms = 5000), STELE_OK, "topic:t", "without the source's offsets 3 to 4");
+        world_pair_free(test.pair);
+    }
 }
 
 /* The source is in use, and the copy always lags by one poll. */
@@ -594,6 +615,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_retention_runs_at_the_source_until_the_promotion),
         cmocka_unit_test(test_a_promotion_of_some_topics),
         cmocka_unit_test(test_after_a_promotion_only_the_source_must_stand_still),
+        cmocka_unit_test(test_late_records_count_after_their_deletion),
         cmocka_unit_test(test_a_group_that_keeps_committing),
         cmocka_unit_test(test_acls_get_a_last_copy),
         cmocka_unit_test(test_a_cluster_without_an_authorizer),

@@ -238,7 +238,7 @@ static void test_reports_are_fenced(void **unused)
     assert_true(report(&state, 1, STELE_REPORT_TRUNCATED, 219, 0));
 
     assert_true(report(&state, 1, STELE_REPORT_SOURCE_EPOCH, 220, STELE_MIRROR_EPOCH_MAX));
-    stele_mirror_state_promote(&state, UINT64_MAX);
+    stele_mirror_state_promote(&state, UINT64_MAX, 7);
     assert_true(state.leader_epoch >= STELE_MIRROR_EPOCH_MAX + STELE_MIRROR_EPOCH_GAP);
     assert_true(report(&state, 1, STELE_REPORT_PROMOTED, state.leader_epoch, 0));
     assert_int_equal(state.mirror_state, STELE_MIRROR_NONE);
