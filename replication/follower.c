@@ -118,6 +118,11 @@ static bool follows_unclean_election(const struct stele_follower *follower, cons
     return follower->unclean_epoch > stele_max_i64(log->last_epoch, follower->agreed_epoch);
 }
 
+bool stele_follower_may_have_diverged(const struct stele_follower *follower, const struct stele_log_view *log)
+{
+    return follower->unclean_epoch > 0 && !follower->is_relied_on && follows_unclean_election(follower, log);
+}
+
 /* Invariants 4 and 6 of compaction.h. True: the update is now a restart. A replica that is back in the ISR has made
  * this check since the election, though a restart of its node made it forget. */
 static bool refill(struct stele_follower *follower, const struct stele_follower_event *event, int64_t kept_end,

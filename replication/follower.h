@@ -168,6 +168,9 @@ void stele_follower_init(struct stele_follower *follower, int32_t node_id,
 void stele_follower_step(struct stele_follower *follower, const struct stele_follower_event *event,
                          struct stele_follower_update *out_update);
 void stele_follower_check(const struct stele_follower *follower);
+/** Whether the log may hold committed records that an unclean election, or a mirror's truncation, has given up. No
+ * leader has accepted the log since then, so consumers must not read it. */
+bool stele_follower_may_have_diverged(const struct stele_follower *follower, const struct stele_log_view *log);
 
 /** The question that is due now, false when none is. There may be several under way at once. */
 bool stele_follower_fetch(struct stele_follower *follower, int64_t now_ms, const struct stele_log_view *log,

@@ -378,6 +378,7 @@ table='
 436 mirror            1    quick
 437 mirror            1    quick
 438 mirror            1    quick
+439 file_loss         1    quick
 360 node_mirrors      1    quick
 361 node_mirrors      1    quick
 362 node_mirrors      1    quick

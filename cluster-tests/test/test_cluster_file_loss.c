@@ -407,6 +407,43 @@ static void test_follower_keeps_an_epoch_that_the_leader_lost(void **unused)
     tear_down();
 }
 
+static struct stele_fetch_result fetch_in_rack(int32_t node_id, int64_t offset)
+{
+    const struct stele_fetch_partition line = {STELE_FETCH_PARTITION_OF_CONSUMER, .topic_id = topic_id,
+                                               .fetch_offset = offset, .max_bytes = 100};
+    const struct stele_request request = {.header.api = STELE_API_FETCH,
+                                          .body.fetch = {STELE_FETCH_OF_CONSUMER, .max_bytes = 100, .partitions = &line,
+                                                         .partition_count = 1, .rack = "here"}};
+    return cluster_nodes_ask(&cluster, node_id, &request)->body.fetch.results[0];
+}
+
+/* The former leader returns and learns of the unclean election, but cannot reach its successor to truncate. */
+static void test_follower_serves_no_records_that_an_election_gave_up(void **unused)
+{
+    (void)unused;
+    set_up(2, 1);
+    const int64_t kept = acknowledged;
+    stop_node(victim);
+    produce(3);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "unclean.leader.election.enable", "true"));
+    cut(others[0], victim, true);
+    sim_server_start(server(victim));
+    cluster_nodes_until(&cluster, all_registered, "the victim is back, outside the ISR");
+    stop_node(others[0]);
+    cluster_nodes_until(&cluster, is_led_by_victim, "the victim wins an unclean election");
+    sim_server_start(server(others[0]));
+    cluster_nodes_run(&cluster, (int64_t)3 * SECOND_US);
+    assert_int_equal(stele_log_high_watermark(replica(others[0])->log), acknowledged);
+    assert_int_equal(fetch_in_rack(others[0], kept).err, STELE_OFFSET_NOT_AVAILABLE);
+
+    cut(others[0], victim, false);
+    cluster_nodes_until(&cluster, is_whole, "the former leader has truncated");
+    const struct stele_fetch_result result = fetch_in_rack(others[0], 0);
+    assert_ok(result.err);
+    assert_int_equal(result.high_watermark, kept);
+    tear_down();
+}
+
 static void refill_with_segment_bytes(const char *bytes)
 {
     assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "segment.bytes", bytes));
@@ -632,6 +669,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_notices_a_hole_after_the_checkpoint),
         cmocka_unit_test(test_recovers_when_all_members_are_back),
         cmocka_unit_test(test_follower_keeps_committed_records),
+        cmocka_unit_test(test_follower_serves_no_records_that_an_election_gave_up),
         cmocka_unit_test(test_synced_replica_replaces_an_elr_member),
         cmocka_unit_test(test_deleted_records_stay_deleted),
         cmocka_unit_test(test_only_an_operator_elects_a_follower_with_a_hole),

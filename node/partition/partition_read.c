@@ -179,6 +179,12 @@ static int64_t damage_end(const struct stele_partition *partition, const struct 
     return is_undecided ? end : stele_log_damage_end(partition->log, read->offset);
 }
 
+static bool may_have_diverged(const struct stele_partition *partition)
+{
+    const struct stele_log_view view = stele_replica__view(partition);
+    return stele_follower_may_have_diverged(&partition->replica.follower, &view);
+}
+
 /* Unless `*out_check_base` stays -1, the read must be repeated after a check of that segment's transaction index. */
 static enum stele_err read_log(struct stele_partition *partition, struct stele_read_op *read, int64_t *out_check_base)
 {
@@ -186,6 +192,8 @@ static enum stele_err read_log(struct stele_partition *partition, struct stele_r
     note_log(partition, read);
     /* After an unclean election a follower may have to discard its compacted log, and learns that from its leader. */
     if (read->is_of_repair && read->was_following && read->gaps_below > 0 && !partition->replica.is_agreed)
+        return STELE_OFFSET_NOT_AVAILABLE;
+    if (read->is_of_consumer && read->was_following && may_have_diverged(partition) && STELE_GUARD(439))
         return STELE_OFFSET_NOT_AVAILABLE;
     const struct stele_read in = log_read_of(partition, read);
     enum stele_err err = stele_log_read(log, &in, &read->slice);
