@@ -287,16 +287,31 @@ static void play_unclean(struct mirror_run *run)
 
 /* Colliding producer ids. */
 
-/* The same holds for a promotion: the follower may have copied more than the leader. */
+/* Returns the copy's leader, once it is not the controller. */
+static struct mirror_node *plain_leader_of_the_copy(struct mirror_run *run)
+{
+    for (const int64_t since_us = run->world.now_us;;) {
+        struct mirror_node *leader = mirror_leader(run, 1, 0, 0);
+        if (leader != mirror_controller(run, 1))
+            return leader;
+        mirror_node_kill(leader, SIM_DEATH_KILL, 4 * MIRROR_SECOND_US);
+        pass(run, 10, 10);
+        mirror_retry(run, &run->operator, since_us, "a leader that is not the controller", "one node is both");
+    }
+}
+
+/* The same holds for a promotion: the follower may have copied more than the leader. The follower still reaches the
+ * controller, which would otherwise fence it while the failover compares the two sides. */
 static void promote_without_a_follower(struct mirror_run *run)
 {
-    struct mirror_node *follower = plain_follower_of_the_copy(run);
-    mirror_faults_isolate(follower, true);
+    const struct mirror_node *leader = plain_leader_of_the_copy(run), *follower = plain_follower_of_the_copy(run);
+    pass(run, 5, 5); /* the group's offset is copied and committed, so the comparison does not wait for it */
+    mirror_faults_cut_link(leader, follower, true);
     mirror_promote(run, 0, -1, true);
     if (is_in_sync(run, follower))
         sim_world_fail(&run->world, "MR4: the promotion has ended, and %s is in the ISR without having fetched",
                        follower->server.address);
-    mirror_faults_isolate(follower, false);
+    mirror_faults_cut_link(leader, follower, false);
 }
 
 enum upset { UPSET_NONE, UPSET_LEADER_DIES, UPSET_ALL_DIE, UPSET_ALL_STOP, UPSET_COUNT };

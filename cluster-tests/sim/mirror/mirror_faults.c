@@ -35,6 +35,12 @@ void mirror_faults_separate(struct mirror_run *run, bool is_on)
     block(run, hosts_of(run, 1), hosts_of(run, 0), is_on);
 }
 
+void mirror_faults_cut_link(const struct mirror_node *a, const struct mirror_node *b, bool is_on)
+{
+    block(a->run, 1u << a->host, 1u << b->host, is_on);
+    block(a->run, 1u << b->host, 1u << a->host, is_on);
+}
+
 void mirror_faults_isolate(struct mirror_node *node, bool is_on)
 {
     block(node->run, 1u << node->host, hosts_of(node->run, node->side), is_on);

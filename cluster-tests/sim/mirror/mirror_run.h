@@ -196,6 +196,8 @@ void mirror_faults_end(struct mirror_run *run);
 void mirror_faults_separate(struct mirror_run *run, bool is_on);
 /** Likewise between a node and the others of its cluster. */
 void mirror_faults_isolate(struct mirror_node *node, bool is_on);
+/** Likewise between two nodes. */
+void mirror_faults_cut_link(const struct mirror_node *a, const struct mirror_node *b, bool is_on);
 void mirror_faults_isolate_for(struct mirror_node *node, int64_t us);
 /** The node crashes in its `call`-th write or sync from now; 0 disarms it. */
 void mirror_faults_arm(struct mirror_node *node, int64_t call);
