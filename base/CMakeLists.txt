@@ -31,7 +31,8 @@ endif()
 add_library(stele_seeded_crypto STATIC test/seeded_crypto.c ../host/system/crypto.c)
 target_link_libraries(stele_seeded_crypto PRIVATE stele_flags PUBLIC PkgConfig::OPENSSL)
 
-add_library(stele_test_support STATIC test/support.c)
+add_library(stele_test_support STATIC test/one_test.c test/support.c)
+target_link_options(stele_test_support INTERFACE LINKER:--undefined=stele_test_select)
 target_link_libraries(stele_test_support PRIVATE stele_flags PUBLIC stele::base stele_seeded_crypto PkgConfig::CMOCKA)
 
 stele_test(test/test_address.c)

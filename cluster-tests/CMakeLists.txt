@@ -128,9 +128,9 @@ if(TARGET stele_guarded)
     set_target_properties(sim_mutations PROPERTIES OUTPUT_NAME stele-sim-mutations)
     set(test_mutations ${CMAKE_CURRENT_SOURCE_DIR}/sim/test_mutations.sh)
     add_test(NAME sim_mutations COMMAND ${test_mutations} --quick ${CMAKE_BINARY_DIR}/bin)
-    set_tests_properties(sim_mutations PROPERTIES LABELS sim TIMEOUT 1500 COST 1000) # long and serial: start it first
+    set_tests_properties(sim_mutations PROPERTIES LABELS sim TIMEOUT 1500 COST 1000 PROCESSORS 2) # long: start it first
     add_test(NAME sim_mutations_long COMMAND ${test_mutations} ${CMAKE_BINARY_DIR}/bin)
-    set_tests_properties(sim_mutations_long PROPERTIES LABELS long TIMEOUT 7200)
+    set_tests_properties(sim_mutations_long PROPERTIES LABELS long TIMEOUT 7200 PROCESSORS 2)
 endif()
 
 # What befell others (each says what and what is right), in a few worlds each; and what is said with the guard off that

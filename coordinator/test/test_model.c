@@ -751,7 +751,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_seeds), cmocka_unit_test(test_transaction_seeds),
                                        cmocka_unit_test(test_every_allocation_can_fail)};
     int failures = cmocka_run_group_tests_name("model", tests, NULL, NULL);
-    if (seed <= SEEDS || txn_seed <= TXN_SEEDS)
+    if (failures > 0 && (seed <= SEEDS || txn_seed <= TXN_SEEDS))
         printf("seed %" PRIu64 " failed\n", seed <= SEEDS ? seed : txn_seed);
     return failures;
 }
