@@ -41,6 +41,9 @@ stele_module(coordinator
         regex_compile.c
         replay.c
         step.c
+        history.c
+        group_table.c
+        emit.c
         subscriptions.c
         topics.c
         txn_add.c

@@ -60,21 +60,20 @@ void stele_coord_renew_reservation(struct stele_groups *groups, struct coord_gro
         stele_coord_history_trim(groups, group, HISTORY_UNDER_PRESSURE);
 }
 
-static void on_reservation_expired(struct stele_groups *groups, struct coord_timer *timer)
+bool stele_coord_expire_reservation(struct stele_groups *groups, struct coord_group *group)
 {
-    struct coord_group *group = STELE_CONTAINER_OF(timer, struct coord_group, reservation_timer);
     const bool was_under_pressure = is_under_pressure(groups);
     groups->step_work += 1 + stele_coord_member_count(group);
     if (was_under_pressure && !group->type->is_in_use(group) && !coord_has_offsets(group)) {
         stele_coord_note_pressure(groups, group, STELE_BUDGET_GROUPS, STELE_BUDGET_EVICTED);
-        stele_coord_group_delete(groups, group);
-        return;
+        return true;
     }
     if (group->members == NULL)
         stele_coord_extent_clear(groups, group);
     reserve(groups, group, stele_min_i64(group->reservation.bytes, stele_coord_footprint(groups, group, NULL)));
     if (group->classic != NULL && group->classic->pending != NULL) /* these expire without a record */
         stele_coord_renew_reservation(groups, group);
+    return false;
 }
 
 void stele_coord_charge_offsets(struct stele_groups *groups, struct coord_group *group, int64_t bytes)
@@ -87,7 +86,6 @@ void stele_coord_charge_offsets(struct stele_groups *groups, struct coord_group 
 
 void stele_coord_accounts_open(struct stele_groups *groups, struct coord_group *group)
 {
-    stele_coord_timer_init(groups, group, &group->reservation_timer, on_reservation_expired);
     if (groups->config.ledgers == NULL || !groups->is_loaded)
         return;
     stele_ledger_set(&groups->config.ledgers->groups, &group->reservation, groups->admitted);

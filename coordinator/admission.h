@@ -70,6 +70,8 @@ void stele_coord_accounts_close(struct stele_groups *groups, struct coord_group 
 void stele_coord_reserve_loaded(struct stele_groups *groups, struct coord_group *group);
 /** After a change of its members. Under pressure it shortens the history, but keeps the latest entry. */
 void stele_coord_renew_reservation(struct stele_groups *groups, struct coord_group *group);
+/** Shrinks the reservation when its timer fires. True: the group is evicted instead, and the caller must delete it. */
+bool stele_coord_expire_reservation(struct stele_groups *groups, struct coord_group *group);
 /** `bytes` may be negative. */
 void stele_coord_charge_offsets(struct stele_groups *groups, struct coord_group *group, int64_t bytes);
 /** Whether a budget has `headroom_bytes` left after `more_bytes` more are held and reserved. */

@@ -4,44 +4,6 @@
 #include "base/utf8.h"
 #include "coordinator/pending.h"
 
-static void *response_array(struct stele_groups *groups, size_t count, size_t bytes)
-{
-    return count == 0 ? NULL : stele_coord_arena_alloc(groups, groups->step->arena, count, bytes);
-}
-
-const char *stele_coord_topic_name(const struct stele_groups *groups, const struct stele_uuid *id)
-{
-    const struct coord_topic *used = stele_coord_topic_by_id(groups, id);
-    if (used != NULL)
-        return used->name;
-    /* A member can still own partitions of a topic that it no longer subscribes to. */
-    const struct stele_group_topics *topics = &groups->step->topics;
-    for (size_t i = 0; i < topics->count; i++) {
-        const struct stele_metadata_topic *topic = topics->at(topics->arg, i);
-        if (stele_uuid_equal(&topic->topic_id, id))
-            return topic->name;
-    }
-    return "";
-}
-
-const struct stele_topic_partitions *stele_coord_response_set(struct stele_groups *groups,
-                                                              const struct stele_partition_set *set, size_t *out_count)
-{
-    struct stele_topic_partitions *topics =
-        response_array(groups, stele_partition_set_topic_count(set), sizeof *topics);
-    int32_t *partitions = response_array(groups, set->count, sizeof *partitions);
-    *out_count = 0;
-    for (size_t i = 0; topics != NULL && partitions != NULL && i < set->count;) {
-        size_t end = stele_partition_set_topic_end(set, i);
-        const struct stele_uuid *id = &set->items[i].topic_id;
-        topics[(*out_count)++] = (struct stele_topic_partitions){
-            *id, stele_coord_response_text(groups, stele_coord_topic_name(groups, id)), &partitions[i], end - i};
-        for (; i < end; i++)
-            partitions[i] = set->items[i].partition;
-    }
-    return topics;
-}
-
 static struct stele_group_offset no_offset(const char *topic, int32_t partition)
 {
     return (struct stele_group_offset){.topic = topic,
@@ -74,7 +36,7 @@ static const char *copy_metadata(struct stele_groups *groups, const char *metada
 {
     if (groups->step->is_kafka || strstr(metadata, STELE_HELD_NUL) == NULL)
         return stele_coord_response_text(groups, metadata);
-    char *copy = response_array(groups, metadata_bytes(metadata) + 1, 1);
+    char *copy = stele_coord_response_array(groups, metadata_bytes(metadata) + 1, 1);
     for (char *at = copy; at != NULL && *metadata != 0;) {
         bool is_nul = strncmp(metadata, STELE_HELD_NUL, 2) == 0;
         size_t bytes = is_nul ? sizeof STELE_UTF8_REPLACEMENT - 1 : 1;
@@ -159,7 +121,7 @@ static const struct stele_group_offset *list_offsets(struct stele_groups *groups
     size_t count = 0, capacity = HASH_COUNT(group->offsets) + (with_assigned ? HASH_COUNT(group->slots) : 0) +
                                  list_described(groups, group, described, NULL) +
                                  (requires_stable ? group->only_pending_count : 0);
-    struct stele_group_offset *entries = response_array(groups, capacity, sizeof *entries);
+    struct stele_group_offset *entries = stele_coord_response_array(groups, capacity, sizeof *entries);
     if (entries == NULL)
         return NULL;
     for (const struct coord_offset *offset = group->offsets; offset != NULL; offset = offset->hh.next)
@@ -188,7 +150,7 @@ static void fetch_named(struct stele_groups *groups, const struct coord_group *g
                         const struct stele_offset_fetch_request *request, struct stele_offset_fetch_response *response)
 {
     const struct stele_group_topics *topics = &groups->step->topics;
-    struct stele_group_offset *entries = response_array(groups, request->partition_count, sizeof *entries);
+    struct stele_group_offset *entries = stele_coord_response_array(groups, request->partition_count, sizeof *entries);
     if (entries == NULL)
         return;
     for (size_t i = 0; i < request->partition_count; i++) {
@@ -354,13 +316,14 @@ static void describe_group(struct stele_groups *groups, const struct coord_group
     response->state = group->type->state(group);
     response->protocol_type = stele_coord_response_text(groups, group->type->protocol_type(group));
 
-    struct stele_group_member *members = response_array(groups, stele_coord_member_count(group), sizeof *members);
+    struct stele_group_member *members =
+        stele_coord_response_array(groups, stele_coord_member_count(group), sizeof *members);
     group->type->describe(groups, group, members, response);
     stele_sort(members, response->member_count, sizeof *members, compare_members);
     response->members = members;
     response->offsets = list_offsets(groups, group, response, false, &response->offset_count);
 
-    struct stele_group_rebalance *history = response_array(groups, group->history_count, sizeof *history);
+    struct stele_group_rebalance *history = stele_coord_response_array(groups, group->history_count, sizeof *history);
     for (struct stele_list *link = group->history.next; history != NULL && link != &group->history; link = link->next) {
         struct stele_group_rebalance *entry = &history[response->rebalance_count++];
         *entry = STELE_CONTAINER_OF(link, struct coord_rebalance, link)->entry;
@@ -398,7 +361,7 @@ enum stele_err stele_groups_list(struct stele_groups *groups, struct stele_group
     size_t count = 0;
     for (const struct coord_group *group = groups->groups; group != NULL; group = group->hh.next)
         count += is_listed(step, group);
-    struct stele_listed_group *entries = response_array(groups, count, sizeof *entries);
+    struct stele_listed_group *entries = stele_coord_response_array(groups, count, sizeof *entries);
     out_response->groups = entries;
     out_response->group_count = 0;
     for (const struct coord_group *group = groups->groups; entries != NULL && group != NULL; group = group->hh.next) {

@@ -1,5 +1,4 @@
-/* The machine, its table of groups, and its periodic work. */
-#include "base/utf8.h"
+/* The machine: adding and deleting its groups, and its periodic work. */
 #include "coordinator/admission.h"
 #include "coordinator/pending.h"
 
@@ -8,35 +7,6 @@ enum { TICK_WORK_MAX = 256 << 10, GROUP_VISIT_WORK = 16 };
 const struct coord_group_type *stele_coord_group_type(size_t index)
 {
     return index == 0 ? stele_classic_group_type() : stele_consumer_group_type();
-}
-
-int32_t stele_group_partition(const char *group_id, int32_t partition_count)
-{
-    const uint8_t *bytes = (const uint8_t *)group_id;
-    uint32_t hash = 0;
-    for (size_t at = 0, count = strlen(group_id); at < count;) {
-        bool is_valid;
-        size_t length = stele_utf8_next(bytes + at, count - at, &is_valid);
-        uint32_t point = length == 1 ? bytes[at] : bytes[at] & (0x7fU >> length);
-        for (size_t i = 1; i < length; i++)
-            point = point << 6 | (bytes[at + i] & 0x3fU);
-        if (!is_valid)
-            point = 0xfffd;
-        if (point > 0xffff) { /* a surrogate pair */
-            hash = 31 * hash + 0xd800 + ((point - 0x10000) >> 10);
-            point = 0xdc00 + (point & 0x3ff);
-        }
-        hash = 31 * hash + point;
-        at += length;
-    }
-    /* Kafka's absolute value, in which that of INT32_MIN is 0. */
-    uint32_t magnitude = (hash > INT32_MAX ? 0 - hash : hash) & INT32_MAX;
-    return (int32_t)magnitude % partition_count;
-}
-
-enum stele_err stele_group_id_check(const char *group_id, struct stele_error *error)
-{
-    return stele_coord_check_id("group id", group_id, STELE_INVALID_GROUP_ID, error);
 }
 
 struct stele_groups *stele_groups_new(struct stele_mem *mem, const struct stele_groups_config *config,
@@ -76,41 +46,18 @@ struct stele_groups_counts stele_groups_count(const struct stele_groups *groups)
                                         HASH_COUNT(groups->producers)};
 }
 
-struct coord_group *stele_coord_group_find(const struct stele_groups *groups, const char *id)
-{
-    struct coord_group *group;
-    HASH_FIND_STR(groups->groups, coord_text(id), group);
-    return group;
-}
-
-struct coord_group *stele_coord_group_require(const struct stele_groups *groups, const char *id,
-                                              struct stele_error *error)
-{
-    if (stele_group_id_check(id, error) != STELE_OK)
-        return NULL;
-    struct coord_group *group = stele_coord_group_find(groups, id);
-    if (group == NULL)
-        stele_error_set(error, STELE_GROUP_ID_NOT_FOUND, "group %s does not exist; `stele group list` shows the groups",
-                        id);
-    return group;
-}
-
-enum stele_err stele_coord_check_room(const struct stele_groups *groups, const char *id, struct stele_error *error)
-{
-    if ((int64_t)HASH_COUNT(groups->groups) < groups->config.groups_max)
-        return STELE_OK;
-    return stele_error_set(error, STELE_GROUP_MAX_SIZE_REACHED,
-                           "cannot create group %s: its partition of " STELE_OFFSETS_TOPIC_NAME
-                           " has reached the limit of %d groups; delete unused groups or raise "
-                           "group.coordinator.max.groups",
-                           id, groups->config.groups_max);
-}
-
 static void on_assignment_due(struct stele_groups *groups, struct coord_timer *timer)
 {
     struct coord_group *group = STELE_CONTAINER_OF(timer, struct coord_group, assignment_timer);
     stele_coord_follow_topics(groups, group);
     stele_coord_assign(groups, group);
+}
+
+static void on_reservation_expired(struct stele_groups *groups, struct coord_timer *timer)
+{
+    struct coord_group *group = STELE_CONTAINER_OF(timer, struct coord_group, reservation_timer);
+    if (stele_coord_expire_reservation(groups, group))
+        stele_coord_group_delete(groups, group);
 }
 
 struct coord_group *stele_coord_group_add(struct stele_groups *groups, const char *id)
@@ -131,6 +78,7 @@ struct coord_group *stele_coord_group_add(struct stele_groups *groups, const cha
     group->seen_seq = groups->seq;
     group->end_offset = group->membership_end_offset = groups->removal_end_offset;
     stele_coord_timer_init(groups, group, &group->assignment_timer, on_assignment_due);
+    stele_coord_timer_init(groups, group, &group->reservation_timer, on_reservation_expired);
     stele_coord_accounts_open(groups, group);
     stele_list_init(&group->fetch_waiters);
     stele_list_init(&group->history);
@@ -175,16 +123,6 @@ void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *g
     stele_coord_group_free(groups, group);
 }
 
-int64_t stele_coord_group_end(const struct stele_groups *groups, const struct coord_group *group)
-{
-    return group != NULL ? group->end_offset : groups->removal_end_offset;
-}
-
-int64_t stele_coord_membership_end(const struct stele_groups *groups, const struct coord_group *group)
-{
-    return group != NULL ? group->membership_end_offset : groups->removal_end_offset;
-}
-
 enum stele_err stele_groups_delete(struct stele_groups *groups, struct stele_group_step *step,
                                    const struct stele_delete_group_request *request,
                                    struct stele_delete_group_response *out_response)
@@ -206,19 +144,6 @@ enum stele_err stele_groups_delete(struct stele_groups *groups, struct stele_gro
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
     coord_check(groups, group);
     return stele_coord_end(groups, stele_coord_group_end(groups, group));
-}
-
-void stele_coord_schedule_group_sweep(struct stele_groups *groups, struct coord_group *group, bool with_offsets)
-{
-    group->needs_offset_sweep |= with_offsets;
-    if ((with_offsets || group->members != NULL) && stele_list_is_empty(&group->sweep_link))
-        stele_list_push(&groups->sweeps, &group->sweep_link);
-}
-
-void stele_coord_schedule_sweep(struct stele_groups *groups, bool with_offsets)
-{
-    for (struct coord_group *group = groups->groups; group != NULL; group = group->hh.next)
-        stele_coord_schedule_group_sweep(groups, group, with_offsets);
 }
 
 int64_t stele_groups_deadline(const struct stele_groups *groups)

@@ -328,3 +328,53 @@ void stele_groups_disconnected(struct stele_groups *groups, int64_t connection_i
         coord_check(groups, member->group);
     }
 }
+
+enum stele_err stele_coord_check_member(const struct coord_group *group, const char *group_id, const char *member_id,
+                                        const char *instance_id, int32_t epoch, struct stele_error *error)
+{
+    const struct coord_member *member = stele_coord_member_require(group, group_id, member_id, instance_id, error);
+    if (member == NULL && !STELE_GUARD(52))
+        return error->err = STELE_OK;
+    if (member == NULL)
+        return error->err;
+    if ((epoch == member->epoch && epoch > 0) || !STELE_GUARD(51))
+        return STELE_OK;
+    return stele_error_set(error, STELE_STALE_MEMBER_EPOCH,
+                           "member %s of group %s sent epoch %d but has epoch %d; send a heartbeat, then retry for the "
+                           "partitions that it still owns",
+                           member->id, group_id, epoch, member->epoch);
+}
+
+/** KIP-1251: an earlier epoch is enough if the member has owned all of the partitions since then. A partition that does
+ * not exist gets an error of its own. */
+static bool has_owned_since(const struct stele_groups *groups, const struct coord_member *member,
+                            const struct stele_offset_commit_request *request)
+{
+    const struct stele_group_topics *topics = &groups->step->topics;
+    if (request->member_epoch <= 0 || request->member_epoch > member->epoch)
+        return false;
+    for (size_t i = 0; i < request->partition_count; i++) {
+        const struct stele_commit_partition *commit = &request->partitions[i];
+        const struct stele_metadata_topic *topic = topics->find(topics->arg, coord_text(commit->topic));
+        if (topic == NULL || commit->partition < 0 || (size_t)commit->partition >= topic->partition_count)
+            continue;
+        const struct stele_set_item item = {topic->topic_id, commit->partition, 0};
+        const struct stele_set_item *owned = stele_partition_set_find(&member->assigned, &item);
+        if (owned == NULL)
+            owned = stele_partition_set_find(&member->revoking, &item);
+        if (owned == NULL || (owned->epoch > request->member_epoch && STELE_GUARD(77)))
+            return false;
+    }
+    return true;
+}
+
+enum stele_err stele_coord_admit_member(const struct stele_groups *groups, const struct coord_group *group,
+                                        const struct stele_offset_commit_request *request, struct stele_error *error)
+{
+    enum stele_err err = stele_coord_check_member(group, request->group_id, request->member_id, request->instance_id,
+                                                  request->member_epoch, error);
+    if (err == STELE_STALE_MEMBER_EPOCH &&
+        has_owned_since(groups, stele_coord_member_find(group, request->member_id), request))
+        return error->err = STELE_OK;
+    return err;
+}

@@ -319,6 +319,8 @@ static inline void coord_check(struct stele_groups *groups, const struct coord_g
 /** Zeroed memory. */
 void *stele_coord_alloc(struct stele_groups *groups, size_t count, size_t bytes);
 void *stele_coord_arena_alloc(struct stele_groups *groups, struct stele_arena *arena, size_t count, size_t bytes);
+/** An array in the step's arena. NULL if `count` is 0. */
+void *stele_coord_response_array(struct stele_groups *groups, size_t count, size_t bytes);
 /** A copy in the step's arena. NULL stays NULL. */
 const char *stele_coord_response_text(struct stele_groups *groups, const char *text);
 /** Replaces an owned string with a copy of `text`, which may be NULL. Returns whether it differed. */
@@ -335,11 +337,6 @@ enum stele_err stele_coord_check_id(const char *what, const char *id, enum stele
 /** Fills the `err` and `message` of a response from `error`. */
 void stele_coord_respond(struct stele_groups *groups, const struct stele_error *error, enum stele_err *out_err,
                          const char **out_message);
-/** Sets the record's group id. */
-void stele_coord_emit(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record);
-/** The same in the transaction of `admission`, unless that is NULL. */
-void stele_coord_emit_in(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record,
-                         const struct stele_group_admission *admission);
 /** False: the step has failed. */
 bool stele_coord_begin(struct stele_groups *groups, struct stele_group_step *step);
 enum stele_err stele_coord_end(struct stele_groups *groups, int64_t wait_offset);
@@ -347,6 +344,14 @@ void stele_coord_timer_init(struct stele_groups *groups, struct coord_group *gro
                             void (*expire)(struct stele_groups *groups, struct coord_timer *timer));
 /** INT64_MAX cancels. Moving an armed timer to an earlier time cannot fail. */
 void stele_coord_timer_set(struct coord_timer *timer, int64_t deadline_ms);
+
+/* emit.c */
+
+/** Sets the record's group id. */
+void stele_coord_emit(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record);
+/** The same in the transaction of `admission`, unless that is NULL. */
+void stele_coord_emit_in(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record,
+                         const struct stele_group_admission *admission);
 
 /* topics.c */
 
@@ -361,6 +366,11 @@ void stele_coord_topics_update(struct stele_groups *groups);
 void stele_coord_topics_complete(struct stele_groups *groups);
 /** Frees them again. */
 void stele_coord_topics_trim(struct stele_groups *groups);
+/** "" if the topic was deleted. */
+const char *stele_coord_topic_name(const struct stele_groups *groups, const struct stele_uuid *id);
+/** Converts a set into the step's arena. */
+const struct stele_topic_partitions *stele_coord_response_set(struct stele_groups *groups,
+                                                              const struct stele_partition_set *set, size_t *out_count);
 
 /* subscriptions.c */
 
@@ -377,27 +387,38 @@ bool stele_coord_subscription_is_current(const struct stele_groups *groups,
 void stele_coord_subscription_resolve(struct stele_groups *groups, struct coord_subscription *subscription,
                                       struct stele_error *error);
 
-/* groups.c */
+/* history.c */
+
+void stele_coord_history_trim(struct stele_groups *groups, struct coord_group *group, size_t count);
+struct coord_rebalance *stele_coord_history_add(struct stele_groups *groups, struct coord_group *group,
+                                                const struct stele_epoch_value *value);
+/** Completes the durations in the history if the group is stable or empty. */
+void stele_coord_note_progress(struct stele_groups *groups, struct coord_group *group);
+
+/* group_table.c */
 
 struct coord_group *stele_coord_group_find(const struct stele_groups *groups, const char *id);
-struct coord_group *stele_coord_group_add(struct stele_groups *groups, const char *id);
-/** Whether another group may be added. Otherwise sets `error`. */
-enum stele_err stele_coord_check_room(const struct stele_groups *groups, const char *id, struct stele_error *error);
 /** Finds a group that must exist. Otherwise sets `error`. */
 struct coord_group *stele_coord_group_require(const struct stele_groups *groups, const char *id,
                                               struct stele_error *error);
-/** Emits nothing. */
-void stele_coord_group_free(struct stele_groups *groups, struct coord_group *group);
-/** During a replay: frees the group if none of its records is in effect. */
-void stele_coord_group_free_if_unstored(struct stele_groups *groups, struct coord_group *group);
-/** Emits the tombstones of a group without members, and frees it. */
-void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *group);
+/** Whether another group may be added. Otherwise sets `error`. */
+enum stele_err stele_coord_check_room(const struct stele_groups *groups, const char *id, struct stele_error *error);
 /** What a response about the group has to wait for. `group` is NULL if there is no such group. */
 int64_t stele_coord_group_end(const struct stele_groups *groups, const struct coord_group *group);
 /** The same for a response that does not depend on offsets. */
 int64_t stele_coord_membership_end(const struct stele_groups *groups, const struct coord_group *group);
 void stele_coord_schedule_group_sweep(struct stele_groups *groups, struct coord_group *group, bool with_offsets);
 void stele_coord_schedule_sweep(struct stele_groups *groups, bool with_offsets);
+
+/* groups.c */
+
+struct coord_group *stele_coord_group_add(struct stele_groups *groups, const char *id);
+/** Emits nothing. */
+void stele_coord_group_free(struct stele_groups *groups, struct coord_group *group);
+/** During a replay: frees the group if none of its records is in effect. */
+void stele_coord_group_free_if_unstored(struct stele_groups *groups, struct coord_group *group);
+/** Emits the tombstones of a group without members, and frees it. */
+void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *group);
 
 /* members.c */
 
@@ -441,6 +462,12 @@ void stele_coord_member_touch(struct stele_groups *groups, struct coord_member *
 /** Ties it to the step's connection. Returns whether that is the connection of its previous heartbeat. */
 bool stele_coord_member_connect(struct stele_groups *groups, struct coord_member *member);
 void stele_coord_member_disconnect(struct stele_groups *groups, struct coord_member *member);
+/** Checks that a request comes from a member, with its current epoch. `group` and `instance_id` may be NULL. */
+enum stele_err stele_coord_check_member(const struct coord_group *group, const char *group_id, const char *member_id,
+                                        const char *instance_id, int32_t epoch, struct stele_error *error);
+/** Checks that a commit comes from a member of a consumer group that owns its partitions. `group` may be NULL. */
+enum stele_err stele_coord_admit_member(const struct stele_groups *groups, const struct coord_group *group,
+                                        const struct stele_offset_commit_request *request, struct stele_error *error);
 
 /* ownership.c */
 
@@ -478,11 +505,6 @@ void stele_coord_rebalance(struct stele_groups *groups, struct coord_group *grou
 void stele_coord_follow_topics(struct stele_groups *groups, struct coord_group *group);
 /** Runs the assignor if the target assignment is out of date, or schedules it if it ran too recently. */
 void stele_coord_assign(struct stele_groups *groups, struct coord_group *group);
-/** Completes the durations in the history if the group is stable or empty. */
-void stele_coord_note_progress(struct stele_groups *groups, struct coord_group *group);
-struct coord_rebalance *stele_coord_history_add(struct stele_groups *groups, struct coord_group *group,
-                                                const struct stele_epoch_value *value);
-void stele_coord_history_trim(struct stele_groups *groups, struct coord_group *group, size_t count);
 
 /* offsets.c */
 
@@ -505,12 +527,6 @@ int64_t stele_coord_commit(struct stele_groups *groups, const struct stele_offse
 bool stele_coord_value_is_orphan(const struct stele_groups *groups, const struct coord_topic *topic,
                                  const struct stele_offset_value *value);
 bool stele_coord_offset_is_orphan(const struct stele_groups *groups, const struct coord_offset *offset);
-/** Checks that a request comes from a member, with its current epoch. `group` and `instance_id` may be NULL. */
-enum stele_err stele_coord_check_member(const struct coord_group *group, const char *group_id, const char *member_id,
-                                        const char *instance_id, int32_t epoch, struct stele_error *error);
-/** Checks that a commit comes from a member of a consumer group that owns its partitions. `group` may be NULL. */
-enum stele_err stele_coord_admit_member(const struct stele_groups *groups, const struct coord_group *group,
-                                        const struct stele_offset_commit_request *request, struct stele_error *error);
 /** Borrows the strings. */
 struct stele_group_offset stele_coord_offset_entry(const struct coord_offset *offset);
 /** Deletes orphaned and expired offsets, and then the group if nothing is left of it. */
@@ -530,14 +546,6 @@ const struct classic_choice *stele_classic_find_choice(const struct classic_choi
 /** Whether every classic member supports one of the protocols. */
 bool stele_classic_is_compatible(const struct coord_group *group,
                                  const struct kafka_join_group_request_protocols *protocols, size_t count);
-
-/* describe.c */
-
-/** "" if the topic was deleted. */
-const char *stele_coord_topic_name(const struct stele_groups *groups, const struct stele_uuid *id);
-/** Converts a set into the step's arena. */
-const struct stele_topic_partitions *stele_coord_response_set(struct stele_groups *groups,
-                                                              const struct stele_partition_set *set, size_t *out_count);
 
 /* consumer_store.c: operations of stele_consumer_group_type */
 

@@ -138,3 +138,36 @@ void stele_coord_topics_update(struct stele_groups *groups)
     if (groups->seq != seq || has_orphans)
         stele_coord_schedule_sweep(groups, has_orphans);
 }
+
+const char *stele_coord_topic_name(const struct stele_groups *groups, const struct stele_uuid *id)
+{
+    const struct coord_topic *used = stele_coord_topic_by_id(groups, id);
+    if (used != NULL)
+        return used->name;
+    /* A member can still own partitions of a topic that it no longer subscribes to. */
+    const struct stele_group_topics *topics = &groups->step->topics;
+    for (size_t i = 0; i < topics->count; i++) {
+        const struct stele_metadata_topic *topic = topics->at(topics->arg, i);
+        if (stele_uuid_equal(&topic->topic_id, id))
+            return topic->name;
+    }
+    return "";
+}
+
+const struct stele_topic_partitions *stele_coord_response_set(struct stele_groups *groups,
+                                                              const struct stele_partition_set *set, size_t *out_count)
+{
+    struct stele_topic_partitions *topics =
+        stele_coord_response_array(groups, stele_partition_set_topic_count(set), sizeof *topics);
+    int32_t *partitions = stele_coord_response_array(groups, set->count, sizeof *partitions);
+    *out_count = 0;
+    for (size_t i = 0; topics != NULL && partitions != NULL && i < set->count;) {
+        size_t end = stele_partition_set_topic_end(set, i);
+        const struct stele_uuid *id = &set->items[i].topic_id;
+        topics[(*out_count)++] = (struct stele_topic_partitions){
+            *id, stele_coord_response_text(groups, stele_coord_topic_name(groups, id)), &partitions[i], end - i};
+        for (; i < end; i++)
+            partitions[i] = set->items[i].partition;
+    }
+    return topics;
+}
