@@ -3,7 +3,7 @@
 #include "cli/common/connection.h"
 #include "cli/common/options.h"
 #include "cli/help.h"
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 #include "node/core/settings.h"
 
 #include <ctype.h>

@@ -1,57 +1,57 @@
 stele_module(client
     SOURCES
-        admin.c
-        admin_acls.c
-        admin_blockers.c
-        admin_cluster.c
-        admin_config.c
-        admin_group_list.c
-        admin_groups.c
-        admin_leaders.c
-        admin_listing.c
-        admin_logs.c
-        admin_mirror_status.c
-        admin_mirrors.c
-        admin_moves.c
-        admin_node.c
-        admin_offsets.c
-        admin_partitions.c
-        admin_quorum.c
-        admin_quotas.c
-        admin_topics.c
-        admin_txn.c
-        admin_users.c
-        client.c
-        client_sasl.c
-        client_settings.c
-        consumer.c
-        consumer_fetch.c
-        consumer_reset.c
-        consumer_session.c
-        consumer_status.c
-        coordinator_link.c
-        group_commit.c
-        group_consumer.c
-        group_member.c
-        group_partitions.c
-        group_rebalance.c
-        group_requests.c
-        leaders.c
-        mirror_compare.c
-        mirror_ledger.c
-        mirror_reader.c
-        mirror_verify.c
-        nodes.c
-        partition_set.c
-        partitioner.c
-        producer.c
-        producer_send.c
-        producer_split.c
-        records.c
-        refresh.c
-        transactor.c
-        transactor_offsets.c
-        transactor_steps.c
+        admin/admin.c
+        admin/admin_acls.c
+        admin/admin_blockers.c
+        admin/admin_cluster.c
+        admin/admin_config.c
+        admin/admin_group_list.c
+        admin/admin_groups.c
+        admin/admin_leaders.c
+        admin/admin_listing.c
+        admin/admin_logs.c
+        admin/admin_mirror_status.c
+        admin/admin_mirrors.c
+        admin/admin_moves.c
+        admin/admin_node.c
+        admin/admin_offsets.c
+        admin/admin_partitions.c
+        admin/admin_quorum.c
+        admin/admin_quotas.c
+        admin/admin_topics.c
+        admin/admin_txn.c
+        admin/admin_users.c
+        consumer/consumer.c
+        consumer/consumer_fetch.c
+        consumer/consumer_reset.c
+        consumer/consumer_session.c
+        consumer/consumer_status.c
+        consumer/records.c
+        core/client.c
+        core/client_sasl.c
+        core/client_settings.c
+        core/coordinator_link.c
+        core/group_member.c
+        core/leaders.c
+        core/nodes.c
+        core/partition_set.c
+        core/refresh.c
+        group/group_commit.c
+        group/group_consumer.c
+        group/group_partitions.c
+        group/group_rebalance.c
+        group/group_requests.c
+        mirror/mirror_compare.c
+        mirror/mirror_ledger.c
+        mirror/mirror_reader.c
+        mirror/mirror_verify.c
+        producer/partitioner.c
+        producer/producer.c
+        producer/producer_send.c
+        producer/producer_split.c
+        producer/transactor.c
+        producer/transactor_offsets.c
+        producer/transactor_steps.c
     DEPS stele::proto)
 
 # The exactly-once copier, which tests and the demo run. It is installed only as a source file.
@@ -77,7 +77,7 @@ stele_test(test/test_admin.c DEPS stele_client_peer)
 stele_test(test/test_admin_cluster.c DEPS stele_client_peer)
 stele_test(test/test_admin_groups.c DEPS stele_client_peer)
 stele_test(test/test_admin_mirrors.c DEPS stele_client_peer)
-target_sources(client_admin_mirrors PRIVATE mirror_reader.c mirror_verify.c)
+target_sources(client_admin_mirrors PRIVATE mirror/mirror_reader.c mirror/mirror_verify.c)
 target_compile_definitions(client_admin_mirrors PRIVATE STELE_MUTATIONS)
 stele_test(test/test_admin_moves.c DEPS stele_client_peer)
 stele_test(test/test_client.c DEPS stele_client_peer)
@@ -94,12 +94,13 @@ stele_test(test/test_producer_abort.c DEPS stele_client_peer)
 
 # These tests have their own copies of the files with guards, which their argument can switch off.
 stele_test(test/test_producer_once.c DEPS stele_client_peer)
-target_sources(client_producer_once PRIVATE producer_send.c)
+target_sources(client_producer_once PRIVATE producer/producer_send.c)
 target_compile_definitions(client_producer_once PRIVATE STELE_MUTATIONS)
 stele_test(test/test_transactor.c DEPS stele_client_peer)
-target_sources(client_transactor PRIVATE admin_blockers.c group_requests.c transactor_offsets.c transactor_steps.c)
+target_sources(client_transactor PRIVATE
+    admin/admin_blockers.c group/group_requests.c producer/transactor_offsets.c producer/transactor_steps.c)
 target_compile_definitions(client_transactor PRIVATE STELE_MUTATIONS)
 
 stele_test(test/test_mirror_compare.c DEPS stele::client)
-target_sources(client_mirror_compare PRIVATE mirror_compare.c mirror_ledger.c)
+target_sources(client_mirror_compare PRIVATE mirror/mirror_compare.c mirror/mirror_ledger.c)
 target_compile_definitions(client_mirror_compare PRIVATE STELE_MUTATIONS)

@@ -1,4 +1,4 @@
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 #include "console/call.h"
 
 #include <stdio.h>

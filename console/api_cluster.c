@@ -1,6 +1,6 @@
 /* The cluster's nodes, its quorum, the doctor's report, the disks, and the counters for the charts. */
-#include "client/admin_select.h"
-#include "client/client_internal.h"
+#include "client/admin/admin_select.h"
+#include "client/core/client_internal.h"
 #include "console/call.h"
 #include "json/cluster.h"
 

@@ -1,5 +1,5 @@
 /* Pages of consumer groups and of one group's partitions, and the groups' positions in one partition. */
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 #include "console/call.h"
 #include "json/groups.h"
 

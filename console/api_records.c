@@ -1,6 +1,6 @@
 /* A page of a partition's records: from an offset or a time on, or the last ones before an offset or the end. Also one
  * record as a file. It reads as a read_committed consumer does, unless the request has uncommitted=1. */
-#include "client/consumer_internal.h"
+#include "client/consumer/consumer_internal.h"
 #include "console/call.h"
 #include "console/record_list.h"
 

@@ -1,7 +1,7 @@
 /* Searching a topic's records. The node keeps no state: the caller gets the offsets to scan from /api/ranges, and then
  * has /api/search scan them in bounded steps. A caller that stops has cancelled the search. */
 #include "base/check.h"
-#include "client/consumer_internal.h"
+#include "client/consumer/consumer_internal.h"
 #include "console/call.h"
 #include "console/record_list.h"
 #include "console/record_match.h"

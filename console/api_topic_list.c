@@ -1,7 +1,7 @@
 /* A sorted page of topics with their sizes. Unless the order depends on them, only the page's logs are described. */
 #include "base/sort.h"
-#include "client/admin_select.h"
-#include "client/client_internal.h"
+#include "client/admin/admin_select.h"
+#include "client/core/client_internal.h"
 #include "console/call.h"
 #include "json/topics.h"
 

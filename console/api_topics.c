@@ -1,6 +1,6 @@
 /* A topic's settings, and pages of partitions and of one partition's segments. */
-#include "client/admin_select.h"
-#include "client/client_internal.h"
+#include "client/admin/admin_select.h"
+#include "client/core/client_internal.h"
 #include "console/call.h"
 #include "json/logs.h"
 #include "json/settings.h"

@@ -1,5 +1,5 @@
 /* Makes a file of a record's key or value, or of the whole record as `stele consume -o json` prints it. */
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 #include "console/call.h"
 #include "json/record.h"
 

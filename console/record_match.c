@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/utf8.h"
-#include "client/admin_select.h"
+#include "client/admin/admin_select.h"
 
 #include <string.h>
 

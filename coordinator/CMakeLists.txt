@@ -1,62 +1,62 @@
 stele_module(coordinator
     SOURCES
-        accounts.c
-        admission.c
-        assignor.c
-        check.c
-        classic.c
-        classic_describe.c
-        classic_group.c
-        classic_join.c
-        classic_members.c
-        classic_rebalance.c
-        classic_requests.c
-        classic_store.c
-        consumer_group.c
-        consumer_protocol.c
-        consumer_store.c
-        describe.c
-        extent.c
-        footprint.c
-        groups.c
-        heartbeat.c
-        ledger.c
-        markers.c
-        members.c
-        migration.c
-        mixed_members.c
-        mixed_requests.c
-        offsets.c
-        ownership.c
-        pacer.c
-        partition_set.c
-        pattern.c
-        pcre_pattern.c
-        pending.c
-        protocols.c
-        rebalance.c
-        records.c
-        regex.c
-        regex_class.c
-        regex_compile.c
-        replay.c
-        step.c
-        history.c
-        group_table.c
-        emit.c
-        subscriptions.c
-        topics.c
-        txn_add.c
-        txn_check.c
-        txn_describe.c
-        txn_end.c
-        txn_expiry.c
-        txn_ids.c
-        txn_init.c
-        txn_lifecycle.c
-        txn_records.c
-        txn_step.c
-        txn_store.c
+        classic/classic.c
+        classic/classic_describe.c
+        classic/classic_group.c
+        classic/classic_join.c
+        classic/classic_members.c
+        classic/classic_rebalance.c
+        classic/classic_requests.c
+        classic/classic_store.c
+        common/assignor.c
+        common/consumer_protocol.c
+        common/ledger.c
+        common/partition_set.c
+        common/records.c
+        consumer/consumer_group.c
+        consumer/consumer_store.c
+        consumer/heartbeat.c
+        consumer/migration.c
+        consumer/mixed_requests.c
+        groups/check.c
+        groups/describe.c
+        groups/groups.c
+        groups/replay.c
+        members/admission.c
+        members/members.c
+        members/mixed_members.c
+        members/ownership.c
+        members/rebalance.c
+        offsets/markers.c
+        offsets/offsets.c
+        offsets/pending.c
+        patterns/pacer.c
+        patterns/pattern.c
+        patterns/pcre_pattern.c
+        patterns/regex.c
+        patterns/regex_class.c
+        patterns/regex_compile.c
+        state/accounts.c
+        state/emit.c
+        state/extent.c
+        state/footprint.c
+        state/group_table.c
+        state/history.c
+        state/protocols.c
+        state/step.c
+        state/subscriptions.c
+        state/topics.c
+        transactions/txn_add.c
+        transactions/txn_check.c
+        transactions/txn_describe.c
+        transactions/txn_end.c
+        transactions/txn_expiry.c
+        transactions/txn_ids.c
+        transactions/txn_init.c
+        transactions/txn_lifecycle.c
+        transactions/txn_records.c
+        transactions/txn_step.c
+        transactions/txn_store.c
     DEPS stele::proto PkgConfig::PCRE2)
 
 if(NOT STELE_BUILD_TESTS)
@@ -77,8 +77,9 @@ stele_fuzz(test/fuzz_replay.c DEPS stele_group_machine CORPUS test/corpus/replay
 
 # These tests have their own copies of the files with guards, which their argument can switch off.
 add_library(stele_group_guards OBJECT
-    classic_join.c classic_members.c classic_rebalance.c classic_requests.c classic_store.c describe.c heartbeat.c
-    markers.c members.c migration.c mixed_requests.c offsets.c ownership.c pending.c)
+    classic/classic_join.c classic/classic_members.c classic/classic_rebalance.c classic/classic_requests.c
+    classic/classic_store.c consumer/heartbeat.c consumer/migration.c consumer/mixed_requests.c groups/describe.c
+    members/members.c members/ownership.c offsets/markers.c offsets/offsets.c offsets/pending.c)
 target_compile_definitions(stele_group_guards PUBLIC STELE_MUTATIONS)
 target_link_libraries(stele_group_guards PRIVATE stele_flags stele::proto)
 stele_test(test/test_budgets.c DEPS stele_group_machine)
@@ -91,7 +92,9 @@ stele_test(test/test_offsets.c DEPS stele_group_guards stele_group_machine)
 add_library(stele_txn_rig STATIC test/txn_model.c test/txn_rig.c)
 target_link_libraries(stele_txn_rig PRIVATE stele_flags PUBLIC stele_test_support stele::coordinator)
 stele_fuzz(test/fuzz_txn_replay.c DEPS stele_txn_rig CORPUS test/corpus/txn_replay)
-add_library(stele_txn_guards OBJECT txn_add.c txn_end.c txn_expiry.c txn_init.c txn_lifecycle.c txn_step.c txn_store.c)
+add_library(stele_txn_guards OBJECT
+    transactions/txn_add.c transactions/txn_end.c transactions/txn_expiry.c transactions/txn_init.c
+    transactions/txn_lifecycle.c transactions/txn_step.c transactions/txn_store.c)
 target_compile_definitions(stele_txn_guards PUBLIC STELE_MUTATIONS)
 target_link_libraries(stele_txn_guards PRIVATE stele_flags stele::proto)
 stele_test(test/test_transactions.c DEPS stele_txn_guards stele_txn_rig)

@@ -11,7 +11,7 @@
  *  3. A commit needs the current generation, and is refused between its start and its assignment.
  *  4. A load restores the last generation that has begun. Members that were waiting for the next one have to rejoin.
  *  5. An empty group takes the protocol of the next member, and keeps its offsets. While a group has a KIP-848 member,
- *     it is a consumer group, which serves its classic members by the rules of coordinator/migration.h. */
+ *     it is a consumer group, which serves its classic members by the rules of coordinator/members/migration.h. */
 #ifndef STELE_COORDINATOR_CLASSIC_H
 #define STELE_COORDINATOR_CLASSIC_H
 

@@ -15,8 +15,8 @@
 
 #include "base/arena.h"
 #include "base/list.h"
-#include "coordinator/ledger.h"
-#include "coordinator/pacer.h"
+#include "coordinator/common/ledger.h"
+#include "coordinator/patterns/pacer.h"
 #include "proto/api.h"
 #include "proto/txn_marker.h"
 
@@ -208,10 +208,10 @@ STELE_MUST_CHECK enum stele_err stele_groups_heartbeat(struct stele_groups *grou
 STELE_MUST_CHECK enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_group_step *step,
                                                     const struct stele_offset_commit_request *request,
                                                     struct stele_offset_commit_response *out_response);
-/** Commits offsets in a transaction (coordinator/pending.h). `stored` is what the log has about the producer now. An
- * open transaction of a lower epoch is aborted first, even if the commit is then refused. More errors of the response:
- * INVALID_PRODUCER_EPOCH; COORDINATOR_LOAD_IN_PROGRESS (the admission may be outdated, or the pending offsets of other
- * producers leave no room; the commit may have been made in part). */
+/** Commits offsets in a transaction (coordinator/offsets/pending.h). `stored` is what the log has about the producer
+ * now. An open transaction of a lower epoch is aborted first, even if the commit is then refused. More errors of the
+ * response: INVALID_PRODUCER_EPOCH; COORDINATOR_LOAD_IN_PROGRESS (the admission may be outdated, or the pending offsets
+ * of other producers leave no room; the commit may have been made in part). */
 STELE_MUST_CHECK enum stele_err stele_groups_commit_pending(struct stele_groups *groups, struct stele_group_step *step,
                                                             const struct stele_group_admission *admission,
                                                             struct stele_group_producer stored,

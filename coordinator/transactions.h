@@ -21,7 +21,7 @@
 
 #include "base/arena.h"
 #include "base/list.h"
-#include "coordinator/ledger.h"
+#include "coordinator/common/ledger.h"
 #include "proto/api.h"
 #include "proto/txn_marker.h"
 

@@ -1,6 +1,6 @@
 /* Transactions that block read_committed consumers or cannot finish, and topics that defeat transactions.
- * A blocker is judged as in client/admin_blockers.c: it hangs if no open transaction of a coordinator accounts for it,
- * and its leader still has it after the coordinators have responded. */
+ * A blocker is judged as in client/admin/admin_blockers.c: it hangs if no open transaction of a coordinator accounts
+ * for it, and its leader still has it after the coordinators have responded. */
 #include "base/sort.h"
 #include "doctor/rules.h"
 

@@ -1,7 +1,7 @@
 #include "json/record.h"
 
 #include "base/utf8.h"
-#include "client/admin_select.h"
+#include "client/admin/admin_select.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #ifndef STELE_NODE_NODE_STRUCT_H
 #define STELE_NODE_NODE_STRUCT_H
 
-#include "coordinator/ledger.h"
+#include "coordinator/common/ledger.h"
 #include "node/controller.h"
 #include "node/node.h"
 

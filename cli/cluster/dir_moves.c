@@ -1,7 +1,7 @@
 #include "cli/cluster/dir_moves.h"
 
 #include "cli/common/progress.h"
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include "cli/common/options.h"
 #include "cli/common/profile.h"
 #include "cli/common/quorum_warning.h"
-#include "client/admin_internal.h"
+#include "client/admin/admin_internal.h"
 #include "host/client/foreign_properties.h"
 #include "host/net/tcp.h"
 #include "host/system/clock.h"

@@ -2,7 +2,7 @@
 
 #include "base/properties.h"
 #include "cli/common/options.h"
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 #include "host/client/foreign_properties.h"
 #include "host/client/jaas.h"
 

@@ -2,7 +2,7 @@
 #include "cli/common/connection.h"
 
 #include "cli/common/options.h"
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 
 #include <stdio.h>
 #include <string.h>

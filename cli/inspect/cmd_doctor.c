@@ -2,7 +2,7 @@
 #include "cli/common/document.h"
 #include "cli/common/options.h"
 #include "cli/inspect/doctor_text.h"
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 #include "doctor/gather.h"
 #include "doctor/report_json.h"
 #include "host/client/client_host.h"

@@ -1,6 +1,6 @@
 #include "cli/mirror/mirror_lists.h"
 
-#include "coordinator/pattern.h"
+#include "coordinator/patterns/pattern.h"
 #include "host/system/heap.h"
 
 #include <ctype.h>

@@ -3,8 +3,8 @@
 #include "base/err.h"
 #include "cli/common/options.h"
 #include "cli/common/places.h"
-#include "client/admin_offsets.h"
-#include "client/client_internal.h"
+#include "client/admin/admin_offsets.h"
+#include "client/core/client_internal.h"
 #include "host/system/clock.h"
 
 #include <errno.h>

@@ -4,7 +4,7 @@
 #include "cli/common/connection.h"
 #include "cli/common/options.h"
 #include "cli/records/consume.h"
-#include "client/consumer_internal.h"
+#include "client/consumer/consumer_internal.h"
 #include "host/system/clock.h"
 
 #include <errno.h>

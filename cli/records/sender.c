@@ -5,7 +5,7 @@
 #include "cli/common/options.h"
 #include "cli/common/time_mistakes.h"
 #include "cli/records/transaction.h"
-#include "client/producer_internal.h"
+#include "client/producer/producer_internal.h"
 #include "host/system/clock.h"
 
 #include <errno.h>

@@ -5,7 +5,7 @@
 #define STELE_CLIENT_TEST_PEER_H
 
 #include "base/test/support.h"
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 #include "proto/record_batch.h"
 
 enum { PEER_LISTED_MAX = 400 };

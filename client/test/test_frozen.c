@@ -1,7 +1,7 @@
 /* Frozen and slow nodes, on virtual time, and what a consumer says of them. */
 #include "client/test/producer_world.h"
 
-#include "client/consumer_internal.h"
+#include "client/consumer/consumer_internal.h"
 
 #include <string.h>
 

@@ -6,7 +6,7 @@
  * A batch without records is left out. The optional argument is the number of a guard to switch off. */
 #include "base/guard.h"
 #include "base/test/support.h"
-#include "client/mirror_compare.h"
+#include "client/mirror/mirror_compare.h"
 
 #include <ctype.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 #include "base/test/support.h"
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 #include "coordinator/test/classic_consumer.h"
 
-#include "coordinator/consumer_protocol.h"
+#include "coordinator/common/consumer_protocol.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #ifndef STELE_COORDINATOR_TEST_CONSUMER_H
 #define STELE_COORDINATOR_TEST_CONSUMER_H
 
-#include "coordinator/partition_set.h"
+#include "coordinator/common/partition_set.h"
 #include "coordinator/test/machine.h"
 
 enum { CONSUMER_OWNED_MAX = 64, CONSUMER_ID_BYTES = 64 };

@@ -1,7 +1,7 @@
 /* Any bytes as a classic member's subscription and assignment: a length u8, the subscription, and the assignment. The
  * decoders stay within them. A group with that member is upgraded or refuses, and then loads with the same state. */
 #include "base/check.h"
-#include "coordinator/consumer_protocol.h"
+#include "coordinator/common/consumer_protocol.h"
 #include "coordinator/test/classic_consumer.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count);

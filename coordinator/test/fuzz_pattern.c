@@ -2,7 +2,7 @@
  * instruction and position in the name. */
 #include "base/check.h"
 #include "base/test/support.h"
-#include "coordinator/regex.h"
+#include "coordinator/patterns/regex.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* The assignors on seeded problems, and patterns. */
 #include "base/test/support.h"
-#include "coordinator/assignor.h"
-#include "coordinator/pattern.h"
+#include "coordinator/common/assignor.h"
+#include "coordinator/patterns/pattern.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* A step notices a group whose invariants are broken. */
 #include "base/check.h"
-#include "coordinator/classic_state.h"
+#include "coordinator/state/classic_state.h"
 #include "coordinator/test/classic_consumer.h"
 
 #include <setjmp.h>

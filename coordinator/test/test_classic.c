@@ -2,7 +2,7 @@
 #include "base/cursor.h"
 #include "base/guard.h"
 #include "coordinator/classic.h"
-#include "coordinator/records.h"
+#include "coordinator/common/records.h"
 #include "coordinator/test/consumer.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Subscription patterns. The results in the tables are those of RE2/J 1.8, unless noted. */
 #include "base/test/support.h"
-#include "coordinator/pattern.h"
-#include "coordinator/pcre_pattern.h"
+#include "coordinator/patterns/pattern.h"
+#include "coordinator/patterns/pcre_pattern.h"
 
 #include <stdio.h>
 #include <string.h>

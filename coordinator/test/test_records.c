@@ -1,6 +1,6 @@
 /* The record layouts, against partitions of __consumer_offsets and __transaction_state that Kafka 4.4 wrote. The
  * argument is the directory with the unpacked samples. */
-#include "coordinator/records.h"
+#include "coordinator/common/records.h"
 #include "coordinator/test/machine.h"
 #include "coordinator/test/txn_rig.h"
 #include "proto/record_batch.h"

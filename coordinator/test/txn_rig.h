@@ -3,7 +3,7 @@
 #define STELE_COORDINATOR_TEST_TXN_RIG_H
 
 #include "base/test/support.h"
-#include "coordinator/txn_state.h"
+#include "coordinator/transactions/txn_state.h"
 
 enum {
     RIG_TOPIC_A,

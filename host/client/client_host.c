@@ -1,7 +1,7 @@
 /* The real world of libstele: a heap, a loop and sockets of its own, driven from stele_client_poll. */
 #include "host/client/client_host.h"
 
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 #include "host/client/client_thread.h"
 #include "host/net/tcp.h"
 #include "host/system/clock.h"

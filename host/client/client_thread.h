@@ -2,7 +2,7 @@
 #ifndef STELE_HOST_CLIENT_THREAD_H
 #define STELE_HOST_CLIENT_THREAD_H
 
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 #include "host/tls/tls.h"
 
 /** stele_client_driver's start_thread, for a driver whose env is that of a loop. False: out of memory, descriptors or

@@ -2,7 +2,7 @@
 
 #include "base/list.h"
 #include "base/properties.h"
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 #include "host/client/foreign_properties.h"
 #include "host/client/jaas.h"
 #include "host/net/tcp.h"

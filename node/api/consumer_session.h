@@ -13,7 +13,7 @@
 #ifndef STELE_NODE_API_CONSUMER_SESSION_H
 #define STELE_NODE_API_CONSUMER_SESSION_H
 
-#include "node/mirror/source.h"
+#include "node/mirror/source/source.h"
 #include "node/net/server_call.h"
 #include "node/partition/operation.h"
 

@@ -1,6 +1,6 @@
 /* MirrorProgress: the mirrored partitions that this node leads. */
 #include "node/api/services.h"
-#include "node/mirror/mirror_progress.h"
+#include "node/mirror/fetch/mirror_progress.h"
 
 static void collected(void *arg)
 {

@@ -3,9 +3,9 @@
 #include "base/crc32c.h"
 #include "base/guard.h"
 #include "node/api/services.h"
-#include "node/mirror/bound_topics.h"
-#include "node/mirror/group_reader.h"
-#include "node/mirror/survey.h"
+#include "node/mirror/inventory/bound_topics.h"
+#include "node/mirror/inventory/group_reader.h"
+#include "node/mirror/survey/survey.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #include "base/guard.h"
 #include "node/access/access.h"
 #include "node/api/services.h"
-#include "node/mirror/definition.h"
+#include "node/mirror/definition/definition.h"
 
 #include <string.h>
 

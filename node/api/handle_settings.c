@@ -9,7 +9,7 @@
 #include "node/core/internal_kinds.h"
 #include "node/core/setting_warnings.h"
 #include "node/core/settings.h"
-#include "node/mirror/topic_configs.h"
+#include "node/mirror/definition/topic_configs.h"
 #include "replication/min_isr.h"
 #include "replication/placement.h"
 

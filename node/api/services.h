@@ -8,7 +8,7 @@
 #include "node/broker/forward.h"
 #include "node/controller/producer_ids.h"
 #include "node/core/internal_kinds.h"
-#include "node/mirror/action.h"
+#include "node/mirror/actions/action.h"
 #include "node/net/session.h"
 #include "node/quorum/formation.h"
 

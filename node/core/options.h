@@ -31,7 +31,7 @@ struct stele_node_options {
     int shard_count;                 /* at least 2 */
     struct stele_settings *settings; /* of node/core/settings.h; borrowed */
     struct stele_uuid boot_id;       /* changes when the page cache of a log directory may be lost; zero: unknown */
-    /* For the sources of mirrors (node/mirror/source_host.h); borrowed. May be NULL. */
+    /* For the sources of mirrors (node/mirror/source/source_host.h); borrowed. May be NULL. */
     const struct stele_source_host *sources;
     /* All are called on the control shard's loop. */
     /* Other nodes are needed and come: connections are taken from now on; clients are served after `ready`. Not called

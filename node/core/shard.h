@@ -110,8 +110,8 @@ struct stele_shard {
     struct stele_timing_wheel *wheel;
     struct stele_file_cache *cache;
     struct stele_peer_client peers;
-    struct stele_list sources; /* node/mirror/source.h */
-    struct stele_list orphans; /* node/mirror/orphan.h */
+    struct stele_list sources; /* node/mirror/source/source.h */
+    struct stele_list orphans; /* node/mirror/copiers/orphan.h */
 
     struct stele_partition *partitions; /* a table by topic id and number */
     struct stele_list opening;          /* partitions that wait for their turn to be opened */
@@ -160,8 +160,8 @@ struct stele_shard {
     struct stele_throttled throttled;
     struct stele_list replica_sessions; /* of its connections (node/partition/replica_session.h) */
 
-    struct stele_mirror_fetchers *mirror_fetchers; /* of a data shard (node/mirror/mirror_fetcher.h) */
-    struct stele_list mirror_progress;             /* collections that began here (node/mirror/mirror_progress.h) */
+    struct stele_mirror_fetchers *mirror_fetchers; /* of a data shard (node/mirror/fetch/mirror_fetcher.h) */
+    struct stele_list mirror_progress; /* collections that began here (node/mirror/fetch/mirror_progress.h) */
 
     struct stele_shard_producers producers;
     struct stele_clean_queue clean_queue;

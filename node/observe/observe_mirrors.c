@@ -1,5 +1,5 @@
 /* The metrics of the mirrored partitions that a shard leads. */
-#include "node/mirror/mirror_fetcher.h"
+#include "node/mirror/fetch/mirror_fetcher.h"
 #include "node/observe/observe.h"
 
 #include <stdio.h>

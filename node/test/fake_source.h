@@ -3,8 +3,8 @@
 #ifndef STELE_NODE_TEST_FAKE_SOURCE_H
 #define STELE_NODE_TEST_FAKE_SOURCE_H
 
-#include "node/mirror/source.h"
-#include "node/mirror/source_host.h"
+#include "node/mirror/source/source.h"
+#include "node/mirror/source/source_host.h"
 #include "node/test/node_world.h"
 #include "proto/sasl_server.h"
 

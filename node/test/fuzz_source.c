@@ -1,6 +1,6 @@
 /* A source's responses while a connection is set up, with or without SCRAM, and while its groups are read. */
 #include "base/check.h"
-#include "node/mirror/group_reader.h"
+#include "node/mirror/inventory/group_reader.h"
 #include "node/test/fake_source.h"
 
 struct run {

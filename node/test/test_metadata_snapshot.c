@@ -1,5 +1,5 @@
 /* Snapshots of the metadata: what they hold, what is made of damaged ones, and that the log becomes short. */
-#include "node/mirror/definition.h"
+#include "node/mirror/definition/definition.h"
 #include "node/quorum/metadata_log.h"
 #include "node/test/topic_life.h"
 

@@ -1,6 +1,6 @@
 /* What a mirror selects, between two single nodes: any group id, exclusions, and items that match nothing. */
 #include "base/guard.h"
-#include "node/mirror/selection.h"
+#include "node/mirror/definition/selection.h"
 #include "node/node_struct.h"
 #include "node/test/world_pair.h"
 

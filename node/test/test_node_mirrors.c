@@ -1,7 +1,7 @@
 /* What the controller does for mirrors, between two single nodes: definitions, polls, promotion and fail-back. */
 #include "base/guard.h"
 #include "node/controller/mirror_states.h"
-#include "node/mirror/topic_configs.h"
+#include "node/mirror/definition/topic_configs.h"
 #include "node/node_struct.h"
 #include "node/partition/partition_struct.h"
 #include "node/test/keyed_log.h"

@@ -1,7 +1,7 @@
 /* The client of a mirror's source, against a scripted broker. */
 #include "base/guard.h"
 #include "node/core/context.h"
-#include "node/mirror/group_reader.h"
+#include "node/mirror/inventory/group_reader.h"
 #include "node/test/fake_source.h"
 
 #include <stdlib.h>

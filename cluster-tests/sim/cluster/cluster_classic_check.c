@@ -9,7 +9,7 @@
 #undef uthash_malloc
 #undef uthash_free
 #undef uthash_nonfatal_oom
-#include "coordinator/classic_state.h"
+#include "coordinator/state/classic_state.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
-#include "coordinator/consumer_protocol.h"
+#include "coordinator/common/consumer_protocol.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/sort.h"
-#include "client/admin_internal.h"
+#include "client/admin/admin_internal.h"
 
 #include <string.h>
 

@@ -16,7 +16,7 @@
  *     ever. Its name may mean another topic then (a life).
  *  8. No producer id is given twice. */
 #include "base/check.h"
-#include "client/producer_internal.h"
+#include "client/producer/producer_internal.h"
 #include "cluster-tests/sim/node/node_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "storage/files/checkpoint.h"

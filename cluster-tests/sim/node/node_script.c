@@ -1,8 +1,8 @@
 /* What a program does with libstele: makes topics, sends records of every kind, reads, asks for offsets, all in random
  * order; when the faults are over it must be able to finish, and finds everything that was promised. */
 #include "base/check.h"
-#include "client/consumer_internal.h"
-#include "client/producer_internal.h"
+#include "client/consumer/consumer_internal.h"
+#include "client/producer/producer_internal.h"
 #include "cluster-tests/sim/node/node_run.h"
 
 #include <stdio.h>

@@ -2,8 +2,8 @@
 #include "cluster-tests/sim/runtime/sim_client.h"
 
 #include "base/check.h"
-#include "client/group_internal.h"
-#include "client/producer_internal.h"
+#include "client/group/group_internal.h"
+#include "client/producer/producer_internal.h"
 
 #include <stdlib.h>
 #include <string.h>

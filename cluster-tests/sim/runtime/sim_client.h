@@ -3,7 +3,7 @@
 #ifndef STELE_CLUSTER_TESTS_SIM_SIM_CLIENT_H
 #define STELE_CLUSTER_TESTS_SIM_SIM_CLIENT_H
 
-#include "client/client_internal.h"
+#include "client/core/client_internal.h"
 #include "cluster-tests/sim/runtime/sim_net.h"
 
 #include <setjmp.h>

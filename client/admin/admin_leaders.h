@@ -1,0 +1,20 @@
+/* Confirms that nodes still lead their partitions. A deposed leader serves old state, and any other node's metadata may
+ * be as old as its own. But its successor comes from its ISR, so every member must agree that it still leads. */
+#ifndef STELE_CLIENT_ADMIN_LEADERS_H
+#define STELE_CLIENT_ADMIN_LEADERS_H
+
+#include "client/admin/admin_internal.h"
+
+struct stele_claimed_leaders {
+    const char *topic;
+    int32_t first, count;    /* consecutive partitions */
+    const int32_t *node_ids; /* one for each of them */
+};
+
+/** Sends one Metadata request to each of these leaders and their ISR members. Polls, for up to 3 seconds a node.
+ * Errors: NOT_LEADER_OR_FOLLOWER (a node disagrees or is unknown), TOPIC_AUTHORIZATION_FAILED, NO_MEMORY, and those of
+ * a node that does not respond. */
+STELE_MUST_CHECK enum stele_err stele_client__confirm_leaders(struct stele_client *client,
+                                                              const struct stele_claimed_leaders *claimed);
+
+#endif

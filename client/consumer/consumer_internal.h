@@ -1,0 +1,203 @@
+/* The inside of a consumer: consumer.c (the calls of the public header), consumer_fetch.c (fetches), consumer_session.c
+ * (fetch sessions), consumer_reset.c (where a partition goes on), consumer_status.c (what keeps it from reading) and
+ * records.c (walking what came). */
+#ifndef STELE_CLIENT_CONSUMER_INTERNAL_H
+#define STELE_CLIENT_CONSUMER_INTERNAL_H
+
+#include "client/core/client_internal.h"
+#include "client/core/refresh.h"
+#include "proto/record_batch.h"
+
+struct held_partition {
+    int64_t fetch_offset;
+    int32_t partition, max_bytes, current_leader_epoch, last_fetched_epoch;
+};
+
+/* A fetch session, as the node holds it after the latest request. */
+struct fetcher_session {
+    int32_t id; /* 0: none, or the response is outstanding */
+    int32_t next_epoch;
+    bool is_used;                        /* by the pending request */
+    struct held_partition *held, *spare; /* by partition number */
+    struct stele_forgotten_partition *forgotten;
+    size_t count, capacity; /* of `held`; of each array */
+};
+
+/* The way to a node from which partitions are read. */
+struct fetcher {
+    struct stele_list link; /* in its consumer's */
+    struct stele_consumer *consumer;
+    struct stele_client_node *node;
+    struct stele_link connection; /* for fetches alone */
+    struct stele_call call;
+    bool is_calling;
+    struct fetcher_session session;
+    struct stele_backoff backoff;
+    size_t deferred_max;          /* deferred partitions in one request */
+    struct stele_call reset_call; /* looks up the offsets of its partitions that need a reset */
+    bool is_resetting;            /* that call is pending */
+    bool is_starting;             /* and is for a partition that has no position yet */
+};
+
+struct assigned {
+    int32_t partition;
+    bool is_assigned, is_paused;
+    bool is_deferred;                      /* it has records, for which the node's last response had no room */
+    int32_t max_bytes;                     /* of the next fetch; grows when a batch does not fit */
+    int64_t position;                      /* of the next record to give */
+    int64_t fetched;                       /* of the next batch to ask for */
+    int32_t position_epoch, fetched_epoch; /* of the batch before them; -1: not known */
+    int64_t epoch_start;                   /* since where all that was given is of position_epoch */
+    uint32_t generation, asked_generation; /* of now, and when the request under way was made */
+    struct fetcher *fetcher, *asked_by;    /* of now (NULL: none), and that of this request */
+    struct fetcher *reset_by;              /* whose pending reset_call has this partition; NULL: none */
+    enum stele_err last_err;               /* of the last response; OK after a success */
+    int32_t asked_epoch;                   /* of the leader that this request is for */
+    int32_t replica_id;                    /* the node that the leader sent to (KIP-392); -1: it is read itself */
+    int64_t replica_until_ms;
+    enum stele_err err; /* no retry can mend it; OK: none */
+    struct stele_backoff backoff;
+    int64_t doubted;            /* the node is to look at what it has there; -1: nothing that came was bad */
+    bool needs_reset;           /* the partition does not hold the position */
+    bool resets_to_latest;      /* no record is as young as was asked for */
+    int64_t log_start, log_end; /* of the partition then */
+    int64_t diverging_end;      /* where the leader's log ceases to be the one that was read; -1: it does not */
+    int32_t diverging_epoch;
+    int64_t start_time; /* while `position` is -1: the time, or STELE_TIME_, whose offset is being looked up */
+};
+
+/* What is damaged stays so on one node. In a cluster another one is to lead that has it whole. */
+enum { STELE_DAMAGE_TRIES = 3, STELE_DAMAGE_TRIES_CLUSTER = 12 };
+
+enum reset_to { RESET_TO_LATEST, RESET_TO_EARLIEST, RESET_NEVER, RESET_BY_AGE };
+
+/* An answer's bytes of one partition that are not read yet: whole batches. */
+struct ready {
+    struct stele_list link;
+    struct stele_buf *frame;
+    struct assigned *assigned;
+    uint32_t generation;
+    const uint8_t *at, *end;
+    /* The first `inside_count` aborted transactions are open at `at`. Those from `ahead` on start later, and are sorted
+     * by first offset. So a batch costs as much as there are concurrent transactions, however many the range has. */
+    size_t inside_count, ahead, aborted_count;
+    struct stele_aborted_transaction aborted[];
+};
+
+struct stele_consumer {
+    struct stele_client *client;
+    struct stele_client_part part;
+    struct stele_settings *settings;
+    char *topic;
+    struct stele_uuid topic_id;
+    struct stele_leaders leaders;
+    int32_t partitions;
+    struct assigned **assigned; /* one a partition of the topic */
+    /* Those that are assigned, by number. A poll walks only these: a member may read one partition of thousands. */
+    struct assigned **active;
+    int32_t active_count;
+    struct stele_fetch_partition *asked; /* room for a request */
+    enum stele_isolation isolation;
+    int32_t max_wait_ms; /* fetch.max.wait.ms */
+    bool check_crcs;
+    bool follows_coordinator;   /* which tells of new partitions, and revokes a topic that was deleted */
+    struct stele_list fetchers; /* `any` is the first */
+    struct fetcher any;
+    struct stele_list ready;
+    struct stele_refresh refresh;
+    int64_t rack_from_ms; /* since when client.rack is told; before, leaders are read themselves */
+
+    enum reset_to reset_to;
+    int64_t reset_age_ms;
+    void (*on_reset)(void *arg, const struct stele_reset *reset);
+    void *reset_arg;
+
+    /* A caller may lower the limit of a batch after decompression. A larger batch then fails its partition with
+     * TOO_LARGE and this text. */
+    size_t unpacked_bytes_max;
+    const char *too_large_text; /* static; NULL: the limit is the default */
+
+    struct stele_record_walker walker; /* of the batch being read, the first of the first ready range */
+    bool is_walking;
+    struct assigned *walked;
+    struct stele_record record;
+
+    struct stele_result failure; /* code 0: none */
+    struct assigned *failed;     /* whose failure it is; NULL: the whole consumer's */
+};
+
+struct ready *stele_consumer__first_ready(const struct stele_consumer *consumer);
+void stele_consumer__free_ready(struct stele_consumer *consumer, struct ready *ready);
+/** No retry can mend it: told once what was read before is given out. */
+void stele_consumer__fail(struct stele_consumer *consumer, struct assigned *assigned, enum stele_err err,
+                          const char *text);
+/** The text for a partition's error that has no details. */
+const char *stele_consumer__err_text(const struct stele_consumer *consumer, enum stele_err err);
+/** Whether damage was met as often as it may be before it is told. */
+bool stele_consumer__is_tired(const struct stele_consumer *consumer, const struct assigned *assigned);
+/** Asks for everything from the position on again, a few times, then fails; the node is to look at what it has. */
+void stele_consumer__refetch(struct stele_consumer *consumer, struct assigned *assigned, enum stele_err err);
+
+/** Asking begins again at `offset`, and what came before is forgotten. */
+void stele_consumer__restart(struct assigned *assigned, int64_t offset);
+
+/** A consumer of a topic whose id is known. It does not poll, and has no partitions until it grows. NULL: no memory. */
+STELE_MUST_CHECK struct stele_consumer *stele_consumer__open(struct stele_client *client,
+                                                             const struct stele_settings *settings, const char *topic,
+                                                             const struct stele_uuid *topic_id);
+/** Makes room for at least `partitions`. Errors: NO_MEMORY; then there are as many as could be made. */
+STELE_MUST_CHECK enum stele_err stele_consumer__grow(struct stele_consumer *consumer, int32_t partitions);
+/** Assigns a partition. `leader_epoch` is that of the record before `offset`, or -1. */
+void stele_consumer__start(struct stele_consumer *consumer, int32_t partition, int64_t offset, int32_t leader_epoch);
+
+/* records.c */
+
+/** The next record that has been fetched; does not poll. Errors: NO_MEMORY. */
+bool stele_consumer__take(struct stele_consumer *consumer, struct stele_record_view *out_record,
+                          enum stele_err *out_err);
+
+/* consumer_fetch.c */
+
+void stele_fetcher__init(struct fetcher *fetcher, struct stele_consumer *consumer, struct stele_client_node *node);
+void stele_fetcher__close(struct fetcher *fetcher);
+void stele_consumer__tick(struct stele_client_part *part, int64_t now_ms);
+int64_t stele_consumer__deadline(const struct stele_client_part *part);
+
+/* consumer_session.c */
+
+/** Makes a full request open or continue the session. Its partitions are the consumer's `asked`, sorted by number.
+ * Without memory it stays as it is. */
+void stele_fetcher__use_session(struct fetcher *fetcher, struct stele_fetch_request *request);
+/** At the end of every fetch. `response` NULL: none came. */
+void stele_fetcher__take_session(struct fetcher *fetcher, const struct stele_fetch_response *response);
+void stele_fetcher__free_session(struct fetcher *fetcher);
+
+/* consumer_status.c */
+
+/** When the node counts as stalled for this consumer (stele_link_stall_ms); INT64_MAX: nothing is pending. */
+int64_t stele_fetcher__stall_ms(const struct fetcher *fetcher);
+/** The consumer's stall_ms of refresh.h. */
+int64_t stele_consumer__stall_ms(const struct stele_refresh *refresh, int64_t now_ms);
+
+/* consumer_reset.c */
+
+/** Errors: INVALID_CONFIG. */
+STELE_MUST_CHECK enum stele_err stele_consumer__read_reset(const struct stele_settings *settings,
+                                                           enum reset_to *out_reset_to, int64_t *out_age_ms,
+                                                           struct stele_error *error);
+/** Assigns a partition at a time or a STELE_TIME_ value, without polling. Its position is -1 until that is found. */
+void stele_consumer__start_at_time(struct stele_consumer *consumer, int32_t partition, int64_t time_ms);
+/** The same where auto.offset.reset says. With `none` the partition fails. */
+void stele_consumer__start_by_policy(struct stele_consumer *consumer, int32_t partition);
+/** The node says that the partition holds [log_start, log_end), and not the position. */
+void stele_consumer__out_of_range(struct stele_consumer *consumer, struct assigned *assigned, int64_t log_start,
+                                  int64_t log_end);
+/** The leader's log is not the one that was read. */
+void stele_consumer__diverged(struct stele_consumer *consumer, struct assigned *assigned,
+                              const struct stele_fetch_result *result);
+void stele_consumer__drive_resets(struct stele_consumer *consumer, int64_t now_ms);
+int64_t stele_consumer__reset_deadline(const struct stele_consumer *consumer);
+/** Like stele_consumer_next, but it does not poll: the code is END when no fetched record is left. */
+struct stele_result stele_consumer__next_fetched(struct stele_consumer *consumer, struct stele_record_view *out_record);
+
+#endif

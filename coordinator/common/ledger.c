@@ -1,0 +1,62 @@
+#include "coordinator/common/ledger.h"
+
+enum { SHARES = 16, EXISTING_PERCENT = 5, CLIENT_PERCENT = 10, HOST_PERCENT = 15 };
+
+_Static_assert(STELE_LEDGER_COMMON_PERCENT + EXISTING_PERCENT + CLIENT_PERCENT + HOST_PERCENT == 100,
+               "the best claim gets the whole budget");
+
+/** FNV-1a, with the terminator. */
+static uint32_t hash_text(uint32_t hash, const char *text)
+{
+    const uint32_t prime = 16777619;
+    for (; text != NULL && *text != 0; text++)
+        hash = (hash ^ (uint8_t)*text) * prime;
+    return hash * prime;
+}
+
+struct stele_payer stele_payer_of(const char *principal, const char *host, const char *client_id)
+{
+    uint32_t hash = hash_text(hash_text(UINT32_C(2166136261), principal), host);
+    return (struct stele_payer){.client = (uint16_t)(1 + hash_text(hash, client_id) % STELE_LEDGER_BUCKETS),
+                                .host = (uint16_t)(1 + hash % STELE_LEDGER_BUCKETS)};
+}
+
+static void add(struct stele_ledger *ledger, struct stele_payer payer, int64_t bytes)
+{
+    atomic_fetch_add_explicit(&ledger->client_bytes[payer.client], bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(&ledger->host_bytes[payer.host], bytes, memory_order_relaxed);
+}
+
+void stele_ledger_set(struct stele_ledger *ledger, struct stele_account *account, struct stele_account next)
+{
+    atomic_fetch_add_explicit(&ledger->total_bytes, next.bytes - account->bytes, memory_order_relaxed);
+    add(ledger, account->payer, -account->bytes);
+    add(ledger, next.payer, next.bytes);
+    *account = next;
+}
+
+int64_t stele_ledger_attributed_bytes(const struct stele_ledger *ledger)
+{
+    return ledger->total_bytes - ledger->client_bytes[0];
+}
+
+bool stele_ledger_is_over_share(const struct stele_ledger *ledger, int64_t limit_bytes, struct stele_payer payer)
+{
+    const int64_t share = limit_bytes / SHARES;
+    return ledger->client_bytes[payer.client] > share || ledger->host_bytes[payer.host] > share;
+}
+
+int64_t stele_ledger_headroom(const struct stele_ledger *ledger, int64_t limit_bytes,
+                              const struct stele_account *account, struct stele_account next, bool group_exists)
+{
+    const int64_t share = limit_bytes / SHARES;
+    int64_t client_bytes = ledger->client_bytes[next.payer.client] + next.bytes;
+    int64_t host_bytes = ledger->host_bytes[next.payer.host] + next.bytes;
+    client_bytes -= account->payer.client == next.payer.client ? account->bytes : 0;
+    host_bytes -= account->payer.host == next.payer.host ? account->bytes : 0;
+    int percent = STELE_LEDGER_COMMON_PERCENT;
+    if (next.bytes <= share)
+        percent += (group_exists ? EXISTING_PERCENT : 0) + (client_bytes <= share ? CLIENT_PERCENT : 0) +
+                   (host_bytes <= share ? HOST_PERCENT : 0);
+    return limit_bytes / 100 * (100 - percent);
+}

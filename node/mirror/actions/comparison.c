@@ -1,0 +1,317 @@
+/* Each step is taken by the timer, so that no reader's callback has to outlive the comparison. */
+#include "node/mirror/actions/comparison.h"
+
+#include "node/mirror/actions/action_steps.h"
+#include "node/mirror/copiers/orphan.h"
+#include "node/mirror/differences/differences.h"
+#include "node/mirror/inventory/local_offsets.h"
+#include "node/mirror/poll/poller_offsets.h"
+
+enum { PAUSE_MS = 400 };
+
+enum step { STEP_READ_BEFORE, STEP_HAS_BEFORE, STEP_READ_GROUPS, STEP_COLLECT, STEP_READ_NOW, STEP_JUDGE };
+
+struct stele_mirror_comparison {
+    struct stele_orphan orphan;
+    struct stele_mirror_action_run *run; /* NULL: it is cancelled, and waits for `groups` to come home */
+    struct stele_shard *shard;
+    struct stele_comparison_options options;
+    struct stele_source *source;
+    struct stele_arena arena;
+    struct stele_timer timer;
+    enum step step;
+    stele_mirror_step *next;
+    bool is_finishing;
+    int64_t source_until_ms, wait_until_ms, round_ms; /* the last is when the round began */
+
+    struct stele_bound_topics topics;
+    struct stele_source_inventory before, now, *reading; /* `reading` is under way, or NULL */
+    struct stele_local_offsets groups;
+    struct stele_mirror_progress *progress;
+};
+
+static int64_t now_ms(const struct stele_mirror_comparison *comparison)
+{
+    return stele_env_mono_ms(comparison->shard->env);
+}
+
+static void go_to(struct stele_mirror_comparison *comparison, enum step step, int64_t delay_ms)
+{
+    comparison->step = step;
+    stele_shard_arm(comparison->shard, &comparison->timer, now_ms(comparison) + delay_ms);
+}
+
+static void stop_readers(struct stele_mirror_comparison *comparison)
+{
+    stele_timer_cancel(comparison->shard->wheel, &comparison->timer);
+    stele_source_inventory_deinit(&comparison->before);
+    stele_source_inventory_deinit(&comparison->now);
+    stele_local_offsets_stop(&comparison->groups);
+    stele_mirror_progress_free(comparison->progress);
+    stele_source_release(comparison->source);
+    comparison->progress = NULL;
+    comparison->source = NULL;
+    comparison->reading = NULL;
+}
+
+static void destroy(struct stele_orphan *orphan)
+{
+    struct stele_mirror_comparison *comparison = STELE_CONTAINER_OF(orphan, struct stele_mirror_comparison, orphan);
+    stele_list_remove(&orphan->link);
+    stop_readers(comparison);
+    stele_local_offsets_deinit(&comparison->groups);
+    stele_bound_topics_deinit(&comparison->topics);
+    stele_arena_deinit(&comparison->arena);
+    stele_mem_free(comparison->shard->env->mem, comparison);
+}
+
+void stele_comparison_free(struct stele_mirror_comparison *comparison)
+{
+    if (comparison == NULL)
+        return;
+    comparison->run = NULL;
+    if (!comparison->groups.is_away) {
+        destroy(&comparison->orphan);
+        return;
+    }
+    stop_readers(comparison);
+    stele_list_push(&comparison->shard->orphans, &comparison->orphan.link);
+}
+
+static void hand_back(struct stele_mirror_comparison *comparison, bool has_memory)
+{
+    struct stele_mirror_task *task = &comparison->run->task;
+    if (!has_memory)
+        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
+    if (stele_mirror_task_continues(task))
+        comparison->next(task);
+}
+
+/* Reading. */
+
+static void before_read(struct stele_source_inventory *inventory)
+{
+    struct stele_mirror_comparison *comparison = STELE_CONTAINER_OF(inventory, struct stele_mirror_comparison, before);
+    comparison->reading = NULL;
+    go_to(comparison, STEP_HAS_BEFORE, 0);
+}
+
+static void now_read(struct stele_source_inventory *inventory)
+{
+    struct stele_mirror_comparison *comparison = STELE_CONTAINER_OF(inventory, struct stele_mirror_comparison, now);
+    comparison->reading = NULL;
+    go_to(comparison, STEP_JUDGE, 0);
+}
+
+static void read_source(struct stele_mirror_comparison *comparison, struct stele_source_inventory *inventory)
+{
+    const struct stele_mirror_definition *definition = &comparison->run->task.definition;
+    const bool is_last = inventory == &comparison->now;
+    stele_source_inventory_deinit(inventory);
+    *inventory = (struct stele_source_inventory){.mem = comparison->shard->env->mem,
+                                                 .source = comparison->source,
+                                                 .bound = &comparison->topics,
+                                                 .reads_groups = definition->groups[0] != 0,
+                                                 .reads_configs = is_last,
+                                                 .reads_acls = is_last && definition->copies_acls,
+                                                 .done = is_last ? now_read : before_read};
+    comparison->reading = inventory;
+    if (comparison->options.source_ms > 0)
+        stele_shard_arm(comparison->shard, &comparison->timer, comparison->source_until_ms);
+    stele_source_inventory_begin(inventory);
+}
+
+static void groups_read(struct stele_local_offsets *reader)
+{
+    go_to(STELE_CONTAINER_OF(reader, struct stele_mirror_comparison, groups), STEP_COLLECT, 0);
+}
+
+static void read_groups(struct stele_mirror_comparison *comparison)
+{
+    comparison->round_ms = now_ms(comparison);
+    stele_local_offsets_deinit(&comparison->groups);
+    comparison->groups =
+        (struct stele_local_offsets){.home = comparison->shard, .bound = &comparison->topics, .done = groups_read};
+    if (comparison->before.error.err != STELE_OK)
+        go_to(comparison, STEP_JUDGE, 0);
+    else if (comparison->before.reads_groups)
+        stele_local_offsets_begin(&comparison->groups);
+    else
+        go_to(comparison, STEP_COLLECT, 0);
+}
+
+static void collected(void *arg)
+{
+    go_to(arg, STEP_READ_NOW, 0);
+}
+
+static void collect(struct stele_mirror_comparison *comparison)
+{
+    stele_mirror_progress_free(comparison->progress);
+    comparison->progress = stele_mirror_progress_start(comparison->shard, comparison->run->task.definition.name,
+                                                       STELE_PROGRESS_CLUSTER, collected, comparison);
+    if (comparison->progress == NULL)
+        hand_back(comparison, false);
+}
+
+/* The result. */
+
+/* Without the source, only the mirror's last poll can tell something. */
+static void report_last_poll(struct stele_mirror_action_run *run, const struct stele_compared_sides *sides)
+{
+    const struct stele_acl_surplus *surplus = stele_poller_surplus(run->actions->pollers, run->task.definition.name);
+    struct stele_described_mirror mirror;
+    if (stele_mirror_pollers_describe(run->actions->pollers, run->task.mirror, &run->task.arena, &mirror) != STELE_OK) {
+        run->findings.has_no_memory = true;
+        return;
+    }
+    for (const struct stele_mirror_topic *at = mirror.topics; at < mirror.topics + mirror.topic_count; at++) {
+        const bool is_chosen = sides->is_whole || stele_bound_topics_find(sides->topics, at->name) != NULL;
+        if (is_chosen && (at->err != STELE_OK || !at->is_bound))
+            stele_findings_differ(&run->findings,
+                                  (struct stele_finding_place){.kind = "topic", .subject = at->name, .topic = at->name},
+                                  "at the last poll: %s", at->err != STELE_OK ? at->message : "it was not copied yet");
+    }
+    if (mirror.refused_group_count > 0)
+        stele_findings_differ(&run->findings, (struct stele_finding_place){.kind = "group", .subject = "refused"},
+                              "at the last poll, the id of a group could not be stored here; see stele mirror status");
+    stele_differences_of_unmatched(sides, mirror.unmatched_items, mirror.unmatched_item_count);
+    if (surplus != NULL && run->task.definition.copies_acls)
+        stele_differences_of_surplus(sides, surplus);
+}
+
+static void find_differences(struct stele_mirror_comparison *comparison, const struct stele_error *source_error)
+{
+    struct stele_mirror_action_run *run = comparison->run;
+    const struct stele_compared_sides sides = {.task = &run->task,
+                                               .topics = &comparison->topics,
+                                               .is_whole = run->request->topic_count == 0,
+                                               .covers_promoted = comparison->options.covers_promoted,
+                                               .before = &comparison->before,
+                                               .now = &comparison->now,
+                                               .groups = &comparison->groups.groups,
+                                               .progress = comparison->progress,
+                                               .findings = &run->findings};
+    stele_findings_begin(&run->findings, comparison->shard->env->mem, run->request->accepted,
+                         run->request->accepted_count);
+    if (source_error->err == STELE_OK) {
+        stele_differences_of_acls(&sides);
+        stele_differences_of_groups(&sides);
+        stele_differences_of_topics(&sides);
+        return;
+    }
+    stele_findings_differ(&run->findings, (struct stele_finding_place){.kind = "unchecked", .subject = "source"},
+                          "topics, configs, log start offsets%s%s are not compared, because the source cannot be "
+                          "read: %s",
+                          run->task.definition.groups[0] != 0 ? ", group offsets" : "",
+                          run->task.definition.copies_acls ? ", ACLs" : "", source_error->text);
+    report_last_poll(run, &sides);
+}
+
+static void judge(struct stele_mirror_comparison *comparison)
+{
+    struct stele_mirror_action_run *run = comparison->run;
+    const struct stele_source_inventory *before = &comparison->before, *now = &comparison->now;
+    const struct stele_error *error = before->error.err != STELE_OK ? &before->error : &now->error;
+    const int64_t next_end_ms = 2 * now_ms(comparison) - comparison->round_ms + PAUSE_MS;
+    find_differences(comparison, error);
+    const bool has_memory = !run->findings.has_no_memory && error->err != STELE_NO_MEMORY;
+    if (has_memory && run->findings.may_pass && !run->task.definition.is_paused &&
+        next_end_ms <= comparison->wait_until_ms) {
+        const bool keeps_before =
+            before->groups.error.err == STELE_OK && before->coordinators_digest == now->coordinators_digest;
+        go_to(comparison, keeps_before ? STEP_READ_GROUPS : STEP_READ_BEFORE, PAUSE_MS);
+        return;
+    }
+    run->is_compared = has_memory;
+    hand_back(comparison, has_memory);
+}
+
+static void take_step(struct stele_timer *timer)
+{
+    struct stele_mirror_comparison *comparison = STELE_CONTAINER_OF(timer, struct stele_mirror_comparison, timer);
+    if (comparison->run == NULL) {
+        destroy(&comparison->orphan);
+        return;
+    }
+    if (comparison->reading != NULL) {
+        stele_source_inventory_give_up(comparison->reading);
+        comparison->reading->done(comparison->reading);
+        return;
+    }
+    switch (comparison->step) {
+    case STEP_READ_BEFORE:
+        read_source(comparison, &comparison->before);
+        break;
+    case STEP_HAS_BEFORE:
+        if (comparison->is_finishing)
+            read_groups(comparison);
+        else
+            hand_back(comparison, true);
+        break;
+    case STEP_READ_GROUPS:
+        read_groups(comparison);
+        break;
+    case STEP_COLLECT:
+        collect(comparison);
+        break;
+    case STEP_READ_NOW:
+        read_source(comparison, &comparison->now);
+        break;
+    case STEP_JUDGE:
+        judge(comparison);
+        break;
+    }
+}
+
+static void prepare(struct stele_mirror_comparison *comparison)
+{
+    struct stele_mirror_task *task = &comparison->run->task;
+    const struct stele_alter_mirror_request *request = comparison->run->request;
+    const struct stele_source_params params = {.bootstrap = task->definition.bootstrap,
+                                               .client_config = task->definition.client_config,
+                                               .cluster_id = task->mirror->source_cluster_id,
+                                               .fetcher = ""};
+    struct stele_error error;
+    stele_list_init(&comparison->orphan.link);
+    stele_timer_init(&comparison->timer, take_step);
+    stele_arena_init(&comparison->arena, comparison->shard->env->mem, STELE_MEM_MIRRORS, 0);
+    comparison->source_until_ms = now_ms(comparison) + comparison->options.source_ms;
+    comparison->source = stele_source_acquire(comparison->shard, &params);
+    if (comparison->source == NULL || stele_shard_view(comparison->shard) == NULL ||
+        comparison->shard->node->is_view_stale)
+        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
+    else if (stele_bound_topics_init(&comparison->topics, &comparison->arena, comparison->shard->view,
+                                     task->definition.name, request->topics, request->topic_count, &error) != STELE_OK)
+        stele_mirror_task_fail(task, error.err, "%s", error.text);
+}
+
+void stele_comparison_begin(struct stele_mirror_action_run *run, struct stele_comparison_options options,
+                            stele_mirror_step *next)
+{
+    struct stele_mirror_task *task = &run->task;
+    struct stele_shard *shard = task->active->shard;
+    run->comparison = stele_mem_alloc(shard->env->mem, STELE_MEM_MIRRORS, sizeof(*run->comparison));
+    if (run->comparison != NULL) {
+        *run->comparison = (struct stele_mirror_comparison){
+            .orphan.drop = destroy, .run = run, .shard = shard, .options = options, .next = next};
+        prepare(run->comparison);
+    } else {
+        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
+    }
+    task->doing = "comparing the copy with the source";
+    if (stele_mirror_task_continues(task))
+        go_to(run->comparison, STEP_READ_BEFORE, 0);
+}
+
+void stele_comparison_finish(struct stele_mirror_action_run *run, stele_mirror_step *next)
+{
+    struct stele_mirror_comparison *comparison = run->comparison;
+    if (!stele_mirror_task_continues(&run->task))
+        return;
+    run->task.doing = "comparing the copy with the source";
+    comparison->next = next;
+    comparison->is_finishing = true;
+    comparison->wait_until_ms = now_ms(comparison) + comparison->options.wait_ms;
+    go_to(comparison, STEP_READ_GROUPS, 0);
+}

@@ -1,0 +1,202 @@
+#include "base/guard.h"
+#include "node/mirror/differences/differences.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* One group in the three inventories. Any of them may be NULL. */
+struct group_sides {
+    const struct stele_compared_sides *sides;
+    const struct stele_inventory_group *before, *here, *now;
+
+    /* Its differences are reported as one. */
+    int64_t count;
+    struct stele_finding_place place;
+    char text[300];
+    bool has_remark;
+};
+
+static const struct stele_bound_topic *topic_of(const struct group_sides *group,
+                                                const struct stele_inventory_offset *offset)
+{
+    return &group->sides->topics->items[offset->topic];
+}
+
+/* Counts a difference. True: it is the group's first, and the caller writes its text. */
+static bool note(struct group_sides *group, const struct stele_inventory_offset *offset, bool may_pass)
+{
+    group->place.may_pass = group->place.may_pass || may_pass;
+    if (group->count++ > 0)
+        return false;
+    group->place.topic = topic_of(group, offset)->local->topic.name;
+    group->place.partition = offset->partition;
+    return true;
+}
+
+/* An offset beyond the end of the log is copied as the end. */
+static int64_t clamp(const struct group_sides *group, const struct stele_inventory_offset *offset)
+{
+    const struct stele_bound_topic *topic = topic_of(group, offset);
+    if ((size_t)offset->partition >= topic->local->topic.partition_count)
+        return offset->offset;
+    const int64_t end = group->sides->before->logs[topic->first + (size_t)offset->partition].end_offset;
+    return end >= 0 ? stele_min_i64(offset->offset, end) : offset->offset;
+}
+
+/* Lists the group's first offset that has another value here without being a difference. */
+static void remark(struct group_sides *group, const struct stele_inventory_offset *source, int64_t here,
+                   const char *why)
+{
+    const struct stele_finding_place place = {.kind = "offset",
+                                              .subject = group->place.group_id,
+                                              .topic = topic_of(group, source)->local->topic.name,
+                                              .group_id = group->place.group_id,
+                                              .has_partition = true,
+                                              .partition = source->partition};
+    if (!group->has_remark)
+        stele_findings_omit(group->sides->findings, place, "it has committed %lld at the source and %lld here; %s",
+                            (long long)source->offset, (long long)here, why);
+    group->has_remark = true;
+}
+
+static const char *why_not_replaced(const struct stele_compared_sides *sides, bool is_promoted, bool is_here)
+{
+    if (is_promoted)
+        return ", and offsets are not copied after a promotion";
+    if (sides->task->definition.is_paused)
+        return ", and the mirror is paused";
+    return is_here ? "; the mirror does not replace a commit of this cluster until you run `stele group delete GROUP "
+                     "--offsets TOPIC`"
+                   : "";
+}
+
+static void compare_source_offset(struct group_sides *group, const struct stele_inventory_offset *before)
+{
+    const struct stele_compared_sides *sides = group->sides;
+    const struct stele_inventory_offset *here = stele_offset_inventory_find(sides->groups, group->here, before),
+                                        *now = stele_offset_inventory_find(&sides->now->groups, group->now, before);
+    const bool is_promoted = stele_compared_is_promoted(topic_of(group, before));
+    const bool has_members = group->here != NULL && group->here->has_members;
+    char copied[32] = "nothing";
+    if (now == NULL || (is_promoted && !sides->covers_promoted))
+        return;
+    sides->findings->compared_offsets++;
+    if (here != NULL && here->offset >= stele_min_i64(clamp(group, before), now->offset) &&
+        here->offset <= stele_max_i64(before->offset, now->offset)) {
+        const bool is_still = before->offset == now->offset && before->metadata_crc == now->metadata_crc;
+        if (is_still && here->metadata_crc != now->metadata_crc && !is_promoted && !has_members &&
+            note(group, before, true))
+            (void)snprintf(group->text, sizeof(group->text), "its offset has other metadata here than at the source");
+        if (clamp(group, before) < before->offset && here->offset < before->offset)
+            remark(group, before, here->offset, "an offset beyond the end of the log is copied as the end");
+        return;
+    }
+    if (here != NULL && here->offset > before->offset && (is_promoted || has_members)) {
+        sides->findings->moved_offsets++;
+        if (is_promoted && group->before->has_members)
+            remark(group, before, here->offset, "it still has members at the source, which may commit there");
+        return;
+    }
+    if (here != NULL)
+        (void)snprintf(copied, sizeof(copied), "%lld", (long long)here->offset);
+    if (STELE_GUARD(407) && note(group, before, !is_promoted && !has_members))
+        (void)snprintf(group->text, sizeof(group->text), "it has committed %lld at the source and %s here%s",
+                       (long long)before->offset, copied, why_not_replaced(sides, is_promoted, here != NULL));
+}
+
+/* A group that reads a promoted topic, or has members here, is this cluster's own. */
+static void compare_local_offset(struct group_sides *group, const struct stele_inventory_offset *here)
+{
+    const struct stele_compared_sides *sides = group->sides;
+    if (stele_offset_inventory_find(&sides->now->groups, group->now, here) != NULL ||
+        stele_compared_is_promoted(topic_of(group, here)))
+        return;
+    if (group->here->has_members)
+        sides->findings->moved_offsets++;
+    else if (STELE_GUARD(408) && note(group, here, false))
+        (void)snprintf(group->text, sizeof(group->text),
+                       "it has committed %lld here and nothing at the source; `stele group delete GROUP --offsets "
+                       "TOPIC` removes that",
+                       (long long)here->offset);
+}
+
+static void compare_group(const struct stele_compared_sides *sides, struct stele_mirror_selection *selection,
+                          const char *id)
+{
+    struct group_sides group = {.sides = sides,
+                                .before = stele_offset_inventory_group(&sides->before->groups, id),
+                                .here = stele_offset_inventory_group(sides->groups, id),
+                                .now = stele_offset_inventory_group(&sides->now->groups, id),
+                                .place = {.kind = "group", .subject = id, .group_id = id}};
+    if (!stele_compared_is_selected(selection, id)) {
+        stele_findings_omit(sides->findings, group.place, "the mirror's patterns leave it out");
+        return;
+    }
+    for (size_t i = 0; group.before != NULL && i < group.before->count; i++)
+        compare_source_offset(&group, &sides->before->groups.offsets[group.before->first + i]);
+    for (size_t i = 0; group.here != NULL && i < group.here->count; i++)
+        compare_local_offset(&group, &sides->groups->offsets[group.here->first + i]);
+    group.place.has_partition = true;
+    if (group.count == 1)
+        stele_findings_differ(sides->findings, group.place, "%s", group.text);
+    else if (group.count > 1)
+        stele_findings_differ(sides->findings, group.place, "%s (%lld of its offsets differ)", group.text,
+                              (long long)group.count);
+}
+
+/* False: it is incomplete, which is reported. */
+static bool is_complete(const struct stele_compared_sides *sides, const struct stele_offset_inventory *inventory,
+                        const char *side)
+{
+    const struct stele_finding_place place = {.kind = "unchecked",
+                                              .subject = "groups",
+                                              .group_id = inventory->failed_group,
+                                              .may_pass = stele_err_class(inventory->error.err) != STELE_CLASS_FATAL};
+    if (inventory->error.err != STELE_OK && STELE_GUARD(409))
+        stele_findings_differ(sides->findings, place, "group offsets are not compared, because %s cannot be read: %s",
+                              side, inventory->error.text);
+    return inventory->error.err == STELE_OK;
+}
+
+static void compare_groups(const struct stele_compared_sides *sides, struct stele_mirror_selection *selection)
+{
+    const struct stele_offset_inventory *source = &sides->before->groups, *local = sides->groups;
+    for (size_t i = 0; i < source->group_count; i++) {
+        if (source->groups[i].count > 0)
+            compare_group(sides, selection, source->groups[i].id);
+        else if (stele_mirror_selection_has_unmatched(selection))
+            (void)stele_compared_is_selected(selection, source->groups[i].id);
+    }
+    stele_differences_of_items(sides, selection);
+    for (size_t i = 0; i < local->group_count; i++) {
+        const struct stele_inventory_group *other = stele_offset_inventory_group(source, local->groups[i].id);
+        if (local->groups[i].count > 0 && (other == NULL || other->count == 0))
+            compare_group(sides, selection, local->groups[i].id);
+    }
+}
+
+void stele_differences_of_groups(const struct stele_compared_sides *sides)
+{
+    const char *text = sides->task->definition.groups;
+    struct stele_mirror_selection selection = {.mem = NULL};
+    struct stele_error error;
+    if (text[0] == 0) {
+        stele_findings_omit(sides->findings, (struct stele_finding_place){.kind = "group", .subject = "*"},
+                            "the mirror copies no group offsets");
+        return;
+    }
+    if (!is_complete(sides, &sides->before->groups, "the source's") ||
+        !is_complete(sides, &sides->now->groups, "the source's") ||
+        !is_complete(sides, sides->groups, "this cluster's"))
+        return;
+    if (sides->before->coordinators_digest != sides->now->coordinators_digest)
+        stele_findings_differ(
+            sides->findings, (struct stele_finding_place){.kind = "unchecked", .subject = "groups", .may_pass = true},
+            "group offsets are not compared, because groups have changed their coordinator at the source meanwhile");
+    else if (stele_mirror_selection_init(&selection, sides->now->mem, STELE_SELECT_GROUPS, text,
+                                         sides->task->definition.excluded_groups, &error) != STELE_OK)
+        sides->findings->has_no_memory = true;
+    else
+        compare_groups(sides, &selection);
+    stele_mirror_selection_deinit(&selection);
+}
