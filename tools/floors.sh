@@ -6,7 +6,7 @@
 #  4. Generated protobuf types appear only in proto's codec files.
 #  5. A sub-folder includes and calls only itself and those before it. The files at the top of node/ come last.
 #  6. Only node/partition sees the inside of a partition, and only the top of node/ that of a node.
-#  7. No more than five files of node/partition call each other in a cycle.
+#  7. No more than five files call each other in a cycle, except in the folders that `cycle_limits` lists.
 set -uo pipefail
 build=${1:?usage: floors.sh BUILD_DIR}
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -55,18 +55,28 @@ while read -r file; do
     case $file in proto/codec*.[ch] | proto/metadata_record.c) ;; *) complain "$file knows generated protobuf types" ;; esac
 done < <(grep -rlE 'stele\.pb-c\.h|Stele__' --include='*.[ch]' base proto storage replication coordinator client doctor json console node host cli 2>/dev/null)
 
-# check_order FOLDER SUB-FOLDER...: "." stands for the files directly in FOLDER.
+# list_symbols ARCHIVE: prints "KIND FILE SYMBOL". It omits the assertions on a whole group, which only builds with
+# STELE_DCHECKS call, so that every build has the same layers and cycles.
+list_symbols() {
+    nm -A "$1" | sed -nE -e '/ U stele_coord_group_check$/d' -e 's/^[^:]*:([^:]*)\.o:.* ([TRDU]) (.*)/\2 \1 \3/p'
+}
+
+# check_order FOLDER SUB-FOLDER...: "." stands for the files directly in FOLDER. Sub-folders joined by "+" may use each
+# other.
 check_order() {
-    local folder=$1 archive=$build/$1/libstele_$1.a findings
+    local folder=$1 archive=$build/${1%%/*}/libstele_${1%%/*}.a findings
     shift
     findings=$({
         find "$folder" -name '*.[ch]' -not -path '*/test/*' -printf 'file %p\n'
         grep -rE "^#include \"$folder/" "$folder" --include='*.[ch]' --exclude-dir=test |
             sed -E 's/^([^:]*):[^"]*"([^"]*)".*/include \1 \2/'
-        [ ! -f "$archive" ] || nm -A "$archive" | sed -nE 's/^[^:]*:([^:]*)\.o:.* ([TRDU]) (.*)/\2 \1 \3/p'
+        [ ! -f "$archive" ] || list_symbols "$archive"
     } | awk -v folder="$folder/" -v order="$*" '
         function layer(path, parts) { return split(substr(path, length(folder) + 1), parts, "/") > 1 ? rank[parts[1]] : rank["."] }
-        BEGIN { for (i = split(order, names, " "); i > 0; i--) rank[names[i]] = i }
+        BEGIN {
+            for (i = split(order, layers, " "); i > 0; i--)
+                for (j = split(layers[i], names, "+"); j > 0; j--) rank[names[j]] = i
+        }
         $1 == "file" {
             name = $2; sub(".*/", "", name)
             if (!layer($2)) print $2 " is in no layer"
@@ -74,8 +84,8 @@ check_order() {
             path[name] = $2
         }
         $1 == "include" && layer($3) > layer($2) { print $2 " includes " $3 ", which is in a higher layer" }
-        $1 ~ /^[TRD]$/ { home[$3] = path[$2] }
-        $1 == "U" { uses[path[$2] " " $3] }
+        $1 ~ /^[TRD]$/ && $2 in path { home[$3] = path[$2] }
+        $1 == "U" && $2 in path { uses[path[$2] " " $3] }
         END {
             for (use in uses) {
                 split(use, pair, " ")
@@ -86,35 +96,60 @@ check_order() {
     [ -z "$findings" ] || while read -r line; do complain "$line"; done <<<"$findings"
 }
 check_order storage files segment log recovery cleaner dirs inspect
+check_order coordinator common patterns . state transactions members classic+consumer+offsets+groups
+check_order client . core admin mirror consumer group producer examples
 check_order host system disk tls net client http config .
 check_order cli common records admin cluster inspect mirror .
 check_order node core metadata quorum partition controller broker coordinator mirror net observe access api kafka .
+check_order node/mirror source definition fetch inventory copiers survey poll differences actions
 
-# check_cycles FOLDER SUB-FOLDER LIMIT: the strongly connected components of its objects, by the symbols that they use.
+# The folders whose largest cycle has more than five files, with its size. Lower these figures; never raise one. A cycle
+# belongs to the innermost folder that holds all its files.
+cycle_limits='client/producer=6 console=11 coordinator=14 host/config=9 host/net=9 node/api=27 node/broker=7
+    node/kafka=21 node/net=6 storage/log=7'
+
+# check_cycles FOLDER: the strongly connected components of its objects, by the symbols that they use.
 check_cycles() {
     local findings
     findings=$({
-        find "$1/$2" -name '*.c' -printf 'file %f\n'
-        nm -A "$build/$1/libstele_$1.a" | sed -nE 's/^[^:]*:([^:]*)\.o:.* ([TRDU]) (.*)/\2 \1 \3/p'
-    } | awk -v folder="$1/$2" -v limit="$3" '
-        $1 == "file" { files[$2] }
+        xargs -n 1 echo limit <<<"$cycle_limits"
+        find "$1" -name '*.c' -not -path '*/test/*' -printf 'file %f %h\n'
+        list_symbols "$build/$1/libstele_$1.a"
+    } | awk -v top="$1" -v usual=5 '
+        function is_within(inner, outer) { return index(inner "/", outer "/") == 1 }
+        $1 == "limit" && split($2, pair, "=") && is_within(pair[1], top) { limits[pair[1]] = pair[2] + 0 }
+        $1 == "file" { if ($2 in files) print $3 "/" $2 " has the name of " files[$2] "/" $2; files[$2] = $3 }
         $1 ~ /^[TRD]$/ && $2 in files { home[$3] = $2; defined++ }
         $1 == "U" && $2 in files { uses[$2 " " $3] }
         END {
-            if (!defined) print "no object of " folder " is in the archive"
+            if (!defined) { print "no object of " top " is in the archive"; exit }
             for (use in uses) { split(use, pair, " "); if (pair[2] in home) reaches[pair[1], home[pair[2]]] }
             for (via in files) for (a in files) if ((a, via) in reaches)
                 for (b in files) if ((via, b) in reaches) reaches[a, b]
             for (a in files) {
                 if (a in seen) continue
-                count = 0; cycle = ""
-                for (b in files) if ((a, b) in reaches && (b, a) in reaches) { seen[b]; count++; cycle = cycle " " b }
-                if (count > limit) print count " files of " folder " call each other in a cycle:" cycle
+                count = 0; cycle = ""; folder = files[a]
+                for (b in files) if ((a, b) in reaches && (b, a) in reaches) {
+                    seen[b]; count++; cycle = cycle " " b
+                    while (!is_within(files[b], folder)) sub("/[^/]*$", "", folder)
+                }
+                limit = folder in limits ? limits[folder] : usual
+                if (count > limit) print count " files of " folder " call each other in a cycle, limit " limit ":" cycle
+                if (count > largest[folder]) largest[folder] = count
             }
-        }') || complain "cannot check the cycles of $1/$2"
+            for (folder in limits) {
+                if (largest[folder] <= usual)
+                    print folder " has no cycle of more than " usual " files: remove it from cycle_limits"
+                else if (largest[folder] < limits[folder])
+                    print "the largest cycle of " folder " has " largest[folder] " files: lower its figure in cycle_limits"
+            }
+        }') || complain "cannot check the cycles of $1"
     [ -z "$findings" ] || while read -r line; do complain "$line"; done <<<"$findings"
 }
-check_cycles node partition 5
+for folder in "${!below[@]}"; do check_cycles "$folder"; done
+for entry in $cycle_limits; do
+    [ -n "${below[${entry%%[/=]*}]:-}" ] || complain "cycle_limits lists $entry, which is no folder of the product"
+done
 
 while read -r file; do
     complain "$file includes the inside of a partition: use partition.h, partitions.h or operation.h"

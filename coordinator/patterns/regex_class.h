@@ -1,6 +1,5 @@
 /* The parts of a regular expression (coordinator/patterns/regex.h) that stand for one character: literals, escapes and
- * classes.
- */
+ * classes. */
 #ifndef STELE_COORDINATOR_REGEX_CLASS_H
 #define STELE_COORDINATOR_REGEX_CLASS_H
 
