@@ -249,6 +249,7 @@ void cluster_budget_strike(struct cluster *run, struct cluster_line *line)
                        cluster_fault_name(kind));
     if (try_line(run, line))
         return;
+    (void)cluster_skip(run, CLUSTER_SKIP_BUDGET, run->budget.waiting[cluster_fault_class(kind)] != NULL);
     run->budget.waiting[cluster_fault_class(kind)] = line;
     cluster_reach(run, CLUSTER_POINT_POSTPONED);
 }
@@ -297,6 +298,8 @@ void cluster_budget_begin(struct cluster *run)
 void cluster_budget_end(struct cluster *run)
 {
     sim_event_cancel(&run->world, &run->budget.poll);
+    for (int i = 0; i < CLUSTER_CLASS_COUNT; i++)
+        (void)cluster_skip(run, CLUSTER_SKIP_BUDGET, run->budget.waiting[i] != NULL);
 }
 
 bool cluster_budget_has_waiting(const struct cluster *run)

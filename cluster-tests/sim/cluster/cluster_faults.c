@@ -19,12 +19,13 @@ static struct cluster_node *node_at(struct cluster *run, int host)
 
 static void die(struct cluster_node *node, enum sim_death death, int64_t for_us)
 {
-    if (node->is_gone)
+    if (cluster_skip(node->run, CLUSTER_SKIP_NODE_DOWN, node->is_gone))
         return;
     node->is_gone = for_us == CLUSTER_FOR_EVER;
     if (node->server.state == SIM_SERVER_DOWN) {
         if (node->is_gone)
             sim_event_cancel(&node->run->world, &node->up);
+        (void)cluster_skip(node->run, CLUSTER_SKIP_NODE_DOWN, !node->is_gone && !node->wants_wipe);
         return;
     }
     node->down_us = for_us;
@@ -35,7 +36,7 @@ static void die(struct cluster_node *node, enum sim_death death, int64_t for_us)
 static void stop(struct cluster_node *node, int64_t for_us)
 {
     bool is_up = node->server.state == SIM_SERVER_SERVING || node->server.state == SIM_SERVER_STARTING;
-    if (!is_up || node->server.end.slot != 0)
+    if (cluster_skip(node->run, CLUSTER_SKIP_NODE_DOWN, !is_up || node->server.end.slot != 0))
         return;
     node->down_us = for_us;
     sim_server_stop(&node->server);
@@ -44,7 +45,8 @@ static void stop(struct cluster_node *node, int64_t for_us)
 static void crash_in_call(struct cluster_node *node, const struct cluster_fault *fault)
 {
     struct sim_disk_fault stopped = {.is_crash = true, .err = STELE_IO};
-    if (node->server.state == SIM_SERVER_DOWN || sim_disk_is_stopped(node->server.disk))
+    if (cluster_skip(node->run, CLUSTER_SKIP_NODE_DOWN,
+                     node->server.state == SIM_SERVER_DOWN || sim_disk_is_stopped(node->server.disk)))
         return;
     node->down_us = fault->for_us;
     node->crash_how = (int)(fault->arg % 3);
@@ -56,7 +58,8 @@ static void crash_in_call(struct cluster_node *node, const struct cluster_fault 
 static void fail_call(struct cluster_node *node, unsigned ops, int64_t at)
 {
     struct sim_disk_fault fault = {.ops = ops, .err = STELE_IO};
-    if (node->server.state == SIM_SERVER_DOWN || sim_disk_is_stopped(node->server.disk))
+    if (cluster_skip(node->run, CLUSTER_SKIP_NODE_DOWN,
+                     node->server.state == SIM_SERVER_DOWN || sim_disk_is_stopped(node->server.disk)))
         return;
     node->has_disk_trouble = true;
     sim_disk_arm(node->server.disk, stele_max_i64(at, 1), &fault);
@@ -387,14 +390,14 @@ static void strike(struct cluster *run, const struct cluster_fault *fault)
         stop(node, fault->for_us);
         break;
     case CLUSTER_WIPE:
-        if (forms_with(run, node) ||
-            cluster_operators_hold(run)) /* with one voter less there would be no majority any more */
+        /* With one voter less there would be no majority any more. */
+        if (cluster_skip(run, CLUSTER_SKIP_QUORUM, forms_with(run, node) || cluster_operators_hold(run)))
             break;
         node->wants_wipe = true;
         die(node, SIM_DEATH_KILL, fault->for_us);
         break;
     case CLUSTER_PAUSE:
-        if (node->server.state != SIM_SERVER_DOWN)
+        if (!cluster_skip(run, CLUSTER_SKIP_NODE_DOWN, node->server.state == SIM_SERVER_DOWN))
             sim_process_pause(&node->server.process, fault->for_us);
         break;
     case CLUSTER_SYNC_FAIL:
@@ -423,19 +426,21 @@ static void strike(struct cluster *run, const struct cluster_fault *fault)
     case CLUSTER_BAD_SECTOR:
         if (run->plan.frame.is_strict)
             cluster_rot_any(node, fault);
-        else if (fault->kind != CLUSTER_HEADER_ROT)
+        else if (!cluster_skip(run, CLUSTER_SKIP_ONLY_STRICT, fault->kind == CLUSTER_HEADER_ROT))
             cluster_rot(node, fault);
         break;
     case CLUSTER_ROT:
         rot(node, fault);
         break;
     case CLUSTER_AMBUSH:
+        (void)cluster_skip(run, CLUSTER_SKIP_NO_TRIGGER, node->ambush != NULL);
         node->ambush = fault;
         break;
     case CLUSTER_INDEX_ROT:
         cluster_rot_index(node, fault);
         break;
     case CLUSTER_LATE:
+        (void)cluster_skip(run, CLUSTER_SKIP_NO_TRIGGER, node->late != NULL);
         node->late = fault;
         node->late_until_us = run->world.now_us + LATE_WAIT_US;
         break;
@@ -443,13 +448,16 @@ static void strike(struct cluster *run, const struct cluster_fault *fault)
         run->wants_election = true;
         break;
     case CLUSTER_STALL:
-        (void)sim_net_stall(&run->world, fault->a, fault->b, fault->arg, fault->for_us);
+        (void)cluster_skip(run, CLUSTER_SKIP_NO_CONNECTION,
+                           !sim_net_stall(&run->world, fault->a, fault->b, fault->arg, fault->for_us));
         break;
     case CLUSTER_RESET:
-        (void)sim_net_reset(&run->world, fault->a, fault->b, fault->arg);
+        (void)cluster_skip(run, CLUSTER_SKIP_NO_CONNECTION,
+                           !sim_net_reset(&run->world, fault->a, fault->b, fault->arg));
         break;
     default:
-        (void)sim_net_silence(&run->world, fault->a, fault->b, fault->arg / 2, fault->arg % 2 == 1);
+        (void)cluster_skip(run, CLUSTER_SKIP_NO_CONNECTION,
+                           !sim_net_silence(&run->world, fault->a, fault->b, fault->arg / 2, fault->arg % 2 == 1));
         break;
     }
 }
@@ -483,7 +491,7 @@ static bool is_possible(const struct cluster *run, const struct cluster_fault *f
 void cluster_fault_strike(struct cluster *run, struct cluster_line *line)
 {
     char text[CLUSTER_TEXT_BYTES];
-    if (!is_possible(run, &line->fault))
+    if (cluster_skip(run, CLUSTER_SKIP_NO_TARGET, !is_possible(run, &line->fault)))
         return;
     cluster_fault_text(&line->fault, run->node_count, text);
     sim_world_log(&run->world, "FAULT %s", text);
@@ -493,7 +501,8 @@ void cluster_fault_strike(struct cluster *run, struct cluster_line *line)
         return;
     }
     if (line->fault.kind == CLUSTER_HOLD) {
-        (void)sim_net_hold(&run->world, line->connection, line->it, line->fault.for_us);
+        (void)cluster_skip(run, CLUSTER_SKIP_NO_CONNECTION,
+                           !sim_net_hold(&run->world, line->connection, line->it, line->fault.for_us));
         return;
     }
     if (!is_lasting(line->fault.kind)) {
@@ -542,6 +551,8 @@ void cluster_faults_end(struct cluster *run)
     }
     for (int i = 0; i < run->node_count; i++) {
         struct cluster_node *node = &run->nodes[i];
+        (void)cluster_skip(run, CLUSTER_SKIP_NO_TRIGGER, node->ambush != NULL);
+        (void)cluster_skip(run, CLUSTER_SKIP_NO_TRIGGER, node->late != NULL);
         node->ambush = node->late = NULL;
         sim_event_cancel(&run->world, &node->sprung.begin);
         if (!sim_disk_is_stopped(node->server.disk))

@@ -212,18 +212,22 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
 {
     struct cluster *run = node->run;
     const struct cluster_rot anywhere = {.to = INT64_MAX, .is_latent = true};
+    enum cluster_skip reason = CLUSTER_SKIP_NO_DATA;
     for (int i = 0; i < node->dir_count; i++) {
         char dir[64];
         (void)snprintf(dir, sizeof(dir), "%c/%s-%d", 'a' + i, topic->name, number);
         const bool is_checked = run->strict != NULL || !run->plan.frame.forces_nothing;
         const bool is_hidden = is_checked && !leaves_evidence(node, topic, number, dir, loss);
         if (is_hidden && (run->strict == NULL || !cluster_budget_allows_hidden_loss(node))) {
-            (void)cluster_excuse(run, CLUSTER_EXCUSE_NO_HIDDEN_LOSS,
-                                 has_file(node->server.disk, dir, "partition.metadata"));
+            if (cluster_excuse(run, CLUSTER_EXCUSE_NO_HIDDEN_LOSS,
+                               has_file(node->server.disk, dir, "partition.metadata")))
+                reason = CLUSTER_SKIP_HIDDEN_LOSS;
             continue;
         }
-        if (run->strict != NULL && is_beyond_limits(node->server.disk, dir, loss))
+        if (run->strict != NULL && is_beyond_limits(node->server.disk, dir, loss)) {
+            reason = CLUSTER_SKIP_SYNC_MARKER;
             continue;
+        }
         struct cluster_topic *owner = run->strict != NULL ? owner_of(node, topic, number, dir) : topic;
         const bool is_owner_open = cluster_node_lives(node) && has_open_log(node, owner, number);
         struct sim_disk *before = sim_disk_copy(node->server.disk);
@@ -254,6 +258,7 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
         sim_world_log(&run->world, "%s: %s suffers file loss %d", node->server.process.name, dir, (int)loss);
         return;
     }
+    (void)cluster_skip(run, reason, true);
 }
 
 void cluster_lose_files(struct cluster_node *node, int64_t arg)
@@ -261,6 +266,7 @@ void cluster_lose_files(struct cluster_node *node, int64_t arg)
     struct cluster *run = node->run;
     struct cluster_topic *topic = cluster_target(run, (int)(arg / 1000));
     const int number = (int)(arg / 100 % 10 % topic->partition_count);
-    if (topic->is_seen && !topic->is_gone && (run->strict != NULL || topic->partitions[number].least_min_isr >= 2))
+    if (!cluster_skip(run, CLUSTER_SKIP_NO_DATA, !topic->is_seen || topic->is_gone) &&
+        !cluster_skip(run, CLUSTER_SKIP_MIN_ISR, run->strict == NULL && topic->partitions[number].least_min_isr < 2))
         lose_files(node, topic, number, (enum sim_file_loss)(arg % 100 % SIM_LOSS_COUNT));
 }

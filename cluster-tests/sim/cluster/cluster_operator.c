@@ -397,7 +397,7 @@ void cluster_operators_order(struct cluster *run, const struct cluster_fault *fa
 {
     bool is_first = cluster_fault_class(fault->kind) == CLUSTER_CLASS_TOPICS || fault->kind == CLUSTER_REPLACE_VOTERS;
     struct cluster_operator *self = &run->operators[is_first ? 0 : 1];
-    if (self->ordered - self->taken == CLUSTER_ORDERS_MAX)
+    if (cluster_skip(run, CLUSTER_SKIP_OPERATOR_BUSY, self->ordered - self->taken == CLUSTER_ORDERS_MAX))
         return;
     self->orders[self->ordered++ % CLUSTER_ORDERS_MAX] = *fault;
     if (self->is_idle)

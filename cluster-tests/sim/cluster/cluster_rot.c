@@ -273,24 +273,29 @@ void cluster_rot(struct cluster_node *node, const struct cluster_fault *fault)
     struct stele_batch_header header;
     char path[STELE_PATH_BYTES];
     stele_prng_init(&prng, node->run->world.seed, (uint64_t)fault->arg);
-    if (node->known_count == 0 || !cluster_node_lives(node))
+    if (cluster_skip(node->run, CLUSTER_SKIP_NODE_DOWN, !cluster_node_lives(node)) ||
+        cluster_skip(node->run, CLUSTER_SKIP_NO_DATA, node->known_count == 0))
         return;
     const struct cluster_known *known = &node->known[stele_prng_below(&prng, (uint64_t)node->known_count)];
     const struct cluster_batch *batch = pick(node, known, &prng);
     const char *dir = batch == NULL ? "" : stele_log_dir(known->of->log);
-    if (batch == NULL || !cluster_log_find(node->server.disk, dir, &place, batch->base_offset, &header))
+    if (cluster_skip(node->run, CLUSTER_SKIP_NO_DATA,
+                     batch == NULL || !cluster_log_find(node->server.disk, dir, &place, batch->base_offset, &header)))
         return;
     const bool is_cleaned = header.base_offset < cluster_gaps_below(known->topic, known->of->log);
     if (is_cleaned) /* the next batch that compaction has left */
         batch = usable(node, known, header.base_offset);
-    if (batch == NULL || header.base_offset != batch->base_offset || (header.crc != batch->crc && !is_cleaned))
+    if (cluster_skip(node->run, CLUSTER_SKIP_NO_DATA,
+                     batch == NULL || header.base_offset != batch->base_offset ||
+                         (header.crc != batch->crc && !is_cleaned)))
         return;
     (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
     struct cluster_rot rot = range_of(&header);
     if (fault->kind == CLUSTER_BAD_SECTOR) {
         const struct sector sector = pick_sector(node->server.disk, dir, path, &place, rot, &prng);
         rot = sector.offsets;
-        if (usable(node, known, rot.from) == NULL || usable(node, known, rot.to - 1) == NULL)
+        if (cluster_skip(node->run, CLUSTER_SKIP_NO_DATA,
+                         usable(node, known, rot.from) == NULL || usable(node, known, rot.to - 1) == NULL))
             return;
         spoil(node, path, sector.pos);
     } else {
@@ -367,7 +372,8 @@ void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *faul
         cluster_target(run, (int)stele_prng_range(&prng, 0, cluster_plan_last_target(&run->plan)));
     const int number = (int)stele_prng_below(&prng, (uint64_t)topic->partition_count);
     const struct cluster_strict_files files = cluster_target_files(topic, number);
-    if (!topic->is_seen || topic->is_gone || !cluster_strict_find(node->server.disk, &files, dir))
+    if (cluster_skip(run, CLUSTER_SKIP_NO_DATA,
+                     !topic->is_seen || topic->is_gone || !cluster_strict_find(node->server.disk, &files, dir)))
         return;
     const int64_t checkpointed_to = cluster_checkpointed(node, topic, number).high_watermark;
     struct choice choice = {.prng = &prng, .from = files.start, .to = checkpointed_to};
@@ -375,25 +381,27 @@ void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *faul
         stele_node_set_has(&topic->partitions[number].state.isr, node->number + 1))
         choice.to = stele_max_i64(choice.to, topic->partitions[number].end_offset);
     cluster_log_each(node->server.disk, dir, consider, &choice);
-    if (choice.count == 0 || !cluster_log_find(node->server.disk, dir, &place, choice.offset, &header) ||
-        header.base_offset != choice.offset)
+    if (cluster_skip(run, CLUSTER_SKIP_NO_DATA,
+                     choice.count == 0 || !cluster_log_find(node->server.disk, dir, &place, choice.offset, &header) ||
+                         header.base_offset != choice.offset))
         return;
     (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
     struct cluster_rot rot = range_of(&header);
     if (fault->kind == CLUSTER_BAD_SECTOR) {
         const struct sector sector = pick_sector(node->server.disk, dir, path, &place, rot, &prng);
         rot = sector.offsets;
-        if (rot.to > choice.to)
+        if (cluster_skip(run, CLUSTER_SKIP_HIDDEN_LOSS, rot.to > choice.to))
             return;
         spoil(node, path, sector.pos);
     } else if (fault->kind == CLUSTER_HEADER_ROT) {
-        if (is_fresh(node, dir, path, place))
+        if (cluster_skip(run, CLUSTER_SKIP_FRESH_HEADER, is_fresh(node, dir, path, place)))
             return;
         /* In a cleaned range, a corrupt base offset can pass for a gap: a limit in docs/corruption.md. */
         const bool is_of_epoch = stele_prng_chance(&prng, 1, 2) || files.is_compacted;
         const int bit = (int)stele_prng_below(&prng, is_of_epoch ? 32 : 64);
-        if (is_of_epoch && may_pass(node, dir, place, choice.epoch_before,
-                                    (int32_t)((uint32_t)header.partition_leader_epoch ^ 1U << bit)))
+        if (is_of_epoch && cluster_skip(run, CLUSTER_SKIP_PLAUSIBLE_EPOCH,
+                                        may_pass(node, dir, place, choice.epoch_before,
+                                                 (int32_t)((uint32_t)header.partition_leader_epoch ^ 1U << bit))))
             return;
         flip_bit(node, path, place.at, (is_of_epoch ? STELE_BATCH_POS_MAGIC : STELE_BATCH_POS_LENGTH) - 1 - bit / 8,
                  (uint8_t)(1U << bit % 8));
@@ -435,12 +443,12 @@ void cluster_rot_index(struct cluster_node *node, const struct cluster_fault *fa
     const struct cluster_strict_files files =
         cluster_target_files(topic, (int)stele_prng_below(&prng, (uint64_t)topic->partition_count));
     struct index_choice choice = {.prng = &prng};
-    if (!topic->is_seen || !cluster_strict_find(disk, &files, dir))
+    if (cluster_skip(run, CLUSTER_SKIP_NO_DATA, !topic->is_seen || !cluster_strict_find(disk, &files, dir)))
         return;
     sim_disk_peek_names(disk, dir, consider_index, &choice);
     (void)snprintf(path, sizeof(path), "%s/%s", dir, choice.name);
     const int64_t count = choice.count == 0 ? 0 : (int64_t)sim_disk_peek(disk, path, bytes, sizeof(bytes), 0);
-    if (count == 0)
+    if (cluster_skip(run, CLUSTER_SKIP_NO_DATA, count == 0))
         return;
     const int64_t how = stele_prng_range(&prng, 0, 2), pos = stele_prng_range(&prng, 0, count - 1);
     if (how == 0)

@@ -18,6 +18,7 @@
 #include "cluster-tests/sim/cluster/cluster_outcomes.h"
 #include "cluster-tests/sim/cluster/cluster_plan.h"
 #include "cluster-tests/sim/cluster/cluster_probe.h"
+#include "cluster-tests/sim/cluster/cluster_skips.h"
 #include "cluster-tests/sim/cluster/cluster_watch.h"
 #include "cluster-tests/sim/runtime/sim_client.h"
 #include "cluster-tests/sim/runtime/sim_server.h"
@@ -353,6 +354,7 @@ struct cluster {
     bool has_retention;                /* some topics delete what is old or too much */
     int done_count;
     int64_t reached[CLUSTER_POINT_COUNT], faults[CLUSTER_CLASS_COUNT], excused[CLUSTER_EXCUSE_COUNT];
+    int64_t skipped[CLUSTER_SKIP_COUNT];
 };
 
 /** How a run ended. */
@@ -361,6 +363,7 @@ struct cluster_result {
     int64_t events, simulated_us, acknowledged;
     int64_t reached[CLUSTER_POINT_COUNT], faults[CLUSTER_CLASS_COUNT], world[SIM_POINT_COUNT];
     int64_t excused[CLUSTER_EXCUSE_COUNT], excused_seeds[CLUSTER_EXCUSE_COUNT];
+    int64_t skipped[CLUSTER_SKIP_COUNT];
     int64_t mirror[MIRROR_POINT_COUNT];
 };
 
@@ -382,6 +385,12 @@ const char *cluster_point_text(enum cluster_point point);
 static inline bool cluster_excuse(struct cluster *run, enum cluster_excuse excuse, bool applies)
 {
     run->excused[excuse] += applies;
+    return applies;
+}
+/** Returns `applies`, and counts a fault that is not injected if it does. */
+static inline bool cluster_skip(struct cluster *run, enum cluster_skip reason, bool applies)
+{
+    run->skipped[reason] += applies;
     return applies;
 }
 /** A client's request for an unclean election may take effect now. */

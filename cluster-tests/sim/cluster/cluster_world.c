@@ -161,7 +161,8 @@ static void dead(struct sim_server *server)
         server->mounts++;
         sim_disk_crash(server->disk, SIM_DISK_ORDERED);
     }
-    if (node->pending_loss > 0 && !run->is_calm && cluster_budget_allows(run, node, CLUSTER_HARM_FILES))
+    if (node->pending_loss > 0 &&
+        !cluster_skip(run, CLUSTER_SKIP_BUDGET, run->is_calm || !cluster_budget_allows(run, node, CLUSTER_HARM_FILES)))
         cluster_lose_files(node, node->pending_loss - 1);
     node->pending_loss = 0;
     node->is_amnesiac = loses || (node->is_amnesiac && !node->has_served);
@@ -597,6 +598,7 @@ static void free_run(struct cluster *run, struct cluster_result *out_result)
         out_result->excused_seeds[i] = run->excused[i] > 0;
     }
     memcpy(out_result->faults, run->faults, sizeof(run->faults));
+    memcpy(out_result->skipped, run->skipped, sizeof(run->skipped));
     memcpy(out_result->world, run->world.reached, sizeof(run->world.reached));
     for (int i = 0; i < run->client_count; i++)
         sim_client_deinit(&run->clients[i].sim);

@@ -91,6 +91,8 @@ static void add(struct cluster_result *total, const struct cluster_result *resul
         total->reached[i] += result->reached[i];
     for (int i = 0; i < CLUSTER_CLASS_COUNT; i++)
         total->faults[i] += result->faults[i];
+    for (int i = 0; i < CLUSTER_SKIP_COUNT; i++)
+        total->skipped[i] += result->skipped[i];
     for (int i = 0; i < SIM_POINT_COUNT; i++)
         total->world[i] += result->world[i];
     for (int i = 0; i < MIRROR_POINT_COUNT; i++)
@@ -138,6 +140,11 @@ static double cpu_seconds(void)
 
 static void print_total(const struct cluster_result *total, bool is_strict)
 {
+    static const char *const skips[CLUSTER_SKIP_COUNT] = {
+#define S(name, text) text,
+        CLUSTER_SKIPS(S)
+#undef S
+    };
     const char *mode = is_strict ? "strict " : "";
     if (total->reached[CLUSTER_POINT_SEED] == 0)
         return;
@@ -149,6 +156,9 @@ static void print_total(const struct cluster_result *total, bool is_strict)
     for (int i = 0; i < CLUSTER_CLASS_COUNT; i++)
         (void)printf("%s %s %lld", i == 0 ? "" : ",", cluster_class_name((enum cluster_class)i),
                      (long long)total->faults[i]);
+    (void)printf("\n%sfaults skipped:", mode);
+    for (int i = 0; i < CLUSTER_SKIP_COUNT; i++)
+        (void)printf("%s %s %lld", i == 0 ? "" : ",", skips[i], (long long)total->skipped[i]);
     (void)printf("\n%sworld:", mode);
     for (int i = 0; i < SIM_POINT_COUNT; i++)
         (void)printf("%s %s %lld", i == 0 ? "" : ",", sim_point_text((enum sim_point)i), (long long)total->world[i]);
