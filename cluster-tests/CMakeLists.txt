@@ -184,6 +184,7 @@ foreach(scenario
     "s62-late-marker 251 ST5|ST6 1"
     "s63-late-admission 245 ST5|ST9 1"
     "s64-lost-decision 60 ST5 1"
+    "s65-commits-without-power 540 ST11"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})

@@ -25,6 +25,7 @@ CLUSTER_RUNS = {
     "strict_sim": ["--strict"],
     "group_sim": ["--config", "cluster-tests/sim/groups.conf"],
     "migration_sim": ["--config", "cluster-tests/sim/migration.conf"],
+    "power_sim": ["--script", "cluster-tests/sim/scenarios/s65-commits-without-power.script"],
     "mirror_sim": ["--mirror", "deposed"],
     "promotion_sim": ["--mirror", "collision"],
 }
@@ -126,7 +127,9 @@ def failing_seed(programs: Path, row: Row) -> int | None:
         if row.program in CLUSTER_RUNS:
             options = [*CLUSTER_RUNS[row.program], "--seed", 1, "--seeds", row.seeds, "--jobs", 1, "--failures", 1]
         _, output = run(programs, row.program, "--mutation", row.guard, *options)
-        seeds = re.findall(r"^seed (\d+)(?::| failed)", output, re.M)
+        # A script also prints a line for each seed that passes.
+        failure = r"^FAILED at .*?, seed (\d+)," if "--script" in options else r"^seed (\d+)(?::| failed)"
+        seeds = re.findall(failure, output, re.M)
     return int(seeds[0]) if seeds and int(seeds[0]) <= row.seeds else None
 
 
@@ -134,6 +137,8 @@ def error_with_guards(programs: Path, case: Case) -> str | None:
     """Runs a case with every guard on. Returns the end of its output unless it passes."""
     program, test, seed = case
     options = [] if test else ["--first", seed, "--seeds", 1] if program == "quorum_world" else ["--seed", seed]
+    if "--script" in CLUSTER_RUNS.get(program, []):
+        options = ["--seeds", seed]  # a script names its first seed
     status, output = run(programs, program, *CLUSTER_RUNS.get(program, []), *options, test=test, aborts=False)
     if status == 0 and (not test or tests_marked("OK", output) == [test]):
         return None

@@ -1,23 +1,33 @@
 /* The role that the metadata gives a partition. Invariants: partition_replica.h. */
 #include "node/partition/partition_replica.h"
 
+#include "base/guard.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
 #include "replication/mirror.h"
 #include "storage/log/log_compaction.h"
 
+#include <string.h>
+
+/* The setting covers committed offsets as it does any other record. */
+static bool flushes_before_ack(const struct stele_partition *partition)
+{
+    return partition->config.flush_before_ack &&
+           (STELE_GUARD(540) || strcmp(partition->topic, STELE_OFFSETS_TOPIC_NAME) != 0);
+}
+
 static struct stele_leader_settings leader_settings(const struct stele_partition *partition)
 {
     return (struct stele_leader_settings){.min_insync_replicas = partition->config.min_insync_replicas,
                                           .replica_lag_ms = partition->shard->node->limits.replica_lag_ms,
-                                          .is_flush_before_ack = partition->config.flush_before_ack};
+                                          .is_flush_before_ack = flushes_before_ack(partition)};
 }
 
 static struct stele_follower_settings follower_settings(const struct stele_partition *partition)
 {
     return (struct stele_follower_settings){.fetch_backoff_ms = partition->shard->node->limits.replica_fetch_backoff_ms,
-                                            .is_flush_before_ack = partition->config.flush_before_ack};
+                                            .is_flush_before_ack = flushes_before_ack(partition)};
 }
 
 static bool is_old(const struct stele_replica *replica, const struct stele_partition_state *state)

@@ -82,6 +82,8 @@ static void on_commit(void *arg, const struct stele_commit_report *report)
         cluster_reach(self->run, report->codes[i] == 0 ? CLUSTER_POINT_GROUP_COMMIT : CLUSTER_POINT_GROUP_REFUSED);
         if (report->codes[i] == 0 && offset->metadata != NULL)
             cluster_groups_note_acknowledged(self->run, strtoll(offset->metadata, NULL, 10));
+        else if (report->codes[i] == 0)
+            cluster_groups_note_automatic(self->run, offset);
     }
 }
 
@@ -127,9 +129,13 @@ static void reset_offset(struct cluster_member *self)
     struct stele_topic_offset offset = {topic->name, (int32_t)draw(self, 0, topic->partition_count - 1), 0,
                                         serial_text};
     struct stele_partition_results *results = NULL;
-    (void)snprintf(serial_text, sizeof(serial_text), "%lld", (long long)cluster_groups_note_commit(run, "", &offset));
-    if (stele_group_offsets_alter(self->sim.client, CLUSTER_GROUP_ID, &offset, 1, &results).code == 0)
-        stele_partition_results_free(results);
+    const int64_t serial = cluster_groups_note_commit(run, "", &offset);
+    (void)snprintf(serial_text, sizeof(serial_text), "%lld", (long long)serial);
+    if (stele_group_offsets_alter(self->sim.client, CLUSTER_GROUP_ID, &offset, 1, &results).code != 0)
+        return;
+    if (results->outcomes[0]->code == 0 && !run->groups->auto_commits) /* those replace it without a serial number */
+        cluster_groups_note_acknowledged(run, serial);
+    stele_partition_results_free(results);
 }
 
 /* Membership. */

@@ -41,7 +41,11 @@ struct cluster_group_offset {
     int64_t serial;       /* 0: none, or an automatic commit */
     int64_t acknowledged; /* the highest serial number that must not be lost; 0: none */
     int64_t expired;      /* commits up to this one may have expired */
-    uint8_t *processed;   /* by offset: a member has read the record */
+    /* Automatic commits have no serial number, so their offsets are compared. 0 and no offset count as the same. */
+    int64_t applied, highest; /* the coordinator's offset now, and the highest that it has had */
+    int64_t ambiguous;        /* commits up to this offset may have been replaced by a lower one */
+    int64_t least;            /* acknowledged, and not replaced by a lower one since; strict runs only */
+    uint8_t *processed;       /* by offset: a member has read the record */
     int64_t capacity;
 };
 
@@ -100,11 +104,16 @@ void cluster_groups_check_member(const struct cluster_member *member);
 /** Returns the serial number of a commit that is about to be sent. */
 int64_t cluster_groups_note_commit(struct cluster *run, const char *member_id, const struct stele_topic_offset *offset);
 void cluster_groups_note_acknowledged(struct cluster *run, int64_t serial);
+/** The same for an automatic commit. */
+void cluster_groups_note_automatic(struct cluster *run, const struct stele_topic_offset *commit);
 /** The newest coordinator has given a classic member `offset` with `serial`. `acknowledged` is as of the request. */
 void cluster_groups_check_fetched(struct cluster *run, int life, int32_t partition, int64_t acknowledged,
                                   int64_t serial, int64_t offset);
 void cluster_groups_note_processed(struct cluster *run, int life, int32_t partition, int64_t offset);
 /** G4 and G6. If they do not hold yet, says why. */
 bool cluster_groups_are_settled(struct cluster *run, char *out_why, size_t bytes);
+/** ST11, on the stack of a connected client after the members have stopped. Returns the number of acknowledged commits
+ * that it has read back, at most one for each group and partition. */
+int64_t cluster_groups_read_back(struct cluster *run, struct sim_client *sim);
 
 #endif

@@ -16,8 +16,10 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { CONFUSION_US = 30000000 }; /* longer than any member's session */
+enum { RETRY_US = 1000000 };
 
 /** Makes room for item `index` in a zeroed array. */
 static void *grow(void *items, int64_t *inout_capacity, int64_t index, size_t item_bytes)
@@ -178,9 +180,18 @@ static bool may_follow(const struct cluster *run, const struct cluster_group_off
            run->groups->commits[serial].is_late;
 }
 
+static void check_least(struct cluster *run, const char *rule, const struct cluster_group_offset *offset, int life,
+                        int32_t partition, int64_t found)
+{
+    if (found < offset->least && !run->book.topics[life].is_gone)
+        sim_world_fail(&run->world, "%s: offset %lld of %s-%d was committed automatically, but the group has %lld",
+                       rule, (long long)offset->least, run->book.topics[life].name, partition, (long long)found);
+}
+
 static void check_kept(struct cluster *run, enum cluster_protocol protocol, int life, int32_t partition)
 {
     const struct cluster_group_offset *offset = &run->groups->offsets[protocol][life][partition];
+    check_least(run, "G1", offset, life, partition, offset->applied);
     if (may_follow(run, offset, life, offset->serial, offset->acknowledged))
         return;
     sim_world_fail(&run->world, "G1: commit %lld of %s-%d was acknowledged, but the coordinator has commit %lld",
@@ -198,6 +209,19 @@ void cluster_groups_note_acknowledged(struct cluster *run, int64_t serial)
     struct cluster_group_offset *offset = &groups->offsets[commit->protocol][commit->life][commit->partition];
     offset->acknowledged = stele_max_i64(offset->acknowledged, serial);
     check_kept(run, commit->protocol, commit->life, commit->partition);
+}
+
+void cluster_groups_note_automatic(struct cluster *run, const struct stele_topic_offset *commit)
+{
+    /* The report has only the topic's name, so only its first life counts. */
+    for (int life = 0; run->strict != NULL && life < run->book.topic_count; life++) {
+        struct cluster_group_offset *offset = &run->groups->offsets[CLUSTER_NATIVE][life][commit->partition];
+        if (strcmp(run->book.topics[life].name, commit->topic) != 0 || commit->offset <= offset->ambiguous ||
+            commit->offset > offset->highest)
+            continue;
+        offset->least = stele_max_i64(offset->least, commit->offset);
+        check_kept(run, CLUSTER_NATIVE, life, commit->partition);
+    }
 }
 
 void cluster_groups_check_fetched(struct cluster *run, int life, int32_t partition, int64_t acknowledged,
@@ -236,6 +260,18 @@ static void check_applied(struct cluster *run, const struct coord_group *group, 
                        topic->name, commit->partition, (long long)serial);
 }
 
+/** A running coordinator lowers an offset for a reset, a member that began at an older commit, or an expiry. A load may
+ * drop only what was not acknowledged. */
+static void note_offset(struct cluster_group_offset *offset, int64_t stored, bool is_load)
+{
+    if (!is_load && stored != offset->applied && stored < offset->highest) {
+        offset->ambiguous = offset->highest;
+        offset->least = stele_min_i64(offset->least, stored);
+    }
+    offset->applied = stored;
+    offset->highest = stele_max_i64(offset->highest, stored);
+}
+
 static void check_offset(struct cluster *run, const struct stele_groups *machine, const struct coord_group *group,
                          enum cluster_protocol protocol, int life, int32_t partition, bool is_load)
 {
@@ -254,6 +290,7 @@ static void check_offset(struct cluster *run, const struct stele_groups *machine
     if (!is_load && !is_stored && offset->serial > 0 && !has_members(group))
         offset->expired = groups->commit_count;
     offset->serial = serial;
+    note_offset(offset, is_stored ? stored->value.offset : 0, is_load);
     check_kept(run, protocol, life, partition);
 }
 
@@ -271,10 +308,14 @@ static void check_offsets(struct cluster *run, const struct stele_groups *machin
 
 /* The log. */
 
-/** Committed records from `offset` on are lost. That needs the same faults as the loss of any acks=all record (D32). */
+/** Committed records from `offset` on are lost. That needs the same faults as the loss of any acks=all record (D32),
+ * which the budget of strict runs rules out. */
 static void note_loss(struct cluster *run, int64_t offset, int64_t end_offset, bool is_deposed)
 {
     struct cluster_groups *groups = run->groups;
+    if (run->strict != NULL)
+        sim_world_fail(&run->world, "ST11: %s loses committed offset %lld", STELE_OFFSETS_TOPIC_NAME,
+                       (long long)offset);
     int losses = 0;
     for (int i = 0; i < run->node_count; i++) {
         const struct cluster_node *node = &run->nodes[i];
@@ -456,4 +497,57 @@ bool cluster_groups_are_settled(struct cluster *run, char *out_why, size_t bytes
         }
     }
     return cluster_classic_is_settled(run, out_why, bytes);
+}
+
+/** Returns whether the partition has an acknowledged commit that must still be there. */
+static bool check_read_back(struct cluster *run, enum cluster_protocol protocol, int life,
+                            const struct stele_committed_offset *found)
+{
+    const struct cluster_groups *groups = run->groups;
+    const struct cluster_group_offset *offset = &groups->offsets[protocol][life][found->partition];
+    const int64_t serial = found->metadata != NULL ? strtoll(found->metadata, NULL, 10) : 0;
+    if (serial > groups->commit_count || (serial > 0 && groups->commits[serial].offset != found->offset))
+        sim_world_fail(&run->world, "ST11: the last client reads an offset of %s-%d that nobody committed",
+                       found->topic, found->partition);
+    if (!may_follow(run, offset, life, serial, offset->acknowledged))
+        sim_world_fail(&run->world,
+                       "ST11: commit %lld of %s-%d was acknowledged, but the last client reads commit %lld",
+                       (long long)offset->acknowledged, found->topic, found->partition, (long long)serial);
+    check_least(run, "ST11", offset, life, found->partition, stele_max_i64(found->offset, 0));
+    return offset->acknowledged > offset->expired || offset->least > 0;
+}
+
+static int64_t read_back_topic(struct cluster *run, struct sim_client *sim, enum cluster_protocol protocol, int life)
+{
+    const char *group_id = protocol == CLUSTER_CLASSIC ? CLUSTER_CLASSIC_ID : CLUSTER_GROUP_ID;
+    const struct cluster_topic *topic = &run->book.topics[life];
+    const int64_t until_us = run->world.now_us + CLUSTER_MEND_US;
+    const size_t count = (size_t)topic->partition_count;
+    struct stele_partition_choice partitions[CLUSTER_PARTITIONS_MAX];
+    struct stele_committed_offsets *found = NULL;
+    struct stele_result result;
+    int64_t kept = 0;
+    for (int32_t p = 0; p < topic->partition_count; p++)
+        partitions[p] = (struct stele_partition_choice){topic->name, p};
+    while ((result = stele_group_offsets(sim->client, group_id, partitions, count, &found)).code != 0) {
+        if (run->world.now_us > until_us)
+            sim_world_fail(&run->world, "ST11: the offsets of %s cannot be read: %s", group_id, result.text);
+        sim_client_pause(sim, RETRY_US);
+    }
+    if (found->offset_count != count)
+        sim_world_fail(&run->world, "ST11: the offsets of %s omit a partition of %s", group_id, topic->name);
+    for (size_t i = 0; i < count; i++)
+        kept += check_read_back(run, protocol, life, found->offsets[i]);
+    stele_committed_offsets_free(found);
+    return kept;
+}
+
+int64_t cluster_groups_read_back(struct cluster *run, struct sim_client *sim)
+{
+    int64_t kept = 0;
+    for (int life = 0; life < run->book.life_count; life++) {
+        if (run->book.topics[life].is_seen && !run->book.topics[life].is_gone)
+            kept += read_back_topic(run, sim, CLUSTER_NATIVE, life) + read_back_topic(run, sim, CLUSTER_CLASSIC, life);
+    }
+    return kept;
 }

@@ -140,6 +140,7 @@ enum {
     P(OFFSETS_DAMAGED, "damaged replicas of __consumer_offsets")                                                       \
     P(TXN_STATE_DAMAGED, "damaged replicas of __transaction_state")                                                    \
     P(READ_BACK, "acknowledged records read back")                                                                     \
+    P(COMMIT_READ_BACK, "acknowledged commits read back")                                                              \
     P(COMPARED, "replicas compared")
 
 enum cluster_point {

@@ -551,6 +551,8 @@ static void run_last_client(struct sim_client *sim)
     for (int i = 0; i < run->node_count; i++)
         disks[i] = run->nodes[i].server.disk;
     sim->client = cluster_client_new(run, sim, &prng, "5000");
+    if (run->groups != NULL) /* first, because the offsets of a group without members expire */
+        run->reached[CLUSTER_POINT_COMMIT_READ_BACK] = cluster_groups_read_back(run, sim);
     const struct cluster_strict_counts counts = cluster_strict_end(run->strict, sim, disks);
     run->reached[CLUSTER_POINT_READ_BACK] = counts.read_back;
     run->reached[CLUSTER_POINT_COMPARED] = counts.compared;
