@@ -185,6 +185,7 @@ foreach(scenario
     "s63-late-admission 245 ST5|ST9 1"
     "s64-lost-decision 60 ST5 1"
     "s65-commits-without-power 540 ST11"
+    "s66-commit-after-metadata-failure 0 -"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})
@@ -216,10 +217,6 @@ foreach(arguments "faults --seeds 12 --reach-all" "unclean --seeds 6" "collision
     add_test(NAME sim_mirror_${name} COMMAND sim_cluster --jobs 1 --mirror ${arguments})
     set_tests_properties(sim_mirror_${name} PROPERTIES LABELS sim TIMEOUT 600)
 endforeach()
-
-# A coordinator acknowledges a commit after its node's metadata log has failed, which oracle G1 must accept.
-add_test(NAME sim_commit_after_metadata_failure COMMAND sim_cluster --seed 25000274)
-set_tests_properties(sim_commit_after_metadata_failure PROPERTIES LABELS sim TIMEOUT 600)
 
 # Unit tests on three simulated nodes.
 add_library(stele_cluster_nodes STATIC test/cluster_nodes.c)

@@ -34,6 +34,7 @@ struct cluster_group_commit {
     int life;        /* of the topic; -1: no coordinator was seen to apply it */
     int64_t log_end; /* its record in __consumer_offsets ends there or later */
     bool is_late;    /* a copy of it was applied after a newer commit, which a retry can cause */
+    bool is_halted;  /* it was applied on a node whose metadata log had failed */
 };
 
 /** The committed offset of a partition, as the newest coordinator has it. */

@@ -207,6 +207,7 @@ void cluster_groups_note_acknowledged(struct cluster *run, int64_t serial)
     if (commit->log_end > stele_max_i64(groups->committed_offset, groups->high_watermark))
         sim_world_fail(&run->world, "G1: commit %lld is acknowledged before it is replicated", (long long)serial);
     struct cluster_group_offset *offset = &groups->offsets[commit->protocol][commit->life][commit->partition];
+    run->watch.has_halted_commit |= commit->is_halted;
     offset->acknowledged = stele_max_i64(offset->acknowledged, serial);
     check_kept(run, commit->protocol, commit->life, commit->partition);
 }
@@ -247,6 +248,7 @@ static void check_applied(struct cluster *run, const struct coord_group *group, 
     struct cluster_group_commit *commit = &groups->commits[serial];
     const struct cluster_topic *topic = &run->book.topics[life];
     commit->life = life;
+    commit->is_halted = cluster_metadata_of(&run->nodes[groups->node]) == NULL;
     commit->log_end = stele_min_i64(commit->log_end, groups->end_offset + 1);
     commit->is_late |= serial < groups->offsets[commit->protocol][life][commit->partition].serial;
     if (commit->member_id[0] == 0 && groups->had_members[commit->protocol] && has_members(group))

@@ -159,6 +159,8 @@ void cluster_plan_write(const struct cluster_plan *plan, FILE *file)
         (void)fprintf(file, "dirs %d\n", frame->dir_count);
     if (frame->spare_count > 0)
         (void)fprintf(file, "spares %d\n", frame->spare_count);
+    if (frame->lingers)
+        (void)fprintf(file, "lingers\n");
     if (frame->has_racks)
         (void)fprintf(file, "racks\n");
     for (int i = 0; i < frame->topic_setting_count; i++)
@@ -436,6 +438,8 @@ static bool take_frame(struct words *words, struct cluster_frame *frame, bool *o
         frame->spare_count = (int)spares;
     } else if (take(words, "racks")) {
         frame->has_racks = true;
+    } else if (take(words, "lingers")) {
+        frame->lingers = true;
     } else if (take(words, "strict")) {
         frame->is_strict = true;
     } else if (take(words, "topic")) {

@@ -16,6 +16,7 @@
  *     dirs 3                               each node has so many log directories
  *     spares 3                             the last 3 nodes are not in --peers and stay off until replace-voters
  *     racks                                each node is in one of its own, and programs read in one of them
+ *     lingers                              after a fatal error, a node runs on until it is killed
  *     strict                               faults keep to the budget (cluster_budget.h), and cluster_strict.h checks
  *     topic min.insync.replicas 1          a setting of all topics; of all nodes: node NAME VALUE
  *
@@ -50,7 +51,9 @@
  *     acknowledged                         a record with acks=all that was sent since, to that partition
  *     reset                                a reader is told that what it had read is lost
  *     lost                                 a forced election lost something that was committed
- *     purged                               a replica has removed an expired tombstone, as the first to do so */
+ *     purged                               a replica has removed an expired tombstone, as the first to do so
+ *     halted-commit                        a commit was applied after its node's metadata log failed, and acknowledged
+ */
 #ifndef STELE_CLUSTER_TESTS_SIM_CLUSTER_SCRIPT_H
 #define STELE_CLUSTER_TESTS_SIM_CLUSTER_SCRIPT_H
 
@@ -86,6 +89,7 @@ enum cluster_role {
     C(ACKNOWLEDGED, "acknowledged", false)                                                                             \
     C(RESET, "reset", false)                                                                                           \
     C(LOST, "lost", false)                                                                                             \
+    C(HALTED_COMMIT, "halted-commit", false)                                                                           \
     C(PURGED, "purged", false)
 
 enum cluster_condition_kind {
@@ -126,7 +130,7 @@ struct cluster_frame {
     int64_t lasts_us; /* 0: as long as any run */
     int topic_count, partition_count, dir_count, client_count, spare_count;
     int sends_percent;
-    bool forces_nothing, has_racks, is_strict;
+    bool forces_nothing, has_racks, is_strict, lingers;
     bool names_racks; /* a file said so, not the seed */
     struct cluster_setting topics[CLUSTER_SETTINGS_MAX], nodes[CLUSTER_SETTINGS_MAX];
     int topic_setting_count, node_setting_count;

@@ -146,6 +146,8 @@ static bool is_of_nobody(struct cluster *run, const struct cluster_line *line,
         return partition != NULL && partition->state.isr.count == condition->number;
     case CLUSTER_IF_LEADERLESS:
         return partition != NULL && partition->state.leader_id < 1;
+    case CLUSTER_IF_HALTED_COMMIT:
+        return run->watch.has_halted_commit;
     case CLUSTER_IF_PURGED:
         return run->reached[CLUSTER_POINT_PURGED] > line->from_purged;
     default:
@@ -161,7 +163,7 @@ static bool holds(struct cluster *run, struct cluster_line *line, const struct c
     if (kind <= CLUSTER_IF_TELLS || kind == CLUSTER_IF_ACKNOWLEDGED || kind == CLUSTER_IF_RESET)
         return false;
     if (kind == CLUSTER_IF_SO_MANY || kind == CLUSTER_IF_LEADERLESS || kind == CLUSTER_IF_LOST ||
-        kind == CLUSTER_IF_PURGED)
+        kind == CLUSTER_IF_PURGED || kind == CLUSTER_IF_HALTED_COMMIT)
         return is_of_nobody(run, line, condition) != condition->is_not;
     for (int i = 0; i < run->node_count; i++) {
         if ((i == node || condition->host == CLUSTER_ANY) && holds_of(run, condition, i) != condition->is_not) {

@@ -12,7 +12,8 @@ struct cluster_watch {
     int letters[CLUSTER_LETTER_END - CLUSTER_LETTER_A]; /* node + 1; 0: nobody is called so */
     struct cluster_topic *topic;                        /* of the partition that roles are about; NULL: none yet */
     int partition;
-    int watching; /* lines that wait or watch */
+    int watching;           /* lines that wait or watch */
+    bool has_halted_commit; /* see halted-commit in cluster_script.h */
 };
 
 /** Before the first event. */

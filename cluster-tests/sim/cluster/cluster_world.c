@@ -283,6 +283,7 @@ static void init_node(struct cluster *run, int number, struct stele_prng *setup)
     }
     sim_server_init(&node->server, &run->world, name);
     node->server.arg = node;
+    node->server.lingers = run->plan.frame.lingers;
     node->server.dead = dead;
     node->server.before_death = before_death;
     node->server.traced = traced;
