@@ -305,8 +305,11 @@ static struct mirror_node *plain_leader_of_the_copy(struct mirror_run *run)
 static void promote_without_a_follower(struct mirror_run *run)
 {
     const struct mirror_node *leader = plain_leader_of_the_copy(run), *follower = plain_follower_of_the_copy(run);
-    pass(run, 5, 5); /* the group's offset is copied and committed, so the comparison does not wait for it */
+    if (run->world.seed % 2 == 1)
+        pass(run, 5, 5); /* the group's offset is copied and committed, so the comparison does not wait for it */
     mirror_faults_cut_link(leader, follower, true);
+    if (!mirror_fail_over_once(run, 0))
+        sim_world_fail(&run->world, "MR2: a failover does not begin because %s is silent", follower->server.address);
     mirror_promote(run, 0, -1, true);
     if (is_in_sync(run, follower))
         sim_world_fail(&run->world, "MR4: the promotion has ended, and %s is in the ISR without having fetched",

@@ -345,6 +345,15 @@ void mirror_truncate(struct mirror_run *run, int era)
 }
 
 /* After a response that says so, the command is not given again: it must have covered every topic. */
+bool mirror_fail_over_once(struct mirror_run *run, int era)
+{
+    struct status status;
+    describe(run, era, &status);
+    (void)alter(&status, era, STELE_MIRROR_FAILOVER, -1);
+    describe(run, era, &status);
+    return count_in(&status, -1, STELE_MIRROR_PROMOTING) + count_in(&status, -1, STELE_MIRROR_NONE) == run->topic_count;
+}
+
 void mirror_promote(struct mirror_run *run, int era, int topic, bool is_failover)
 {
     const int topic_count = topic < 0 ? run->topic_count : 1;

@@ -249,6 +249,8 @@ void mirror_truncate_once(struct mirror_run *run, int era);
 void mirror_truncate(struct mirror_run *run, int era);
 /** Promotes or fails over a topic, or with -1 the whole mirror, and waits until that is complete. */
 void mirror_promote(struct mirror_run *run, int era, int topic, bool is_failover);
+/** Sends one request to fail every topic over. Returns whether their promotions have begun. */
+bool mirror_fail_over_once(struct mirror_run *run, int era);
 
 /* mirror_log.c */
 

@@ -10,7 +10,7 @@
 #include "node/mirror/poll/topic_sync.h"
 #include "node/mirror/survey/source_transactions.h"
 
-enum { STILL_MS = 1000, SETTLE_MS = 1500, FAILOVER_SOURCE_MS = 5000 };
+enum { STILL_MS = 1000, SETTLE_MS = 1500, FAILOVER_COMPARISON_MS = 5000 };
 
 static bool is_whole(const struct stele_mirror_action_run *run)
 {
@@ -219,10 +219,10 @@ void stele_action_failover(struct stele_mirror_task *task)
     }
     stele_action_choose(run);
     check_not_empty(run);
-    /* A source that is silent must not use up the request's time. */
-    const int64_t source_ms = stele_max_i64(stele_min_i64(run->timeout_ms / 4, FAILOVER_SOURCE_MS), 1);
+    /* A silent source, or a silent node of this cluster, must not use up the request's time. */
+    const int64_t limit_ms = stele_max_i64(stele_min_i64(run->timeout_ms / 4, FAILOVER_COMPARISON_MS), 1);
     if (has_copying(run))
-        stele_comparison_begin(run, (struct stele_comparison_options){.source_ms = source_ms}, finish_comparison);
+        stele_comparison_begin(run, (struct stele_comparison_options){.limit_ms = limit_ms}, finish_comparison);
     else
         collect_for_failover(task);
 }

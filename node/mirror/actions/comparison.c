@@ -9,7 +9,15 @@
 
 enum { PAUSE_MS = 400 };
 
-enum step { STEP_READ_BEFORE, STEP_HAS_BEFORE, STEP_READ_GROUPS, STEP_COLLECT, STEP_READ_NOW, STEP_JUDGE };
+enum step {
+    STEP_READ_BEFORE,
+    STEP_HAS_BEFORE,
+    STEP_READ_GROUPS,
+    STEP_COLLECT,
+    STEP_READ_NOW,
+    STEP_JUDGE,
+    STEP_GIVE_UP
+};
 
 struct stele_mirror_comparison {
     struct stele_orphan orphan;
@@ -22,7 +30,7 @@ struct stele_mirror_comparison {
     enum step step;
     stele_mirror_step *next;
     bool is_finishing;
-    int64_t source_until_ms, wait_until_ms, round_ms; /* the last is when the round began */
+    int64_t until_ms, wait_until_ms, round_ms; /* the last is when the round began */
 
     struct stele_bound_topics topics;
     struct stele_source_inventory before, now, *reading; /* `reading` is under way, or NULL */
@@ -39,6 +47,14 @@ static void go_to(struct stele_mirror_comparison *comparison, enum step step, in
 {
     comparison->step = step;
     stele_shard_arm(comparison->shard, &comparison->timer, now_ms(comparison) + delay_ms);
+}
+
+/* The reader that is about to begin replaces this step when it is done. */
+static void arm_limit(struct stele_mirror_comparison *comparison)
+{
+    comparison->step = STEP_GIVE_UP;
+    if (comparison->options.limit_ms > 0)
+        stele_shard_arm(comparison->shard, &comparison->timer, comparison->until_ms);
 }
 
 static void stop_readers(struct stele_mirror_comparison *comparison)
@@ -116,14 +132,15 @@ static void read_source(struct stele_mirror_comparison *comparison, struct stele
                                                  .reads_acls = is_last && definition->copies_acls,
                                                  .done = is_last ? now_read : before_read};
     comparison->reading = inventory;
-    if (comparison->options.source_ms > 0)
-        stele_shard_arm(comparison->shard, &comparison->timer, comparison->source_until_ms);
+    arm_limit(comparison);
     stele_source_inventory_begin(inventory);
 }
 
 static void groups_read(struct stele_local_offsets *reader)
 {
-    go_to(STELE_CONTAINER_OF(reader, struct stele_mirror_comparison, groups), STEP_COLLECT, 0);
+    struct stele_mirror_comparison *comparison = STELE_CONTAINER_OF(reader, struct stele_mirror_comparison, groups);
+    if (!reader->is_stopped || comparison->run == NULL)
+        go_to(comparison, STEP_COLLECT, 0);
 }
 
 static void read_groups(struct stele_mirror_comparison *comparison)
@@ -132,6 +149,7 @@ static void read_groups(struct stele_mirror_comparison *comparison)
     stele_local_offsets_deinit(&comparison->groups);
     comparison->groups =
         (struct stele_local_offsets){.home = comparison->shard, .bound = &comparison->topics, .done = groups_read};
+    arm_limit(comparison);
     if (comparison->before.error.err != STELE_OK)
         go_to(comparison, STEP_JUDGE, 0);
     else if (comparison->before.reads_groups)
@@ -148,10 +166,13 @@ static void collected(void *arg)
 static void collect(struct stele_mirror_comparison *comparison)
 {
     stele_mirror_progress_free(comparison->progress);
+    arm_limit(comparison);
     comparison->progress = stele_mirror_progress_start(comparison->shard, comparison->run->task.definition.name,
                                                        STELE_PROGRESS_CLUSTER, collected, comparison);
-    if (comparison->progress == NULL)
-        hand_back(comparison, false);
+    if (comparison->progress != NULL)
+        return;
+    stele_timer_cancel(comparison->shard->wheel, &comparison->timer);
+    hand_back(comparison, false);
 }
 
 /* The result. */
@@ -180,7 +201,9 @@ static void report_last_poll(struct stele_mirror_action_run *run, const struct s
         stele_differences_of_surplus(sides, surplus);
 }
 
-static void find_differences(struct stele_mirror_comparison *comparison, const struct stele_error *source_error)
+/* `error` says why the side `unread` could not be read. */
+static void find_differences(struct stele_mirror_comparison *comparison, const char *unread,
+                             const struct stele_error *error)
 {
     struct stele_mirror_action_run *run = comparison->run;
     const struct stele_compared_sides sides = {.task = &run->task,
@@ -194,17 +217,17 @@ static void find_differences(struct stele_mirror_comparison *comparison, const s
                                                .findings = &run->findings};
     stele_findings_begin(&run->findings, comparison->shard->env->mem, run->request->accepted,
                          run->request->accepted_count);
-    if (source_error->err == STELE_OK) {
+    if (error->err == STELE_OK) {
         stele_differences_of_acls(&sides);
         stele_differences_of_groups(&sides);
         stele_differences_of_topics(&sides);
         return;
     }
-    stele_findings_differ(&run->findings, (struct stele_finding_place){.kind = "unchecked", .subject = "source"},
-                          "topics, configs, log start offsets%s%s are not compared, because the source cannot be "
+    stele_findings_differ(&run->findings, (struct stele_finding_place){.kind = "unchecked", .subject = unread},
+                          "topics, configs, log start offsets%s%s are not compared, because the %s cannot be "
                           "read: %s",
                           run->task.definition.groups[0] != 0 ? ", group offsets" : "",
-                          run->task.definition.copies_acls ? ", ACLs" : "", source_error->text);
+                          run->task.definition.copies_acls ? ", ACLs" : "", unread, error->text);
     report_last_poll(run, &sides);
 }
 
@@ -214,7 +237,7 @@ static void judge(struct stele_mirror_comparison *comparison)
     const struct stele_source_inventory *before = &comparison->before, *now = &comparison->now;
     const struct stele_error *error = before->error.err != STELE_OK ? &before->error : &now->error;
     const int64_t next_end_ms = 2 * now_ms(comparison) - comparison->round_ms + PAUSE_MS;
-    find_differences(comparison, error);
+    find_differences(comparison, "source", error);
     const bool has_memory = !run->findings.has_no_memory && error->err != STELE_NO_MEMORY;
     if (has_memory && run->findings.may_pass && !run->task.definition.is_paused &&
         next_end_ms <= comparison->wait_until_ms) {
@@ -225,6 +248,19 @@ static void judge(struct stele_mirror_comparison *comparison)
     }
     run->is_compared = has_memory;
     hand_back(comparison, has_memory);
+}
+
+static void give_up_on_the_copy(struct stele_mirror_comparison *comparison)
+{
+    struct stele_mirror_action_run *run = comparison->run;
+    struct stele_error error;
+    stele_local_offsets_stop(&comparison->groups);
+    stele_mirror_progress_free(comparison->progress);
+    comparison->progress = NULL;
+    (void)stele_error_set(&error, STELE_REQUEST_TIMED_OUT, "a node of this cluster did not respond in time");
+    find_differences(comparison, "copy", &error);
+    run->is_compared = !run->findings.has_no_memory;
+    hand_back(comparison, run->is_compared);
 }
 
 static void take_step(struct stele_timer *timer)
@@ -261,6 +297,9 @@ static void take_step(struct stele_timer *timer)
     case STEP_JUDGE:
         judge(comparison);
         break;
+    case STEP_GIVE_UP:
+        give_up_on_the_copy(comparison);
+        break;
     }
 }
 
@@ -276,7 +315,7 @@ static void prepare(struct stele_mirror_comparison *comparison)
     stele_list_init(&comparison->orphan.link);
     stele_timer_init(&comparison->timer, take_step);
     stele_arena_init(&comparison->arena, comparison->shard->env->mem, STELE_MEM_MIRRORS, 0);
-    comparison->source_until_ms = now_ms(comparison) + comparison->options.source_ms;
+    comparison->until_ms = now_ms(comparison) + comparison->options.limit_ms;
     comparison->source = stele_source_acquire(comparison->shard, &params);
     if (comparison->source == NULL || stele_shard_view(comparison->shard) == NULL ||
         comparison->shard->node->is_view_stale)

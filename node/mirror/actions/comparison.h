@@ -9,7 +9,7 @@
 struct stele_comparison_options {
     bool covers_promoted; /* otherwise promoted topics are skipped */
     int64_t wait_ms;      /* how long it tries again while the mirror may still remove a difference */
-    int64_t source_ms;    /* after which it gives up on the source; 0: only the calls have timeouts */
+    int64_t limit_ms;     /* after which it gives up on either side; 0: only the calls have timeouts */
 };
 
 /** A wait of the task: the first reading of the source. What the mirror copies after it is expected here. */
