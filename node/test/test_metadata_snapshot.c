@@ -86,7 +86,7 @@ static void fill_mirror(struct stele_image *image)
     static const int32_t id[] = {1};
     static const struct stele_metadata_record records[] = {
         {.kind = STELE_METADATA_MIRROR,
-         .u.mirror = {{"m", "h:1", "t.*", "g", "file", true, 5, true, 2}, "source", false, true}},
+         .u.mirror = {{"m", "h:1", "t.*", "g", "file", true, 5, true, 2, "", ""}, "source", false, true}},
         {.kind = STELE_METADATA_TOPIC, .u.topic = {.name = "copied", .topic_id = {{1}}}},
         {.kind = STELE_METADATA_MIRRORED_TOPIC, .u.mirrored_topic = {{{1}}, "m", {{1, [15] = 1}}, 7, 8}},
         {.kind = STELE_METADATA_PARTITION,
