@@ -1,6 +1,7 @@
 #include "cluster-tests/sim/cluster/cluster_budget.h"
 
 #include "base/check.h"
+#include "cluster-tests/sim/cluster/cluster_probe.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
 
 #include <stdio.h>
@@ -91,6 +92,18 @@ static bool has_intact_files(struct cluster_node *node, const struct stele_image
     return false;
 }
 
+/* Without a controller, such a replica stays in the ISR although it does not serve. If its log is empty, its files
+ * even equal another replica's. */
+static bool has_unreported_loss(const struct cluster_node *node)
+{
+    const struct stele_list *all = &node->server.node->context.partitions;
+    for (struct stele_list *at = all->next; at != all; at = at->next) {
+        if (cluster_probe_has_unreported_loss(STELE_CONTAINER_OF(at, struct stele_partition, all)))
+            return true;
+    }
+    return false;
+}
+
 static bool has_recovered(struct cluster_node *node, const struct stele_image *image)
 {
     struct cluster_injury *injury = injury_of(node);
@@ -102,7 +115,7 @@ static bool has_recovered(struct cluster_node *node, const struct stele_image *i
         return false;
     /* Until the controller has registered this process, the ISR may be that of the previous one. */
     if (member == NULL || member->is_fenced || member->node_epoch != node->server.node->context.node_epoch ||
-        !is_in_isr(image, node->number + 1, node->number + 1))
+        !is_in_isr(image, node->number + 1, node->number + 1) || has_unreported_loss(node))
         return false;
     for (int target = 0; target < CLUSTER_TARGETS; target++) {
         for (int number = 0; number < CLUSTER_PARTITIONS_MAX; number++) {

@@ -29,6 +29,12 @@ static inline bool cluster_probe_holds_log_back(const struct stele_partition *of
     return (of->state == STELE_PARTITION_QUARANTINED && of->log != NULL) || of->opening.log != NULL;
 }
 
+/** It has noticed a loss, and has not left the ISR for it yet. */
+static inline bool cluster_probe_has_unreported_loss(const struct stele_partition *of)
+{
+    return of->quarantine.is_incomplete && of->state != STELE_PARTITION_REMOVED;
+}
+
 /** The recovery point that its log was opened with. */
 static inline int64_t cluster_probe_opened_at(const struct stele_partition *of)
 {
