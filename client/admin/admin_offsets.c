@@ -83,7 +83,8 @@ static void take_offsets(struct stele_waited *waited, const struct stele_respons
         if (from->partition < 0 || (size_t)from->partition >= search->offsets->partition_count ||
             search->found[from->partition] != NULL)
             continue;
-        if (search->client->is_cluster && is_moved(from->err)) {
+        /* The only node of a cluster serves a moment before it leads. */
+        if (search->client->is_cluster ? is_moved(from->err) : from->err == STELE_NOT_LEADER_OR_FOLLOWER) {
             search->err = from->err;
             continue;
         }
@@ -177,7 +178,7 @@ static enum stele_err run_search(struct search *search)
 {
     struct stele_uuid topic_id = search->leaders.topic_id;
     enum stele_err err = ask_leaders(search);
-    while (err == STELE_OK && search->client->is_cluster && !is_complete(search) &&
+    while (err == STELE_OK && !is_complete(search) &&
            stele_client__wait_to_retry(search->client, &search->backoff, search->err, search->until)) {
         err = stele_client__topic(search->client, search->topic, &search->leaders, search->error);
         if (err == STELE_OK && !stele_uuid_equal(&topic_id, &search->leaders.topic_id))

@@ -573,6 +573,22 @@ static void test_offsets(void **state)
     stele_client_free(client);
 }
 
+/* The only node of a cluster serves before it leads its partitions. */
+static void test_offsets_wait_for_the_only_node_to_lead(void **state)
+{
+    struct peer *peer = *state;
+    struct stele_offsets *offsets = NULL;
+    struct stele_client *client = peer_client(peer, NULL);
+    peer->by_time = 6;
+    peer->list_errs[0] = STELE_NOT_LEADER_OR_FOLLOWER;
+    peer->list_err_count = 1;
+    assert_int_equal(stele_topic_offsets(client, "t", 1234, &offsets).code, 0);
+    assert_int_equal(offsets->partitions[0]->code, 0);
+    assert_int_equal(offsets->partitions[0]->offset, 6);
+    stele_offsets_free(offsets);
+    stele_client_free(client);
+}
+
 static struct stele_result call_offsets(struct stele_client *client)
 {
     struct stele_offsets *offsets = NULL;
@@ -617,6 +633,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_unknown_topic, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_logs, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_offsets, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_offsets_wait_for_the_only_node_to_lead, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_memory_failures, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
