@@ -17,15 +17,19 @@ run() { # REPLICAS TEST...
         -test.timeout 15m -test.parallel 4 -test.run "^($(IFS='|' && echo "${*:2}"))\$" 2>&1 |
         tee -a "$work/output" || die "franz-go failed"
 }
+# The tests do not retry CreateTopics, and a node is ready a moment before it is unfenced.
+is_online() { [ "$("$stele" cluster status -o json | grep -c '"state":.*"well"')" = 3 ]; }
+start_online() { start_cluster "$@" && eventually is_online; }
+
 install franz-go
-start_cluster num.partitions=4
+start_online num.partitions=4
 run 3 "${tests[@]}"
 stop_cluster
 extra=1
 
 if [[ " ${tests[*]} " == *" TestTxnEtl "* ]]; then # again, with the first transaction protocol
     rm -r "$work"/data?
-    start_cluster num.partitions=4 transaction.protocol.v2.enable=false
+    start_online num.partitions=4 transaction.protocol.v2.enable=false
     run 3 TestTxnEtl
     stop_cluster
     extra=2
