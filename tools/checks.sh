@@ -5,9 +5,9 @@ set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 jobs=$(nproc)
 passed=0 unexcused=0 failures=() skips=() results=()
-background_pid='' background_name=''
+declare -A running=() # the name of each check that runs, by process id
 work=$(mktemp -d)
-trap '[ -z "$background_pid" ] || kill -- "-$background_pid" 2>/dev/null; rm -rf "$work"' EXIT
+trap 'for pid in "${!running[@]}"; do kill -- "-$pid" 2>/dev/null; done; rm -rf "$work"' EXIT
 began=$SECONDS
 mkdir -p build/logs
 
@@ -40,34 +40,33 @@ record() {
     echo "${results[-1]}"
 }
 
-# check NAME COMMAND...
-check() {
-    local status seconds cpu
-    (timed "$work/foreground" "$(log_of "$1")" "${@:2}") # A subshell counts no other check's processes.
-    read -r status seconds cpu <"$work/foreground" && rm "$work/foreground"
-    record "$1" "${status:-1}" "${seconds:-0}" "${cpu:-0}"
-}
-
-# start_in_background NAME COMMAND...: starts a check under SCHED_IDLE, which every other process preempts at once.
-# The check must not depend on timing, open ports or sync files. One at a time; wait_for_background records it.
-start_in_background() {
-    background_name=$1
+# start NAME COMMAND...: starts a check. wait_for_one records it.
+start() {
     set -m # A process group of its own lets the EXIT trap stop its children too.
-    (chrt --idle --pid 0 "$BASHPID" && timed "$work/background" "$(log_of "$1")" "${@:2}") </dev/null &
-    background_pid=$!
+    timed "$work/${1//\//_}.result" "$(log_of "$1")" "${@:2}" </dev/null &
+    running[$!]=$1
     set +m
 }
 
-has_background_ended() { [ -s "$work/background" ]; }
-
-wait_for_background() {
-    local status=1 seconds=0 cpu=0
-    [ -n "$background_pid" ] || return 0
-    wait "$background_pid"
-    read -r status seconds cpu <"$work/background" && rm "$work/background"
-    background_pid=''
-    record "$background_name" "$status" "$seconds" "$cpu"
+# Waits until one of the running checks has ended, and records it.
+wait_for_one() {
+    local pid name status=1 seconds=0 cpu=0
+    # `wait -n` overlooks a process that had ended before the call, so the results are looked for first.
+    while :; do
+        for pid in "${!running[@]}"; do
+            name=${running[$pid]}
+            if [ -s "$work/${name//\//_}.result" ] || ! kill -0 "$pid" 2>/dev/null; then break 2; fi
+        done
+        wait -n "${!running[@]}" 2>/dev/null
+    done
+    wait "$pid" 2>/dev/null
+    unset "running[$pid]"
+    read -r status seconds cpu <"$work/${name//\//_}.result"
+    record "$name" "$status" "$seconds" "$cpu"
 }
+
+# check NAME COMMAND...: runs a check while no other does.
+check() { start "$@" && wait_for_one; }
 
 # build PRESET [TARGET...]: without targets, builds those that CMakePresets.json names for the preset.
 build() { cmake --preset "$1" && cmake --build --preset "$1" -j "$jobs" ${2:+--target "${@:2}"}; }
@@ -90,7 +89,6 @@ excerpt() {
 # Returns the status of the run.
 summary() {
     local name
-    wait_for_background
     for name in "${failures[@]}"; do
         printf '\n=== %s failed; full output in %s\n' "$name" "$(log_of "$name")"
         excerpt "$(log_of "$name")" $((7500 / ${#failures[@]}))

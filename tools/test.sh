@@ -9,7 +9,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/checks.sh"
 
 # `make test` runs these scripts. `make test-full` runs every other script that the third list matches.
-manual_scripts=(cluster-tests/manual/test_*.sh) # last, because one of them uses the dev build too
+manual_scripts=(cluster-tests/manual/test_*.sh)
 test_scripts=(cluster-tests/golden/test_*.sh
     cluster-tests/process/test_{steled,cli,cluster,failover,groups,install,demo}.sh cluster-tests/kafka/test_clients.sh)
 full_scripts=()
@@ -50,10 +50,13 @@ check_sim() { run_tests dev -L sim -E '^cluster_seeds$'; }
 check_asan-build() { build asan; }
 check_asan() { run_tests asan -LE 'sim|long|fuzz'; }
 check_fuzz() { run_tests asan -L fuzz; }
-check_tsan() {
-    local name status=0 host_tests
+check_tsan-build() {
+    local host_tests
     mapfile -t host_tests < <(basename -s .c host/test/test_*.c | sed 's/^test_/host_/')
-    build tsan steled stele "${host_tests[@]}" cluster-tests_vfs || return
+    build tsan steled stele "${host_tests[@]}" cluster-tests_vfs
+}
+check_tsan() {
+    local name status=0
     run_tests tsan -R '^host_|_vfs' || status=1
     for name in shards http listeners failover; do
         "cluster-tests/process/test_$name.sh" "$PWD/build/tsan/bin" || { echo "FAILED: test_$name.sh" && status=1; }
@@ -69,51 +72,89 @@ prerequisite() {
     lint* | unit* | few-seeds) echo dev-build ;;
     seeds | sim) echo sim-build ;;
     asan | fuzz) echo asan-build ;;
+    tsan) echo tsan-build ;;
     esac
 }
 
-# run NAME [background]: runs a check once, after its prerequisite. If that build failed, the check would test stale
-# programs and does not run.
-declare -A has_run is_blocked
-run() {
-    local name=$1 first
-    [ -z "${has_run[$name]:-}" ] || return 0
-    has_run[$name]=1
-    first=$(prerequisite "$name")
-    if [ -n "$first" ]; then
-        run "$first"
-        [[ " ${failures[*]} " != *" $first "* && -z ${is_blocked[$first]:-} ]] || { is_blocked[$name]=1 && return 0; }
-    fi
-    case $name in
-    *.sh) check "$name" "$name" ;;
-    *) if [ -n "${2:-}" ]; then start_in_background "$name" "check_$name"; else check "$name" "check_$name"; fi ;;
+# How a check shares the machine:
+#   script     mostly waits, so several run side by side, each in a network namespace of its own
+#   computing  depends on no timing and opens no port. One at a time runs beside the scripts, under SCHED_IDLE, which
+#              every other process preempts at once
+#   alone      the rest, and a script with the line "# Runs alone: REASON"
+kind_of() {
+    case $1 in
+    *.sh) if grep -q '^# Runs alone: ' "$1"; then echo alone; else echo script; fi ;;
+    *-build | release-tools | pipelines | floors | lint* | *seeds | sim) echo computing ;;
+    *) echo alone ;;
     esac
 }
 
-spare=() # checks that may start early, when the one in the background has ended
+# Without the right to create namespaces, the scripts would take each other's ports, and run one at a time.
+if unshare --net ip link set lo up 2>/dev/null; then
+    lanes=${STELE_LANES:-$jobs}
+    # shellcheck disable=SC2016 # the inner shell expands it
+    run_script() { STELE_OUTER_NET=/proc/$$/ns/net unshare --net bash -c 'ip link set lo up && exec "$0"' "$1"; }
+else
+    lanes=1
+    run_script() { "$1"; }
+fi
+run_computing() { chrt --idle --pid 0 "$BASHPID" && "check_$1"; }
+run_alone() { if [[ $1 == *.sh ]]; then "$1"; else "check_$1"; fi; }
+
+waiting=()
+declare -A kinds prerequisites is_blocked
+# Queues a check once, after its prerequisite.
+enqueue() {
+    [ -z "${kinds[$1]:-}" ] || return 0
+    kinds[$1]=$(kind_of "$1") prerequisites[$1]=$(prerequisite "$1")
+    [ -z "${prerequisites[$1]}" ] || enqueue "${prerequisites[$1]}"
+    waiting+=("$1")
+}
+
+may_start() {
+    local name same=0 limit=1
+    [[ -z ${prerequisites[$1]} || " ${waiting[*]} ${running[*]} " != *" ${prerequisites[$1]} "* ]] || return 1
+    for name in "${running[@]}"; do
+        [[ ${kinds[$name]} != alone && ${kinds[$1]} != alone ]] || return 1
+        [ "${kinds[$name]}" != "${kinds[$1]}" ] || same=$((same + 1))
+    done
+    [ "${kinds[$1]}" != script ] || limit=$lanes
+    [ $same -lt "$limit" ]
+}
+
+# Starts the first waiting check that may start. A check that runs alone goes last, when nothing else can start. If a
+# build has failed, the checks that need it would test stale programs, and do not run.
+start_next() {
+    local i name first wanted
+    for wanted in 'script|computing' alone; do
+        for i in "${!waiting[@]}"; do
+            name=${waiting[i]} first=${prerequisites[${waiting[i]}]}
+            if ! [[ ${kinds[$name]} =~ $wanted ]] || ! may_start "$name"; then continue; fi
+            unset "waiting[i]"
+            if [[ -n $first && (" ${failures[*]} " == *" $first "* || -n ${is_blocked[$first]:-}) ]]; then
+                is_blocked[$name]=1
+            else
+                start "$name" "run_${kinds[$name]}" "$name"
+            fi
+            return 0
+        done
+    done
+    return 1
+}
+
 case "$*" in
 '') names=(pipelines floors dev-build "${test_scripts[@]}" unit few-seeds "${manual_scripts[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
---full) names=(release-tools seeds "${full_scripts[@]}" sim lint asan tsan fuzz) spare=(asan-build lint) ;;
---compat) names=(cluster-tests/compat/test_*.sh) ;;
+--full) names=(release-tools "${full_scripts[@]}" asan-build tsan-build lint seeds sim asan tsan fuzz) ;;
+--compat) names=(cluster-tests/compat/test_librdkafka.sh cluster-tests/compat/test_*.sh) ;; # the longest first
 *) names=("$@") ;;
 esac
 for name in "${names[@]}"; do
     [[ $name == *.sh && -f $name ]] || declare -F -- "check_$name" >/dev/null ||
         { echo "test.sh: there is no check '$name'" >&2 && exit 2; }
+    enqueue "$name"
 done
-for name in "${names[@]}"; do
-    # The scripts mostly wait, so checks that only compute use the idle cores meanwhile. Nothing else runs side by side.
-    if [[ $name != *.sh ]]; then
-        wait_for_background
-    elif [ ${#spare[@]} -gt 0 ] && has_background_ended; then
-        wait_for_background
-        run "${spare[0]}" background
-        spare=("${spare[@]:1}")
-    fi
-    case $name in
-    seeds | dev-build) run "$name" background ;;
-    *) run "$name" ;;
-    esac
+while [ $((${#waiting[@]} + ${#running[@]})) -gt 0 ]; do
+    start_next || wait_for_one
 done
 summary

@@ -107,6 +107,7 @@ kafka-python | rsyslog) version=debian ;;
 *) echo "install.sh: there is no client '$name'" >&2 && exit 2 ;;
 esac
 [ ! -f "$home/installed-$version" ] || exit 0
+[ -n "${STELE_DOWNLOADING:-}" ] || exec "$here/../../tools/download.sh" "$home.lock" "$0" "$@"
 rm -rf "$home"
 mkdir -p "$home"
 cd "$home"

@@ -1,5 +1,6 @@
 """Builds steled of an earlier release from the git history."""
 
+import fcntl
 import shutil
 import tempfile
 from pathlib import Path
@@ -10,20 +11,25 @@ RELEASE_0_3 = "8958355"
 
 
 def build_steled(commit: str) -> Path:
-    """Returns the program, which is cached in build/releases. The first call takes about a minute."""
+    """Returns the program, which is cached in build/releases. It is not optimized, so that it builds quickly."""
     program = ROOT / "build/releases" / commit / "steled"
-    if program.exists():
-        return program
+    program.parent.mkdir(parents=True, exist_ok=True)
+    with open(program.parent / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tests run side by side
+        if not program.exists():
+            build(commit, program)
+    return program
+
+
+def build(commit: str, program: Path) -> None:
     require_programs("git", "cmake", "ninja")
     if run("git", "-C", ROOT, "cat-file", "-e", f"{commit}^{{commit}}", check=False).returncode != 0:
         raise Unavailable(f"needs a clone whose history has commit {commit}")
     print(f"building steled of commit {commit}", flush=True)
-    program.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=program.parent) as directory:
         source = Path(directory)
         run("git", "-C", ROOT, "archive", "--output", source / "source.tar", commit)
         run("tar", "-C", source, "-xf", source / "source.tar")
-        run("cmake", "-S", source, "--preset", "release", timeout=300)
+        run("cmake", "-S", source, "--preset", "release", "-DCMAKE_C_FLAGS_RELEASE=-O0 -DNDEBUG", timeout=300)
         run("cmake", "--build", source / "build/release", "--target", "steled", timeout=1800)
         shutil.move(source / "build/release/bin/steled", program)
-    return program
