@@ -44,8 +44,17 @@ check_unit-changed() {
     [ -z "$pattern" ] || check_unit -R "$pattern"
 }
 
+# A number from the id of the last commit that changed the core. Outside a clone it is 0.
+core_commit=$(git log -1 --format=%H -- base proto storage replication coordinator node client doctor \
+    ':!*/test/*' ':!*/examples/*' ':!*/CMakeLists.txt' 2>/dev/null)
+core_number=$((16#0${core_commit:0:7}))
+
 check_sim-build() { build dev; }
 check_seeds() { run_tests dev -R '^cluster_seeds$' -V; }
+check_commit-seeds() {
+    local command=(build/dev/bin/stele-sim --half-strict --seed "$(((core_number + 1) * 1000))" --seeds 250 --acknowledged 1000)
+    echo "commit ${core_commit:0:8}: ${command[*]}" && "${command[@]}"
+}
 check_sim() { run_tests dev -L sim -E '^cluster_seeds$'; }
 check_asan-build() { build asan; }
 check_asan() { run_tests asan -LE 'sim|long|fuzz'; }
@@ -70,7 +79,7 @@ prerequisite() {
     *.sh) [[ " ${test_scripts[*]} ${manual_scripts[*]} " == *" $1 "* ]] && echo release-build || echo release-tools ;;
     release-tools | floors) echo release-build ;;
     lint* | unit* | few-seeds) echo dev-build ;;
-    seeds | sim) echo sim-build ;;
+    seeds | commit-seeds | sim) echo sim-build ;;
     asan | fuzz) echo asan-build ;;
     tsan) echo tsan-build ;;
     esac
@@ -145,7 +154,7 @@ start_next() {
 case "$*" in
 '') names=(pipelines floors dev-build "${test_scripts[@]}" unit few-seeds "${manual_scripts[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
---full) names=(release-tools "${full_scripts[@]}" asan-build tsan-build lint seeds sim asan tsan fuzz) ;;
+--full) names=(release-tools "${full_scripts[@]}" asan-build tsan-build lint seeds commit-seeds sim asan tsan fuzz) ;;
 --compat) names=(cluster-tests/compat/test_librdkafka.sh cluster-tests/compat/test_*.sh) ;; # the longest first
 *) names=("$@") ;;
 esac
