@@ -48,6 +48,8 @@ check_unit-changed() {
 core_commit=$(git log -1 --format=%H -- base proto storage replication coordinator node client doctor \
     ':!*/test/*' ':!*/examples/*' ':!*/CMakeLists.txt' 2>/dev/null)
 core_number=$((16#0${core_commit:0:7}))
+# With STELE_ONE_THIRD=1, that number chooses a third of the mutations and of the fuzzers.
+third=${STELE_ONE_THIRD:+$((core_number % 3))}
 
 check_sim-build() { build dev; }
 check_seeds() { run_tests dev -R '^cluster_seeds$' -V; }
@@ -55,10 +57,11 @@ check_commit-seeds() {
     local command=(build/dev/bin/stele-sim --half-strict --seed "$(((core_number + 1) * 1000))" --seeds 250 --acknowledged 1000)
     echo "commit ${core_commit:0:8}: ${command[*]}" && "${command[@]}"
 }
-check_sim() { run_tests dev -L sim -E '^cluster_seeds$'; }
+check_sim() { run_tests dev -L sim -E '^(cluster_seeds|sim_mutations)$'; }
+check_mutations() { cluster-tests/sim/test_mutations.sh --quick ${third:+--third "$third"}; }
 check_asan-build() { build asan; }
 check_asan() { run_tests asan -LE 'sim|long|fuzz'; }
-check_fuzz() { run_tests asan -L fuzz; }
+check_fuzz() { run_tests asan -L fuzz ${third:+-I "$((third + 1)),,3"}; }
 check_tsan-build() {
     local host_tests
     mapfile -t host_tests < <(basename -s .c host/test/test_*.c | sed 's/^test_/host_/')
@@ -79,7 +82,7 @@ prerequisite() {
     *.sh) [[ " ${test_scripts[*]} ${manual_scripts[*]} " == *" $1 "* ]] && echo release-build || echo release-tools ;;
     release-tools | floors) echo release-build ;;
     lint* | unit* | few-seeds) echo dev-build ;;
-    seeds | commit-seeds | sim) echo sim-build ;;
+    seeds | commit-seeds | sim | mutations) echo sim-build ;;
     asan | fuzz) echo asan-build ;;
     tsan) echo tsan-build ;;
     esac
@@ -93,7 +96,7 @@ prerequisite() {
 kind_of() {
     case $1 in
     *.sh) if grep -q '^# Runs alone: ' "$1"; then echo alone; else echo script; fi ;;
-    *-build | release-tools | pipelines | floors | lint* | *seeds | sim) echo computing ;;
+    *-build | release-tools | pipelines | floors | lint* | *seeds | sim | mutations) echo computing ;;
     *) echo alone ;;
     esac
 }
@@ -154,7 +157,7 @@ start_next() {
 case "$*" in
 '') names=(pipelines floors dev-build "${test_scripts[@]}" unit few-seeds "${manual_scripts[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
---full) names=(release-tools "${full_scripts[@]}" asan-build tsan-build lint seeds commit-seeds sim asan tsan fuzz) ;;
+--full) names=(release-tools "${full_scripts[@]}" asan-build tsan-build lint seeds commit-seeds mutations sim asan tsan fuzz) ;;
 --compat) names=(cluster-tests/compat/test_librdkafka.sh cluster-tests/compat/test_*.sh) ;; # the longest first
 *) names=("$@") ;;
 esac

@@ -173,6 +173,7 @@ def main() -> int:
     parser.add_argument("programs", nargs="?", default="build/dev/bin", help="the directory of the programs")
     parser.add_argument("--quick", action="store_true", help="leave out the long rows")
     parser.add_argument("--only", type=int, metavar="GUARD", help="run the rows of one guard")
+    parser.add_argument("--third", type=int, choices=range(3), help="run the guards whose number has this remainder")
     parser.add_argument("--write-table", action="store_true", help=f"run nothing; write the table in {PAGE}")
     parser.add_argument("--check-table", action="store_true", help="run nothing; compare sources, list and table")
     options = parser.parse_args()
@@ -186,6 +187,7 @@ def main() -> int:
             errors.append(f"{PAGE} differs from {LIST}: run cluster-tests/sim/mutations.py --write-table")
     else:
         rows = [row for row in rows if options.only in (None, row.guard) and not (options.quick and row.is_long)]
+        rows = [row for row in rows if options.third in (None, row.guard % 3)]
         if not rows:
             errors.append("no row is selected")
         elif run_rows(ROOT / options.programs, rows) > 0:
