@@ -186,6 +186,7 @@ stele_module(node
         mirror/poll/poll_report.c
         mirror/poll/poller.c
         mirror/poll/topic_sync.c
+        mirror/source/offsets_request.c
         mirror/source/source.c
         mirror/source/source_brokers.c
         mirror/source/source_connection.c
@@ -194,7 +195,7 @@ stele_module(node
         mirror/survey/source_transactions.c
         mirror/survey/survey.c
         mirror/survey/survey_leaders.c
-        mirror/survey/task.c
+        mirror/task/task.c
         net/connection_budget.c
         net/departure.c
         net/gate.c

@@ -1,29 +1,29 @@
-/* DescribeMirrorSource and FetchMirrorSource read a mirror's source for a client that verifies the copy. They run on
- * the connection's shard, and begin with the source's metadata of their topics. */
+/* DescribeMirrorSource and FetchMirrorSource read a mirror's source for a client that verifies the copy. Each is a task
+ * on the connection's shard, and begins with the source's metadata of their topics. */
 #include "base/crc32c.h"
 #include "base/guard.h"
 #include "node/api/services.h"
 #include "node/mirror/inventory/bound_topics.h"
 #include "node/mirror/inventory/group_reader.h"
+#include "node/mirror/source/offsets_request.h"
 #include "node/mirror/survey/survey.h"
 
 #include <string.h>
 
 enum { FETCH_BYTES_MAX = 16 << 20, PAGE_BYTES = 2 << 20, LISTED_BYTES_MAX = 12 << 20, ENTRY_BYTES = 32 };
-enum { LATEST = -1, EARLIEST = -2 };
 
 struct reading {
     struct stele_server_call *call;
-    const struct stele_mirror *mirror; /* in the view of `topics` */
-    struct stele_source *source;
+    struct stele_mirror_task task;
     struct stele_bound_topics topics;
-    struct stele_source_call source_call;
-    struct stele_error error;
-    struct stele_buf *records; /* of FetchMirrorSource: a reference to the source's response */
+    union kafka_response described;
+
+    /* FetchMirrorSource. */
+    struct stele_error refusal; /* of the partition, whose response still has its offsets */
+    struct stele_buf *records;  /* a reference to the source's response */
 
     /* DescribeMirrorSource. */
     int64_t deadline_ms;
-    struct kafka_metadata_response metadata;
     struct stele_group_reader groups;
     struct stele_source_offset *offsets;
     size_t offset_count, offset_capacity, offset_bytes, partition_bytes;
@@ -33,86 +33,64 @@ struct reading {
     size_t listings; /* begun so far: two for each broker */
 };
 
-static struct reading *reading_of(struct stele_source_call *call)
+static struct reading *reading_of(struct stele_mirror_task *task)
 {
-    return STELE_CONTAINER_OF(call, struct reading, source_call);
+    return STELE_CONTAINER_OF(task, struct reading, task);
 }
 
 static void release(struct stele_server_call *call)
 {
     struct reading *reading = call->state;
-    stele_source_cancel(&reading->source_call);
-    stele_group_reader_deinit(&reading->groups);
+    stele_mirror_task_drop(&reading->task);
     stele_bound_topics_deinit(&reading->topics);
-    stele_source_release(reading->source);
     stele_buf_unref(reading->records);
     stele_mem_free(call->shard->env->mem, reading->offsets);
 }
 
-static void fail(struct reading *reading, const struct stele_error *error)
+static void stop_groups(struct stele_mirror_task *task)
 {
-    struct stele_server_call *call = reading->call;
-    reading->error = *error;
-    if (call->request.header.api == STELE_API_FETCH_MIRROR_SOURCE)
+    stele_group_reader_deinit(&reading_of(task)->groups);
+}
+
+static void respond(struct stele_mirror_task *task)
+{
+    struct stele_server_call *call = reading_of(task)->call;
+    if (task->error.err != STELE_OK && call->request.header.api == STELE_API_FETCH_MIRROR_SOURCE)
         call->response.body.fetch_mirror_source = (struct stele_fetch_mirror_source_response){
-            .err = error->err, .message = reading->error.text, .start_offset = -1, .end_offset = -1};
-    else
+            .err = task->error.err, .message = task->error.text, .start_offset = -1, .end_offset = -1};
+    else if (task->error.err != STELE_OK)
         call->response.body.describe_mirror_source =
-            (struct stele_describe_mirror_source_response){.err = error->err, .message = reading->error.text};
+            (struct stele_describe_mirror_source_response){.err = task->error.err, .message = task->error.text};
     stele_server_call_done(call);
 }
 
-static void fail_for_memory(struct reading *reading)
-{
-    fail(reading, &(struct stele_error){.err = STELE_NO_MEMORY, .text = "out of memory"});
-}
-
-static void send_request(struct reading *reading, const union kafka_request *request)
-{
-    if (stele_source_call(reading->source, &reading->source_call, request) != STELE_OK)
-        fail_for_memory(reading);
-}
-
 static void begin(struct stele_server_call *call, const char *name, const char *const *topics, size_t topic_count,
-                  void (*described)(struct stele_source_call *, const struct stele_error *,
-                                    const struct stele_source_reply *))
+                  stele_mirror_step *next)
 {
     struct stele_metadata_view *view = stele_shard_view(call->shard);
     struct reading *reading = stele_arena_alloc(&call->arena, sizeof(*reading));
-    struct stele_error error;
     char shown[STELE_MIRROR_NAME_BYTES];
     if (reading == NULL || view == NULL) {
         stele_server_call_fail(call, "memory ran out");
         return;
     }
+    struct stele_mirror_task *task = &reading->task;
     reading->call = call;
-    reading->mirror = stele_mirrors_find(&view->mirrors, name);
-    reading->source_call = (struct stele_source_call){.arena = &call->arena, .done = described};
     call->state = reading;
     call->release = release;
-    if (reading->mirror == NULL) {
-        (void)stele_error_set(&error, STELE_RESOURCE_NOT_FOUND, "there is no mirror %s; see: stele mirror list",
-                              stele_source_printable(name, shown, sizeof(shown)));
-        fail(reading, &error);
-        return;
-    }
-    if (stele_bound_topics_init(&reading->topics, &call->arena, view, name, topics, topic_count, &error) != STELE_OK) {
-        fail(reading, &error);
-        return;
-    }
-    const struct stele_source_params params = {.bootstrap = reading->mirror->definition.bootstrap,
-                                               .client_config = reading->mirror->definition.client_config,
-                                               .cluster_id = reading->mirror->source_cluster_id,
-                                               .fetcher = ""};
-    reading->source = stele_source_acquire(call->shard, &params);
-    if (reading->source != NULL && topic_count == 0) {
-        reading->source_call.api = STELE_SOURCE_METADATA;
-        reading->source_call.broker_id = STELE_SOURCE_ANY_BROKER;
-        send_request(reading, &(union kafka_request){.metadata.topics = NULL}); /* all */
-    } else if (reading->source == NULL ||
-               stele_bound_topics_request(&reading->topics, reading->source, &reading->source_call) != STELE_OK) {
-        fail_for_memory(reading);
-    }
+    stele_mirror_task_begin_reading(task, call->shard, stele_mirrors_find(&view->mirrors, name), respond);
+    task->cancel = stop_groups;
+    if (task->mirror == NULL)
+        stele_mirror_task_fail(task, STELE_RESOURCE_NOT_FOUND, "there is no mirror %s; see: stele mirror list",
+                               stele_source_printable(name, shown, sizeof(shown)));
+    else
+        task->error.err =
+            stele_bound_topics_init(&reading->topics, &call->arena, view, name, topics, topic_count, &task->error);
+    if (topic_count > 0)
+        stele_bound_topics_describe(&reading->topics, task, &call->arena, &reading->described, &task->error, next);
+    else /* all topics */
+        stele_mirror_task_read(task, STELE_SOURCE_METADATA, &(union kafka_request){.metadata.topics = NULL},
+                               &call->arena, &reading->described, &task->error, next);
 }
 
 /* FetchMirrorSource. */
@@ -131,52 +109,46 @@ static size_t whole_batch_bytes(const struct kafka_records *records)
     return at;
 }
 
-static void fetched(struct stele_source_call *source_call, const struct stele_error *error,
-                    const struct stele_source_reply *reply)
+static void take_records(struct stele_mirror_task *task, const union kafka_response *fetched)
 {
-    struct reading *reading = reading_of(source_call);
+    struct reading *reading = reading_of(task);
     struct stele_server_call *call = reading->call;
     struct stele_fetch_mirror_source_response *response = &call->response.body.fetch_mirror_source;
-    if (error != NULL) {
-        fail(reading, error);
-        return;
-    }
-    const struct kafka_fetch_response *body = &reply->response->fetch;
+    const struct kafka_fetch_response *body = &fetched->fetch;
     const struct kafka_fetch_response_partitions *partition =
         body->responses_count == 1 && body->responses->partitions_count == 1 ? body->responses->partitions : NULL;
     *response = (struct stele_fetch_mirror_source_response){
-        .message = reading->error.text,
+        .message = reading->refusal.text,
         .start_offset = partition != NULL ? partition->log_start_offset : -1,
         .end_offset = partition != NULL ? partition->high_watermark : -1,
         .throttle_ms = (int32_t)stele_min_i64(stele_max_i64(body->throttle_time_ms, 0), STELE_SOURCE_THROTTLE_MS_MAX)};
     if (body->responses_count == 0 && body->error_code == 0 && response->throttle_ms > 0) {
-        response->err = stele_error_set(&reading->error, STELE_THROTTLING_QUOTA_EXCEEDED,
+        response->err = stele_error_set(&reading->refusal, STELE_THROTTLING_QUOTA_EXCEEDED,
                                         "its quota for the client id stele-mirror is used up; raise that quota");
     } else if (partition == NULL || partition->error_code != 0) {
-        response->err = stele_source_explain(reading->source, STELE_SOURCE_FETCH,
+        response->err = stele_source_explain(reading->task.source, STELE_SOURCE_FETCH,
                                              (int16_t)(partition != NULL ? partition->error_code : body->error_code),
-                                             call->request.body.fetch_mirror_source.topic, &reading->error);
+                                             call->request.body.fetch_mirror_source.topic, &reading->refusal);
     } else if (whole_batch_bytes(&partition->records) > 0) {
         call->pieces = stele_arena_alloc(&call->arena, sizeof(*call->pieces));
         if (call->pieces == NULL) {
-            fail_for_memory(reading);
+            stele_mirror_task_fail_for_memory(task);
             return;
         }
         call->piece_bytes = whole_batch_bytes(&partition->records);
-        reading->records = stele_buf_ref(reply->frame);
+        reading->records = stele_buf_ref(task->frame);
         call->pieces[call->piece_count++] =
             (struct stele_piece){.buf = reading->records, .at = partition->records.at, .bytes = call->piece_bytes};
         response->records_bytes = (int32_t)call->piece_bytes;
-        stele_server_call_charge(call, reply->frame->capacity);
+        stele_server_call_charge(call, task->frame->capacity);
     }
-    stele_server_call_done(call);
 }
 
 static enum stele_err find_leader(const struct reading *reading, int32_t number, int32_t *out_leader_id,
                                   struct stele_error *error)
 {
     const struct stele_bound_topic *topic = reading->topics.items;
-    if (stele_bound_topic_check(topic, reading->source, error) != STELE_OK)
+    if (stele_bound_topic_check(topic, reading->task.source, error) != STELE_OK)
         return error->err;
     for (size_t i = 0; i < topic->remote->partitions_count; i++) {
         *out_leader_id = topic->remote->partitions[i].leader_id;
@@ -190,34 +162,28 @@ static enum stele_err find_leader(const struct reading *reading, int32_t number,
                            topic->local->topic.name, (int)number);
 }
 
-static void fetch_from_leader(struct stele_source_call *source_call, const struct stele_error *error,
-                              const struct stele_source_reply *reply)
+static void fetch_from_leader(struct stele_mirror_task *task)
 {
-    struct reading *reading = reading_of(source_call);
+    struct reading *reading = reading_of(task);
     const struct stele_fetch_mirror_source_request *wanted = &reading->call->request.body.fetch_mirror_source;
     const int32_t max_bytes = (int32_t)stele_min_i64(stele_max_i64(wanted->max_bytes, 1), FETCH_BYTES_MAX);
-    struct stele_error refusal;
     union kafka_request request;
     int32_t leader_id = -1;
-    if (error == NULL)
-        stele_bound_topics_match(&reading->topics, &reply->response->metadata);
-    if (error != NULL || find_leader(reading, wanted->partition, &leader_id, &refusal) != STELE_OK) {
-        fail(reading, error != NULL ? error : &refusal);
-        return;
-    }
+    stele_bound_topics_match(&reading->topics, &reading->described.metadata);
+    task->error.err = find_leader(reading, wanted->partition, &leader_id, &task->error);
     stele_kafka_defaults(stele_kafka_api(STELE_SOURCE_FETCH)->request, &request);
-    if (!KAFKA_ARRAY(source_call->arena, request.fetch.topics, 1) ||
-        !KAFKA_ARRAY(source_call->arena, request.fetch.topics->partitions, 1)) {
-        fail_for_memory(reading);
+    if (!KAFKA_ARRAY(&task->arena, request.fetch.topics, 1) ||
+        !KAFKA_ARRAY(&task->arena, request.fetch.topics->partitions, 1))
+        stele_mirror_task_fail_for_memory(task);
+    if (!stele_mirror_task_continues(task))
         return;
-    }
     request.fetch.max_bytes = max_bytes;
     request.fetch.topics->topic_id = reading->topics.items->remote->topic_id;
     request.fetch.topics->partitions->partition = wanted->partition;
     request.fetch.topics->partitions->fetch_offset = wanted->offset;
     request.fetch.topics->partitions->partition_max_bytes = max_bytes;
-    *source_call = (struct stele_source_call){.api = STELE_SOURCE_FETCH, .broker_id = leader_id, .done = fetched};
-    send_request(reading, &request);
+    stele_mirror_task_call(task, STELE_SOURCE_FETCH, leader_id, &request, take_records);
+    stele_mirror_task_await_calls(task, stele_mirror_task_end);
 }
 
 void stele_handle_fetch_mirror_source(struct stele_server_call *call)
@@ -228,22 +194,15 @@ void stele_handle_fetch_mirror_source(struct stele_server_call *call)
 
 /* DescribeMirrorSource reads the groups first, so that no offset of theirs is above the end that it reports. */
 
-static bool goes_on(struct reading *reading)
+static void check_limits(struct reading *reading)
 {
-    struct stele_error error;
     if (reading->offset_bytes + reading->partition_bytes > LISTED_BYTES_MAX)
-        (void)stele_error_set(&error, STELE_INVALID_REQUEST,
-                              "the topics have too many partitions for one response; name fewer topics");
+        stele_mirror_task_fail(&reading->task, STELE_INVALID_REQUEST,
+                               "the topics have too many partitions for one response; name fewer topics");
     else if (stele_env_mono_ms(reading->call->shard->env) > reading->deadline_ms)
-        (void)stele_error_set(&error, STELE_REQUEST_TIMED_OUT,
-                              "the source could not be read in time; raise the timeout");
-    else
-        return true;
-    fail(reading, &error);
-    return false;
+        stele_mirror_task_fail(&reading->task, STELE_REQUEST_TIMED_OUT,
+                               "the source could not be read in time; raise the timeout");
 }
-
-static void list_next(struct reading *reading);
 
 static void take_listed(struct reading *reading, const struct kafka_list_offsets_response_topics *listed)
 {
@@ -261,40 +220,18 @@ static void take_listed(struct reading *reading, const struct kafka_list_offsets
     }
 }
 
-static void offsets_listed(struct stele_source_call *source_call, const struct stele_error *error,
-                           const struct stele_source_reply *reply)
+static void take_offsets(struct stele_mirror_task *task, const union kafka_response *response)
 {
-    struct reading *reading = reading_of(source_call);
-    if (error != NULL) {
-        fail(reading, error);
-        return;
-    }
-    for (size_t i = 0; i < reply->response->list_offsets.topics_count; i++)
-        take_listed(reading, &reply->response->list_offsets.topics[i]);
-    list_next(reading);
+    for (size_t i = 0; i < response->list_offsets.topics_count; i++)
+        take_listed(reading_of(task), &response->list_offsets.topics[i]);
 }
 
-/* False: no memory. */
-static bool add_led(struct stele_arena *arena, const struct kafka_metadata_response_topics *topic, int32_t broker_id,
-                    int64_t timestamp, struct kafka_list_offsets_request *request)
+static bool is_copied(void *arg, const struct kafka_metadata_response_topics *remote)
 {
-    struct kafka_list_offsets_request_topics *out = &request->topics[request->topics_count];
-    size_t count = 0;
-    for (size_t i = 0; i < topic->partitions_count; i++)
-        count += topic->partitions[i].leader_id == broker_id;
-    if (count == 0)
-        return true;
-    if (!KAFKA_ARRAY(arena, out->partitions, count))
-        return false;
-    out->name = topic->name;
-    request->topics_count++;
-    for (size_t i = 0, at = 0; i < topic->partitions_count; i++) {
-        if (topic->partitions[i].leader_id != broker_id)
-            continue;
-        out->partitions[at].partition_index = topic->partitions[i].partition_index;
-        out->partitions[at++].timestamp = timestamp;
-    }
-    return true;
+    const struct reading *reading = arg;
+    const struct stele_bound_topic *topic = stele_bound_topics_find(&reading->topics, remote->name);
+    return topic != NULL && topic->remote == remote &&
+           stele_bound_topic_check(topic, reading->task.source, NULL) == STELE_OK;
 }
 
 static void respond_with_offsets(struct reading *reading)
@@ -312,38 +249,28 @@ static void respond_with_offsets(struct reading *reading)
                                                        .offsets = reading->offsets,
                                                        .offset_count = reading->offset_count,
                                                        .next_cursor = is_last ? 0 : reading->last_hash + 1};
-    stele_server_call_done(reading->call);
+    stele_mirror_task_end(&reading->task);
 }
 
-static void list_next(struct reading *reading)
+static void list_next(struct stele_mirror_task *task)
 {
-    union kafka_request request;
+    struct reading *reading = reading_of(task);
+    const struct kafka_metadata_response *metadata = &reading->described.metadata;
+    struct stele_offsets_request list;
     struct stele_arena arena;
-    if (!goes_on(reading))
-        return;
-    if (reading->last_hash < UINT32_MAX || reading->listings == 2 * reading->metadata.brokers_count) {
+    check_limits(reading);
+    if (reading->last_hash < UINT32_MAX || reading->listings == 2 * metadata->brokers_count) {
         respond_with_offsets(reading);
         return;
     }
-    const int32_t broker_id = reading->metadata.brokers[reading->listings / 2].node_id;
-    const int64_t timestamp = reading->listings++ % 2 == 0 ? EARLIEST : LATEST;
-    stele_arena_init(&arena, reading->call->shard->env->mem, STELE_MEM_MIRRORS, 0);
-    stele_kafka_defaults(stele_kafka_api(STELE_SOURCE_LIST_OFFSETS)->request, &request);
-    bool has_memory = KAFKA_ARRAY(&arena, request.list_offsets.topics, reading->topics.count);
-    request.list_offsets.replica_id = -1;
-    request.list_offsets.topics_count = 0;
-    for (size_t i = 0; i < reading->topics.count && has_memory; i++) {
-        const struct stele_bound_topic *topic = &reading->topics.items[i];
-        if (stele_bound_topic_check(topic, reading->source, NULL) == STELE_OK)
-            has_memory = add_led(&arena, topic->remote, broker_id, timestamp, &request.list_offsets);
-    }
-    reading->source_call =
-        (struct stele_source_call){.api = STELE_SOURCE_LIST_OFFSETS, .broker_id = broker_id, .done = offsets_listed};
-    if (has_memory)
-        send_request(reading, &request);
-    else
-        fail_for_memory(reading);
+    const int32_t broker_id = metadata->brokers[reading->listings / 2].node_id;
+    const int64_t timestamp = reading->listings++ % 2 == 0 ? STELE_SOURCE_EARLIEST : STELE_SOURCE_LATEST;
+    stele_arena_init(&arena, task->shard->env->mem, STELE_MEM_MIRRORS, 0);
+    if (!stele_offsets_request_led(&list, &arena, metadata, broker_id, timestamp, is_copied, reading))
+        stele_mirror_task_fail_for_memory(task);
+    stele_mirror_task_call(task, STELE_SOURCE_LIST_OFFSETS, broker_id, &list.request, take_offsets);
     stele_arena_deinit(&arena);
+    stele_mirror_task_await_calls(task, list_next);
 }
 
 static size_t bytes_of(const struct stele_source_offset *offset)
@@ -431,23 +358,20 @@ static void take_groups(struct stele_group_reader *reader, const struct stele_so
 {
     struct reading *reading = STELE_CONTAINER_OF(reader, struct reading, groups);
     for (size_t i = 0; i < count; i++) {
-        if (is_on_page(reader, groups[i].offsets->group_id) && !add_group(reading, groups[i].offsets)) {
-            fail_for_memory(reading);
-            return;
-        }
+        if (is_on_page(reader, groups[i].offsets->group_id) && !add_group(reading, groups[i].offsets))
+            stele_mirror_task_fail_for_memory(&reading->task);
         shrink_page(reading);
     }
-    if (goes_on(reading))
+    check_limits(reading);
+    if (stele_mirror_task_continues(&reading->task))
         stele_group_reader_next(reader);
 }
 
 static void groups_read(struct stele_group_reader *reader)
 {
     struct reading *reading = STELE_CONTAINER_OF(reader, struct reading, groups);
-    if (reader->error.err != STELE_OK)
-        fail(reading, &reader->error);
-    else
-        list_next(reading);
+    reading->task.error = reader->error;
+    stele_mirror_task_wake(&reading->task, list_next);
 }
 
 /* A topic that the source no longer has is reported with the partitions that it has here. False: no memory. */
@@ -458,17 +382,17 @@ static bool prepare_partitions(struct reading *reading)
     size_t *firsts = reading->firsts = stele_arena_array(arena, topics->count + 1, sizeof(*firsts));
     for (size_t i = 0; i < topics->count && firsts != NULL; i++) {
         const struct stele_bound_topic *topic = &topics->items[i];
-        const bool is_there = stele_bound_topic_check(topic, reading->source, NULL) == STELE_OK;
+        const bool is_there = stele_bound_topic_check(topic, reading->task.source, NULL) == STELE_OK;
         reading->partition_count += is_there ? topic->remote->partitions_count : topic->local->topic.partition_count;
         firsts[i + 1] = reading->partition_count;
     }
-    reading->partitions = stele_arena_array(arena, reading->partition_count + reading->metadata.topics_count,
+    reading->partitions = stele_arena_array(arena, reading->partition_count + reading->described.metadata.topics_count,
                                             sizeof(*reading->partitions));
     if (firsts == NULL || reading->partitions == NULL)
         return false;
     for (size_t i = 0; i < topics->count; i++) {
         const char *name = topics->items[i].local->topic.name;
-        const enum stele_err err = stele_bound_topic_check(&topics->items[i], reading->source, NULL);
+        const enum stele_err err = stele_bound_topic_check(&topics->items[i], reading->task.source, NULL);
         reading->partition_bytes += (firsts[i + 1] - firsts[i]) * (ENTRY_BYTES + strlen(name));
         for (size_t at = firsts[i]; at < firsts[i + 1]; at++)
             reading->partitions[at] = (struct stele_source_partition){.topic = name,
@@ -483,12 +407,12 @@ static bool prepare_partitions(struct reading *reading)
 /* The mirror's last poll does not know them all: it may be old, and a paused or promoted mirror does not poll. */
 static enum stele_err add_unbound_topics(struct reading *reading, struct stele_error *error)
 {
-    const struct stele_mirror_definition *definition = &reading->mirror->definition;
+    const struct stele_mirror_definition *definition = &reading->task.definition;
     struct stele_mirror_selection selection;
     enum stele_err err = stele_mirror_selection_init(&selection, reading->call->shard->env->mem, STELE_SELECT_TOPICS,
                                                      definition->topics, definition->excluded_topics, error);
-    for (size_t i = 0; i < reading->metadata.topics_count && err == STELE_OK; i++) {
-        const struct kafka_metadata_response_topics *topic = &reading->metadata.topics[i];
+    for (size_t i = 0; i < reading->described.metadata.topics_count && err == STELE_OK; i++) {
+        const struct kafka_metadata_response_topics *topic = &reading->described.metadata.topics[i];
         bool is_match = false;
         if (topic->name == NULL || !stele_topic_name_is_legal(topic->name) || stele_survey_is_internal(topic) ||
             stele_bound_topics_find(&reading->topics, topic->name) != NULL)
@@ -508,37 +432,34 @@ static enum stele_err add_unbound_topics(struct reading *reading, struct stele_e
     return err;
 }
 
-static void read_offsets(struct stele_source_call *source_call, const struct stele_error *error,
-                         const struct stele_source_reply *reply)
+static void read_offsets(struct stele_mirror_task *task)
 {
-    struct reading *reading = reading_of(source_call);
+    struct reading *reading = reading_of(task);
     const struct stele_server_call *call = reading->call;
     const int32_t timeout_ms = call->request.body.describe_mirror_source.timeout_ms;
-    struct stele_error refusal = {.err = STELE_NO_MEMORY, .text = "out of memory"};
-    if (error != NULL) {
-        fail(reading, error);
-        return;
-    }
     reading->deadline_ms = call->came_us / 1000 + (timeout_ms > 0 ? timeout_ms : STELE_SOURCE_TIMEOUT_MS);
     reading->last_hash = UINT32_MAX;
-    reading->metadata = reply->response->metadata;
-    stele_bound_topics_match(&reading->topics, &reading->metadata);
+    stele_bound_topics_match(&reading->topics, &reading->described.metadata);
     reading->groups = (struct stele_group_reader){.mem = call->shard->env->mem,
-                                                  .source = reading->source,
-                                                  .pattern = reading->mirror->definition.groups,
-                                                  .excluded = reading->mirror->definition.excluded_groups,
-                                                  .brokers = reading->metadata.brokers,
-                                                  .broker_count = reading->metadata.brokers_count,
+                                                  .source = reading->task.source,
+                                                  .pattern = reading->task.definition.groups,
+                                                  .excluded = reading->task.definition.excluded_groups,
+                                                  .brokers = reading->described.metadata.brokers,
+                                                  .broker_count = reading->described.metadata.brokers_count,
                                                   .checks_leaders = STELE_GUARD(380),
                                                   .wants = is_on_page,
                                                   .batch = take_groups,
                                                   .done = groups_read};
-    if (!prepare_partitions(reading) || add_unbound_topics(reading, &refusal) != STELE_OK)
-        fail(reading, &refusal);
-    else if (reading->groups.pattern[0] != 0 && !call->request.body.describe_mirror_source.skips_groups)
+    if (prepare_partitions(reading))
+        task->error.err = add_unbound_topics(reading, &task->error);
+    else
+        stele_mirror_task_fail_for_memory(task);
+    if (!stele_mirror_task_continues(task))
+        return;
+    if (reading->groups.pattern[0] != 0 && !call->request.body.describe_mirror_source.skips_groups)
         stele_group_reader_begin(&reading->groups);
     else
-        list_next(reading);
+        list_next(task);
 }
 
 void stele_handle_describe_mirror_source(struct stele_server_call *call)

@@ -766,7 +766,7 @@ static void run_promotion_until(struct test *test, bool is_checked)
     while (!stele_list_is_empty(running)) {
         const struct stele_mirror_action_run *run =
             STELE_CONTAINER_OF(running->next, struct stele_mirror_action_run, link);
-        if (is_checked ? run->offsets != NULL : run->first_survey != NULL)
+        if (is_checked ? run->task.part != NULL : run->first_survey != NULL)
             return;
         if (!world_pair_step(test->pair))
             (void)world_pair_advance(test->pair, 1000);

@@ -2,7 +2,6 @@
 
 #include "node/mirror/actions/action_steps.h"
 #include "node/mirror/actions/comparison.h"
-#include "node/mirror/copiers/offset_copier.h"
 #include "node/mirror/definition/definition.h"
 
 #include <string.h>
@@ -13,10 +12,7 @@ enum { TIMEOUT_MS_DEFAULT = 10000, TIMEOUT_MS_MAX = 600000, EARLY_MS_MAX = 500, 
 static void cancel_waits(struct stele_mirror_task *task)
 {
     struct stele_mirror_action_run *run = stele_action_of(task);
-    stele_offset_copier_free(run->offsets);
-    run->offsets = NULL;
     stele_action_cancel_check(run);
-    stele_acl_copy_cancel(&run->acls);
     stele_comparison_free(run->comparison);
     run->comparison = NULL;
     stele_timer_cancel(task->active->shard->wheel, &run->deadline);

@@ -7,11 +7,10 @@
 #ifndef STELE_NODE_MIRROR_ACTION_H
 #define STELE_NODE_MIRROR_ACTION_H
 
-#include "node/mirror/copiers/acl_copier.h"
 #include "node/mirror/definition/selection.h"
 #include "node/mirror/differences/findings.h"
 #include "node/mirror/poll/poller.h"
-#include "node/mirror/survey/task.h"
+#include "node/mirror/task/task.h"
 
 enum { STELE_MIRROR_ACTIONS_MAX = 16, STELE_MIRROR_NAMED_TOPICS_MAX = 10000, STELE_MIRROR_WARNINGS_MAX = 32 };
 
@@ -36,12 +35,11 @@ struct stele_mirror_action_run {
     struct stele_timer deadline;
     struct stele_poll_hold hold;
     int64_t timeout_ms;
-    struct stele_offset_copier *offsets;
     struct stele_definition_check *check;
     struct stele_mirror_items unmatched; /* these three are for the response */
     const char *const *refused_groups;
     size_t refused_group_count;
-    struct stele_acl_copy acls;
+    struct stele_error acls_error;
     struct stele_mirror_comparison *comparison;
     struct stele_findings findings;
     bool is_compared; /* `findings` is complete */

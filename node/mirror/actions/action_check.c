@@ -47,7 +47,7 @@ static void finish(struct stele_definition_check *check)
     run->refused_groups = stele_refused_groups_list(&check->refused, &task->arena);
     run->refused_group_count = run->refused_groups != NULL ? check->refused.count : 0;
     if (run->refused_groups == NULL)
-        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
+        stele_mirror_task_fail_for_memory(task);
     if (stele_mirror_task_continues(task))
         check->next(task);
 }
@@ -83,7 +83,7 @@ static void groups_read(struct stele_group_reader *reader)
     if (reader->error.err != STELE_OK)
         stele_action_warn(run, stele_mirror_task_text(task, "the groups cannot be checked: %s", reader->error.text));
     else if (stele_mirror_selection_unmatched(&reader->selection, &task->arena, &run->unmatched) != STELE_OK)
-        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
+        stele_mirror_task_fail_for_memory(task);
     finish(check_of(reader));
 }
 

@@ -319,33 +319,17 @@ static void check_differences(struct stele_mirror_task *task)
 }
 
 /* The comparison names the ACLs that are missing after an error. */
-static void acls_copied(struct stele_acl_copy *copy)
+static void acls_copied(struct stele_mirror_task *task)
 {
-    struct stele_mirror_action_run *run = STELE_CONTAINER_OF(copy, struct stele_mirror_action_run, acls);
-    if (copy->error.err != STELE_OK)
-        stele_action_warn(run, stele_mirror_task_text(&run->task, "%s", copy->error.text));
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    if (run->acls_error.err != STELE_OK)
+        stele_action_warn(run, stele_mirror_task_text(task, "%s", run->acls_error.text));
     stele_comparison_finish(run, check_differences);
 }
 
-static void copy_acls(struct stele_mirror_action_run *run)
+static void offsets_copied(struct stele_mirror_task *task, const struct stele_offset_copy_result *result)
 {
-    struct stele_mirror_task *task = &run->task;
-    run->acls = (struct stele_acl_copy){.active = task->active, .source = task->source, .done = acls_copied};
-    if (!stele_mirror_task_continues(task))
-        return;
-    task->doing = "copying the ACLs";
-    if (!task->definition.copies_acls || !STELE_GUARD(413)) {
-        stele_comparison_finish(run, check_differences);
-    } else if (stele_acl_copy_begin(&run->acls) != STELE_OK) {
-        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
-        stele_mirror_task_end(task);
-    }
-}
-
-static void offsets_copied(void *arg, const struct stele_offset_copy_result *result)
-{
-    struct stele_mirror_action_run *run = arg;
-    struct stele_mirror_task *task = &run->task;
+    struct stele_mirror_action_run *run = stele_action_of(task);
     struct stele_name_list active = {.count = 0}, moved = active;
     for (size_t i = 0; i < result->active_group_count; i++)
         stele_name_list_add(&active, result->active_groups[i], -1);
@@ -374,31 +358,26 @@ static void offsets_copied(void *arg, const struct stele_offset_copy_result *res
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
                                "nothing is promoted, because the group offsets cannot be copied: %.400s",
                                result->error.text);
-    copy_acls(run);
+    if (task->definition.copies_acls && STELE_GUARD(413))
+        stele_acls_copy(task, NULL, &run->acls_error, acls_copied);
+    else
+        acls_copied(task);
 }
 
 /* A dry run copies them too, as the next poll would: only that shows whether they can be copied. */
 static void copy_offsets(struct stele_mirror_task *task)
 {
     struct stele_mirror_action_run *run = stele_action_of(task);
-    const struct stele_offset_copy copy = {.source = task->source,
-                                           .mirror = task->definition.name,
-                                           .groups = STELE_GUARD(346) ? task->definition.groups : "",
-                                           .excluded_groups = task->definition.excluded_groups,
+    const struct stele_offset_copy copy = {.groups = STELE_GUARD(346) ? task->definition.groups : "",
                                            .topics = run->request->topics,
                                            .topic_count = run->request->topic_count,
                                            .is_final = true,
                                            .earlier =
                                                stele_poller_offsets(run->actions->pollers, task->definition.name),
-                                           .done = offsets_copied,
-                                           .arg = run};
+                                           .done = offsets_copied};
     stele_poll_hold(run->actions->pollers, &run->hold, task->definition.name);
     task->doing = "copying the group offsets";
-    run->offsets = stele_offset_copier_new(task->active);
-    if (run->offsets == NULL || stele_offset_copier_begin(run->offsets, &copy) != STELE_OK) {
-        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
-        stele_mirror_task_end(task);
-    }
+    stele_offsets_copy(task, &copy);
 }
 
 static void compare_ends(struct stele_mirror_action_run *run)

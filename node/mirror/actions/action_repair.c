@@ -86,9 +86,8 @@ static void write_truncations(struct stele_mirror_task *task)
         stele_action_await(run, STELE_MIRROR_TRUNCATING);
 }
 
-static void offsets_lowered(void *arg, const struct stele_offset_copy_result *result)
+static void offsets_lowered(struct stele_mirror_task *task, const struct stele_offset_copy_result *result)
 {
-    struct stele_mirror_task *task = arg;
     if (result->error.err != STELE_OK)
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
                                "nothing is truncated, because the group offsets cannot be set back: %.400s; repeat the "
@@ -102,18 +101,10 @@ static void offsets_lowered(void *arg, const struct stele_offset_copy_result *re
 static void lower_offsets(struct stele_mirror_action_run *run)
 {
     struct stele_mirror_task *task = &run->task;
-    const struct stele_offset_copy copy = {.mirror = task->definition.name,
-                                           .groups = "",
-                                           .truncated = run->partitions,
-                                           .truncated_count = run->partition_count,
-                                           .done = offsets_lowered,
-                                           .arg = task};
+    const struct stele_offset_copy copy = {
+        .groups = "", .truncated = run->partitions, .truncated_count = run->partition_count, .done = offsets_lowered};
     task->doing = "setting the group offsets back";
-    run->offsets = stele_offset_copier_new(task->active);
-    if (run->offsets == NULL || stele_offset_copier_begin(run->offsets, &copy) != STELE_OK) {
-        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
-        stele_mirror_task_end(task);
-    }
+    stele_offsets_copy(task, &copy);
 }
 
 static int compare_losses(const void *a, const void *b)

@@ -1,4 +1,3 @@
-/* Each step is taken by the timer, so that no reader's callback has to outlive the comparison. */
 #include "node/mirror/actions/comparison.h"
 
 #include "node/mirror/actions/action_steps.h"
@@ -9,65 +8,42 @@
 
 enum { PAUSE_MS = 400 };
 
-enum step {
-    STEP_READ_BEFORE,
-    STEP_HAS_BEFORE,
-    STEP_READ_GROUPS,
-    STEP_COLLECT,
-    STEP_READ_NOW,
-    STEP_JUDGE,
-    STEP_GIVE_UP
-};
-
 struct stele_mirror_comparison {
     struct stele_orphan orphan;
     struct stele_mirror_action_run *run; /* NULL: it is cancelled, and waits for `groups` to come home */
     struct stele_shard *shard;
     struct stele_comparison_options options;
-    struct stele_source *source;
     struct stele_arena arena;
-    struct stele_timer timer;
-    enum step step;
     stele_mirror_step *next;
     bool is_finishing;
     int64_t until_ms, wait_until_ms, round_ms; /* the last is when the round began */
 
     struct stele_bound_topics topics;
-    struct stele_source_inventory before, now, *reading; /* `reading` is under way, or NULL */
+    struct stele_source_inventory before, now, *reading; /* `reading` was begun last */
     struct stele_local_offsets groups;
     struct stele_mirror_progress *progress;
 };
+
+static stele_mirror_step read_before, read_groups, judge, give_up_on_the_copy;
 
 static int64_t now_ms(const struct stele_mirror_comparison *comparison)
 {
     return stele_env_mono_ms(comparison->shard->env);
 }
 
-static void go_to(struct stele_mirror_comparison *comparison, enum step step, int64_t delay_ms)
+static void limit(const struct stele_mirror_comparison *comparison, stele_mirror_step *late)
 {
-    comparison->step = step;
-    stele_shard_arm(comparison->shard, &comparison->timer, now_ms(comparison) + delay_ms);
-}
-
-/* The reader that is about to begin replaces this step when it is done. */
-static void arm_limit(struct stele_mirror_comparison *comparison)
-{
-    comparison->step = STEP_GIVE_UP;
     if (comparison->options.limit_ms > 0)
-        stele_shard_arm(comparison->shard, &comparison->timer, comparison->until_ms);
+        stele_mirror_task_limit(&comparison->run->task, comparison->until_ms, late);
 }
 
 static void stop_readers(struct stele_mirror_comparison *comparison)
 {
-    stele_timer_cancel(comparison->shard->wheel, &comparison->timer);
     stele_source_inventory_deinit(&comparison->before);
     stele_source_inventory_deinit(&comparison->now);
     stele_local_offsets_stop(&comparison->groups);
     stele_mirror_progress_free(comparison->progress);
-    stele_source_release(comparison->source);
     comparison->progress = NULL;
-    comparison->source = NULL;
-    comparison->reading = NULL;
 }
 
 static void destroy(struct stele_orphan *orphan)
@@ -98,25 +74,28 @@ static void hand_back(struct stele_mirror_comparison *comparison, bool has_memor
 {
     struct stele_mirror_task *task = &comparison->run->task;
     if (!has_memory)
-        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
+        stele_mirror_task_fail_for_memory(task);
     if (stele_mirror_task_continues(task))
         comparison->next(task);
 }
 
 /* Reading. */
 
-static void before_read(struct stele_source_inventory *inventory)
+static void source_read(struct stele_mirror_task *task)
 {
-    struct stele_mirror_comparison *comparison = STELE_CONTAINER_OF(inventory, struct stele_mirror_comparison, before);
-    comparison->reading = NULL;
-    go_to(comparison, STEP_HAS_BEFORE, 0);
+    struct stele_mirror_comparison *comparison = stele_action_of(task)->comparison;
+    if (comparison->reading == &comparison->now)
+        judge(task);
+    else if (comparison->is_finishing)
+        read_groups(task);
+    else
+        comparison->next(task);
 }
 
-static void now_read(struct stele_source_inventory *inventory)
+static void give_up_on_the_source(struct stele_mirror_task *task)
 {
-    struct stele_mirror_comparison *comparison = STELE_CONTAINER_OF(inventory, struct stele_mirror_comparison, now);
-    comparison->reading = NULL;
-    go_to(comparison, STEP_JUDGE, 0);
+    stele_source_inventory_give_up(stele_action_of(task)->comparison->reading);
+    source_read(task);
 }
 
 static void read_source(struct stele_mirror_comparison *comparison, struct stele_source_inventory *inventory)
@@ -124,55 +103,60 @@ static void read_source(struct stele_mirror_comparison *comparison, struct stele
     const struct stele_mirror_definition *definition = &comparison->run->task.definition;
     const bool is_last = inventory == &comparison->now;
     stele_source_inventory_deinit(inventory);
-    *inventory = (struct stele_source_inventory){.mem = comparison->shard->env->mem,
-                                                 .source = comparison->source,
+    *inventory = (struct stele_source_inventory){.task = &comparison->run->task,
                                                  .bound = &comparison->topics,
                                                  .reads_groups = definition->groups[0] != 0,
                                                  .reads_configs = is_last,
                                                  .reads_acls = is_last && definition->copies_acls,
-                                                 .done = is_last ? now_read : before_read};
+                                                 .next = source_read};
     comparison->reading = inventory;
-    arm_limit(comparison);
+    limit(comparison, give_up_on_the_source);
     stele_source_inventory_begin(inventory);
+}
+
+static void read_before(struct stele_mirror_task *task)
+{
+    struct stele_mirror_comparison *comparison = stele_action_of(task)->comparison;
+    read_source(comparison, &comparison->before);
+}
+
+static void read_now(struct stele_mirror_task *task)
+{
+    struct stele_mirror_comparison *comparison = stele_action_of(task)->comparison;
+    read_source(comparison, &comparison->now);
+}
+
+static void collect(struct stele_mirror_task *task)
+{
+    struct stele_mirror_comparison *comparison = stele_action_of(task)->comparison;
+    limit(comparison, give_up_on_the_copy);
+    stele_mirror_task_collect_into(task, &comparison->progress, read_now);
 }
 
 static void groups_read(struct stele_local_offsets *reader)
 {
     struct stele_mirror_comparison *comparison = STELE_CONTAINER_OF(reader, struct stele_mirror_comparison, groups);
-    if (!reader->is_stopped || comparison->run == NULL)
-        go_to(comparison, STEP_COLLECT, 0);
+    if (comparison->run == NULL)
+        destroy(&comparison->orphan);
+    else if (!reader->is_stopped)
+        stele_mirror_task_wake(&comparison->run->task, collect);
 }
 
-static void read_groups(struct stele_mirror_comparison *comparison)
+static void read_groups(struct stele_mirror_task *task)
 {
+    struct stele_mirror_comparison *comparison = stele_action_of(task)->comparison;
     comparison->round_ms = now_ms(comparison);
     stele_local_offsets_deinit(&comparison->groups);
     comparison->groups =
         (struct stele_local_offsets){.home = comparison->shard, .bound = &comparison->topics, .done = groups_read};
-    arm_limit(comparison);
-    if (comparison->before.error.err != STELE_OK)
-        go_to(comparison, STEP_JUDGE, 0);
-    else if (comparison->before.reads_groups)
+    if (comparison->before.error.err != STELE_OK) {
+        judge(task);
+    } else if (comparison->before.reads_groups) {
+        limit(comparison, give_up_on_the_copy);
         stele_local_offsets_begin(&comparison->groups);
-    else
-        go_to(comparison, STEP_COLLECT, 0);
-}
-
-static void collected(void *arg)
-{
-    go_to(arg, STEP_READ_NOW, 0);
-}
-
-static void collect(struct stele_mirror_comparison *comparison)
-{
-    stele_mirror_progress_free(comparison->progress);
-    arm_limit(comparison);
-    comparison->progress = stele_mirror_progress_start(comparison->shard, comparison->run->task.definition.name,
-                                                       STELE_PROGRESS_CLUSTER, collected, comparison);
-    if (comparison->progress != NULL)
-        return;
-    stele_timer_cancel(comparison->shard->wheel, &comparison->timer);
-    hand_back(comparison, false);
+    } else {
+        collect(task);
+    }
 }
 
 /* The result. */
@@ -231,9 +215,10 @@ static void find_differences(struct stele_mirror_comparison *comparison, const c
     report_last_poll(run, &sides);
 }
 
-static void judge(struct stele_mirror_comparison *comparison)
+static void judge(struct stele_mirror_task *task)
 {
-    struct stele_mirror_action_run *run = comparison->run;
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    struct stele_mirror_comparison *comparison = run->comparison;
     const struct stele_source_inventory *before = &comparison->before, *now = &comparison->now;
     const struct stele_error *error = before->error.err != STELE_OK ? &before->error : &now->error;
     const int64_t next_end_ms = 2 * now_ms(comparison) - comparison->round_ms + PAUSE_MS;
@@ -243,16 +228,17 @@ static void judge(struct stele_mirror_comparison *comparison)
         next_end_ms <= comparison->wait_until_ms) {
         const bool keeps_before =
             before->groups.error.err == STELE_OK && before->coordinators_digest == now->coordinators_digest;
-        go_to(comparison, keeps_before ? STEP_READ_GROUPS : STEP_READ_BEFORE, PAUSE_MS);
+        stele_mirror_task_sleep(task, PAUSE_MS, keeps_before ? read_groups : read_before);
         return;
     }
     run->is_compared = has_memory;
     hand_back(comparison, has_memory);
 }
 
-static void give_up_on_the_copy(struct stele_mirror_comparison *comparison)
+static void give_up_on_the_copy(struct stele_mirror_task *task)
 {
-    struct stele_mirror_action_run *run = comparison->run;
+    struct stele_mirror_action_run *run = stele_action_of(task);
+    struct stele_mirror_comparison *comparison = run->comparison;
     struct stele_error error;
     stele_local_offsets_stop(&comparison->groups);
     stele_mirror_progress_free(comparison->progress);
@@ -263,65 +249,17 @@ static void give_up_on_the_copy(struct stele_mirror_comparison *comparison)
     hand_back(comparison, run->is_compared);
 }
 
-static void take_step(struct stele_timer *timer)
-{
-    struct stele_mirror_comparison *comparison = STELE_CONTAINER_OF(timer, struct stele_mirror_comparison, timer);
-    if (comparison->run == NULL) {
-        destroy(&comparison->orphan);
-        return;
-    }
-    if (comparison->reading != NULL) {
-        stele_source_inventory_give_up(comparison->reading);
-        comparison->reading->done(comparison->reading);
-        return;
-    }
-    switch (comparison->step) {
-    case STEP_READ_BEFORE:
-        read_source(comparison, &comparison->before);
-        break;
-    case STEP_HAS_BEFORE:
-        if (comparison->is_finishing)
-            read_groups(comparison);
-        else
-            hand_back(comparison, true);
-        break;
-    case STEP_READ_GROUPS:
-        read_groups(comparison);
-        break;
-    case STEP_COLLECT:
-        collect(comparison);
-        break;
-    case STEP_READ_NOW:
-        read_source(comparison, &comparison->now);
-        break;
-    case STEP_JUDGE:
-        judge(comparison);
-        break;
-    case STEP_GIVE_UP:
-        give_up_on_the_copy(comparison);
-        break;
-    }
-}
-
 static void prepare(struct stele_mirror_comparison *comparison)
 {
     struct stele_mirror_task *task = &comparison->run->task;
     const struct stele_alter_mirror_request *request = comparison->run->request;
-    const struct stele_source_params params = {.bootstrap = task->definition.bootstrap,
-                                               .client_config = task->definition.client_config,
-                                               .cluster_id = task->mirror->source_cluster_id,
-                                               .fetcher = ""};
     struct stele_error error;
     stele_list_init(&comparison->orphan.link);
-    stele_timer_init(&comparison->timer, take_step);
     stele_arena_init(&comparison->arena, comparison->shard->env->mem, STELE_MEM_MIRRORS, 0);
     comparison->until_ms = now_ms(comparison) + comparison->options.limit_ms;
-    comparison->source = stele_source_acquire(comparison->shard, &params);
-    if (comparison->source == NULL || stele_shard_view(comparison->shard) == NULL ||
-        comparison->shard->node->is_view_stale)
-        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
-    else if (stele_bound_topics_init(&comparison->topics, &comparison->arena, comparison->shard->view,
-                                     task->definition.name, request->topics, request->topic_count, &error) != STELE_OK)
+    if (stele_mirror_task_source(task) != NULL &&
+        stele_bound_topics_of(&comparison->topics, task, &comparison->arena, request->topics, request->topic_count,
+                              &error) != STELE_OK)
         stele_mirror_task_fail(task, error.err, "%s", error.text);
 }
 
@@ -336,11 +274,11 @@ void stele_comparison_begin(struct stele_mirror_action_run *run, struct stele_co
             .orphan.drop = destroy, .run = run, .shard = shard, .options = options, .next = next};
         prepare(run->comparison);
     } else {
-        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
+        stele_mirror_task_fail_for_memory(task);
     }
     task->doing = "comparing the copy with the source";
     if (stele_mirror_task_continues(task))
-        go_to(run->comparison, STEP_READ_BEFORE, 0);
+        read_before(task);
 }
 
 void stele_comparison_finish(struct stele_mirror_action_run *run, stele_mirror_step *next)
@@ -352,5 +290,5 @@ void stele_comparison_finish(struct stele_mirror_action_run *run, stele_mirror_s
     comparison->next = next;
     comparison->is_finishing = true;
     comparison->wait_until_ms = now_ms(comparison) + comparison->options.wait_ms;
-    go_to(comparison, STEP_READ_GROUPS, 0);
+    read_groups(&run->task);
 }

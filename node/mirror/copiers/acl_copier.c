@@ -2,47 +2,26 @@
 
 #include "base/sort.h"
 #include "node/controller/admission.h"
-#include "node/mirror/copiers/orphan.h"
 #include "proto/acl.h"
 
 #include <string.h>
 
 enum { TURN_ACLS_MAX = 1000, SURPLUS_BYTES_MAX = 1 << 20 };
 
-struct stele_acl_work {
-    struct stele_orphan orphan;
-    struct stele_acl_copy *copy; /* NULL: it is cancelled, and waits for its turn to end */
+struct acl_work {
+    struct stele_task_part part;
     struct stele_active *active;
-    struct stele_source_call call;
-    struct stele_active_turn turn;
-    bool has_turn, is_refused, has_response;
-    int adding;
-    struct stele_arena arena;
-    struct kafka_describe_acls_response response;
+    struct stele_acl_surplus *surplus;
+    stele_mirror_step *next;
+    union kafka_response response;
     size_t resource_at, acl_at;
-    struct stele_error error; /* the first one */
+    bool is_refused;
+    struct stele_error error, *out_error; /* the first one */
 };
 
-static void free_work(struct stele_orphan *orphan)
+static struct acl_work *work_of(const struct stele_mirror_task *task)
 {
-    struct stele_acl_work *work = STELE_CONTAINER_OF(orphan, struct stele_acl_work, orphan);
-    stele_list_remove(&orphan->link);
-    stele_source_cancel(&work->call);
-    stele_active_drop(&work->turn);
-    stele_arena_deinit(&work->arena);
-    stele_mem_free(work->active->shard->env->mem, work);
-}
-
-static void finish(struct stele_acl_work *work)
-{
-    struct stele_acl_copy *copy = work->copy;
-    if (copy != NULL) {
-        copy->error = work->error;
-        copy->work = NULL;
-    }
-    free_work(&work->orphan);
-    if (copy != NULL)
-        copy->done(copy);
+    return STELE_CONTAINER_OF(task->part, struct acl_work, part);
 }
 
 static int known(int8_t value, int last)
@@ -120,21 +99,22 @@ static void keep_surplus(void *arg, const struct stele_acl_binding *acl, bool is
 }
 
 /* Usually this cluster has all of the source's ACLs, and their number shows that it has no others. */
-static void note_surplus(const struct stele_acl_work *work, struct stele_acl_surplus *surplus)
+static void note_surplus(const struct acl_work *work, struct stele_acl_surplus *surplus)
 {
     const struct stele_security_table *local = &work->active->mlog->image.security.tables.acls;
     size_t count = 0;
-    for (size_t i = 0; i < work->response.resources_count; i++)
-        count += work->response.resources[i].acls_count;
+    for (size_t i = 0; i < work->response.describe_acls.resources_count; i++)
+        count += work->response.describe_acls.resources[i].acls_count;
     stele_acl_surplus_deinit(surplus);
-    stele_arena_init(&surplus->arena, work->arena.mem, STELE_MEM_MIRRORS, SURPLUS_BYTES_MAX);
+    stele_arena_init(&surplus->arena, work->active->shard->env->mem, STELE_MEM_MIRRORS, SURPLUS_BYTES_MAX);
     if (work->error.err != STELE_OK || count != local->count)
-        (void)stele_acls_diff(work->arena.mem, &work->response, local, keep_surplus, surplus);
+        (void)stele_acls_diff(work->active->shard->env->mem, &work->response.describe_acls, local, keep_surplus,
+                              surplus);
 }
 
 /* The copy. */
 
-static void note_invalid(struct stele_acl_work *work, const struct stele_acl_binding *binding, const char *problem)
+static void note_invalid(struct acl_work *work, const struct stele_acl_binding *binding, const char *problem)
 {
     char principal[100], name[100];
     if (work->error.err == STELE_OK)
@@ -144,11 +124,12 @@ static void note_invalid(struct stele_acl_work *work, const struct stele_acl_bin
 }
 
 /* Moves on to the next binding that this cluster lacks. False: there is none. */
-static bool find_missing(struct stele_acl_work *work, struct stele_acl_binding *out_binding)
+static bool find_missing(struct acl_work *work, struct stele_acl_binding *out_binding)
 {
     const struct stele_security_tables *tables = &work->active->mlog->image.security.tables;
-    for (; work->resource_at < work->response.resources_count; work->resource_at++, work->acl_at = 0) {
-        const struct kafka_describe_acls_response_resources *resource = &work->response.resources[work->resource_at];
+    for (; work->resource_at < work->response.describe_acls.resources_count; work->resource_at++, work->acl_at = 0) {
+        const struct kafka_describe_acls_response_resources *resource =
+            &work->response.describe_acls.resources[work->resource_at];
         for (; work->acl_at < resource->acls_count; work->acl_at++) {
             *out_binding = binding_of(resource, &resource->acls[work->acl_at]);
             const char *problem = NULL;
@@ -161,9 +142,8 @@ static bool find_missing(struct stele_acl_work *work, struct stele_acl_binding *
     return false;
 }
 
-static enum stele_err add_missing(struct stele_acl_work *work)
+static enum stele_err add_missing(struct acl_work *work, struct stele_active_turn *turn)
 {
-    struct stele_active_turn *turn = &work->turn;
     struct stele_acl_binding binding;
     for (; turn->count < TURN_ACLS_MAX && find_missing(work, &binding); work->acl_at++) {
         struct stele_acl_binding *kept = stele_arena_alloc(&turn->arena, sizeof(*kept));
@@ -179,103 +159,57 @@ static enum stele_err add_missing(struct stele_acl_work *work)
     return stele_admit_turn(turn, "a mirror", &work->error);
 }
 
-static void turn_began(struct stele_active_turn *turn)
+static void write_missing(struct stele_mirror_task *task, struct stele_active_turn *turn)
 {
-    struct stele_acl_work *work = STELE_CONTAINER_OF(turn, struct stele_acl_work, turn);
-    work->is_refused = work->copy == NULL || add_missing(work) != STELE_OK;
+    struct acl_work *work = work_of(task);
+    work->is_refused = add_missing(work, turn) != STELE_OK;
     if (work->is_refused)
         turn->count = 0;
-    work->adding = turn->count;
-    stele_active_write(turn);
 }
 
-static void go_on(struct stele_acl_work *work);
-
-static void turn_ended(struct stele_active_turn *turn, enum stele_err err)
+static void copy_missing(struct stele_mirror_task *task)
 {
-    struct stele_acl_work *work = STELE_CONTAINER_OF(turn, struct stele_acl_work, turn);
-    work->has_turn = false;
-    if (err != STELE_OK)
-        stele_active_explain(work->active, err, &work->error);
-    if (err != STELE_OK || work->is_refused || work->copy == NULL) {
-        finish(work);
-        return;
-    }
-    work->copy->added += work->adding;
-    go_on(work);
-}
-
-static void go_on(struct stele_acl_work *work)
-{
+    struct acl_work *work = work_of(task);
     struct stele_acl_binding binding;
-    if (!find_missing(work, &binding)) {
-        if (work->has_response && work->copy->surplus != NULL)
-            note_surplus(work, work->copy->surplus);
-        finish(work);
+    if (!work->is_refused && find_missing(work, &binding)) {
+        stele_mirror_task_write(task, write_missing, copy_missing);
         return;
     }
-    work->turn = (struct stele_active_turn){.begin = turn_began, .done = turn_ended};
-    work->has_turn = true;
-    stele_active_take(work->active, &work->turn);
+    if (!work->is_refused && work->surplus != NULL)
+        note_surplus(work, work->surplus);
+    if (work->out_error->err == STELE_OK)
+        *work->out_error = work->error;
+    work->next(task);
 }
 
-static void described(struct stele_source_call *call, const struct stele_error *error,
-                      const struct stele_source_reply *reply)
+static void described(struct stele_mirror_task *task)
 {
-    struct stele_acl_work *work = STELE_CONTAINER_OF(call, struct stele_acl_work, call);
-    const int16_t code = (int16_t)(error == NULL ? reply->response->describe_acls.error_code : 0);
-    if (error != NULL)
-        work->error = *error;
-    else if (code != 0 && code != STELE_SECURITY_DISABLED) /* a source without an authorizer has no ACLs */
-        (void)stele_source_explain(work->copy->source, STELE_SOURCE_DESCRIBE_ACLS, code, "", &work->error);
-    else if (reply->response->describe_acls.resources_count > 0 && !work->active->node->access.is_on)
+    struct acl_work *work = work_of(task);
+    const struct kafka_describe_acls_response *response = &work->response.describe_acls;
+    /* A source without an authorizer has no ACLs. */
+    if (response->error_code != 0 && response->error_code != STELE_SECURITY_DISABLED)
+        (void)stele_source_explain(task->source, STELE_SOURCE_DESCRIBE_ACLS, response->error_code, "", &work->error);
+    else if (response->resources_count > 0 && !work->active->node->access.is_on)
         (void)stele_error_set(&work->error, STELE_SECURITY_DISABLED,
                               "cannot copy the source's ACLs: set authorizer.class.name on every node of this cluster, "
                               "or stop copying ACLs");
-    else
-        work->response = reply->response->describe_acls;
-    work->has_response = work->error.err == STELE_OK;
-    go_on(work);
+    work->is_refused = work->error.err != STELE_OK;
+    copy_missing(task);
 }
 
-enum stele_err stele_acl_copy_begin(struct stele_acl_copy *copy)
+void stele_acls_copy(struct stele_mirror_task *task, struct stele_acl_surplus *surplus, struct stele_error *out_error,
+                     stele_mirror_step *next)
 {
-    struct stele_mem *mem = copy->active->shard->env->mem;
     const union kafka_request request = {.describe_acls = {.resource_type_filter = STELE_RESOURCE_ANY,
                                                            .pattern_type_filter = STELE_PATTERN_ANY,
                                                            .operation = STELE_OPERATION_ANY,
                                                            .permission_type = STELE_PERMISSION_ANY}};
-    stele_acl_copy_cancel(copy);
-    struct stele_acl_work *work = stele_mem_alloc(mem, STELE_MEM_MIRRORS, sizeof(*work));
-    if (work == NULL)
-        return STELE_NO_MEMORY;
-    work->orphan.drop = free_work;
-    work->copy = copy;
-    work->active = copy->active;
-    work->call = (struct stele_source_call){.api = STELE_SOURCE_DESCRIBE_ACLS,
-                                            .broker_id = STELE_SOURCE_ANY_BROKER,
-                                            .arena = &work->arena,
-                                            .done = described};
-    stele_list_init(&work->orphan.link);
-    stele_arena_init(&work->arena, mem, STELE_MEM_MIRRORS, STELE_SOURCE_RESPONSE_BYTES_MAX);
-    if (stele_source_call(copy->source, &work->call, &request) != STELE_OK) {
-        free_work(&work->orphan);
-        return STELE_NO_MEMORY;
-    }
-    copy->work = work;
-    copy->added = 0;
-    return STELE_OK;
-}
-
-void stele_acl_copy_cancel(struct stele_acl_copy *copy)
-{
-    struct stele_acl_work *work = copy->work;
-    if (work == NULL)
+    struct acl_work *work = stele_mirror_task_array(task, 1, sizeof(*work));
+    if (!stele_mirror_task_continues(task))
         return;
-    copy->work = NULL;
-    work->copy = NULL;
-    if (work->has_turn && !work->active->node->is_freeing)
-        stele_list_push(&work->active->shard->orphans, &work->orphan.link);
-    else
-        free_work(&work->orphan);
+    *work = (struct acl_work){.active = task->active, .surplus = surplus, .next = next, .out_error = out_error};
+    task->doing = "copying the ACLs";
+    stele_mirror_task_set_part(task, &work->part);
+    stele_mirror_task_read(task, STELE_SOURCE_DESCRIBE_ACLS, &request, &task->arena, &work->response, &work->error,
+                           described);
 }

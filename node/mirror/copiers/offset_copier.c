@@ -1,13 +1,11 @@
 /* A round reads the source's metadata, the leaders' progress and the local high watermarks, and then copies batches of
- * groups one after another. Each step is taken by the round's timer, so a callback never has to outlive the round. */
+ * groups one after another. */
 #include "node/mirror/copiers/offset_copier.h"
 
 #include "base/guard.h"
 #include "node/controller/topic_ops.h"
 #include "node/coordinator/lag.h"
 #include "node/mirror/copiers/mirror_commit.h"
-#include "node/mirror/copiers/orphan.h"
-#include "node/mirror/fetch/mirror_progress.h"
 #include "node/mirror/inventory/bound_topics.h"
 #include "node/mirror/inventory/group_reader.h"
 
@@ -23,7 +21,7 @@ enum {
 };
 
 /* What was last committed for a group. */
-struct remembered {
+struct stele_copied_group {
     UT_hash_handle hh;
     uint64_t digest;
     int64_t resend_ms;
@@ -32,35 +30,23 @@ struct remembered {
     char group_id[];
 };
 
-struct stele_offset_copier {
-    struct stele_active *active;
-    struct remembered *groups;
-    int64_t round_number;
-    struct round *round; /* NULL: none is under way */
-};
-
 struct group_copy {
     struct stele_mirror_commit commit;
     struct round *round;
     uint64_t digest;
 };
 
-enum step { STEP_DESCRIBE, STEP_COLLECT, STEP_MEASURE, STEP_READ, STEP_SETTLE, STEP_SEND, STEP_LOWER, STEP_END };
-
 struct round {
-    struct stele_orphan orphan;
-    struct stele_offset_copier *copier; /* NULL: it is cancelled, and waits for what is pending */
-    struct stele_shard *shard;
+    struct stele_task_part part;
+    struct stele_mirror_task *task;
+    struct stele_offset_copier *copier, own_copier;
     struct stele_offset_copy copy;
     struct stele_offset_copy_result result;
-    struct stele_arena arena, batch_arena;
-    struct stele_timer timer;
-    enum step step;
-    size_t pending; /* what cannot be cancelled: the measurement, commits, the creation of the offsets topic */
+    struct stele_arena batch_arena;
     int retries;
 
     struct stele_bound_topics topics;
-    struct stele_source_call call;
+    union kafka_response described;
     struct stele_mirror_progress *progress;
     struct stele_lag_client lag;
     struct stele_lag_query query; /* an entry for each local partition */
@@ -72,14 +58,19 @@ struct round {
     const char **active_groups, **moved_groups;
 };
 
+static struct round *round_of(const struct stele_mirror_task *task)
+{
+    return STELE_CONTAINER_OF(task->part, struct round, part);
+}
+
 static struct stele_mem *mem_of(const struct round *round)
 {
-    return round->shard->env->mem;
+    return round->task->shard->env->mem;
 }
 
 static int64_t now_ms(const struct round *round)
 {
-    return stele_env_mono_ms(round->shard->env);
+    return stele_env_mono_ms(round->task->shard->env);
 }
 
 static void note_error(struct round *round, const struct stele_error *error)
@@ -93,78 +84,72 @@ static void note_no_memory(struct round *round)
     note_error(round, &(struct stele_error){.err = STELE_NO_MEMORY, .text = "out of memory"});
 }
 
-static void go_to(struct round *round, enum step step, int64_t delay_ms)
+static void deinit_round(struct stele_task_part *part)
 {
-    round->step = step;
-    if (round->pending == 0)
-        stele_shard_arm(round->shard, &round->timer, now_ms(round) + delay_ms);
-}
-
-static void pending_ended(struct round *round)
-{
-    round->pending--;
-    go_to(round, round->step, 0);
-}
-
-static void free_round(struct stele_orphan *orphan)
-{
-    struct round *round = STELE_CONTAINER_OF(orphan, struct round, orphan);
-    if (round->copier != NULL)
-        round->copier->round = NULL;
-    stele_list_remove(&orphan->link);
-    stele_timer_cancel(round->shard->wheel, &round->timer);
+    struct round *round = STELE_CONTAINER_OF(part, struct round, part);
     stele_active_drop(&round->make.own_turn);
     stele_mirror_progress_free(round->progress);
     stele_lag_client_deinit(&round->lag);
     stele_group_reader_deinit(&round->reader);
     stele_bound_topics_deinit(&round->topics);
+    stele_offset_copier_deinit(&round->own_copier, mem_of(round));
     stele_arena_deinit(&round->batch_arena);
-    stele_arena_deinit(&round->arena);
     stele_mem_free(mem_of(round), round->active_groups);
     stele_mem_free(mem_of(round), round->moved_groups);
-    stele_mem_free(mem_of(round), round);
 }
 
-static void stop_round(struct stele_orphan *orphan)
+static void stop_round(struct stele_task_part *part)
 {
-    struct round *round = STELE_CONTAINER_OF(orphan, struct round, orphan);
-    round->retries = RETRIES_MAX;
+    struct round *round = STELE_CONTAINER_OF(part, struct round, part);
     stele_lag_client_stop(&round->lag);
     for (size_t i = 0; i < round->copy_count; i++)
         stele_mirror_commit_stop(&round->copies[i].commit);
 }
 
+static void finish(struct stele_mirror_task *task)
+{
+    struct round *round = round_of(task);
+    round->result.active_groups = round->active_groups;
+    round->result.moved_groups = round->moved_groups;
+    round->copy.done(task, &round->result);
+}
+
 /* What is remembered. */
 
-static struct remembered *recall(const struct stele_offset_copier *copier, const char *group_id)
+static struct stele_copied_group *recall(const struct stele_offset_copier *copier, const char *group_id)
 {
-    struct remembered *group = NULL;
+    struct stele_copied_group *group = NULL;
     HASH_FIND(hh, copier->groups, group_id, strlen(group_id), group);
     return group;
 }
 
-static void forget(struct stele_offset_copier *copier, struct remembered *group)
+static void forget(struct stele_offset_copier *copier, struct stele_mem *uthash_mem, struct stele_copied_group *group)
 {
-    struct stele_mem *uthash_mem = copier->active->shard->env->mem;
     HASH_DELETE(hh, copier->groups, group);
     stele_mem_free(uthash_mem, group);
 }
 
-static void forget_before(struct stele_offset_copier *copier, int64_t round_number)
+static void forget_before(struct stele_offset_copier *copier, struct stele_mem *mem, int64_t round_number)
 {
-    for (struct remembered *group = copier->groups, *next = NULL; group != NULL; group = next) {
+    for (struct stele_copied_group *group = copier->groups, *next = NULL; group != NULL; group = next) {
         next = group->hh.next;
         if (group->round_number < round_number)
-            forget(copier, group);
+            forget(copier, mem, group);
     }
 }
 
-/* NULL: no memory. */
-static struct remembered *add_group(struct stele_offset_copier *copier, const char *group_id)
+void stele_offset_copier_deinit(struct stele_offset_copier *copier, struct stele_mem *mem)
 {
-    struct stele_mem *uthash_mem = copier->active->shard->env->mem;
+    forget_before(copier, mem, INT64_MAX);
+}
+
+/* NULL: no memory. */
+static struct stele_copied_group *add_group(struct round *round, const char *group_id)
+{
+    struct stele_offset_copier *copier = round->copier;
+    struct stele_mem *uthash_mem = mem_of(round);
     const size_t bytes = strlen(group_id);
-    struct remembered *group = stele_mem_alloc(uthash_mem, STELE_MEM_MIRRORS, sizeof(*group) + bytes + 1);
+    struct stele_copied_group *group = stele_mem_alloc(uthash_mem, STELE_MEM_MIRRORS, sizeof(*group) + bytes + 1);
     if (group == NULL)
         return NULL;
     memcpy(group->group_id, group_id, bytes);
@@ -178,13 +163,13 @@ static struct remembered *add_group(struct stele_offset_copier *copier, const ch
 static void remember(struct round *round, const struct group_copy *copy)
 {
     struct stele_offset_copier *copier = round->copier;
-    struct stele_env *env = round->shard->env;
+    struct stele_env *env = round->task->shard->env;
     const int64_t wait_ms = copy->commit.outcome == STELE_COMMIT_IN_USE ? IN_USE_RESEND_MS : RESEND_MS;
     if (round->copy.topic_count > 0 || round->limits != NULL)
         return;
-    struct remembered *group = recall(copier, copy->commit.group_id);
+    struct stele_copied_group *group = recall(copier, copy->commit.group_id);
     if (group == NULL && HASH_COUNT(copier->groups) < REMEMBERED_MAX)
-        group = add_group(copier, copy->commit.group_id);
+        group = add_group(round, copy->commit.group_id);
     if (group == NULL)
         return;
     group->digest = copy->digest;
@@ -195,8 +180,8 @@ static void remember(struct round *round, const struct group_copy *copy)
 
 static void inherit_groups(struct round *round, const struct stele_offset_copier *earlier)
 {
-    for (const struct remembered *group = earlier->groups; group != NULL; group = group->hh.next) {
-        if (recall(round->copier, group->group_id) == NULL && add_group(round->copier, group->group_id) == NULL)
+    for (const struct stele_copied_group *group = earlier->groups; group != NULL; group = group->hh.next) {
+        if (recall(round->copier, group->group_id) == NULL && add_group(round, group->group_id) == NULL)
             note_no_memory(round);
     }
 }
@@ -206,12 +191,12 @@ static size_t list_missed(struct stele_group_reader *reader, const char *const *
 {
     struct round *round = STELE_CONTAINER_OF(reader, struct round, reader);
     const struct stele_offset_copier *copier = round->copier;
-    const char **group_ids = stele_arena_array(&round->arena, HASH_COUNT(copier->groups), sizeof(*group_ids));
+    const char **group_ids = stele_arena_array(&round->task->arena, HASH_COUNT(copier->groups), sizeof(*group_ids));
     size_t count = 0;
-    for (const struct remembered *group = copier->groups; group != NULL; group = group->hh.next) {
+    for (const struct stele_copied_group *group = copier->groups; group != NULL; group = group->hh.next) {
         if (group->round_number == copier->round_number)
             continue;
-        const char *group_id = stele_arena_string(&round->arena, group->group_id, strlen(group->group_id));
+        const char *group_id = stele_arena_string(&round->task->arena, group->group_id, strlen(group->group_id));
         if (group_ids == NULL || group_id == NULL) {
             note_no_memory(round);
             break;
@@ -253,7 +238,7 @@ static void note_group(struct round *round, const char ***inout_groups, size_t *
     const char **groups = *inout_groups;
     if ((count & (count - 1)) == 0)
         groups = stele_mem_resize(mem_of(round), STELE_MEM_MIRRORS, groups, (2 * count + 1) * sizeof(*groups));
-    const char *name = stele_arena_string(&round->arena, group_id, strnlen(group_id, STELE_GROUP_ID_BYTES_MAX));
+    const char *name = stele_arena_string(&round->task->arena, group_id, strnlen(group_id, STELE_GROUP_ID_BYTES_MAX));
     if (groups != NULL)
         *inout_groups = groups;
     if (groups == NULL || name == NULL)
@@ -287,7 +272,7 @@ static bool translate(struct round *round, const char *group_id, const struct st
         return false;
     /* The offsets of another topic with the same name mean nothing in the copy. A promotion has found the right topic
      * just before, so its broker may be stale, and the offsets must not be left out silently. */
-    if (stele_bound_topic_check(topic, round->copy.source, NULL) == STELE_INCONSISTENT_TOPIC_ID) {
+    if (stele_bound_topic_check(topic, round->task->source, NULL) == STELE_INCONSISTENT_TOPIC_ID) {
         (void)stele_error_set(&error, STELE_INCONSISTENT_TOPIC_ID,
                               "a broker of the source has another topic named %s; repeat the command", local->name);
         if (round->copy.is_final)
@@ -336,7 +321,7 @@ static bool translate(struct round *round, const char *group_id, const struct st
 
 static void committed(struct stele_mirror_commit *commit)
 {
-    pending_ended(STELE_CONTAINER_OF(commit, struct group_copy, commit)->round);
+    stele_mirror_task_release(STELE_CONTAINER_OF(commit, struct group_copy, commit)->round->task);
 }
 
 /* Of a group with offsets to copy. False: this cluster can store its id. */
@@ -377,9 +362,9 @@ static void take_group(struct round *round, const struct stele_source_group *gro
         return;
     if (count > 0 && group->has_members)
         note_group(round, &round->active_groups, &round->result.active_group_count, in->group_id);
-    struct remembered *known = recall(round->copier, in->group_id);
+    struct stele_copied_group *known = recall(round->copier, in->group_id);
     if (known != NULL && count == 0)
-        forget(round->copier, known);
+        forget(round->copier, mem_of(round), known);
     else if (known != NULL && known->digest == digest && now_ms(round) < known->resend_ms && !round->copy.is_final) {
         known->round_number = round->copier->round_number;
         count_group(round, known->is_skipped);
@@ -391,7 +376,7 @@ static void take_group(struct round *round, const struct stele_source_group *gro
         known->round_number = round->copier->round_number;
         known->resend_ms = 0;
     }
-    round->copies[round->copy_count++] = (struct group_copy){.commit = {.home = round->shard,
+    round->copies[round->copy_count++] = (struct group_copy){.commit = {.home = round->task->shard,
                                                                         .group_id = in->group_id,
                                                                         .partitions = partitions,
                                                                         .partition_count = count,
@@ -400,36 +385,44 @@ static void take_group(struct round *round, const struct stele_source_group *gro
                                                              .digest = digest};
 }
 
+static stele_mirror_step send_copies, settle_copies, collect, read_groups;
+
 static void offsets_topic_made(struct stele_topic_make *make)
 {
-    struct round *round = STELE_CONTAINER_OF(make, struct round, make);
-    struct stele_error error;
-    if (make->error.err != STELE_OK && make->error.err != STELE_TOPIC_ALREADY_EXISTS) {
-        (void)stele_error_set(&error, make->error.err, "cannot create %s: %.400s", make->name, make->error.text);
-        note_error(round, &error);
-        round->step = STEP_END;
-    }
-    pending_ended(round);
+    stele_mirror_task_release(STELE_CONTAINER_OF(make, struct round, make)->task);
 }
 
-static void send_copies(struct round *round)
+static void check_offsets_topic(struct stele_mirror_task *task)
 {
+    struct round *round = round_of(task);
+    const struct stele_topic_make *make = &round->make;
+    struct stele_error error;
+    if (make->error.err == STELE_OK || make->error.err == STELE_TOPIC_ALREADY_EXISTS) {
+        send_copies(task);
+        return;
+    }
+    (void)stele_error_set(&error, make->error.err, "cannot create %s: %.400s", make->name, make->error.text);
+    note_error(round, &error);
+    finish(task);
+}
+
+static void send_copies(struct stele_mirror_task *task)
+{
+    struct round *round = round_of(task);
     const struct stele_metadata_topic *topic = NULL;
     struct stele_error error;
-    if (round->make.name == NULL && stele_offsets_topic(round->shard, &topic, &error) == STELE_NOT_COORDINATOR) {
-        round->make = (struct stele_topic_make){.active = round->copier->active,
+    if (round->make.name == NULL && stele_offsets_topic(round->task->shard, &topic, &error) == STELE_NOT_COORDINATOR) {
+        round->make = (struct stele_topic_make){.active = task->active,
                                                 .name = STELE_OFFSETS_TOPIC_NAME,
                                                 .is_internal = true,
                                                 .partition_count = -1,
                                                 .replication_factor = -1,
                                                 .done = offsets_topic_made};
-        round->step = STEP_SEND;
-        round->pending = 1;
+        stele_mirror_task_hold(task, 1, check_offsets_topic);
         stele_topic_make(&round->make);
         return;
     }
-    round->step = STEP_SETTLE;
-    round->pending = round->copy_count;
+    stele_mirror_task_hold(task, round->copy_count, settle_copies);
     for (size_t i = 0; i < round->copy_count; i++)
         stele_mirror_commit_send(&round->copies[i].commit);
 }
@@ -437,7 +430,7 @@ static void send_copies(struct round *round)
 /* Leaves out the partitions that have stopped copying since the round began. False: none is left. */
 static bool keep_copying(struct round *round, struct stele_mirror_commit *commit)
 {
-    const struct stele_metadata_view *view = stele_shard_view(round->shard);
+    const struct stele_metadata_view *view = stele_shard_view(round->task->shard);
     size_t count = 0;
     for (size_t i = 0; i < commit->partition_count; i++) {
         const struct stele_commit_partition partition = commit->partitions[i];
@@ -459,8 +452,9 @@ static void insist(struct stele_mirror_commit *commit)
                           stele_source_printable(commit->group_id, shown, sizeof(shown)));
 }
 
-static void settle_copies(struct round *round)
+static void settle_copies(struct stele_mirror_task *task)
 {
+    struct round *round = round_of(task);
     size_t left = 0;
     for (size_t i = 0; i < round->copy_count; i++) {
         struct group_copy *copy = &round->copies[i];
@@ -483,9 +477,9 @@ static void settle_copies(struct round *round)
     round->copy_count = left;
     round->retries += left > 0;
     if (left > 0)
-        go_to(round, STEP_SEND, RETRY_MS);
+        stele_mirror_task_sleep(task, RETRY_MS, send_copies);
     else if (round->limits != NULL)
-        go_to(round, STEP_END, 0);
+        finish(task);
     else
         stele_group_reader_next(&round->reader);
 }
@@ -501,7 +495,7 @@ static void take_batch(struct stele_group_reader *reader, const struct stele_sou
     for (size_t i = 0; i < count && round->copies != NULL; i++)
         take_group(round, &groups[i]);
     if (round->copy_count > 0)
-        send_copies(round);
+        send_copies(round->task);
     else
         stele_group_reader_next(reader);
 }
@@ -512,18 +506,19 @@ static void all_read(struct stele_group_reader *reader)
     if (reader->error.err != STELE_OK) {
         note_error(round, &reader->error);
     } else {
-        forget_before(round->copier, round->copier->round_number);
-        if (stele_mirror_selection_unmatched(&reader->selection, &round->arena, &round->result.unmatched) != STELE_OK)
+        forget_before(round->copier, mem_of(round), round->copier->round_number);
+        if (stele_mirror_selection_unmatched(&reader->selection, &round->task->arena, &round->result.unmatched) !=
+            STELE_OK)
             note_no_memory(round);
     }
-    go_to(round, STEP_END, 0);
+    stele_mirror_task_wake(round->task, finish);
 }
 
 /* Lowering the offsets before a truncation. */
 
 static void take_limits(struct round *round, const struct stele_offset_copy *copy)
 {
-    round->limits = stele_arena_array(&round->arena, copy->truncated_count, sizeof(*round->limits));
+    round->limits = stele_arena_array(&round->task->arena, copy->truncated_count, sizeof(*round->limits));
     if (round->limits == NULL)
         note_no_memory(round);
     for (size_t i = 0; i < copy->truncated_count && round->result.error.err == STELE_OK; i++) {
@@ -550,28 +545,29 @@ static const char *numbered_group_id(struct round *round, int number)
     char id[] = "mirror-AAAA";
     for (size_t at = sizeof(id) - 2; number > 0 && id[at] == 'A'; at--, number /= HASH_BASE)
         id[at] = (char)('A' + number % HASH_BASE);
-    return stele_arena_string(&round->arena, id, sizeof(id) - 1);
+    return stele_arena_string(&round->task->arena, id, sizeof(id) - 1);
 }
 
-static void lower(struct round *round)
+static void lower(struct stele_mirror_task *task)
 {
+    struct round *round = round_of(task);
     const struct stele_metadata_topic *topic = NULL;
     struct stele_error error;
-    if (round->result.error.err != STELE_OK || stele_offsets_topic(round->shard, &topic, &error) != STELE_OK) {
-        go_to(round, STEP_END, 0); /* without that topic there are no groups */
+    if (round->result.error.err != STELE_OK || stele_offsets_topic(round->task->shard, &topic, &error) != STELE_OK) {
+        finish(task); /* without that topic there are no groups */
         return;
     }
-    round->copies = stele_arena_array(&round->arena, topic->partition_count, sizeof(*round->copies));
+    round->copies = stele_arena_array(&round->task->arena, topic->partition_count, sizeof(*round->copies));
     for (size_t number = 0, found = 0; found < topic->partition_count; number++) {
         const char *group_id = numbered_group_id(round, (int)number);
         if (round->copies == NULL || group_id == NULL) {
             note_no_memory(round);
-            go_to(round, STEP_END, 0);
+            finish(task);
             return;
         }
         struct group_copy *copy = &round->copies[stele_group_partition(group_id, (int32_t)topic->partition_count)];
         found += copy->round == NULL;
-        *copy = (struct group_copy){.commit = {.home = round->shard,
+        *copy = (struct group_copy){.commit = {.home = round->task->shard,
                                                .group_id = group_id,
                                                .partitions = round->limits,
                                                .partition_count = round->copy.truncated_count,
@@ -580,47 +576,22 @@ static void lower(struct round *round)
                                     .round = round};
     }
     round->copy_count = topic->partition_count;
-    send_copies(round);
+    send_copies(task);
 }
 
 /* The steps before the batches. */
 
-static void collected(void *arg)
-{
-    struct round *round = arg;
-    struct stele_mirror_partition *partitions = NULL;
-    size_t count = 0;
-    const bool has_result = stele_mirror_progress_result(round->progress, &partitions, &count) == STELE_OK;
-    if (!has_result)
-        note_no_memory(round);
-    go_to(round, has_result ? STEP_MEASURE : STEP_END, 0);
-}
-
-static void collect(struct round *round)
-{
-    stele_mirror_progress_free(round->progress);
-    round->progress =
-        stele_mirror_progress_start(round->shard, round->copy.mirror, STELE_PROGRESS_CLUSTER, collected, round);
-    if (round->progress == NULL) {
-        note_no_memory(round);
-        go_to(round, STEP_END, 0);
-    }
-}
-
 static void measured(struct stele_lag_query *query)
 {
-    pending_ended(STELE_CONTAINER_OF(query, struct round, query));
+    stele_mirror_task_release(STELE_CONTAINER_OF(query, struct round, query)->task);
 }
 
-static void measure(struct round *round)
+static void measure(struct stele_mirror_task *task)
 {
-    struct stele_group_offset *offsets =
-        stele_arena_array(&round->arena, round->topics.partition_count, sizeof(*offsets));
-    if (offsets == NULL) {
-        note_no_memory(round);
-        go_to(round, STEP_END, 0);
+    struct round *round = round_of(task);
+    struct stele_group_offset *offsets = stele_mirror_task_array(task, round->topics.partition_count, sizeof(*offsets));
+    if (!stele_mirror_task_continues(task))
         return;
-    }
     for (size_t i = 0; i < round->topics.count; i++) {
         const struct stele_bound_topic *topic = &round->topics.items[i];
         for (size_t k = 0; k < topic->local->topic.partition_count; k++)
@@ -631,10 +602,14 @@ static void measure(struct round *round)
                                                                     .high_watermark = -1};
     }
     round->query = (struct stele_lag_query){
-        .arena = &round->arena, .offsets = offsets, .count = round->topics.partition_count, .done = measured};
-    round->step = STEP_READ;
-    round->pending = 1;
+        .arena = &round->task->arena, .offsets = offsets, .count = round->topics.partition_count, .done = measured};
+    stele_mirror_task_hold(task, 1, read_groups);
     stele_lag_measure(&round->lag, &round->query);
+}
+
+static void collect(struct stele_mirror_task *task)
+{
+    stele_mirror_task_collect_into(task, &round_of(task)->progress, measure);
 }
 
 static bool lacks_high_watermark(const struct round *round)
@@ -660,44 +635,44 @@ static bool awaits_source(const struct round *round)
 }
 
 /* A partition that the same poll has created needs a moment to open, and to reach the source. */
-static void read_groups(struct round *round)
+static void read_groups(struct stele_mirror_task *task)
 {
+    struct round *round = round_of(task);
     if (round->retries < MEASURE_RETRIES_MAX && (lacks_high_watermark(round) || awaits_source(round))) {
         round->retries++;
-        go_to(round, STEP_COLLECT, RETRY_MS);
+        stele_mirror_task_sleep(task, RETRY_MS, collect);
     } else {
         stele_group_reader_begin(&round->reader);
     }
 }
 
-static void described(struct stele_source_call *call, const struct stele_error *error,
-                      const struct stele_source_reply *reply)
+static void described(struct stele_mirror_task *task)
 {
-    struct round *round = STELE_CONTAINER_OF(call, struct round, call);
+    struct round *round = round_of(task);
+    const struct kafka_metadata_response *metadata = &round->described.metadata;
     struct stele_error denial;
-    if (error != NULL) {
-        note_error(round, error);
-        go_to(round, STEP_END, 0);
+    if (round->result.error.err != STELE_OK) {
+        finish(task);
         return;
     }
-    stele_bound_topics_match(&round->topics, &reply->response->metadata);
+    stele_bound_topics_match(&round->topics, metadata);
     for (size_t i = 0; i < round->topics.count; i++) { /* OffsetFetch would silently leave such a topic out */
-        if (stele_bound_topic_check(&round->topics.items[i], round->copy.source, &denial) ==
+        if (stele_bound_topic_check(&round->topics.items[i], round->task->source, &denial) ==
             STELE_TOPIC_AUTHORIZATION_FAILED)
             note_error(round, &denial);
     }
     round->reader = (struct stele_group_reader){.mem = mem_of(round),
-                                                .source = round->copy.source,
+                                                .source = round->task->source,
                                                 .pattern = round->copy.groups,
-                                                .excluded = round->copy.excluded_groups,
-                                                .brokers = reply->response->metadata.brokers,
-                                                .broker_count = reply->response->metadata.brokers_count,
+                                                .excluded = task->definition.excluded_groups,
+                                                .brokers = metadata->brokers,
+                                                .broker_count = metadata->brokers_count,
                                                 .checks_leaders = round->copy.is_final,
                                                 .requires_stable = round->copy.is_final,
                                                 .missed = list_missed,
                                                 .batch = take_batch,
                                                 .done = all_read};
-    collect(round);
+    collect(task);
 }
 
 static bool has_copying_partition(const struct stele_bound_topics *topics)
@@ -710,123 +685,29 @@ static bool has_copying_partition(const struct stele_bound_topics *topics)
     return false;
 }
 
-static void describe(struct round *round)
+void stele_offsets_copy(struct stele_mirror_task *task, const struct stele_offset_copy *copy)
 {
-    round->call = (struct stele_source_call){.arena = &round->arena, .done = described};
-    if (round->result.error.err != STELE_OK || round->copy.groups[0] == 0 || !has_copying_partition(&round->topics)) {
-        go_to(round, STEP_END, 0);
-    } else if (stele_bound_topics_request(&round->topics, round->copy.source, &round->call) != STELE_OK) {
-        note_no_memory(round);
-        go_to(round, STEP_END, 0);
-    }
-}
-
-static void take_step(struct stele_timer *timer)
-{
-    struct round *round = STELE_CONTAINER_OF(timer, struct round, timer);
-    if (round->copier == NULL) {
-        free_round(&round->orphan);
+    struct round *round = stele_mirror_task_array(task, 1, sizeof(*round));
+    if (!stele_mirror_task_continues(task))
         return;
-    }
-    switch (round->step) {
-    case STEP_DESCRIBE:
-        describe(round);
-        break;
-    case STEP_COLLECT:
-        collect(round);
-        break;
-    case STEP_MEASURE:
-        measure(round);
-        break;
-    case STEP_READ:
-        read_groups(round);
-        break;
-    case STEP_SEND:
-        send_copies(round);
-        break;
-    case STEP_SETTLE:
-        settle_copies(round);
-        break;
-    case STEP_LOWER:
-        lower(round);
-        break;
-    case STEP_END:
-        round->copier->round = NULL;
-        round->copier = NULL;
-        round->result.active_groups = round->active_groups;
-        round->result.moved_groups = round->moved_groups;
-        round->copy.done(round->copy.arg, &round->result);
-        free_round(&round->orphan);
-        break;
-    }
-}
-
-enum stele_err stele_offset_copier_begin(struct stele_offset_copier *copier, const struct stele_offset_copy *copy)
-{
-    struct stele_shard *shard = copier->active->shard;
-    stele_offset_copier_cancel(copier);
-    struct round *round = stele_mem_alloc(shard->env->mem, STELE_MEM_MIRRORS, sizeof(*round));
-    if (round == NULL)
-        return STELE_NO_MEMORY;
-    round->orphan = (struct stele_orphan){.drop = free_round, .stop = stop_round};
-    round->copier = copier;
-    round->shard = shard;
+    round->part = (struct stele_task_part){.stop = stop_round, .deinit = deinit_round};
+    round->task = task;
     round->copy = *copy;
-    stele_list_push(&shard->orphans, &round->orphan.link);
-    stele_timer_init(&round->timer, take_step);
-    stele_arena_init(&round->arena, shard->env->mem, STELE_MEM_MIRRORS, 0);
-    stele_arena_init(&round->batch_arena, shard->env->mem, STELE_MEM_MIRRORS, 0);
-    stele_lag_client_init(&round->lag, shard);
-    round->copy.groups = stele_arena_string(&round->arena, copy->groups, strlen(copy->groups));
-    const char *excluded = copy->excluded_groups != NULL ? copy->excluded_groups : "";
-    round->copy.excluded_groups = stele_arena_string(&round->arena, excluded, strlen(excluded));
-    round->copy.mirror = stele_arena_string(&round->arena, copy->mirror, strlen(copy->mirror));
-    if (round->copy.groups == NULL || round->copy.excluded_groups == NULL || round->copy.mirror == NULL) {
-        free_round(&round->orphan);
-        return STELE_NO_MEMORY;
-    }
-    if (stele_shard_view(shard) == NULL || shard->node->is_view_stale)
-        note_no_memory(round);
-    else
-        round->result.error.err = stele_bound_topics_init(&round->topics, &round->arena, shard->view, copy->mirror,
-                                                          copy->topics, copy->topic_count, &round->result.error);
+    round->copier = copy->copier != NULL ? copy->copier : &round->own_copier;
+    round->copier->round_number++;
+    stele_arena_init(&round->batch_arena, mem_of(round), STELE_MEM_MIRRORS, 0);
+    stele_lag_client_init(&round->lag, task->shard);
+    stele_mirror_task_set_part(task, &round->part);
+    struct stele_error *error = &round->result.error;
+    error->err = stele_bound_topics_of(&round->topics, task, &task->arena, copy->topics, copy->topic_count, error);
     if (copy->earlier != NULL)
         inherit_groups(round, copy->earlier);
-    if (copy->truncated_count > 0)
+    if (copy->truncated_count > 0) {
         take_limits(round, copy);
-    copier->round = round;
-    copier->round_number++;
-    go_to(round, copy->truncated_count > 0 ? STEP_LOWER : STEP_DESCRIBE, 0);
-    return STELE_OK;
-}
-
-void stele_offset_copier_cancel(struct stele_offset_copier *copier)
-{
-    struct round *round = copier->round;
-    if (round == NULL)
-        return;
-    copier->round = NULL;
-    round->copier = NULL;
-    stele_source_cancel(&round->call);
-    stele_mirror_progress_free(round->progress);
-    round->progress = NULL;
-    if (round->pending == 0 || round->shard->node->is_freeing)
-        free_round(&round->orphan);
-}
-
-struct stele_offset_copier *stele_offset_copier_new(struct stele_active *active)
-{
-    struct stele_offset_copier *copier = stele_mem_alloc(active->shard->env->mem, STELE_MEM_MIRRORS, sizeof(*copier));
-    if (copier != NULL)
-        copier->active = active;
-    return copier;
-}
-
-void stele_offset_copier_free(struct stele_offset_copier *copier)
-{
-    if (copier == NULL)
-        return;
-    stele_offset_copier_cancel(copier);
-    forget_before(copier, INT64_MAX);
-    stele_mem_free(copier->active->shard->env->mem, copier);
+        lower(task);
+    } else if (error->err != STELE_OK || copy->groups[0] == 0 || !has_copying_partition(&round->topics)) {
+        finish(task);
+    } else {
+        stele_bound_topics_describe(&round->topics, task, &task->arena, &round->described, error, described);
+    }
 }

@@ -1,4 +1,4 @@
-/* Copies the committed offsets of a source's groups to this cluster, one round at a time. It runs on the control shard
+/* Copies the committed offsets of a source's groups to this cluster, one round at a time. A round is a wait of a task
  * of the active controller, and reads the mirror's topics and their states from the shard's view.
  *
  * Invariants
@@ -10,12 +10,15 @@
 #define STELE_NODE_MIRROR_OFFSET_COPIER_H
 
 #include "node/mirror/definition/selection.h"
-#include "node/mirror/source/source.h"
+#include "node/mirror/task/task.h"
 
-struct stele_active;
-struct stele_offset_copier;
+/** What the rounds of one mirror have written. All zero is empty. */
+struct stele_offset_copier {
+    struct stele_copied_group *groups;
+    int64_t round_number;
+};
 
-/** Borrowed for the call of `done`. */
+/** Borrowed until `done` starts another wait. */
 struct stele_offset_copy_result {
     /* OK: every offset that the source had when the round began is committed here, or belongs to a skipped or refused
      * group. Otherwise the first error; the round has still copied what it could. */
@@ -34,12 +37,10 @@ struct stele_offset_copy_result {
     struct stele_mirror_items unmatched; /* of the patterns of groups; none if the groups were not all listed */
 };
 
-/** The copier copies what it needs. */
+/** What it points to is borrowed until `done`. */
 struct stele_offset_copy {
-    struct stele_source *source; /* the caller keeps its reference until `done` or the cancellation */
-    const char *mirror;
-    const char *groups;          /* the definition's pattern; "": the round ends without an error */
-    const char *excluded_groups; /* the definition's; may be NULL */
+    struct stele_offset_copier *copier; /* NULL: nothing is remembered after the round */
+    const char *groups;                 /* the definition's pattern; "": the round ends without an error */
     /* For a promotion: only these topics, and every offset is sent again, whatever the copier remembers. */
     const char *const *topics;
     size_t topic_count; /* 0: all topics of the mirror */
@@ -49,19 +50,11 @@ struct stele_offset_copy {
      * one of these partitions back to it. They are of the mirror's topics, and sorted by topic name and number. */
     const struct stele_mirror_partition *truncated;
     size_t truncated_count;
-    void (*done)(void *arg, const struct stele_offset_copy_result *result); /* never from inside begin */
-    void *arg;
+    void (*done)(struct stele_mirror_task *task, const struct stele_offset_copy_result *result); /* the next step */
 };
 
-/** One for each mirror: it remembers what it has written. NULL: no memory. */
-STELE_MUST_CHECK struct stele_offset_copier *stele_offset_copier_new(struct stele_active *active);
-/** Cancels the round. Also from inside `done`, and while the node is freed, before `active` is. NULL is fine. */
-void stele_offset_copier_free(struct stele_offset_copier *copier);
-/** Begins a round. One that is under way is cancelled first. It may be called from inside `done`. Errors, after which
- * `done` is not called: NO_MEMORY. */
-STELE_MUST_CHECK enum stele_err stele_offset_copier_begin(struct stele_offset_copier *copier,
-                                                          const struct stele_offset_copy *copy);
-/** `done` is not called. Safe without a round. */
-void stele_offset_copier_cancel(struct stele_offset_copier *copier);
+/** A wait of the task. What cannot be copied is an error of the result, and does not fail the task. */
+void stele_offsets_copy(struct stele_mirror_task *task, const struct stele_offset_copy *copy);
+void stele_offset_copier_deinit(struct stele_offset_copier *copier, struct stele_mem *mem);
 
 #endif

@@ -11,7 +11,7 @@
 #include "node/mirror/definition/selection.h"
 #include "node/mirror/differences/findings.h"
 #include "node/mirror/inventory/source_inventory.h"
-#include "node/mirror/survey/task.h"
+#include "node/mirror/task/task.h"
 
 struct stele_compared_sides {
     const struct stele_mirror_task *task; /* for the mirror, and for this cluster's topics, configs and ACLs */

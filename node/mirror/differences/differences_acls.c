@@ -66,7 +66,7 @@ void stele_differences_of_acls(const struct stele_compared_sides *sides)
         stele_findings_differ(sides->findings, (struct stele_finding_place){.kind = "acl", .subject = "authorizer"},
                               "the source has ACLs, and this cluster enforces none; set authorizer.class.name on "
                               "every node");
-    else if (stele_acls_diff(sides->now->mem, &sides->now->acls,
+    else if (stele_acls_diff(sides->task->shard->env->mem, &sides->now->acls,
                              &stele_mirror_task_image(sides->task)->security.tables.acls, visit, &sides) != STELE_OK)
         sides->findings->has_no_memory = true;
 }

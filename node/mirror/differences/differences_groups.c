@@ -193,7 +193,7 @@ void stele_differences_of_groups(const struct stele_compared_sides *sides)
         stele_findings_differ(
             sides->findings, (struct stele_finding_place){.kind = "unchecked", .subject = "groups", .may_pass = true},
             "group offsets are not compared, because groups have changed their coordinator at the source meanwhile");
-    else if (stele_mirror_selection_init(&selection, sides->now->mem, STELE_SELECT_GROUPS, text,
+    else if (stele_mirror_selection_init(&selection, sides->task->shard->env->mem, STELE_SELECT_GROUPS, text,
                                          sides->task->definition.excluded_groups, &error) != STELE_OK)
         sides->findings->has_no_memory = true;
     else

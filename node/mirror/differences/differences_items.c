@@ -31,7 +31,7 @@ void stele_differences_of_items(const struct stele_compared_sides *sides,
 {
     struct stele_mirror_items unmatched = {.count = 0};
     struct stele_arena arena;
-    stele_arena_init(&arena, sides->now->mem, STELE_MEM_MIRRORS, 0);
+    stele_arena_init(&arena, sides->task->shard->env->mem, STELE_MEM_MIRRORS, 0);
     if (stele_mirror_selection_unmatched(selection, &arena, &unmatched) == STELE_OK)
         stele_differences_of_unmatched(sides, unmatched.items, unmatched.count);
     else

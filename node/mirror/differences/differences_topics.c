@@ -220,7 +220,7 @@ static void compare_lists(struct topic_lists *lists)
 
 void stele_differences_of_topics(const struct stele_compared_sides *sides)
 {
-    struct stele_mem *mem = sides->now->mem;
+    struct stele_mem *mem = sides->task->shard->env->mem;
     struct stele_config_defaults defaults;
     struct stele_error error;
     stele_config_defaults_init(&defaults, sides->task->active->node->settings);

@@ -1,6 +1,7 @@
 /* The fetch session with one broker of a source. Invariants: fetch_struct.h. */
 #include "base/check.h"
 #include "node/mirror/fetch/fetch_struct.h"
+#include "node/mirror/source/offsets_request.h"
 
 #include <string.h>
 
@@ -17,8 +18,6 @@ enum {
     THROTTLED_FETCHES_PER_S = 10,
     LIST_ENDS_MS = 1000,
     QUOTA_WAIT_MS_MAX = 30000,
-    LATEST_TIMESTAMP = -1,
-    EARLIEST_TIMESTAMP = -2
 };
 
 #define ENTRY_AT(at, link) STELE_CONTAINER_OF(at, struct stele_fetch_entry, link)
@@ -163,7 +162,7 @@ static void listed(struct stele_source_call *call, const struct stele_error *err
             struct stele_fetch_entry *entry = stele_fetch__entry(topic, in->partitions[k].partition_index);
             if (entry == NULL || entry->session != session)
                 continue;
-            if (session->list_timestamp == LATEST_TIMESTAMP)
+            if (session->list_timestamp == STELE_SOURCE_LATEST)
                 take_end(entry, &in->partitions[k]);
             else if (entry->is_listed && !stele_list_is_empty(&entry->start))
                 take_start(entry, &in->partitions[k]);
@@ -172,7 +171,7 @@ static void listed(struct stele_source_call *call, const struct stele_error *err
     fail_listed(session);
     if (error != NULL)
         fail(session, error);
-    else if (session->list_timestamp == LATEST_TIMESTAMP)
+    else if (session->list_timestamp == STELE_SOURCE_LATEST)
         session->error.err = STELE_OK;
     stele_fetch__kick(session);
 }
@@ -191,25 +190,17 @@ static enum stele_err list_offsets(struct stele_fetch_session *session, struct s
 {
     struct stele_arena *arena = &session->feed->shard->mirror_fetchers->arena;
     const size_t count = count_of(entries);
-    union kafka_request request = {.list_offsets = {.replica_id = -1}};
-    struct kafka_list_offsets_request *list = &request.list_offsets;
-    struct kafka_list_offsets_request_partitions *out = stele_arena_array(arena, count, sizeof(*out));
-    list->topics = stele_arena_array(arena, count, sizeof(*list->topics));
-    if (out == NULL || list->topics == NULL)
+    struct stele_offsets_request list;
+    if (!stele_offsets_request_init(&list, arena, count, count, timestamp))
         return STELE_NO_MEMORY;
     for (const struct stele_list *at = entries->next; at != entries; at = at->next) {
         const struct stele_fetch_entry *entry = (const void *)((const char *)at - link_offset);
-        if (list->topics_count == 0 || list->topics[list->topics_count - 1].name != entry->topic->name)
-            list->topics[list->topics_count++] =
-                (struct kafka_list_offsets_request_topics){.name = entry->topic->name, .partitions = out};
-        list->topics[list->topics_count - 1].partitions_count++;
-        *out++ = (struct kafka_list_offsets_request_partitions){
-            .partition_index = entry->key.number, .current_leader_epoch = entry->source_epoch, .timestamp = timestamp};
+        stele_offsets_request_add(&list, entry->topic->name, entry->key.number, entry->source_epoch);
     }
     session->list =
         (struct stele_source_call){.api = STELE_SOURCE_LIST_OFFSETS, .broker_id = session->broker_id, .done = listed};
     session->list_timestamp = timestamp;
-    return stele_source_call(session->feed->source, &session->list, &request);
+    return stele_source_call(session->feed->source, &session->list, &list.request);
 }
 
 static void list_starts(struct stele_fetch_session *session)
@@ -219,7 +210,7 @@ static void list_starts(struct stele_fetch_session *session)
         move_to(&session->listed, &entry->start);
         entry->is_listed = true;
     }
-    if (list_offsets(session, &session->listed, offsetof(struct stele_fetch_entry, start), EARLIEST_TIMESTAMP) !=
+    if (list_offsets(session, &session->listed, offsetof(struct stele_fetch_entry, start), STELE_SOURCE_EARLIEST) !=
         STELE_OK)
         fail_listed(session);
 }
@@ -228,7 +219,7 @@ static void list_starts(struct stele_fetch_session *session)
 static void list_ends(struct stele_fetch_session *session)
 {
     session->list_ends_ms = stele_fetch__now(session->feed) + LIST_ENDS_MS;
-    (void)list_offsets(session, &session->members, offsetof(struct stele_fetch_entry, member), LATEST_TIMESTAMP);
+    (void)list_offsets(session, &session->members, offsetof(struct stele_fetch_entry, member), STELE_SOURCE_LATEST);
 }
 
 /* Responses. */

@@ -74,18 +74,24 @@ void stele_bound_topics_deinit(struct stele_bound_topics *topics)
     *topics = (struct stele_bound_topics){.view = NULL};
 }
 
-enum stele_err stele_bound_topics_request(const struct stele_bound_topics *topics, struct stele_source *source,
-                                          struct stele_source_call *call)
+enum stele_err stele_bound_topics_of(struct stele_bound_topics *topics, const struct stele_mirror_task *task,
+                                     struct stele_arena *arena, const char *const *names, size_t name_count,
+                                     struct stele_error *error)
 {
-    union kafka_request request;
-    stele_kafka_defaults(stele_kafka_api(STELE_SOURCE_METADATA)->request, &request);
-    if (!KAFKA_ARRAY(call->arena, request.metadata.topics, topics->count))
-        return STELE_NO_MEMORY;
-    for (size_t i = 0; i < topics->count; i++)
-        request.metadata.topics[i].name = topics->items[i].local->topic.name;
-    call->api = STELE_SOURCE_METADATA;
-    call->broker_id = STELE_SOURCE_ANY_BROKER;
-    return stele_source_call(source, call, &request);
+    if (stele_shard_view(task->shard) == NULL || task->shard->node->is_view_stale)
+        return stele_error_set(error, STELE_NO_MEMORY, "out of memory");
+    return stele_bound_topics_init(topics, arena, task->shard->view, task->definition.name, names, name_count, error);
+}
+
+void stele_bound_topics_describe(const struct stele_bound_topics *topics, struct stele_mirror_task *task,
+                                 struct stele_arena *arena, union kafka_response *out_response,
+                                 struct stele_error *out_error, stele_mirror_step *next)
+{
+    struct kafka_metadata_request_topics *named = stele_mirror_task_array(task, topics->count, sizeof(*named));
+    const union kafka_request request = {.metadata = {.topics = named, .topics_count = topics->count}};
+    for (size_t i = 0; named != NULL && i < topics->count; i++)
+        named[i].name = topics->items[i].local->topic.name;
+    stele_mirror_task_read(task, STELE_SOURCE_METADATA, &request, arena, out_response, out_error, next);
 }
 
 void stele_bound_topics_match(struct stele_bound_topics *topics, const struct kafka_metadata_response *response)

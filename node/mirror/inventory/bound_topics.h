@@ -3,7 +3,7 @@
 #define STELE_NODE_MIRROR_BOUND_TOPICS_H
 
 #include "node/metadata/metadata_view.h"
-#include "node/mirror/source/source.h"
+#include "node/mirror/task/task.h"
 
 struct stele_bound_topic {
     const struct stele_view_topic *local;
@@ -28,10 +28,15 @@ void stele_bound_topics_deinit(struct stele_bound_topics *topics);
 /** NULL: it is not among them. */
 struct stele_bound_topic *stele_bound_topics_find(const struct stele_bound_topics *topics, const char *name);
 
-/** Sends a Metadata request for them to any broker. The caller has set `done` and `arena` of the call.
- * Errors: as stele_source_call. */
-STELE_MUST_CHECK enum stele_err stele_bound_topics_request(const struct stele_bound_topics *topics,
-                                                           struct stele_source *source, struct stele_source_call *call);
+/** As init, from the present view of the task's shard and for the task's mirror. It also fails if the view is stale. */
+STELE_MUST_CHECK enum stele_err stele_bound_topics_of(struct stele_bound_topics *topics,
+                                                      const struct stele_mirror_task *task, struct stele_arena *arena,
+                                                      const char *const *names, size_t name_count,
+                                                      struct stele_error *error);
+/** A wait of the task: stele_mirror_task_read with a Metadata request for them. */
+void stele_bound_topics_describe(const struct stele_bound_topics *topics, struct stele_mirror_task *task,
+                                 struct stele_arena *arena, union kafka_response *out_response,
+                                 struct stele_error *out_error, stele_mirror_step *next);
 /** Sets each topic's `remote`, which borrows from the response. */
 void stele_bound_topics_match(struct stele_bound_topics *topics, const struct kafka_metadata_response *response);
 /** Whether the source still has the topic that was copied. Errors, with a text: INCONSISTENT_TOPIC_ID (it has another

@@ -1,11 +1,13 @@
 /* The requests are sent one at a time, in the order of `go_on`. */
 #include "node/mirror/inventory/source_inventory.h"
 
+#include "node/mirror/source/offsets_request.h"
+
 #include <stdio.h>
 #include <string.h>
 
 enum { ARENA_BYTES_MAX = 128 << 20, BATCH_GROUPS = 128, BATCH_TOPICS = 200 };
-enum { LATEST = -1, EARLIEST = -2, KAFKA_RESOURCE_TOPIC = 2, KAFKA_DYNAMIC_TOPIC_CONFIG = 1 };
+enum { KAFKA_RESOURCE_TOPIC = 2, KAFKA_DYNAMIC_TOPIC_CONFIG = 1 };
 
 static void go_on(struct stele_source_inventory *inventory);
 
@@ -32,10 +34,10 @@ static void send_request(struct stele_source_inventory *inventory, struct stele_
                          const union kafka_request *request)
 {
     inventory->call = call;
-    if (request != NULL && stele_source_call(inventory->source, &inventory->call, request) == STELE_OK)
+    if (request != NULL && stele_source_call(inventory->task->source, &inventory->call, request) == STELE_OK)
         return;
     note_no_memory(inventory);
-    inventory->done(inventory);
+    stele_mirror_task_wake(inventory->task, inventory->next);
 }
 
 /* NULL: it is not compared. */
@@ -51,7 +53,7 @@ static void note_topic_code(struct stele_source_inventory *inventory, struct ste
     struct stele_error error;
     if (topic->problem != NULL)
         return;
-    (void)stele_source_explain(inventory->source, inventory->call.api, code, name, &error);
+    (void)stele_source_explain(inventory->task->source, inventory->call.api, code, name, &error);
     topic->problem = keep_text(inventory, error.text);
 }
 
@@ -65,7 +67,7 @@ static void acls_described(struct stele_source_call *call, const struct stele_er
     if (error != NULL)
         inventory->acls_error = *error;
     else if (code != 0 && code != STELE_SECURITY_DISABLED) /* a source without an authorizer has no ACLs */
-        (void)stele_source_explain(inventory->source, call->api, code, "", &inventory->acls_error);
+        (void)stele_source_explain(inventory->task->source, call->api, code, "", &inventory->acls_error);
     else
         inventory->acls = reply->response->describe_acls;
     go_on(inventory);
@@ -181,35 +183,23 @@ static void offsets_listed(struct stele_source_call *call, const struct stele_er
     go_on(inventory);
 }
 
+static bool is_compared(void *inventory, const struct kafka_metadata_response_topics *remote)
+{
+    const struct stele_inventory_topic *topic = find_topic(inventory, remote->name);
+    return topic != NULL && topic->remote == remote;
+}
+
 static void list_offsets(struct stele_source_inventory *inventory)
 {
     const int32_t broker_id = inventory->metadata.brokers[inventory->next_listing / 2].node_id;
-    const int64_t timestamp = inventory->next_listing++ % 2 == 0 ? EARLIEST : LATEST;
-    union kafka_request request = {.list_offsets.replica_id = -1};
-    struct kafka_list_offsets_request *body = &request.list_offsets;
-    bool has_memory = KAFKA_ARRAY(&inventory->request_arena, body->topics, inventory->bound->count);
-    body->topics_count = 0;
-    for (size_t i = 0; i < inventory->bound->count && has_memory; i++) {
-        const struct kafka_metadata_response_topics *remote = inventory->topics[i].remote;
-        struct kafka_list_offsets_request_topics *out = &body->topics[body->topics_count];
-        if (remote == NULL)
-            continue;
-        has_memory = KAFKA_ARRAY(&inventory->request_arena, out->partitions, remote->partitions_count);
-        out->name = remote->name;
-        out->partitions_count = 0;
-        for (size_t k = 0; k < remote->partitions_count && has_memory; k++) {
-            if (remote->partitions[k].leader_id == broker_id)
-                out->partitions[out->partitions_count++] = (struct kafka_list_offsets_request_partitions){
-                    .partition_index = remote->partitions[k].partition_index,
-                    .current_leader_epoch = -1,
-                    .timestamp = timestamp};
-        }
-        body->topics_count += out->partitions_count > 0;
-    }
+    const int64_t timestamp = inventory->next_listing++ % 2 == 0 ? STELE_SOURCE_EARLIEST : STELE_SOURCE_LATEST;
+    struct stele_offsets_request list;
+    const bool has_memory = stele_offsets_request_led(&list, &inventory->request_arena, &inventory->metadata, broker_id,
+                                                      timestamp, is_compared, inventory);
     send_request(
         inventory,
         (struct stele_source_call){.api = STELE_SOURCE_LIST_OFFSETS, .broker_id = broker_id, .done = offsets_listed},
-        has_memory ? &request : NULL);
+        has_memory ? &list.request : NULL);
 }
 
 /* Groups: each broker lists those that it coordinates, and is then asked for their offsets. */
@@ -217,7 +207,8 @@ static void list_offsets(struct stele_source_inventory *inventory)
 static void note_group_code(struct stele_source_inventory *inventory, int16_t code, const char *group_id)
 {
     struct stele_error error;
-    (void)stele_source_explain(inventory->source, inventory->call.api, code, group_id != NULL ? group_id : "", &error);
+    (void)stele_source_explain(inventory->task->source, inventory->call.api, code, group_id != NULL ? group_id : "",
+                               &error);
     stele_offset_inventory_fail(&inventory->groups, &error, group_id);
 }
 
@@ -321,7 +312,7 @@ static void go_on(struct stele_source_inventory *inventory)
     const bool reads_groups = inventory->reads_groups && inventory->groups.error.err == STELE_OK;
     stele_arena_reset(&inventory->request_arena);
     if (inventory->error.err != STELE_OK) {
-        inventory->done(inventory);
+        stele_mirror_task_wake(inventory->task, inventory->next);
     } else if (reads_groups && inventory->next_group < inventory->listed.groups_count) {
         fetch_offsets(inventory);
     } else if (reads_groups && inventory->next_broker < inventory->metadata.brokers_count) {
@@ -334,7 +325,7 @@ static void go_on(struct stele_source_inventory *inventory)
         describe_acls(inventory);
     } else {
         stele_offset_inventory_sort(&inventory->groups);
-        inventory->done(inventory);
+        stele_mirror_task_wake(inventory->task, inventory->next);
     }
 }
 
@@ -373,10 +364,11 @@ static void described(struct stele_source_call *call, const struct stele_error *
 void stele_source_inventory_begin(struct stele_source_inventory *inventory)
 {
     const struct stele_bound_topics *bound = inventory->bound;
-    stele_arena_init(&inventory->arena, inventory->mem, STELE_MEM_MIRRORS, ARENA_BYTES_MAX);
-    stele_arena_init(&inventory->list_arena, inventory->mem, STELE_MEM_MIRRORS, ARENA_BYTES_MAX);
-    stele_arena_init(&inventory->request_arena, inventory->mem, STELE_MEM_MIRRORS, ARENA_BYTES_MAX);
-    stele_offset_inventory_init(&inventory->groups, inventory->mem, bound);
+    struct stele_mem *mem = inventory->task->shard->env->mem;
+    stele_arena_init(&inventory->arena, mem, STELE_MEM_MIRRORS, ARENA_BYTES_MAX);
+    stele_arena_init(&inventory->list_arena, mem, STELE_MEM_MIRRORS, ARENA_BYTES_MAX);
+    stele_arena_init(&inventory->request_arena, mem, STELE_MEM_MIRRORS, ARENA_BYTES_MAX);
+    stele_offset_inventory_init(&inventory->groups, mem, bound);
     inventory->topics = stele_arena_array(&inventory->arena, bound->count, sizeof(*inventory->topics));
     inventory->logs = stele_arena_array(&inventory->arena, bound->partition_count, sizeof(*inventory->logs));
     for (size_t i = 0; inventory->logs != NULL && i < bound->partition_count; i++)
@@ -398,12 +390,12 @@ void stele_source_inventory_give_up(struct stele_source_inventory *inventory)
 
 void stele_source_inventory_deinit(struct stele_source_inventory *inventory)
 {
-    if (inventory->mem == NULL)
+    if (inventory->task == NULL)
         return;
     stele_source_cancel(&inventory->call);
     stele_offset_inventory_deinit(&inventory->groups);
     stele_arena_deinit(&inventory->arena);
     stele_arena_deinit(&inventory->list_arena);
     stele_arena_deinit(&inventory->request_arena);
-    *inventory = (struct stele_source_inventory){.mem = NULL};
+    *inventory = (struct stele_source_inventory){.task = NULL};
 }

@@ -23,11 +23,10 @@ struct stele_inventory_log {
 /** Lives in the caller's memory until deinit. */
 struct stele_source_inventory {
     /* Set by the caller, and borrowed until deinit; the rest is zero. */
-    struct stele_mem *mem;
-    struct stele_source *source;
+    struct stele_mirror_task *task; /* which has its source */
     const struct stele_bound_topics *bound;
     bool reads_groups, reads_configs, reads_acls;
-    void (*done)(struct stele_source_inventory *inventory); /* perhaps from inside begin */
+    stele_mirror_step *next;
 
     struct stele_error error; /* not OK: nothing else is valid */
     struct kafka_metadata_response metadata;
@@ -46,8 +45,9 @@ struct stele_source_inventory {
     bool has_asked_for_acls;
 };
 
+/** A wait of the task, whose owner calls deinit before the task ends. */
 void stele_source_inventory_begin(struct stele_source_inventory *inventory);
-/** Ends a reading that is under way, with an error. `done` is not called. */
+/** Ends a reading that is under way, with an error. The task is not woken. */
 void stele_source_inventory_give_up(struct stele_source_inventory *inventory);
 /** Cancels it. Also safe on a zeroed struct. */
 void stele_source_inventory_deinit(struct stele_source_inventory *inventory);

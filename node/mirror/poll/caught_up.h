@@ -3,7 +3,7 @@
 #ifndef STELE_NODE_MIRROR_CAUGHT_UP_H
 #define STELE_NODE_MIRROR_CAUGHT_UP_H
 
-#include "node/mirror/survey/task.h"
+#include "node/mirror/task/task.h"
 
 /** A wait of a task that has a survey. It asks no node and writes nothing unless a renewal is due. */
 void stele_caught_up_renew(struct stele_mirror_task *task, stele_mirror_step *next);

@@ -17,12 +17,11 @@ struct poller {
     char name[STELE_MIRROR_NAME_BYTES];
     struct stele_timer timer;
     struct stele_poll_report report;
-    struct stele_offset_copier *offsets; /* NULL until it is needed */
+    struct stele_offset_copier offsets;
     struct stele_acl_surplus surplus;
 
     /* The poll under way. */
     struct stele_mirror_task task;
-    struct stele_acl_copy acls;
     struct stele_error copy_error; /* of the offsets or the ACLs, after which the poll goes on */
     bool is_aborted;
 };
@@ -47,7 +46,7 @@ static void poller_free(struct poller *poller)
     stele_list_remove(&poller->link);
     stele_timer_cancel(shard_of(poller)->wheel, &poller->timer);
     stele_mirror_task_drop(&poller->task);
-    stele_offset_copier_free(poller->offsets);
+    stele_offset_copier_deinit(&poller->offsets, shard_of(poller)->env->mem);
     stele_poll_report_deinit(&poller->report);
     stele_acl_surplus_deinit(&poller->surplus);
     stele_mirror_unref(poller->mirror);
@@ -85,55 +84,22 @@ static void poll_ended(struct stele_mirror_task *task)
         poll_after(poller, poller->is_aborted ? 0 : pause_ms);
 }
 
-static void note_copy_error(struct poller *poller, const struct stele_error *error)
-{
-    if (poller->copy_error.err == STELE_OK && error->err != STELE_OK)
-        poller->copy_error = *error;
-}
-
-static void acls_copied(struct stele_acl_copy *copy)
-{
-    struct poller *poller = STELE_CONTAINER_OF(copy, struct poller, acls);
-    note_copy_error(poller, &copy->error);
-    stele_mirror_task_end(&poller->task);
-}
-
-static void copy_acls(struct stele_mirror_task *task)
+static void offsets_copied(struct stele_mirror_task *task, const struct stele_offset_copy_result *result)
 {
     struct poller *poller = poller_of(task);
-    poller->acls = (struct stele_acl_copy){
-        .active = task->active, .source = task->source, .surplus = &poller->surplus, .done = acls_copied};
-    if (!task->definition.copies_acls) {
+    poller->copy_error = result->error;
+    stele_poll_report_take_groups(&poller->report, task, result);
+    if (task->definition.copies_acls)
+        stele_acls_copy(task, &poller->surplus, &poller->copy_error, stele_mirror_task_end);
+    else
         stele_mirror_task_end(task);
-    } else if (stele_acl_copy_begin(&poller->acls) != STELE_OK) {
-        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
-        stele_mirror_task_end(task);
-    }
-}
-
-static void offsets_copied(void *arg, const struct stele_offset_copy_result *result)
-{
-    struct poller *poller = arg;
-    note_copy_error(poller, &result->error);
-    stele_poll_report_take_groups(&poller->report, &poller->task, result);
-    copy_acls(&poller->task);
 }
 
 static void copy_offsets(struct stele_mirror_task *task)
 {
-    struct poller *poller = poller_of(task);
-    const struct stele_offset_copy copy = {.source = task->source,
-                                           .mirror = poller->name,
-                                           .groups = task->definition.groups,
-                                           .excluded_groups = task->definition.excluded_groups,
-                                           .done = offsets_copied,
-                                           .arg = poller};
-    if (poller->offsets == NULL)
-        poller->offsets = stele_offset_copier_new(task->active);
-    if (poller->offsets == NULL || stele_offset_copier_begin(poller->offsets, &copy) != STELE_OK) {
-        stele_mirror_task_fail(task, STELE_NO_MEMORY, "memory ran out");
-        stele_mirror_task_end(task);
-    }
+    const struct stele_offset_copy copy = {
+        .copier = &poller_of(task)->offsets, .groups = task->definition.groups, .done = offsets_copied};
+    stele_offsets_copy(task, &copy);
 }
 
 static void topics_synced(struct stele_mirror_task *task)
@@ -145,14 +111,6 @@ static void topics_synced(struct stele_mirror_task *task)
 static void sync_topics(struct stele_mirror_task *task)
 {
     stele_topic_sync(task, false, topics_synced);
-}
-
-static void cancel_copies(struct stele_mirror_task *task)
-{
-    struct poller *poller = poller_of(task);
-    if (poller->offsets != NULL)
-        stele_offset_copier_cancel(poller->offsets);
-    stele_acl_copy_cancel(&poller->acls);
 }
 
 static bool is_held(const struct poller *poller)
@@ -188,7 +146,6 @@ static void begin_poll(struct stele_timer *timer)
     poller->is_aborted = false;
     poller->copy_error = (struct stele_error){.err = STELE_OK};
     stele_mirror_task_begin(&poller->task, poller->pollers->active, poller->name, poll_ended);
-    poller->task.cancel = cancel_copies;
     stele_survey_read(&poller->task, (struct stele_survey_options){.adopts = false}, sync_topics);
 }
 
@@ -219,7 +176,7 @@ static struct poller *find(const struct stele_mirror_pollers *pollers, const cha
 const struct stele_offset_copier *stele_poller_offsets(const struct stele_mirror_pollers *pollers, const char *name)
 {
     const struct poller *poller = find(pollers, name);
-    return poller != NULL ? poller->offsets : NULL;
+    return poller != NULL ? &poller->offsets : NULL;
 }
 
 const struct stele_acl_surplus *stele_poller_surplus(const struct stele_mirror_pollers *pollers, const char *name)

@@ -3,7 +3,7 @@
 #ifndef STELE_NODE_MIRROR_SOURCE_TRANSACTIONS_H
 #define STELE_NODE_MIRROR_SOURCE_TRANSACTIONS_H
 
-#include "node/mirror/survey/task.h"
+#include "node/mirror/task/task.h"
 
 enum stele_source_txn_state {
     STELE_SOURCE_TXN_UNKNOWN,    /* no broker lists the producer, or the mirror may not describe its transactional id */

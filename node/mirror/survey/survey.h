@@ -5,7 +5,7 @@
 
 #include "node/mirror/definition/selection.h"
 #include "node/mirror/definition/topic_configs.h"
-#include "node/mirror/survey/task.h"
+#include "node/mirror/task/task.h"
 
 /** A question to the source's leader of a partition (stele_survey_ask_leaders). */
 struct stele_leader_question {

@@ -1,7 +1,8 @@
 /* Questions to the source's leaders: one request for each broker. */
+#include "node/mirror/source/offsets_request.h"
 #include "node/mirror/survey/survey.h"
 
-enum { KAFKA_CONSUMER_ID = -1, KAFKA_LATEST_TIMESTAMP = -1 };
+enum { KAFKA_CONSUMER_ID = -1 };
 
 static bool is_for(const struct stele_surveyed_topic *topic, int32_t number, int32_t broker_id)
 {
@@ -57,26 +58,21 @@ static void take_offsets(struct stele_mirror_task *task, const union kafka_respo
 static void ask_offsets(struct stele_mirror_task *task, int32_t broker_id)
 {
     const struct stele_mirror_survey *survey = task->survey;
-    union kafka_request request = {.list_offsets = {.replica_id = KAFKA_CONSUMER_ID}};
-    struct kafka_list_offsets_request *body = &request.list_offsets;
-    body->topics = stele_mirror_task_array(task, topics_for(survey, broker_id), sizeof(*body->topics));
-    for (size_t i = 0; i < survey->count && task->error.err == STELE_OK; i++) {
-        const struct stele_surveyed_topic *topic = &survey->topics[i];
-        const size_t count = count_for(topic, broker_id);
-        if (count == 0)
-            continue;
-        struct kafka_list_offsets_request_topics *asked = &body->topics[body->topics_count++];
-        asked->name = topic->shown.name;
-        asked->partitions = stele_mirror_task_array(task, count, sizeof(*asked->partitions));
-        for (int32_t number = 0; asked->partitions != NULL && number < topic->partition_count; number++) {
+    struct stele_offsets_request list;
+    size_t count = 0;
+    for (size_t i = 0; i < survey->count; i++)
+        count += count_for(&survey->topics[i], broker_id);
+    if (!stele_offsets_request_init(&list, &task->arena, topics_for(survey, broker_id), count, STELE_SOURCE_LATEST)) {
+        stele_mirror_task_fail_for_memory(task);
+        return;
+    }
+    for (const struct stele_surveyed_topic *topic = survey->topics; topic < survey->topics + survey->count; topic++) {
+        for (int32_t number = 0; topic->questions != NULL && number < topic->partition_count; number++) {
             if (is_for(topic, number, broker_id))
-                asked->partitions[asked->partitions_count++] =
-                    (struct kafka_list_offsets_request_partitions){.partition_index = number,
-                                                                   .current_leader_epoch = topic->leader_epochs[number],
-                                                                   .timestamp = KAFKA_LATEST_TIMESTAMP};
+                stele_offsets_request_add(&list, topic->shown.name, number, topic->leader_epochs[number]);
         }
     }
-    stele_mirror_task_call(task, STELE_SOURCE_LIST_OFFSETS, broker_id, &request, take_offsets);
+    stele_mirror_task_call(task, STELE_SOURCE_LIST_OFFSETS, broker_id, &list.request, take_offsets);
 }
 
 static void take_epochs(struct stele_mirror_task *task, const union kafka_response *response)
