@@ -139,6 +139,10 @@ static bool open_server_session(struct stele_conn *conn)
         refuse_plaintext(conn);
         return false;
     }
+    if (conn->tcp->net.ops->has_hung_up(conn)) { /* it gave up while it was queued */
+        stele_tcp__tls_refuse(conn, STELE_CLOSED, "the client closed the connection before the handshake began");
+        return false;
+    }
     if (stele_tcp__tls_open(conn, NULL) != STELE_OK) {
         stele_tcp__tls_refuse(conn, STELE_NO_MEMORY, "out of memory");
         return false;

@@ -518,6 +518,24 @@ static void test_large_frames_are_read_in_batches(void **state)
     }
 }
 
+static void test_a_client_that_has_left_gets_no_handshake(void **state)
+{
+    (void)state;
+    send_calls = 0;
+    assert_ok(start_connection());
+    for (int turns = 0; send_calls == 0; turns++) { /* until its hello has left */
+        assert_true(turns < TURNS_MAX);
+        stele_loop_flush(world.loops[CLIENT]);
+        stele_loop_run_once(world.loops[CLIENT], 1);
+    }
+    ops()->close(world.client.conn, false);
+    stele_loop_flush(world.loops[CLIENT]);
+    stele_loop_run_once(world.loops[CLIENT], 1);
+    send_calls = 0;
+    RUN_UNTIL(world.server.is_closed);
+    assert_int_equal(send_calls, 0);
+}
+
 int main(void)
 {
     static char old[] = "TLSv1.2", current[] = "TLSv1.3";
@@ -532,6 +550,7 @@ int main(void)
                                        TEST(test_closing_loses_nothing),
                                        TEST(test_bad_ranges),
                                        TEST(test_fork),
+                                       TEST(test_a_client_that_has_left_gets_no_handshake),
                                        TEST(test_client_reloads_when_it_connects),
                                        TEST(test_no_memory)};
     return cmocka_run_group_tests(tests, NULL, NULL);
