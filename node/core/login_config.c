@@ -150,7 +150,11 @@ static enum stele_err load_sasl(struct stele_login_config *config, struct stele_
                 "PLAIN needs SASL_SSL",
                 at->name);
     }
-    if (!stele_sasl_random(env, config->decoy_key))
+    config->history = stele_mem_alloc(env->mem, STELE_MEM_NODE, sizeof(*config->history));
+    if (config->history == NULL)
+        return stele_error_set(error, STELE_NO_MEMORY, "memory ran out");
+    if (!stele_sasl_random(env, config->decoy_key) ||
+        !env->ops->secure_random(env, config->history->key, sizeof(config->history->key)))
         return stele_error_set(error, STELE_NO_MEMORY, "the secure random generator failed");
     const char *own_name = peer->has_sasl ? stele_settings_text(settings, "sasl.inter.broker.username") : NULL;
     enum stele_err err = path[0] != 0 ? read_file(config, env, path, own_name, error) : STELE_OK;
@@ -194,6 +198,9 @@ void stele_login_config_deinit(struct stele_login_config *config, struct stele_m
     if (config->users != NULL)
         stele_wipe(config->users, config->user_count * sizeof(*config->users));
     stele_mem_free(mem, config->users);
+    if (config->history != NULL)
+        stele_wipe(config->history, sizeof(*config->history));
+    stele_mem_free(mem, config->history);
     for (int i = 0; i < STELE_LISTENERS_MAX; i++)
         stele_principal_mapping_free(config->namings[i].mapping);
     stele_wipe(config, sizeof(*config));

@@ -23,6 +23,16 @@ struct stele_certificate_naming {
     bool ignores_legacy_names;
 };
 
+enum { STELE_PASSWORD_SETS = 1024, STELE_PASSWORD_WAYS = 8, STELE_LOGIN_SOURCE_KINDS = 3, STELE_LOGIN_SOURCES = 256 };
+
+/** What the shards share about PLAIN logins (node/net/password_check.h). */
+struct stele_password_history {
+    uint8_t key[32];                                                  /* random and constant */
+    _Atomic uint64_t right[STELE_PASSWORD_SETS][STELE_PASSWORD_WAYS]; /* keyed hashes; 0: empty */
+    _Atomic int64_t wrong_count;
+    _Atomic int64_t last_wrong[STELE_LOGIN_SOURCE_KINDS][STELE_LOGIN_SOURCES]; /* wrong_count then, by hash */
+};
+
 struct stele_login_config {
     unsigned mechanisms; /* 1 << mechanism for each enabled one */
     uint32_t frame_bytes_max;
@@ -30,6 +40,7 @@ struct stele_login_config {
     int pending_max; /* unauthenticated connections of one listener on one shard */
     struct stele_file_user *users;
     size_t user_count;
+    struct stele_password_history *history;
     struct stele_credentials own;                /* for connections to other nodes */
     char decoy_key[STELE_SASL_RANDOM_BYTES + 1]; /* for the salts of unknown users, until there is a cluster id */
     struct stele_certificate_naming namings[STELE_LISTENERS_MAX]; /* by the listener's index */

@@ -23,8 +23,10 @@ enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node_con
     stele_list_init(&shard->requests.waiting);
     stele_list_init(&shard->connections.probation);
     stele_list_init(&shard->connections.established);
-    for (int i = 0; i < STELE_LISTENERS_MAX; i++)
+    for (int i = 0; i < STELE_LISTENERS_MAX; i++) {
         stele_list_init(&shard->logins.pools[i].logins);
+        stele_list_init(&shard->logins.pools[i].checks);
+    }
     stele_throttle_init(shard);
     stele_peer_client_init(shard);
     stele_producer_pool_init(&shard->producers.pool, env);

@@ -84,6 +84,8 @@ struct stele_shard_logins {
     struct stele_login_pool {
         struct stele_list logins; /* oldest first */
         int count;
+        struct stele_list checks; /* node/net/password_check.h: those that wait for their turn, oldest first */
+        bool is_deriving;
     } pools[STELE_LISTENERS_MAX];
     int64_t quiet_until_ms, unlogged; /* the rate limit of the log */
 };

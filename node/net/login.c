@@ -1,7 +1,9 @@
 #include "node/net/login.h"
 
+#include "base/guard.h"
 #include "base/utf8.h"
 #include "node/core/context.h"
+#include "node/net/password_check.h"
 #include "node/net/users.h"
 #include "proto/sasl_server.h"
 
@@ -13,15 +15,9 @@ enum { LOG_INTERVAL_MS = 1000, EVICTION_AGE_MS = 1000 };
 /* Allocated with the first token. */
 struct stele_login_exchange {
     enum stele_user_origin origin;
-    bool was_ready;                  /* the node, before the user was looked up */
-    struct stele_scram_server scram; /* PLAIN uses its user and its verifier */
-
-    /* PLAIN: the job reads the verifier and owns the rest. */
-    struct stele_job job;
-    struct stele_login *login;
-    struct stele_plain plain;
-    _Atomic bool is_cancelled;
-    enum stele_err result;
+    bool was_ready;                    /* the node, before the user was looked up */
+    struct stele_scram_server scram;   /* PLAIN uses its user and its verifier */
+    struct stele_password_check check; /* of PLAIN */
 };
 
 void stele_login_log(struct stele_shard *shard, struct stele_conn *conn, const char *why)
@@ -42,15 +38,10 @@ void stele_login_log(struct stele_shard *shard, struct stele_conn *conn, const c
 
 /* Limits */
 
-static struct stele_login_pool *pool_of(struct stele_shard *shard, const struct stele_listener *listener)
-{
-    return &shard->logins.pools[listener - shard->node->listeners.items];
-}
-
 static void leave_pool(struct stele_login *login)
 {
     if (!stele_list_is_empty(&login->link))
-        pool_of(login->session->shard, login->session->listener)->count--;
+        stele_login_pool_of(login->session->shard, login->session->listener)->count--;
     stele_list_remove(&login->link);
 }
 
@@ -71,12 +62,17 @@ static void deadline_fired(struct stele_timer *timer)
     drop(STELE_CONTAINER_OF(timer, struct stele_login, timer), "connection.authentication.timeout.ms has passed");
 }
 
-/* Young connections are not replaced, so that a crowd of honest clients gets through. */
+/* Young connections are not replaced, so that a crowd of honest clients gets through, unless they may be guessing. */
 static bool make_room(struct stele_shard *shard, struct stele_login_pool *pool, struct stele_conn *conn, int64_t now_ms)
 {
     static const char why[] = "max.unauthenticated.connections is reached";
     if (pool->count < shard->node->login.pending_max)
         return true;
+    struct stele_session *suspect = stele_password_check_suspect(shard, pool);
+    if (suspect != NULL && STELE_GUARD(738)) {
+        drop(suspect->login, why);
+        return true;
+    }
     struct stele_login *oldest = STELE_CONTAINER_OF(pool->logins.next, struct stele_login, link);
     if (now_ms - oldest->began_ms >= EVICTION_AGE_MS) {
         drop(oldest, why);
@@ -93,7 +89,7 @@ enum stele_err stele_login_accept(struct stele_shard *shard, struct stele_servic
 {
     if (!listener->has_sasl)
         return stele_session_new(shard, service, listener, conn, out_handler, out_arg);
-    struct stele_login_pool *pool = pool_of(shard, listener);
+    struct stele_login_pool *pool = stele_login_pool_of(shard, listener);
     const int64_t now_ms = stele_env_mono_ms(shard->env);
     if (shard->node->login.mechanisms == 0 || !make_room(shard, pool, conn, now_ms))
         return STELE_CLOSED;
@@ -122,8 +118,10 @@ void stele_login_end(struct stele_session *session)
     struct stele_mem *mem = session->shard->env->mem;
     leave_pool(login);
     stele_timer_cancel(session->shard->wheel, &login->timer);
-    if (login->exchange != NULL)
+    if (login->exchange != NULL) {
+        stele_password_check_deinit(&login->exchange->check);
         stele_wipe(login->exchange, sizeof(*login->exchange));
+    }
     stele_mem_free(mem, login->exchange);
     stele_mem_free(mem, login);
     session->login = NULL;
@@ -288,47 +286,33 @@ bool stele_login_choose(struct stele_server_call *call, const char *name, stele_
 
 /* PLAIN */
 
-static void check_password(struct stele_job *job)
+static void password_checked(struct stele_password_check *check, enum stele_err result)
 {
-    struct stele_login_exchange *exchange = STELE_CONTAINER_OF(job, struct stele_login_exchange, job);
-    exchange->result = exchange->is_cancelled ? STELE_CANCELLED
-                                              : stele_plain_check(job->env->ops->crypto, &exchange->scram.verifier,
-                                                                  exchange->plain.password);
-    stele_wipe(&exchange->plain, sizeof(exchange->plain));
-}
-
-static void password_checked(struct stele_job *job)
-{
-    const struct stele_login_exchange *exchange = STELE_CONTAINER_OF(job, struct stele_login_exchange, job);
+    const struct stele_login *login = check->session->login;
     const struct stele_sasl_token none = {.count = 0};
-    exchange->login->call->hurry = NULL;
-    conclude(exchange->login->call, exchange->result, &none, exchange->login->respond);
+    login->exchange->scram.verifier = check->verifier;
+    login->exchange->origin = check->origin;
+    login->call->hurry = NULL;
+    conclude(login->call, result, &none, login->respond);
 }
 
 static void cancel_check(struct stele_server_call *call)
 {
-    call->session->login->exchange->is_cancelled = true;
+    stele_password_check_cancel(&call->session->login->exchange->check);
 }
 
-/* The lane lets one listener use one job thread at a time. The pool bounds the queue. */
 static enum stele_err begin_plain(struct stele_server_call *call, const uint8_t *token, size_t count,
                                   stele_login_respond *respond)
 {
     struct stele_login *login = call->session->login;
     struct stele_login_exchange *exchange = login->exchange;
-    if (!stele_plain_parse(token, count, &exchange->plain))
+    if (!stele_plain_parse(token, count, &exchange->check.plain))
         return STELE_MALFORMED;
-    memcpy(exchange->scram.user, exchange->plain.user, sizeof(exchange->scram.user));
-    if (!stele_user_find(call->shard, exchange->scram.user, STELE_SASL_PLAIN, &exchange->scram.verifier,
-                         &exchange->origin))
-        return STELE_NO_MEMORY;
+    memcpy(exchange->scram.user, exchange->check.plain.user, sizeof(exchange->scram.user));
     login->call = call;
     login->respond = respond;
     call->hurry = cancel_check;
-    exchange->login = login;
-    exchange->job =
-        (struct stele_job){.work = check_password, .done = password_checked, .lane = call->session->listener};
-    call->shard->env->ops->job(call->shard->env, &exchange->job);
+    stele_password_check_begin(&exchange->check, call, password_checked);
     return STELE_OK;
 }
 

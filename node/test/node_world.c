@@ -163,8 +163,7 @@ static void net_close(struct stele_conn *in, bool flush)
 
 static const char *net_peer(struct stele_conn *conn)
 {
-    (void)conn;
-    return "test";
+    return conn_of(conn)->peer != NULL ? conn_of(conn)->peer : "test";
 }
 
 static struct stele_conn_security net_security(struct stele_conn *conn)

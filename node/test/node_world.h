@@ -39,6 +39,7 @@ struct node_conn {
     const struct stele_conn_handler *handler;
     void *arg;
     struct stele_conn_security security; /* a test may set it before it sends */
+    const char *peer;                    /* likewise; NULL: "test" */
     bool is_up;                          /* the node holds it */
     bool is_closed;                      /* by the node: what is queued still arrives */
     bool is_deaf;                        /* the client takes no bytes */

@@ -1,11 +1,13 @@
 /* SASL and client certificates on a node: both protocols, the limits before authentication, and managing users. */
 #include "base/cursor.h"
+#include "base/guard.h"
 #include "base/test/secret_watch.h"
 #include "node/net/session.h"
 #include "node/test/node_world_kafka.h"
 #include "proto/sasl_client.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define PASSWORD "correct horse"
 #define SHA_256 STELE_SASL_SCRAM_SHA_256
@@ -13,7 +15,7 @@
 #define PLAIN STELE_SASL_PLAIN
 
 enum { PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL };
-enum { DELAY_MS = 100, TIMEOUT_MS = 10000 };
+enum { DELAY_MS = 100, TIMEOUT_MS = 10000, DERIVATION_MS = 16 };
 enum framing { NATIVE, KAFKA, KAFKA_RAW, FRAMINGS };
 
 static struct node_world *world;
@@ -323,7 +325,7 @@ static void test_plain_is_checked_in_a_job(void **state)
     send_plain(gone, "\0a\0b");
     (void)node_conn_send(right, &(struct stele_request){.header.api = STELE_API_HELLO}, NULL, 0);
     node_world_run(world);
-    assert_int_equal(node_world_job_count(world), 3);
+    assert_int_equal(node_world_job_count(world), 1);
     assert_int_equal(right->out_count, 0);
     node_conn_drop(gone);
     world->holds_jobs = false;
@@ -344,6 +346,189 @@ static void test_plain_is_checked_in_a_job(void **state)
     world->holds_jobs = false;
     assert_ok(node_world_stop(world));
     node_world_free(world);
+}
+
+/* Crowds and guessers. */
+
+static struct stele_crypto real_crypto;
+static int derivations;
+
+static bool count_derivation(enum stele_hash hash, const void *password, size_t password_bytes, const void *salt,
+                             size_t salt_bytes, int32_t iterations, uint8_t *out)
+{
+    derivations++;
+    return real_crypto.pbkdf2(hash, password, password_bytes, salt, salt_bytes, iterations, out);
+}
+
+/* From here on, jobs run only in run_derivations. */
+static void count_derivations(void)
+{
+    static struct stele_crypto crypto;
+    static struct stele_env_ops ops;
+    ops = *world->shards[0].env.ops;
+    crypto = real_crypto = *ops.crypto;
+    crypto.pbkdf2 = count_derivation;
+    ops.crypto = &crypto;
+    for (int i = 0; i < world->shard_count; i++)
+        world->shards[i].env.ops = &ops;
+    derivations = 0;
+    world->holds_jobs = true;
+}
+
+/* Runs at most `count` of them, and then lets remembered passwords be confirmed. */
+static void run_derivations(int count)
+{
+    const int end = derivations + count;
+    world->holds_jobs = false;
+    while (derivations < end && node_world_step(world))
+        continue;
+    world->holds_jobs = true;
+    node_world_pass(world, DERIVATION_MS + 1);
+}
+
+struct caller {
+    const char *user, *password, *peer, *client_id;
+    int shard; /* among the data shards */
+};
+
+/* NULL: the node has not taken the connection. */
+static struct node_conn *try_plain(struct caller caller)
+{
+    char token[64];
+    const int bytes = snprintf(token, sizeof(token), "%c%s%c%s", 0, caller.user, 0, caller.password);
+    struct stele_request request = {.header = {.api = STELE_API_SASL_AUTHENTICATE, .client_id = caller.client_id},
+                                    .body.sasl_authenticate = {"PLAIN", (const uint8_t *)token, (size_t)bytes}};
+    world->listener = SASL_SSL;
+    struct node_conn *conn = node_world_connect(world, STELE_SHARD_DATA + caller.shard);
+    if (conn == NULL)
+        return NULL;
+    conn->security.is_encrypted = true;
+    conn->peer = caller.peer;
+    (void)node_conn_send(conn, &request, NULL, 0);
+    node_world_run(world);
+    return conn;
+}
+
+#define TRY(...) try_plain((struct caller){.user = __VA_ARGS__})
+
+static bool is_in(const struct node_conn *conn)
+{
+    return conn != NULL && conn->is_up && ((const struct stele_session *)conn->arg)->identity != NULL;
+}
+
+static void test_a_crowd_costs_one_derivation_for_each_user(void **state)
+{
+    enum { USERS = 10, CROWD = 100 };
+    struct node_conn *crowd[CROWD];
+    char names[USERS][8];
+    (void)state;
+    begin(NULL, NULL);
+    for (int i = 0; i < USERS; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "user%c", '0' + i);
+        assert_ok(upsert(upsertion(names[i], SHA_512, names[i])));
+    }
+    count_derivations();
+    for (int i = 0; i < CROWD; i++) { /* the second shard's half comes later */
+        crowd[i] = TRY(names[i % USERS], .password = names[i % USERS], .shard = i >= CROWD / 2);
+        if (i % (CROWD / 2) == CROWD / 2 - 1)
+            run_derivations(CROWD);
+    }
+    for (int i = 0; i < CROWD; i++)
+        assert_true(is_in(crowd[i]));
+    assert_int_equal(derivations, USERS);
+    node_world_free(world);
+}
+
+static void test_remembering_a_password_does_not_help_a_guesser(void **state)
+{
+    (void)state;
+    begin(NULL, NULL);
+    count_derivations();
+    (void)TRY("admin", .password = PASSWORD);
+    run_derivations(1);
+    const struct caller guesses[] = {{.user = "admin", .password = "x"},
+                                     {.user = "admin", .password = "x"},
+                                     {.user = "a", .password = PASSWORD},
+                                     {.user = "nobody", .password = PASSWORD}};
+    for (int i = 0; i < (int)STELE_ARRAY_LEN(guesses); i++) {
+        const struct node_conn *conn = try_plain(guesses[i]);
+        run_derivations(2);
+        assert_false(is_in(conn));
+        assert_int_equal(derivations, i + 2);
+    }
+    struct node_conn *right = TRY("admin", .password = PASSWORD);
+    node_world_pass(world, DERIVATION_MS - 1);
+    assert_false(is_in(right));
+    node_world_pass(world, 2);
+    assert_true(is_in(right));
+
+    /* Giving up on a guess does not save its derivation, and the next guess waits for it. */
+    derivations = 0;
+    node_conn_drop(TRY("admin", .password = "y"));
+    right = TRY("admin", .password = PASSWORD);
+    node_world_pass(world, 1000);
+    assert_false(is_in(right));
+    run_derivations(2);
+    assert_true(is_in(right));
+    assert_int_equal(derivations, 1);
+    node_world_free(world);
+}
+
+static void test_a_remembered_password_ends_with_its_credential(void **state)
+{
+    (void)state;
+    begin(NULL, NULL);
+    assert_ok(upsert(upsertion("alice", SHA_512, "one")));
+    assert_ok(LOG_IN(connect_to(SASL_SSL), KAFKA, PLAIN, "alice", "one"));
+    assert_ok(upsert(upsertion("alice", SHA_512, "two"))); /* with the same salt */
+    assert_int_equal(LOG_IN(connect_to(SASL_SSL), KAFKA, PLAIN, "alice", "one"), STELE_SASL_AUTHENTICATION_FAILED);
+    assert_ok(LOG_IN(connect_to(SASL_SSL), KAFKA, PLAIN, "alice", "two"));
+    assert_ok(delete_credential("alice", SHA_512));
+    assert_int_equal(LOG_IN(connect_to(SASL_SSL), KAFKA, PLAIN, "alice", "two"), STELE_SASL_AUTHENTICATION_FAILED);
+    node_world_free(world);
+}
+
+static void test_a_closed_connection_costs_no_derivation(void **state)
+{
+    (void)state;
+    begin(NULL, NULL);
+    count_derivations();
+    const struct node_conn *first = TRY("a", .password = "b");
+    for (int i = 0; i < 5; i++) {
+        node_conn_drop(TRY("admin", .password = PASSWORD));
+        TRY("admin", .password = PASSWORD)->has_hung_up = true;
+    }
+    run_derivations(20);
+    assert_true(is_in(first));
+    assert_int_equal(derivations, 1);
+    node_conn_drop(TRY("a", .password = "b")); /* while it is being confirmed */
+    (void)TRY("a", .password = "b");
+    (void)TRY("a", .password = "c");
+    (void)TRY("a", .password = "d");
+    node_world_free(world); /* with a check in each state */
+}
+
+static void test_a_guesser_does_not_keep_others_out(void **state)
+{
+    enum { POOL = 20 };
+    const struct caller guesser = {.user = "admin", .password = "x", .peer = "10.0.0.1:1", .client_id = "one"};
+    const struct caller others[] = {{.user = "admin", .password = PASSWORD, .peer = "10.0.0.2:1", .client_id = "one"},
+                                    {.user = "a", .password = "b", .peer = "10.0.0.1:2", .client_id = "one"},
+                                    {.user = "admin", .password = PASSWORD, .peer = "10.0.0.1:3", .client_id = "two"}};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(others); i++) {
+        begin("max.unauthenticated.connections", "40");
+        count_derivations();
+        for (int k = 0; k < POOL; k++)
+            (void)try_plain(guesser);
+        run_derivations(1);
+        const struct node_conn *other = try_plain(others[i]);
+        for (int k = 0; k < 2 * POOL; k++)
+            (void)try_plain(guesser);
+        run_derivations(2); /* the guess that has had its turn, and its own */
+        assert_true(is_in(other));
+        node_world_free(world);
+    }
 }
 
 static void test_limits_before_authentication(void **state)
@@ -538,14 +723,25 @@ static void test_every_allocation_may_fail(void **state)
     }
 }
 
-int main(void)
+/* The argument is the guard to switch off. */
+int main(int argc, char **argv)
 {
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#endif
+    (void)argc;
+    (void)argv;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_mechanism_and_framing),
         cmocka_unit_test(test_a_failure_does_not_tell_whether_the_user_exists),
         cmocka_unit_test(test_wrong_mechanisms_and_states),
         cmocka_unit_test(test_nothing_is_served_before_authentication),
         cmocka_unit_test(test_plain_is_checked_in_a_job),
+        cmocka_unit_test(test_a_crowd_costs_one_derivation_for_each_user),
+        cmocka_unit_test(test_remembering_a_password_does_not_help_a_guesser),
+        cmocka_unit_test(test_a_remembered_password_ends_with_its_credential),
+        cmocka_unit_test(test_a_closed_connection_costs_no_derivation),
+        cmocka_unit_test(test_a_guesser_does_not_keep_others_out),
         cmocka_unit_test(test_limits_before_authentication),
         cmocka_unit_test(test_a_connection_ends_with_its_credential),
         cmocka_unit_test(test_the_principal_of_a_certificate),
