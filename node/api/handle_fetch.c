@@ -641,6 +641,7 @@ void stele_handle_fetch(struct stele_server_call *call)
         stele_server_call_fail(call, "memory ran out");
         return;
     }
+    call->is_fetch = true;
     all->call = call;
     all->plan = call->fetch_plan;
     if (all->plan != NULL)

@@ -9,7 +9,9 @@ struct describe;
 struct slot {
     struct stele_describe_op describe;
     struct describe *all;
-    size_t index; /* of the partition that it is at */
+    size_t index;             /* of the partition that it is at */
+    struct stele_arena arena; /* for all of its partitions; each fills it on its own shard */
+    size_t charged_bytes;
     bool is_busy;
 };
 
@@ -18,7 +20,6 @@ struct describe {
     size_t count, next, done;
     bool is_pumping; /* an operation may end at once: it is not started from inside the end of another */
     struct stele_described_log *logs;
-    struct stele_arena *arenas; /* of each: it is filled on the partition's shard */
     struct slot slots[SLOTS];
 };
 
@@ -26,10 +27,10 @@ struct describe {
 static void release(struct stele_server_call *call)
 {
     struct describe *all = call->state;
-    for (int i = 0; i < SLOTS; i++)
+    for (int i = 0; i < SLOTS; i++) {
         stele_log_explain_drop(&all->slots[i].describe.explain);
-    for (size_t i = 0; i < all->count; i++)
-        stele_arena_deinit(&all->arenas[i]);
+        stele_arena_deinit(&all->slots[i].arena);
+    }
 }
 
 static void answer(struct describe *all)
@@ -65,7 +66,8 @@ static void slot_done(struct stele_op *op)
     log->topic_id = op->topic_id;
     log->partition = op->number;
     slot->is_busy = false;
-    stele_server_call_charge(all->call, all->arenas[slot->index].total_bytes);
+    stele_server_call_charge(all->call, slot->arena.total_bytes - slot->charged_bytes);
+    slot->charged_bytes = slot->arena.total_bytes;
     all->done++;
     pump(all);
 }
@@ -75,7 +77,7 @@ static void start(struct describe *all, struct slot *slot)
     const struct stele_describe_log_request *request = &all->call->request.body.describe_log;
     size_t at = all->next++;
     const struct stele_describe_log_partition *in = &request->partitions[at];
-    stele_arena_init(&all->arenas[at], all->call->shard->env->mem, STELE_MEM_REQUEST, ARENA_BYTES_MAX);
+    slot->arena.bytes_max = slot->arena.total_bytes + ARENA_BYTES_MAX;
     slot->is_busy = true;
     slot->all = all;
     slot->index = at;
@@ -87,7 +89,7 @@ static void start(struct describe *all, struct slot *slot)
                                                        .is_for_any_state = true,
                                                        .run = stele_partition_describe,
                                                        .done = slot_done},
-                                                .arena = &all->arenas[at],
+                                                .arena = &slot->arena,
                                                 .with_segments = request->with_segments,
                                                 .with_stats = request->with_stats,
                                                 .with_epochs = request->with_epochs,
@@ -129,11 +131,12 @@ void stele_handle_describe_log(struct stele_server_call *call)
     }
     all->call = call;
     all->logs = stele_arena_array(&call->arena, request->partition_count, sizeof(*all->logs));
-    all->arenas = stele_arena_array(&call->arena, request->partition_count, sizeof(*all->arenas));
-    if (all->logs == NULL || all->arenas == NULL) {
+    if (all->logs == NULL) {
         stele_server_call_fail(call, "memory ran out");
         return;
     }
+    for (int i = 0; i < SLOTS; i++)
+        stele_arena_init(&all->slots[i].arena, call->shard->env->mem, STELE_MEM_REQUEST, ARENA_BYTES_MAX);
     all->count = request->partition_count;
     call->state = all;
     call->release = release;

@@ -260,7 +260,10 @@ static void serve(struct kafka_call *kafka, bool has_memory, const struct altera
         kafka->repeats = stele_kafka_find_repeats(kafka->arena, all->resources, all->resources_count,
                                                   sizeof(*all->resources), resource_key);
     }
-    stele_kafka_serve_items(kafka, kafka->repeats != NULL, all->resources_count, alter);
+    if (all->replaces)
+        KAFKA_SERVE_ARRAY(kafka, kafka->repeats != NULL, kafka->response.alter_configs.responses, alter);
+    else
+        KAFKA_SERVE_ARRAY(kafka, kafka->repeats != NULL, kafka->response.incremental_alter_configs.responses, alter);
 }
 
 void stele_kafka_incremental_alter_configs(struct kafka_call *kafka)

@@ -13,12 +13,13 @@
 /** Lives in the call's arena, as `call->state`. */
 struct kafka_call {
     struct stele_server_call *call;
-    struct stele_arena *arena; /* the call's */
+    struct stele_arena *arena; /* the call's, or that of a batch of items */
     struct kafka_header header;
     union kafka_request request;
     union kafka_response response;           /* starts with its defaults */
     const struct kafka_repeat *repeats;      /* of the request's items, if the handler looked for them */
     struct kafka_items *items;               /* node/kafka/kafka_items.h */
+    struct kafka_encoded_items encoded;      /* of the response; node/kafka/kafka_items.c */
     struct kafka_deposal_wait *deposal_wait; /* node/kafka/kafka_deposed.h */
     void *state;                             /* the handler's */
 };
@@ -29,10 +30,12 @@ void stele_kafka_dispatch(struct stele_server_call *call);
  * it could not allocate the response, the connection is closed instead. */
 void stele_kafka_respond(struct kafka_call *kafka, bool has_memory);
 
-enum { KAFKA_ITEMS_MAX = 10000 };
+enum { KAFKA_ITEMS_MAX = 10000, KAFKA_READ_ITEMS_MAX = 100000 };
 
 /** False: the request has more than KAFKA_ITEMS_MAX topics, groups or resources, and the call has ended. */
 STELE_MUST_CHECK bool stele_kafka_check_count(struct kafka_call *kafka, size_t count);
+/** The same with KAFKA_READ_ITEMS_MAX, for a request that changes nothing. Tools name all topics or groups in one. */
+STELE_MUST_CHECK bool stele_kafka_check_read_count(struct kafka_call *kafka, size_t count);
 /** Adds a topic's partitions to `inout_total`, for a native request that repeats the name for each of them. False: the
  * name is too long for a topic and would be copied many times, and the call has ended. */
 STELE_MUST_CHECK bool stele_kafka_count_partitions(struct kafka_call *kafka, const char *topic, size_t count,

@@ -158,7 +158,6 @@ static bool describe(struct kafka_call *kafka, struct kafka_item *item)
     out->resource_name = resource->resource_name;
     if (item->subcall_count > 0) {
         const struct stele_describe_settings_response *native = &item->subcalls[0]->response.body.describe_settings;
-        item->keeps = native->err == STELE_OK;
         return native->err == STELE_OK
                    ? fill_configs(kafka, resource, native, out)
                    : stele_kafka_item_error(kafka, native->err, native->message, &out->error_code, &out->error_message);
@@ -180,13 +179,13 @@ void stele_kafka_describe_configs(struct kafka_call *kafka)
 {
     const struct kafka_describe_configs_request *request = &kafka->request.describe_configs;
     size_t count = request->resources_count;
-    if (!stele_kafka_check_count(kafka, count))
+    if (!stele_kafka_check_read_count(kafka, count))
         return;
     kafka->repeats =
         stele_kafka_find_repeats(kafka->arena, request->resources, count, sizeof(*request->resources), resource_key);
     bool has_memory =
         kafka->repeats != NULL && KAFKA_ARRAY(kafka->arena, kafka->response.describe_configs.results, count);
-    stele_kafka_serve_items(kafka, has_memory, count, describe);
+    KAFKA_SERVE_ARRAY(kafka, has_memory, kafka->response.describe_configs.results, describe);
 }
 
 /* ListConfigResources. Version 0 lists client metrics subscriptions, of which there are none. */

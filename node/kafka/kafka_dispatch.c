@@ -19,9 +19,9 @@ void stele_kafka_respond(struct kafka_call *kafka, bool has_memory)
 {
     struct stele_server_call *call = kafka->call;
     struct kafka_frame frame;
-    enum stele_err err = has_memory
-                             ? stele_kafka_response_encode(kafka->arena, &kafka->header, &kafka->response, &frame)
-                             : STELE_NO_MEMORY;
+    enum stele_err err = has_memory ? stele_kafka_response_encode_rest(kafka->arena, &kafka->header, &kafka->response,
+                                                                       &kafka->encoded, &frame)
+                                    : STELE_NO_MEMORY;
     if (err != STELE_OK) {
         stele_server_call_fail(call, err == STELE_NO_MEMORY ? "memory ran out" : "a response is too large to encode");
         return;
@@ -106,6 +106,13 @@ bool stele_kafka_check_count(struct kafka_call *kafka, size_t count)
     return count <= KAFKA_ITEMS_MAX;
 }
 
+bool stele_kafka_check_read_count(struct kafka_call *kafka, size_t count)
+{
+    if (count > KAFKA_READ_ITEMS_MAX)
+        refuse(kafka, "a Kafka request has more than 100,000 items");
+    return count <= KAFKA_READ_ITEMS_MAX;
+}
+
 bool stele_kafka_count_partitions(struct kafka_call *kafka, const char *topic, size_t count, size_t *inout_total)
 {
     enum { COPIES_MAX = 16 };
@@ -163,6 +170,7 @@ void stele_kafka_dispatch(struct stele_server_call *call)
     enum stele_err err = stele_kafka_request_decode(kafka->arena, call->frame->bytes, call->frame->count,
                                                     &kafka->header, &kafka->request);
     call->request.header.client_id = kafka->header.client_id;
+    stele_server_call_charge(call, 0);
     if (err == STELE_OK)
         handle(kafka);
     else if (err == STELE_UNSUPPORTED_VERSION && kafka->header.api_key == KAFKA_API_VERSIONS)

@@ -281,6 +281,7 @@ void stele_kafka_fetch(struct kafka_call *kafka)
         return;
     struct stele_fetch_plan *plan = stele_arena_alloc(kafka->arena, sizeof(*plan));
     kafka->state = plan;
+    kafka->call->is_fetch = true;
     if (plan == NULL || !make_plan(kafka, plan) || (plan->error_code == 0 && !add_native(kafka, plan))) {
         stele_kafka_respond(kafka, false);
     } else if (plan->error_code != 0) {

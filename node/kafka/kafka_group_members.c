@@ -452,7 +452,7 @@ static void finish_describe(struct member_call *member, const struct stele_error
 void stele_kafka_describe_groups(struct kafka_call *kafka)
 {
     struct kafka_describe_groups_request *request = &kafka->request.describe_groups;
-    if (!stele_kafka_check_count(kafka, request->groups_count))
+    if (!stele_kafka_check_read_count(kafka, request->groups_count))
         return;
     if (!KAFKA_MERGE(kafka->arena, request->groups, stele_kafka_name_key, NULL) ||
         !KAFKA_ARRAY(kafka->arena, kafka->response.describe_groups.groups, request->groups_count)) {

@@ -107,7 +107,6 @@ static bool fill_topics(struct stele_arena *arena, struct kafka_item *item,
         for (size_t k = 0; has_memory && k < out->partitions_count; k++) {
             const struct stele_group_offset *in = &native->offsets[at++];
             bool has_metadata = stele_kafka_message(in->metadata) != NULL;
-            item->keeps = item->keeps || asked == NULL || has_metadata;
             out->partitions[k] = (struct kafka_offset_fetch_response_groups_topics_partitions){
                 in->partition, in->offset, in->leader_epoch, has_metadata ? in->metadata : "", offset_error(in)};
         }
@@ -227,7 +226,7 @@ void stele_kafka_offset_fetch(struct kafka_call *kafka)
 {
     struct kafka_offset_fetch_request *request = &kafka->request.offset_fetch;
     size_t partition_count = 0;
-    if (!stele_kafka_check_count(kafka, request->groups_count))
+    if (!stele_kafka_check_read_count(kafka, request->groups_count))
         return;
     bool has_memory = kafka->header.version >= FETCH_BATCH_VERSION || batch_request(kafka->arena, request);
     for (size_t i = 0; has_memory && i < request->groups_count; i++) {
@@ -242,7 +241,7 @@ void stele_kafka_offset_fetch(struct kafka_call *kafka)
                                                   sizeof(*request->groups), stele_kafka_name_key);
     has_memory =
         kafka->repeats != NULL && KAFKA_ARRAY(kafka->arena, kafka->response.offset_fetch.groups, request->groups_count);
-    stele_kafka_serve_items(kafka, has_memory, request->groups_count, fetch_group);
+    KAFKA_SERVE_ARRAY(kafka, has_memory, kafka->response.offset_fetch.groups, fetch_group);
 }
 
 /* OffsetDelete. */

@@ -99,7 +99,7 @@ void stele_kafka_find_coordinator(struct kafka_call *kafka)
         request->coordinator_keys = &request->key;
         request->coordinator_keys_count = 1;
     }
-    if (!stele_kafka_check_count(kafka, request->coordinator_keys_count))
+    if (!stele_kafka_check_read_count(kafka, request->coordinator_keys_count))
         return;
     bool has_memory =
         KAFKA_MERGE(kafka->arena, request->coordinator_keys, stele_kafka_name_key, NULL) &&
@@ -265,11 +265,8 @@ static bool describe_group(struct kafka_call *kafka, struct kafka_item *item)
     struct kafka_consumer_group_describe_response_groups *out =
         &kafka->response.consumer_group_describe.groups[item->at];
     out->group_id = kafka->request.consumer_group_describe.group_ids[item->at];
-    if (item->subcall_count > 0) {
-        bool has_memory = fill_group(kafka, &item->subcalls[0]->response.body.describe_group, out);
-        item->keeps = out->error_code == 0;
-        return has_memory;
-    }
+    if (item->subcall_count > 0)
+        return fill_group(kafka, &item->subcalls[0]->response.body.describe_group, out);
     struct stele_request *native = stele_kafka_item_request(kafka, item, STELE_API_DESCRIBE_GROUP);
     if (native != NULL)
         native->body.describe_group.group_id = out->group_id;
@@ -279,10 +276,10 @@ static bool describe_group(struct kafka_call *kafka, struct kafka_item *item)
 void stele_kafka_consumer_group_describe(struct kafka_call *kafka)
 {
     struct kafka_consumer_group_describe_request *request = &kafka->request.consumer_group_describe;
-    if (!stele_kafka_check_count(kafka, request->group_ids_count))
+    if (!stele_kafka_check_read_count(kafka, request->group_ids_count))
         return;
     bool has_memory =
         KAFKA_MERGE(kafka->arena, request->group_ids, stele_kafka_name_key, NULL) &&
         KAFKA_ARRAY(kafka->arena, kafka->response.consumer_group_describe.groups, request->group_ids_count);
-    stele_kafka_serve_items(kafka, has_memory, request->group_ids_count, describe_group);
+    KAFKA_SERVE_ARRAY(kafka, has_memory, kafka->response.consumer_group_describe.groups, describe_group);
 }

@@ -21,7 +21,6 @@ static bool fill_configs(struct kafka_call *kafka, struct kafka_item *item,
     const struct stele_create_topic_request *request = &item->subcalls[0]->request.body.create_topic;
     const struct stele_describe_settings_response *described =
         item->subcall_count > 1 ? &item->subcalls[1]->response.body.describe_settings : NULL;
-    item->keeps = described != NULL;
     if (!KAFKA_ARRAY(kafka->arena, out->configs, described != NULL ? described->setting_count : request->setting_count))
         return false;
     for (size_t i = 0; i < out->configs_count; i++) {
@@ -105,7 +104,7 @@ void stele_kafka_create_topics(struct kafka_call *kafka)
         return;
     bool has_memory = KAFKA_MERGE(kafka->arena, request->topics, stele_kafka_name_key, &kafka->repeats) &&
                       KAFKA_ARRAY(kafka->arena, kafka->response.create_topics.topics, request->topics_count);
-    stele_kafka_serve_items(kafka, has_memory, request->topics_count, create_topic);
+    KAFKA_SERVE_ARRAY(kafka, has_memory, kafka->response.create_topics.topics, create_topic);
 }
 
 /* DeleteTopics. The names of an old version are turned into the entries of the newest. */

@@ -104,7 +104,6 @@ static bool describe_transaction(struct kafka_call *kafka, struct kafka_item *it
     out->transaction_start_time_ms = in->start_time_ms;
     out->producer_id = in->producer_id;
     out->producer_epoch = (int16_t)in->producer_epoch;
-    item->keeps = in->topic_count > 0;
     if (!KAFKA_ARRAY(kafka->arena, out->topics, in->topic_count))
         return false;
     for (size_t i = 0; i < in->topic_count; i++)
@@ -116,12 +115,13 @@ static bool describe_transaction(struct kafka_call *kafka, struct kafka_item *it
 void stele_kafka_describe_transactions(struct kafka_call *kafka)
 {
     struct kafka_describe_transactions_request *request = &kafka->request.describe_transactions;
-    if (!stele_kafka_check_count(kafka, request->transactional_ids_count))
+    if (!stele_kafka_check_read_count(kafka, request->transactional_ids_count))
         return;
     const bool has_memory = KAFKA_MERGE(kafka->arena, request->transactional_ids, stele_kafka_name_key, NULL) &&
                             KAFKA_ARRAY(kafka->arena, kafka->response.describe_transactions.transaction_states,
                                         request->transactional_ids_count);
-    stele_kafka_serve_items(kafka, has_memory, request->transactional_ids_count, describe_transaction);
+    KAFKA_SERVE_ARRAY(kafka, has_memory, kafka->response.describe_transactions.transaction_states,
+                      describe_transaction);
 }
 
 /* DescribeProducers. `kafka->state` has one of these for each partition of the request. */

@@ -1,5 +1,6 @@
 #include "node/net/request_budget.h"
 
+#include "base/guard.h"
 #include "node/core/context.h"
 
 #include <string.h>
@@ -34,6 +35,9 @@ enum mark {
     MARK_BUDGET = 8,
     MARK_URGENT = 12 /* above it, connections are closed however briefly they have kept their memory */
 };
+
+/* What reclaiming leaves to each kind of holder, in eighths. Together with one frame they stay below MARK_FAST. */
+enum { LEFT_STUCK = 2, LEFT_PENDING = 4 };
 
 struct pressure {
     int64_t eighth; /* of the budget, in bytes; 0: there is no budget */
@@ -95,24 +99,39 @@ static bool is_large(const struct stele_session *session, struct pressure pressu
     return (int64_t)session->frame_bytes > stele_max_i64(pressure.eighth * MARK_FRAME, SMALL_BYTES);
 }
 
-/* What closing the connection frees of the memory that it has kept for `age_ms` or longer. */
-static int64_t stuck_bytes(const struct stele_session *session, int64_t now_ms, int64_t age_ms)
+/* The memory that a connection has kept for some time, by what frees it. */
+struct kept {
+    int64_t stuck;   /* only its client, by sending or reading */
+    int64_t polling; /* the end of a fetch's wait */
+    int64_t pending; /* the end of any other request, such as a JoinGroup */
+    struct stele_server_call *poll;
+};
+
+static struct kept kept_by(const struct stele_session *session, int64_t now_ms, int64_t age_ms)
 {
-    int64_t bytes = 0;
+    struct kept kept = {.poll = NULL};
+    int64_t *sum = &kept.pending; /* a response counts as the request that it waits behind */
     if (session->conn == NULL || session->is_of_node)
-        return 0;
+        return kept;
     if (!session->has_large_frame && receiving_ms(session, now_ms) >= age_ms)
-        bytes += capacity_of(session);
+        kept.stuck += capacity_of(session);
     if (now_ms - session->unsent_since_ms >= age_ms)
-        bytes += (int64_t)session->unsent_memory;
+        kept.stuck += (int64_t)session->unsent_memory;
     for (struct stele_list *at = session->calls.next; at != &session->calls; at = at->next) {
-        const struct stele_server_call *call = STELE_CONTAINER_OF(at, const struct stele_server_call, link);
-        if (call->is_produce && !call->is_done)
-            break; /* the responses behind it wait for replication, not for the client */
-        if (now_ms - call->came_us / 1000 >= age_ms)
-            bytes += (int64_t)call->held_bytes + CALL_BYTES;
+        struct stele_server_call *call = STELE_CONTAINER_OF(at, struct stele_server_call, link);
+        const bool is_first = at == session->calls.next;
+        if (!call->is_done && (call->is_produce || (call->is_fetch && call->is_hurried && is_first)))
+            break; /* it ends soon, whatever the client does */
+        if (now_ms - call->came_us / 1000 < age_ms)
+            break;
+        if (call->is_fetch && is_first && !call->is_done) {
+            kept.poll = call;
+            sum = &kept.polling;
+        }
+        /* The blocks of an arena can be half empty, and pending requests are left too much to ignore that. */
+        *sum += (int64_t)(call->held_bytes + (sum == &kept.pending ? call->charged_bytes : 0)) + CALL_BYTES;
     }
-    return bytes;
+    return kept;
 }
 
 /* Offenders. Without them, a client would wait in line behind every connection that stalls. */
@@ -154,37 +173,67 @@ static int size_class_of(int64_t bytes)
     return SIZE_CLASSES - 1 - __builtin_clzll((unsigned long long)bytes);
 }
 
-/* Closes the shard's largest holders until the use is down to MARK_RECLAIMED. A quarter of the budget is left to them,
- * so that ordinary long polls are not closed for memory that is held elsewhere. False: it closed none. */
-static bool reclaim(struct stele_shard *shard, struct pressure pressure, int64_t now_ms, int64_t age_ms)
+/* Requests other than fetches cannot end early without an error, so they are the last resort. */
+enum holders { STUCK_OR_POLLING, PENDING };
+
+static int64_t bytes_of(struct kept kept, enum holders holders)
 {
+    if (!STELE_GUARD(740))
+        return kept.stuck + kept.polling + kept.pending;
+    return holders == PENDING ? (STELE_GUARD(741) ? kept.pending : 0) : kept.stuck + kept.polling;
+}
+
+static void take_back(struct stele_session *session, struct kept kept, enum holders holders)
+{
+    if (holders == PENDING || kept.polling <= kept.stuck || !STELE_GUARD(742)) {
+        evict(session);
+        return;
+    }
+    kept.poll->is_hurried = true;
+    if (kept.poll->hurry != NULL)
+        kept.poll->hurry(kept.poll);
+}
+
+/* Takes memory back from the shard's largest holders until the use is down to MARK_RECLAIMED. A part of the budget is
+ * left to them, so that they do not suffer for memory that is held elsewhere. False: it took none. */
+static bool reclaim_from(struct stele_shard *shard, enum holders holders, int64_t now_ms, int64_t age_ms)
+{
+    const struct pressure pressure = pressure_of(shard->env->mem);
     int64_t classes[SIZE_CLASSES] = {0}, total = 0;
     for (struct stele_list *at = shard->sessions.next; at != &shard->sessions; at = at->next) {
-        const int64_t bytes = stuck_bytes(STELE_CONTAINER_OF(at, struct stele_session, link), now_ms, age_ms);
+        const int64_t bytes =
+            bytes_of(kept_by(STELE_CONTAINER_OF(at, struct stele_session, link), now_ms, age_ms), holders);
         if (bytes > 0)
             classes[size_class_of(bytes)] += bytes;
         total += bytes;
     }
-    const int64_t left = 2 * pressure.eighth / (shard->node->shard_count - STELE_SHARD_DATA);
+    const int64_t left = pressure.eighth * (holders == PENDING && STELE_GUARD(740) ? LEFT_PENDING : LEFT_STUCK) /
+                         (shard->node->shard_count - STELE_SHARD_DATA);
     int64_t goal = stele_min_i64(pressure.used - pressure.eighth * MARK_RECLAIMED, total - left);
     if (goal <= 0)
         return false;
-    int last = SIZE_CLASSES - 1; /* all of the classes above it are closed, and `goal` bytes of it */
+    int last = SIZE_CLASSES - 1; /* all of the classes above it are taken, and `goal` bytes of it */
     for (; classes[last] < goal; last--)
         goal -= classes[last];
     for (struct stele_list *at = shard->sessions.next; at != &shard->sessions;) {
         struct stele_session *session = STELE_CONTAINER_OF(at, struct stele_session, link);
-        const int64_t bytes = stuck_bytes(session, now_ms, age_ms);
+        const struct kept kept = kept_by(session, now_ms, age_ms);
+        const int64_t bytes = bytes_of(kept, holders);
         const int size_class = bytes > 0 ? size_class_of(bytes) : -1;
         session->refs++; /* closing it may end other sessions */
         if (size_class > last || (size_class == last && goal > 0)) {
             goal -= size_class == last ? bytes : 0;
-            evict(session);
+            take_back(session, kept, holders);
         }
         at = at->next;
         stele_session_unref(session);
     }
     return true;
+}
+
+static bool reclaim(struct stele_shard *shard, int64_t now_ms, int64_t age_ms)
+{
+    return reclaim_from(shard, STUCK_OR_POLLING, now_ms, age_ms) || reclaim_from(shard, PENDING, now_ms, age_ms);
 }
 
 static void close_slow_large_frame(struct stele_shard *shard, int64_t now_ms)
@@ -203,9 +252,11 @@ static void scan(struct stele_shard *shard, int64_t now_ms)
 {
     const struct pressure pressure = pressure_of(shard->env->mem);
     shard->requests.scan_due_ms = now_ms + SCAN_MS;
-    if (!fits(pressure, 0, MARK_BUDGET) || is_recent(shard->node->requests.starved_ms, now_ms) ||
+    if (is_recent(shard->node->requests.starved_ms, now_ms) ||
         is_recent(shard->node->requests.offender_starved_ms, now_ms))
-        (void)reclaim(shard, pressure, now_ms, SLOW_MS);
+        (void)reclaim(shard, now_ms, SLOW_MS);
+    else if (!fits(pressure, 0, MARK_BUDGET))
+        (void)reclaim_from(shard, STUCK_OR_POLLING, now_ms, SLOW_MS);
     if (is_recent(shard->node->requests.large_starved_ms, now_ms) ||
         is_recent(shard->node->requests.large_offender_starved_ms, now_ms))
         close_slow_large_frame(shard, now_ms);
@@ -263,7 +314,7 @@ void stele_request_budget_check(struct stele_session *session)
     /* A scan that found nothing is not repeated for every request. */
     if (now_ms < shard->requests.urgent_due_ms && pressure.used < shard->requests.urgent_used + pressure.eighth / 2)
         return;
-    shard->requests.urgent_due_ms = reclaim(shard, pressure, now_ms, 0) ? 0 : now_ms + RETRY_MS;
+    shard->requests.urgent_due_ms = reclaim(shard, now_ms, 0) ? 0 : now_ms + RETRY_MS;
     shard->requests.urgent_used = pressure.used;
 }
 
@@ -308,7 +359,8 @@ static struct stele_frame_grant decide(struct stele_session *session, int64_t no
         return granted(bytes, STELE_MEM_REQUEST);
     /* A request can take a hundred times its frame, and those of closed connections need a moment to end. */
     if (rest == 0)
-        return bytes <= SMALL_FIRST_BYTES || fits(pressure, 0, MARK_URGENT)
+        return bytes <= SMALL_FIRST_BYTES ||
+                       fits(pressure, 0, pressure.room < pressure.eighth * MARK_RECLAIMED ? MARK_BUDGET : MARK_URGENT)
                    ? granted(bytes, STELE_MEM_REQUEST)
                    : (struct stele_frame_grant){.verdict = STELE_FRAME_WAITS};
     if (capacity == 0 && is_large(session, pressure))

@@ -6,8 +6,10 @@
  *     of up to 1 KiB never.
  *  2. Partly allocated frames stop growing below the mark up to which a frame may be allocated whole. Waiting
  * frames therefore never wait for each other.
- *  3. A connection is closed only for memory that does not drain by itself: a frame that arrives slowly, responses that
- *     are not read, and requests other than Produce that wait. Those that hold the most are closed first. */
+ *  3. A connection is closed for memory that does not drain by itself: a frame that arrives slowly, or responses that
+ *     are not read. Those that hold the most are closed first.
+ *  4. A fetch that waits gives its memory back by an early response. Other requests that wait are closed only as far as
+ *     they hold over half of the budget, and only if another client waits or memory is about to run out. */
 #ifndef STELE_NODE_NET_REQUEST_BUDGET_H
 #define STELE_NODE_NET_REQUEST_BUDGET_H
 

@@ -34,7 +34,7 @@ struct stele_server_call {
     uint8_t **batches; /* of a produce whose batches are not in `records`: one per partition */
     struct stele_arena arena;
     size_t charged_bytes; /* of the arena, that the session knows of */
-    size_t held_bytes;    /* what it adds to the session's call_bytes, with its subcalls */
+    size_t held_bytes;    /* what it adds to the session's call_bytes, with its live subcalls */
     struct stele_request request;
     struct stele_response response;
 
@@ -53,6 +53,7 @@ struct stele_server_call {
 
     bool is_understood; /* it was decoded */
     bool is_produce;    /* it is a Produce request of either protocol, so it ends without its client */
+    bool is_fetch;      /* it is a Fetch request of either protocol, so `hurry` ends it without an error */
     bool is_done, has_no_answer;
     bool tells_offset;     /* the answer tells another node how far this one, the controller, has applied metadata */
     bool is_hurried;       /* somebody waits behind it: answer as soon as it can be answered */

@@ -78,10 +78,10 @@ static void call_free(struct stele_server_call *call)
     struct stele_mem *mem = call->shard->env->mem;
     stele_list_remove(&call->link);
     session->call_count--;
-    session->call_bytes -= call->held_bytes;
     if (call->release != NULL)
         call->release(call);
     stele_subcalls_free(call);
+    session->call_bytes -= call->held_bytes;
     stele_buf_unref(call->encoded);
     stele_buf_unref(call->frame);
     stele_arena_deinit(&call->arena);
@@ -227,8 +227,9 @@ static bool send_answer(struct stele_session *session, struct stele_server_call 
         err = session->shard->net->ops->send(session->conn, call->pieces, call->piece_count);
     if (session->queued_bytes == 0)
         session->unsent_since_ms = stele_env_mono_ms(session->shard->env);
-    for (int i = 0; call->encoded == NULL && i < call->piece_count; i++)
-        session->unsent_memory += call->pieces[i].buf != NULL ? call->pieces[i].bytes : 0;
+    for (const struct stele_piece *piece = call->pieces; piece != NULL && piece < call->pieces + call->piece_count;
+         piece++)
+        session->unsent_memory += piece->buf != NULL && piece->buf != call->encoded ? piece->bytes : 0;
     session->unsent_memory += bytes + (call->encoded != NULL ? call->encoded->capacity : 0) +
                               (size_t)call->piece_count * PIECE_BYTES +
                               (session->listener->has_tls ? stele_min_size(call->piece_bytes, TLS_STAGED_BYTES) : 0);
@@ -270,12 +271,10 @@ static void send_answers(struct stele_session *session)
 void stele_server_call_charge(struct stele_server_call *call, size_t more)
 {
     struct stele_session *session = call->session;
-    struct stele_server_call *root = call;
-    while (root->parent != NULL)
-        root = root->parent;
     const size_t bytes = call->arena.total_bytes - call->charged_bytes + more;
     call->charged_bytes = call->arena.total_bytes;
-    root->held_bytes += bytes;
+    for (struct stele_server_call *at = call; at != NULL; at = at->parent)
+        at->held_bytes += bytes;
     session->call_bytes += bytes;
     if (session->call_bytes >= CALL_BYTES_MAX)
         session->paused |= STELE_PAUSE_CALLS;

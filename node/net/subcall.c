@@ -100,6 +100,9 @@ void stele_subcall_free(struct stele_server_call *subcall)
     if (subcall->release != NULL)
         subcall->release(subcall);
     stele_subcalls_free(subcall);
+    for (struct stele_server_call *at = subcall->parent; at != NULL; at = at->parent)
+        at->held_bytes -= subcall->held_bytes;
+    subcall->session->call_bytes -= subcall->held_bytes;
     stele_arena_deinit(&subcall->arena);
     stele_mem_free(subcall->parent->shard->env->mem, subcall);
 }

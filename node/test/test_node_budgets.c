@@ -1,9 +1,12 @@
 /* Greedy clients at ten times the budgets for requests, connections and fetch sessions, beside a normal client. */
 #include "base/cursor.h"
+#include "base/guard.h"
 #include "node/net/session.h"
 #include "node/test/node_world_kafka.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 enum { KIB = 1 << 10, MIB = 1 << 20, BUDGET = 4 * MIB, FRAME = 400 * KIB, GREEDY = 10 * BUDGET / FRAME };
 enum { PARTITIONS = 200 };
@@ -22,6 +25,8 @@ static int begin(void **state)
     world->is_calm = true;
     node_world_set(world, "memory.limit", "32MiB");
     node_world_set(world, "memory.budget.requests", "4MiB");
+    node_world_set(world, "offsets.topic.num.partitions", "2");
+    node_world_set(world, "group.initial.rebalance.delay.ms", "30000");
     node_world_start(world);
     normal = node_world_greet(world, STELE_SHARD_DATA);
     assert_ok(node_conn_create_topic(normal, "t", PARTITIONS, &topic_id));
@@ -197,7 +202,7 @@ static void send_long_poll(struct node_conn *conn, size_t partitions)
 }
 
 /* All of them arrive before any time passes, and would take more than memory.limit. */
-static void check_holders_are_closed(void (*hold)(struct node_conn *conn))
+static void check_holders_give_way(void (*hold)(struct node_conn *conn))
 {
     struct node_conn *consumer = node_world_greet(world, STELE_SHARD_DATA);
     send_long_poll(consumer, 3);
@@ -208,8 +213,6 @@ static void check_holders_are_closed(void (*hold)(struct node_conn *conn))
         assert_int_equal(produce_ms(normal, 100), 0);
         assert_in_range(used(STELE_BUDGET_REQUESTS), 0, 2 * BUDGET);
     }
-    assert_true(
-        actions(STELE_BUDGET_REQUESTS, STELE_BUDGET_EVICTED) + actions(STELE_BUDGET_REQUESTS, STELE_BUDGET_PAUSED) > 0);
     node_world_pass(world, 30000);
     assert_in_range(used(STELE_BUDGET_REQUESTS), 0, BUDGET);
     assert_in_range(produce_ms(normal, FRAME), 0, 1500);
@@ -230,10 +233,60 @@ static void hold_by_not_reading(struct node_conn *conn)
     }
 }
 
-static void test_long_polls_that_hold_much_are_closed(void **state)
+static void test_long_polls_that_hold_much_end_early(void **state)
 {
     (void)state;
-    check_holders_are_closed(hold_by_waiting);
+    check_holders_give_way(hold_by_waiting);
+    int parked = 0;
+    for (int i = 0; i < GREEDY; i++) {
+        assert_false(greedy[i]->is_closed);
+        parked += ((const struct stele_session *)greedy[i]->arg)->call_count;
+    }
+    assert_in_range(parked, 0, GREEDY / 10);
+}
+
+/* Each waits for the first rebalance of its own group, with `padding` bytes that only its request holds. */
+static void send_joins(int count, size_t padding)
+{
+    static char reason[30000];
+    memset(reason, 'r', sizeof(reason));
+    reason[padding] = 0;
+    union kafka_request request = {.find_coordinator.key = "g"};
+    (void)node_kafka_call(node_world_connect(world, STELE_SHARD_DATA), KAFKA_FIND_COORDINATOR, 0, &request);
+    node_world_pass(world, 100);
+    for (int i = 0; i < count; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof(name), "g%d", i);
+        request.join_group = (struct kafka_join_group_request){
+            name, 60000, 60000, "", name, "other", &(struct kafka_join_group_request_protocols){.name = "p"},
+            1,    reason};
+        greedy[i] = node_world_connect(world, STELE_SHARD_DATA + i % 2);
+        node_kafka_send(greedy[i], KAFKA_JOIN_GROUP, 9, &request);
+        node_world_run(world);
+    }
+}
+
+static void test_members_that_wait_for_a_rebalance_are_not_closed(void **state)
+{
+    enum { MEMBERS = 40 };
+    (void)state;
+    send_joins(MEMBERS, 8000);
+    for (int i = MEMBERS; i < GREEDY; i++)
+        node_conn_bytes(greedy[i] = announce(STELE_SHARD_DATA + i % 2, FRAME), zeros, FRAME - 100);
+    node_world_pass(world, 10000);
+    assert_true(actions(STELE_BUDGET_REQUESTS, STELE_BUDGET_EVICTED) > 0);
+    for (int i = 0; i < MEMBERS; i++)
+        assert_true(!greedy[i]->is_closed && greedy[i]->out_count == 0);
+}
+
+static void test_members_that_hold_most_of_the_budget_give_way(void **state)
+{
+    (void)state;
+    send_joins(70, 29000);
+    node_world_pass(world, 2000);
+    assert_true(used(STELE_BUDGET_REQUESTS) > BUDGET);
+    assert_int_equal(actions(STELE_BUDGET_REQUESTS, STELE_BUDGET_EVICTED), 0);
+    assert_in_range(produce_ms(normal, FRAME), 10, 1500);
 }
 
 static void test_requests_that_end_at_the_same_moment_do_not_fill_the_limit(void **state)
@@ -256,7 +309,9 @@ static void test_requests_that_end_at_the_same_moment_do_not_fill_the_limit(void
 static void test_clients_that_do_not_read_are_paused_or_closed(void **state)
 {
     (void)state;
-    check_holders_are_closed(hold_by_not_reading);
+    check_holders_give_way(hold_by_not_reading);
+    assert_true(
+        actions(STELE_BUDGET_REQUESTS, STELE_BUDGET_EVICTED) + actions(STELE_BUDGET_REQUESTS, STELE_BUDGET_PAUSED) > 0);
 }
 
 static void test_new_connections_replace_idle_ones_but_not_working_clients_or_nodes(void **state)
@@ -318,8 +373,14 @@ static void test_consumers_beyond_the_budget_fetch_without_a_session(void **stat
     assert_int_equal(actions(STELE_BUDGET_SESSIONS, STELE_BUDGET_EVICTED), 1);
 }
 
-int main(void)
+/* The argument is the guard to switch off. */
+int main(int argc, char **argv)
 {
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#endif
+    (void)argc;
+    (void)argv;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
     const struct CMUnitTest tests[] = {
         TEST(test_slow_senders_delay_nobody_and_are_not_closed),
@@ -329,7 +390,9 @@ int main(void)
         TEST(test_large_frames_take_turns_and_one_that_cannot_fit_is_refused),
         TEST(test_a_large_request_passes_those_that_stall),
         TEST(test_metadata_changes_while_no_memory_is_free),
-        TEST(test_long_polls_that_hold_much_are_closed),
+        TEST(test_long_polls_that_hold_much_end_early),
+        TEST(test_members_that_wait_for_a_rebalance_are_not_closed),
+        TEST(test_members_that_hold_most_of_the_budget_give_way),
         TEST(test_requests_that_end_at_the_same_moment_do_not_fill_the_limit),
         TEST(test_clients_that_do_not_read_are_paused_or_closed),
         TEST(test_new_connections_replace_idle_ones_but_not_working_clients_or_nodes),

@@ -1,7 +1,9 @@
-/* A small Kafka request cannot make a node hold much memory, whatever it names and however often. */
+/* A small Kafka request cannot make a node hold much memory, whatever it names and however often, and a request
+ * for everything in a cluster holds memory in proportion to its bytes and those of its response. */
 #include "node/kafka/kafka_configs.h"
 #include "node/test/node_world_kafka.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { COUNT = 4000, PARTITIONS = 100, FIXED_BYTES = 512 << 10, TIMES_FRAME = 160 };
@@ -22,11 +24,12 @@ static const char *names[COUNT];
 static int32_t numbers[COUNT];
 static size_t name_count, number_count;
 static struct stele_mem_source source;
-static int64_t peak_bytes, producer_id;
+static int64_t peak_bytes, peak_request_bytes, producer_id;
 
 static void *watch(void *ctx, void *ptr, size_t bytes)
 {
     peak_bytes = stele_max_i64(peak_bytes, world->mem.mem.total_bytes);
+    peak_request_bytes = stele_max_i64(peak_request_bytes, world->mem.mem.tag_bytes[STELE_MEM_REQUEST]);
     return source.resize(ctx, ptr, bytes);
 }
 
@@ -227,6 +230,8 @@ static int begin(void **state)
     world->mem.mem.source.resize = watch;
     node_world_set(world, "offsets.topic.num.partitions", "1");
     node_world_set(world, "transaction.state.log.num.partitions", "1");
+    node_world_set(world, "authorizer.class.name", STELE_AUTHORIZER_CLASS);
+    node_world_set(world, "super.users", "User:ANONYMOUS");
     node_world_start(world);
     assert_ok(node_conn_create_topic(node_world_greet(world, STELE_SHARD_DATA), "t", PARTITIONS, &topic_id));
     commit_much_metadata(node_world_connect(world, STELE_SHARD_DATA));
@@ -297,11 +302,199 @@ static void test_a_native_request_that_repeats_a_topic(void **state)
     assert_true(is_bounded(conn, -1, SAME_NAME));
 }
 
+/* Requests for everything. Each name is a topic, a group with an offset, a transactional id, a user and an ACL. */
+
+enum { THINGS = 1000, SLACK_BYTES = 128 << 10 };
+
+static struct stele_uuid topic_ids[THINGS];
+
+/* False: there is no such request to send. */
+static bool fill_for_everything(int key, union kafka_request *out)
+{
+    switch (key) {
+    case KAFKA_PRODUCE: /* fill gives it no batches */
+        return false;
+    case KAFKA_LIST_TRANSACTIONS:
+    case KAFKA_LIST_GROUPS:
+    case KAFKA_LIST_CONFIG_RESOURCES:
+    case KAFKA_DESCRIBE_CLIENT_QUOTAS:
+        return true;
+    case KAFKA_CREATE_ACLS:
+        NAMED(out->create_acls.creations, resource_name,
+              *one = (struct kafka_create_acls_request_creations){2, names[i], 3, "User:app", "*", 3, 3});
+        return true;
+    case KAFKA_DESCRIBE_ACLS:
+        out->describe_acls = (struct kafka_describe_acls_request){1, NULL, 1, NULL, NULL, 1, 1};
+        return true;
+    case KAFKA_DELETE_ACLS:
+        FILL(out->delete_acls.filters, 1, all, i,
+             *all = (struct kafka_delete_acls_request_filters){1, NULL, 1, NULL, NULL, 1, 1});
+        return true;
+    default:
+        if (!fill(key, out))
+            return false;
+        if (key == KAFKA_CREATE_TOPICS)
+            out->create_topics.validate_only = false;
+        if (key == KAFKA_DESCRIBE_CONFIGS)
+            out->describe_configs.include_synonyms = out->describe_configs.include_documentation = false;
+        return true;
+    }
+}
+
+/* Runs what has been sent. */
+static bool is_in_proportion(struct node_conn *conn, const char *protocol, int key, int times_max)
+{
+    const int64_t request_bytes = (int64_t)conn->in_count, before = world->mem.mem.tag_bytes[STELE_MEM_REQUEST];
+    peak_request_bytes = before;
+    for (int ms = 0; ms < 5000 && conn->out_count == 0; ms += 10)
+        node_world_pass(world, 10);
+    assert_true(!conn->is_closed && conn->out_count > 0);
+    const int64_t bytes = request_bytes + (int64_t)conn->out_count, held = peak_request_bytes - before;
+    print_message("%s API %d: %lld bytes in and %zu out held %lld, %lld times\n", protocol, key,
+                  (long long)request_bytes, conn->out_count, (long long)held, (long long)(held / bytes));
+    return held <= SLACK_BYTES + times_max * bytes;
+}
+
+static int kafka_times_max(int key)
+{
+    switch (key) {
+    case KAFKA_CREATE_TOPICS:
+    case KAFKA_DESCRIBE_CONFIGS:
+        return 2;
+    case KAFKA_FETCH: /* these two hold a read for each partition */
+    case KAFKA_OFFSET_FOR_LEADER_EPOCH:
+    case KAFKA_LIST_PARTITION_REASSIGNMENTS: /* its response is empty */
+        return 20;
+    case KAFKA_ALTER_CONFIGS: /* a batch reads all configs of its topics */
+        return 24;
+    default:
+        return 10;
+    }
+}
+
+static bool is_kafka_in_proportion(int key, union kafka_response *out_response)
+{
+    static struct node_conn *conn;
+    const struct kafka_api *api = stele_kafka_api((int16_t)key);
+    union kafka_request request;
+    if (api == NULL)
+        return true;
+    stele_kafka_defaults(api->request, &request);
+    if (!fill_for_everything(key, &request))
+        return true;
+    const int version = key == KAFKA_FETCH ? 12 : key == KAFKA_DELETE_TOPICS ? 5 : api->version_max;
+    conn = conn != NULL ? conn : node_world_connect(world, STELE_SHARD_DATA);
+    node_kafka_send(conn, (enum kafka_api_key)key, version, &request);
+    const bool is_small = is_in_proportion(conn, "Kafka", key, kafka_times_max(key));
+    assert_true(node_kafka_poll(conn, (enum kafka_api_key)key, version, out_response));
+    return is_small;
+}
+
+static void add_groups_and_transactional_ids(void)
+{
+    struct node_conn *conn = node_world_connect(world, STELE_SHARD_DATA);
+    for (int i = 0; i < THINGS; i++) {
+        struct kafka_offset_commit_request_topics topic = {
+            names[i], &(struct kafka_offset_commit_request_partitions){0, 1, -1, ""}, 1};
+        union kafka_request request = {
+            .offset_commit = {
+                .group_id = names[i], .generation_id_or_member_epoch = -1, .topics = &topic, .topics_count = 1}};
+        assert_ok(node_kafka_call(conn, KAFKA_OFFSET_COMMIT, 8, &request).offset_commit.topics->partitions->error_code);
+        request = (union kafka_request){.init_producer_id = {names[i], 60000, -1, -1}};
+        assert_ok(node_kafka_call(conn, KAFKA_INIT_PRODUCER_ID, 5, &request).init_producer_id.error_code);
+    }
+}
+
+#define NATIVE(name, stem, ...)                                                                                        \
+    {                                                                                                                  \
+        .header.api = STELE_API_##name, .body.stem = { __VA_ARGS__ }                                                   \
+    }
+
+static int count_native_outliers(void)
+{
+    static struct stele_fetch_partition fetched[THINGS];
+    static struct stele_list_offsets_partition listed[THINGS];
+    static struct stele_txn_partition produced[THINGS];
+    static struct stele_describe_log_partition logs[THINGS];
+    static struct stele_offset_lag_partition lags[THINGS];
+    static struct stele_delete_records_partition trimmed[THINGS];
+    for (int i = 0; i < THINGS; i++) {
+        fetched[i] = node_fetch_at(&topic_ids[i], 0, 0);
+        listed[i] = (struct stele_list_offsets_partition){topic_ids[i], 0, -1, -1};
+        produced[i].topic_id = logs[i].topic_id = lags[i].topic_id = trimmed[i].topic_id = topic_ids[i];
+    }
+    const struct stele_acl_binding any = {.resource_type = 1, .pattern_type = 1, .operation = 1, .permission = 1};
+    struct stele_request requests[] = {
+        NATIVE(FETCH, fetch, STELE_FETCH_OF_CONSUMER, .max_wait_ms = 100, .min_bytes = 1, .max_bytes = 1 << 20,
+               .partitions = fetched, .partition_count = THINGS),
+        NATIVE(LIST_OFFSETS, list_offsets, .replica_id = -1, .partitions = listed, .partition_count = THINGS),
+        NATIVE(METADATA, metadata, .all_topics = true),
+        NATIVE(OFFSET_FETCH, offset_fetch, .group_id = "other", .member_epoch = -1, .all_partitions = true),
+        NATIVE(LIST_GROUPS, list_groups, .state_count = 0),
+        NATIVE(DELETE_RECORDS, delete_records, .partitions = trimmed, .partition_count = THINGS),
+        NATIVE(DESCRIBE_ACLS, describe_acls, .filters = &any, .filter_count = 1),
+        NATIVE(DESCRIBE_SETTINGS, describe_settings, .kind = STELE_SUBJECT_NODE, .with_doc = true),
+        NATIVE(DESCRIBE_LOG_DIRS, describe_log_dirs, .node_id = -1),
+        NATIVE(DESCRIBE_CLUSTER, describe_cluster, .is_local = true),
+        NATIVE(DESCRIBE_PRODUCERS, describe_producers, .partitions = produced, .partition_count = THINGS),
+        NATIVE(LIST_TRANSACTIONS, list_transactions, .min_duration_ms = -1),
+        NATIVE(DESCRIBE_TOPIC, describe_topic, .all_topics = true),
+        NATIVE(DESCRIBE_LOG, describe_log, .partitions = logs, .partition_count = THINGS, .with_segments = true),
+        NATIVE(OFFSET_LAG, offset_lag, .partitions = lags, .partition_count = THINGS),
+        NATIVE(REPLICA_HEALTH, replica_health, .recent_ms = 0),
+        {.header.api = STELE_API_NODE_STATUS}};
+    struct node_conn *conn = node_world_greet(world, STELE_SHARD_DATA);
+    struct node_answer answer;
+    int outliers = 0;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(requests); i++) {
+        (void)node_conn_send(conn, &requests[i], NULL, 0);
+        outliers += !is_in_proportion(conn, "Native", (int)requests[i].header.api,
+                                      requests[i].header.api == STELE_API_FETCH ? 24 : 18);
+        assert_true(node_conn_poll(conn, &answer));
+    }
+    return outliers;
+}
+
+static void test_requests_for_everything(void **state)
+{
+    static const int last[] = {KAFKA_DELETE_ACLS, KAFKA_OFFSET_DELETE, KAFKA_DELETE_GROUPS, KAFKA_DELETE_TOPICS};
+    static char texts[THINGS][24];
+    union kafka_response response;
+    (void)state;
+    name_count = THINGS;
+    number_count = 1;
+    numbers[0] = 0;
+    for (int i = 0; i < THINGS; i++) {
+        (void)snprintf(texts[i], sizeof(texts[i]), "service.events.%d", i);
+        names[i] = texts[i];
+    }
+    int outliers = !is_kafka_in_proportion(KAFKA_CREATE_TOPICS, &response);
+    for (int i = 0; i < THINGS; i++) {
+        assert_string_equal(response.create_topics.topics[i].name, names[i]);
+        assert_true(response.create_topics.topics[i].configs_count > 0);
+        topic_ids[i] = response.create_topics.topics[i].topic_id;
+    }
+    add_groups_and_transactional_ids();
+    outliers += !is_kafka_in_proportion(KAFKA_CREATE_ACLS, &response);
+    assert_ok(response.create_acls.results[0].error_code);
+    for (int key = 0; key < INT8_MAX; key++) {
+        bool is_done_apart = key == KAFKA_CREATE_TOPICS || key == KAFKA_CREATE_ACLS;
+        for (size_t i = 0; i < STELE_ARRAY_LEN(last); i++)
+            is_done_apart = is_done_apart || key == last[i];
+        outliers += !is_done_apart && !is_kafka_in_proportion(key, &response);
+    }
+    outliers += count_native_outliers();
+    for (size_t i = 0; i < STELE_ARRAY_LEN(last); i++)
+        outliers += !is_kafka_in_proportion(last[i], &response);
+    assert_int_equal(outliers, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_every_list_of_names, begin, end),
         cmocka_unit_test_setup_teardown(test_a_native_request_that_repeats_a_topic, begin, end),
+        cmocka_unit_test_setup_teardown(test_requests_for_everything, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -365,6 +365,7 @@ struct encoder {
     struct kafka_frame *frame; /* NULL while measuring */
     size_t pos, piece_pos;     /* in the buffer: the end, and the start of what is in no piece yet */
     size_t spliced_bytes, splice_count;
+    const struct kafka_encoded_items *encoded; /* NULL: none */
     int16_t version;
     bool is_flexible, is_too_large;
 };
@@ -426,19 +427,34 @@ static void end_piece(struct encoder *encoder)
     encoder->piece_pos = encoder->pos;
 }
 
+static void put_piece(struct encoder *encoder, const struct stele_piece *piece)
+{
+    encoder->spliced_bytes += piece->bytes;
+    encoder->splice_count++;
+    if (encoder->frame != NULL) {
+        end_piece(encoder);
+        encoder->frame->pieces[encoder->frame->piece_count++] = *piece;
+    }
+}
+
+/* Returns how many elements of the array it has put. */
+static size_t splice_items(struct encoder *encoder, const struct field *field, const struct array *array)
+{
+    const struct kafka_encoded_items *encoded = encoder->encoded;
+    if (encoded == NULL || encoded->array != array->items || field->kind != KIND_STRUCT || array->count == 0)
+        return 0;
+    for (size_t i = 0; i < encoded->piece_count; i++)
+        put_piece(encoder, &encoded->pieces[i]);
+    return encoded->item_count;
+}
+
 static void splice(struct encoder *encoder, const struct kafka_records *records)
 {
     const size_t bytes = records->count > records->piece->bytes ? records->count : records->piece->bytes;
     const size_t end = encoder->spliced_bytes + bytes;
     put_length(encoder, false, bytes, false);
-    if (encoder->frame != NULL && bytes > 0)
-        end_piece(encoder);
-    for (const struct stele_piece *piece = records->piece; encoder->spliced_bytes < end; piece++) {
-        encoder->spliced_bytes += piece->bytes;
-        encoder->splice_count++;
-        if (encoder->frame != NULL)
-            encoder->frame->pieces[encoder->frame->piece_count++] = *piece;
-    }
+    for (const struct stele_piece *piece = records->piece; encoder->spliced_bytes < end; piece++)
+        put_piece(encoder, piece);
 }
 
 static void encode_item(struct encoder *encoder, const struct field *field, const void *at, bool may_be_null)
@@ -456,6 +472,7 @@ static void encode_item(struct encoder *encoder, const struct field *field, cons
         splice(encoder, at);
     } else {
         put_length(encoder, bytes->at == NULL && may_be_null, bytes->count, false);
+        STELE_ASSERT(bytes->at != NULL || bytes->count == 0);
         put(encoder, bytes->at, bytes->count);
     }
 }
@@ -468,7 +485,7 @@ static void encode_field(struct encoder *encoder, const struct field *field, con
         const struct array *array = at;
         size_t count = array->items != NULL ? array->count : 0;
         put_length(encoder, array->items == NULL && may_be_null, count, false);
-        for (size_t i = 0; i < count; i++)
+        for (size_t i = splice_items(encoder, field, array); i < count; i++)
             encode_item(encoder, field, array->items + i * item_bytes(field), false);
     } else if (is_struct_pointer(field)) {
         const uint8_t *inner = *(const uint8_t *const *)at;
@@ -550,9 +567,10 @@ static void encode_frame(struct encoder *encoder, const struct kafka_header *hea
 }
 
 static enum stele_err encode(struct stele_arena *arena, const struct kafka_header *header, bool is_request,
-                             const void *message, struct kafka_frame *out_frame)
+                             const void *message, const struct kafka_encoded_items *encoded,
+                             struct kafka_frame *out_frame)
 {
-    struct encoder measure = {.frame = NULL}, writer = {.frame = out_frame};
+    struct encoder measure = {.encoded = encoded}, writer = {.frame = out_frame, .encoded = encoded};
     encode_frame(&measure, header, is_request, message);
     *out_frame = (struct kafka_frame){.bytes = measure.pos + measure.spliced_bytes};
     if (measure.is_too_large || out_frame->bytes > INT32_MAX)
@@ -570,11 +588,43 @@ static enum stele_err encode(struct stele_arena *arena, const struct kafka_heade
 enum stele_err stele_kafka_request_encode(struct stele_arena *arena, const struct kafka_header *header,
                                           const union kafka_request *request, struct kafka_frame *out_frame)
 {
-    return encode(arena, header, true, request, out_frame);
+    return encode(arena, header, true, request, NULL, out_frame);
 }
 
 enum stele_err stele_kafka_response_encode(struct stele_arena *arena, const struct kafka_header *header,
                                            const union kafka_response *response, struct kafka_frame *out_frame)
 {
-    return encode(arena, header, false, response, out_frame);
+    return encode(arena, header, false, response, NULL, out_frame);
+}
+
+enum stele_err stele_kafka_response_encode_rest(struct stele_arena *arena, const struct kafka_header *header,
+                                                const union kafka_response *response,
+                                                const struct kafka_encoded_items *encoded,
+                                                struct kafka_frame *out_frame)
+{
+    return encode(arena, header, false, response, encoded, out_frame);
+}
+
+enum stele_err stele_kafka_items_encode(const struct stele_arena *arena, const struct kafka_header *header,
+                                        enum kafka_type type, const void *items, size_t count,
+                                        struct stele_buf **out_buf)
+{
+    const struct kafka_api *api = api_of(header);
+    STELE_ASSERT(api != NULL);
+    struct kafka_frame frame = {.buf = NULL};
+    struct encoder measure = {.version = header->version, .is_flexible = header->version >= api->flexible_from};
+    struct encoder writer = measure;
+    for (size_t i = 0; i < count; i++)
+        encode_struct(&measure, (uint16_t)type, (const uint8_t *)items + i * all_types[type].bytes);
+    STELE_ASSERT(measure.splice_count == 0);
+    if (measure.is_too_large)
+        return STELE_TOO_LARGE;
+    *out_buf = frame.buf = stele_buf_new(arena->mem, arena->tag, measure.pos);
+    if (frame.buf == NULL)
+        return STELE_NO_MEMORY;
+    writer.frame = &frame;
+    for (size_t i = 0; i < count; i++)
+        encode_struct(&writer, (uint16_t)type, (const uint8_t *)items + i * all_types[type].bytes);
+    frame.buf->count = writer.pos;
+    return STELE_OK;
 }

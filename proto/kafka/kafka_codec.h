@@ -71,6 +71,25 @@ STELE_MUST_CHECK enum stele_err stele_kafka_response_encode(struct stele_arena *
                                                             const union kafka_response *response,
                                                             struct kafka_frame *out_frame);
 
+/** The first elements of an array of structs in a response, encoded ahead of the rest. */
+struct kafka_encoded_items {
+    const void *array;
+    size_t item_count;
+    const struct stele_piece *pieces; /* of buffers from stele_kafka_items_encode, in order */
+    size_t piece_count;
+};
+
+/** Encodes `count` structs as elements of an array, into a buffer with the arena's tag. Errors: as above. */
+STELE_MUST_CHECK enum stele_err stele_kafka_items_encode(const struct stele_arena *arena,
+                                                         const struct kafka_header *header, enum kafka_type type,
+                                                         const void *items, size_t count, struct stele_buf **out_buf);
+/** stele_kafka_response_encode, which splices `encoded` in and does not read those elements. NULL: there are none. */
+STELE_MUST_CHECK enum stele_err stele_kafka_response_encode_rest(struct stele_arena *arena,
+                                                                 const struct kafka_header *header,
+                                                                 const union kafka_response *response,
+                                                                 const struct kafka_encoded_items *encoded,
+                                                                 struct kafka_frame *out_frame);
+
 /** Sets every field of a struct to its default. */
 void stele_kafka_defaults(enum kafka_type type, void *message);
 /** `count` structs with their defaults. NULL: no memory. */
