@@ -112,6 +112,10 @@ static void test_a_request_with_many_items(void **state)
     assert_int_equal(response.responses_count, 50);
     assert_ok(response.responses[40].error_code);
 
+    const union kafka_request describe = {.describe_groups = {.groups = names, .groups_count = STELE_ARRAY_LEN(names)}};
+    assert_int_equal(node_kafka_call(conn, KAFKA_DESCRIBE_GROUPS, 5, &describe).describe_groups.groups_count,
+                     STELE_ARRAY_LEN(names));
+
     assert_ok(create("t", 1, NULL, NULL).error_code);
     request.delete_topics.topic_names_count = STELE_ARRAY_LEN(names);
     node_kafka_send(conn, KAFKA_DELETE_TOPICS, 4, &request);
