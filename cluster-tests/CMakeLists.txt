@@ -223,6 +223,12 @@ add_library(stele_cluster_nodes STATIC test/cluster_nodes.c)
 target_link_libraries(stele_cluster_nodes PRIVATE stele_flags PUBLIC stele::sim_world stele::storage)
 add_library(stele_one_partition STATIC test/one_partition.c)
 target_link_libraries(stele_one_partition PRIVATE stele_flags PUBLIC stele_cluster_nodes stele_test_support)
+add_executable(sim_log_damage
+    sim/log/damage_check.c
+    sim/log/damage_faults.c
+    sim/log/damage_history.c
+    sim/log/sim_log_damage.c)
+target_link_libraries(sim_log_damage PRIVATE stele_flags stele_one_partition)
 stele_test(test/test_cluster_file_loss.c DEPS stele_one_partition TIMEOUT 600)
 if(TARGET stele_guarded)
     add_executable(file_loss_guarded test/test_cluster_file_loss.c)

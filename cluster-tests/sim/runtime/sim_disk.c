@@ -137,12 +137,13 @@ static enum stele_err sim_pread(struct stele_file *handle, void *out_bytes, size
 }
 
 /* How much of a write of `bytes` at `pos` the quota lets in. */
-static size_t bytes_allowed(const struct sim_disk *disk, const struct sim_node *node, int64_t pos, size_t bytes)
+static size_t bytes_allowed(const struct sim_disk *disk, const struct sim_file *file, int64_t pos, size_t bytes)
 {
-    if (disk->quota_bytes < 0 || disk->is_quota_at_sync)
+    if (disk->quota_bytes < 0 || disk->is_quota_at_sync ||
+        (disk->quota_exempt != NULL && sim_pattern_fits(disk->quota_exempt, file->path)))
         return bytes;
     int64_t room = stele_max_i64(disk->quota_bytes - disk->names.used_bytes, 0);
-    int64_t limit = node->charged_bytes + room;
+    int64_t limit = file->node->charged_bytes + room;
     return limit <= pos ? 0 : stele_min_size(bytes, (size_t)(limit - pos));
 }
 
@@ -172,7 +173,7 @@ static enum stele_err sim_pwritev(struct stele_file *handle, const struct iovec 
     enum stele_err err = enter_file(file, SIM_DISK_WRITE);
     if (!file->is_writable || pos < 0 || bytes == 0)
         return STELE_IO;
-    size_t count = bytes_allowed(disk, file->node, pos, bytes);
+    size_t count = bytes_allowed(disk, file, pos, bytes);
     if (err != STELE_OK) {
         /* A part may have gone out before it failed. */
         if (!was_stopped && file->run == disk->run && count > 0 && stele_prng_chance(&disk->calls_prng, 1, 2))

@@ -164,6 +164,8 @@ void sim_disk_set_rates(struct sim_disk *disk, const struct sim_disk_rates *rate
 void sim_disk_set_quota(struct sim_disk *disk, int64_t bytes);
 /** Delayed allocation: writes past the quota succeed and sync fails with NO_SPACE, losing pages as in sync_error. */
 void sim_disk_set_quota_at_sync(struct sim_disk *disk, bool is_at_sync);
+/** Writes to paths of `pattern`, which must outlive the disk, succeed beyond the quota. */
+void sim_disk_exempt_from_quota(struct sim_disk *disk, const char *pattern);
 int64_t sim_disk_used_bytes(const struct sim_disk *disk);
 /** Makes every change of names durable, as a file system's journal does by itself. A deleted file takes room until
  * then. */

@@ -206,6 +206,11 @@ void sim_disk_set_quota(struct sim_disk *disk, int64_t bytes)
     disk->quota_bytes = bytes;
 }
 
+void sim_disk_exempt_from_quota(struct sim_disk *disk, const char *pattern)
+{
+    disk->quota_exempt = pattern;
+}
+
 void sim_disk_set_quota_at_sync(struct sim_disk *disk, bool is_at_sync)
 {
     disk->is_quota_at_sync = is_at_sync;

@@ -37,6 +37,7 @@ struct sim_disk {
     struct sim_disk_rates rates;
     int64_t quota_bytes; /* below 0: none */
     bool is_quota_at_sync;
+    const char *quota_exempt; /* a pattern, or NULL */
     /* audits */
     char *renames_allowed[SIM_DISK_ALLOWED_MAX], *reads_allowed[SIM_DISK_ALLOWED_MAX];
     int renames_allowed_count, reads_allowed_count;

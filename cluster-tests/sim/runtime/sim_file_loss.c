@@ -55,42 +55,58 @@ static void halve(struct sim_disk *disk, struct sim_node *file)
 void sim_shorten_file(struct sim_disk *disk, const char *path, int64_t bytes)
 {
     struct sim_node *file = find(disk, path);
-    char pattern[32];
+    char pattern[64];
     bool is_allowed = false;
     if (bytes < 0) {
         remove_files(disk, file->parent[SIM_LIVE], strrchr(path, '/') + 1, true);
         return;
     }
     resize(disk, file, bytes);
-    (void)snprintf(pattern, sizeof(pattern), "*%.30s", strrchr(path, '.'));
+    const char *suffix = strrchr(path, '.');
+    (void)snprintf(pattern, sizeof(pattern), "*%.60s", suffix != NULL ? suffix : strrchr(path, '/'));
     for (int i = 0; i < disk->reads_allowed_count; i++)
         is_allowed = is_allowed || strcmp(disk->reads_allowed[i], pattern) == 0;
     if (!is_allowed)
         sim_disk_allow_unwritten_read(disk, pattern);
 }
 
+static void copy_file(struct sim_disk *disk, const char *path, const struct sim_node *source)
+{
+    const size_t count = (size_t)source->image.bytes;
+    struct sim_place place;
+    if (sim_names_find(&disk->names, SIM_LIVE, path, &place) != STELE_OK)
+        abort();
+    struct sim_node *file =
+        place.node != NULL ? place.node : sim_names_make(&disk->names, &place, false, source->mtime_ms);
+    uint8_t *bytes = sim_alloc(count + 1);
+    if (count > 0)
+        sim_image_write(&file->image, bytes, sim_image_read(&source->image, bytes, count, 0), 0);
+    free(bytes);
+    resize(disk, file, (int64_t)count);
+}
+
 static void copy_files(struct sim_disk *disk, const char *dir, const struct sim_node *from)
 {
     const struct sim_entries *entries = &from->entries[SIM_LIVE];
     for (int64_t i = 0; i < entries->count; i++) {
-        const struct sim_node *source = entries->items[i].node;
-        if (source->is_dir)
-            continue;
-        const size_t count = (size_t)source->image.bytes;
         char path[STELE_PATH_BYTES];
-        struct sim_place place;
         (void)snprintf(path, sizeof(path), "%s/%s", dir, entries->items[i].name->text);
-        if (sim_names_find(&disk->names, SIM_LIVE, path, &place) != STELE_OK)
-            abort();
-        struct sim_node *file =
-            place.node != NULL ? place.node : sim_names_make(&disk->names, &place, false, source->mtime_ms);
-        uint8_t *bytes = sim_alloc(count + 1);
-        if (count > 0)
-            sim_image_write(&file->image, bytes, sim_image_read(&source->image, bytes, count, 0), 0);
-        free(bytes);
-        resize(disk, file, (int64_t)count);
+        if (!entries->items[i].node->is_dir)
+            copy_file(disk, path, entries->items[i].node);
     }
     sim_names_sync_dir(&disk->names, find(disk, dir));
+}
+
+void sim_restore_file(struct sim_disk *disk, const char *path, struct sim_disk *backup)
+{
+    copy_file(disk, path, find(backup, path));
+    sim_names_sync_dir(&disk->names, find(disk, path)->parent[SIM_LIVE]);
+}
+
+int64_t sim_file_bytes(struct sim_disk *disk, const char *path)
+{
+    const struct sim_node *file = find(disk, path);
+    return file == NULL || file->is_dir ? -1 : file->image.bytes;
 }
 
 void sim_replace_files(struct sim_disk *disk, const char *dir, struct sim_disk *from, const char *from_dir)

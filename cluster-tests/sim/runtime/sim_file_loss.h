@@ -28,6 +28,10 @@ bool sim_lose_files(struct sim_disk *disk, const char *dir, enum sim_file_loss l
 /** Shortens the file to `bytes`, or removes it if that is -1. A process that appends at the old end leaves a hole, so
  * the disk's audit then allows reads of unwritten bytes in files with its suffix. */
 void sim_shorten_file(struct sim_disk *disk, const char *path, int64_t bytes);
+/** Copies the file of `backup` to the same path of `disk`, where its directory must exist. */
+void sim_restore_file(struct sim_disk *disk, const char *path, struct sim_disk *backup);
+/** -1 if it is missing or a directory. */
+int64_t sim_file_bytes(struct sim_disk *disk, const char *path);
 /** Replaces the files of `dir`, which is created if its parent exists, by those of a directory of another disk. */
 void sim_replace_files(struct sim_disk *disk, const char *dir, struct sim_disk *from, const char *from_dir);
 
