@@ -100,7 +100,8 @@ static void compare(const struct damage_content *found, const struct damage_cont
     for (int i = 0; i < expected->count; i++) {
         const struct damage_batch *one = &found->batches[i], *right = &expected->batches[i];
         const long long offset = right->last_offset;
-        if (i >= found->count || one->count != right->count || memcmp(one->bytes, right->bytes, (size_t)one->count) != 0)
+        if (i >= found->count || one->count != right->count ||
+            memcmp(one->bytes, right->bytes, (size_t)one->count) != 0)
             sim_world_fail(world, "the batch that ends at offset %lld is missing or changed", offset);
         if (one->cached_epoch != right->cached_epoch)
             sim_world_fail(world, "the epoch cache has %d for offset %lld, not %d", (int)one->cached_epoch, offset,

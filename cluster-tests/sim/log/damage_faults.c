@@ -1,5 +1,6 @@
 /* The faults of each file. Files are found by listing, so a new kind of file is covered without a change here. */
 #include "base/check.h"
+#include "base/cursor.h"
 #include "cluster-tests/sim/log/damage.h"
 #include "cluster-tests/sim/runtime/sim_disk_struct.h"
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
@@ -17,6 +18,8 @@ struct listing {
     struct damage_fault *faults;
     int count;
     char path[64];
+    /* Of the file's uncommitted batch. Nothing vouches for its leader epoch (docs/corruption.md): it is not flipped. */
+    int64_t tail_pos;
 };
 
 static void add(struct listing *listing, struct damage_fault fault)
@@ -28,21 +31,26 @@ static void add(struct listing *listing, struct damage_fault fault)
 
 static void add_flip(struct listing *listing, int64_t pos, uint8_t mask, bool is_paired)
 {
-    add(listing, (struct damage_fault){.how = DAMAGE_FLIPPED, .pos = pos, .mask = mask, .is_paired = is_paired});
+    const int64_t in_tail = pos - listing->tail_pos;
+    if (in_tail < STELE_BATCH_POS_EPOCH || in_tail >= STELE_BATCH_POS_MAGIC)
+        add(listing, (struct damage_fault){.how = DAMAGE_FLIPPED, .pos = pos, .mask = mask, .is_paired = is_paired});
 }
 
 /* Aims at what no CRC shows: a cut between two batches, base offsets and leader epochs. */
 static void add_segment_faults(struct listing *listing, const uint8_t *bytes, int64_t count)
 {
-    int64_t last = 0;
-    for (int64_t pos = 0, size = 1; size > 0 && pos + STELE_BATCH_HEADER_BYTES <= count; pos += size) {
-        size = stele_batch_size(bytes + pos);
-        last = pos;
-        add_flip(listing, pos + STELE_BATCH_POS_LENGTH - 1, 1, false);
-        add_flip(listing, pos + STELE_BATCH_POS_MAGIC - 1, 1, pos + size >= count);
-        if (listing->flips_all) {
-            add_flip(listing, pos + STELE_BATCH_POS_LENGTH - 1, 2, false);
-            add_flip(listing, pos + STELE_BATCH_POS_MAGIC - 1, 2, false);
+    int64_t last = 0; /* the last committed batch */
+    for (int64_t pos = 0; pos < count; pos += stele_batch_size(bytes + pos)) {
+        STELE_ASSERT(stele_batch_size(bytes + pos) > 0);
+        if (stele_get_i64(bytes + pos) < listing->scene->committed)
+            last = pos;
+        else
+            listing->tail_pos = pos;
+    }
+    for (int64_t pos = 0; pos < count; pos += stele_batch_size(bytes + pos)) {
+        for (uint8_t mask = 1; mask <= (listing->flips_all ? 2 : 1); mask++) {
+            add_flip(listing, pos + STELE_BATCH_POS_LENGTH - 1, mask, false);
+            add_flip(listing, pos + STELE_BATCH_POS_MAGIC - 1, mask, pos == last && mask == 1);
         }
     }
     add(listing, (struct damage_fault){.how = DAMAGE_SHORTENED, .pos = last, .is_paired = true});
@@ -54,6 +62,7 @@ static void add_content_faults(struct listing *listing, const uint8_t *bytes, in
     int64_t used = count; /* without preallocated space */
     while (used > 1 && bytes[used - 1] == 0)
         used--;
+    listing->tail_pos = count;
     if (is_segment)
         add_segment_faults(listing, bytes, count);
     else /* in a text file, the last digit */
