@@ -18,7 +18,7 @@ from typing import Any
 
 sys.dont_write_bytecode = True
 from clusters import Stele, free_port_base  # noqa: E402
-from harness import BIN, ROOT, BenchError, Result, log, number, run  # noqa: E402
+from harness import ROOT, BenchError, Result, log, number, run  # noqa: E402
 
 REPLICAS = 3
 VOTERS = 3
@@ -37,7 +37,7 @@ class LargeCluster(Stele):
         self.servers = ",".join(self.servers.split(",")[:VOTERS])
 
     def admin(self, *arguments: str) -> str:
-        return run(BIN / "stele", "-b", self.servers, *arguments)
+        return run(self.program.with_name("stele"), "-b", self.servers, *arguments)
 
     def status(self) -> dict[str, Any]:
         return dict(json.loads(self.admin("cluster", "status", "-o", "json")))
