@@ -1,10 +1,14 @@
 #include "node/partition/partition_open.h"
 
 #include "base/check.h"
+#include "base/crc32c.h"
+#include "base/guard.h"
 #include "node/partition/clean_queue.h"
 #include "node/partition/partition_integrity.h"
 
-enum { OPEN_RETRY_MS = 500 };
+#include <string.h>
+
+enum { OPEN_RETRY_MS = 500, REPEATS_MAX = 20 };
 
 static void open_next(struct stele_shard *shard);
 
@@ -78,12 +82,29 @@ static void open_work(struct stele_job *job)
     partition->open.is_new = false; /* another try finds what this one left */
 }
 
-/* Room or memory may be there again: the partition stays OPENING, and who asked is told what keeps it. */
+/* A file that the open had listed was gone or shorter, or one that it created was there. The same error again and again
+ * has another cause, such as a dangling link. */
+static bool have_files_changed(struct stele_opening *opening)
+{
+    const struct stele_error *error = &opening->error;
+    const uint32_t crc = stele_crc32c(0, error->text, strlen(error->text));
+    opening->repeats = crc == opening->error_crc ? opening->repeats + 1 : 0;
+    opening->error_crc = crc;
+    return (error->err == STELE_NOT_FOUND || error->err == STELE_END || error->err == STELE_EXISTS) &&
+           opening->repeats < REPEATS_MAX;
+}
+
+/* Room or memory may be there again, or the files at rest: the partition stays OPENING, and who asked is told what
+ * keeps it. */
 static bool try_again(struct stele_partition *partition)
 {
     struct stele_shard *shard = partition->shard;
     enum stele_err err = partition->opening.error.err;
-    if ((err != STELE_NO_SPACE && err != STELE_NO_MEMORY) || partition->state != STELE_PARTITION_OPENING)
+    if (partition->state != STELE_PARTITION_OPENING)
+        return false;
+    if (have_files_changed(&partition->opening) && STELE_GUARD(641))
+        partition->opening.has_lost_files = true;
+    else if (err != STELE_NO_SPACE && err != STELE_NO_MEMORY)
         return false;
     stele_shard_arm(shard, &partition->opening.timer, stele_env_mono_ms(shard->env) + OPEN_RETRY_MS);
     return true;
@@ -191,6 +212,7 @@ static void take_opened(struct stele_partition *partition)
     struct stele_shard *shard = partition->shard;
     stele_partition__take_log(partition, partition->opening.log);
     partition->opening.log = NULL;
+    partition->opening.repeats = 0;
     partition->open.must_exist = false;
     partition->owner.has_hole = stele_partition__has_hole(partition);
     if (partition->log != NULL)

@@ -7,7 +7,9 @@
 
 struct stele_opening {
     struct stele_list link;   /* in its shard's queue */
-    struct stele_timer timer; /* another try, for want of room or memory */
+    struct stele_timer timer; /* another try, for want of room or memory, or because files changed */
+    uint32_t error_crc;       /* of the last try's error text */
+    int repeats;              /* of that error in a row */
     struct stele_job job;
     bool is_told;        /* the control shard knows how the first try ended */
     bool is_unmade;      /* there was no room for its directory yet */
