@@ -489,13 +489,24 @@ static void mark_work(struct stele_job *job)
 {
     struct stele_controller *control = control_of(job);
     struct stele_node_context *node = control->node;
+    /* Without a registration no replica has followed or led, so the previous stop still counts. */
+    const int64_t epoch = node->node_epoch >= 0 ? node->node_epoch : stele_log_dirs_clean_epoch(node->log_dirs);
     for (int i = 0; i < node->dir_count; i++) {
         if (node->dirs[i].has_failed_log || stele_log_dirs_is_offline(control->node->log_dirs, i))
             continue;
-        enum stele_err err = stele_log_dirs_mark_clean(control->node->log_dirs, i, node->node_epoch);
+        enum stele_err err = stele_log_dirs_mark_clean(control->node->log_dirs, i, epoch);
         if (err != STELE_OK)
             control->job_err = err;
     }
+}
+
+static bool was_all_clean(const struct stele_log_dirs *dirs)
+{
+    for (int i = 0; i < stele_log_dirs_found_count(dirs); i++) {
+        if (!stele_log_dirs_found(dirs, i)->was_clean)
+            return false;
+    }
+    return stele_log_dirs_clean_epoch(dirs) >= 0;
 }
 
 /* The marker says that nothing needs to be recovered: never without the checkpoints. */
@@ -611,8 +622,11 @@ void stele_controller_check_stopped(struct stele_controller *control)
     stele_peers_end(&control->peers);
     if (stele_log_close(control->mlog.log) != STELE_OK)
         control->node->dirs[0].has_failed_log = true;
-    if (!control->is_formatted) { /* nothing of it is used yet */
-        stopped(&control->job);
+    if (!control->is_formatted) { /* no partition has been opened */
+        if (was_all_clean(control->node->log_dirs))
+            run(control, mark_work, stopped);
+        else
+            stopped(&control->job);
         return;
     }
     bool has_begun = stele_broker_checkpoint(&control->broker, last_checkpoint_done);

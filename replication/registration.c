@@ -130,18 +130,24 @@ static enum stele_err registration_check(const struct stele_registry *registry,
                : STELE_OK;
 }
 
+static uint32_t directories_gone(const struct stele_node_registration *before,
+                                 const struct stele_node_registration *node)
+{
+    uint32_t gone = 0;
+    for (int32_t i = 0; i < before->directory_count; i++) {
+        if (directory_position(node, &before->directories[i]) < 0) {
+            gone |= UINT32_C(1) << i;
+        }
+    }
+    return gone;
+}
+
 /* What of the directories that the node had is lost: they are gone, or failed before (a failed disk's cache may have
  * shown what the disk does not have). */
 static uint32_t directories_lost(const struct stele_node_registration *before,
                                  const struct stele_node_registration *node)
 {
-    uint32_t lost = before->offline_directories;
-    for (int32_t i = 0; i < before->directory_count; i++) {
-        if (directory_position(node, &before->directories[i]) < 0) {
-            lost |= UINT32_C(1) << i;
-        }
-    }
-    return lost;
+    return before->offline_directories | directories_gone(before, node);
 }
 
 /* Whatever was acknowledged since its copy was made is not in it. */
@@ -203,7 +209,9 @@ enum stele_err stele_registry_register(const struct stele_registry *registry, co
         const bool is_same_boot =
             !stele_uuid_is_zero(&record->boot_id) && stele_uuid_equal(&record->boot_id, &before->boot_id);
         verdict.has_lost_memory = !is_clean && !is_same_boot && STELE_GUARD(36);
-        verdict.lost_directories = directories_lost(before, record);
+        const bool were_empty = is_clean && request->has_all_replicas; /* the directories that it no longer has */
+        verdict.lost_directories =
+            directories_lost(before, record) & ~(were_empty ? directories_gone(before, record) : 0);
         verdict.older_directories = directories_older(before, request);
     }
     if (stele_uuid_is_zero(&record->boot_id)) {

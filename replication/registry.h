@@ -54,6 +54,7 @@ struct stele_node_request {
     struct stele_uuid cluster_id;
     struct stele_node_registration node; /* as the node sees itself: node_epoch, offline_directories and flags unused */
     int64_t previous_epoch; /* its node epoch when it last stopped cleanly, from every directory; -1: it did not */
+    bool has_all_replicas;  /* it has found each of them, so a directory that it no longer has held none */
     /* After a failed sync node.boot_id is zero, so that what was not synced counts as lost. This is then the real one,
      * which the next incarnation is compared with. */
     struct stele_uuid withheld_boot_id;

@@ -662,6 +662,98 @@ static void test_acknowledged_trim_survives_a_power_loss(void **unused)
     }
 }
 
+struct loss_in_open {
+    int calls_left; /* of the disk, while the replica opens */
+    enum sim_file_loss loss;
+};
+
+static void lose_in_open(void *arg, int64_t us)
+{
+    struct loss_in_open *pending = arg;
+    const struct stele_list *all = &server(victim)->node->context.partitions;
+    (void)us;
+    if (!stele_list_is_empty(all) &&
+        STELE_CONTAINER_OF(all->next, struct stele_partition, all)->state == STELE_PARTITION_OPENING &&
+        --pending->calls_left == 0)
+        (void)sim_lose_files(server(victim)->disk, victim_dir, pending->loss, backup);
+}
+
+/* A removal goes on while the node opens the log again because of it. */
+static void test_files_change_during_an_open(void **unused)
+{
+    (void)unused;
+    static const enum sim_file_loss losses[] = {SIM_LOSS_DIRECTORY, SIM_LOSS_MIDDLE_SEGMENT, SIM_LOSS_FIRST_EMPTIED,
+                                                SIM_LOSS_OTHER_FILES, SIM_LOSS_OLDER_COPY};
+    struct loss_in_open pending = {.calls_left = 0};
+    for (int call = 1; pending.calls_left <= 0; call += 3) {
+        set_up(3, 1);
+        pending = (struct loss_in_open){.calls_left = call, .loss = losses[(size_t)call % STELE_ARRAY_LEN(losses)]};
+        print_message("call %d, loss %d\n", call, (int)pending.loss);
+        sim_disk_set_hooks(server(victim)->disk, &(struct sim_disk_hooks){.arg = &pending, .charge = lose_in_open});
+        sim_disk_set_rates(server(victim)->disk, &(struct sim_disk_rates){.call_us_min = 1, .call_us_max = 1});
+        lose(SIM_LOSS_LAST_SEGMENT);
+        cluster_nodes_run(&cluster, 3 * SECOND_US);
+        expect_restored();
+        sim_disk_heal(server(victim)->disk);
+        tear_down();
+    }
+}
+
+static void restart_only_replica(const char *log_dirs)
+{
+    assert_ok(stele_settings_set(server(victim)->settings, "log.dirs", log_dirs, "test", NULL));
+    server(victim)->mounts++;
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, all_registered, "the node is back");
+    cluster_nodes_until(&cluster, is_led, "the replica leads");
+}
+
+static void test_clean_stop_outlasts_a_change_of_directories(void **unused)
+{
+    (void)unused;
+    static const char *const steps[] = {"a,b", "a,c,b", "a,b", "a"};
+    set_up(1, 0);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(steps); i++) {
+        stop_node(victim);
+        restart_only_replica(steps[i]);
+        assert_int_equal(partition()->unclean_epoch, 0);
+    }
+    expect_restored();
+    tear_down();
+}
+
+/* Without the node's own record of the replica, only the missing directory tells of the loss. */
+static void test_directory_with_a_replica_is_not_retired(void **unused)
+{
+    (void)unused;
+    begin(1, (const int[]){1}, 1, "1");
+    victim = others[0];
+    assert_string_equal(replica(victim)->path, "b/t-0");
+    stop_node(victim);
+    sim_shorten_file(server(victim)->disk, "a/" STELE_REPLICA_CHECKPOINT_FILE, -1);
+    restart_only_replica("a,c");
+    assert_true(partition()->unclean_epoch > 0);
+    end();
+}
+
+static void test_clean_stop_outlasts_a_start_without_a_quorum(void **unused)
+{
+    (void)unused;
+    set_up(1, 0);
+    stop_node(victim);
+    cut(victim, controller, true);
+    cut(victim, others[1], true);
+    sim_server_start(server(victim));
+    cluster_nodes_run(&cluster, SECOND_US);
+    stop_node(victim);
+    cut(victim, controller, false);
+    cut(victim, others[1], false);
+    restart_only_replica("a");
+    assert_int_equal(partition()->unclean_epoch, 0);
+    expect_restored();
+    tear_down();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -681,6 +773,10 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_older_files_overlap_the_segments),
         cmocka_unit_test(test_interrupted_repair_becomes_durable),
         cmocka_unit_test(test_new_topic_ignores_checkpoints_of_a_removed_directory),
+        cmocka_unit_test(test_files_change_during_an_open),
+        cmocka_unit_test(test_clean_stop_outlasts_a_change_of_directories),
+        cmocka_unit_test(test_directory_with_a_replica_is_not_retired),
+        cmocka_unit_test(test_clean_stop_outlasts_a_start_without_a_quorum),
         cmocka_unit_test(test_only_replica),
         cmocka_unit_test(test_every_loss),
     };

@@ -161,6 +161,7 @@ static bool take_registration(const struct stele_register_node_request *from, st
 {
     struct stele_node_registration *node = &out->node;
     *out = (struct stele_node_request){.previous_epoch = from->previous_node_epoch,
+                                       .has_all_replicas = from->has_all_replicas,
                                        .withheld_boot_id = from->withheld_boot_id};
     if (stele_uuid_parse(from->cluster_id, strlen(from->cluster_id), &out->cluster_id) != STELE_OK)
         out->cluster_id = (struct stele_uuid){.bytes = {0}};

@@ -130,6 +130,7 @@ static enum stele_err send_registration(struct life_call *call)
                                                            .node_id = node->node_id,
                                                            .incarnation_id = node->incarnation_id,
                                                            .previous_node_epoch = life->request.previous_epoch,
+                                                           .has_all_replicas = life->request.has_all_replicas,
                                                            .boot_id = node->boot_id,
                                                            .withheld_boot_id = life->request.withheld_boot_id,
                                                            .rack = node->rack,
@@ -426,6 +427,26 @@ void stele_life_leave(struct stele_life *life)
 
 /* Begin and end. */
 
+/* No partition is found twice with the same topic id, so counting is enough. */
+static bool has_all_replicas(const struct stele_broker *broker)
+{
+    const struct stele_image *image = &broker->mlog->image;
+    const struct stele_log_dirs *dirs = broker->node->log_dirs;
+    int64_t missing = 0;
+    for (const struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
+        for (int32_t i = 0; i < topic->partition_count; i++)
+            missing += topic->partitions[i].is_known &&
+                       stele_node_set_has(&topic->partitions[i].state.replicas, broker->node->node_id);
+    }
+    for (int i = 0; i < stele_log_dirs_found_count(dirs); i++) {
+        const struct stele_found_log *found = stele_log_dirs_found(dirs, i);
+        const struct stele_partition_key key = {.topic_id = found->topic_id, .number = found->partition};
+        const struct stele_image_topic *topic = stele_reconcile__wants(&broker->reconcile, &key);
+        missing -= topic != NULL && strcmp(topic->name, found->topic) == 0;
+    }
+    return missing == 0 || !STELE_GUARD(640);
+}
+
 static void fill_registration(struct stele_life *life)
 {
     const struct stele_broker *broker = life->broker;
@@ -462,6 +483,7 @@ static void fill_registration(struct stele_life *life)
     if (stele_uuid_parse(cluster_id, strlen(cluster_id), &life->request.cluster_id) != STELE_OK)
         life->request.cluster_id = (struct stele_uuid){.bytes = {0}};
     life->request.previous_epoch = stele_log_dirs_clean_epoch(broker->node->log_dirs);
+    life->request.has_all_replicas = has_all_replicas(broker);
     if (stele_log_dirs_has_failed_sync(broker->node->log_dirs)) {
         /* A loss like that of the machine's memory: of no boot that is known, after no clean stop. */
         life->request.withheld_boot_id = own->boot_id;

@@ -206,8 +206,8 @@ STELE_MUST_CHECK enum stele_err stele_log_dirs_checkpoint_err(const struct stele
 /** After every log of `dir` closed without an error and the checkpoints were written: the clean marker, with the node
  * epoch of this life (-1: it had none). */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_mark_clean(struct stele_log_dirs *dirs, int dir, int64_t node_epoch);
-/** The node epoch of the life that stopped cleanly, as the markers of all directories say; -1: they do not agree, one
- * had none, or a directory is offline. */
+/** The node epoch of the life that stopped cleanly, as the markers of all directories but new ones say; -1: they do not
+ * agree, one had none, or a directory is offline. */
 int64_t stele_log_dirs_clean_epoch(const struct stele_log_dirs *dirs);
 /** The node epoch of the last life in which the directory served, as it says itself; 0: it never did. */
 int64_t stele_log_dirs_served_epoch(const struct stele_log_dirs *dirs, int dir);

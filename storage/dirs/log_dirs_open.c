@@ -582,7 +582,9 @@ static enum stele_err take_marker(struct stele_log_dirs *dirs, int at, struct st
     enum stele_err err = stele_clean_shutdown_take(vfs_of(dirs), dirs->env->mem, dir, &marker);
     if (err != STELE_OK)
         return stele_error_set(error, err, "%.300s/" STELE_CLEAN_SHUTDOWN_FILE ": %s", dir, stele_err_text(err));
-    dirs->dirs[at].clean_epoch = marker.node_epoch;
+    /* Another directory without meta.properties is empty. If it replaces one, the controller misses that one's id. */
+    dirs->dirs[at].clean_epoch =
+        at > 0 && !dirs->dirs[at].has_properties ? dirs->dirs[0].clean_epoch : marker.node_epoch;
     err = stele_served_epoch_read(vfs_of(dirs), dirs->env->mem, dir, &dirs->dirs[at].served_epoch);
     if (err != STELE_OK)
         return stele_error_set(error, err, "%.300s/" STELE_SERVED_EPOCH_FILE ": %s", dir, stele_err_text(err));

@@ -48,9 +48,9 @@ static void add_segment_faults(struct listing *listing, const uint8_t *bytes, in
             listing->tail_pos = pos;
     }
     for (int64_t pos = 0; pos < count; pos += stele_batch_size(bytes + pos)) {
-        for (uint8_t mask = 1; mask <= (listing->flips_all ? 2 : 1); mask++) {
-            add_flip(listing, pos + STELE_BATCH_POS_LENGTH - 1, mask, false);
-            add_flip(listing, pos + STELE_BATCH_POS_MAGIC - 1, mask, pos == last && mask == 1);
+        for (int mask = 1; mask <= (listing->flips_all ? 2 : 1); mask++) {
+            add_flip(listing, pos + STELE_BATCH_POS_LENGTH - 1, (uint8_t)mask, false);
+            add_flip(listing, pos + STELE_BATCH_POS_MAGIC - 1, (uint8_t)mask, pos == last && mask == 1);
         }
     }
     add(listing, (struct damage_fault){.how = DAMAGE_SHORTENED, .pos = last, .is_paired = true});
