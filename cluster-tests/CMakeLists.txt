@@ -49,6 +49,7 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_book.c
     sim/cluster/cluster_book_txn.c
     sim/cluster/cluster_budget.c
+    sim/cluster/cluster_changes.c
     sim/cluster/cluster_classic.c
     sim/cluster/cluster_classic_check.c
     sim/cluster/cluster_client.c

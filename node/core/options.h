@@ -31,6 +31,7 @@ struct stele_node_options {
     int shard_count;                 /* at least 2 */
     struct stele_settings *settings; /* of node/core/settings.h; borrowed */
     struct stele_uuid boot_id;       /* changes when the page cache of a log directory may be lost; zero: unknown */
+    int32_t format_level;            /* of a cluster that this node forms; 0: the newest. Tests of upgrades set it. */
     /* For the sources of mirrors (node/mirror/source/source_host.h); borrowed. May be NULL. */
     const struct stele_source_host *sources;
     /* All are called on the control shard's loop. */

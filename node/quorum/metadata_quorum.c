@@ -118,6 +118,12 @@ static bool raises_level(const struct stele_metadata_log *mlog)
     return mlog->image.level < LEVEL_QUORUM && has_been_single(mlog);
 }
 
+static int32_t format_level(const struct stele_metadata_log *mlog)
+{
+    const int32_t level = mlog->shard->node->options.format_level;
+    return level > 0 ? level : STELE_METADATA_LEVEL;
+}
+
 /* What a new leader writes first: who leads, and what the log must say before that. */
 static enum stele_err lead(struct stele_metadata_log *mlog)
 {
@@ -136,7 +142,7 @@ static enum stele_err lead(struct stele_metadata_log *mlog)
     if (stele_log_end_offset(mlog->log) == 0) {
         records[count++] = (struct stele_metadata_record){
             .kind = STELE_METADATA_FORMAT,
-            .u.format = {.format = "stele", .level = STELE_METADATA_LEVEL, .cluster_id = mlog->new_cluster_id}};
+            .u.format = {.format = "stele", .level = format_level(mlog), .cluster_id = mlog->new_cluster_id}};
     } else if (raises_level(mlog)) {
         records[count++] =
             (struct stele_metadata_record){.kind = STELE_METADATA_LEVEL_CHANGE, .u.level = {.level = LEVEL_QUORUM}};

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { STREAM_HAS_GROUPS = 950, STREAM_SETTINGS, STREAM_SHAPE, STREAM_MEMBERS };
+enum { STREAM_SETTINGS = 951, STREAM_SHAPE, STREAM_MEMBERS };
 enum { HELD_MAX = CLUSTER_TOPICS_MAX * CLUSTER_PARTITIONS_MAX, SERIAL_BYTES = 24 };
 
 static int64_t draw(struct cluster_member *self, int64_t low, int64_t high)
@@ -25,15 +25,6 @@ static bool chance(struct cluster_member *self, uint64_t numerator, uint64_t den
 
 #define PICK(prng, ...)                                                                                                \
     ((const char *const[]){__VA_ARGS__})[stele_prng_below(prng, STELE_ARRAY_LEN(((const char *const[]){__VA_ARGS__})))]
-
-bool cluster_plan_has_groups(const struct cluster_plan *plan)
-{
-    if (cluster_frame_node_setting(&plan->frame, "offsets.topic.num.partitions") != NULL)
-        return true;
-    struct stele_prng prng;
-    stele_prng_init(&prng, plan->seed, STREAM_HAS_GROUPS);
-    return plan->frame.topic_count == 0 && stele_prng_chance(&prng, 1, 3);
-}
 
 int cluster_groups_draw_node(const struct cluster *run, struct cluster_setting *out_settings)
 {

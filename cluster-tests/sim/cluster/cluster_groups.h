@@ -79,9 +79,6 @@ struct cluster_groups {
     int64_t confused_until_us; /* after a permitted loss, members and coordinator may disagree until then */
 };
 
-/** Whether the run has a group: if offsets.topic.num.partitions is set, and in a third of the seeds that choose their
- * topics. */
-bool cluster_plan_has_groups(const struct cluster_plan *plan);
 /** Draws up to CLUSTER_SETTINGS_MAX settings of a node, and returns their number. */
 int cluster_groups_draw_node(const struct cluster *run, struct cluster_setting *out_settings);
 /** Sets run->groups if the run has a group. */

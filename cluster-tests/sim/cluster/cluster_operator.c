@@ -329,6 +329,9 @@ static void run_order(struct cluster_operator *self, const struct cluster_fault 
     case CLUSTER_REPLACE_VOTERS:
         cluster_replace_voters(self, fault);
         break;
+    case CLUSTER_RAISE_LEVEL:
+        cluster_change_level(self, fault);
+        break;
     case CLUSTER_READMIT:
         readmit(self, fault);
         break;

@@ -4,12 +4,15 @@
 #include "cluster-tests/sim/cluster/cluster_book.h"
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
+#include "node/core/context.h"
+#include "node/metadata/metadata_replay.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 enum {
     SECOND_US = 1000000,
+    STREAM_HAS_GROUPS = 950,
     STREAM_SPARES = 990,
     STREAM_REPLACEMENT,
     STREAM_COMPACTS,
@@ -72,14 +75,20 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "unreadable sectors",
                                                            "refetch faults",
                                                            "late messages",
-                                                           "rotten indexes"};
+                                                           "rotten indexes",
+                                                           "upgrades"};
     return names[class];
 }
 
 bool cluster_class_is_call(enum cluster_class class)
 {
     return (class >= CLUSTER_CLASS_TOPICS && class <= CLUSTER_CLASS_DISK_MOVES) || class == CLUSTER_CLASS_REPLACEMENT ||
-           class == CLUSTER_CLASS_POLICY;
+           class == CLUSTER_CLASS_POLICY || class >= CLUSTER_CLASS_UPGRADE;
+}
+
+bool cluster_class_is_strict(enum cluster_class class)
+{
+    return class == CLUSTER_CLASS_HEADER_ROT || class > CLUSTER_CLASS_INDEX_ROT;
 }
 
 bool cluster_fault_is_of_topic(enum cluster_fault_kind kind)
@@ -324,10 +333,35 @@ static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cl
     }
 }
 
+/* The cluster is formed at a level that has all that its clients use, mostly the last release's. The operator raises it
+ * in one step or in several. */
+static void make_upgrade(struct maker *maker)
+{
+    struct cluster_plan *plan = maker->plan;
+    struct cluster_fault fault = {
+        .kind = CLUSTER_RAISE_LEVEL, .a = CLUSTER_NOBODY, .b = CLUSTER_NOBODY, .at_us = maker->frame->from_us};
+    int64_t lowest = CLUSTER_LEVEL_MIN;
+    if (cluster_plan_compacts(plan) || cluster_plan_has_groups(plan))
+        lowest = stele_max_i64(STELE_FEATURE_COMPACTION, STELE_FEATURE_GROUPS);
+    if (cluster_plan_has_txns(plan))
+        lowest = STELE_FEATURE_TRANSACTIONS;
+    fault.arg = draw(maker, 0, 1) == 0 ? STELE_METADATA_LEVEL - 1 : draw(maker, lowest, STELE_METADATA_LEVEL - 1);
+    plan->frame.level = (int)fault.arg;
+    while (fault.arg < STELE_METADATA_LEVEL) {
+        fault.at_us += draw(maker, 0, (maker->frame->to_us - fault.at_us) * 3 / 4);
+        fault.arg = draw(maker, fault.arg + 1, STELE_METADATA_LEVEL);
+        cluster_plan_add(plan, &fault);
+    }
+}
+
 /* The faults of one class that begin at one node. */
 static void make_class(struct maker *maker, enum cluster_class class, int64_t mean_us)
 {
     int64_t at_us = maker->frame->from_us;
+    if (class == CLUSTER_CLASS_UPGRADE) {
+        make_upgrade(maker);
+        return;
+    }
     for (;;) {
         struct cluster_fault fault = {.kind = CLUSTER_KILL};
         at_us += draw(maker, 1, 2 * mean_us);
@@ -430,6 +464,15 @@ bool cluster_plan_has_txns(const struct cluster_plan *plan)
            cluster_frame_node_setting(&plan->frame, "offsets.topic.num.partitions") == NULL && sim_chance(&prng, 1, 2);
 }
 
+bool cluster_plan_has_groups(const struct cluster_plan *plan)
+{
+    if (cluster_frame_node_setting(&plan->frame, "offsets.topic.num.partitions") != NULL)
+        return true;
+    struct stele_prng prng;
+    stele_prng_init(&prng, plan->seed, STREAM_HAS_GROUPS);
+    return plan->frame.topic_count == 0 && stele_prng_chance(&prng, 1, 3);
+}
+
 int cluster_plan_last_target(const struct cluster_plan *plan)
 {
     if (!plan->frame.is_strict)
@@ -478,8 +521,9 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
         int64_t mean_us = draw_mean_us(&setup, (enum cluster_class) class);
         is_on = is_on && ((plan->no_classes >> class) & 1) == 0 && class != CLUSTER_CLASS_REPLACEMENT;
         is_on = is_on && (class != CLUSTER_CLASS_POLICY || cluster_plan_compacts(plan));
-        is_on = is_on && (class != CLUSTER_CLASS_HEADER_ROT || is_strict);
-        is_on = is_on && (class < CLUSTER_CLASS_LATE || cluster_plan_has_txns(plan));
+        is_on = is_on && (!cluster_class_is_strict((enum cluster_class) class) || is_strict);
+        is_on =
+            is_on && ((class != CLUSTER_CLASS_LATE && class != CLUSTER_CLASS_INDEX_ROT) || cluster_plan_has_txns(plan));
         /* Made anew while a node is away, a topic has too few replicas to lose another for good. */
         has_gone = has_gone && !(class == CLUSTER_CLASS_TOPICS && is_on);
         for (int node = 0; node < plan->node_count && is_on && !is_calm; node++) {

@@ -73,7 +73,8 @@
     F(AMBUSH, "ambush", AMBUSH)                                                                                        \
     /* Holds the connection of the next message from or to a that is of the kind arg: enum cluster_late. */            \
     F(LATE, "late", LATE)                                                                                              \
-    F(INDEX_ROT, "index-rot", INDEX_ROT) /* a .txnindex of a is removed, shortened or corrupted; arg: seed */
+    F(INDEX_ROT, "index-rot", INDEX_ROT)   /* a .txnindex of a is removed, shortened or corrupted; arg: seed */        \
+    F(RAISE_LEVEL, "raise-level", UPGRADE) /* the operator raises the feature level to arg */
 
 enum cluster_fault_kind {
 #define F(name, text, class) CLUSTER_##name,
@@ -115,8 +116,9 @@ enum cluster_class {
     CLUSTER_CLASS_HEADER_ROT,
     CLUSTER_CLASS_BAD_SECTOR,
     CLUSTER_CLASS_AMBUSH,
-    CLUSTER_CLASS_LATE, /* from here on, only in runs with transactions */
+    CLUSTER_CLASS_LATE, /* this and the next: only in runs with transactions */
     CLUSTER_CLASS_INDEX_ROT,
+    CLUSTER_CLASS_UPGRADE, /* from here on, only in strict runs */
     CLUSTER_CLASS_COUNT
 };
 
@@ -190,6 +192,9 @@ bool cluster_plan_compacts(const struct cluster_plan *plan);
 /** Whether the run has transactions: if transaction.state.log.num.partitions is set, and in half of the seeds that
  * choose their topics and their groups. */
 bool cluster_plan_has_txns(const struct cluster_plan *plan);
+/** Whether the run has a group: if offsets.topic.num.partitions is set, and in a third of the seeds that choose their
+ * topics. */
+bool cluster_plan_has_groups(const struct cluster_plan *plan);
 /** The highest number of a topic whose files faults may hit (cluster_target). */
 int cluster_plan_last_target(const struct cluster_plan *plan);
 /** The value that a script or configuration gives every node; NULL: none. */
@@ -204,6 +209,8 @@ const char *cluster_fault_name(enum cluster_fault_kind kind);
 enum cluster_class cluster_fault_class(enum cluster_fault_kind kind);
 /** Whoever runs the cluster does it, by a call. */
 bool cluster_class_is_call(enum cluster_class class);
+/** Only strict runs draw it. */
+bool cluster_class_is_strict(enum cluster_class class);
 /** Its a and b are a topic and a partition. */
 bool cluster_fault_is_of_topic(enum cluster_fault_kind kind);
 const char *cluster_class_name(enum cluster_class class);

@@ -139,6 +139,7 @@ enum {
     P(HIDDEN_LOSS, "losses after the last checkpoint")                                                                 \
     P(OFFSETS_DAMAGED, "damaged replicas of __consumer_offsets")                                                       \
     P(TXN_STATE_DAMAGED, "damaged replicas of __transaction_state")                                                    \
+    P(LEVEL_RAISED, "feature levels raised")                                                                           \
     P(READ_BACK, "acknowledged records read back")                                                                     \
     P(COMMIT_READ_BACK, "acknowledged commits read back")                                                              \
     P(COMPARED, "replicas compared")
@@ -351,6 +352,7 @@ struct cluster {
     bool has_changed_voters;           /* somebody tried to */
     bool is_replacing;                 /* replace-voters is in progress */
     int voter_count;                   /* expected at the end of the run */
+    int32_t level;                     /* the feature level that was formed or acknowledged last; 0: the newest */
     bool has_no_topics;                /* a cluster that keeps none yet */
     bool has_retention;                /* some topics delete what is old or too much */
     int done_count;
@@ -594,6 +596,13 @@ void cluster_operators_order(struct cluster *run, const struct cluster_fault *fa
 /** Starts a reassignment, or cancels it if `replicas` is NULL. True if the controller accepted the request. */
 bool cluster_operator_reassign(struct cluster_operator *self, const char *topic, int32_t partition,
                                const int32_t *replicas, size_t count);
+
+/* cluster_changes.c */
+
+/** Runs raise-level on the operator's stack, and retries until it is acknowledged. */
+void cluster_change_level(struct cluster_operator *self, const struct cluster_fault *fault);
+/** At the end: every node has the feature level that was acknowledged last. */
+void cluster_changes_check(struct cluster *run);
 
 /* cluster_salvage.c */
 

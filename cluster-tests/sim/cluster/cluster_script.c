@@ -5,6 +5,7 @@
 #include "base/trace.h"
 #include "cluster-tests/sim/cluster/cluster_book.h"
 #include "cluster-tests/sim/cluster/cluster_plan.h"
+#include "node/metadata/metadata_replay.h"
 #include "proto/api.h"
 
 #include <stdarg.h>
@@ -159,6 +160,8 @@ void cluster_plan_write(const struct cluster_plan *plan, FILE *file)
         (void)fprintf(file, "dirs %d\n", frame->dir_count);
     if (frame->spare_count > 0)
         (void)fprintf(file, "spares %d\n", frame->spare_count);
+    if (frame->level > 0)
+        (void)fprintf(file, "level %d\n", frame->level);
     if (frame->lingers)
         (void)fprintf(file, "lingers\n");
     if (frame->has_racks)
@@ -415,7 +418,7 @@ static bool take_setting(struct words *words, struct cluster_setting *settings, 
 /* True when it is a line of the frame; out_is_fine whether it makes sense. */
 static bool take_frame(struct words *words, struct cluster_frame *frame, bool *out_is_fine)
 {
-    int64_t topics = 0, partitions = 0, percent = 0, forces = 0, dirs = 0, clients = 0, spares = 0;
+    int64_t topics = 0, partitions = 0, percent = 0, forces = 0, dirs = 0, clients = 0, spares = 0, level = 0;
     bool is_fine = true;
     if (take(words, "lasts")) {
         is_fine = take_us(words, &frame->lasts_us) && frame->lasts_us > 0;
@@ -436,6 +439,9 @@ static bool take_frame(struct words *words, struct cluster_frame *frame, bool *o
     } else if (take(words, "spares")) {
         is_fine = take_number(words, &spares) && spares >= 1 && spares < words->node_count;
         frame->spare_count = (int)spares;
+    } else if (take(words, "level")) {
+        is_fine = take_number(words, &level) && level >= CLUSTER_LEVEL_MIN && level <= STELE_METADATA_LEVEL;
+        frame->level = (int)level;
     } else if (take(words, "racks")) {
         frame->has_racks = true;
     } else if (take(words, "lingers")) {

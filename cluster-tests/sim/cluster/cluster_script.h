@@ -15,6 +15,7 @@
  *     clients 1                            so many programs write and read
  *     dirs 3                               each node has so many log directories
  *     spares 3                             the last 3 nodes are not in --peers and stay off until replace-voters
+ *     level 6                              the cluster is formed with this feature level
  *     racks                                each node is in one of its own, and programs read in one of them
  *     lingers                              after a fatal error, a node runs on until it is killed
  *     strict                               faults keep to the budget (cluster_budget.h), and cluster_strict.h checks
@@ -120,6 +121,7 @@ struct cluster_words {
 
 enum cluster_line_state { CLUSTER_IDLE, CLUSTER_WAITS, CLUSTER_DUE, CLUSTER_WATCHES, CLUSTER_DONE };
 
+enum { CLUSTER_LEVEL_MIN = 3 }; /* below it, docs/durability.md promises less */
 enum { CLUSTER_SETTINGS_MAX = 8 };
 struct cluster_setting {
     char name[48], value[32];
@@ -130,6 +132,7 @@ struct cluster_frame {
     int64_t lasts_us; /* 0: as long as any run */
     int topic_count, partition_count, dir_count, client_count, spare_count;
     int sends_percent;
+    int level; /* the feature level that the cluster is formed with; 0: the newest */
     bool forces_nothing, has_racks, is_strict, lingers;
     bool names_racks; /* a file said so, not the seed */
     struct cluster_setting topics[CLUSTER_SETTINGS_MAX], nodes[CLUSTER_SETTINGS_MAX];

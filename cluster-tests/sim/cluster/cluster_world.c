@@ -284,6 +284,7 @@ static void init_node(struct cluster *run, int number, struct stele_prng *setup)
     sim_server_init(&node->server, &run->world, name);
     node->server.arg = node;
     node->server.lingers = run->plan.frame.lingers;
+    node->server.format_level = run->plan.frame.level;
     node->server.dead = dead;
     node->server.before_death = before_death;
     node->server.traced = traced;
@@ -639,6 +640,7 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     plan->count = plan->capacity = 0;
     run->node_count = run->plan.node_count;
     run->voter_count = cluster_plan_founders(&run->plan);
+    run->level = run->plan.frame.level;
     run->client_count = cluster_plan_clients(&run->plan);
     sim_world_init(&run->world, run->plan.seed);
     run->world.is_verbose = is_verbose;
@@ -686,6 +688,7 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
         await_strict_end(run);
     await_agreement(run);
     cluster_quorum_check_settings(run);
+    cluster_changes_check(run);
     cluster_replicas_check_all(run);
     cluster_book_end(run);
     run->is_checked = true;

@@ -221,7 +221,7 @@ static bool is_all_reached(const struct wish *wish, const struct sum *sum)
     }
     for (int i = 0; i < CLUSTER_CLASS_COUNT; i++) {
         const bool is_off = (wish->config.no_classes >> i & 1) != 0;
-        const bool has_other_had = !has_other || other->faults[i] > 0 || i == CLUSTER_CLASS_HEADER_ROT;
+        const bool has_other_had = !has_other || other->faults[i] > 0 || cluster_class_is_strict((enum cluster_class)i);
         if (is_off || (has_other_had && (!has_strict || strict->faults[i] > 0)))
             continue;
         (void)fprintf(stderr, "never happened: %s\n", cluster_class_name((enum cluster_class)i));

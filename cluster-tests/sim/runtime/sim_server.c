@@ -289,6 +289,7 @@ static void run_begin(struct sim_event *event)
                                          .shard_count = server->shard_count,
                                          .settings = server->life_settings,
                                          .boot_id = boot_id(server),
+                                         .format_level = server->format_level,
                                          .open = on_open,
                                          .ready = on_ready,
                                          .stopped = on_stopped,

@@ -34,7 +34,8 @@ struct sim_server {
     int64_t wall_skew_ms, drift_ppm;
     int64_t slow_until_us; /* from then on calls are quick again, also within one event; 0: not said */
     int shard_count;
-    bool lingers; /* after a fatal error it runs on until it is killed */
+    int32_t format_level; /* of struct stele_node_options */
+    bool lingers;         /* after a fatal error it runs on until it is killed */
     /* One life */
     struct sim_process process;
     struct stele_settings *life_settings; /* a copy, of the process's memory */
