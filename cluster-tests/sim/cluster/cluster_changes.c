@@ -1,6 +1,9 @@
 /* Changes that the operator makes to a cluster while it has faults. */
 #include "cluster-tests/sim/cluster/cluster_run.h"
 
+#include <stdio.h>
+#include <string.h>
+
 enum { RETRY_US = 500000 };
 
 static bool is_done(struct cluster_operator *self, const struct stele_result *result, const char *call, int64_t value)
@@ -36,4 +39,54 @@ void cluster_changes_check(struct cluster *run)
             sim_world_fail(&run->world, "n%d is at feature level %d, but level %d was acknowledged", i + 1,
                            (int)mlog->image.level, (int)run->level);
     }
+}
+
+/* Throttles. */
+
+static const char leader_rate[] = "leader.replication.throttled.rate";
+static const char follower_rate[] = "follower.replication.throttled.rate";
+
+/* NULL removes a rate. */
+static void set_rates(struct cluster_operator *self, const char *leader, const char *follower, int64_t rate)
+{
+    const struct stele_setting settings[] = {{leader_rate, leader}, {follower_rate, follower}, {NULL, NULL}};
+    const struct stele_result result = stele_config_alter(self->sim.client, STELE_CONFIG_CLUSTER, "", settings, false);
+    (void)is_done(self, &result, "throttled rate", rate);
+}
+
+/* The lists stay, so more and more topics are throttled whenever there is a rate. */
+void cluster_change_throttle(struct cluster_operator *self, const struct cluster_fault *fault)
+{
+    struct cluster *run = self->run;
+    const struct cluster_topic *topic = cluster_target(run, fault->a);
+    const int64_t sides = stele_prng_range(&self->prng, 1, 3);
+    char list[64] = "", rate[24];
+    for (int i = 0; fault->b >= 0 && i < run->node_count; i++)
+        (void)snprintf(list + strlen(list), sizeof(list) - strlen(list), "%s%d:%d", i == 0 ? "" : ",",
+                       fault->b % topic->partition_count, i + 1);
+    const struct stele_setting settings[] = {{"leader.replication.throttled.replicas", fault->b >= 0 ? list : "*"},
+                                             {"follower.replication.throttled.replicas", fault->b >= 0 ? list : "*"},
+                                             {NULL, NULL}};
+    const struct stele_result result =
+        stele_config_alter(self->sim.client, STELE_CONFIG_TOPIC, topic->name, settings, false);
+    (void)is_done(self, &result, "throttled replicas of topic", fault->a);
+    (void)snprintf(rate, sizeof(rate), "%lld", (long long)fault->arg);
+    set_rates(self, (sides & 1) != 0 ? rate : NULL, (sides & 2) != 0 ? rate : NULL, fault->arg);
+}
+
+bool cluster_is_throttled(const struct cluster *run)
+{
+    for (int i = 0; i < run->node_count; i++) {
+        const struct stele_metadata_log *mlog = cluster_metadata_of(&run->nodes[i]);
+        if (mlog != NULL && (stele_image_setting(&mlog->image.cluster, leader_rate) != NULL ||
+                             stele_image_setting(&mlog->image.cluster, follower_rate) != NULL))
+            return true;
+    }
+    return false;
+}
+
+void cluster_change_unthrottle(struct cluster_operator *self)
+{
+    if (cluster_is_throttled(self->run))
+        set_rates(self, NULL, NULL, -1);
 }

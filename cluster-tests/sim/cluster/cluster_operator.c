@@ -264,6 +264,10 @@ static void run_later(struct cluster_operator *self, const struct cluster_fault 
         add_voter(self, fault);
         return;
     }
+    if (fault->kind == CLUSTER_THROTTLE) {
+        cluster_change_unthrottle(self);
+        return;
+    }
     struct cluster_topic *topic = cluster_target(run, fault->a);
     (void)cluster_operator_reassign(self, topic->name, (fault->b < 0 ? 0 : fault->b) % topic->partition_count, NULL, 0);
 }
@@ -298,6 +302,7 @@ static void end_moves(struct cluster_operator *self)
     }
     if (run->has_changed_voters)
         add_missing_voters(self);
+    cluster_change_unthrottle(self);
     if (run->strict == NULL)
         cluster_salvage_look(self);
     sim_client_pause(&self->sim, LOOK_US);
@@ -331,6 +336,10 @@ static void run_order(struct cluster_operator *self, const struct cluster_fault 
         break;
     case CLUSTER_RAISE_LEVEL:
         cluster_change_level(self, fault);
+        break;
+    case CLUSTER_THROTTLE:
+        cluster_change_throttle(self, fault);
+        end_later(self, fault);
         break;
     case CLUSTER_READMIT:
         readmit(self, fault);

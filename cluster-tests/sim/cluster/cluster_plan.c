@@ -76,7 +76,8 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "refetch faults",
                                                            "late messages",
                                                            "rotten indexes",
-                                                           "upgrades"};
+                                                           "upgrades",
+                                                           "throttles"};
     return names[class];
 }
 
@@ -94,7 +95,7 @@ bool cluster_class_is_strict(enum cluster_class class)
 bool cluster_fault_is_of_topic(enum cluster_fault_kind kind)
 {
     return kinds[kind].class == CLUSTER_CLASS_TOPICS || kinds[kind].class == CLUSTER_CLASS_RECORDS ||
-           kind == CLUSTER_REASSIGN || kind == CLUSTER_RELOCATE || kind == CLUSTER_POLICY;
+           kind == CLUSTER_REASSIGN || kind == CLUSTER_RELOCATE || kind == CLUSTER_POLICY || kind == CLUSTER_THROTTLE;
 }
 
 void cluster_plan_add(struct cluster_plan *plan, const struct cluster_fault *fault)
@@ -230,6 +231,11 @@ static void draw_call(struct maker *maker, struct cluster_fault *fault, enum clu
     } else if (class == CLUSTER_CLASS_POLICY) {
         fault->kind = CLUSTER_POLICY;
         fault->arg = draw(maker, 0, CLUSTER_POLICY_COUNT - 1);
+    } else if (class == CLUSTER_CLASS_THROTTLE) {
+        fault->kind = CLUSTER_THROTTLE;
+        fault->b = draw(maker, 0, 2) == 0 ? (int)draw(maker, 0, CLUSTER_PARTITIONS_MAX - 1) : CLUSTER_NOBODY;
+        fault->arg = draw_log(maker, 100, 20000);
+        fault->for_us = draw(maker, SECOND_US, 60 * SECOND_US);
     } else if (class == CLUSTER_CLASS_DISK_MOVES) {
         fault->kind = CLUSTER_RELOCATE;
         fault->b = (int)draw(maker, 0, CLUSTER_PARTITIONS_MAX - 1);

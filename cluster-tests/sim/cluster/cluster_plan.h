@@ -74,7 +74,8 @@
     /* Holds the connection of the next message from or to a that is of the kind arg: enum cluster_late. */            \
     F(LATE, "late", LATE)                                                                                              \
     F(INDEX_ROT, "index-rot", INDEX_ROT)   /* a .txnindex of a is removed, shortened or corrupted; arg: seed */        \
-    F(RAISE_LEVEL, "raise-level", UPGRADE) /* the operator raises the feature level to arg */
+    F(RAISE_LEVEL, "raise-level", UPGRADE) /* the operator raises the feature level to arg */                          \
+    F(THROTTLE, "throttle", THROTTLE) /* replication of topic a; of its partition b, if given. arg: bytes a second */
 
 enum cluster_fault_kind {
 #define F(name, text, class) CLUSTER_##name,
@@ -119,6 +120,7 @@ enum cluster_class {
     CLUSTER_CLASS_LATE, /* this and the next: only in runs with transactions */
     CLUSTER_CLASS_INDEX_ROT,
     CLUSTER_CLASS_UPGRADE, /* from here on, only in strict runs */
+    CLUSTER_CLASS_THROTTLE,
     CLUSTER_CLASS_COUNT
 };
 

@@ -140,6 +140,8 @@ enum {
     P(OFFSETS_DAMAGED, "damaged replicas of __consumer_offsets")                                                       \
     P(TXN_STATE_DAMAGED, "damaged replicas of __transaction_state")                                                    \
     P(LEVEL_RAISED, "feature levels raised")                                                                           \
+    P(THROTTLED_SEND, "records held back by a leader's throttle")                                                      \
+    P(THROTTLED_FETCH, "fetches held back by a follower's throttle")                                                   \
     P(READ_BACK, "acknowledged records read back")                                                                     \
     P(COMMIT_READ_BACK, "acknowledged commits read back")                                                              \
     P(COMPARED, "replicas compared")
@@ -219,7 +221,7 @@ struct cluster_node {
     int64_t wipes;
     bool may_be_readmitted, is_readmitted; /* with the disk that it has now */
     bool has_served;                       /* in this life */
-    int64_t stream_counts[3];              /* its metrics of replication streams, as last seen */
+    int64_t stream_counts[5];              /* its metrics of replication streams and throttles, as last seen */
     bool is_amnesiac;                      /* what its disk had not synced was lost when this life began */
     bool has_disk_trouble, had_full_disk;  /* in this life */
     int64_t step_ms;                       /* the part of its wall clock's error that comes from step faults */
@@ -601,6 +603,12 @@ bool cluster_operator_reassign(struct cluster_operator *self, const char *topic,
 
 /** Runs raise-level on the operator's stack, and retries until it is acknowledged. */
 void cluster_change_level(struct cluster_operator *self, const struct cluster_fault *fault);
+/** Begins the line `throttle`, on the leaders' side, the followers' or both. A request that fails is not repeated. */
+void cluster_change_throttle(struct cluster_operator *self, const struct cluster_fault *fault);
+/** Whether a running node has a throttled rate. */
+bool cluster_is_throttled(const struct cluster *run);
+/** Tries once to remove the rates, if there are any. */
+void cluster_change_unthrottle(struct cluster_operator *self);
 /** At the end: every node has the feature level that was acknowledged last. */
 void cluster_changes_check(struct cluster *run);
 

@@ -240,13 +240,16 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
 static void note_streams(struct cluster_node *node)
 {
     static const enum cluster_point points[] = {CLUSTER_POINT_SENT_AHEAD, CLUSTER_POINT_WINDOW_FULL,
-                                                CLUSTER_POINT_REWOUND};
+                                                CLUSTER_POINT_REWOUND, CLUSTER_POINT_THROTTLED_SEND,
+                                                CLUSTER_POINT_THROTTLED_FETCH};
     int64_t counts[STELE_ARRAY_LEN(points)] = {0};
     for (int i = STELE_SHARD_DATA; i < node->server.shard_count; i++) {
         const struct stele_metrics *metrics = &node->server.envs[i].metrics;
         counts[0] += metrics->replica_sent_ahead;
         counts[1] += metrics->replica_window_full;
         counts[2] += metrics->replica_rewinds;
+        counts[3] += metrics->throttle_held_sends;
+        counts[4] += metrics->throttle_held_fetches;
     }
     for (size_t i = 0; i < STELE_ARRAY_LEN(points); i++) {
         if (counts[i] > node->stream_counts[i])
