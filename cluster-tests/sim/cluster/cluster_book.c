@@ -126,6 +126,8 @@ void cluster_book_delivered(struct cluster *run, const struct stele_delivery *de
     if (delivery->result.code != 0 || record->acks == 0)
         return;
     book->acknowledged++;
+    if (delivery->partition >= topic->partition_count - topic->partitions_added)
+        cluster_reach(run, CLUSTER_POINT_ADDED_RECORD);
     if (record->partition >= 0 && record->partition != delivery->partition)
         sim_world_fail(&run->world, "record %llu was sent to partition %d and is in %d",
                        (unsigned long long)delivery->tag, record->partition, delivery->partition);

@@ -154,6 +154,8 @@ struct cluster_topic {
     struct cluster_keys keys;
     bool must_get_clean; /* after the faults, the operator has set it up to be compacted completely */
     int partition_count;
+    int partitions_requested; /* the most that the operator has requested; 0: it has added none */
+    int partitions_added;
     struct cluster_partition partitions[CLUSTER_PARTITIONS_MAX];
 };
 

@@ -90,3 +90,25 @@ void cluster_change_unthrottle(struct cluster_operator *self)
     if (cluster_is_throttled(self->run))
         set_rates(self, NULL, NULL, -1);
 }
+
+/* Partitions. The checker and the clients learn of a new one when the first node has applied it. */
+
+void cluster_change_partitions(struct cluster_operator *self, const struct cluster_fault *fault)
+{
+    struct cluster *run = self->run;
+    struct cluster_topic *topic = &run->book.topics[fault->a % run->book.topic_count];
+    const int count = topic->partition_count + 1;
+    if (cluster_plan_has(&run->plan, CLUSTER_DELETE_TOPIC))
+        sim_world_fail(&run->world, "SCRIPT: add-partition cannot be combined with delete-topic");
+    if (cluster_skip(run, CLUSTER_SKIP_NO_GROWTH, !topic->is_seen || count > CLUSTER_PARTITIONS_MAX))
+        return;
+    const bool is_repeated = topic->partitions_requested == count;
+    topic->partitions_requested = count;
+    const struct stele_result result = stele_topic_grow(self->sim.client, topic->name, count);
+    if (result.code == (int)STELE_INVALID_REPLICATION_FACTOR) /* too few nodes are there at the moment */
+        return;
+    if (result.code == (int)STELE_INVALID_PARTITIONS && is_repeated)
+        return;
+    if (is_done(self, &result, "partitions", count) && topic->partition_count < count)
+        sim_world_fail(&run->world, "K20: a new partition of %s is acknowledged, and no node has it", topic->name);
+}

@@ -474,6 +474,10 @@ static void script(struct sim_client *sim)
         } else if (self->kafka.conn == NULL) {
             if (!find_coordinator(self))
                 back_off(self);
+        } else if (self->known_partitions != all_partitions(run)) { /* as after a refresh of its metadata */
+            self->needs_join = true;
+            self->subscription += self->known_partitions != 0;
+            self->known_partitions = all_partitions(run);
         } else if (self->needs_join) {
             rebalance(self);
         } else {

@@ -43,7 +43,8 @@ struct cluster_classic_member {
     bool is_twin; /* a second process with the instance id of the first member, until the faults end */
 
     bool is_running, needs_join;
-    int node; /* that it takes for the coordinator */
+    uint32_t known_partitions; /* of all topics, as bits */
+    int node;                  /* that it takes for the coordinator */
     int16_t versions[KAFKA_SYNC_GROUP + 1];
     int32_t session_timeout_ms, rebalance_timeout_ms, request_timeout_ms;
     uint32_t subscription; /* changed to start a rebalance */

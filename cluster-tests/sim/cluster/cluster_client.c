@@ -352,7 +352,7 @@ static void produce(struct cluster_client *self)
     if (producer == NULL)
         return;
     (void)cluster_topic_make(self->run, &self->sim, producer->topic); /* when it was deleted */
-    int32_t partition_count = self->run->book.topics[producer->topic].partition_count;
+    const int32_t partition_count = sim_client_producer_partitions(producer->producer);
     int64_t count = draw(self, 1, chance(self, 1, 8) ? 40 : 6);
     for (int64_t i = 0; i < count; i++) {
         if (!send_one(self, producer, chance(self, 1, 3) ? -1 : (int32_t)draw(self, 0, partition_count - 1)))
@@ -464,7 +464,10 @@ static bool get_consumer(struct cluster_client *self, int topic)
     stele_consumer_on_reset(self->consumer, on_reset, self);
     self->reads = topic;
     self->life = it;
-    for (int32_t i = 0; i < it->partition_count; i++) {
+    const int32_t count = sim_client_consumer_partitions(self->consumer); /* a lagging node may lack the newest */
+    if (count < it->partition_count - it->partitions_added)
+        sim_world_fail(&self->run->world, "%s finds only %d partitions of %s", name_of(self), count, it->name);
+    for (int32_t i = 0; i < count; i++) {
         int64_t from = chance(self, 1, 4) ? 0 : stele_max_i64(it->partitions[i].end_offset - draw(self, 0, 300), 0);
         assign(self, i, from);
     }

@@ -341,6 +341,9 @@ static void run_order(struct cluster_operator *self, const struct cluster_fault 
         cluster_change_throttle(self, fault);
         end_later(self, fault);
         break;
+    case CLUSTER_ADD_PARTITION:
+        cluster_change_partitions(self, fault);
+        break;
     case CLUSTER_READMIT:
         readmit(self, fault);
         break;

@@ -77,7 +77,8 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "late messages",
                                                            "rotten indexes",
                                                            "upgrades",
-                                                           "throttles"};
+                                                           "throttles",
+                                                           "added partitions"};
     return names[class];
 }
 
@@ -95,7 +96,8 @@ bool cluster_class_is_strict(enum cluster_class class)
 bool cluster_fault_is_of_topic(enum cluster_fault_kind kind)
 {
     return kinds[kind].class == CLUSTER_CLASS_TOPICS || kinds[kind].class == CLUSTER_CLASS_RECORDS ||
-           kind == CLUSTER_REASSIGN || kind == CLUSTER_RELOCATE || kind == CLUSTER_POLICY || kind == CLUSTER_THROTTLE;
+           kind == CLUSTER_REASSIGN || kind == CLUSTER_RELOCATE || kind == CLUSTER_POLICY || kind == CLUSTER_THROTTLE ||
+           kind == CLUSTER_ADD_PARTITION;
 }
 
 void cluster_plan_add(struct cluster_plan *plan, const struct cluster_fault *fault)
@@ -103,6 +105,15 @@ void cluster_plan_add(struct cluster_plan *plan, const struct cluster_fault *fau
     plan->lines = sim_grow(plan->lines, &plan->capacity, plan->count + 1, sizeof(*plan->lines));
     memset(&plan->lines[plan->count], 0, sizeof(*plan->lines));
     plan->lines[plan->count++].fault = *fault;
+}
+
+bool cluster_plan_has(const struct cluster_plan *plan, enum cluster_fault_kind kind)
+{
+    for (int64_t i = 0; i < plan->count; i++) {
+        if (plan->lines[i].fault.kind == kind)
+            return true;
+    }
+    return false;
 }
 
 void cluster_plan_free(struct cluster_plan *plan)
@@ -236,6 +247,8 @@ static void draw_call(struct maker *maker, struct cluster_fault *fault, enum clu
         fault->b = draw(maker, 0, 2) == 0 ? (int)draw(maker, 0, CLUSTER_PARTITIONS_MAX - 1) : CLUSTER_NOBODY;
         fault->arg = draw_log(maker, 100, 20000);
         fault->for_us = draw(maker, SECOND_US, 60 * SECOND_US);
+    } else if (class == CLUSTER_CLASS_GROWTH) {
+        fault->kind = CLUSTER_ADD_PARTITION;
     } else if (class == CLUSTER_CLASS_DISK_MOVES) {
         fault->kind = CLUSTER_RELOCATE;
         fault->b = (int)draw(maker, 0, CLUSTER_PARTITIONS_MAX - 1);
@@ -511,6 +524,26 @@ static void make_replacement(struct cluster_plan *plan, const struct cluster_pla
                         UINT64_C(1) << CLUSTER_CLASS_MOVES | UINT64_C(1) << CLUSTER_CLASS_TOPICS;
 }
 
+/* It sees the lines of the earlier classes. */
+static bool may_have(const struct cluster_plan *plan, enum cluster_class class)
+{
+    if (((plan->no_classes >> class) & 1) != 0 || (cluster_class_is_strict(class) && !plan->frame.is_strict))
+        return false;
+    switch ((int)class) {
+    case CLUSTER_CLASS_REPLACEMENT:
+        return false;
+    case CLUSTER_CLASS_POLICY:
+        return cluster_plan_compacts(plan);
+    case CLUSTER_CLASS_LATE:
+    case CLUSTER_CLASS_INDEX_ROT:
+        return cluster_plan_has_txns(plan);
+    case CLUSTER_CLASS_GROWTH: /* clients take the number of partitions from the first topic of a name */
+        return plan->frame.spare_count == 0 && !cluster_plan_has(plan, CLUSTER_DELETE_TOPIC);
+    default:
+        return true;
+    }
+}
+
 void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_frame *frame)
 {
     struct stele_prng setup;
@@ -525,11 +558,7 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
     for (int class = 0; class < CLUSTER_CLASS_COUNT; class ++) {
         bool is_on = sim_chance(&setup, class == CLUSTER_CLASS_WIPE || class == CLUSTER_CLASS_MEMORY ? 1 : 4, 8);
         int64_t mean_us = draw_mean_us(&setup, (enum cluster_class) class);
-        is_on = is_on && ((plan->no_classes >> class) & 1) == 0 && class != CLUSTER_CLASS_REPLACEMENT;
-        is_on = is_on && (class != CLUSTER_CLASS_POLICY || cluster_plan_compacts(plan));
-        is_on = is_on && (!cluster_class_is_strict((enum cluster_class) class) || is_strict);
-        is_on =
-            is_on && ((class != CLUSTER_CLASS_LATE && class != CLUSTER_CLASS_INDEX_ROT) || cluster_plan_has_txns(plan));
+        is_on = is_on && may_have(plan, (enum cluster_class) class);
         /* Made anew while a node is away, a topic has too few replicas to lose another for good. */
         has_gone = has_gone && !(class == CLUSTER_CLASS_TOPICS && is_on);
         for (int node = 0; node < plan->node_count && is_on && !is_calm; node++) {

@@ -75,7 +75,8 @@
     F(LATE, "late", LATE)                                                                                              \
     F(INDEX_ROT, "index-rot", INDEX_ROT)   /* a .txnindex of a is removed, shortened or corrupted; arg: seed */        \
     F(RAISE_LEVEL, "raise-level", UPGRADE) /* the operator raises the feature level to arg */                          \
-    F(THROTTLE, "throttle", THROTTLE) /* replication of topic a; of its partition b, if given. arg: bytes a second */
+    F(THROTTLE, "throttle", THROTTLE) /* replication of topic a; of its partition b, if given. arg: bytes a second */  \
+    F(ADD_PARTITION, "add-partition", GROWTH) /* to topic a. Not in a run with delete-topic. */
 
 enum cluster_fault_kind {
 #define F(name, text, class) CLUSTER_##name,
@@ -121,6 +122,7 @@ enum cluster_class {
     CLUSTER_CLASS_INDEX_ROT,
     CLUSTER_CLASS_UPGRADE, /* from here on, only in strict runs */
     CLUSTER_CLASS_THROTTLE,
+    CLUSTER_CLASS_GROWTH,
     CLUSTER_CLASS_COUNT
 };
 
@@ -206,6 +208,8 @@ void cluster_plan_make_strict(struct cluster_plan *plan);
 /** What happens in the run of its seed. */
 void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_frame *frame);
 void cluster_plan_add(struct cluster_plan *plan, const struct cluster_fault *fault);
+/** Whether any line is of that kind. */
+bool cluster_plan_has(const struct cluster_plan *plan, enum cluster_fault_kind kind);
 void cluster_plan_free(struct cluster_plan *plan);
 const char *cluster_fault_name(enum cluster_fault_kind kind);
 enum cluster_class cluster_fault_class(enum cluster_fault_kind kind);

@@ -142,6 +142,8 @@ enum {
     P(LEVEL_RAISED, "feature levels raised")                                                                           \
     P(THROTTLED_SEND, "records held back by a leader's throttle")                                                      \
     P(THROTTLED_FETCH, "fetches held back by a follower's throttle")                                                   \
+    P(PARTITION_ADDED, "partitions added")                                                                             \
+    P(ADDED_RECORD, "records acknowledged in added partitions")                                                        \
     P(READ_BACK, "acknowledged records read back")                                                                     \
     P(COMMIT_READ_BACK, "acknowledged commits read back")                                                              \
     P(COMPARED, "replicas compared")
@@ -609,6 +611,8 @@ void cluster_change_throttle(struct cluster_operator *self, const struct cluster
 bool cluster_is_throttled(const struct cluster *run);
 /** Tries once to remove the rates, if there are any. */
 void cluster_change_unthrottle(struct cluster_operator *self);
+/** Runs add-partition. */
+void cluster_change_partitions(struct cluster_operator *self, const struct cluster_fault *fault);
 /** At the end: every node has the feature level that was acknowledged last. */
 void cluster_changes_check(struct cluster *run);
 

@@ -9,6 +9,7 @@
     S(NO_CONNECTION, "no connection")                                                                                  \
     S(NO_TRIGGER, "no refetch or message to hit")                                                                      \
     S(NO_DATA, "no suitable file or batch")                                                                            \
+    S(NO_GROWTH, "topic missing or at three partitions")                                                               \
     S(OPERATOR_BUSY, "operator busy")                                                                                  \
     S(QUORUM, "wipe that the quorum would not survive")                                                                \
     S(BUDGET, "no room in the budget")                                                                                 \

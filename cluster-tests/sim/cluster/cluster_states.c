@@ -162,6 +162,15 @@ static void check_partition(struct cluster_node *node, struct cluster_topic *top
     partition->has_state = true;
 }
 
+static void note_growth(struct cluster_node *node, struct cluster_topic *topic, int32_t count)
+{
+    if (count > topic->partitions_requested)
+        fail(node, topic, count - 1, "K20: nobody added this partition");
+    node->run->reached[CLUSTER_POINT_PARTITION_ADDED] += count - topic->partition_count;
+    topic->partitions_added += count - topic->partition_count;
+    topic->partition_count = count;
+}
+
 void cluster_states_check(struct cluster_node *node)
 {
     struct stele_metadata_log *mlog = cluster_metadata_of(node);
@@ -175,6 +184,8 @@ void cluster_states_check(struct cluster_node *node)
             cluster_book_seen(node->run, i, it == NULL ? NULL : &it->topic_id, mlog->applied_offset);
         if (it != NULL)
             topic->min_isr = configured_min_isr(&mlog->image, it);
+        if (it != NULL && it->partition_count > topic->partition_count)
+            note_growth(node, topic, it->partition_count);
         for (int32_t k = 0; it != NULL && k < it->partition_count && k < CLUSTER_PARTITIONS_MAX; k++) {
             if (it->partitions[k].is_known)
                 check_partition(node, topic, k, &it->partitions[k].state);

@@ -102,6 +102,7 @@ static enum cluster_txn_status send_records(struct cluster_transactor *self, int
     const struct cluster_txn_producer *producer = &self->producers[topic];
     if (!get_producer(self, topic))
         return CLUSTER_TXN_MUST_ABORT;
+    partition %= sim_client_producer_partitions(producer->producer); /* it may not know an added one yet */
     for (int64_t i = 0; i < count; i++) {
         struct cluster_draft draft;
         cluster_transactor_draft(self, producer->number, topic, partition, &draft);

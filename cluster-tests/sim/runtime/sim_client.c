@@ -122,6 +122,16 @@ struct stele_uuid sim_client_reads(const struct stele_consumer *consumer)
     return consumer->topic_id;
 }
 
+int32_t sim_client_consumer_partitions(const struct stele_consumer *consumer)
+{
+    return consumer->partitions;
+}
+
+int32_t sim_client_producer_partitions(const struct stele_producer *producer)
+{
+    return producer->partitions;
+}
+
 struct stele_uuid sim_client_group_reads(const struct stele_group_consumer *consumer, const char *topic,
                                          int32_t partition)
 {

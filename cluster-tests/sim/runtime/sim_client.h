@@ -40,6 +40,9 @@ void sim_client_pause(struct sim_client *client, int64_t us);
 struct stele_uuid sim_client_reads(const struct stele_consumer *consumer);
 /** The id of the topic that it writes to now. */
 struct stele_uuid sim_client_writes(const struct stele_producer *producer);
+/** How many partitions of its topic it knows. */
+int32_t sim_client_consumer_partitions(const struct stele_consumer *consumer);
+int32_t sim_client_producer_partitions(const struct stele_producer *producer);
 /** The id of the topic that a group consumer has this partition of; zero: it does not have it. */
 struct stele_uuid sim_client_group_reads(const struct stele_group_consumer *consumer, const char *topic,
                                          int32_t partition);
