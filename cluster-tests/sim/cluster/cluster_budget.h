@@ -1,9 +1,9 @@
 /* The fault budget of strict runs: what docs/durability.md promises to survive without an operator.
  *
- * Kills, stops, pauses, full disks, clocks, memory and the network have no limit. A fault that can lose or corrupt data
- * hits a node only while all other nodes are intact, and in the ISR of every partition that they share with it.
- * Otherwise it waits. The node is intact again when it is back in every ISR and its files equal another replica's, so
- * nothing here depends on how a replica recovers. Two more rules come from the same page:
+ * Kills, stops, pauses, full disks, clocks, memory, descriptors and the network have no limit. A fault that can lose or
+ * corrupt data hits a node only while all other nodes are intact, and in the ISR of every partition that they share
+ * with it. Otherwise it waits. The node is intact again when it is back in every ISR and its files equal another
+ * replica's, so nothing here depends on how a replica recovers. Two more rules come from the same page:
  *
  *  - If all topics have flush.before.ack, any number of nodes may lose their page caches, unless files are damaged.
  *  - A loss that the node's last checkpoint does not reveal is covered only "if a complete replica is running". It

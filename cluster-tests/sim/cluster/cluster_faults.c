@@ -310,7 +310,7 @@ static bool is_lasting(enum cluster_fault_kind kind)
     return kind == CLUSTER_READ_FAIL || class == CLUSTER_CLASS_DIRECTORY || class == CLUSTER_CLASS_SLOW_DISK ||
            class == CLUSTER_CLASS_FULL_DISK || class == CLUSTER_CLASS_CLOCK || class == CLUSTER_CLASS_CLOCK_ERROR ||
            class == CLUSTER_CLASS_MEMORY || class == CLUSTER_CLASS_DELAY || class == CLUSTER_CLASS_ONE_WAY ||
-           class == CLUSTER_CLASS_PARTITION;
+           class == CLUSTER_CLASS_PARTITION || class == CLUSTER_CLASS_DESCRIPTORS;
 }
 
 static void set_lasting(struct cluster *run, const struct cluster_fault *fault, bool is_on)
@@ -327,6 +327,13 @@ static void set_lasting(struct cluster *run, const struct cluster_fault *fault, 
         break;
     case CLUSTER_NO_MEMORY:
         set_memory(node, is_on ? (uint32_t)fault->arg : 0);
+        break;
+    case CLUSTER_NO_DESCRIPTORS:
+        if (is_on)
+            sim_server_lack_descriptors(&node->server, (uint32_t)fault->arg, fault->for_us);
+        break;
+    case CLUSTER_FEW_DESCRIPTORS:
+        sim_server_limit_files(&node->server, is_on ? (int)fault->arg : 0);
         break;
     case CLUSTER_DELAY:
         sim_net_delay(&run->world, fault->a, fault->b,
@@ -553,6 +560,7 @@ void cluster_faults_end(struct cluster *run)
         struct cluster_node *node = &run->nodes[i];
         (void)cluster_skip(run, CLUSTER_SKIP_NO_TRIGGER, node->ambush != NULL);
         (void)cluster_skip(run, CLUSTER_SKIP_NO_TRIGGER, node->late != NULL);
+        sim_server_lack_descriptors(&node->server, 0, 0);
         node->ambush = node->late = NULL;
         sim_event_cancel(&run->world, &node->sprung.begin);
         if (!sim_disk_is_stopped(node->server.disk))

@@ -78,14 +78,15 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "rotten indexes",
                                                            "upgrades",
                                                            "throttles",
-                                                           "added partitions"};
+                                                           "added partitions",
+                                                           "descriptors"};
     return names[class];
 }
 
 bool cluster_class_is_call(enum cluster_class class)
 {
     return (class >= CLUSTER_CLASS_TOPICS && class <= CLUSTER_CLASS_DISK_MOVES) || class == CLUSTER_CLASS_REPLACEMENT ||
-           class == CLUSTER_CLASS_POLICY || class >= CLUSTER_CLASS_UPGRADE;
+           class == CLUSTER_CLASS_POLICY || (class >= CLUSTER_CLASS_UPGRADE && class <= CLUSTER_CLASS_GROWTH);
 }
 
 bool cluster_class_is_strict(enum cluster_class class)
@@ -286,6 +287,20 @@ static void draw_ambush(struct maker *maker, struct cluster_fault *fault)
     fault->for_us = draw_log(maker, SECOND_US / 100, 10 * (int64_t)SECOND_US);
 }
 
+/* A real shard has at least 16 descriptors for log files, but also more partitions than here. */
+static void draw_descriptors(struct maker *maker, struct cluster_fault *fault)
+{
+    const int64_t how = draw(maker, 0, 2);
+    *fault = (struct cluster_fault){.kind = CLUSTER_NO_DESCRIPTORS, .a = maker->self, .b = CLUSTER_NOBODY, .arg = 1000};
+    fault->for_us = draw(maker, SECOND_US / 10, (how == 0 ? 8 : 40) * SECOND_US);
+    if (how == 1)
+        fault->arg = draw(maker, 20, 700);
+    if (how == 2) {
+        fault->kind = CLUSTER_FEW_DESCRIPTORS;
+        fault->arg = draw_log(maker, 4, 16);
+    }
+}
+
 static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cluster_class class)
 {
     static const enum cluster_fault_kind of[] = {
@@ -386,7 +401,10 @@ static void make_class(struct maker *maker, enum cluster_class class, int64_t me
         at_us += draw(maker, 1, 2 * mean_us);
         if (at_us >= maker->frame->to_us)
             return;
-        draw_fault(maker, &fault, class);
+        if (class == CLUSTER_CLASS_DESCRIPTORS)
+            draw_descriptors(maker, &fault);
+        else
+            draw_fault(maker, &fault, class);
         fault.at_us = at_us;
         fault.for_us = stele_min_i64(fault.for_us, maker->frame->to_us - at_us);
         cluster_plan_add(maker->plan, &fault);

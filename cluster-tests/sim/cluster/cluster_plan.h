@@ -76,7 +76,9 @@
     F(INDEX_ROT, "index-rot", INDEX_ROT)   /* a .txnindex of a is removed, shortened or corrupted; arg: seed */        \
     F(RAISE_LEVEL, "raise-level", UPGRADE) /* the operator raises the feature level to arg */                          \
     F(THROTTLE, "throttle", THROTTLE) /* replication of topic a; of its partition b, if given. arg: bytes a second */  \
-    F(ADD_PARTITION, "add-partition", GROWTH) /* to topic a. Not in a run with delete-topic. */
+    F(ADD_PARTITION, "add-partition", GROWTH)          /* to topic a. Not in a run with delete-topic. */               \
+    F(NO_DESCRIPTORS, "no-descriptors", DESCRIPTORS)   /* arg of 1000 calls that need a descriptor find none */        \
+    F(FEW_DESCRIPTORS, "few-descriptors", DESCRIPTORS) /* each data shard may use arg for log files */
 
 enum cluster_fault_kind {
 #define F(name, text, class) CLUSTER_##name,
@@ -123,6 +125,7 @@ enum cluster_class {
     CLUSTER_CLASS_UPGRADE, /* from here on, only in strict runs */
     CLUSTER_CLASS_THROTTLE,
     CLUSTER_CLASS_GROWTH,
+    CLUSTER_CLASS_DESCRIPTORS,
     CLUSTER_CLASS_COUNT
 };
 

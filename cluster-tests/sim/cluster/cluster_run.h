@@ -144,6 +144,7 @@ enum {
     P(THROTTLED_FETCH, "fetches held back by a follower's throttle")                                                   \
     P(PARTITION_ADDED, "partitions added")                                                                             \
     P(ADDED_RECORD, "records acknowledged in added partitions")                                                        \
+    P(FILES_PINNED, "events with half of a shard's descriptors pinned")                                                \
     P(READ_BACK, "acknowledged records read back")                                                                     \
     P(COMMIT_READ_BACK, "acknowledged commits read back")                                                              \
     P(COMPARED, "replicas compared")

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_groups.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
+#include "storage/segment/file_cache.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -258,6 +259,17 @@ static void note_streams(struct cluster_node *node)
     }
 }
 
+/* Consumers are refused from there on. */
+static void note_pinned_files(struct cluster_node *node)
+{
+    const int limit = node->server.file_limit;
+    for (int i = STELE_SHARD_DATA; i < node->server.shard_count && limit > 0; i++) {
+        if (limit - stele_file_cache_room(node->server.node->context.shards[i].cache) >=
+            limit / 4 * STELE_HOLD_CONSUMER)
+            cluster_reach(node->run, CLUSTER_POINT_FILES_PINNED);
+    }
+}
+
 static void stepped(struct sim_server *server)
 {
     struct cluster_node *node = server->arg;
@@ -268,6 +280,7 @@ static void stepped(struct sim_server *server)
     cluster_replicas_check(server->arg);
     cluster_groups_check(node);
     note_streams(node);
+    note_pinned_files(node);
     cluster_watch_look(node->run);
 }
 

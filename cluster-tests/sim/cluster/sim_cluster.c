@@ -219,6 +219,12 @@ static bool is_all_reached(const struct wish *wish, const struct sum *sum)
         (void)fprintf(stderr, "never reached: %s\n", cluster_point_text((enum cluster_point)i));
         is_all = false;
     }
+    for (int i = SIM_POINT_OPEN_FAILED; i < SIM_POINT_COUNT && has_strict; i++) {
+        if (strict->world[i] > 0)
+            continue;
+        (void)fprintf(stderr, "never reached: %s\n", sim_point_text((enum sim_point)i));
+        is_all = false;
+    }
     for (int i = 0; i < CLUSTER_CLASS_COUNT; i++) {
         const bool is_off = (wish->config.no_classes >> i & 1) != 0;
         const bool has_other_had = !has_other || other->faults[i] > 0 || cluster_class_is_strict((enum cluster_class)i);

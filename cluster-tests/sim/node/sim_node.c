@@ -235,12 +235,12 @@ static bool print_totals(const struct totals *totals, bool must_reach_all)
     bool is_all = true;
     (void)printf("reached: %lld runs, %lld records, %.0f simulated seconds, %lld events", (long long)totals->seeds,
                  (long long)totals->records, (double)totals->simulated_us / 1e6, (long long)totals->events);
-    for (int i = 0; i < SIM_POINT_COUNT; i++)
+    for (int i = 0; i < SIM_POINT_OPEN_FAILED; i++)
         (void)printf(", %s %lld", sim_point_text((enum sim_point)i), (long long)totals->world[i]);
     for (int i = 0; i < RUN_POINT_COUNT; i++)
         (void)printf(", %s %lld", run_point_text(i), (long long)totals->run[i]);
     (void)printf("\n");
-    for (int i = 0; i < SIM_POINT_COUNT; i++) {
+    for (int i = 0; i < SIM_POINT_OPEN_FAILED; i++) {
         is_all = is_all && totals->world[i] > 0;
         if (totals->world[i] == 0 && must_reach_all)
             (void)fprintf(stderr, "never reached: %s\n", sim_point_text((enum sim_point)i));

@@ -66,6 +66,7 @@ struct sim_disk_hooks {
     void (*charge)(void *arg, int64_t us);            /* a call took that long */
     void (*violation)(void *arg, const char *text);   /* an audit failed; it is counted in any case */
     void (*sync_failed)(void *arg, const char *path); /* of a file */
+    bool (*get_descriptor)(void *arg);                /* before a call that needs one; false: it fails with NO_MEMORY */
 };
 
 /* Random faults, each a chance per million calls; all 0 at first. */

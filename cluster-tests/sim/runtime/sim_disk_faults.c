@@ -118,10 +118,17 @@ static enum stele_err random_fault(struct sim_disk *disk, enum sim_disk_op op)
     return sim_disk_chance(disk, rate) ? STELE_IO : STELE_OK;
 }
 
+static bool needs_descriptor(enum sim_disk_op op)
+{
+    return op == SIM_DISK_OPEN || op == SIM_DISK_SYNC_DIR || op == SIM_DISK_LIST || op == SIM_DISK_LOCK;
+}
+
 enum stele_err sim_disk_enter(struct sim_disk *disk, enum sim_disk_op op, const char *path)
 {
     if (disk->is_stopped)
         return STELE_IO;
+    if (needs_descriptor(op) && disk->hooks.get_descriptor != NULL && !disk->hooks.get_descriptor(disk->hooks.arg))
+        return STELE_NO_MEMORY;
     disk->stats.calls[op]++;
     charge_call(disk);
     enum stele_err err = strike(disk, op);

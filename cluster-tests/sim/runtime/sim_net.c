@@ -445,6 +445,14 @@ static struct sim_listener *find_listener(struct sim_world *world, const char *a
     return NULL;
 }
 
+static bool lacks_socket(const struct sim_net *net)
+{
+    if (!sim_process_lacks_descriptor(net->env->process))
+        return false;
+    sim_world_reach(net->env->process->world, SIM_POINT_NO_SOCKET);
+    return true;
+}
+
 static void run_opened(struct sim_event *event)
 {
     struct sim_link *link = STELE_CONTAINER_OF(event, struct sim_link, open);
@@ -492,7 +500,8 @@ static void run_reach(struct sim_event *event)
 {
     struct sim_link *link = STELE_CONTAINER_OF(event, struct sim_link, open);
     struct sim_listener *listener = find_listener(link->world, link->address);
-    if (sim_conn_is_blocked(&link->ends[0]) || sim_conn_is_blocked(&link->ends[1])) { /* it is tried again */
+    if (sim_conn_is_blocked(&link->ends[0]) || sim_conn_is_blocked(&link->ends[1]) ||
+        (listener != NULL && lacks_socket(&listener->nets[0]))) { /* it is tried again */
         sim_event_after(link->world, event,
                         1 + sim_draw_log(sim_stream(link->world, SIM_STREAM_CONNECT), RETRANSMIT_US_MAX));
         return;
@@ -549,7 +558,7 @@ static enum stele_err net_connect(struct stele_net *base, const char *address, c
     stele_list_push(&world->net->links, &link->link);
     sim_event_init(&link->open, "reach", NULL, run_reach);
     uint64_t draw = stele_prng_below(prng, 1000);
-    if (draw < rates->refused) {
+    if (draw < rates->refused || lacks_socket(net)) {
         sim_world_reach(world, SIM_POINT_REFUSED);
         sim_conn_lose(near, sim_net_latency(world));
     } else if (draw < rates->refused + rates->blackholed) {

@@ -148,7 +148,9 @@ static void run_work(struct sim_event *event)
         sim_event_at(world, event, env->process->paused_us);
         return;
     }
+    env->process->is_in_job = true;
     job->work(job);
+    env->process->is_in_job = false;
     int64_t end_us = sim_world_now_us(world);
     int64_t done_us = end_us + 1 + sim_draw_log(sim_stream(world, SIM_STREAM_JOBS), world->task_us_max);
     if (lane != NULL) {
@@ -275,6 +277,12 @@ void sim_process_drift(struct sim_process *process, int64_t ppm)
     process->mono_from_us = sim_process_mono_us(process, now_us);
     process->drift_from_us = now_us;
     process->drift_ppm = ppm;
+}
+
+bool sim_process_lacks_descriptor(struct sim_process *process)
+{
+    return sim_world_now_us(process->world) < process->shortage.until_us &&
+           sim_chance(sim_stream(process->world, SIM_STREAM_DESCRIPTORS), process->shortage.per_thousand, 1000);
 }
 
 void sim_process_pause(struct sim_process *process, int64_t us)

@@ -12,7 +12,7 @@
 
 #define CLOCK_MS_MAX (INT64_MAX / 4000)
 
-enum { QUICK_US = 10, LONG_CALL_US = 500000 };
+enum { QUICK_US = 10, LONG_CALL_US = 500000, SHORTAGE_RETRY_US = 50000 };
 
 static void *plain_resize(void *ctx, void *ptr, size_t bytes)
 {
@@ -65,6 +65,27 @@ static void disk_charge(void *arg, int64_t us)
     server->world->taken_us += us;
 }
 
+/* As host/server.c: on a data shard the call fails, and jobs and the control shard wait. The simulator's own calls are
+ * not affected. */
+static bool disk_get_descriptor(void *arg)
+{
+    struct sim_server *server = arg;
+    struct sim_world *world = server->world;
+    const bool is_on_shard = world->running != NULL && world->running->process == &server->process;
+    if (!(is_on_shard || server->process.is_in_job) || !sim_process_lacks_descriptor(&server->process))
+        return true;
+    if (is_on_shard && world->running != &server->envs[STELE_SHARD_CONTROL]) {
+        sim_world_log(world, "%s: no descriptor", world->running->name);
+        sim_world_reach(world, SIM_POINT_OPEN_FAILED);
+        return false;
+    }
+    sim_world_reach(world, SIM_POINT_OPEN_WAITED);
+    do
+        world->taken_us += SHORTAGE_RETRY_US;
+    while (sim_process_lacks_descriptor(&server->process));
+    return true;
+}
+
 static void disk_sync_failed(void *arg, const char *path)
 {
     struct sim_server *server = arg;
@@ -87,7 +108,8 @@ static void use_disk(struct sim_server *server, struct sim_disk *disk)
                                    .wall_ms = disk_wall_ms,
                                    .charge = disk_charge,
                                    .violation = disk_violation,
-                                   .sync_failed = disk_sync_failed};
+                                   .sync_failed = disk_sync_failed,
+                                   .get_descriptor = disk_get_descriptor};
     sim_disk_set_hooks(server->disk, &hooks);
     sim_disk_allow_unsynced_rename(server->disk, "*.deleted");            /* on its way out */
     sim_disk_allow_unsynced_rename(server->disk, "*.aside-*");            /* it replaces no file */
@@ -251,6 +273,27 @@ static enum stele_err on_accept(void *arg, int index, struct stele_conn *conn,
     return stele_node_accept(server->node, STELE_SHARD_DATA + index, 0, conn, out_handler, out_arg);
 }
 
+/* File descriptors. */
+
+static void apply_file_limit(struct sim_server *server)
+{
+    for (int i = STELE_SHARD_DATA; i < server->shard_count && server->node != NULL; i++)
+        stele_node_limit_files(server->node, i, server->file_limit > 0 ? server->file_limit : INT32_MAX);
+}
+
+void sim_server_limit_files(struct sim_server *server, int descriptors)
+{
+    server->file_limit = descriptors;
+    apply_file_limit(server);
+}
+
+void sim_server_lack_descriptors(struct sim_server *server, uint32_t per_thousand, int64_t for_us)
+{
+    STELE_ASSERT(for_us >= 0);
+    server->shortage = (struct sim_shortage){per_thousand, sim_world_now_us(server->world) + for_us};
+    server->process.shortage = server->shortage;
+}
+
 /* A life */
 
 /* The program reads its settings anew; what it makes of them dies with it. */
@@ -313,6 +356,7 @@ static void run_begin(struct sim_event *event)
     stele_node_set_listeners(server->node, &listeners);
     if (stele_node_load_credentials(server->node, &error) != STELE_OK)
         sim_world_fail(server->world, "no credentials: %s", error.text);
+    apply_file_limit(server);
     stele_node_start(server->node);
 }
 
@@ -332,6 +376,7 @@ void sim_server_start(struct sim_server *server)
     sim_process_begin(&server->process, world, name);
     server->process.wall_skew_ms = server->wall_skew_ms;
     server->process.drift_ppm = server->drift_ppm;
+    server->process.shortage = server->shortage;
     copy_settings(server);
     for (int i = 0; i < server->shard_count; i++) {
         char shard[16];

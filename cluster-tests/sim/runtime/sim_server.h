@@ -34,6 +34,8 @@ struct sim_server {
     int64_t wall_skew_ms, drift_ppm;
     int64_t slow_until_us; /* from then on calls are quick again, also within one event; 0: not said */
     int shard_count;
+    struct sim_shortage shortage;
+    int file_limit;       /* the descriptors of each data shard for log files; 0: no limit */
     int32_t format_level; /* of struct stele_node_options */
     bool lingers;         /* after a fatal error it runs on until it is killed */
     /* One life */
@@ -79,6 +81,10 @@ void sim_server_start(struct sim_server *server);
 void sim_server_stop(struct sim_server *server);
 /** The clock of the machine, from now on. */
 void sim_server_drift(struct sim_server *server, int64_t ppm);
+/** For so long, also after a restart, so many of 1000 opens, connects and accepts find no descriptor. */
+void sim_server_lack_descriptors(struct sim_server *server, uint32_t per_thousand, int64_t for_us);
+/** Sets `file_limit`, as a lower limit of the process does. */
+void sim_server_limit_files(struct sim_server *server, int descriptors);
 /** Dies at once, as soon as the running event has ended. */
 void sim_server_die(struct sim_server *server, enum sim_death death);
 

@@ -38,6 +38,7 @@ enum sim_stream {
     SIM_STREAM_WORKLOAD,
     SIM_STREAM_CLOCK,
     SIM_STREAM_MEMORY,
+    SIM_STREAM_DESCRIPTORS,
     SIM_STREAM_COUNT
 };
 
@@ -64,7 +65,11 @@ enum sim_stream {
     P(STOP, "clean stops")                                                                                             \
     P(FATAL, "ends by the node itself")                                                                                \
     P(JOB, "jobs")                                                                                                     \
-    P(JOB_WAITED, "jobs that waited for their lane")
+    P(JOB_WAITED, "jobs that waited for their lane")                                                                   \
+    /* From here on, only strict runs of a cluster reach them. */                                                      \
+    P(OPEN_FAILED, "opens that failed for lack of descriptors")                                                        \
+    P(OPEN_WAITED, "opens that waited for a descriptor")                                                               \
+    P(NO_SOCKET, "connects and accepts without a descriptor")
 
 enum sim_point {
 #define P(name, text) SIM_POINT_##name,
@@ -141,6 +146,12 @@ static inline bool sim_chance(struct stele_prng *prng, uint64_t numerator, uint6
 /** What a clock that is ahead by `skew_ms` shows now. */
 int64_t sim_wall_ms(const struct sim_world *world, int64_t skew_ms);
 
+/** Until a time of the world, so many of 1000 attempts to get a file descriptor fail. */
+struct sim_shortage {
+    uint32_t per_thousand;
+    int64_t until_us;
+};
+
 /** A process: memory and envs that end together. */
 struct sim_process {
     struct sim_world *world;
@@ -154,6 +165,8 @@ struct sim_process {
     int64_t paused_us;                              /* its jobs rest until then */
     uint32_t no_memory;                             /* allocations that fail, per million */
     int64_t no_memory_count;
+    struct sim_shortage shortage;
+    bool is_in_job; /* the work of one of its jobs is running */
     bool is_alive;
 };
 
@@ -163,6 +176,8 @@ void sim_process_drift(struct sim_process *process, int64_t ppm);
 /** What its monotonic clock shows at a time of the world, and the first time when it shows that. */
 int64_t sim_process_mono_us(const struct sim_process *process, int64_t world_us);
 int64_t sim_process_world_us(const struct sim_process *process, int64_t mono_us);
+/** Draws whether an attempt to get a file descriptor fails now. */
+bool sim_process_lacks_descriptor(struct sim_process *process);
 /** Nothing of it runs for so long (SIGSTOP); its connections stay. */
 void sim_process_pause(struct sim_process *process, int64_t us);
 /** Tasks and jobs that were started are gone and never end. */
