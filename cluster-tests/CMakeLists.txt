@@ -63,8 +63,10 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_kafka.c
     sim/cluster/cluster_keys.c
     sim/cluster/cluster_operator.c
+    sim/cluster/cluster_peer.c
     sim/cluster/cluster_plan.c
     sim/cluster/cluster_quorum.c
+    sim/cluster/cluster_reader.c
     sim/cluster/cluster_replace.c
     sim/cluster/cluster_replicas.c
     sim/cluster/cluster_rot.c
@@ -75,7 +77,6 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_txn_audit.c
     sim/cluster/cluster_txn_kafka.c
     sim/cluster/cluster_txn_native.c
-    sim/cluster/cluster_txn_peer.c
     sim/cluster/cluster_txns.c
     sim/cluster/cluster_watch.c
     sim/cluster/cluster_world.c

@@ -368,63 +368,12 @@ static void produce(struct cluster_client *self)
 
 /* Reading. */
 
-/* Also one that does not know yet that what it deleted last was lost by force: it begins behind all that is left. */
-static bool begins_so_late(const struct cluster_client *self, int32_t partition, int64_t offset)
-{
-    const struct cluster *run = self->run;
-    for (int i = 0; i < run->node_count; i++) {
-        if (run->nodes[i].replicas[self->life - run->book.topics][partition].start_offset >= offset)
-            return true;
-    }
-    return false;
-}
-
-static void on_reset(void *arg, const struct stele_reset *reset)
-{
-    struct cluster_client *self = arg;
-    struct cluster *run = self->run;
-    const struct cluster_topic *topic = self->life;
-    sim_world_log(&run->world, "%s: %s", name_of(self), reset->text);
-    const struct cluster_strict_topic named = cluster_strict_topic_of(topic->name, topic->id);
-    if (self->has_read[reset->partition])
-        cluster_strict_reset(run->strict, &named, reset);
-    cluster_compaction_check_skipped(self, reset->partition, reset->old_offset);
-    if (reset->old_offset != self->expected[reset->partition])
-        sim_world_fail(&run->world, "a reset tells of offset %lld, and the reader was at %lld",
-                       (long long)reset->old_offset, (long long)self->expected[reset->partition]);
-    /* A node that led once, and does not know yet that another does, may answer who comes with an offset from
-     * elsewhere: an assignment names no leader epoch by which it could notice. */
-    const struct cluster_partition *partition = &topic->partitions[reset->partition];
-    bool is_deleted = reset->reason == STELE_RESET_BELOW_START && reset->old_offset < partition->start_offset;
-    if (is_deleted && reset->new_offset > partition->start_offset &&
-        !(partition->was_forced && begins_so_late(self, reset->partition, reset->new_offset)))
-        sim_world_fail(&run->world, "D22: %s is sent from offset %lld of %s-%d to %lld, and no replica begins so late",
-                       name_of(self), (long long)reset->old_offset, topic->name, reset->partition,
-                       (long long)reset->new_offset);
-    if (is_deleted)
-        cluster_reach(run, CLUSTER_POINT_BELOW_START);
-    else if (!self->has_read[reset->partition])
-        cluster_reach(run, CLUSTER_POINT_RESET_AT_FIRST);
-    else if (!cluster_excuse(run, CLUSTER_EXCUSE_RESET, cluster_book_was_lost(partition, reset->old_offset - 1)))
-        sim_world_fail(&run->world, "D21: %s is sent from offset %lld of %s-%d to %lld: %s", name_of(self),
-                       (long long)reset->old_offset, topic->name, reset->partition, (long long)reset->new_offset,
-                       reset->text);
-    if (self->has_read[reset->partition])
-        cluster_watch_reset(run);
-    self->expected[reset->partition] = reset->new_offset;
-}
-
 static void assign(struct cluster_client *self, int32_t partition, int64_t offset)
 {
     struct stele_result result = stele_consumer_assign(self->consumer, partition, offset);
     if (result.code != 0)
         sim_world_fail(&self->run->world, "assign: %s", result.text);
-    self->expected[partition] = offset;
-    self->has_read[partition] = false;
-    self->assigned_us[partition] = sim_world_now_us(&self->run->world);
-    memset(self->last_read[partition], 0, sizeof(self->last_read[partition]));
-    self->floor[partition] = cluster_replicas_floor(self->run, self->life, partition);
-    self->floor_starts = self->run->world.reached[SIM_POINT_START];
+    cluster_reader_assign(&self->reader, partition, offset);
 }
 
 static bool get_consumer(struct cluster_client *self, int topic)
@@ -447,8 +396,8 @@ static bool get_consumer(struct cluster_client *self, int topic)
         (void)snprintf(rack, sizeof(rack), "%lld", (long long)draw(self, 1, self->run->node_count));
         settings[4] = (struct stele_setting){"client.rack", rack};
     }
-    self->is_read_committed = self->run->txns != NULL && !self->run->is_over && chance(self, 3, 4);
-    if (self->is_read_committed) {
+    self->reader.is_read_committed = self->run->txns != NULL && !self->run->is_over && chance(self, 3, 4);
+    if (self->reader.is_read_committed) {
         settings[1].value = chance(self, 1, 3) ? "200" : most;
         settings[3].value = "read_committed";
     }
@@ -461,16 +410,13 @@ static bool get_consumer(struct cluster_client *self, int topic)
     const struct cluster_topic *it = cluster_book_topic(self->run, &id);
     if (it == NULL || it->first != topic)
         sim_world_fail(&self->run->world, "%s reads a topic that no node has", name_of(self));
-    stele_consumer_on_reset(self->consumer, on_reset, self);
-    self->reads = topic;
-    self->life = it;
+    stele_consumer_on_reset(self->consumer, cluster_reader_reset, &self->reader);
+    self->reader.life = it;
     const int32_t count = sim_client_consumer_partitions(self->consumer); /* a lagging node may lack the newest */
     if (count < it->partition_count - it->partitions_added)
         sim_world_fail(&self->run->world, "%s finds only %d partitions of %s", name_of(self), count, it->name);
-    for (int32_t i = 0; i < count; i++) {
-        int64_t from = chance(self, 1, 4) ? 0 : stele_max_i64(it->partitions[i].end_offset - draw(self, 0, 300), 0);
-        assign(self, i, from);
-    }
+    for (int32_t i = 0; i < count; i++)
+        assign(self, i, cluster_reader_draw_offset(&self->reader, &self->prng, i));
     return true;
 }
 
@@ -479,29 +425,15 @@ static bool read_one(struct cluster_client *self, int wait_ms)
 {
     struct stele_record_view record;
     struct stele_result result = stele_consumer_next(self->consumer, wait_ms, &record);
-    if (result.code == (int)STELE_INCONSISTENT_TOPIC_ID && self->run->book.topics[self->reads].deletes > 0) {
+    if (result.code == (int)STELE_INCONSISTENT_TOPIC_ID &&
+        self->run->book.topics[self->reader.life->first].deletes > 0) {
         cluster_reach(self->run, CLUSTER_POINT_OLD_READER);
         drop_consumer(self);
         return false;
     }
-    if (result.code == (int)STELE_REQUEST_TIMED_OUT || !is_done_with(self, self->reads, &result, "read"))
+    if (result.code == (int)STELE_REQUEST_TIMED_OUT || !is_done_with(self, self->reader.life->first, &result, "read"))
         return false;
-    cluster_compaction_check_skipped(self, record.partition, record.offset);
-    if (record.offset != self->expected[record.partition])
-        sim_world_fail(&self->run->world, "D22: %s read offset %lld of %s-%d, and was at %lld", name_of(self),
-                       (long long)record.offset, self->life->name, record.partition,
-                       (long long)self->expected[record.partition]);
-    if (record.offset < self->floor[record.partition] &&
-        self->floor_starts == self->run->world.reached[SIM_POINT_START])
-        sim_world_fail(&self->run->world, "D31: %s read offset %lld of %s-%d, and every replica begins at %lld",
-                       name_of(self), (long long)record.offset, self->life->name, record.partition,
-                       (long long)self->floor[record.partition]);
-    self->expected[record.partition]++;
-    self->has_read[record.partition] = true;
-    cluster_book_read(self->run, self->life, &record, self->is_read_committed);
-    const struct cluster_keyed *keyed = cluster_book_keyed(&self->life->partitions[record.partition], record.offset);
-    if (keyed != NULL)
-        self->last_read[record.partition][keyed->key] = record.offset + 1;
+    cluster_reader_read(&self->reader, &record);
     return true;
 }
 
@@ -509,7 +441,7 @@ static void consume(struct cluster_client *self)
 {
     if (!get_consumer(self, draw_topic(self)))
         return;
-    (void)cluster_topic_make(self->run, &self->sim, self->reads);
+    (void)cluster_topic_make(self->run, &self->sim, self->reader.life->first);
     int64_t count = draw(self, 1, 100);
     int wait_ms = (int)draw(self, 0, 500);
     while (count-- > 0 && read_one(self, wait_ms)) {
@@ -591,7 +523,7 @@ static void use_topic(struct cluster_client *self, int topic)
     while (!get_consumer(self, topic)) {
     }
     for (int32_t i = 0; i < it->partition_count; i++)
-        ends[i] = self->life->partitions[i].end_offset;
+        ends[i] = self->reader.life->partitions[i].end_offset;
     for (int32_t i = 0; i < it->partition_count; i++)
         assign(self, i, 0);
     for (int32_t i = 0; i < it->partition_count; i++) {
@@ -599,11 +531,7 @@ static void use_topic(struct cluster_client *self, int topic)
             if (!read_one(self, STEP_MS)) /* what is damaged is told at once, every time */
                 sim_client_pause(&self->sim, STEP_MS * 1000);
         }
-        if (self->life->partitions[i].start_offset < ends[i])
-            cluster_compaction_check_skipped(self, i, ends[i]);
-        if (self->expected[i] < ends[i] && self->life->partitions[i].start_offset < ends[i])
-            sim_world_fail(&self->run->world, "D22: %s read %s-%d up to %lld, and there is more", name_of(self),
-                           self->life->name, i, (long long)self->expected[i]);
+        cluster_reader_end(&self->reader, i, ends[i]);
     }
 }
 
@@ -653,6 +581,8 @@ void cluster_clients_start(struct cluster *run)
         (void)snprintf(name, sizeof(name), "c%d", i + 1);
         client->run = run;
         client->number = i;
+        client->reader.run = run;
+        client->reader.name = client->sim.process.name;
         client->tuned.name = tuned[i].name;
         client->tuned.base = tuned[i].base;
         client->step = "its work";

@@ -203,39 +203,38 @@ void cluster_compaction_check(struct cluster_node *node, const struct cluster_kn
 
 /* Consumers. */
 
-void cluster_compaction_check_skipped(struct cluster_client *client, int32_t number, int64_t to)
+void cluster_compaction_check_skipped(struct cluster_reader *reader, int32_t number, int64_t to)
 {
-    struct cluster *run = client->run;
-    const struct cluster_topic *topic = client->life;
+    struct cluster *run = reader->run;
+    const struct cluster_topic *topic = reader->life;
     const struct cluster_partition *partition = &topic->partitions[number];
-    while (client->expected[number] < to &&
-           (cluster_book_is_hidden(run, partition, client->expected[number], client->is_read_committed) ||
-            cluster_excuse(run, CLUSTER_EXCUSE_GAP, cluster_book_is_gap(partition, client->expected[number]))))
-        client->expected[number]++;
-    if (topic->keys.count == 0 || to <= client->expected[number])
+    while (reader->expected[number] < to &&
+           (cluster_book_is_hidden(run, partition, reader->expected[number], reader->is_read_committed) ||
+            cluster_excuse(run, CLUSTER_EXCUSE_GAP, cluster_book_is_gap(partition, reader->expected[number]))))
+        reader->expected[number]++;
+    if (topic->keys.count == 0 || to <= reader->expected[number])
         return;
     cluster_reach(run, CLUSTER_POINT_GAP_READ);
-    for (int64_t offset = client->expected[number]; offset < to; offset++) {
+    for (int64_t offset = reader->expected[number]; offset < to; offset++) {
         const struct cluster_keyed *keyed = cluster_book_keyed(partition, offset);
         if (offset < partition->start_offset || (keyed != NULL && keyed->is_superseded) ||
-            cluster_book_is_hidden(run, partition, offset, client->is_read_committed))
+            cluster_book_is_hidden(run, partition, offset, reader->is_read_committed))
             continue;
         if (cluster_excuse(run, CLUSTER_EXCUSE_SKIPPED, cluster_book_was_lost(partition, offset)) ||
             cluster_excuse(run, CLUSTER_EXCUSE_GAP, cluster_book_is_gap(partition, offset)))
             continue;
         if (keyed == NULL || !keyed->is_tombstone || !may_have_expired(run, topic, keyed))
             sim_world_fail(&run->world, "C5: %s skips offset %lld of %s-%d, which compaction may not remove",
-                           client->sim.process.name, (long long)offset, topic->name, number);
+                           reader->name, (long long)offset, topic->name, number);
         /* A consumer that is slower than delete.retention.ms may miss a tombstone, but not one that was gone before. */
-        const int64_t read = client->last_read[number][keyed->key] - 1;
+        const int64_t read = reader->last_read[number][keyed->key] - 1;
         const struct cluster_keyed *value = cluster_book_keyed(partition, read);
         if (value != NULL && value->is_linked && !value->is_tombstone && !cluster_book_was_lost(partition, read) &&
-            read < offset && keyed->removed_us > 0 && keyed->removed_us < client->assigned_us[number])
+            read < offset && keyed->removed_us > 0 && keyed->removed_us < reader->assigned_us[number])
             sim_world_fail(&run->world, "C3: %s read k%d at offset %lld of %s-%d, and not its tombstone at %lld",
-                           client->sim.process.name, (int)keyed->key, (long long)read, topic->name, number,
-                           (long long)offset);
+                           reader->name, (int)keyed->key, (long long)read, topic->name, number, (long long)offset);
     }
-    client->expected[number] = to;
+    reader->expected[number] = to;
 }
 
 /* The end of a run. */

@@ -279,6 +279,20 @@ struct cluster_producer {
     bool is_once;
 };
 
+/** What a consumer has read of one topic. */
+struct cluster_reader {
+    struct cluster *run;
+    const char *name; /* of its process */
+    const struct cluster_topic *life;
+    bool is_read_committed;
+    int64_t expected[CLUSTER_PARTITIONS_MAX];     /* its next offsets */
+    bool has_read[CLUSTER_PARTITIONS_MAX];        /* since it was assigned */
+    int64_t floor[CLUSTER_PARTITIONS_MAX];        /* where all replicas began then; -1: not known, */
+    int64_t floor_starts[CLUSTER_PARTITIONS_MAX]; /* while so many programs had been started */
+    int64_t assigned_us[CLUSTER_PARTITIONS_MAX];
+    int64_t last_read[CLUSTER_PARTITIONS_MAX][CLUSTER_KEYS_MAX]; /* offset + 1 by key, since it was assigned */
+};
+
 struct cluster_client {
     struct cluster *run;
     int number;
@@ -287,16 +301,8 @@ struct cluster_client {
     struct cluster_tuned tuned;
     struct cluster_producer producers[CLUSTER_PRODUCERS_MAX];
     struct stele_consumer *consumer;
-    int reads;                        /* the first topic of the name that the consumer reads, */
-    const struct cluster_topic *life; /* and the one that it reads */
-    bool is_read_committed;
-    int64_t expected[CLUSTER_PARTITIONS_MAX]; /* its next offsets */
-    bool has_read[CLUSTER_PARTITIONS_MAX];    /* since it was assigned */
-    int64_t floor[CLUSTER_PARTITIONS_MAX];    /* where all replicas began then; -1: not known, */
-    int64_t floor_starts;                     /* while so many programs had been started */
-    int64_t assigned_us[CLUSTER_PARTITIONS_MAX];
-    int64_t last_read[CLUSTER_PARTITIONS_MAX][CLUSTER_KEYS_MAX]; /* offset + 1 by key, since it was assigned */
-    const char *step;                                            /* of its end, for who waits for it; NULL: done */
+    struct cluster_reader reader; /* of the consumer */
+    const char *step;             /* of its end, for who waits for it; NULL: done */
 };
 
 /* Somebody who runs the cluster: does the lines of a plan that take a call, one after the other. */
@@ -502,7 +508,7 @@ int64_t cluster_gaps_below(const struct cluster_topic *topic, const struct stele
 /** After an event of the node: C1 to C4 for an open replica, if its compacted range may have changed. */
 void cluster_compaction_check(struct cluster_node *node, const struct cluster_known *known);
 /** C3 and C5 for a consumer of a compacted topic that has passed the offsets up to `to`. Advances `expected`. */
-void cluster_compaction_check_skipped(struct cluster_client *client, int32_t number, int64_t to);
+void cluster_compaction_check_skipped(struct cluster_reader *reader, int32_t number, int64_t to);
 /** C6. If it does not hold yet, says why. */
 bool cluster_compaction_is_done(struct cluster *run, char *out_why, size_t bytes);
 
@@ -577,6 +583,19 @@ void cluster_draft_sent(struct cluster *run, const struct cluster_draft *draft, 
 /** Tells them how it ended. */
 void cluster_note_delivery(struct cluster *run, const struct sim_client *sim, struct stele_uuid topic_id,
                            const struct stele_delivery *delivery);
+
+/* cluster_reader.c: the checks of a consumer by assignment, in either protocol. The caller sets the reader's first four
+ * fields. */
+
+/** Draws where a consumer begins: at 0, or near the end. */
+int64_t cluster_reader_draw_offset(const struct cluster_reader *self, struct stele_prng *prng, int32_t partition);
+/** The consumer reads the partition from `offset` on. */
+void cluster_reader_assign(struct cluster_reader *self, int32_t partition, int64_t offset);
+void cluster_reader_read(struct cluster_reader *self, const struct stele_record_view *record);
+/** `arg` is the reader, as for stele_consumer_on_reset. */
+void cluster_reader_reset(void *arg, const struct stele_reset *reset);
+/** Its position has reached `end_offset`, so it must have got every record below. */
+void cluster_reader_end(struct cluster_reader *self, int32_t partition, int64_t end_offset);
 
 /* cluster_txns.c */
 

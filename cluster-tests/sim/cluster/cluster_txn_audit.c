@@ -6,29 +6,10 @@
 #include "base/check.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
-enum { LOOK_US_MAX = 5000000, FETCH_BYTES_MAX = 30000, UNPACKED_MAX = 1 << 24, ABORTED_MAX = 4096 };
+enum { LOOK_US_MAX = 5000000, FETCH_BYTES_MAX = 30000, UNPACKED_MAX = 1 << 24 };
 enum { READ_UNCOMMITTED, READ_COMMITTED };
-
-static const char *name_of(const struct cluster *run, int topic)
-{
-    return topic >= CLUSTER_TOPICS_MAX ? cluster_internal_name(topic) : run->book.topics[topic].name;
-}
-
-/* The last stable offset, or the high watermark. -1: the leader has returned neither. */
-static int64_t list_offset(struct cluster_peer *peer, int topic, int32_t partition, const struct cluster_place *place,
-                           int8_t isolation)
-{
-    struct kafka_list_offsets_request_partitions asked = {partition, place->leader_epoch, STELE_OFFSET_LATEST};
-    struct kafka_list_offsets_request_topics of = {name_of(peer->run, topic), &asked, 1};
-    const union kafka_request request = {
-        .list_offsets = {.replica_id = -1, .isolation_level = isolation, .topics = &of, .topics_count = 1}};
-    union kafka_response response;
-    if (!cluster_peer_call(peer, place->leader, KAFKA_LIST_OFFSETS, 7, false, &request, &response))
-        return -1;
-    const struct kafka_list_offsets_response_partitions *got = &response.list_offsets.topics[0].partitions[0];
-    return got->error_code == 0 ? got->offset : -1;
-}
 
 /* A replica that began after the deleted records of an open transaction cannot know it. So its last stable offset
  * passes the log start offset, at which the transaction holds that of every other replica. And the next leader may not
@@ -70,25 +51,8 @@ struct view {
     struct cluster *run;
     const struct cluster_topic *life;
     int32_t partition;
-    const struct kafka_fetch_response_partitions *fetched;
-    bool has_ended[ABORTED_MAX]; /* for each aborted transaction: its marker has been passed */
+    struct cluster_aborts aborts;
 };
-
-/* Kafka's consumers hide a producer's batches from the first offset of an aborted transaction to the next ABORT. */
-static bool is_aborted(struct view *view, const struct stele_batch_header *header, bool is_abort_marker)
-{
-    bool is_so = false;
-    STELE_ASSERT(view->fetched->aborted_transactions_count <= ABORTED_MAX);
-    for (size_t i = 0; i < view->fetched->aborted_transactions_count; i++) {
-        const struct kafka_fetch_response_aborted_transactions *it = &view->fetched->aborted_transactions[i];
-        if (view->has_ended[i] || it->producer_id != header->producer_id ||
-            it->first_offset > stele_batch_last_offset(header))
-            continue;
-        view->has_ended[i] = is_abort_marker;
-        is_so = true;
-    }
-    return is_so;
-}
 
 static void view_batch(struct view *view, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
 {
@@ -102,11 +66,12 @@ static void view_batch(struct view *view, const struct stele_batch_header *heade
     STELE_ASSERT(stele_record_next(&walker, &record) == STELE_OK);
     if ((header->attributes & STELE_BATCH_CONTROL) != 0) {
         STELE_ASSERT(stele_control_read(&record, &control) == STELE_OK);
-        (void)is_aborted(view, header, control.type == STELE_CONTROL_ABORT);
+        (void)cluster_aborts_hide(&view->aborts, header, control.type == STELE_CONTROL_ABORT);
     } else {
         const int64_t tag = cluster_book_tag(&run->book, &record);
         STELE_ASSERT(tag >= 0);
-        cluster_book_view(run, view->life, view->partition, record.offset, tag, !is_aborted(view, header, false));
+        cluster_book_view(run, view->life, view->partition, record.offset, tag,
+                          !cluster_aborts_hide(&view->aborts, header, false));
     }
     stele_record_walker_deinit(&walker);
 }
@@ -134,18 +99,17 @@ static bool fetch(struct cluster_peer *peer, int node, const struct cluster_topi
     if (!cluster_peer_call(peer, node, KAFKA_FETCH, 13, false, &request, &response) ||
         response.fetch.responses_count != 1)
         return false;
-    struct view view = {
-        .run = peer->run, .life = life, .partition = partition, .fetched = &response.fetch.responses[0].partitions[0]};
+    const struct kafka_fetch_response_partitions *fetched = &response.fetch.responses[0].partitions[0];
+    struct view view = {.run = peer->run, .life = life, .partition = partition, .aborts = {.fetched = fetched}};
     sim_world_log(&peer->run->world, "%s: fetch of %s-%d at %lld from n%d: error %d, stable to %lld, %zu aborted",
                   peer->sim.process.name, life->name, partition, (long long)*inout_offset, node + 1,
-                  view.fetched->error_code, (long long)view.fetched->last_stable_offset,
-                  view.fetched->aborted_transactions_count);
-    if (view.fetched->error_code != 0)
+                  fetched->error_code, (long long)fetched->last_stable_offset, fetched->aborted_transactions_count);
+    if (fetched->error_code != 0)
         return false;
-    const uint8_t *at = view.fetched->records.at;
-    size_t left = view.fetched->records.count;
+    const uint8_t *at = fetched->records.at;
+    size_t left = fetched->records.count;
     if (left == 0 && *inout_offset < life->partitions[partition].salvaged_to) /* it may end with a gap */
-        *inout_offset = stele_max_i64(*inout_offset, view.fetched->last_stable_offset);
+        *inout_offset = stele_max_i64(*inout_offset, fetched->last_stable_offset);
     while (left >= STELE_BATCH_PREFIX_BYTES && (size_t)stele_batch_size(at) <= left) {
         const size_t count = (size_t)stele_batch_size(at);
         struct stele_batch_header header;
@@ -169,7 +133,8 @@ static void look(struct cluster_auditor *self)
     if (!cluster_peer_find_leader(peer, topic, partition, &place))
         return;
     const struct cluster_topic *life = cluster_book_topic(run, &place.topic_id);
-    const int64_t stable = list_offset(peer, topic, partition, &place, READ_COMMITTED);
+    const int64_t stable =
+        cluster_peer_list_offset(peer, topic, partition, &place, STELE_OFFSET_LATEST, READ_COMMITTED);
     if (stable < 0 || life == NULL || life->is_gone)
         return;
     check_stable(self, life, partition, (struct cluster_stable){place.leader_epoch, stable});
@@ -215,6 +180,37 @@ static void abort_hanging(struct cluster_peer *peer)
     stele_txn_blockers_free(found);
 }
 
+/* The copier. */
+
+bool cluster_peer_fetch_offset(struct cluster_peer *peer, int *out_txn, int64_t *out_offset)
+{
+    struct cluster *run = peer->run;
+    const struct cluster_topic *input = &run->book.topics[0];
+    const int32_t partition = 0;
+    const int at_least = cluster_outcomes_last_copy(run->outcomes, CLUSTER_COPIER_ID);
+    struct kafka_offset_fetch_request_topics asked = {input->name, &partition, 1};
+    const union kafka_request request = {
+        .offset_fetch = {
+            .group_id = CLUSTER_COPIER_GROUP, .topics = &asked, .topics_count = 1, .require_stable = true}};
+    union kafka_response response;
+    const int node = cluster_peer_coordinator(peer, CLUSTER_GROUP_KEY, CLUSTER_COPIER_GROUP);
+    if (!cluster_peer_call(peer, node, KAFKA_OFFSET_FETCH, 7, false, &request, &response) ||
+        response.offset_fetch.error_code != 0) {
+        peer->coordinators[CLUSTER_GROUP_KEY] = 0;
+        return false;
+    }
+    const struct kafka_offset_fetch_response_partitions *got = &response.offset_fetch.topics[0].partitions[0];
+    if (got->error_code != 0)
+        return false;
+    *out_txn = got->metadata == NULL ? 0 : (int)strtol(got->metadata, NULL, 10);
+    *out_offset = got->committed_offset;
+    sim_world_log(&run->world, "%s: the copier's offset on n%d is %lld, of transaction %d", peer->sim.process.name,
+                  node + 1, (long long)*out_offset, *out_txn);
+    cluster_outcomes_fetched(run->outcomes, CLUSTER_COPIER_ID, input->deletes > 0 && *out_txn == 0 ? 0 : at_least,
+                             *out_txn, *out_offset);
+    return true;
+}
+
 /* The end. */
 
 /* Returns the high watermark, once the last stable offset has reached it. */
@@ -223,8 +219,10 @@ static int64_t await_stable(struct cluster_peer *peer, int topic, int32_t partit
     for (;;) {
         struct cluster_place place;
         if (cluster_peer_find_leader(peer, topic, partition, &place)) {
-            const int64_t end_offset = list_offset(peer, topic, partition, &place, READ_UNCOMMITTED);
-            if (end_offset >= 0 && list_offset(peer, topic, partition, &place, READ_COMMITTED) >= end_offset)
+            const int64_t end_offset =
+                cluster_peer_list_offset(peer, topic, partition, &place, STELE_OFFSET_LATEST, READ_UNCOMMITTED);
+            if (end_offset >= 0 && cluster_peer_list_offset(peer, topic, partition, &place, STELE_OFFSET_LATEST,
+                                                            READ_COMMITTED) >= end_offset)
                 return end_offset;
         }
         abort_hanging(peer);

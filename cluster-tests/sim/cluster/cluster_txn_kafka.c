@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 
-#include <stdio.h>
 #include <string.h>
 
 enum { ATTEMPTS_MAX = 10, PRODUCE_TIMEOUT_MS = 3000 };
@@ -182,29 +181,12 @@ static struct stele_buf *build_batch(struct cluster_transactor *self, int topic,
     for (int64_t i = 0; i < count && stele_batch_builder_bytes(builder) < BATCH_BYTES; i++) {
         struct cluster_draft draft;
         cluster_transactor_draft(self, self->producer, topic, partition, &draft);
-        const struct stele_header_in header = {"tag", &draft.tag, 3, sizeof(draft.tag)};
-        const struct stele_record_in record = {.timestamp = stele_env_wall_ms(peer->sim.driver.env),
-                                               .key = draft.message.key,
-                                               .value = draft.message.value,
-                                               .key_bytes = (int32_t)draft.message.key_bytes,
-                                               .value_bytes = (int32_t)draft.message.value_bytes,
-                                               .headers = &header,
-                                               .header_count = (int32_t)draft.message.header_count};
-        STELE_ASSERT(stele_batch_builder_add(builder, &record) == STELE_OK);
-        cluster_draft_sent(peer->run, &draft, topic_id);
+        cluster_peer_add_record(peer, builder, &draft, topic_id);
         self->sequences[topic][partition]++;
     }
     STELE_ASSERT(stele_batch_builder_finish(builder, &batch) == STELE_OK);
     stele_batch_builder_free(builder);
     return batch;
-}
-
-static bool may_retry_produce(enum stele_err err)
-{
-    return err == STELE_CLOSED || err == STELE_UNKNOWN_TOPIC_OR_PARTITION || err == STELE_LEADER_NOT_AVAILABLE ||
-           err == STELE_NOT_LEADER_OR_FOLLOWER || err == STELE_REQUEST_TIMED_OUT || err == STELE_NOT_ENOUGH_REPLICAS ||
-           err == STELE_NOT_ENOUGH_REPLICAS_AFTER_APPEND || err == STELE_KAFKA_STORAGE_ERROR ||
-           err == STELE_THROTTLING_QUOTA_EXCEEDED;
 }
 
 static enum stele_err produce(struct cluster_transactor *self, int topic, int32_t partition,
@@ -215,7 +197,7 @@ static enum stele_err produce(struct cluster_transactor *self, int topic, int32_
     struct kafka_produce_request_topic_data to = {peer->run->book.topics[topic].name, &data, 1};
     const union kafka_request request = {.produce = {self->name, -1, PRODUCE_TIMEOUT_MS, &to, 1}};
     enum stele_err err = STELE_CLOSED;
-    for (int attempt = 0; attempt < ATTEMPTS_MAX && may_retry_produce(err); attempt++) {
+    for (int attempt = 0; attempt < ATTEMPTS_MAX && cluster_may_retry_produce(err); attempt++) {
         union kafka_response response;
         struct cluster_place place;
         if (attempt > 1)
@@ -248,19 +230,8 @@ static enum cluster_txn_status send_batch(struct cluster_transactor *self, int t
     int64_t offset = -1;
     const enum stele_err err = produce(self, topic, partition, batch, &offset);
     stele_buf_unref(batch);
-    /* The request names the topic only, and a lagging node may have a deleted one of that name. */
-    if (run->book.records[first_tag].life >= 0)
-        life = &run->book.topics[run->book.records[first_tag].life];
-    for (int64_t i = 0; i < count; i++) {
-        struct stele_delivery delivery = {.result = {.code = (int)err},
-                                          .tag = (uint64_t)(first_tag + i),
-                                          .partition = partition,
-                                          .offset = offset + i,
-                                          .durability = 3};
-        (void)snprintf(delivery.result.text, sizeof(delivery.result.text), "%s", stele_err_text(err));
-        cluster_note_delivery(run, &self->peer.sim, life->id, &delivery);
-    }
-    const bool is_abortable = may_retry_produce(err) || err == STELE_INVALID_TXN_STATE ||
+    cluster_peer_note_batch(&self->peer, life, first_tag, count, err, offset);
+    const bool is_abortable = cluster_may_retry_produce(err) || err == STELE_INVALID_TXN_STATE ||
                               err == STELE_INVALID_TIMESTAMP || err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER ||
                               err == STELE_UNKNOWN_PRODUCER_ID;
     return status_of(self, is_abortable ? STELE_TRANSACTION_ABORTABLE : err);

@@ -5,25 +5,13 @@
 #ifndef STELE_CLUSTER_TESTS_SIM_CLUSTER_TXNS_H
 #define STELE_CLUSTER_TESTS_SIM_CLUSTER_TXNS_H
 
-#include "cluster-tests/sim/cluster/cluster_kafka.h"
-#include "cluster-tests/sim/cluster/cluster_run.h"
+#include "cluster-tests/sim/cluster/cluster_peer.h"
 
 /* The producers with this transactional id copy partition 0 of the first topic, and commit offsets for this group. */
 enum { CLUSTER_COPIER_ID = 0 };
 #define CLUSTER_COPIER_GROUP "copier"
 
 enum { CLUSTER_TXN_TIMEOUT_MS_MAX = 20000 };
-
-/** A process with a libstele client, which also speaks Kafka's protocol on one connection to each node. */
-struct cluster_peer {
-    struct cluster *run;
-    struct sim_client sim;
-    struct stele_prng prng;
-    struct stele_arena arena;
-    struct cluster_kafka nodes[CLUSTER_NODES_MAX];
-    int coordinators[2];                                  /* by key type: node + 1; 0: not known */
-    int leaders[CLUSTER_TARGETS][CLUSTER_PARTITIONS_MAX]; /* likewise */
-};
 
 enum cluster_txn_status {
     CLUSTER_TXN_DONE,
@@ -113,46 +101,10 @@ void cluster_transactor_fenced(struct cluster_transactor *self, const char *erro
 void cluster_transactor_draft(struct cluster_transactor *self, int producer, int topic, int32_t partition,
                               struct cluster_draft *out_draft);
 
-/* cluster_txn_peer.c */
-
-enum cluster_key_type { CLUSTER_GROUP_KEY, CLUSTER_TRANSACTION_KEY };
-
-/** A partition in one node's metadata. */
-struct cluster_place {
-    struct stele_uuid topic_id;
-    int leader; /* a node's number; -1: none */
-    int32_t leader_epoch;
-    struct stele_node_set replicas;
-};
-
-/** `sim.arg` and `sim.script` must be set. It shares the network faults of one of the other clients. */
-void cluster_peer_start(struct cluster_peer *peer, struct cluster *run, int number);
-static inline int64_t cluster_peer_draw(struct cluster_peer *peer, int64_t low, int64_t high)
-{
-    return stele_prng_range(&peer->prng, low, high);
-}
-/** Never after the faults. */
-static inline bool cluster_peer_misbehaves(struct cluster_peer *peer, uint64_t one_in)
-{
-    return !peer->run->is_calm && stele_prng_chance(&peer->prng, 1, one_in);
-}
-void cluster_peer_back_off(struct cluster_peer *peer);
-/** Closes all connections of Kafka's protocol. */
-void cluster_peer_close(struct cluster_peer *peer);
-/** As cluster_kafka_call, and it connects. With `may_be_late`, the network sometimes holds the request back while the
- * peer gives up on it and on its connection. The response is valid until the peer's next call. */
-bool cluster_peer_call(struct cluster_peer *peer, int node, int16_t api_key, int16_t version, bool may_be_late,
-                       const union kafka_request *request, union kafka_response *out_response);
-/** The node that it takes for the coordinator; -1: none. */
-int cluster_peer_coordinator(struct cluster_peer *peer, enum cluster_key_type type, const char *key);
-/** Asks the node that it takes for the leader, or any. False unless that node says that it leads. `topic` is the number
- * of a name or an enum cluster_internal. */
-bool cluster_peer_find_leader(struct cluster_peer *peer, int topic, int32_t partition, struct cluster_place *out_place);
-/** Fetches the copier's offset with require_stable, and checks it (ST8). False: there was no stable one. */
-bool cluster_peer_fetch_offset(struct cluster_peer *peer, int *out_txn, int64_t *out_offset);
-
 /* cluster_txn_audit.c */
 
+/** Fetches the copier's offset with require_stable, and checks it (ST8). False: there was no stable one. */
+bool cluster_peer_fetch_offset(struct cluster_peer *peer, int *out_txn, int64_t *out_offset);
 void cluster_auditor_script(struct sim_client *sim);
 
 #endif
