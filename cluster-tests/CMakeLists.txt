@@ -61,6 +61,8 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_groups_check.c
     sim/cluster/cluster_mixed.c
     sim/cluster/cluster_kafka.c
+    sim/cluster/cluster_kafka_clients.c
+    sim/cluster/cluster_kafka_producer.c
     sim/cluster/cluster_keys.c
     sim/cluster/cluster_operator.c
     sim/cluster/cluster_peer.c

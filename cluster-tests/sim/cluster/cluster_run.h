@@ -127,7 +127,7 @@ enum {
     P(TXN_RESUMED, "transactions committed after a restart")                                                           \
     P(TXN_NEW_ID, "producer ids replaced after their last epoch")                                                      \
     P(TXN_COPY_RESUMED, "copiers resumed at a committed offset")                                                       \
-    P(TXN_HELD, "messages of transactions held back")                                                                  \
+    P(TXN_HELD, "messages held back")                                                                                  \
     P(TXN_TRIMMED, "transactions ended after their first record was deleted")                                          \
     P(TXN_INDEX_DAMAGED, "transaction indexes damaged")                                                                \
     P(TXN_SHOWN, "committed records shown by read_committed")                                                          \
@@ -145,6 +145,10 @@ enum {
     P(PARTITION_ADDED, "partitions added")                                                                             \
     P(ADDED_RECORD, "records acknowledged in added partitions")                                                        \
     P(FILES_PINNED, "events with half of a shard's descriptors pinned")                                                \
+    P(KAFKA_ONCE, "idempotent Kafka batches acknowledged")                                                             \
+    P(KAFKA_PLAIN, "other Kafka batches acknowledged")                                                                 \
+    P(KAFKA_RETRIED, "Kafka batches retried after they were committed")                                                \
+    P(KAFKA_EPOCH, "epochs raised by a Kafka producer")                                                                \
     P(READ_BACK, "acknowledged records read back")                                                                     \
     P(COMMIT_READ_BACK, "acknowledged commits read back")                                                              \
     P(COMPARED, "replicas compared")
@@ -355,17 +359,18 @@ struct cluster {
     int64_t forcing_until_us;      /* one that failed may take effect until then */
     struct cluster_quorum quorum;
     struct cluster_book book;
-    struct cluster_groups *groups;     /* NULL: the run has no consumer group */
-    struct cluster_txns *txns;         /* NULL: the run has no transactions */
-    struct cluster_outcomes *outcomes; /* likewise */
-    bool is_calm, is_over, is_ending;  /* no faults any more; programs stop; nodes stop */
-    bool is_checked;                   /* the last checks have passed */
-    bool has_changed_voters;           /* somebody tried to */
-    bool is_replacing;                 /* replace-voters is in progress */
-    int voter_count;                   /* expected at the end of the run */
-    int32_t level;                     /* the feature level that was formed or acknowledged last; 0: the newest */
-    bool has_no_topics;                /* a cluster that keeps none yet */
-    bool has_retention;                /* some topics delete what is old or too much */
+    struct cluster_groups *groups;       /* NULL: the run has no consumer group */
+    struct cluster_txns *txns;           /* NULL: the run has no transactions */
+    struct cluster_outcomes *outcomes;   /* likewise */
+    struct cluster_kafka_clients *kafka; /* NULL: the run has none */
+    bool is_calm, is_over, is_ending;    /* no faults any more; programs stop; nodes stop */
+    bool is_checked;                     /* the last checks have passed */
+    bool has_changed_voters;             /* somebody tried to */
+    bool is_replacing;                   /* replace-voters is in progress */
+    int voter_count;                     /* expected at the end of the run */
+    int32_t level;                       /* the feature level that was formed or acknowledged last; 0: the newest */
+    bool has_no_topics;                  /* a cluster that keeps none yet */
+    bool has_retention;                  /* some topics delete what is old or too much */
     int done_count;
     int64_t reached[CLUSTER_POINT_COUNT], faults[CLUSTER_CLASS_COUNT], excused[CLUSTER_EXCUSE_COUNT];
     int64_t skipped[CLUSTER_SKIP_COUNT];

@@ -162,6 +162,8 @@ void cluster_plan_write(const struct cluster_plan *plan, FILE *file)
         (void)fprintf(file, "spares %d\n", frame->spare_count);
     if (frame->level > 0)
         (void)fprintf(file, "level %d\n", frame->level);
+    if (frame->has_kafka)
+        (void)fprintf(file, "kafka\n");
     if (frame->lingers)
         (void)fprintf(file, "lingers\n");
     if (frame->has_racks)
@@ -444,6 +446,8 @@ static bool take_frame(struct words *words, struct cluster_frame *frame, bool *o
         frame->level = (int)level;
     } else if (take(words, "racks")) {
         frame->has_racks = true;
+    } else if (take(words, "kafka")) {
+        frame->has_kafka = true;
     } else if (take(words, "lingers")) {
         frame->lingers = true;
     } else if (take(words, "strict")) {

@@ -17,6 +17,7 @@
  *     spares 3                             the last 3 nodes are not in --peers and stay off until replace-voters
  *     level 6                              the cluster is formed with this feature level
  *     racks                                each node is in one of its own, and programs read in one of them
+ *     kafka                                further clients speak Kafka's protocol; only with strict
  *     lingers                              after a fatal error, a node runs on until it is killed
  *     strict                               faults keep to the budget (cluster_budget.h), and cluster_strict.h checks
  *     topic min.insync.replicas 1          a setting of all topics; of all nodes: node NAME VALUE
@@ -134,6 +135,7 @@ struct cluster_frame {
     int sends_percent;
     int level; /* the feature level that the cluster is formed with; 0: the newest */
     bool forces_nothing, has_racks, is_strict, lingers;
+    bool has_kafka;   /* clients of cluster_kafka_clients.h */
     bool names_racks; /* a file said so, not the seed */
     struct cluster_setting topics[CLUSTER_SETTINGS_MAX], nodes[CLUSTER_SETTINGS_MAX];
     int topic_setting_count, node_setting_count;

@@ -1,6 +1,7 @@
 /* How a run goes: the shape of the cluster, its nodes' lives, the time of faults, the calm, the end. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_groups.h"
+#include "cluster-tests/sim/cluster/cluster_kafka_clients.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "storage/segment/file_cache.h"
 
@@ -18,6 +19,7 @@ enum {
     STREAM_FETCH_LIMITS,
     STREAM_SCRUBBER,
     STREAM_LAST_CLIENT,
+    STREAM_KAFKA = 897,
     STREAM_DISTANCE = 899,
     STREAM_WINDOW = 900 /* plus the number of the node */
 };
@@ -57,6 +59,9 @@ void cluster_plan_fill(struct cluster_plan *plan)
         stele_prng_init(&prng, plan->seed, STREAM_RACKS);
         plan->frame.has_racks = sim_chance(&prng, 1, 2);
     }
+    struct stele_prng kafka;
+    stele_prng_init(&kafka, plan->seed, STREAM_KAFKA);
+    plan->frame.has_kafka = plan->frame.is_strict && sim_chance(&kafka, 1, 2);
     cluster_plan_make(plan, &frame);
 }
 
@@ -532,14 +537,14 @@ static void await_group(struct cluster *run)
 }
 
 /* The time starts again with each step, since each may have to wait for a timeout or a repair. */
-static void await_transactions(struct cluster *run)
+static void await_steps(struct cluster *run, const char *(*step_of)(const struct cluster *run), const char *what)
 {
     int64_t until_us = 0;
-    for (const char *step, *before = NULL; (step = cluster_txns_step(run)) != NULL; before = step) {
+    for (const char *step, *before = NULL; (step = step_of(run)) != NULL; before = step) {
         if (step != before)
             until_us = run->world.now_us + CLUSTER_MEND_US;
         step_until(run, run->world.now_us + LOOK_US);
-        check_late(run, until_us, "ST9, L1: transactions do not come to an end", step);
+        check_late(run, until_us, what, step);
     }
 }
 
@@ -629,6 +634,7 @@ static void free_run(struct cluster *run, struct cluster_result *out_result)
     cluster_strict_free(run->strict);
     cluster_groups_free(run);
     cluster_txns_free(run);
+    cluster_kafka_clients_free(run);
     cluster_outcomes_free(run->outcomes);
     for (int i = 0; i < run->node_count; i++) {
         sim_event_cancel(&run->world, &run->nodes[i].up);
@@ -679,6 +685,7 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     cluster_operators_start(run);
     cluster_groups_start(run);
     cluster_txns_start(run);
+    cluster_kafka_clients_start(run);
     cluster_faults_begin(run);
     cluster_reach(run, CLUSTER_POINT_SEED);
     if (run->node_count == 1)
@@ -693,7 +700,8 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     cluster_faults_end(run);
     step_until(run, lasts_us > 0 ? run->world.now_us + CLUSTER_SHORT_LOAD_US : CLUSTER_LOAD_US);
     await_clients(run);
-    await_transactions(run);
+    await_steps(run, cluster_kafka_clients_step, "L1: a Kafka client does not come to an end");
+    await_steps(run, cluster_txns_step, "ST9, L1: transactions do not come to an end");
     await_agreement(run);
     if (run->groups != NULL)
         await_group(run);
