@@ -62,6 +62,7 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_mixed.c
     sim/cluster/cluster_kafka.c
     sim/cluster/cluster_kafka_clients.c
+    sim/cluster/cluster_kafka_consumer.c
     sim/cluster/cluster_kafka_producer.c
     sim/cluster/cluster_keys.c
     sim/cluster/cluster_operator.c

@@ -16,12 +16,17 @@ void cluster_kafka_clients_start(struct cluster *run)
     kafka->producer.peer.sim.arg = &kafka->producer;
     kafka->producer.peer.sim.script = cluster_kafka_produce;
     cluster_peer_start(&kafka->producer.peer, run, FIRST_PEER);
+    kafka->consumer.peer.sim.arg = &kafka->consumer;
+    kafka->consumer.peer.sim.script = cluster_kafka_consume;
+    cluster_peer_start(&kafka->consumer.peer, run, FIRST_PEER + 1);
 }
 
 const char *cluster_kafka_clients_step(const struct cluster *run)
 {
     if (run->kafka != NULL && !run->kafka->producer.peer.sim.is_done)
         return "the producer's last batches are not acknowledged";
+    if (run->kafka != NULL && !run->kafka->consumer.peer.sim.is_done)
+        return "the consumer's fetch sessions do not return the last records";
     return NULL;
 }
 
@@ -30,5 +35,6 @@ void cluster_kafka_clients_free(struct cluster *run)
     if (run->kafka == NULL)
         return;
     sim_client_deinit(&run->kafka->producer.peer.sim);
+    sim_client_deinit(&run->kafka->consumer.peer.sim);
     free(run->kafka);
 }

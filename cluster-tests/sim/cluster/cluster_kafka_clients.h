@@ -13,8 +13,32 @@ struct cluster_kafka_producer {
     int32_t sequences[CLUSTER_TOPICS_MAX][CLUSTER_PARTITIONS_MAX];
 };
 
+/** What a consumer wants of a partition. */
+struct cluster_kafka_position {
+    int node; /* + 1; 0: it does not fetch the partition */
+    int64_t offset;
+    int32_t leader_epoch; /* the highest that it has seen */
+    int32_t last_epoch;   /* of the batch before `offset`; -1: not known */
+};
+
+/** A consumer's fetch session with one node. */
+struct cluster_kafka_session {
+    int32_t id, epoch; /* epoch 0: the next request is a full one */
+    int16_t version;
+    struct cluster_kafka_position sent[CLUSTER_TOPICS_MAX][CLUSTER_PARTITIONS_MAX];
+};
+
+struct cluster_kafka_consumer {
+    struct cluster_peer peer;
+    bool is_read_committed;
+    struct cluster_reader readers[CLUSTER_TOPICS_MAX]; /* life NULL: it has not found the topic yet */
+    struct cluster_kafka_position positions[CLUSTER_TOPICS_MAX][CLUSTER_PARTITIONS_MAX];
+    struct cluster_kafka_session sessions[CLUSTER_NODES_MAX];
+};
+
 struct cluster_kafka_clients {
     struct cluster_kafka_producer producer;
+    struct cluster_kafka_consumer consumer;
 };
 
 /** Sets run->kafka if the plan has such clients. */
@@ -27,5 +51,10 @@ void cluster_kafka_clients_free(struct cluster *run);
 
 /** The script of a struct cluster_kafka_producer. */
 void cluster_kafka_produce(struct sim_client *sim);
+
+/* cluster_kafka_consumer.c */
+
+/** The script of a struct cluster_kafka_consumer. */
+void cluster_kafka_consume(struct sim_client *sim);
 
 #endif

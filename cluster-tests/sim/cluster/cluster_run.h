@@ -149,6 +149,11 @@ enum {
     P(KAFKA_PLAIN, "other Kafka batches acknowledged")                                                                 \
     P(KAFKA_RETRIED, "Kafka batches retried after they were committed")                                                \
     P(KAFKA_EPOCH, "epochs raised by a Kafka producer")                                                                \
+    P(KAFKA_READ, "records read with Kafka's Fetch")                                                                   \
+    P(KAFKA_SESSION, "Kafka fetch sessions opened")                                                                    \
+    P(KAFKA_WOKEN, "incremental fetches with records of an unlisted partition")                                        \
+    P(KAFKA_FORGOTTEN, "partitions removed from a fetch session")                                                      \
+    P(KAFKA_SESSION_LOST, "fetch sessions not found")                                                                  \
     P(READ_BACK, "acknowledged records read back")                                                                     \
     P(COMMIT_READ_BACK, "acknowledged commits read back")                                                              \
     P(COMPARED, "replicas compared")

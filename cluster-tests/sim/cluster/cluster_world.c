@@ -700,8 +700,8 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     cluster_faults_end(run);
     step_until(run, lasts_us > 0 ? run->world.now_us + CLUSTER_SHORT_LOAD_US : CLUSTER_LOAD_US);
     await_clients(run);
-    await_steps(run, cluster_kafka_clients_step, "L1: a Kafka client does not come to an end");
     await_steps(run, cluster_txns_step, "ST9, L1: transactions do not come to an end");
+    await_steps(run, cluster_kafka_clients_step, "L1: a Kafka client does not come to an end");
     await_agreement(run);
     if (run->groups != NULL)
         await_group(run);
