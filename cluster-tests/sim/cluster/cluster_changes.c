@@ -13,6 +13,17 @@ static bool is_done(struct cluster_operator *self, const struct stele_result *re
     return cluster_call_is_done(self->run, &self->sim, result, call);
 }
 
+/* Whether a running node has the setting for the cluster. */
+static bool is_set(const struct cluster *run, const char *name)
+{
+    for (int i = 0; i < run->node_count; i++) {
+        const struct stele_metadata_log *mlog = cluster_metadata_of(&run->nodes[i]);
+        if (mlog != NULL && stele_image_setting(&mlog->image.cluster, name) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* The feature level. */
 
 /* The controller refuses while a voter has not registered. */
@@ -74,21 +85,29 @@ void cluster_change_throttle(struct cluster_operator *self, const struct cluster
     set_rates(self, (sides & 1) != 0 ? rate : NULL, (sides & 2) != 0 ? rate : NULL, fault->arg);
 }
 
-bool cluster_is_throttled(const struct cluster *run)
-{
-    for (int i = 0; i < run->node_count; i++) {
-        const struct stele_metadata_log *mlog = cluster_metadata_of(&run->nodes[i]);
-        if (mlog != NULL && (stele_image_setting(&mlog->image.cluster, leader_rate) != NULL ||
-                             stele_image_setting(&mlog->image.cluster, follower_rate) != NULL))
-            return true;
-    }
-    return false;
-}
-
 void cluster_change_unthrottle(struct cluster_operator *self)
 {
-    if (cluster_is_throttled(self->run))
+    if (is_set(self->run, leader_rate) || is_set(self->run, follower_rate))
         set_rates(self, NULL, NULL, -1);
+}
+
+/* Memory. */
+
+/* The budgets for requests and connections are then often smaller than the clients need, as under a larger workload. */
+void cluster_change_memory_limit(struct cluster_operator *self, int64_t bytes)
+{
+    struct stele_setting settings[] = {
+        {"memory.limit", NULL}, {"memory.budget.requests", NULL}, {"memory.budget.connections", NULL}, {NULL, NULL}};
+    char values[3][24];
+    if (bytes == 0 && !is_set(self->run, settings[0].name))
+        return;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(values) && bytes > 0; i++) {
+        const int64_t value = i == 0 ? bytes : stele_prng_range(&self->prng, 10000, 100000);
+        (void)snprintf(values[i], sizeof(values[i]), "%lld", (long long)value);
+        settings[i].value = i == 0 || sim_chance(&self->prng, 1, 2) ? values[i] : NULL;
+    }
+    const struct stele_result result = stele_config_alter(self->sim.client, STELE_CONFIG_CLUSTER, "", settings, false);
+    (void)is_done(self, &result, settings[0].name, bytes);
 }
 
 /* Partitions. The checker and the clients learn of a new one when the first node has applied it. */

@@ -264,6 +264,10 @@ static void run_later(struct cluster_operator *self, const struct cluster_fault 
         add_voter(self, fault);
         return;
     }
+    if (fault->kind == CLUSTER_MEMORY_LIMIT) {
+        cluster_change_memory_limit(self, 0);
+        return;
+    }
     if (fault->kind == CLUSTER_THROTTLE) {
         cluster_change_unthrottle(self);
         return;
@@ -303,6 +307,7 @@ static void end_moves(struct cluster_operator *self)
     if (run->has_changed_voters)
         add_missing_voters(self);
     cluster_change_unthrottle(self);
+    cluster_change_memory_limit(self, 0);
     if (run->strict == NULL)
         cluster_salvage_look(self);
     sim_client_pause(&self->sim, LOOK_US);
@@ -343,6 +348,10 @@ static void run_order(struct cluster_operator *self, const struct cluster_fault 
         break;
     case CLUSTER_ADD_PARTITION:
         cluster_change_partitions(self, fault);
+        break;
+    case CLUSTER_MEMORY_LIMIT:
+        cluster_change_memory_limit(self, fault->arg);
+        end_later(self, fault);
         break;
     case CLUSTER_READMIT:
         readmit(self, fault);

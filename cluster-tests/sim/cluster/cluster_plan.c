@@ -79,14 +79,15 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "upgrades",
                                                            "throttles",
                                                            "added partitions",
-                                                           "descriptors"};
+                                                           "descriptors",
+                                                           "memory limits"};
     return names[class];
 }
 
 bool cluster_class_is_call(enum cluster_class class)
 {
     return (class >= CLUSTER_CLASS_TOPICS && class <= CLUSTER_CLASS_DISK_MOVES) || class == CLUSTER_CLASS_REPLACEMENT ||
-           class == CLUSTER_CLASS_POLICY || (class >= CLUSTER_CLASS_UPGRADE && class <= CLUSTER_CLASS_GROWTH);
+           class == CLUSTER_CLASS_POLICY || (class >= CLUSTER_CLASS_UPGRADE && class != CLUSTER_CLASS_DESCRIPTORS);
 }
 
 bool cluster_class_is_strict(enum cluster_class class)
@@ -226,6 +227,23 @@ static int64_t draw_replicas(struct maker *maker)
     return digits;
 }
 
+static void draw_change(struct maker *maker, struct cluster_fault *fault, enum cluster_class class)
+{
+    if (class == CLUSTER_CLASS_THROTTLE) {
+        fault->kind = CLUSTER_THROTTLE;
+        fault->b = draw(maker, 0, 2) == 0 ? (int)draw(maker, 0, CLUSTER_PARTITIONS_MAX - 1) : CLUSTER_NOBODY;
+        fault->arg = draw_log(maker, 100, 20000);
+        fault->for_us = draw(maker, SECOND_US, 60 * SECOND_US);
+    } else if (class == CLUSTER_CLASS_MEMORY_LIMIT) {
+        fault->kind = CLUSTER_MEMORY_LIMIT;
+        fault->a = CLUSTER_NOBODY;
+        fault->arg = draw(maker, 1 << 20, 3 << 20);
+        fault->for_us = draw(maker, SECOND_US, 30 * SECOND_US);
+    } else {
+        fault->kind = CLUSTER_ADD_PARTITION;
+    }
+}
+
 static void draw_call(struct maker *maker, struct cluster_fault *fault, enum cluster_class class)
 {
     fault->a = (int)draw(maker, 0, CLUSTER_TOPICS_MAX - 1);
@@ -243,13 +261,8 @@ static void draw_call(struct maker *maker, struct cluster_fault *fault, enum clu
     } else if (class == CLUSTER_CLASS_POLICY) {
         fault->kind = CLUSTER_POLICY;
         fault->arg = draw(maker, 0, CLUSTER_POLICY_COUNT - 1);
-    } else if (class == CLUSTER_CLASS_THROTTLE) {
-        fault->kind = CLUSTER_THROTTLE;
-        fault->b = draw(maker, 0, 2) == 0 ? (int)draw(maker, 0, CLUSTER_PARTITIONS_MAX - 1) : CLUSTER_NOBODY;
-        fault->arg = draw_log(maker, 100, 20000);
-        fault->for_us = draw(maker, SECOND_US, 60 * SECOND_US);
-    } else if (class == CLUSTER_CLASS_GROWTH) {
-        fault->kind = CLUSTER_ADD_PARTITION;
+    } else if (class >= CLUSTER_CLASS_THROTTLE) {
+        draw_change(maker, fault, class);
     } else if (class == CLUSTER_CLASS_DISK_MOVES) {
         fault->kind = CLUSTER_RELOCATE;
         fault->b = (int)draw(maker, 0, CLUSTER_PARTITIONS_MAX - 1);
@@ -555,6 +568,8 @@ static bool may_have(const struct cluster_plan *plan, enum cluster_class class)
     case CLUSTER_CLASS_LATE:
     case CLUSTER_CLASS_INDEX_ROT:
         return cluster_plan_has_txns(plan);
+    case CLUSTER_CLASS_MEMORY_LIMIT: /* only those runs have the budgets of cluster_limits.c */
+        return cluster_frame_node_setting(&plan->frame, "memory.limit") != NULL;
     case CLUSTER_CLASS_GROWTH: /* clients take the number of partitions from the first topic of a name */
         return plan->frame.spare_count == 0 && !cluster_plan_has(plan, CLUSTER_DELETE_TOPIC);
     default:

@@ -78,7 +78,8 @@
     F(THROTTLE, "throttle", THROTTLE) /* replication of topic a; of its partition b, if given. arg: bytes a second */  \
     F(ADD_PARTITION, "add-partition", GROWTH)          /* to topic a. Not in a run with delete-topic. */               \
     F(NO_DESCRIPTORS, "no-descriptors", DESCRIPTORS)   /* arg of 1000 calls that need a descriptor find none */        \
-    F(FEW_DESCRIPTORS, "few-descriptors", DESCRIPTORS) /* each data shard may use arg for log files */
+    F(FEW_DESCRIPTORS, "few-descriptors", DESCRIPTORS) /* each data shard may use arg for log files */                 \
+    F(MEMORY_LIMIT, "memory-limit", MEMORY_LIMIT)      /* the operator lowers memory.limit to arg bytes on all nodes */
 
 enum cluster_fault_kind {
 #define F(name, text, class) CLUSTER_##name,
@@ -126,6 +127,7 @@ enum cluster_class {
     CLUSTER_CLASS_THROTTLE,
     CLUSTER_CLASS_GROWTH,
     CLUSTER_CLASS_DESCRIPTORS,
+    CLUSTER_CLASS_MEMORY_LIMIT,
     CLUSTER_CLASS_COUNT
 };
 

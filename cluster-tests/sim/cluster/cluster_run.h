@@ -154,6 +154,10 @@ enum {
     P(KAFKA_WOKEN, "incremental fetches with records of an unlisted partition")                                        \
     P(KAFKA_FORGOTTEN, "partitions removed from a fetch session")                                                      \
     P(KAFKA_SESSION_LOST, "fetch sessions not found")                                                                  \
+    P(REQUEST_BUDGET, "actions at the budget for requests")                                                            \
+    P(CONNECTION_BUDGET, "actions at the budget for connections")                                                      \
+    P(SESSION_BUDGET, "actions at the budget for sessions")                                                            \
+    P(NO_ROOM, "events within 64 kB of memory.limit")                                                                  \
     P(READ_BACK, "acknowledged records read back")                                                                     \
     P(COMMIT_READ_BACK, "acknowledged commits read back")                                                              \
     P(COMPARED, "replicas compared")
@@ -231,13 +235,14 @@ struct cluster_node {
     bool was_wiped_early; /* perhaps before it was one of the voters */
     bool is_removed;      /* as a voter, or may be */
     int64_t wipes;
-    bool may_be_readmitted, is_readmitted; /* with the disk that it has now */
-    bool has_served;                       /* in this life */
-    int64_t stream_counts[5];              /* its metrics of replication streams and throttles, as last seen */
-    bool is_amnesiac;                      /* what its disk had not synced was lost when this life began */
-    bool has_disk_trouble, had_full_disk;  /* in this life */
-    int64_t step_ms;                       /* the part of its wall clock's error that comes from step faults */
-    bool was_clock_ahead, has_drifted;     /* at any time in the run */
+    bool may_be_readmitted, is_readmitted;      /* with the disk that it has now */
+    bool has_served;                            /* in this life */
+    int64_t stream_counts[5];                   /* its metrics of replication streams and throttles, as last seen */
+    int64_t budget_actions[STELE_BUDGET_COUNT]; /* as last seen */
+    bool is_amnesiac;                           /* what its disk had not synced was lost when this life began */
+    bool has_disk_trouble, had_full_disk;       /* in this life */
+    int64_t step_ms;                            /* the part of its wall clock's error that comes from step faults */
+    bool was_clock_ahead, has_drifted;          /* at any time in the run */
     bool is_disk_full, is_disk_unreadable;
     int dir_count;
     int dirs_broken[CLUSTER_DIRS_MAX], dirs_full[CLUSTER_DIRS_MAX]; /* by so many lines */
@@ -637,14 +642,23 @@ bool cluster_operator_reassign(struct cluster_operator *self, const char *topic,
 void cluster_change_level(struct cluster_operator *self, const struct cluster_fault *fault);
 /** Begins the line `throttle`, on the leaders' side, the followers' or both. A request that fails is not repeated. */
 void cluster_change_throttle(struct cluster_operator *self, const struct cluster_fault *fault);
-/** Whether a running node has a throttled rate. */
-bool cluster_is_throttled(const struct cluster *run);
 /** Tries once to remove the rates, if there are any. */
 void cluster_change_unthrottle(struct cluster_operator *self);
+/** Tries once to set memory.limit and small budgets for the cluster, or with 0 to remove them. */
+void cluster_change_memory_limit(struct cluster_operator *self, int64_t bytes);
 /** Runs add-partition. */
 void cluster_change_partitions(struct cluster_operator *self, const struct cluster_fault *fault);
 /** At the end: every node has the feature level that was acknowledged last. */
 void cluster_changes_check(struct cluster *run);
+
+/* cluster_limits.c */
+
+/** Gives the nodes of a quarter of the strict seeds a small memory.limit, unless the frame has one. */
+void cluster_limits_draw_memory(struct cluster_plan *plan);
+/** Draws up to CLUSTER_SETTINGS_MAX memory budgets of a node, and returns their number. */
+int cluster_limits_draw_node(const struct cluster *run, int number, struct cluster_setting *out_settings);
+/** After an event of the node: counts the limits on memory and descriptors that it has reached. */
+void cluster_limits_note(struct cluster_node *node);
 
 /* cluster_salvage.c */
 

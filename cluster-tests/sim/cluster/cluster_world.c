@@ -3,7 +3,6 @@
 #include "cluster-tests/sim/cluster/cluster_groups.h"
 #include "cluster-tests/sim/cluster/cluster_kafka_clients.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
-#include "storage/segment/file_cache.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -62,6 +61,7 @@ void cluster_plan_fill(struct cluster_plan *plan)
     struct stele_prng kafka;
     stele_prng_init(&kafka, plan->seed, STREAM_KAFKA);
     plan->frame.has_kafka = plan->frame.is_strict && sim_chance(&kafka, 1, 2);
+    cluster_limits_draw_memory(plan);
     cluster_plan_make(plan, &frame);
 }
 
@@ -264,17 +264,6 @@ static void note_streams(struct cluster_node *node)
     }
 }
 
-/* Consumers are refused from there on. */
-static void note_pinned_files(struct cluster_node *node)
-{
-    const int limit = node->server.file_limit;
-    for (int i = STELE_SHARD_DATA; i < node->server.shard_count && limit > 0; i++) {
-        if (limit - stele_file_cache_room(node->server.node->context.shards[i].cache) >=
-            limit / 4 * STELE_HOLD_CONSUMER)
-            cluster_reach(node->run, CLUSTER_POINT_FILES_PINNED);
-    }
-}
-
 static void stepped(struct sim_server *server)
 {
     struct cluster_node *node = server->arg;
@@ -285,7 +274,7 @@ static void stepped(struct sim_server *server)
     cluster_replicas_check(server->arg);
     cluster_groups_check(node);
     note_streams(node);
-    note_pinned_files(node);
+    cluster_limits_note(node);
     cluster_watch_look(node->run);
 }
 
@@ -402,6 +391,9 @@ static void init_nodes(struct cluster *run, struct stele_prng *setup)
         struct cluster_setting txns[CLUSTER_SETTINGS_MAX];
         for (int k = cluster_txns_draw_node(run, txns) - 1; k >= 0; k--)
             set_text(node, txns[k].name, txns[k].value);
+        struct cluster_setting budgets[CLUSTER_SETTINGS_MAX];
+        for (int k = cluster_limits_draw_node(run, i, budgets) - 1; k >= 0; k--)
+            set_text(node, budgets[k].name, budgets[k].value);
         for (int k = 0; k < run->plan.frame.node_setting_count; k++)
             set_text(node, run->plan.frame.nodes[k].name, run->plan.frame.nodes[k].value);
     }
