@@ -51,6 +51,7 @@ stele_module(node
         api/handle_users.c
         api/handle_voters.c
         api/listing.c
+        api/relay.c
         api/turn_call.c
         broker/broker.c
         broker/broker_rounds.c
@@ -68,6 +69,8 @@ stele_module(node
         broker/setting_shadows.c
         broker/topic_change.c
         controller.c
+        call/attempt.c
+        call/routed_call.c
         controller/active.c
         controller/active_nodes.c
         controller/active_partitions.c
@@ -90,10 +93,8 @@ stele_module(node
         coordinator/lag.c
         coordinator/lag_monitor.c
         coordinator/loader.c
-        coordinator/offset_lookup.c
         coordinator/runtime.c
         coordinator/txn_admission_client.c
-        coordinator/txn_marker_delivery.c
         coordinator/txn_marker_sender.c
         coordinator/txn_request.c
         coordinator/txn_service.c
@@ -106,6 +107,7 @@ stele_module(node
         core/nodes.c
         core/peer_client.c
         core/peer_list.c
+        core/pending.c
         core/principal_mapping.c
         core/quorum_loss.c
         core/quota_buckets.c
@@ -116,6 +118,7 @@ stele_module(node
         core/slowlog.c
         core/stages.c
         core/throttle.c
+        core/visit.c
         kafka/kafka_acls.c
         kafka/kafka_alter_configs.c
         kafka/kafka_cluster.c
@@ -201,6 +204,7 @@ stele_module(node
         net/gate.c
         net/identity.c
         net/login.c
+        net/own_call.c
         net/password_check.c
         net/request_budget.c
         net/session.c

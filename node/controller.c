@@ -81,7 +81,7 @@ enum stele_err stele_controller_init(struct stele_controller *control, struct st
     control->formation.peers = &control->peers;
     control->formation.formed = formed;
     control->formation.failed = formation_failed;
-    stele_controller_init_stop(control);
+    const enum stele_err stop_err = stele_controller_init_stop(control);
     stele_metadata_log_init(&control->mlog, control->shard);
     control->mlog.failed = log_failed;
     control->mlog.changed = log_changed;
@@ -101,13 +101,14 @@ enum stele_err stele_controller_init(struct stele_controller *control, struct st
         stele_broker_init(&control->broker, &control->active, &control->formation.file.peers, stele_controller_left);
     stele_services_init(&control->services, &control->broker, &control->formation, &control->forward);
     control->services.service.dispatch_kafka = stele_kafka_dispatch;
-    return err;
+    return err != STELE_OK ? err : stop_err;
 }
 
 void stele_controller_deinit(struct stele_controller *control)
 {
     if (control->shard == NULL)
         return;
+    stele_visit_deinit(&control->stop_visit);
     stele_broker_deinit(&control->broker);
     stele_growth_end(&control->growth);
     stele_formation_end(&control->formation);

@@ -44,8 +44,8 @@ struct stele_controller {
     int32_t traced_epoch;
 
     /* stopping */
-    int stopping_shards;
-    bool is_closing;
+    struct stele_visit stop_visit;
+    bool are_shards_stopped, is_closing;
 };
 
 /** Call deinit after a failure too. Errors: NO_MEMORY. */
@@ -59,10 +59,11 @@ void stele_controller_stop(struct stele_controller *control);
 void stele_controller_left(struct stele_broker *broker);
 /** Goes on with stopping when nothing is in its way any more. */
 void stele_controller_check_stopped(struct stele_controller *control);
-/** The same for a data shard that is stopping, on that shard. */
+/** The same for a shard that is stopping, on that shard. */
 void stele_controller_check_shard_stopped(struct stele_shard *shard);
 
-void stele_controller_init_stop(struct stele_controller *control);
+/** Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_controller_init_stop(struct stele_controller *control);
 
 /** The metadata log has more in its image, or another leader. */
 void stele_controller_metadata_changed(struct stele_controller *control);

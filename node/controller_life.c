@@ -4,13 +4,7 @@
 #include "base/guard.h"
 #include "node/broker/setting_shadows.h"
 #include "node/controller.h"
-#include "node/coordinator/group_service.h"
-#include "node/coordinator/txn_service.h"
 #include "node/metadata/metadata_view.h"
-#include "node/mirror/copiers/orphan.h"
-#include "node/mirror/fetch/mirror_fetcher.h"
-#include "node/mirror/fetch/mirror_progress.h"
-#include "node/mirror/source/source.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
 #include "node/quorum/quorum_recovery.h"
@@ -532,12 +526,6 @@ static void stop_waited(struct stele_timer *timer)
     stele_controller_check_stopped(control);
 }
 
-void stele_controller_init_stop(struct stele_controller *control)
-{
-    stele_timer_init(&control->stop_timer, stop_waited);
-    stele_list_init(&control->stop_input.link);
-}
-
 static void stop_taken(struct stele_quorum_input *input, const struct stele_quorum_answer *answer)
 {
     struct stele_controller *control = STELE_CONTAINER_OF(input, struct stele_controller, stop_input);
@@ -564,49 +552,53 @@ static bool has_resigned(const struct stele_controller *control)
             control->mlog.quorum.end_retry_ms == INT64_MAX);
 }
 
-static void shard_stopped(struct stele_task *task)
+static void shards_stopped(struct stele_visit *visit)
 {
-    struct stele_shard *shard = STELE_CONTAINER_OF(task, struct stele_shard, stop_task);
-    struct stele_controller *control = &STELE_CONTAINER_OF(shard->node, struct stele_node, context)->control;
-    control->stopping_shards--;
+    struct stele_controller *control = STELE_CONTAINER_OF(visit, struct stele_controller, stop_visit);
+    control->are_shards_stopped = true;
     stele_controller_check_stopped(control);
 }
 
 void stele_controller_check_shard_stopped(struct stele_shard *shard)
 {
-    if (shard->session_count > 0 || !stele_list_is_empty(&shard->departures) ||
-        !stele_group_service_is_idle(shard->groups) || !stele_txn_service_is_idle(shard->transactions))
-        return;
-    shard->stop_task.run = shard_stopped;
-    stele_partitions_close(shard);
+    if (shard->index == STELE_SHARD_CONTROL)
+        stele_node_check_stopped(shard->node);
+    else if (shard->session_count == 0 && stele_list_is_empty(&shard->departures) && stele_pending_is_drained(shard))
+        stele_partitions_close(shard);
 }
 
 /* On a data shard: refuses new work, lets what is under way end, then closes connections and logs. */
-static void stop_shard(struct stele_task *task)
+static void stop_shard(struct stele_visit *visit, struct stele_shard *shard)
 {
-    struct stele_shard *shard = STELE_CONTAINER_OF(task, struct stele_shard, stop_task);
-    stele_group_service_stop(shard->groups);
-    stele_txn_service_stop(shard->transactions);
-    shard->is_stopping = true;
-    stele_mirror_fetchers_stop(shard);
-    stele_mirror_progress_stop(shard);
+    struct stele_pending telling = {.is_awaited = true}; /* no log closes before everybody has been told */
+    shard->stop_visit = visit;
+    stele_pending_add(shard, &telling);
+    stele_pending_stop_all(shard);
     stele_partitions_stop(shard);
-    stele_peer_client_stop(shard);
-    stele_sources_stop(shard);
     struct stele_list *at = shard->sessions.next;
     while (at != &shard->sessions) {
         struct stele_session *session = STELE_CONTAINER_OF(at, struct stele_session, link);
         at = at->next; /* only this session can go away in the call */
         stele_session_stop(session);
     }
-    stele_shard_check_stopped(shard);
+    stele_pending_end(&telling);
+}
+
+enum stele_err stele_controller_init_stop(struct stele_controller *control)
+{
+    stele_timer_init(&control->stop_timer, stop_waited);
+    stele_list_init(&control->stop_input.link);
+    control->stop_visit =
+        (struct stele_visit){.home = control->shard, .each = stop_shard, .done = shards_stopped, .waits = true};
+    return stele_visit_make_parallel(&control->stop_visit);
 }
 
 void stele_controller_check_stopped(struct stele_controller *control)
 {
-    if (control->node->phase != STELE_PHASE_STOPPING || control->stopping_shards > 0 ||
-        !stele_broker_is_idle(&control->broker) || !stele_metadata_log_is_idle(&control->mlog) ||
-        control->formation.is_writing || control->is_closing || !has_resigned(control))
+    if (control->node->phase != STELE_PHASE_STOPPING || !control->are_shards_stopped ||
+        !stele_pending_is_drained(control->shard) || !stele_broker_is_idle(&control->broker) ||
+        !stele_metadata_log_is_idle(&control->mlog) || control->formation.is_writing || control->is_closing ||
+        !has_resigned(control))
         return;
     control->is_closing = true;
     stele_timer_cancel(control->shard->wheel, &control->stop_timer);
@@ -652,23 +644,15 @@ void stele_controller_stop(struct stele_controller *control)
 void stele_controller_left(struct stele_broker *broker)
 {
     struct stele_controller *control = STELE_CONTAINER_OF(broker, struct stele_controller, broker);
-    struct stele_node_context *node = control->node;
     control->node->phase = STELE_PHASE_STOPPING;
     stele_timer_cancel(control->shard->wheel, &control->broker.checkpoint_timer);
     stele_timer_cancel(control->shard->wheel, &control->broker.pause_timer);
     stele_disk_monitor_stop(&control->broker.disks);
     stele_forward_stop(&control->forward);
     look_at_mirrors(control);
-    stele_sources_stop(control->shard);
-    stele_mirror_progress_stop(control->shard);
-    stele_orphans_stop(control->shard);
-    stele_peer_client_stop(control->shard);
+    stele_pending_stop_all(control->shard);
     stele_timer_cancel(control->shard->wheel, &control->broker.settings_timer);
-    control->stopping_shards = node->shard_count - 1;
-    for (int i = STELE_SHARD_DATA; i < node->shard_count; i++) {
-        node->shards[i].stop_task.run = stop_shard;
-        stele_shard_send(control->shard, &node->shards[i], &node->shards[i].stop_task);
-    }
+    stele_visit_begin(&control->stop_visit);
     stele_reconcile_stop(&control->broker.reconcile);
     resign(control);
 }

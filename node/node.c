@@ -4,12 +4,11 @@
 #include "node/coordinator/group_service.h"
 #include "node/coordinator/txn_service.h"
 #include "node/metadata/metadata_view.h"
-#include "node/mirror/copiers/orphan.h"
 #include "node/mirror/fetch/mirror_fetcher.h"
-#include "node/mirror/fetch/mirror_progress.h"
 #include "node/mirror/source/source.h"
 #include "node/net/connection_budget.h"
 #include "node/net/login.h"
+#include "node/net/own_call.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
 
@@ -18,25 +17,23 @@ static void check_stopped(struct stele_node_context *context)
     stele_controller_check_stopped(&STELE_CONTAINER_OF(context, struct stele_node, context)->control);
 }
 
+static bool serve_call(struct stele_routed_call *call)
+{
+    struct stele_node *node = STELE_CONTAINER_OF(call->shard->node, struct stele_node, context);
+    return stele_own_call_serve(&node->control.services.service, call);
+}
+
 static const struct stele_root_hooks root_hooks = {.check_stopped = check_stopped,
                                                    .check_shard_stopped = stele_controller_check_shard_stopped,
-                                                   .drop_session = stele_session_drop};
-
-static void leadership_changed(struct stele_shard *shard, const struct stele_partition_key *key)
-{
-    if (shard->node->is_freeing)
-        return;
-    stele_coordinators_leadership_changed(&shard->groups->coordinators, key);
-    stele_coordinators_leadership_changed(&shard->transactions->coordinators, key);
-}
+                                                   .drop_session = stele_session_drop,
+                                                   .serve_call = serve_call,
+                                                   .hurry_call = stele_own_call_hurry,
+                                                   .release_call = stele_own_call_release};
 
 static enum stele_err create_coordinators(struct stele_node *node, struct stele_shard *shard)
 {
-    const struct stele_id_source source = {.forward = &node->control.forward,
-                                           .controller = &node->control.services.producer_ids};
-    shard->leadership_changed = leadership_changed;
     enum stele_err err = stele_group_service_new(shard);
-    return err == STELE_OK ? stele_txn_service_new(shard, &node->txn_ledger, source) : err;
+    return err == STELE_OK ? stele_txn_service_new(shard, &node->txn_ledger) : err;
 }
 
 enum stele_err stele_node_new(const struct stele_node_options *options, struct stele_node **out_node)
@@ -138,10 +135,8 @@ void stele_node_free(struct stele_node *node)
         stele_peer_client_abandon(&node->context.shards[i]);
         stele_mirror_fetchers_free(&node->context.shards[i]);
         stele_group_service_free(&node->context.shards[i]);
-        stele_txn_service_unload(&node->context.shards[i]);
-    }
-    for (int i = 0; i < node->context.shard_count; i++)
         stele_txn_service_free(&node->context.shards[i]);
+    }
     for (int i = 0; i < node->context.shard_count; i++)
         stele_departures_free(&node->context.shards[i]);
     for (int i = 0; i < node->context.shard_count; i++) {
@@ -149,13 +144,12 @@ void stele_node_free(struct stele_node *node)
         while (!stele_list_is_empty(&shard->sessions))
             stele_session_free(STELE_CONTAINER_OF(shard->sessions.next, struct stele_session, link));
     }
+    for (int i = 0; i < node->context.shard_count; i++)
+        stele_pending_drop_all(&node->context.shards[i]);
     stele_partitions_free(&node->context);
     stele_node_asks_free(node);
-    for (int i = 0; i < node->context.shard_count; i++)
-        stele_orphans_drop(&node->context.shards[i]);
     stele_controller_deinit(&node->control);
     for (int i = 0; i < node->context.shard_count; i++) {
-        stele_mirror_progress_free_all(&node->context.shards[i]);
         stele_partitions_deinit(&node->context.shards[i]);
         stele_sources_free(&node->context.shards[i]);
         stele_shard_view_deinit(&node->context.shards[i]);

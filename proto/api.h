@@ -21,6 +21,8 @@ struct stele_request_header {
     /* Whom a node forwards the request for; otherwise NULL. */
     const char *forwarded_principal, *forwarded_host;
     const char *forwarded_kafka_principal; /* NULL unless it differs from forwarded_principal */
+    bool is_relayed;                       /* the receiver passes it on to `relay_node_id` */
+    int32_t relay_node_id;
 };
 
 struct stele_response_header {
@@ -29,7 +31,7 @@ struct stele_response_header {
     uint64_t correlation_id;
     int32_t throttle_time_ms;
     int64_t metadata_offset; /* to another node: up to which the controller has applied metadata; 0: not said */
-    bool is_refused;         /* to another node: it is not the controller, and nothing was done */
+    bool is_refused;         /* to another node: it is not the controller, and nothing was done; or its relay failed */
 };
 
 /* What a consumer leaves out. */

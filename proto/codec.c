@@ -178,6 +178,8 @@ static enum stele_err decode_request(struct stele_arena *arena, const uint8_t *b
         .client_id = message->client_id,
         .forwarded_principal = message->forwarded_principal,
         .forwarded_host = message->forwarded_host,
+        .is_relayed = message->has_relay_node_id,
+        .relay_node_id = message->relay_node_id,
         .forwarded_kafka_principal = message->forwarded_kafka_principal,
     };
     err = check_version(message->api, out->header.version);
@@ -278,6 +280,8 @@ enum stele_err stele_request_encode(struct stele_arena *arena, const struct stel
     message.client_id = stele_codec_borrow(request->header.client_id);
     message.forwarded_principal = stele_codec_borrow(request->header.forwarded_principal);
     message.forwarded_host = stele_codec_borrow(request->header.forwarded_host);
+    message.has_relay_node_id = request->header.is_relayed;
+    message.relay_node_id = request->header.relay_node_id;
     message.forwarded_kafka_principal = stele_codec_borrow(request->header.forwarded_kafka_principal);
     struct narrow_envelope narrowed;
     message.base.descriptor = narrow(message.base.descriptor, message.api, &narrowed);

@@ -2,7 +2,6 @@
 #include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
-#include "node/coordinator/txn_marker_delivery.h"
 #include "node/coordinator/txn_service.h"
 #include "node/metadata/metadata_view.h"
 #include "node/test/node_world.h"
@@ -152,7 +151,7 @@ static void count_trace(struct sim_server *server, const struct stele_trace_even
     delay_traces += event->kind == STELE_TRACE_TXN_MARKERS_DELAYED;
 }
 
-static void begin_cluster(uint64_t seed, size_t replica_count)
+static void begin_coordinator(uint64_t seed)
 {
     last_ask = NULL;
     memset(start_offsets, 0, sizeof(start_offsets));
@@ -164,6 +163,11 @@ static void begin_cluster(uint64_t seed, size_t replica_count)
                &(struct stele_request){.header.api = STELE_API_FIND_COORDINATOR,
                                        .body.find_coordinator = {.group_id = "", .transactional_id = "a"}});
     cluster_nodes_until(&cluster, has_coordinator, "there is a coordinator");
+}
+
+static void begin_cluster(uint64_t seed, size_t replica_count)
+{
+    begin_coordinator(seed);
     create_topic(replica_count);
 }
 
@@ -552,6 +556,11 @@ static void test_a_node_ends_during_a_commit(void **state)
     end();
 }
 
+static void forbid_relays(struct sim_server *server)
+{
+    server->node->context.feature_level = STELE_FEATURE_RELAY - 1;
+}
+
 static void test_a_lost_marker_response_adds_no_marker(void **state)
 {
     (void)state;
@@ -559,9 +568,11 @@ static void test_a_lost_marker_response_adds_no_marker(void **state)
     struct producer producer = producer_of("a", true);
     write_to(&producer, 1);
     delay_next(STELE_API_TXN_MARKERS, true, 60000);
+    cluster.nodes[coordinator - 1].stepped = forbid_relays;
     assert_ok(take_end(&producer, send_end(&producer, true, 10000)));
     assert_true(last_ask->response.body.end_txn.is_visible);
     assert_int_equal(metric(coordinator, "stele_transaction_marker_retries_total"), 1);
+    cluster.nodes[coordinator - 1].stepped = NULL;
     expect_log(1, 2, 0);
     end();
 }
@@ -606,7 +617,7 @@ static void test_a_topic_that_is_created_again_gets_no_marker(void **state)
 static struct stele_shard *coordinator_shard(void)
 {
     struct stele_shard *shard = &cluster.nodes[coordinator - 1].node->context.shards[STELE_SHARD_DATA];
-    while (shard->transactions->coordinators.table == NULL)
+    while (stele_txn_service_on(shard)->coordinators.table == NULL)
         shard++;
     return shard;
 }
@@ -636,7 +647,7 @@ static void test_a_topic_is_not_deleted_by_older_metadata(void **state)
     finished_count = 0;
     cluster.world.running = &server->envs[shard->index];
     stele_marker_sender_init(&sender, shard, count_finished);
-    assert_ok(stele_marker_sender_add(&sender, shard->transactions->coordinators.table, &decision));
+    assert_ok(stele_marker_sender_add(&sender, stele_txn_service_on(shard)->coordinators.table, &decision));
     cluster.world.running = NULL;
     cluster_nodes_run(&cluster, SECOND_US);
     assert_int_equal(finished_count, 0);
@@ -839,7 +850,8 @@ static void test_a_fenced_marker_reloads_the_coordinator_once(void **state)
 static int64_t state_end_offset(void)
 {
     struct stele_shard *shard = coordinator_shard();
-    return stele_log_end_offset(stele_partition_find(shard, &shard->transactions->coordinators.table->key)->log);
+    return stele_log_end_offset(
+        stele_partition_find(shard, &stele_txn_service_on(shard)->coordinators.table->key)->log);
 }
 
 static void test_only_a_complete_record_waits_for_others(void **state)
@@ -895,7 +907,7 @@ static void test_a_woken_request_runs_before_a_new_one(void **state)
     (void)state;
     begin_cluster(20, 3);
     struct stele_shard *shard = coordinator_shard();
-    struct stele_coordinators *all = &shard->transactions->coordinators;
+    struct stele_coordinators *all = &stele_txn_service_on(shard)->coordinators;
     cluster.world.running = &cluster.nodes[coordinator - 1].envs[shard->index];
     for (size_t i = 0; i < STELE_ARRAY_LEN(ordered); i++) {
         ordered[i] = (struct stele_coordinator_request){.home = shard,
@@ -1004,10 +1016,10 @@ static void test_wide_decisions_take_limited_memory_and_delay_no_small_one(void 
                                                    .marker.producer_id = i,
                                                    .partitions = members,
                                                    .partition_count = i < DECISIONS - 1 ? WIDE : 1};
-        assert_ok(stele_marker_sender_add(&sender, shard->transactions->coordinators.table, &decisions[i]));
+        assert_ok(stele_marker_sender_add(&sender, stele_txn_service_on(shard)->coordinators.table, &decisions[i]));
     }
     cluster.world.running = NULL;
-    assert_true(*bytes - before_bytes < (int64_t)stele_marker_delivery_bytes(WIDE));
+    assert_true(*bytes - before_bytes < (int64_t)(WIDE * sizeof(struct stele_marker_op)));
     for (int i = 0; i < 10000 && finished_count == 0; i++)
         cluster_nodes_run(&cluster, 100);
     assert_int_equal(finished_count, 1);
@@ -1016,6 +1028,86 @@ static void test_wide_decisions_take_limited_memory_and_delay_no_small_one(void 
     assert_int_equal(metric(coordinator, "stele_transaction_marker_retries_total"), 0);
     stele_marker_sender_deinit(&sender);
     end();
+}
+
+/* A cut between the coordinator and a leader, neither of which is the controller. */
+
+/* Returns the third node. */
+static int32_t begin_apart_from_the_controller(uint64_t seed)
+{
+    begin_coordinator(seed);
+    while (coordinator == cluster_nodes_leader(&cluster)) {
+        fail_over();
+        cluster_nodes_start(&cluster);
+        cluster_nodes_until(&cluster, has_coordinator, "there is a coordinator");
+    }
+    cluster_nodes_until(&cluster, all_registered, "all are registered");
+    create_topic(1);
+    restart_nodes();
+    return 1 + 2 + 3 - coordinator - cluster_nodes_leader(&cluster);
+}
+
+static void block(int32_t from, int32_t to, bool is_blocked)
+{
+    char names[2][16];
+    (void)snprintf(names[0], sizeof(names[0]), "n%d", (int)from);
+    (void)snprintf(names[1], sizeof(names[1]), "n%d", (int)to);
+    (is_blocked ? sim_net_block : sim_net_free)(&cluster.world, sim_net_host(&cluster.world, names[0]),
+                                                sim_net_host(&cluster.world, names[1]));
+}
+
+/* Sends to all partitions at once and retries, as clients do. It returns when readers see the transaction's end. */
+static void run_transaction(struct producer *producer, bool is_commit, int64_t until_us)
+{
+    struct producer writers[PARTITIONS];
+    struct cluster_ask *asked[PARTITIONS];
+    for (int32_t number = 0; number < PARTITIONS && producer->is_v1; number++) {
+        while (add_named(producer, "t", number, NULL) != STELE_OK)
+            assert_true(cluster.world.now_us < until_us);
+    }
+    for (int32_t number = 0; number < PARTITIONS; number++) {
+        writers[number] = *producer;
+        asked[number] = send_record(&writers[number], number);
+    }
+    for (int32_t number = 0; number < PARTITIONS; number++) {
+        while (take_record(&writers[number], asked[number]) != STELE_OK) {
+            assert_true(cluster.world.now_us < until_us);
+            asked[number] = send_record(&writers[number], number);
+        }
+        producer->sequences[number]++;
+    }
+    while (take_end(producer, send_end(producer, is_commit, 3000)) != STELE_OK)
+        assert_true(cluster.world.now_us < until_us);
+    assert_true(last_ask->response.body.end_txn.is_visible);
+    assert_true(cluster.world.now_us < until_us);
+}
+
+static void test_a_cut_link_does_not_stop_transactions(void **state)
+{
+    enum { ROUNDS = 12 };
+    (void)state;
+    for (int ways = 1; ways <= 6; ways++) { /* to the leader, from it, and both; in each protocol */
+        const int32_t far_id = begin_apart_from_the_controller(30 + (uint64_t)ways), near_id = coordinator;
+        struct producer producer = producer_of("a", ways > 3);
+        run_transaction(&producer, true, cluster.world.now_us + SECOND_US);
+        for (int round = 0; round < ROUNDS; round++) {
+            if (ways % 3 != 2 && (round == 0 || round == ROUNDS - 3))
+                block(near_id, far_id, round == 0);
+            if (ways % 3 != 1 && (round == 0 || round == ROUNDS - 3))
+                block(far_id, near_id, round == 0);
+            run_transaction(&producer, round % 3 != 1, cluster.world.now_us + 3 * (int64_t)SECOND_US);
+            for (int i = 0; i < 100 && round == 5; i++) { /* more than the producer ids that the shard had */
+                char id[16];
+                (void)snprintf(id, sizeof(id), "new-%d", i);
+                (void)producer_of(id, false);
+            }
+            cluster_nodes_run(&cluster, 700 * (int64_t)MS_US);
+        }
+        cluster_nodes_run(&cluster, 10 * (int64_t)SECOND_US); /* the copies on the direct link have arrived */
+        for (int32_t number = 0; number < PARTITIONS; number++)
+            expect_log(number, 2 * (int64_t)(ROUNDS + 1), ROUNDS / 3);
+        end();
+    }
 }
 
 /* One node, whose tasks run one at a time. */
@@ -1216,6 +1308,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_refused_commit_is_never_visible),
         cmocka_unit_test(test_a_group_is_added_before_its_topic_exists),
         cmocka_unit_test(test_adds_survive_the_coordinator),
+        cmocka_unit_test(test_a_cut_link_does_not_stop_transactions),
         cmocka_unit_test(test_an_admission_follows_the_coordinator),
         cmocka_unit_test(test_a_node_ends_during_a_commit),
         cmocka_unit_test(test_a_lost_marker_response_adds_no_marker),

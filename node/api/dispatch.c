@@ -70,6 +70,8 @@ static void pass_on(struct stele_server_call *call, const struct stele_route *ro
         refuse_below_level(call, "this needs feature level 6; upgrade every node, then run: stele cluster level 6");
     else if (refuse_unenforced_acl(call))
         stele_server_call_done(call);
+    else if (call->request.header.is_relayed)
+        stele_relay(call);
     else if (is_ready && route->is_for_controller && node->is_clustered)
         stele_forward_call(call, handle);
     else if (call->request.header.api == STELE_API_METADATA)
@@ -100,6 +102,8 @@ static void route_call(struct stele_server_call *call, const struct stele_route 
     bool is_ready = node->is_ready;
     if ((route->flags & STELE_ROUTE_PEER_ONLY) != 0 && !call->session->listener->accepts_peers)
         stele_server_call_fail(call, "an inter-broker request on a client listener; check inter.broker.listener.name");
+    else if (call->request.header.is_relayed && !stele_route_may_relay(*route))
+        stele_server_call_fail(call, "a request of this API cannot be relayed");
     else if (!is_ready && route->is_for_controller && call->session->is_of_node)
         stele_forward_refuse(call);
     else if (!is_ready && (route->flags & STELE_ROUTE_EARLY) == 0)
@@ -141,6 +145,10 @@ static void dispatch(struct stele_server_call *call)
 static void serve(struct stele_server_call *call)
 {
     struct stele_route route = stele_route_of(&call->request);
+    if (call->session->caller != NULL) {
+        pass_on(call, &route, call->shard->node->is_ready);
+        return;
+    }
     stele_observe_request(call);
     route_call(call, &route);
 }

@@ -63,7 +63,7 @@ static void arrived(struct stele_task *task)
     struct forwarded *forwarded = STELE_CONTAINER_OF(task, struct forwarded, task);
     struct stele_server_call *call = forwarded->call;
     struct stele_services *services = stele_services_of(call->session);
-    if (!call->session->is_of_node) {
+    if (!call->session->is_of_node || call->session->caller != NULL) {
         stele_forward_take(services->forward, &forwarded->ask);
     } else if (stele_forward_is_controller(services->forward)) {
         call->tells_offset = true;

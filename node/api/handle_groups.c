@@ -169,6 +169,11 @@ static void lag_measured(struct stele_lag_query *query)
     finish(&STELE_CONTAINER_OF(query, struct group_call, lag)->group.request);
 }
 
+static void cancel_lag(struct stele_server_call *call)
+{
+    stele_lag_cancel(&((struct group_call *)call->state)->lag);
+}
+
 static void described(struct stele_coordinator_request *request)
 {
     struct group_call *group = call_of(request);
@@ -185,7 +190,8 @@ static void described(struct stele_coordinator_request *request)
     response->offsets = memcpy(offsets, response->offsets, response->offset_count * sizeof(*offsets));
     group->lag = (struct stele_lag_query){
         .arena = &call->arena, .offsets = offsets, .count = response->offset_count, .done = lag_measured};
-    stele_lag_measure(&call->shard->groups->lag, &group->lag);
+    call->release = cancel_lag;
+    stele_lag_measure(call->shard, &group->lag);
 }
 
 void stele_handle_describe_group(struct stele_server_call *call)
@@ -259,29 +265,23 @@ void stele_handle_group_heartbeat(struct stele_server_call *call)
 
 /* A closed connection is reported to every data shard in turn. */
 
-static void notice_home(struct stele_task *task)
+static void notice_home(struct stele_visit *visit)
 {
-    struct stele_session *session = STELE_CONTAINER_OF(task, struct stele_session, members_task);
-    session->members_told = 0;
+    struct stele_session *session = STELE_CONTAINER_OF(visit, struct stele_session, members_visit);
+    session->is_telling_members = false;
     stele_session_unref(session);
 }
 
-static void notice_arrived(struct stele_task *task)
+static void notice_arrived(struct stele_visit *visit, struct stele_shard *shard)
 {
-    struct stele_session *session = STELE_CONTAINER_OF(task, struct stele_session, members_task);
-    struct stele_node_context *node = session->shard->node;
-    stele_group_service_disconnected(node->shards[session->members_told].groups, connection_id_of(session));
-    bool is_last = session->members_told + 1 == node->shard_count;
-    struct stele_env *env = is_last ? session->shard->env : node->shards[++session->members_told].env;
-    task->run = is_last ? notice_home : notice_arrived;
-    env->ops->post(env, task);
+    stele_group_service_disconnected(stele_group_service_on(shard),
+                                     connection_id_of(STELE_CONTAINER_OF(visit, struct stele_session, members_visit)));
 }
 
 void stele_session_members_closed(struct stele_session *session)
 {
-    struct stele_env *env = session->shard->node->shards[STELE_SHARD_DATA].env;
     session->refs++;
-    session->members_told = STELE_SHARD_DATA;
-    session->members_task.run = notice_arrived;
-    env->ops->post(env, &session->members_task);
+    session->is_telling_members = true;
+    session->members_visit = (struct stele_visit){.home = session->shard, .each = notice_arrived, .done = notice_home};
+    stele_visit_begin(&session->members_visit);
 }

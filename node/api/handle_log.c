@@ -112,8 +112,9 @@ static void pump(struct describe *all)
     if (all->is_pumping)
         return;
     all->is_pumping = true;
-    if (all->call->session->conn == NULL || stele_server_call_is_too_large(all->call)) /* the rest is not sent */
-        all->count = all->next;
+    const struct stele_session *session = all->call->session;
+    if ((session->conn == NULL && session->caller == NULL) || stele_server_call_is_too_large(all->call))
+        all->count = all->next; /* the rest is not sent */
     while (all->next < all->count && (slot = idle_slot(all)) != NULL)
         start(all, slot);
     all->is_pumping = false;

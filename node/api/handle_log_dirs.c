@@ -152,16 +152,16 @@ struct entry {
 };
 
 struct describe {
-    struct stele_task task;
+    struct stele_visit visit;
     struct stele_server_call *call;
     struct stele_described_log_dir *dirs;
     struct entry **entries; /* of each directory */
-    int at;                 /* the shard */
     bool has_no_memory;
 };
 
-static void described(struct describe *all)
+static void described(struct stele_visit *visit)
 {
+    struct describe *all = STELE_CONTAINER_OF(visit, struct describe, visit);
     struct stele_server_call *call = all->call;
     const struct stele_node_context *node = call->shard->node;
     for (int i = 0; i < node->dir_count && !all->has_no_memory; i++) {
@@ -181,11 +181,6 @@ static void described(struct describe *all)
     call->response.body.describe_log_dirs = (struct stele_describe_log_dirs_response){
         .message = "", .node_id = node->node_id, .directories = all->dirs, .directory_count = (size_t)node->dir_count};
     stele_server_call_done(call);
-}
-
-static void describe_home(struct stele_task *task)
-{
-    described(STELE_CONTAINER_OF(task, struct describe, task));
 }
 
 static void add(struct describe *all, int dir, const struct stele_described_replica *replica)
@@ -240,19 +235,9 @@ static void describe_one(void *arg, const struct stele_partition_status *partiti
     add(all, partition->copy_dir, &replica);
 }
 
-static void describe_arrived(struct stele_task *task)
+static void describe_shard(struct stele_visit *visit, struct stele_shard *shard)
 {
-    struct describe *all = STELE_CONTAINER_OF(task, struct describe, task);
-    struct stele_server_call *call = all->call;
-    struct stele_node_context *node = call->shard->node;
-    struct stele_shard *shard = &node->shards[all->at];
-    stele_partitions_visit(shard, describe_one, all);
-    if (++all->at < node->shard_count) {
-        stele_shard_send(shard, &node->shards[all->at], task);
-        return;
-    }
-    task->run = describe_home;
-    stele_shard_send(shard, call->shard, task);
+    stele_partitions_visit(shard, describe_one, STELE_CONTAINER_OF(visit, struct describe, visit));
 }
 
 void stele_handle_describe_log_dirs(struct stele_server_call *call)
@@ -280,7 +265,7 @@ void stele_handle_describe_log_dirs(struct stele_server_call *call)
                                                        is_offline ? 0 : stele_log_dirs_free_bytes(node->log_dirs, i)};
         entries[i] = NULL;
     }
-    *all = (struct describe){.call = call, .dirs = dirs, .entries = entries, .at = STELE_SHARD_DATA};
-    all->task.run = describe_arrived;
-    stele_shard_send(call->shard, &node->shards[all->at], &all->task);
+    *all = (struct describe){.call = call, .dirs = dirs, .entries = entries};
+    all->visit = (struct stele_visit){.home = call->shard, .each = describe_shard, .done = described};
+    stele_visit_begin(&all->visit);
 }

@@ -6,9 +6,8 @@
 #include <string.h>
 
 struct tour {
-    struct stele_task task;
-    struct stele_server_call *call; /* its arena is ours until the task goes home */
-    int shard;
+    struct stele_visit visit;
+    struct stele_server_call *call; /* its arena is ours until the visit is done */
     struct stele_replica_health *replicas;
     size_t count, capacity;
     bool has_no_memory;
@@ -89,8 +88,11 @@ static void add_replica(void *arg, const struct stele_partition_status *partitio
         describe_blocker(tour, partition, out);
 }
 
-static void add_shard(struct tour *tour, const struct stele_shard *shard)
+static void add_shard(struct stele_visit *visit, struct stele_shard *shard)
 {
+    struct tour *tour = STELE_CONTAINER_OF(visit, struct tour, visit);
+    if (tour->has_no_memory)
+        return;
     stele_partitions_visit(shard, count_replica, tour);
     struct stele_replica_health *grown =
         stele_mem_resize(shard->node->mem, STELE_MEM_REQUEST, tour->replicas, (tour->capacity + 1) * sizeof(*grown));
@@ -102,26 +104,15 @@ static void add_shard(struct tour *tour, const struct stele_shard *shard)
     stele_partitions_visit(shard, add_replica, tour);
 }
 
-static void came_home(struct stele_task *task)
+static void came_home(struct stele_visit *visit)
 {
-    struct tour *tour = STELE_CONTAINER_OF(task, struct tour, task);
+    struct tour *tour = STELE_CONTAINER_OF(visit, struct tour, visit);
     tour->call->response.body.replica_health =
         tour->has_no_memory
             ? (struct stele_replica_health_response){.err = STELE_NO_MEMORY}
             : (struct stele_replica_health_response){.replicas = tour->replicas, .replica_count = tour->count};
     stele_server_call_charge(tour->call, tour->capacity * sizeof(*tour->replicas));
     stele_server_call_done(tour->call);
-}
-
-static void visit(struct stele_task *task)
-{
-    struct tour *tour = STELE_CONTAINER_OF(task, struct tour, task);
-    struct stele_node_context *node = tour->call->shard->node;
-    struct stele_shard *shard = &node->shards[tour->shard++];
-    add_shard(tour, shard);
-    bool is_over = tour->shard == node->shard_count || tour->has_no_memory;
-    task->run = is_over ? came_home : visit;
-    stele_shard_send(shard, is_over ? tour->call->shard : &node->shards[tour->shard], task);
 }
 
 static void release(struct stele_server_call *call)
@@ -136,8 +127,8 @@ void stele_handle_replica_health(struct stele_server_call *call)
         stele_server_call_fail(call, "memory ran out");
         return;
     }
-    *tour = (struct tour){.task.run = visit, .call = call, .shard = STELE_SHARD_DATA};
+    *tour = (struct tour){.visit = {.home = call->shard, .each = add_shard, .done = came_home}, .call = call};
     call->state = tour;
     call->release = release;
-    stele_shard_send(call->shard, &call->shard->node->shards[tour->shard], &tour->task);
+    stele_visit_begin(&tour->visit);
 }

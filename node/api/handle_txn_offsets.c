@@ -87,7 +87,7 @@ static void request_admission(struct txn_offsets_call *txn)
                                                   .is_txn_v1 = asked->is_txn_v1,
                                                   .key = txn->addressed.key,
                                                   .done = admitted};
-    shard->admit_transaction(&txn->admission);
+    shard->node->admit_transaction(&txn->admission);
 }
 
 static void stepped(struct stele_coordinator_request *request)

@@ -71,8 +71,8 @@ static bool make_parts(struct stele_listing *listing, const struct stele_metadat
         part->listing = listing;
         part->request = (struct stele_coordinator_request){.home = shard,
                                                            .all = listing->kind->topic == STELE_INTERNAL_OFFSETS
-                                                                      ? &owner->groups->coordinators
-                                                                      : &owner->transactions->coordinators,
+                                                                      ? &stele_group_service_on(owner)->coordinators
+                                                                      : &stele_txn_service_on(owner)->coordinators,
                                                            .key = {.topic_id = topic->topic_id, .number = number},
                                                            .run = run,
                                                            .done = part_done};

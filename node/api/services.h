@@ -69,6 +69,8 @@ void stele_handle_metadata_fetch(struct stele_server_call *call);
 /** Takes a request for the controller in a cluster: forwards it, or calls `handle` if this node is the controller. A
  * request that another node forwarded is never forwarded again. */
 void stele_forward_call(struct stele_server_call *call, void (*handle)(struct stele_server_call *call));
+/** Takes a request that names another node to pass it on to. */
+void stele_relay(struct stele_server_call *call);
 /** Tells another node that this one is not the controller and has done nothing. */
 void stele_forward_refuse(struct stele_server_call *call);
 /** Tells the controller that a connection with a broker's heartbeats has closed. */

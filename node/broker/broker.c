@@ -1,5 +1,7 @@
 #include "node/broker/broker.h"
 
+#include "node/partition/partitions.h"
+
 static void connection_closed(void *arg, int32_t node_id)
 {
     struct stele_broker *broker = arg;
@@ -20,6 +22,27 @@ static void await_checkpoint(void *arg, struct stele_checkpoint_wait *wait)
 static void checkpoint_soon(void *arg)
 {
     stele_broker_checkpoint_soon(arg);
+}
+
+static void take_nodes(struct stele_visit *visit, struct stele_shard *shard)
+{
+    (void)visit;
+    stele_shard_take_nodes(shard);
+}
+
+static void begin_rounds(struct stele_visit *visit, struct stele_shard *shard)
+{
+    (void)visit;
+    stele_shard_begin_rounds(shard);
+}
+
+static void fail_dirs(struct stele_visit *visit, struct stele_shard *shard)
+{
+    (void)visit;
+    for (int i = 0; i < shard->node->dir_count; i++) {
+        if (shard->node->dirs[i].is_failed)
+            stele_partitions_fail_dir(shard, i);
+    }
 }
 
 enum stele_err stele_broker_init(struct stele_broker *broker, struct stele_active *active,
@@ -44,9 +67,14 @@ enum stele_err stele_broker_init(struct stele_broker *broker, struct stele_activ
     stele_life_init(&broker->life, broker);
     stele_reconcile_init(&broker->reconcile, broker);
     stele_moves_init(&broker->moves);
-    broker->notes = stele_mem_array(node->mem, STELE_MEM_NODE, (size_t)node->dir_count * (size_t)node->shard_count,
-                                    sizeof(*broker->notes));
-    return broker->notes != NULL ? stele_disk_monitor_init(&broker->disks, broker) : STELE_NO_MEMORY;
+    broker->nodes_visit = (struct stele_visit){.home = broker->shard, .each = take_nodes};
+    broker->rounds_visit = (struct stele_visit){.home = broker->shard, .each = begin_rounds};
+    broker->failed_dirs_visit = (struct stele_visit){.home = broker->shard, .each = fail_dirs};
+    if (stele_visit_make_parallel(&broker->nodes_visit) != STELE_OK ||
+        stele_visit_make_parallel(&broker->rounds_visit) != STELE_OK ||
+        stele_visit_make_parallel(&broker->failed_dirs_visit) != STELE_OK)
+        return STELE_NO_MEMORY;
+    return stele_disk_monitor_init(&broker->disks, broker);
 }
 
 void stele_broker_deinit(struct stele_broker *broker)
@@ -55,7 +83,9 @@ void stele_broker_deinit(struct stele_broker *broker)
     stele_broker_round_free(broker);
     stele_disk_monitor_deinit(&broker->disks);
     stele_nodes_unref(broker->nodes);
-    stele_mem_free(broker->node->mem, broker->notes);
+    stele_visit_deinit(&broker->nodes_visit);
+    stele_visit_deinit(&broker->rounds_visit);
+    stele_visit_deinit(&broker->failed_dirs_visit);
 }
 
 bool stele_broker_is_idle(const struct stele_broker *broker)

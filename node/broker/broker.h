@@ -12,13 +12,6 @@
 
 struct stele_round;
 
-/** Tells a shard that a directory failed. */
-struct stele_dir_note {
-    struct stele_task task;
-    struct stele_shard *shard;
-    int dir;
-};
-
 struct stele_broker {
     struct stele_node_context *node;
     struct stele_shard *shard; /* the control shard */
@@ -38,6 +31,7 @@ struct stele_broker {
     /* broker_views.c */
     struct stele_nodes *nodes; /* NULL: not built yet */
     int64_t nodes_records;     /* of the image, when it was built */
+    struct stele_visit nodes_visit;
 
     /* broker_settings.c */
     int64_t setting_records;            /* of the image, when settings were last applied */
@@ -47,11 +41,11 @@ struct stele_broker {
 
     /* broker_rounds.c */
     struct stele_timer checkpoint_timer, pause_timer;
-    int64_t pause_end_ms;         /* monotonic; a round that nobody waits for does not begin before */
-    bool is_round_wanted;         /* stele_broker_checkpoint_soon was called since the last round began */
-    struct stele_round *round;    /* under way, or NULL */
-    struct stele_list waits;      /* for the next round */
-    struct stele_dir_note *notes; /* one for each directory and shard; each is sent once */
+    int64_t pause_end_ms;      /* monotonic; a round that nobody waits for does not begin before */
+    bool is_round_wanted;      /* stele_broker_checkpoint_soon was called since the last round began */
+    struct stele_round *round; /* under way, or NULL */
+    struct stele_list waits;   /* for the next round */
+    struct stele_visit rounds_visit, failed_dirs_visit;
 };
 
 /** Borrows `active`, what that borrows, and `founders`. Sets the node's cluster hooks. Call deinit after a failure too.

@@ -12,19 +12,16 @@ enum { LOGS_PER_PAUSE_MS = 4 };
 
 /* One shard's part of a checkpoint round. */
 struct gather {
-    struct stele_task task;
-    struct stele_shard *shard;
-    struct stele_round *round;
-    struct stele_log_points *points;
+    struct stele_log_points *points; /* NULL: no memory */
     int count;
-    enum stele_err err;
 };
 
 struct stele_round {
     struct stele_broker *broker;
     struct stele_job job;
     struct gather *gathers; /* one a data shard */
-    int gather_count, pending;
+    int gather_count;
+    struct stele_visit visit;
     struct stele_log_points *points; /* of all */
     int count;
     enum stele_err err;
@@ -41,6 +38,7 @@ void stele_broker_round_free(struct stele_broker *broker)
         return;
     for (int i = 0; i < round->gather_count; i++)
         stele_mem_free(mem, round->gathers[i].points);
+    stele_visit_deinit(&round->visit);
     stele_mem_free(mem, round->gathers);
     stele_mem_free(mem, round->points);
     stele_mem_free(mem, round);
@@ -109,8 +107,6 @@ static void round_end(struct stele_round *round)
         stele_node_check_stopped(broker->node);
 }
 
-static void fail_arrived(struct stele_task *task);
-
 /* A directory that failed takes its partitions offline; without the first one the node cannot go on. */
 void stele_broker_look_for_failed(struct stele_broker *broker, enum stele_err err, const char *what)
 {
@@ -126,18 +122,8 @@ void stele_broker_look_for_failed(struct stele_broker *broker, enum stele_err er
             continue;
         node->dirs[i].is_failed = true;
         stele_life_look_at_directories(&broker->life);
-        for (int at = STELE_SHARD_DATA; at < node->shard_count; at++) {
-            struct stele_dir_note *note = &broker->notes[i * node->shard_count + at];
-            *note = (struct stele_dir_note){.task.run = fail_arrived, .shard = &node->shards[at], .dir = i};
-            stele_shard_send(broker->shard, note->shard, &note->task);
-        }
+        stele_visit_begin(&broker->failed_dirs_visit);
     }
-}
-
-static void fail_arrived(struct stele_task *task)
-{
-    struct stele_dir_note *note = STELE_CONTAINER_OF(task, struct stele_dir_note, task);
-    stele_partitions_fail_dir(note->shard, note->dir);
 }
 
 static void write_work(struct stele_job *job)
@@ -164,15 +150,16 @@ static void write_done(struct stele_job *job)
     round_end(round);
 }
 
-static void all_gathered(struct stele_round *round)
+static void all_gathered(struct stele_visit *visit)
 {
+    struct stele_round *round = STELE_CONTAINER_OF(visit, struct stele_round, visit);
     struct stele_broker *broker = round->broker;
     struct stele_mem *mem = broker->shard->env->mem;
     int count = 1; /* the metadata log's */
     for (int i = 0; i < round->gather_count; i++) {
         count += round->gathers[i].count;
-        if (round->gathers[i].err != STELE_OK)
-            round->err = round->gathers[i].err;
+        if (round->gathers[i].points == NULL)
+            round->err = STELE_NO_MEMORY;
     }
     round->points = stele_mem_array(mem, STELE_MEM_NODE, (size_t)count, sizeof(*round->points));
     if (round->points == NULL)
@@ -200,22 +187,12 @@ static void all_gathered(struct stele_round *round)
     stele_node_dirs_job(broker->node, &round->job);
 }
 
-static void gather_home(struct stele_task *task)
+static void gather_points(struct stele_visit *visit, struct stele_shard *shard)
 {
-    struct gather *gather = STELE_CONTAINER_OF(task, struct gather, task);
-    if (--gather->round->pending == 0)
-        all_gathered(gather->round);
-}
-
-static void gather_arrived(struct stele_task *task)
-{
-    struct gather *gather = STELE_CONTAINER_OF(task, struct gather, task);
-    struct stele_shard *shard = gather->shard;
+    struct gather *gather =
+        &STELE_CONTAINER_OF(visit, struct stele_round, visit)->gathers[shard->index - STELE_SHARD_DATA];
+    shard->is_changed = false; /* what moves from now on counts for the next round */
     gather->points = stele_partitions_points(shard, &gather->count);
-    if (gather->points == NULL)
-        gather->err = STELE_NO_MEMORY;
-    task->run = gather_home;
-    stele_shard_send(shard, gather->round->broker->shard, task);
 }
 
 bool stele_broker_checkpoint(struct stele_broker *broker, void (*done)(struct stele_broker *broker, enum stele_err err))
@@ -229,7 +206,8 @@ bool stele_broker_checkpoint(struct stele_broker *broker, void (*done)(struct st
     int count = node->shard_count - 1;
     struct stele_round *round = stele_mem_alloc(mem, STELE_MEM_NODE, sizeof(*round));
     struct gather *gathers = stele_mem_array(mem, STELE_MEM_NODE, (size_t)count, sizeof(*gathers));
-    if (round == NULL || gathers == NULL) {
+    struct stele_visit visit = {.home = broker->shard, .each = gather_points, .done = all_gathered};
+    if (round == NULL || gathers == NULL || stele_visit_make_parallel(&visit) != STELE_OK) {
         stele_mem_free(mem, round);
         stele_mem_free(mem, gathers);
         broker->shard->is_changed = true;
@@ -238,18 +216,11 @@ bool stele_broker_checkpoint(struct stele_broker *broker, void (*done)(struct st
             done(broker, STELE_NO_MEMORY);
         return true;
     }
-    *round = (struct stele_round){
-        .broker = broker, .gathers = gathers, .gather_count = count, .pending = count, .done = done};
+    *round =
+        (struct stele_round){.broker = broker, .gathers = gathers, .gather_count = count, .visit = visit, .done = done};
     take_waits(&broker->waits, &round->waits);
     broker->round = round;
-    for (int i = 0; i < count; i++) {
-        struct gather *gather = &gathers[i];
-        gather->shard = &node->shards[STELE_SHARD_DATA + i];
-        gather->shard->is_changed = false; /* before its offsets are read: what moves after counts for the next round */
-        gather->round = round;
-        gather->task.run = gather_arrived;
-        stele_shard_send(broker->shard, gather->shard, &gather->task);
-    }
+    stele_visit_begin(&round->visit);
     return true;
 }
 
@@ -293,6 +264,5 @@ void stele_broker_begin_rounds(struct stele_broker *broker)
     int64_t now_ms = stele_env_mono_ms(broker->shard->env);
     stele_shard_arm(broker->shard, &broker->checkpoint_timer, now_ms + node->limits.checkpoint_ms);
     stele_disk_monitor_begin(&broker->disks);
-    for (int i = STELE_SHARD_DATA; i < node->shard_count; i++)
-        stele_shard_begin_rounds(&node->shards[i]);
+    stele_visit_begin(&broker->rounds_visit);
 }

@@ -93,7 +93,10 @@ enum stele_err stele_broker_tell_nodes(struct stele_broker *broker)
     enum stele_err err = update_nodes(broker);
     if (err != STELE_OK)
         return err;
-    stele_node_tell_nodes(broker->node, broker->nodes);
+    for (int i = 0; i < broker->node->shard_count; i++)
+        stele_nodes_unref(atomic_exchange(&broker->node->shards[i].next_nodes, stele_nodes_ref(broker->nodes)));
+    stele_shard_take_nodes(broker->shard);
+    stele_visit_begin(&broker->nodes_visit);
     broker->reconcile.told_members = broker->nodes_records;
     return STELE_OK;
 }

@@ -6,40 +6,12 @@
 
 enum { CHECK_MS = 1000, RESIGN_PAUSE_MS = 10000 };
 
-/* Tells a data shard that the state of a log directory has changed. The flags are the control shard's. */
-struct stele_space_note {
-    struct stele_task task;
-    struct stele_shard *shard;
-    bool is_sent, is_due;
-};
-
 /* Free space. */
 
-static void note_home(struct stele_task *task)
+static void tell_shard(struct stele_visit *visit, struct stele_shard *shard)
 {
-    STELE_CONTAINER_OF(task, struct stele_space_note, task)->is_sent = false;
-}
-
-static void note_arrived(struct stele_task *task)
-{
-    struct stele_shard *shard = STELE_CONTAINER_OF(task, struct stele_space_note, task)->shard;
+    (void)visit;
     stele_partitions_space_changed(shard);
-    task->run = note_home;
-    stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], task);
-}
-
-/* A shard that still has the last note gets this one after a later measurement. */
-static void tell_shards(struct stele_disk_monitor *monitor, bool is_changed)
-{
-    struct stele_node_context *node = monitor->broker->node;
-    for (int i = STELE_SHARD_DATA; i < node->shard_count; i++) {
-        struct stele_space_note *note = &monitor->notes[i];
-        note->is_due = note->is_due || is_changed;
-        if (!note->is_due || note->is_sent)
-            continue;
-        *note = (struct stele_space_note){.task.run = note_arrived, .shard = &node->shards[i], .is_sent = true};
-        stele_shard_send(monitor->broker->shard, note->shard, &note->task);
-    }
 }
 
 static void take_space(struct stele_disk_monitor *monitor)
@@ -59,7 +31,8 @@ static void take_space(struct stele_disk_monitor *monitor)
         full_count += is_full;
         is_any_low = is_any_low || is_low;
     }
-    tell_shards(monitor, is_changed);
+    if (is_changed)
+        stele_visit_begin(&monitor->visit);
     if (is_any_low) {
         stele_removals_hurry(broker);
         stele_moves_hurry(broker);
@@ -175,17 +148,15 @@ static void check(struct stele_timer *timer)
 
 enum stele_err stele_disk_monitor_init(struct stele_disk_monitor *monitor, struct stele_broker *broker)
 {
-    const struct stele_node_context *node = broker->node;
     *monitor = (struct stele_disk_monitor){.broker = broker, .oldest_io_us = -1, .resign_after_ms = INT64_MIN};
     stele_timer_init(&monitor->timer, check);
-    monitor->notes = stele_mem_array(node->mem, STELE_MEM_NODE, (size_t)node->shard_count, sizeof(*monitor->notes));
-    return monitor->notes != NULL ? STELE_OK : STELE_NO_MEMORY;
+    monitor->visit = (struct stele_visit){.home = broker->shard, .each = tell_shard};
+    return stele_visit_make_parallel(&monitor->visit);
 }
 
 void stele_disk_monitor_deinit(struct stele_disk_monitor *monitor)
 {
-    if (monitor->broker != NULL)
-        stele_mem_free(monitor->broker->node->mem, monitor->notes);
+    stele_visit_deinit(&monitor->visit);
 }
 
 void stele_disk_monitor_begin(struct stele_disk_monitor *monitor)

@@ -10,7 +10,6 @@
 #include "replication/registry.h"
 
 struct stele_broker;
-struct stele_space_note;
 
 struct stele_disk_monitor {
     struct stele_broker *broker; /* NULL: not initialized */
@@ -19,7 +18,7 @@ struct stele_disk_monitor {
 
     struct stele_job job;
     bool is_measuring;
-    struct stele_space_note *notes; /* by shard index */
+    struct stele_visit visit; /* tells the data shards that the state of a log directory has changed */
 
     int64_t oldest_io_us; /* when the oldest operation of the last check began; -1: there was none */
     int64_t stalled_ms;   /* for how long checks have seen that operation */

@@ -222,8 +222,7 @@ static void turn_done(struct stele_active_turn *turn, enum stele_err err)
 static void responded(struct stele_log_inquiry *inquiry)
 {
     struct stele_active_recovery *recovery = STELE_CONTAINER_OF(inquiry, struct stele_active_recovery, inquiry);
-    if (!recovery->is_stopped)
-        stele_active_take(recovery->active, &recovery->turn);
+    stele_active_take(recovery->active, &recovery->turn);
 }
 
 /* Whether enough replicas are back that requesting their logs can lead to an election. */
@@ -316,14 +315,13 @@ void stele_active_recovery_stop(struct stele_active_recovery *recovery)
 {
     recovery->is_stopped = true;
     stele_timer_cancel(recovery->active->shard->wheel, &recovery->timer);
-    stele_log_inquiry_cancel_peers(&recovery->inquiry);
+    stele_log_inquiry_drop(&recovery->inquiry);
     stele_active_drop(&recovery->turn);
 }
 
 void stele_active_recovery_deinit(struct stele_active_recovery *recovery)
 {
     stele_active_recovery_stop(recovery);
-    stele_log_inquiry_drop(&recovery->inquiry);
     if (recovery->is_busy)
         stele_arena_deinit(&recovery->arena);
 }

@@ -1,10 +1,10 @@
 /* The active controller asks nodes what their replicas of some partitions hold: for an election with an empty ISR
- * (node/controller/active_recovery.h). Each node is asked once, by DESCRIBE_LOG, for all of its replicas. */
+ * (node/controller/active_recovery.h). Each node is asked by DESCRIBE_LOG for all of its replicas. */
 #ifndef STELE_NODE_LOG_INQUIRY_H
 #define STELE_NODE_LOG_INQUIRY_H
 
 #include "base/arena.h"
-#include "base/list.h"
+#include "node/call/routed_call.h"
 #include "replication/log_choice.h"
 
 struct stele_active;
@@ -32,9 +32,8 @@ struct stele_log_inquiry {
     size_t count;
     void (*done)(struct stele_log_inquiry *inquiry); /* perhaps from inside begin */
 
-    struct stele_list asks; /* the rest is node/controller/log_inquiry.c's */
-    int pending;
-    bool has_no_memory; /* some of the answers are missing for it */
+    struct stele_routed_calls calls; /* the rest is node/controller/log_inquiry.c's */
+    bool has_no_memory;              /* some of the answers are missing for it */
 };
 
 /** Before begin: asks for all replicas of a partition. `partitions` must have room for one more, zeroed. */
@@ -42,9 +41,7 @@ void stele_log_inquiry_add(struct stele_log_inquiry *inquiry, const struct stele
                            const struct stele_partition_state *state);
 /** On the control shard of the active controller. */
 void stele_log_inquiry_begin(struct stele_log_inquiry *inquiry);
-/** Cancels the requests to other nodes. The inquiry and its arena must live on until it is dropped. */
-void stele_log_inquiry_cancel_peers(struct stele_log_inquiry *inquiry);
-/** At the end of the node: `done` is not called; also of one that has ended, or never began (zeros). */
+/** At any time: `done` is not called. Also for one that has ended, or never began (zeros). */
 void stele_log_inquiry_drop(struct stele_log_inquiry *inquiry);
 
 #endif

@@ -36,7 +36,7 @@ void stele_group_marker_submit(struct stele_group_marker *marker)
 {
     const struct stele_shard *shard = stele_shard_of(marker->home->node, &marker->key.topic_id, marker->key.number);
     marker->request = (struct stele_coordinator_request){.home = marker->home,
-                                                         .all = &shard->groups->coordinators,
+                                                         .all = &stele_group_service_on(shard)->coordinators,
                                                          .key = marker->key,
                                                          .timeout_ms = marker->timeout_ms,
                                                          .run = run,

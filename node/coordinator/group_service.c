@@ -257,7 +257,7 @@ void stele_group_request_address(struct stele_coordinator_request *request, stru
 {
     request->home = home;
     request->key = (struct stele_partition_key){.topic_id = topic->topic_id, .number = number};
-    request->all = &stele_shard_of(home->node, &topic->topic_id, number)->groups->coordinators;
+    request->all = stele_coordinators_of(stele_shard_of(home->node, &topic->topic_id, number), &group_machine);
 }
 
 void stele_group_service_disconnected(struct stele_group_service *service, int64_t connection_id)
@@ -283,7 +283,7 @@ static int32_t int_setting(const struct stele_shard *shard, const char *name)
 enum stele_err stele_group_service_new(struct stele_shard *shard)
 {
     struct stele_mem *mem = shard->env->mem;
-    const struct stele_group_service *first = shard->node->shards[STELE_SHARD_DATA].groups;
+    const struct stele_group_service *first = stele_group_service_on(&shard->node->shards[STELE_SHARD_DATA]);
     struct stele_group_service *service = stele_mem_alloc(mem, STELE_MEM_COORDINATOR, sizeof(*service));
     if (service != NULL)
         service->shared =
@@ -321,33 +321,24 @@ enum stele_err stele_group_service_new(struct stele_shard *shard)
                                     .budget = STELE_BUDGET_OFFSETS,
                                     .batches_in_flight = 2};
     service->topics_task.run = topics_changed;
-    stele_lag_client_init(&service->lag, shard);
-    stele_lag_monitor_init(&service->monitor, &service->coordinators, &service->lag,
-                           int_setting(shard, "group.lag.interval.ms"));
-    shard->groups = service;
+    stele_lag_monitor_init(&service->monitor, &service->coordinators, int_setting(shard, "group.lag.interval.ms"));
+    stele_coordinators_start(&service->coordinators);
     return STELE_OK;
 }
 
-void stele_group_service_stop(struct stele_group_service *service)
+struct stele_group_service *stele_group_service_on(const struct stele_shard *shard)
 {
-    stele_coordinators_stop(&service->coordinators);
-    stele_lag_client_stop(&service->lag);
-}
-
-bool stele_group_service_is_idle(const struct stele_group_service *service)
-{
-    return service->coordinators.table == NULL && !service->monitor.is_measuring;
+    struct stele_coordinators *all = stele_coordinators_of(shard, &group_machine);
+    return all != NULL ? STELE_CONTAINER_OF(all, struct stele_group_service, coordinators) : NULL;
 }
 
 void stele_group_service_free(struct stele_shard *shard)
 {
-    struct stele_group_service *service = shard->groups;
+    struct stele_group_service *service = stele_group_service_on(shard);
     if (service == NULL)
         return;
     shard->topics_watch = NULL;
-    shard->groups = NULL;
     stele_coordinators_free(&service->coordinators);
-    stele_lag_client_deinit(&service->lag);
     stele_lag_monitor_deinit(&service->monitor);
     if (--service->shared->refs == 0)
         stele_mem_free(shard->env->mem, service->shared);

@@ -1,4 +1,4 @@
-/* Consumer groups on one data shard (`stele_shard.groups`): the machines of coordinator/groups.h on the coordinator
+/* Consumer groups on one data shard: the machines of coordinator/groups.h on the coordinator
  * runtime, for the partitions of __consumer_offsets that belong to the shard. Unless noted, call these on that shard.
  */
 #ifndef STELE_NODE_COORDINATOR_GROUP_SERVICE_H
@@ -9,7 +9,6 @@
 
 struct stele_group_service {
     struct stele_coordinators coordinators; /* their machines are struct stele_groups */
-    struct stele_lag_client lag;
     struct stele_lag_monitor monitor;
 
     /* Private. */
@@ -36,9 +35,8 @@ struct stele_group_request {
 
 /** Before any shard runs. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_group_service_new(struct stele_shard *shard);
-void stele_group_service_stop(struct stele_group_service *service);
-/** After stop. stele_shard_check_stopped is called when this may have become true. */
-bool stele_group_service_is_idle(const struct stele_group_service *service);
+/** From any shard. NULL for the control shard. */
+struct stele_group_service *stele_group_service_on(const struct stele_shard *shard);
 /** When the node is freed, before its sessions and partitions are. */
 void stele_group_service_free(struct stele_shard *shard);
 

@@ -1,10 +1,9 @@
 #include "node/coordinator/lag.h"
 
 #include "base/sort.h"
-#include "node/coordinator/offset_lookup.h"
 #include "node/metadata/metadata_view.h"
 
-enum { PART_MAX = 2000 };
+enum { PART_MAX = 2000, TIMEOUT_MS = 2000 };
 
 /* An offset of the query and the node that leads its partition. */
 struct entry {
@@ -14,14 +13,9 @@ struct entry {
 
 /* One request to one node. */
 struct part {
-    struct stele_list link;
-    struct stele_lag_client *client;
     struct stele_lag_query *query;
     const struct entry *entries;
-    size_t count;
-    struct stele_link *peer; /* NULL: this node */
-    struct stele_call call;
-    struct stele_offset_lookup lookup;
+    struct stele_offset_lag_partition partitions[];
 };
 
 static void set_lag(struct stele_group_offset *offset, const struct stele_offset_lag_result *result, int64_t now_ms)
@@ -39,70 +33,44 @@ static void set_lag(struct stele_group_offset *offset, const struct stele_offset
         offset->lag_ms = stele_max_i64(now_ms - result->timestamp_ms, 0);
 }
 
-/* `results` is NULL if the node did not respond. */
-static void end_part(struct part *part, const struct stele_offset_lag_result *results)
+static void part_done(struct stele_routed_call *call, const struct stele_answer *answer)
 {
-    struct stele_shard *shard = part->client->shard;
+    const struct part *part = stele_routed_call_data(call);
     struct stele_lag_query *query = part->query;
-    int64_t now_ms = stele_node_clock(shard->node, shard->env).timestamp_ms;
-    for (size_t i = 0; results != NULL && i < part->count; i++)
-        set_lag(&query->offsets[part->entries[i].at], &results[i], now_ms);
-    stele_list_remove(&part->link);
-    if (--query->pending == 0)
+    const size_t count = call->request.body.offset_lag.partition_count;
+    const int64_t now_ms = stele_node_clock(call->shard->node, call->shard->env).timestamp_ms;
+    if (answer != NULL && answer->response->body.offset_lag.result_count == count) {
+        for (size_t i = 0; i < count; i++)
+            set_lag(&query->offsets[part->entries[i].at], &answer->response->body.offset_lag.results[i], now_ms);
+    }
+    if (query->calls.count == 0)
         query->done(query);
 }
 
-static void call_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
-{
-    struct part *part = STELE_CONTAINER_OF(call, struct part, call);
-    const struct stele_offset_lag_response *response = err == STELE_OK ? &answer->response->body.offset_lag : NULL;
-    end_part(part, response != NULL && response->result_count == part->count ? response->results : NULL);
-}
-
-static void lookup_done(struct stele_offset_lookup *lookup)
-{
-    end_part(STELE_CONTAINER_OF(lookup, struct part, lookup), lookup->results);
-}
-
-static bool send_part(struct part *part, const struct stele_offset_lag_partition *partitions)
-{
-    struct stele_shard *shard = part->client->shard;
-    if (part->entries->leader_id == shard->node->node_id) {
-        part->lookup = (struct stele_offset_lookup){
-            .home = shard,
-            .partitions = partitions,
-            .results = stele_arena_array(part->query->arena, part->count, sizeof(*part->lookup.results)),
-            .count = part->count,
-            .done = lookup_done};
-        if (part->lookup.results != NULL)
-            stele_offset_lookup_begin(&part->lookup);
-        return part->lookup.results != NULL;
-    }
-    struct stele_request request = {.header = {.api = STELE_API_OFFSET_LAG},
-                                    .body.offset_lag = {.partitions = partitions, .partition_count = part->count}};
-    part->peer = stele_peer_client_link(shard, part->entries->leader_id);
-    part->call.done = call_done;
-    return part->peer != NULL && stele_link_call(part->peer, &part->call, &request, NULL) == STELE_OK;
-}
-
 /* Without memory the lag stays unknown. */
-static void begin_part(struct stele_lag_client *client, struct stele_lag_query *query, const struct entry *entries,
+static void begin_part(struct stele_shard *shard, struct stele_lag_query *query, const struct entry *entries,
                        size_t count)
 {
-    struct part *part = stele_arena_alloc(query->arena, sizeof(*part));
-    struct stele_offset_lag_partition *partitions = stele_arena_array(query->arena, count, sizeof(*partitions));
-    if (part == NULL || partitions == NULL)
+    struct stele_routed_call *call = stele_routed_call_new(
+        shard, STELE_MEM_REQUEST, sizeof(struct part) + count * sizeof(struct stele_offset_lag_partition));
+    if (call == NULL)
         return;
+    struct part *part = stele_routed_call_data(call);
+    part->query = query;
+    part->entries = entries;
     for (size_t i = 0; i < count; i++) {
         const struct stele_group_offset *offset = &query->offsets[entries[i].at];
-        partitions[i] = (struct stele_offset_lag_partition){
+        part->partitions[i] = (struct stele_offset_lag_partition){
             .topic_id = offset->topic_id, .partition = offset->partition, .offset = offset->offset};
     }
-    *part = (struct part){.client = client, .query = query, .entries = entries, .count = count};
-    if (!send_part(part, partitions))
-        return;
-    stele_list_push(&client->parts, &part->link);
-    query->pending++;
+    call->request.header.api = STELE_API_OFFSET_LAG;
+    call->request.body.offset_lag =
+        (struct stele_offset_lag_request){.partitions = part->partitions, .partition_count = count};
+    call->target.node_id = entries->leader_id;
+    call->lane = STELE_LANE_SHARED;
+    call->timeout_ms = TIMEOUT_MS;
+    call->done = part_done;
+    stele_routed_call_send(call, &query->calls);
 }
 
 /* An offset that Kafka's older formats stored has no topic id; it gets the current one. */
@@ -124,54 +92,26 @@ static int by_leader(const void *a, const void *b)
     return left->at < right->at ? -1 : left->at > right->at;
 }
 
-void stele_lag_measure(struct stele_lag_client *client, struct stele_lag_query *query)
+void stele_lag_measure(struct stele_shard *shard, struct stele_lag_query *query)
 {
-    const struct stele_metadata_view *view = stele_shard_view(client->shard);
-    struct entry *entries = client->is_stopped ? NULL : stele_arena_array(query->arena, query->count, sizeof(*entries));
+    const struct stele_metadata_view *view = stele_shard_view(shard);
+    struct entry *entries = stele_arena_array(query->arena, query->count, sizeof(*entries));
     size_t count = entries != NULL ? query->count : 0;
     for (size_t i = 0; i < count; i++)
         entries[i] = (struct entry){.leader_id = leader_of(view, &query->offsets[i]), .at = i};
     if (count > 0)
         stele_sort(entries, count, sizeof(*entries), by_leader);
-    query->pending = 0;
     for (size_t first = 0, end = 0; first < count; first = end) {
         while (end < count && end - first < PART_MAX && entries[end].leader_id == entries[first].leader_id)
             end++;
         if (entries[first].leader_id != STELE_NO_NODE)
-            begin_part(client, query, &entries[first], end - first);
+            begin_part(shard, query, &entries[first], end - first);
     }
-    if (query->pending == 0)
+    if (query->calls.count == 0)
         query->done(query);
 }
 
-void stele_lag_client_init(struct stele_lag_client *client, struct stele_shard *shard)
+void stele_lag_cancel(struct stele_lag_query *query)
 {
-    *client = (struct stele_lag_client){.shard = shard};
-    stele_list_init(&client->parts);
-}
-
-static struct part *first_remote_part(struct stele_lag_client *client)
-{
-    for (struct stele_list *at = client->parts.next; at != &client->parts; at = at->next) {
-        struct part *part = STELE_CONTAINER_OF(at, struct part, link);
-        if (part->peer != NULL)
-            return part;
-    }
-    return NULL;
-}
-
-void stele_lag_client_stop(struct stele_lag_client *client)
-{
-    client->is_stopped = true;
-    /* Cancelling a call can end others. */
-    for (struct part *part = first_remote_part(client); part != NULL; part = first_remote_part(client)) {
-        stele_link_cancel(part->peer, &part->call);
-        end_part(part, NULL);
-    }
-}
-
-void stele_lag_client_deinit(struct stele_lag_client *client)
-{
-    for (struct stele_list *at = client->parts.next; at != &client->parts; at = at->next)
-        stele_offset_lookup_drop(&STELE_CONTAINER_OF(at, struct part, link)->lookup);
+    stele_routed_calls_cancel(&query->calls);
 }

@@ -64,7 +64,7 @@ static void add_lag(struct stele_group_lag *group, const struct stele_group_offs
 
 static void init_arena(const struct stele_lag_monitor *monitor, struct stele_arena *arena)
 {
-    stele_arena_init(arena, monitor->client->shard->env->mem, STELE_MEM_COORDINATOR, 0);
+    stele_arena_init(arena, monitor->coordinators->shard->env->mem, STELE_MEM_COORDINATOR, 0);
 }
 
 static void measured(struct stele_lag_query *query)
@@ -81,8 +81,6 @@ static void measured(struct stele_lag_query *query)
     monitor->next = (struct stele_lag_report){.count = 0};
     init_arena(monitor, &monitor->next.arena);
     init_arena(monitor, &monitor->scratch);
-    monitor->is_measuring = false;
-    stele_shard_check_stopped(monitor->client->shard);
 }
 
 /* The measurements of all shards together take no more memory than the budget for offsets. */
@@ -97,8 +95,9 @@ static void measure(struct stele_lag_monitor *monitor, const struct stele_groups
 {
     struct collector collector = {
         .monitor = monitor,
-        .groups_max = (size_t)stele_min_i64(counts->groups, monitor->client->shard->node->limits.metrics_groups_max),
-        .offsets_max = (size_t)stele_min_i64(counts->offsets, offsets_max(monitor->client->shard))};
+        .groups_max =
+            (size_t)stele_min_i64(counts->groups, monitor->coordinators->shard->node->limits.metrics_groups_max),
+        .offsets_max = (size_t)stele_min_i64(counts->offsets, offsets_max(monitor->coordinators->shard))};
     struct stele_lag_query *query = &monitor->query;
     *query = (struct stele_lag_query){.arena = &monitor->scratch, .done = measured};
     query->offsets = stele_arena_array(query->arena, collector.offsets_max, sizeof(*query->offsets));
@@ -109,8 +108,7 @@ static void measure(struct stele_lag_monitor *monitor, const struct stele_groups
         if (stele_coordinator_is_active(collector.coordinator))
             stele_groups_visit_offsets(collector.coordinator->machine, take_offset, &collector);
     }
-    monitor->is_measuring = true;
-    stele_lag_measure(monitor->client, query);
+    stele_lag_measure(monitor->coordinators->shard, query);
 }
 
 static void timer_fired(struct stele_timer *timer)
@@ -124,17 +122,17 @@ static void timer_fired(struct stele_timer *timer)
         all.groups += counts.groups;
         all.offsets += counts.offsets;
     }
-    if (all.offsets > 0 || monitor->is_measuring)
+    if (all.offsets > 0 || monitor->query.calls.count > 0)
         stele_lag_monitor_start(monitor);
-    if (!monitor->is_measuring && !monitor->client->is_stopped)
+    if (monitor->query.calls.count == 0)
         measure(monitor, &all);
 }
 
 void stele_lag_monitor_start(struct stele_lag_monitor *monitor)
 {
-    struct stele_shard *shard = monitor->client->shard;
+    struct stele_shard *shard = monitor->coordinators->shard;
     if (!stele_timer_is_armed(&monitor->timer) && shard->node->limits.metrics_groups_max > 0 &&
-        !monitor->client->is_stopped)
+        !stele_shard_is_stopped(shard))
         stele_shard_arm(shard, &monitor->timer, stele_env_mono_ms(shard->env) + monitor->interval_ms);
 }
 
@@ -150,9 +148,9 @@ void stele_lag_monitor_visit(const struct stele_lag_monitor *monitor,
 }
 
 void stele_lag_monitor_init(struct stele_lag_monitor *monitor, struct stele_coordinators *coordinators,
-                            struct stele_lag_client *client, int64_t interval_ms)
+                            int64_t interval_ms)
 {
-    *monitor = (struct stele_lag_monitor){.coordinators = coordinators, .client = client, .interval_ms = interval_ms};
+    *monitor = (struct stele_lag_monitor){.coordinators = coordinators, .interval_ms = interval_ms};
     init_arena(monitor, &monitor->last.arena);
     init_arena(monitor, &monitor->next.arena);
     init_arena(monitor, &monitor->scratch);
@@ -161,7 +159,8 @@ void stele_lag_monitor_init(struct stele_lag_monitor *monitor, struct stele_coor
 
 void stele_lag_monitor_deinit(struct stele_lag_monitor *monitor)
 {
-    stele_timer_cancel(monitor->client->shard->wheel, &monitor->timer);
+    stele_timer_cancel(monitor->coordinators->shard->wheel, &monitor->timer);
+    stele_lag_cancel(&monitor->query);
     stele_arena_deinit(&monitor->last.arena);
     stele_arena_deinit(&monitor->next.arena);
     stele_arena_deinit(&monitor->scratch);

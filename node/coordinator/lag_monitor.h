@@ -21,18 +21,16 @@ struct stele_lag_report {
 
 struct stele_lag_monitor {
     struct stele_coordinators *coordinators; /* their machines are struct stele_groups */
-    struct stele_lag_client *client;
     int64_t interval_ms;
     struct stele_lag_report last, next;
     struct stele_arena scratch;
     struct stele_lag_query query;
-    bool is_measuring; /* a stopping shard waits until it is false; stele_shard_check_stopped is called then */
     struct stele_timer timer;
 };
 
 /** Borrows the arguments. */
 void stele_lag_monitor_init(struct stele_lag_monitor *monitor, struct stele_coordinators *coordinators,
-                            struct stele_lag_client *client, int64_t interval_ms);
+                            int64_t interval_ms);
 /** Call it when the shard may have got its first offsets. */
 void stele_lag_monitor_start(struct stele_lag_monitor *monitor);
 /** Visits the last measured groups that this shard still coordinates. */

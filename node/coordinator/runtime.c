@@ -653,6 +653,7 @@ static void coordinator_free(struct stele_coordinator *coordinator)
     struct stele_mem *uthash_mem = all->shard->env->mem;
     stele_timer_cancel(all->shard->wheel, &coordinator->timer);
     HASH_DEL(all->table, coordinator);
+    stele_pending_end(&coordinator->pending);
     stele_mem_free(uthash_mem, coordinator);
 }
 
@@ -709,14 +710,14 @@ static void turn(struct stele_task *task)
         return;
     }
     unload(coordinator);
-    int32_t leader_epoch = all->is_stopped ? -1 : stele_internal_log_of(all->shard, &coordinator->key).leader_epoch;
+    int32_t leader_epoch =
+        stele_shard_is_stopped(all->shard) ? -1 : stele_internal_log_of(all->shard, &coordinator->key).leader_epoch;
     if (coordinator->is_turn_posted)
         return;
     if (leader_epoch >= 0) {
         load(coordinator, leader_epoch);
     } else if (coordinator->batch_count == 0) {
         coordinator_free(coordinator);
-        stele_shard_check_stopped(all->shard);
     }
 }
 
@@ -729,6 +730,11 @@ void stele_coordinator_tick_soon(struct stele_coordinator *coordinator)
 static void timer_fired(struct stele_timer *timer)
 {
     stele_coordinator_tick_soon(STELE_CONTAINER_OF(timer, struct stele_coordinator, timer));
+}
+
+static void stop(struct stele_pending *pending)
+{
+    invalidate(STELE_CONTAINER_OF(pending, struct stele_coordinator, pending));
 }
 
 /* NULL: no memory. The next request tries again. */
@@ -744,6 +750,8 @@ static struct stele_coordinator *coordinator_new(struct stele_coordinators *all,
         stele_mem_free(all->shard->env->mem, coordinator);
         return NULL;
     }
+    coordinator->pending = (struct stele_pending){.stop = stop, .is_awaited = true};
+    stele_pending_add(all->shard, &coordinator->pending);
     coordinator->turn.run = turn;
     stele_timer_init(&coordinator->timer, timer_fired);
     stele_list_init(&coordinator->batches);
@@ -754,13 +762,27 @@ static struct stele_coordinator *coordinator_new(struct stele_coordinators *all,
     return coordinator;
 }
 
-void stele_coordinators_leadership_changed(struct stele_coordinators *all, const struct stele_partition_key *key)
+static void partition_changed(struct stele_shard_service *service, const struct stele_partition_key *key)
 {
+    struct stele_coordinators *all = STELE_CONTAINER_OF(service, struct stele_coordinators, service);
     struct stele_coordinator *coordinator = stele_coordinators_find(all, key);
     if (coordinator != NULL)
         invalidate(coordinator);
-    else if (!all->is_stopped && stele_internal_log_is_of(all->shard, key, all->topic))
+    else if (stele_internal_log_is_of(all->shard, key, all->topic))
         (void)coordinator_new(all, key);
+}
+
+void stele_coordinators_start(struct stele_coordinators *all)
+{
+    all->service = (struct stele_shard_service){.kind = all->ops, .partition_changed = partition_changed};
+    stele_shard_add_service(all->shard, &all->service);
+}
+
+struct stele_coordinators *stele_coordinators_of(const struct stele_shard *shard,
+                                                 const struct stele_coordinator_machine *ops)
+{
+    struct stele_shard_service *service = stele_shard_service(shard, ops);
+    return service != NULL ? STELE_CONTAINER_OF(service, struct stele_coordinators, service) : NULL;
 }
 
 /* Arrival of requests. */
@@ -768,7 +790,7 @@ void stele_coordinators_leadership_changed(struct stele_coordinators *all, const
 static void refuse_inactive(struct stele_coordinator_request *request, const struct stele_coordinator *coordinator)
 {
     struct stele_coordinators *all = request->all;
-    if (all->is_stopped || stele_internal_log_of(all->shard, &request->key).leader_epoch < 0)
+    if (stele_shard_is_stopped(all->shard) || stele_internal_log_of(all->shard, &request->key).leader_epoch < 0)
         refuse(request, STELE_NOT_COORDINATOR, "this node does not lead the partition");
     else if (coordinator == NULL && coordinator_new(all, &request->key) == NULL)
         refuse(request, STELE_COORDINATOR_NOT_AVAILABLE, stele_err_text(STELE_NO_MEMORY));
@@ -879,16 +901,9 @@ void stele_coordinator_hurry(struct stele_coordinator_request *request)
 
 /* The end. */
 
-void stele_coordinators_stop(struct stele_coordinators *all)
-{
-    all->is_stopped = true;
-    for (struct stele_coordinator *coordinator = all->table; coordinator != NULL; coordinator = coordinator->hh.next)
-        invalidate(coordinator);
-}
-
 void stele_coordinators_free(struct stele_coordinators *all)
 {
-    all->is_stopped = true;
+    stele_shard_remove_service(all->shard, &all->service);
     while (all->table != NULL) {
         struct stele_coordinator *coordinator = all->table;
         while (!stele_list_is_empty(&coordinator->held))

@@ -46,7 +46,8 @@ struct stele_coordinator_machine {
     int64_t (*subject_end)(const void *machine, const char *subject);
 };
 
-/** The coordinators of one topic on one shard. The owner sets the fields above `table` and zeroes the rest. */
+/** The coordinators of one topic on one shard. The owner sets the fields above `table`, zeroes the rest, and calls
+ * stele_coordinators_start. A stop of the shard unloads them, and waits for that. */
 struct stele_coordinators {
     struct stele_shard *shard;
     const char *topic;
@@ -58,7 +59,7 @@ struct stele_coordinators {
     int64_t linger_ms;               /* how long records that no request waits for may wait for others */
 
     struct stele_coordinator *table; /* iterate with hh.next */
-    bool is_stopped;
+    struct stele_shard_service service;
 };
 
 enum stele_coordinator_state { STELE_COORDINATOR_WAITING, STELE_COORDINATOR_LOADING, STELE_COORDINATOR_ACTIVE };
@@ -75,6 +76,7 @@ struct stele_coordinator {
     int64_t fenced_epochs;                     /* the owner's: a marker was fenced in the leader epoch below this */
 
     /* Private. */
+    struct stele_pending pending;
     enum stele_coordinator_state state;
     bool is_stale; /* the machine must be dropped */
     bool wants_tick, is_turn_posted;
@@ -176,10 +178,11 @@ void stele_coordinator_tick_soon(struct stele_coordinator *coordinator);
 /** NULL: this node does not lead the partition. */
 struct stele_coordinator *stele_coordinators_find(const struct stele_coordinators *all,
                                                   const struct stele_partition_key *key);
-/** See stele_shard.leadership_changed. A partition of another topic is ignored. */
-void stele_coordinators_leadership_changed(struct stele_coordinators *all, const struct stele_partition_key *key);
-/** Unloads every machine. When `table` has become empty, stele_shard_check_stopped is called. */
-void stele_coordinators_stop(struct stele_coordinators *all);
+/** Before any shard runs: makes `all` a service of its shard. */
+void stele_coordinators_start(struct stele_coordinators *all);
+/** From any shard: the coordinators of `shard` that run this machine, or NULL. */
+struct stele_coordinators *stele_coordinators_of(const struct stele_shard *shard,
+                                                 const struct stele_coordinator_machine *ops);
 /** When the node is freed, before its requests and partitions are. No `done` is called. */
 void stele_coordinators_free(struct stele_coordinators *all);
 

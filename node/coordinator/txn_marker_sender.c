@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/guard.h"
 #include "base/utf8.h"
-#include "node/coordinator/txn_marker_delivery.h"
+#include "node/call/routed_call.h"
 #include "node/metadata/metadata_view.h"
 
 #include <stdio.h>
@@ -11,7 +11,8 @@
 enum {
     POLL_MS = 10, /* between looks at the metadata, while a marker is due */
     RETRY_MS_MAX = 200,
-    TIMEOUT_MS = 2000, /* of one copy; below that of its lane */
+    TIMEOUT_MS = 2000, /* for which a leader waits for its followers */
+    CALL_TIMEOUT_MS = 4000,
     DELAY_LOG_MS = 10000,
     DELAY_QUIET_MS = 1000,
     LOG_TEXT_BYTES = 200
@@ -42,17 +43,11 @@ struct job {
 
 /* The marker on its way to some partitions of one leader. */
 struct copy {
-    struct stele_list link, job_link;
-    struct stele_marker_sender *sender;
+    struct stele_list job_link;
     struct job *job;                /* NULL: it is gone */
-    struct stele_link *peer;        /* NULL: this node */
     struct stele_marker_pool *pool; /* NULL: another node */
-    struct stele_call call;
-    struct stele_marker_delivery delivery;
     size_t count;
-    struct stele_marker_partition *partitions;
-    struct stele_marker_result *results;
-    size_t indexes[]; /* of the targets; the other two arrays follow */
+    size_t indexes[]; /* of the targets; the request's partitions follow */
 };
 
 static struct job *job_at(struct stele_list *link)
@@ -75,16 +70,6 @@ static void job_free(struct job *job)
     stele_mem_free(env_of(job)->mem, job);
 }
 
-static void copy_free(struct copy *copy)
-{
-    stele_list_remove(&copy->link);
-    stele_list_remove(&copy->job_link);
-    if (copy->pool != NULL)
-        copy->pool->partition_count -= copy->count;
-    stele_marker_delivery_drop(&copy->delivery);
-    stele_mem_free(copy->sender->shard->env->mem, copy);
-}
-
 /* Results. They may come from inside a step or from the middle of a partition's work, so a task tells the machine. */
 
 static void report_written(struct stele_task *task)
@@ -99,7 +84,6 @@ static void report_written(struct stele_task *task)
             sender->finished(coordinator, decision);
     }
     sender->is_posted = false;
-    stele_shard_check_stopped(sender->shard);
 }
 
 static void target_done(struct job *job, struct target *target)
@@ -147,64 +131,46 @@ static void take_result(struct job *job, struct target *target, enum stele_err e
         reload_once(job->coordinator);
 }
 
-/* `results` is NULL if `err` applies to every partition. */
-static void copy_ended(struct copy *copy, const struct stele_marker_result *results, enum stele_err err)
+static void copy_ended(struct stele_routed_call *call, const struct stele_answer *answer)
 {
+    struct copy *copy = stele_routed_call_data(call);
+    const struct stele_txn_markers_response *response = answer != NULL ? &answer->response->body.txn_markers : NULL;
     for (size_t i = 0; copy->job != NULL && i < copy->count; i++) {
         struct target *target = &copy->job->targets[copy->indexes[i]];
         if (STELE_GUARD(220) ? target->copy == copy : !target->is_done)
-            take_result(copy->job, target, results != NULL ? results[i].err : err);
+            take_result(copy->job, target,
+                        response == NULL                        ? call->error.err
+                        : response->result_count != copy->count ? STELE_MALFORMED
+                                                                : response->results[i].err);
     }
-    copy_free(copy);
-}
-
-static void call_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
-{
-    struct copy *copy = STELE_CONTAINER_OF(call, struct copy, call);
-    if (err == STELE_OK && answer->response->body.txn_markers.result_count != copy->count)
-        err = STELE_MALFORMED;
-    copy_ended(copy, err == STELE_OK ? answer->response->body.txn_markers.results : NULL, err);
-}
-
-static void delivered(struct stele_marker_delivery *delivery)
-{
-    struct copy *copy = STELE_CONTAINER_OF(delivery, struct copy, delivery);
-    struct stele_shard *shard = copy->sender->shard;
-    copy_ended(copy, copy->results, STELE_OK);
-    stele_shard_check_stopped(shard);
+    stele_list_remove(&copy->job_link);
+    if (copy->pool != NULL)
+        copy->pool->partition_count -= copy->count;
 }
 
 /* Sending. */
 
-static void send_copy(struct copy *copy, int32_t leader_id)
+static void send_copy(struct stele_routed_call *call, const struct stele_marker_partition *partitions,
+                      int32_t leader_id)
 {
-    struct stele_shard *shard = copy->sender->shard;
+    const struct copy *copy = stele_routed_call_data(call);
     const struct stele_txn_marker *marker = &copy->job->decision->marker;
-    if (leader_id == shard->node->node_id) {
-        copy->delivery = (struct stele_marker_delivery){.home = shard,
-                                                        .marker = *marker,
-                                                        .timeout_ms = TIMEOUT_MS,
-                                                        .partitions = copy->partitions,
-                                                        .results = copy->results,
-                                                        .count = copy->count,
-                                                        .done = delivered};
-        stele_marker_delivery_begin(&copy->delivery);
-        return;
-    }
-    struct stele_request request = {.header.api = STELE_API_TXN_MARKERS,
-                                    .body.txn_markers = {.producer_id = marker->producer_id,
-                                                         .producer_epoch = marker->producer_epoch,
-                                                         .is_commit = marker->is_commit,
-                                                         .coordinator_epoch = marker->ticket.coordinator_epoch,
-                                                         .ticket_offset = marker->ticket.offset,
-                                                         .is_epoch_raised = marker->is_epoch_raised,
-                                                         .timeout_ms = TIMEOUT_MS,
-                                                         .partitions = copy->partitions,
-                                                         .partition_count = copy->count}};
-    copy->peer = stele_peer_lane_link(shard, STELE_LANE_MARKER, leader_id);
-    copy->call.done = call_done;
-    if (copy->peer == NULL || stele_link_call(copy->peer, &copy->call, &request, NULL) != STELE_OK)
-        copy_ended(copy, NULL, STELE_NO_MEMORY);
+    call->request.header.api = STELE_API_TXN_MARKERS;
+    call->request.body.txn_markers =
+        (struct stele_txn_markers_request){.producer_id = marker->producer_id,
+                                           .producer_epoch = marker->producer_epoch,
+                                           .is_commit = marker->is_commit,
+                                           .coordinator_epoch = marker->ticket.coordinator_epoch,
+                                           .ticket_offset = marker->ticket.offset,
+                                           .is_epoch_raised = marker->is_epoch_raised,
+                                           .timeout_ms = TIMEOUT_MS,
+                                           .partitions = partitions,
+                                           .partition_count = copy->count};
+    call->target.node_id = leader_id;
+    call->lane = STELE_LANE_MARKER;
+    call->timeout_ms = CALL_TIMEOUT_MS;
+    call->done = copy_ended;
+    stele_routed_call_send(call, NULL);
 }
 
 static bool is_due_at(const struct target *target, int32_t leader_id)
@@ -242,18 +208,17 @@ static void send_from(struct job *job, size_t first)
     size_t count = 0;
     for (size_t i = first; i < decision->partition_count && count < room && count < STELE_MARKER_PARTITIONS_MAX; i++)
         count += is_due_at(&job->targets[i], leader_id);
-    struct copy *copy = stele_mem_alloc(
-        env_of(job)->mem, STELE_MEM_COORDINATOR,
-        sizeof(*copy) + count * (sizeof(*copy->indexes) + sizeof(*copy->partitions) + sizeof(*copy->results)));
-    if (copy == NULL) {
+    struct stele_routed_call *call =
+        stele_routed_call_new(job->sender->shard, STELE_MEM_COORDINATOR,
+                              sizeof(struct copy) + count * (sizeof(size_t) + sizeof(struct stele_marker_partition)));
+    if (call == NULL) {
         job->targets[first].is_due = false;
         target_failed(job, &job->targets[first], STELE_NO_MEMORY);
         return;
     }
-    copy->sender = job->sender;
+    struct copy *copy = stele_routed_call_data(call);
+    struct stele_marker_partition *partitions = (void *)&copy->indexes[count];
     copy->job = job;
-    copy->partitions = (void *)&copy->indexes[count];
-    copy->results = (void *)&copy->partitions[count];
     for (size_t i = first; copy->count < count; i++) {
         struct target *target = &job->targets[i];
         if (!is_due_at(target, leader_id))
@@ -261,12 +226,10 @@ static void send_from(struct job *job, size_t first)
         target->is_due = false;
         target->copy = copy;
         copy->indexes[copy->count] = i;
-        copy->partitions[copy->count++] =
-            (struct stele_marker_partition){.topic_id = decision->partitions[i].topic_id,
-                                            .partition = decision->partitions[i].partition,
-                                            .leader_epoch = target->leader_epoch};
+        partitions[copy->count++] = (struct stele_marker_partition){.topic_id = decision->partitions[i].topic_id,
+                                                                    .partition = decision->partitions[i].partition,
+                                                                    .leader_epoch = target->leader_epoch};
     }
-    stele_list_push(&job->sender->copies, &copy->link);
     stele_list_push(&job->copies, &copy->job_link);
     if (is_direct) {
         copy->pool = pool_of(job);
@@ -274,7 +237,7 @@ static void send_from(struct job *job, size_t first)
         stele_list_remove(&job->link); /* it has had its turn */
         stele_list_push(&job->sender->sending, &job->link);
     }
-    send_copy(copy, leader_id);
+    send_copy(call, partitions, leader_id);
 }
 
 /* Makes the target due if it has a new leader, or if its last copy has failed. */
@@ -401,7 +364,6 @@ void stele_marker_sender_init(struct stele_marker_sender *sender, struct stele_s
     *sender = (struct stele_marker_sender){.shard = shard, .finished = finished, .task.run = report_written};
     stele_list_init(&sender->sending);
     stele_list_init(&sender->written);
-    stele_list_init(&sender->copies);
     stele_timer_init(&sender->timer, timer_fired);
 }
 
@@ -418,34 +380,8 @@ void stele_marker_sender_forget(struct stele_marker_sender *sender, const struct
     }
 }
 
-/* Cancelling one call ends the others on its connection, so no position in the list is kept across it. */
-void stele_marker_sender_stop(struct stele_marker_sender *sender)
-{
-    struct stele_list all;
-    stele_timer_cancel(sender->shard->wheel, &sender->timer);
-    stele_list_push(&sender->copies, &all);
-    stele_list_remove(&sender->copies);
-    while (!stele_list_is_empty(&all)) {
-        struct copy *copy = STELE_CONTAINER_OF(all.next, struct copy, link);
-        stele_list_remove(&copy->link);
-        if (copy->peer == NULL) {
-            stele_list_push(&sender->copies, &copy->link);
-        } else {
-            stele_link_cancel(copy->peer, &copy->call);
-            copy_ended(copy, NULL, STELE_CANCELLED);
-        }
-    }
-}
-
-bool stele_marker_sender_is_idle(const struct stele_marker_sender *sender)
-{
-    return !sender->is_posted && stele_list_is_empty(&sender->copies);
-}
-
 void stele_marker_sender_deinit(struct stele_marker_sender *sender)
 {
     STELE_ASSERT(stele_list_is_empty(&sender->sending) && stele_list_is_empty(&sender->written));
     stele_timer_cancel(sender->shard->wheel, &sender->timer);
-    while (!stele_list_is_empty(&sender->copies))
-        copy_free(STELE_CONTAINER_OF(sender->copies.next, struct copy, link));
 }

@@ -151,7 +151,8 @@ void stele_txn_request_submit(struct stele_txn_request *txn, struct stele_shard 
     request->key = (struct stele_partition_key){
         .topic_id = topic->topic_id,
         .number = stele_group_partition(transactional_id, (int32_t)topic->partition_count)};
-    request->all = &stele_shard_of(home->node, &topic->topic_id, request->key.number)->transactions->coordinators;
+    request->all =
+        &stele_txn_service_on(stele_shard_of(home->node, &topic->topic_id, request->key.number))->coordinators;
     request->run = run;
     request->released = released;
     request->done = finish;

@@ -197,18 +197,16 @@ static void ids_arrived(struct stele_spare_ids *spare)
     struct stele_txn_service *service = STELE_CONTAINER_OF(spare, struct stele_txn_service, spare);
     while (!stele_list_is_empty(&service->id_waiters))
         stele_txn_request_wake(STELE_CONTAINER_OF(service->id_waiters.next, struct stele_txn_waiter, link));
-    stele_shard_check_stopped(spare->shard);
 }
 
 static void admit(struct stele_txn_admission *admission)
 {
-    stele_admission_client_ask(&admission->shard->transactions->admissions, admission);
+    stele_admission_client_ask(&stele_txn_service_on(admission->shard)->admissions, admission);
 }
 
 /* Start and stop. */
 
-enum stele_err stele_txn_service_new(struct stele_shard *shard, struct stele_ledger *ledger,
-                                     struct stele_id_source source)
+enum stele_err stele_txn_service_new(struct stele_shard *shard, struct stele_ledger *ledger)
 {
     struct stele_txn_service *service = stele_mem_alloc(shard->env->mem, STELE_MEM_COORDINATOR, sizeof(*service));
     if (service == NULL)
@@ -223,41 +221,26 @@ enum stele_err stele_txn_service_new(struct stele_shard *shard, struct stele_led
                                                         .linger_ms = LINGER_MS};
     service->ledger = ledger;
     stele_list_init(&service->id_waiters);
-    stele_spare_ids_init(&service->spare, shard, source, ids_arrived);
+    stele_spare_ids_init(&service->spare, shard, ids_arrived);
     stele_marker_sender_init(&service->sender, shard, markers_finished);
     stele_admission_client_init(&service->admissions, shard);
-    shard->transactions = service;
-    shard->admit_transaction = admit;
+    stele_coordinators_start(&service->coordinators);
+    shard->node->admit_transaction = admit;
     return STELE_OK;
 }
 
-void stele_txn_service_stop(struct stele_txn_service *service)
+struct stele_txn_service *stele_txn_service_on(const struct stele_shard *shard)
 {
-    stele_coordinators_stop(&service->coordinators);
-    stele_spare_ids_stop(&service->spare);
-    stele_marker_sender_stop(&service->sender);
-    stele_admission_client_stop(&service->admissions);
-}
-
-bool stele_txn_service_is_idle(const struct stele_txn_service *service)
-{
-    return service->coordinators.table == NULL && !service->spare.is_fetching &&
-           stele_marker_sender_is_idle(&service->sender) && stele_admission_client_is_idle(&service->admissions);
-}
-
-void stele_txn_service_unload(struct stele_shard *shard)
-{
-    if (shard->transactions != NULL)
-        stele_coordinators_free(&shard->transactions->coordinators);
+    struct stele_coordinators *all = stele_coordinators_of(shard, &txn_machine);
+    return all != NULL ? STELE_CONTAINER_OF(all, struct stele_txn_service, coordinators) : NULL;
 }
 
 void stele_txn_service_free(struct stele_shard *shard)
 {
-    struct stele_txn_service *service = shard->transactions;
+    struct stele_txn_service *service = stele_txn_service_on(shard);
     if (service == NULL)
         return;
-    shard->transactions = NULL;
-    stele_admission_client_deinit(&service->admissions);
+    stele_coordinators_free(&service->coordinators);
     stele_marker_sender_deinit(&service->sender);
     stele_spare_ids_deinit(&service->spare);
     stele_mem_free(shard->env->mem, service);

@@ -1,4 +1,4 @@
-/* Transactions on one data shard (`stele_shard.transactions`): the machines of coordinator/transactions.h on the
+/* Transactions on one data shard: the machines of coordinator/transactions.h on the
  * coordinator runtime, for the partitions of __transaction_state that belong to the shard. It also asks for the
  * admissions that the shard's partitions need. Unless noted, call these functions on that shard. */
 #ifndef STELE_NODE_COORDINATOR_TXN_SERVICE_H
@@ -20,16 +20,10 @@ struct stele_txn_service {
 };
 
 /** Before any shard runs. `ledger` is shared by the node's shards. Errors: NO_MEMORY. */
-STELE_MUST_CHECK enum stele_err stele_txn_service_new(struct stele_shard *shard, struct stele_ledger *ledger,
-                                                      struct stele_id_source source);
-/** Before the shard's peer client stops. */
-void stele_txn_service_stop(struct stele_txn_service *service);
-/** After stop. stele_shard_check_stopped is called when this may have become true. */
-bool stele_txn_service_is_idle(const struct stele_txn_service *service);
-/** When the node is freed: drops the coordinators, which may hold requests of other shards' services. */
-void stele_txn_service_unload(struct stele_shard *shard);
-/** After that, and the same for groups and peer clients, on all shards; before the sessions and partitions are freed.
- */
+STELE_MUST_CHECK enum stele_err stele_txn_service_new(struct stele_shard *shard, struct stele_ledger *ledger);
+/** From any shard. NULL for the control shard. */
+struct stele_txn_service *stele_txn_service_on(const struct stele_shard *shard);
+/** When the node is freed, before its sessions and partitions are. */
 void stele_txn_service_free(struct stele_shard *shard);
 
 struct stele_txn_service *stele_txn_service_of(const struct stele_coordinator *coordinator);

@@ -12,6 +12,9 @@
 
 struct stele_log_dirs;
 struct stele_quota_buckets;
+struct stele_routed_call;
+struct stele_server_call;
+struct stele_txn_admission;
 
 #define STELE_METADATA_TOPIC_NAME "__cluster_metadata"
 
@@ -76,7 +79,7 @@ struct stele_node_limits {
 /** What shards tell each other of a log directory. */
 struct stele_dir_state {
     _Atomic bool has_failed_log; /* gets no clean marker */
-    bool is_failed;              /* the control shard's: its partitions were taken offline */
+    _Atomic bool is_failed;      /* set by the control shard: its partitions were taken offline */
     bool is_full, is_low;        /* the control shard's: as last told to the data shards */
 };
 
@@ -116,6 +119,10 @@ struct stele_root_hooks {
     void (*check_shard_stopped)(struct stele_shard *shard); /* see stele_shard_check_stopped */
     /** On `shard`: closes a connection and discards its unsent responses. False: there is no such connection. */
     bool (*drop_session)(struct stele_shard *shard, int64_t session_id, const char *why);
+    /** Runs the handler of a routed call, and sets its `local`. False: no memory. */
+    bool (*serve_call)(struct stele_routed_call *call);
+    void (*hurry_call)(struct stele_server_call *local);
+    void (*release_call)(struct stele_server_call *local); /* after it has ended, or when the node is freed */
 };
 
 enum { STELE_REQUEST_OFFENDERS = 64 };
@@ -142,10 +149,11 @@ struct stele_node_context {
     struct stele_shard *shards;
     int shard_count;
     const struct stele_root_hooks *root;
-    struct stele_cluster_hooks hooks; /* the control shard's */
-    enum stele_phase phase;           /* the control shard's */
-    bool is_disk_hung;                /* the control shard's */
-    int64_t began_us;                 /* monotonic, when the node was created */
+    void (*admit_transaction)(struct stele_txn_admission *admission); /* node/core/txn_admission.h */
+    struct stele_cluster_hooks hooks;                                 /* the control shard's */
+    enum stele_phase phase;                                           /* the control shard's */
+    bool is_disk_hung;                                                /* the control shard's */
+    int64_t began_us;                                                 /* monotonic, when the node was created */
 
     /* Constant from `ready` on. */
     bool is_clustered;               /* it has or waits for peers; set before the first connection is accepted */

@@ -23,21 +23,6 @@ static const struct lane_rule lane_rules[STELE_LANE_COUNT] = {
     [STELE_LANE_MARKER] = {"txn-markers", STELE_MEM_COORDINATOR, TXN_TIMEOUT_MS, 20, 100, TXN_IN_FLIGHT_MAX},
     [STELE_LANE_MIRROR] = {"mirror", STELE_MEM_MIRRORS, TXN_TIMEOUT_MS, 50, 500, TXN_IN_FLIGHT_MAX}};
 
-struct shared_link {
-    struct stele_list all;
-    struct stele_link link;
-};
-
-static struct shared_link *shared_at(struct stele_list *at)
-{
-    return STELE_CONTAINER_OF(at, struct shared_link, all);
-}
-
-void stele_peer_client_init(struct stele_shard *shard)
-{
-    stele_list_init(&shard->peers.shared);
-}
-
 struct stele_link_group *stele_peer_lane(struct stele_shard *shard, enum stele_peer_lane lane)
 {
     struct stele_link_group *group = &shard->peers.lanes[lane].group;
@@ -81,44 +66,10 @@ void stele_peer_link_init(struct stele_link *link, struct stele_shard *shard, en
     link->next_address = known_address;
 }
 
-struct stele_link *stele_peer_lane_link(struct stele_shard *shard, enum stele_peer_lane lane, int32_t node_id)
-{
-    struct stele_list *all = &shard->peers.shared;
-    for (struct stele_list *at = all->next; at != all; at = at->next) {
-        if (shared_at(at)->link.node_id == node_id && shared_at(at)->link.group == &shard->peers.lanes[lane].group)
-            return &shared_at(at)->link;
-    }
-    struct shared_link *shared = stele_mem_alloc(shard->env->mem, STELE_MEM_COORDINATOR, sizeof(*shared));
-    if (shared == NULL)
-        return NULL;
-    stele_peer_link_init(&shared->link, shard, lane, node_id);
-    stele_list_push(all, &shared->all);
-    return &shared->link;
-}
-
-struct stele_link *stele_peer_client_link(struct stele_shard *shard, int32_t node_id)
-{
-    return stele_peer_lane_link(shard, STELE_LANE_SHARED, node_id);
-}
-
-void stele_peer_client_stop(struct stele_shard *shard)
-{
-    for (struct stele_list *at = shard->peers.shared.next; at != &shard->peers.shared; at = at->next)
-        stele_link_close(&shared_at(at)->link);
-}
-
 void stele_peer_client_abandon(struct stele_shard *shard)
 {
-    if (shard->env == NULL)
-        return;
     for (int i = 0; i < STELE_LANE_COUNT; i++)
         shard->peers.lanes[i].group.is_net_gone = true;
-    while (!stele_list_is_empty(&shard->peers.shared)) {
-        struct shared_link *shared = shared_at(shard->peers.shared.next);
-        stele_list_remove(&shared->all);
-        stele_link_abandon(&shared->link);
-        stele_mem_free(shard->env->mem, shared);
-    }
 }
 
 void stele_peer_client_deinit(struct stele_shard *shard)

@@ -2,8 +2,8 @@
  * identity and credentials, the timeouts, and the shard's timing wheel, on which each link runs its own deadlines.
  *
  * Responses on a connection come in order, so traffic that must not wait for other traffic uses another lane. A
- * subsystem that needs connections of its own keeps the links; everybody else shares one for each node. Everything here
- * runs on the shard's loop. */
+ * subsystem that needs connections of its own keeps the links; everybody else uses node/call/routed_call.h. Everything
+ * here runs on the shard's loop. */
 #ifndef STELE_NODE_CORE_PEER_CLIENT_H
 #define STELE_NODE_CORE_PEER_CLIENT_H
 
@@ -15,7 +15,7 @@ enum stele_peer_lane {
     STELE_LANE_QUORUM,  /* the metadata quorum, heartbeats and ISR changes */
     STELE_LANE_FORWARD, /* clients' requests to the controller; each call sets its own deadline */
     STELE_LANE_REPLICA, /* followers' fetches */
-    STELE_LANE_SHARED,  /* stele_peer_client_link */
+    STELE_LANE_SHARED,  /* routed calls that the other node does not hold */
     /* Admissions wait for markers, so they must not use up the markers' calls in flight. */
     STELE_LANE_ADMISSION,
     STELE_LANE_MARKER,
@@ -28,25 +28,16 @@ struct stele_peer_client {
         struct stele_link_group group;
         struct stele_shard *shard; /* NULL until its first use */
     } lanes[STELE_LANE_COUNT];
-    struct stele_list shared;
+    struct stele_list shared; /* node/call/attempt.c */
 };
 
-void stele_peer_client_init(struct stele_shard *shard);
 /** The links of that lane. The result lives as long as the shard. */
 struct stele_link_group *stele_peer_lane(struct stele_shard *shard, enum stele_peer_lane lane);
 /** Initialises a zeroed link to the address that the shard's view of the nodes has for `node_id` at each attempt. The
  * caller ends it with stele_link_close or stele_link_abandon. */
 void stele_peer_link_init(struct stele_link *link, struct stele_shard *shard, enum stele_peer_lane lane,
                           int32_t node_id);
-/** The shard's shared link to a node, for requests that the node does not hold. A call ends within about 2 s. The link
- * lives as long as the shard. NULL: no memory. */
-struct stele_link *stele_peer_client_link(struct stele_shard *shard, int32_t node_id);
-/** The same in the lane of admissions, markers or mirrors, where a call ends within about 4 s. */
-struct stele_link *stele_peer_lane_link(struct stele_shard *shard, enum stele_peer_lane lane, int32_t node_id);
-/** Closes the shared connections. Their calls must have ended or been cancelled. */
-void stele_peer_client_stop(struct stele_shard *shard);
-/** When the node is freed, before the memory of any call: the connections went with the net. No `done` is called for a
- * call on a shared link. */
+/** When the node is freed, before any link ends: the connections went with the net. */
 void stele_peer_client_abandon(struct stele_shard *shard);
 /** After the last link has ended. */
 void stele_peer_client_deinit(struct stele_shard *shard);

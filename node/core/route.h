@@ -23,6 +23,12 @@ struct stele_route {
 
 /** `request` must have been decoded, so that its API is in the table. */
 struct stele_route stele_route_of(const struct stele_request *request);
+/** Whether a node may pass the request on for another. Its response must not hold up others on the connection. */
+static inline bool stele_route_may_relay(struct stele_route route)
+{
+    return (route.flags & STELE_ROUTE_PEER_ONLY) != 0 && (route.flags & STELE_ROUTE_UNORDERED) != 0 &&
+           (route.flags & STELE_ROUTE_HAS_RECORDS) == 0;
+}
 /** The fetch names the metadata log. */
 bool stele_is_metadata_fetch(const struct stele_fetch_request *request);
 

@@ -17,9 +17,7 @@ enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node_con
     shard->net = node->options.nets != NULL ? node->options.nets[index] : NULL;
     stele_list_init(&shard->sessions);
     stele_list_init(&shard->departures);
-    stele_list_init(&shard->sources);
-    stele_list_init(&shard->orphans);
-    stele_list_init(&shard->mirror_progress);
+    stele_list_init(&shard->pending);
     stele_list_init(&shard->requests.waiting);
     stele_list_init(&shard->connections.probation);
     stele_list_init(&shard->connections.established);
@@ -28,7 +26,7 @@ enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node_con
         stele_list_init(&shard->logins.pools[i].checks);
     }
     stele_throttle_init(shard);
-    stele_peer_client_init(shard);
+    stele_list_init(&shard->peers.shared);
     stele_producer_pool_init(&shard->producers.pool, env);
     shard->wheel = stele_timing_wheel_new(env->mem, WHEEL_TICK_MS, WHEEL_SLOTS, stele_env_mono_ms(env));
     shard->cache = stele_file_cache_new(env, (int)stele_settings_int(node->settings, "open.files.max"),
@@ -49,8 +47,7 @@ void stele_shard_deinit(struct stele_shard *shard)
         return;
     stele_peer_client_deinit(shard);
     stele_nodes_unref(shard->nodes);
-    stele_nodes_unref(shard->nodes_note.sent);
-    stele_nodes_unref(shard->nodes_note.next);
+    stele_nodes_unref(shard->next_nodes);
     stele_mem_free(shard->env->mem, shard->slowlog);
     stele_file_cache_free(shard->cache);
     stele_timing_wheel_free(shard->wheel);
@@ -85,6 +82,39 @@ void stele_shard_arm(struct stele_shard *shard, struct stele_timer *timer, int64
 {
     enum stele_err err = stele_timer_arm(shard->wheel, timer, stele_min_i64(deadline_ms, forever_ms));
     STELE_ASSERT(err == STELE_OK); /* its levels were made with the shard */
+}
+
+void stele_shard_add_service(struct stele_shard *shard, struct stele_shard_service *service)
+{
+    service->next = shard->services;
+    shard->services = service;
+}
+
+void stele_shard_remove_service(struct stele_shard *shard, const struct stele_shard_service *service)
+{
+    struct stele_shard_service **at = &shard->services;
+    while (*at != service)
+        at = &(*at)->next;
+    *at = service->next;
+}
+
+struct stele_shard_service *stele_shard_service(const struct stele_shard *shard, const void *kind)
+{
+    struct stele_shard_service *service = shard->services;
+    while (service != NULL && service->kind != kind)
+        service = service->next;
+    return service;
+}
+
+void stele_shard_partition_changed(struct stele_shard *shard, const struct stele_partition_key *key)
+{
+    for (struct stele_shard_service *at = shard->services; at != NULL && !stele_shard_is_stopped(shard); at = at->next)
+        at->partition_changed(at, key);
+}
+
+bool stele_shard_is_stopped(const struct stele_shard *shard)
+{
+    return shard->is_stopping || shard->is_closed || shard->node->is_freeing;
 }
 
 void stele_shard_check_stopped(struct stele_shard *shard)

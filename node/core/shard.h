@@ -14,19 +14,17 @@
 #include "node/core/listeners.h"
 #include "node/core/nodes.h"
 #include "node/core/peer_client.h"
+#include "node/core/pending.h"
 #include "node/core/throttle.h"
+#include "node/core/visit.h"
 #include "storage/log/producer_pool.h"
 #include "storage/segment/file_cache.h"
 
-struct stele_group_service;
 struct stele_metadata_view;
-struct stele_mirror_fetchers;
 struct stele_node_context;
 struct stele_partition;
 struct stele_scrubber;
 struct stele_slowlog;
-struct stele_txn_admission;
-struct stele_txn_service;
 
 /** Names a partition for ever. */
 struct stele_partition_key {
@@ -43,12 +41,13 @@ struct stele_naming {
     int count; /* 0: no job runs */
 };
 
-/** Brings a view of the nodes to a shard; `next` and `is_sent` are the control shard's. */
-struct stele_nodes_note {
-    struct stele_task task;
-    struct stele_shard *shard;
-    struct stele_nodes *sent, *next;
-    bool is_sent;
+/** Embedded in the state that a higher layer keeps on each data shard. */
+struct stele_shard_service {
+    const void *kind; /* any address that identifies it */
+    /** This node began or ceased to lead that partition of an internal or mirrored topic, or a mirrored one may fetch
+     * again. It must not call back into the partition. */
+    void (*partition_changed)(struct stele_shard_service *service, const struct stele_partition_key *key);
+    struct stele_shard_service *next;
 };
 
 /** What the fetchers of a shard have in common. */
@@ -112,8 +111,9 @@ struct stele_shard {
     struct stele_timing_wheel *wheel;
     struct stele_file_cache *cache;
     struct stele_peer_client peers;
-    struct stele_list sources; /* node/mirror/source/source.h */
-    struct stele_list orphans; /* node/mirror/copiers/orphan.h */
+    struct stele_list pending; /* node/core/pending.h */
+    int awaited_count;
+    struct stele_shard_service *services; /* constant once the shards run */
 
     struct stele_partition *partitions; /* a table by topic id and number */
     struct stele_list opening;          /* partitions that wait for their turn to be opened */
@@ -145,25 +145,13 @@ struct stele_shard {
     _Atomic(struct stele_metadata_view *) next_view; /* written by the control shard */
     _Atomic(struct stele_task *) topics_watch;       /* taken and posted once, when topics or partitions come or go */
 
-    struct stele_group_service *groups;     /* of a data shard */
-    struct stele_txn_service *transactions; /* of a data shard */
-    /** node/core/txn_admission.h */
-    void (*admit_transaction)(struct stele_txn_admission *admission);
-    /** This node began or ceased to lead a partition of an internal topic. It must not call back into the partition. */
-    void (*leadership_changed)(struct stele_shard *shard, const struct stele_partition_key *key);
-    /** A mirrored partition began or ceased to be led here, or may fetch again. It must not call back into it. */
-    void (*mirror_changed)(struct stele_shard *shard, const struct stele_partition_key *key);
-
     /* the data plane of a cluster */
-    struct stele_nodes *nodes; /* NULL: none are known */
-    struct stele_nodes_note nodes_note;
-    struct stele_list wishes; /* under way (node/partition/isr_wish.h) */
+    struct stele_nodes *nodes;                /* NULL: none are known */
+    _Atomic(struct stele_nodes *) next_nodes; /* written by the control shard */
+    struct stele_list wishes;                 /* under way (node/partition/isr_wish.h) */
     struct stele_replica_fetchers fetchers;
     struct stele_throttled throttled;
     struct stele_list replica_sessions; /* of its connections (node/partition/replica_session.h) */
-
-    struct stele_mirror_fetchers *mirror_fetchers; /* of a data shard (node/mirror/fetch/mirror_fetcher.h) */
-    struct stele_list mirror_progress; /* collections that began here (node/mirror/fetch/mirror_progress.h) */
 
     struct stele_shard_producers producers;
     struct stele_clean_queue clean_queue;
@@ -177,10 +165,10 @@ struct stele_shard {
 
     /* stopping */
     bool is_stopping;
-    bool is_closed;             /* its logs were closed: nothing is opened any more */
-    struct stele_list unclosed; /* partitions whose logs wait for their turn to be closed */
-    int closing_count;          /* logs that a job syncs for their close */
-    struct stele_task rounds_task, stop_task;
+    bool is_closed;                 /* its logs were closed: nothing is opened any more */
+    struct stele_list unclosed;     /* partitions whose logs wait for their turn to be closed */
+    int closing_count;              /* logs that a job syncs for their close */
+    struct stele_visit *stop_visit; /* continues when they are closed */
 };
 
 /** Errors: NO_MEMORY. deinit after a failure too. */
@@ -201,6 +189,17 @@ struct stele_shard *stele_shard_of(struct stele_node_context *node, const struct
 /** Arms `timer`; takes no memory. */
 void stele_shard_arm(struct stele_shard *shard, struct stele_timer *timer, int64_t deadline_ms);
 
+/** Before any shard runs. */
+void stele_shard_add_service(struct stele_shard *shard, struct stele_shard_service *service);
+/** When the node is freed. */
+void stele_shard_remove_service(struct stele_shard *shard, const struct stele_shard_service *service);
+/** From any shard. NULL: it has none of that kind. */
+struct stele_shard_service *stele_shard_service(const struct stele_shard *shard, const void *kind);
+/** Tells every service of the shard. */
+void stele_shard_partition_changed(struct stele_shard *shard, const struct stele_partition_key *key);
+
+/** The shard stops or has stopped, or the node is being freed. */
+bool stele_shard_is_stopped(const struct stele_shard *shard);
 /** Called when a session or a partition has nothing under way any more. */
 void stele_shard_check_stopped(struct stele_shard *shard);
 

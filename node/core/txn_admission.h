@@ -1,10 +1,10 @@
 /* Before a leader appends a producer's first batch of a transaction, the transaction's coordinator must admit the
  * partition, so that it will get a marker. Partitions and group coordinators ask through
- * `stele_shard.admit_transaction`. */
+ * `stele_node_context.admit_transaction`. */
 #ifndef STELE_NODE_CORE_TXN_ADMISSION_H
 #define STELE_NODE_CORE_TXN_ADMISSION_H
 
-#include "node/core/shard.h"
+#include "node/core/context.h"
 #include "proto/txn_marker.h"
 
 /** Lives in the caller's memory until `done`. That comes on `shard`, never from inside the call, after at most a few

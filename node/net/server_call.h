@@ -86,7 +86,7 @@ void stele_server_call_charge(struct stele_server_call *call, size_t more);
 /** Whether the call has been charged more than STELE_CALL_HELD_BYTES_MAX. */
 static inline bool stele_server_call_is_too_large(const struct stele_server_call *call)
 {
-    return call->held_bytes > call->frame->capacity + STELE_CALL_HELD_BYTES_MAX;
+    return call->held_bytes > (call->frame != NULL ? call->frame->capacity : 0) + STELE_CALL_HELD_BYTES_MAX;
 }
 /** The request cannot be answered: the connection is closed when its turn comes. `why` is a constant. */
 void stele_server_call_fail(struct stele_server_call *call, const char *why);

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/cursor.h"
+#include "node/call/routed_call.h"
 #include "node/core/context.h"
 #include "node/core/route.h"
 #include "node/net/connection_budget.h"
@@ -281,7 +282,8 @@ void stele_server_call_charge(struct stele_server_call *call, size_t more)
     const char *client_id = call->request.header.client_id;
     if (session->client_id[0] == 0 && client_id != NULL)
         memcpy(session->client_id, client_id, stele_min_size(strlen(client_id), sizeof(session->client_id) - 1));
-    stele_request_budget_watch(call->shard);
+    if (session->caller == NULL)
+        stele_request_budget_watch(call->shard);
 }
 
 /* A call that failed closes its connection, so it waits for the responses before it. */
@@ -303,6 +305,8 @@ void stele_server_call_done(struct stele_server_call *call)
     stele_server_call_charge(call, call->encoded != NULL ? call->encoded->capacity : 0);
     if (call->parent != NULL) {
         stele_subcall_ended(call);
+    } else if (session->caller != NULL) {
+        stele_routed_call_served(session->caller, call->has_no_answer ? NULL : &call->response, call->close_why);
     } else if (session->conn == NULL) {
         call_free(call);
     } else if (first_call(session) == call) {
@@ -734,7 +738,7 @@ void stele_session_free(struct stele_session *session)
         session->refs--;
     }
     session->refs -= session->is_life_told; /* its task is never run */
-    session->refs -= session->members_told != 0;
+    session->refs -= session->is_telling_members;
     while (!stele_list_is_empty(&session->calls))
         call_free(first_call(session));
     stele_session_unref(session);

@@ -20,6 +20,7 @@ enum stele_session_pause {
 enum { STELE_SESSION_CLIENT_ID_BYTES = 33 };
 
 struct stele_replica_session;
+struct stele_routed_call;
 
 /** What serves the requests of a session. The functions are called on the session's shard. */
 struct stele_service {
@@ -45,6 +46,7 @@ struct stele_session {
     struct stele_conn *conn;               /* NULL when closed */
     const struct stele_listener *listener; /* by which it came: what is told is that one's, and accepts_peers says
                                               whether it is another node's */
+    struct stele_routed_call *caller;      /* of a session that never had a connection (own_call.h); otherwise NULL */
     struct stele_identity *identity;       /* NULL: anonymous */
     struct stele_login *login;             /* until SASL has succeeded (node/net/login.h); otherwise NULL */
     int64_t id;
@@ -110,10 +112,10 @@ struct stele_session {
         uint64_t partitions; /* a bit for each, by hash */
         int64_t last_us;
         int16_t code;
-    } refusals;                     /* recent ones; node/kafka/kafka_produce.c */
-    bool has_group_members;         /* it has carried a group heartbeat (node/api/handle_groups.c) */
-    struct stele_task members_task; /* tells the coordinators that the connection is gone, and holds a reference */
-    int members_told;               /* the last shard that the task was sent to; 0: it is not under way */
+    } refusals;                       /* recent ones; node/kafka/kafka_produce.c */
+    bool has_group_members;           /* it has carried a group heartbeat (node/api/handle_groups.c) */
+    struct stele_visit members_visit; /* tells the coordinators that the connection is gone */
+    bool is_telling_members;          /* that visit is under way, and holds a reference */
     struct stele_timer idle_timer;
     int64_t active_ms;
 };

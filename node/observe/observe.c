@@ -76,11 +76,6 @@ void stele_observe_answer(struct stele_server_call *call)
 
 /* The tour. */
 
-static struct stele_shard *shard_at(const struct stele_observation *observation)
-{
-    return &observation->home->node->shards[observation->at];
-}
-
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wconversion"
 #pragma GCC diagnostic ignored "-Wsign-conversion"
@@ -307,40 +302,30 @@ static int slower_first(const void *a, const void *b)
     return left->time_ms < right->time_ms ? -1 : left->time_ms > right->time_ms;
 }
 
-static void observed_home(struct stele_task *task)
+static void observed(struct stele_visit *visit)
 {
-    struct stele_observation *observation = STELE_CONTAINER_OF(task, struct stele_observation, task);
+    struct stele_observation *observation = STELE_CONTAINER_OF(visit, struct stele_observation, visit);
+    if (observation->slow_count > 0)
+        stele_sort(observation->slow, (size_t)observation->slow_count, sizeof(*observation->slow), slower_first);
     observation->done(observation);
 }
 
-static void visit(struct stele_task *task)
+static void take_shard(struct stele_visit *visit, struct stele_shard *shard)
 {
-    struct stele_observation *observation = STELE_CONTAINER_OF(task, struct stele_observation, task);
-    struct stele_shard *shard = shard_at(observation);
+    struct stele_observation *observation = STELE_CONTAINER_OF(visit, struct stele_observation, visit);
     stele_metrics_sum(shard->env->metrics, &observation->metrics);
     observation->views.open_files += stele_file_cache_open_count(shard->cache);
-    if (observation->at == STELE_SHARD_CONTROL)
+    if (shard->index == STELE_SHARD_CONTROL)
         take_control(observation, shard);
     else
         take_data(observation, shard);
-    observation->at++;
-    if (observation->at == shard->node->shard_count) {
-        if (observation->slow_count > 0)
-            stele_sort(observation->slow, (size_t)observation->slow_count, sizeof(*observation->slow), slower_first);
-        task->run = observed_home;
-        observation->home->env->ops->post(observation->home->env, task);
-        return;
-    }
-    shard = shard_at(observation);
-    shard->env->ops->post(shard->env, task);
 }
 
 void stele_observe(struct stele_observation *observation)
 {
-    observation->at = STELE_SHARD_CONTROL;
-    observation->task.run = visit;
-    struct stele_shard *shard = shard_at(observation);
-    shard->env->ops->post(shard->env, &observation->task);
+    observation->visit =
+        (struct stele_visit){.home = observation->home, .each = take_shard, .done = observed, .with_control = true};
+    stele_visit_begin(&observation->visit);
 }
 
 void stele_observation_deinit(struct stele_observation *observation)

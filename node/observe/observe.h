@@ -68,8 +68,7 @@ struct stele_observation {
     int topics_max, groups_max;
 
     enum stele_err err; /* NO_MEMORY: topics, directories or slow requests are missing */
-    struct stele_task task;
-    int at; /* the shard that is visited */
+    struct stele_visit visit;
     enum stele_phase state;
     struct stele_views views;
     struct stele_metrics metrics;                                                        /* of all shards */

@@ -28,7 +28,8 @@ static void take_lag(void *arg, const struct stele_group_lag *lag)
 void stele_observe__groups(struct stele_observation *observation, const struct stele_shard *shard)
 {
     struct stele_views *views = &observation->views;
-    for (const struct stele_coordinator *at = shard->groups->coordinators.table; at != NULL; at = at->hh.next) {
+    for (const struct stele_coordinator *at = stele_group_service_on(shard)->coordinators.table; at != NULL;
+         at = at->hh.next) {
         if (!stele_coordinator_is_active(at)) {
             views->coordinators_loading++;
             continue;
@@ -39,12 +40,13 @@ void stele_observe__groups(struct stele_observation *observation, const struct s
         views->group_members += counts.members;
         views->group_offsets += counts.offsets;
     }
-    stele_lag_monitor_visit(&shard->groups->monitor, take_lag, observation);
+    stele_lag_monitor_visit(&stele_group_service_on(shard)->monitor, take_lag, observation);
 }
 
 void stele_observe__transactions(struct stele_observation *observation, const struct stele_shard *shard)
 {
-    for (const struct stele_coordinator *at = shard->transactions->coordinators.table; at != NULL; at = at->hh.next) {
+    for (const struct stele_coordinator *at = stele_txn_service_on(shard)->coordinators.table; at != NULL;
+         at = at->hh.next) {
         if (!stele_coordinator_is_active(at))
             continue;
         struct stele_transactions_counts counts = stele_transactions_count(stele_txn_machine_of(at));

@@ -1,5 +1,5 @@
 /* What a coordinator needs to know about a partition of an internal topic. It reads and writes with the operations of
- * operation.h, and hears of leadership through `stele_shard.leadership_changed`. */
+ * operation.h, and hears of leadership through stele_shard_partition_changed. */
 #ifndef STELE_NODE_PARTITION_INTERNAL_LOG_H
 #define STELE_NODE_PARTITION_INTERNAL_LOG_H
 

@@ -20,7 +20,7 @@ void stele_mirrored_announce(struct stele_shard *shard)
 {
     for (const struct stele_partition *at = shard->partitions; at != NULL; at = at->hh.next) {
         if (is_mirrored_leader(at))
-            shard->mirror_changed(shard, &at->key);
+            stele_shard_partition_changed(shard, &at->key);
     }
 }
 

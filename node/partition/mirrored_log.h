@@ -1,5 +1,5 @@
 /* How a mirror's fetcher reads and extends a partition that this node leads. Everything runs on the partition's shard.
- * The fetcher hears of leadership through `stele_shard.mirror_changed`. */
+ * The fetcher hears of leadership through stele_shard_partition_changed. */
 #ifndef STELE_NODE_PARTITION_MIRRORED_LOG_H
 #define STELE_NODE_PARTITION_MIRRORED_LOG_H
 

@@ -55,7 +55,6 @@ struct stele_truncate_op {
     /* the partition's */
     struct stele_log_cut cut;
     int64_t generation; /* ranges of older ones are looked at */
-    int pending;        /* shards that have not answered */
     bool waits_for_flush;
 };
 

@@ -100,7 +100,7 @@ static void carry_out(struct stele_partition *partition, const struct stele_lead
     else
         stele_shard_arm(shard, &replica->timer, update->deadline_ms);
     if (partition->is_internal && (update->has_epoch_start || !replica->leader.is_leading))
-        shard->leadership_changed(shard, &partition->key);
+        stele_shard_partition_changed(shard, &partition->key);
     if (update->wakes_waiters)
         answer_waiters(partition);
     if (update->wakes_fetches && (update->has_epoch_start || !replica->leader.is_leading))

@@ -276,7 +276,7 @@ void stele_partition_close_logs(struct stele_shard *shard)
         shard->env->ops->job(shard->env, &flush->job);
     }
     if (shard->closing_count == 0)
-        stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], &shard->stop_task);
+        stele_visit_continue(shard->stop_visit, shard);
 }
 
 /* Jobs and rounds are still under way only when the node ends in the middle. */
@@ -310,7 +310,9 @@ void stele_partition_free(struct stele_partition *partition)
     stele_log_free(partition->log);
     stele_list_remove(&partition->all);
     stele_mem_free(mem, partition->retention.unlink_bases);
-    stele_mem_free(mem, partition->truncation.revokes);
+    if (partition->truncation.revoke != NULL)
+        stele_visit_deinit(&partition->truncation.revoke->visit);
+    stele_mem_free(mem, partition->truncation.revoke);
     stele_mem_free(mem, partition->replica.behind_cut);
     free_names(partition, mem);
     stele_mem_free(mem, partition);

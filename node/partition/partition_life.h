@@ -34,7 +34,7 @@ void stele_partition_hurry(struct stele_partition *partition);
 /** Closes an idle partition and queues its log for stele_partition_close_logs. Unless the log is closed cleanly, its
  * log directory gets no clean-shutdown marker. */
 void stele_partition_close(struct stele_partition *partition);
-/** Closes the queued logs, several at a time, and then sends the shard's `stop_task` to the control shard. */
+/** Closes the queued logs, several at a time, and then continues the shard's `stop_visit`. */
 void stele_partition_close_logs(struct stele_shard *shard);
 
 /** Asserts these invariants in constant time. They hold between any two events of the partition's shard.

@@ -137,7 +137,7 @@ void stele_partition__take_mirror_state(struct stele_partition *partition, const
         mirror->reset_epoch = -1; /* the log may come back shorter */
     if (!was_mirrored && mirror->state == STELE_MIRROR_NONE)
         return;
-    shard->mirror_changed(shard, &partition->key);
+    stele_shard_partition_changed(shard, &partition->key);
     stele_timer_cancel(shard->wheel, &mirror->timer);
     if (!leads || mirror->state == STELE_MIRROR_NONE)
         return;

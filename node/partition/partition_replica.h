@@ -41,10 +41,16 @@ struct stele_start_sync {
     struct stele_checkpoint_ask ask;
 };
 
+/** Has every data shard drop the ranges that a truncation takes bytes of. */
+struct stele_revoke {
+    struct stele_visit visit;
+    struct stele_truncate_op *truncate;
+};
+
 /** The truncation under way (struct stele_truncate_op). */
 struct stele_truncation {
     struct stele_truncate_op *op; /* NULL: none */
-    struct stele_revoke *revokes; /* one for each data shard; made by the first truncation */
+    struct stele_revoke *revoke;  /* made by the first truncation */
     struct stele_checkpoint_ask lowering;
 };
 

@@ -76,57 +76,40 @@ static void written(struct stele_partition *partition, enum stele_err err)
 
 /* Step 2. */
 
-struct stele_revoke {
-    struct stele_task task;
-    struct stele_truncate_op *truncate;
-    struct stele_shard *shard;
-};
-
-static void revoked_home(struct stele_task *task)
+static void revoked(struct stele_visit *visit)
 {
-    struct stele_truncate_op *truncate = STELE_CONTAINER_OF(task, struct stele_revoke, task)->truncate;
-    struct stele_partition *partition = truncate->op.partition;
-    if (--truncate->pending > 0)
-        return;
+    struct stele_partition *partition = STELE_CONTAINER_OF(visit, struct stele_revoke, visit)->truncate->op.partition;
     if (partition->state != STELE_PARTITION_OPEN || stele_points_are_lowered(partition))
         cut(partition);
     else
         stele_checkpoint_ask(&partition->truncation.lowering, partition, written);
 }
 
-static void revoke_arrived(struct stele_task *task)
+static void revoke_on(struct stele_visit *visit, struct stele_shard *shard)
 {
-    struct stele_revoke *revoke = STELE_CONTAINER_OF(task, struct stele_revoke, task);
-    struct stele_shard *owner = revoke->truncate->op.shard;
-    stele_fetch_revoke(revoke->shard, revoke->truncate);
-    task->run = revoked_home;
-    owner->env->ops->post(owner->env, task);
+    stele_fetch_revoke(shard, STELE_CONTAINER_OF(visit, struct stele_revoke, visit)->truncate);
 }
 
-/* Always as messages: they come behind every read that has ended, and into no call of a session. */
-static void revoke_all(struct stele_partition *partition)
+/* The visit is parallel, so that it comes behind every read that has ended. NULL: no memory. */
+static struct stele_revoke *revoke_new(struct stele_shard *shard)
 {
-    struct stele_node_context *node = partition->shard->node;
-    struct stele_truncate_op *truncate = partition->truncation.op;
-    truncate->pending = node->shard_count - STELE_SHARD_DATA;
-    for (int i = STELE_SHARD_DATA; i < node->shard_count; i++) {
-        struct stele_revoke *revoke = &partition->truncation.revokes[i - STELE_SHARD_DATA];
-        struct stele_shard *shard = &node->shards[i];
-        *revoke = (struct stele_revoke){.task.run = revoke_arrived, .truncate = truncate, .shard = shard};
-        shard->env->ops->post(shard->env, &revoke->task);
-    }
+    struct stele_revoke *revoke = stele_mem_alloc(shard->env->mem, STELE_MEM_NODE, sizeof(*revoke));
+    if (revoke == NULL)
+        return NULL;
+    revoke->visit = (struct stele_visit){.home = shard, .each = revoke_on, .done = revoked};
+    if (stele_visit_make_parallel(&revoke->visit) == STELE_OK)
+        return revoke;
+    stele_mem_free(shard->env->mem, revoke);
+    return NULL;
 }
 
 /* Step 1. */
 
 static enum stele_err begin(struct stele_partition *partition, struct stele_truncate_op *truncate)
 {
-    const struct stele_node_context *node = partition->shard->node;
-    if (partition->truncation.revokes == NULL)
-        partition->truncation.revokes =
-            stele_mem_array(partition->shard->env->mem, STELE_MEM_NODE, (size_t)(node->shard_count - STELE_SHARD_DATA),
-                            sizeof(*partition->truncation.revokes));
-    if (partition->truncation.revokes == NULL)
+    if (partition->truncation.revoke == NULL)
+        partition->truncation.revoke = revoke_new(partition->shard);
+    if (partition->truncation.revoke == NULL)
         return STELE_NO_MEMORY;
     truncate->cut = (struct stele_log_cut){.offset = INT64_MIN}; /* everything */
     enum stele_err err =
@@ -156,5 +139,6 @@ void stele_partition_truncate(struct stele_op *op)
         return;
     }
     stele_partition__refuse_beyond(partition, truncate->is_restart ? INT64_MIN : truncate->offset);
-    revoke_all(partition);
+    partition->truncation.revoke->truncate = truncate;
+    stele_visit_begin(&partition->truncation.revoke->visit);
 }

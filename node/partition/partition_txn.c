@@ -134,7 +134,7 @@ static void request(struct waiting *waiting)
                                                       .is_txn_v1 = first->is_txn_v1,
                                                       .key = partition->key,
                                                       .done = admission_done};
-    partition->shard->admit_transaction(&waiting->admission);
+    partition->shard->node->admit_transaction(&waiting->admission);
 }
 
 /* The batch's transaction may have ended since it arrived. In the first protocol, the next one has the same epoch, so
@@ -226,7 +226,7 @@ static enum stele_txn_verdict refuse(struct stele_produce_op *produce, enum stel
 static enum stele_txn_verdict wait_for_admission(struct stele_partition *partition, struct stele_produce_op *produce)
 {
     struct stele_mem *mem = partition->shard->env->mem;
-    if (partition->shard->admit_transaction == NULL)
+    if (partition->shard->node->admit_transaction == NULL)
         return refuse(produce, STELE_UNSUPPORTED_VERSION, "this node has no transaction coordinator");
     struct waiting *waiting = stele_mem_alloc(mem, STELE_MEM_REQUEST, sizeof(*waiting));
     struct stele_txn_slot *slot = waiting != NULL ? take_slot(partition, produce->validated.header.producer_id) : NULL;

@@ -74,19 +74,12 @@ void stele_partitions_deinit(struct stele_shard *shard)
     stele_isr_wishes_free(shard);
 }
 
-static void rounds_arrived(struct stele_task *task)
+void stele_shard_begin_rounds(struct stele_shard *shard)
 {
-    struct stele_shard *shard = STELE_CONTAINER_OF(task, struct stele_shard, rounds_task);
     int64_t now_ms = stele_env_mono_ms(shard->env);
     stele_shard_arm(shard, &shard->retain_timer, now_ms + shard->node->limits.retain_ms);
     stele_shard_arm(shard, &shard->expire_timer, now_ms + shard->node->limits.expire_ms);
     stele_shard_arm(shard, &shard->file_check_timer, now_ms + STELE_FILE_CHECK_MS);
-}
-
-void stele_shard_begin_rounds(struct stele_shard *shard)
-{
-    shard->rounds_task.run = rounds_arrived;
-    stele_shard_send(&shard->node->shards[STELE_SHARD_CONTROL], shard, &shard->rounds_task);
 }
 
 void stele_partitions_stop(struct stele_shard *shard)
@@ -144,66 +137,20 @@ void stele_partitions_space_changed(struct stele_shard *shard)
     }
 }
 
-/* The node list, from the control shard to the others. */
-
-static void send_nodes(struct stele_shard *shard, struct stele_nodes *nodes);
-
-static void take_nodes(struct stele_shard *shard, struct stele_nodes *nodes)
+void stele_shard_take_nodes(struct stele_shard *shard)
 {
     struct stele_partition *partition, *next;
+    struct stele_nodes *nodes = atomic_exchange(&shard->next_nodes, NULL);
+    if (nodes == NULL)
+        return;
     stele_nodes_unref(shard->nodes);
-    shard->nodes = stele_nodes_ref(nodes);
+    shard->nodes = nodes;
     HASH_ITER(hh, shard->partitions, partition, next)
     {
         stele_replica__lead_nodes_changed(partition);
         if (partition->replica.line == NULL)
             stele_replica__follow_again(partition);
     }
-}
-
-static void nodes_home(struct stele_task *task)
-{
-    struct stele_nodes_note *note = STELE_CONTAINER_OF(task, struct stele_nodes_note, task);
-    struct stele_nodes *nodes = note->next;
-    note->is_sent = false;
-    note->next = NULL;
-    if (nodes == NULL)
-        return;
-    send_nodes(note->shard, nodes);
-    stele_nodes_unref(nodes);
-}
-
-static void nodes_arrived(struct stele_task *task)
-{
-    struct stele_nodes_note *note = STELE_CONTAINER_OF(task, struct stele_nodes_note, task);
-    struct stele_shard *shard = note->shard;
-    struct stele_nodes *nodes = note->sent;
-    note->sent = NULL;
-    take_nodes(shard, nodes);
-    stele_nodes_unref(nodes);
-    task->run = nodes_home;
-    stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], task);
-}
-
-static void send_nodes(struct stele_shard *shard, struct stele_nodes *nodes)
-{
-    struct stele_nodes_note *note = &shard->nodes_note;
-    if (note->is_sent) {
-        stele_nodes_unref(note->next);
-        note->next = stele_nodes_ref(nodes);
-        return;
-    }
-    note->is_sent = true;
-    note->shard = shard;
-    note->sent = stele_nodes_ref(nodes);
-    note->task.run = nodes_arrived;
-    stele_shard_send(&shard->node->shards[STELE_SHARD_CONTROL], shard, &note->task);
-}
-
-void stele_node_tell_nodes(struct stele_node_context *node, struct stele_nodes *nodes)
-{
-    for (int i = 0; i < node->shard_count; i++)
-        send_nodes(&node->shards[i], nodes);
 }
 
 /* Checkpoints. */

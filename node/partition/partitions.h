@@ -14,15 +14,14 @@ void stele_partitions_free(struct stele_node_context *node);
 /** After stele_partitions_free, before stele_shard_deinit. */
 void stele_partitions_deinit(struct stele_shard *shard);
 
-/** On the control shard: starts the shard's timers for retention, producer expiry and file checks. */
+/** Starts the shard's timers for retention, producer expiry and file checks. */
 void stele_shard_begin_rounds(struct stele_shard *shard);
-/** On the control shard: sends the node list to every data shard, with a reference of its own. The latest wins. */
-void stele_node_tell_nodes(struct stele_node_context *node, struct stele_nodes *nodes);
-
+/** Takes over the shard's `next_nodes`, if there are any. */
+void stele_shard_take_nodes(struct stele_shard *shard);
 /** Stops fetchers and timers, and hurries what waits. */
 void stele_partitions_stop(struct stele_shard *shard);
-/** After stop: does nothing while work is still under way. Otherwise closes every log, and then sends the shard's
- * `stop_task` to the control shard. */
+/** After stop: does nothing while work is still under way. Otherwise closes every log, and then continues the shard's
+ * `stop_visit`. */
 void stele_partitions_close(struct stele_shard *shard);
 /** Takes the replicas of a failed log directory offline. */
 void stele_partitions_fail_dir(struct stele_shard *shard, int dir);

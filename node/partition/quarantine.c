@@ -4,7 +4,12 @@
 #include "node/partition/partition_integrity.h"
 #include "replication/guard.h"
 
-enum { RETRY_MS = 500 };
+enum { RETRY_MS = 500, CALL_TIMEOUT_MS = 2000 };
+
+struct query {
+    struct stele_partition *partition;
+    struct stele_describe_log_partition asked;
+};
 
 static bool is_named_leader(const struct stele_partition *partition)
 {
@@ -126,12 +131,11 @@ static void warn(struct stele_partition *partition, const char *why)
     partition->quarantine.has_warned = true;
 }
 
-static void leader_responded(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+static void leader_responded(struct stele_routed_call *call, const struct stele_answer *answer)
 {
-    struct stele_partition *partition = STELE_CONTAINER_OF(call, struct stele_partition, quarantine.call);
+    struct stele_partition *partition = ((struct query *)stele_routed_call_data(call))->partition;
     const struct stele_partition_state *state = &partition->replica.state;
-    partition->quarantine.link = NULL;
-    if (err != STELE_OK || answer->response->body.describe_log.log_count != 1 || !may_set_aside(partition))
+    if (answer == NULL || answer->response->body.describe_log.log_count != 1 || !may_set_aside(partition))
         return;
     const struct stele_described_log *leader = answer->response->body.describe_log.logs;
     if (leader->err != STELE_OK || leader->leader_epoch != state->leader_epoch || leader->epoch_start_offset < 0 ||
@@ -149,18 +153,22 @@ static void leader_responded(struct stele_call *call, enum stele_err err, const 
 
 static void ask_leader(struct stele_partition *partition)
 {
-    struct stele_quarantine *quarantine = &partition->quarantine;
-    const struct stele_describe_log_partition asked = {.topic_id = partition->key.topic_id,
-                                                       .partition = partition->key.number};
-    struct stele_request request = {
-        .header.api = STELE_API_DESCRIBE_LOG,
-        .body.describe_log = {.partitions = &asked, .partition_count = 1, .with_epochs = true}};
-    if (quarantine->link != NULL)
+    if (partition->quarantine.calls.count > 0)
         return;
-    quarantine->call = (struct stele_call){.done = leader_responded};
-    quarantine->link = stele_peer_client_link(partition->shard, partition->replica.state.leader_id);
-    if (quarantine->link != NULL && stele_link_call(quarantine->link, &quarantine->call, &request, NULL) != STELE_OK)
-        quarantine->link = NULL;
+    struct stele_routed_call *call =
+        stele_routed_call_new(partition->shard, STELE_MEM_REPLICATION, sizeof(struct query));
+    if (call == NULL)
+        return;
+    struct query *query = stele_routed_call_data(call);
+    *query = (struct query){partition, {.topic_id = partition->key.topic_id, .partition = partition->key.number}};
+    call->request.header.api = STELE_API_DESCRIBE_LOG;
+    call->request.body.describe_log =
+        (struct stele_describe_log_request){.partitions = &query->asked, .partition_count = 1, .with_epochs = true};
+    call->target.node_id = partition->replica.state.leader_id;
+    call->lane = STELE_LANE_SHARED;
+    call->timeout_ms = CALL_TIMEOUT_MS;
+    call->done = leader_responded;
+    stele_routed_call_send(call, &partition->quarantine.calls);
 }
 
 /* The rule. */
@@ -169,9 +177,7 @@ void stele_quarantine_stop(struct stele_partition *partition)
 {
     struct stele_quarantine *quarantine = &partition->quarantine;
     stele_timer_cancel(partition->shard->wheel, &quarantine->timer);
-    if (quarantine->link != NULL)
-        stele_link_cancel(quarantine->link, &quarantine->call);
-    quarantine->link = NULL;
+    stele_routed_calls_cancel(&quarantine->calls);
 }
 
 enum stele_quarantine_exit stele_quarantine_leave(struct stele_partition *partition, struct stele_set_aside *out_plan)

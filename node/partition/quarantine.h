@@ -13,6 +13,7 @@
 #define STELE_NODE_PARTITION_QUARANTINE_H
 
 #include "base/timing_wheel.h"
+#include "node/call/routed_call.h"
 #include "proto/link.h"
 #include "storage/recovery/set_aside.h"
 
@@ -26,8 +27,7 @@ struct stele_quarantine {
     int32_t covered_epoch;  /* the leader epoch whose leader was found to cover it; -1: none */
     bool does_leader_lack;  /* that leader has lost records that were committed here */
     struct stele_timer timer;
-    struct stele_link *link; /* on which `call` asks the leader; NULL: no call is under way */
-    struct stele_call call;
+    struct stele_routed_calls calls; /* at most one, to the leader */
     struct stele_task report_task;
     bool is_reporting;
 };

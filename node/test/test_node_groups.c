@@ -709,7 +709,7 @@ static void send_pending(int16_t epoch, int64_t ticket_offset, int64_t offset)
                                                                .member_epoch = -1,
                                                                .partitions = &partition,
                                                                .partition_count = 1}};
-    world->node->context.shards[conn->shard].admit_transaction = admit;
+    world->node->context.admit_transaction = admit;
     admitter.ticket_offset = ticket_offset;
     admitter.count = 0;
     admitter.is_v1 = false;

@@ -45,8 +45,7 @@ static void run(void)
 static void start(void)
 {
     node_world_start(the.world);
-    for (int i = STELE_SHARD_DATA; i < the.world->shard_count; i++)
-        the.world->node->context.shards[i].admit_transaction = take_admission;
+    the.world->node->context.admit_transaction = take_admission;
     the.asked_count = 0;
     the.conn = node_world_greet(the.world, 1);
     the.other = node_world_greet(the.world, 2);
@@ -349,7 +348,7 @@ static void test_refusals(void **state)
     assert_true(is_silent(the.conn)); /* as with acks=all */
     set_state(true, 0, false);
     assert_ok(result_of(the.conn).err);
-    shard()->admit_transaction = NULL;
+    shard()->node->admit_transaction = NULL;
     put(the.conn, (struct batch){.pid = 9});
     assert_int_equal(result_of(the.conn).err, STELE_UNSUPPORTED_VERSION);
     node_world_free(the.world);

@@ -70,6 +70,16 @@ static void expect(struct fake_source *fake, struct stele_source *source, int32_
     await(fake, &probe, err, words);
 }
 
+/* Besides sources, only the mirror fetchers are pending in these tests. */
+static int source_count(struct fake_source *fake)
+{
+    const struct stele_shard *shard = fake_source_shard(fake);
+    int count = -1;
+    for (const struct stele_list *at = shard->pending.next; at != &shard->pending; at = at->next)
+        count++;
+    return count;
+}
+
 static void test_brokers_are_found_through_any_bootstrap_address(void **state)
 {
     struct fake_source *fake = *state;
@@ -93,7 +103,7 @@ static void test_brokers_are_found_through_any_bootstrap_address(void **state)
 
     stele_source_release(source);
     fake_source_pass(fake, 100, NULL);
-    assert_true(stele_list_is_empty(&fake_source_shard(fake)->sources));
+    assert_int_equal(source_count(fake), 0);
     for (int i = 0; i < fake->conn_count; i++)
         assert_false(fake->conns[i].conn->is_up);
 }
@@ -177,7 +187,7 @@ static void test_a_long_poll_delays_nothing(void **state)
     fake->is_silent = true;
     send_probe(source, &poll, STELE_SOURCE_FETCH, FAKE_SOURCE_BROKER);
     send_probe(source, &probe, STELE_SOURCE_FETCH, FAKE_SOURCE_BROKER);
-    stele_sources_stop(fake_source_shard(fake));
+    stele_pending_stop_all(fake_source_shard(fake));
     await(fake, &poll, STELE_CANCELLED, "stopping");
     await(fake, &probe, STELE_CANCELLED, "stopping");
     stele_source_release(source);
@@ -273,7 +283,7 @@ static void test_the_node_ends_at_any_step_of_a_login(void **state)
         await(fake, &probe, held_job == 0 ? STELE_REQUEST_TIMED_OUT : STELE_UNREACHABLE, "");
         stele_source_release(source);
         fake_source_pass(fake, 6000, NULL);
-        assert_false(stele_list_is_empty(&fake_source_shard(fake)->sources)); /* the job still uses it */
+        assert_int_equal(source_count(fake), 1); /* the job still uses it */
         fake_source_free(fake);
     }
 }

@@ -45,7 +45,7 @@ static const struct stele_coordinator *coordinator_of(const struct cluster_node 
 {
     const struct stele_metadata_log *mlog = cluster_node_lives(node) ? &node->server.node->control.mlog : NULL;
     for (int i = STELE_SHARD_DATA; mlog != NULL && i < node->server.shard_count; i++) {
-        const struct stele_group_service *service = node->server.node->context.shards[i].groups;
+        const struct stele_group_service *service = stele_group_service_on(&node->server.node->context.shards[i]);
         const struct stele_coordinator *it = service != NULL ? service->coordinators.table : NULL;
         const struct stele_image_topic *topic =
             it != NULL ? stele_image_topic_named(&mlog->image, STELE_OFFSETS_TOPIC_NAME) : NULL;

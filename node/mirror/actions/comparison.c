@@ -1,7 +1,6 @@
 #include "node/mirror/actions/comparison.h"
 
 #include "node/mirror/actions/action_steps.h"
-#include "node/mirror/copiers/orphan.h"
 #include "node/mirror/differences/differences.h"
 #include "node/mirror/inventory/local_offsets.h"
 #include "node/mirror/poll/poller_offsets.h"
@@ -9,8 +8,7 @@
 enum { PAUSE_MS = 400 };
 
 struct stele_mirror_comparison {
-    struct stele_orphan orphan;
-    struct stele_mirror_action_run *run; /* NULL: it is cancelled, and waits for `groups` to come home */
+    struct stele_mirror_action_run *run;
     struct stele_shard *shard;
     struct stele_comparison_options options;
     struct stele_arena arena;
@@ -37,37 +35,17 @@ static void limit(const struct stele_mirror_comparison *comparison, stele_mirror
         stele_mirror_task_limit(&comparison->run->task, comparison->until_ms, late);
 }
 
-static void stop_readers(struct stele_mirror_comparison *comparison)
-{
-    stele_source_inventory_deinit(&comparison->before);
-    stele_source_inventory_deinit(&comparison->now);
-    stele_local_offsets_stop(&comparison->groups);
-    stele_mirror_progress_free(comparison->progress);
-    comparison->progress = NULL;
-}
-
-static void destroy(struct stele_orphan *orphan)
-{
-    struct stele_mirror_comparison *comparison = STELE_CONTAINER_OF(orphan, struct stele_mirror_comparison, orphan);
-    stele_list_remove(&orphan->link);
-    stop_readers(comparison);
-    stele_local_offsets_deinit(&comparison->groups);
-    stele_bound_topics_deinit(&comparison->topics);
-    stele_arena_deinit(&comparison->arena);
-    stele_mem_free(comparison->shard->env->mem, comparison);
-}
-
 void stele_comparison_free(struct stele_mirror_comparison *comparison)
 {
     if (comparison == NULL)
         return;
-    comparison->run = NULL;
-    if (!comparison->groups.is_away) {
-        destroy(&comparison->orphan);
-        return;
-    }
-    stop_readers(comparison);
-    stele_list_push(&comparison->shard->orphans, &comparison->orphan.link);
+    stele_source_inventory_deinit(&comparison->before);
+    stele_source_inventory_deinit(&comparison->now);
+    stele_mirror_progress_free(comparison->progress);
+    stele_local_offsets_deinit(&comparison->groups);
+    stele_bound_topics_deinit(&comparison->topics);
+    stele_arena_deinit(&comparison->arena);
+    stele_mem_free(comparison->shard->env->mem, comparison);
 }
 
 static void hand_back(struct stele_mirror_comparison *comparison, bool has_memory)
@@ -136,10 +114,7 @@ static void collect(struct stele_mirror_task *task)
 static void groups_read(struct stele_local_offsets *reader)
 {
     struct stele_mirror_comparison *comparison = STELE_CONTAINER_OF(reader, struct stele_mirror_comparison, groups);
-    if (comparison->run == NULL)
-        destroy(&comparison->orphan);
-    else if (!reader->is_stopped)
-        stele_mirror_task_wake(&comparison->run->task, collect);
+    stele_mirror_task_wake(&comparison->run->task, collect);
 }
 
 static void read_groups(struct stele_mirror_task *task)
@@ -254,7 +229,6 @@ static void prepare(struct stele_mirror_comparison *comparison)
     struct stele_mirror_task *task = &comparison->run->task;
     const struct stele_alter_mirror_request *request = comparison->run->request;
     struct stele_error error;
-    stele_list_init(&comparison->orphan.link);
     stele_arena_init(&comparison->arena, comparison->shard->env->mem, STELE_MEM_MIRRORS, 0);
     comparison->until_ms = now_ms(comparison) + comparison->options.limit_ms;
     if (stele_mirror_task_source(task) != NULL &&
@@ -270,8 +244,8 @@ void stele_comparison_begin(struct stele_mirror_action_run *run, struct stele_co
     struct stele_shard *shard = task->active->shard;
     run->comparison = stele_mem_alloc(shard->env->mem, STELE_MEM_MIRRORS, sizeof(*run->comparison));
     if (run->comparison != NULL) {
-        *run->comparison = (struct stele_mirror_comparison){
-            .orphan.drop = destroy, .run = run, .shard = shard, .options = options, .next = next};
+        *run->comparison =
+            (struct stele_mirror_comparison){.run = run, .shard = shard, .options = options, .next = next};
         prepare(run->comparison);
     } else {
         stele_mirror_task_fail_for_memory(task);

@@ -1,8 +1,9 @@
 #include "node/mirror/copiers/mirror_commit.h"
 
 #include "coordinator/mirror_commits.h"
-#include "node/metadata/metadata_view.h"
 #include "node/mirror/source/source.h"
+
+enum { TIMEOUT_MS = 4000 };
 
 static void set_error(struct stele_mirror_commit *commit, enum stele_err err, const char *message)
 {
@@ -34,100 +35,42 @@ static void take_response(struct stele_mirror_commit *commit, const struct stele
     }
 }
 
-static struct stele_offset_commit_request body_of(const struct stele_mirror_commit *commit)
+static void ended(struct stele_routed_call *call, const struct stele_answer *answer)
 {
-    return (struct stele_offset_commit_request){.group_id = commit->group_id,
-                                                .member_id = "",
-                                                .member_epoch = -1,
-                                                .partitions = commit->partitions,
-                                                .partition_count = commit->partition_count,
-                                                .is_mirrored =
-                                                    commit->lowers ? STELE_COMMIT_LOWERS : STELE_COMMIT_COPIES};
-}
-
-/* On the coordinator's shard. */
-static enum stele_err run_here(struct stele_coordinator_request *request, struct stele_coordinator *coordinator)
-{
-    struct stele_mirror_commit *commit = STELE_CONTAINER_OF(request, struct stele_mirror_commit, local.request);
-    const struct stele_offset_commit_request body = body_of(commit);
-    struct stele_offset_commit_response response;
-    struct stele_arena arena;
-    stele_arena_init(&arena, coordinator->all->shard->env->mem, STELE_MEM_MIRRORS, 0);
-    struct stele_group_step step = stele_group_request_step(&commit->local, coordinator, &arena);
-    const enum stele_err err = stele_groups_commit(coordinator->machine, &step, &body, &response);
-    request->wait_offset = step.wait_offset;
-    if (err == STELE_OK && request->error.err == STELE_OK)
-        take_response(commit, &response);
-    stele_arena_deinit(&arena);
-    return err;
-}
-
-static void ended_here(struct stele_coordinator_request *request)
-{
-    struct stele_mirror_commit *commit = STELE_CONTAINER_OF(request, struct stele_mirror_commit, local.request);
-    if (request->error.err != STELE_OK)
-        set_error(commit, request->error.err, request->error.text);
-    commit->done(commit);
-}
-
-static void ended_there(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
-{
-    struct stele_mirror_commit *commit = STELE_CONTAINER_OF(call, struct stele_mirror_commit, call);
-    commit->link = NULL;
-    if (err != STELE_OK)
-        set_error(commit, err, NULL);
-    else
+    struct stele_mirror_commit *commit = *(struct stele_mirror_commit **)stele_routed_call_data(call);
+    if (answer != NULL)
         take_response(commit, &answer->response->body.offset_commit);
+    else
+        set_error(commit, call->error.err, call->error.text);
     commit->done(commit);
-}
-
-static enum stele_err send_there(struct stele_mirror_commit *commit, int32_t node_id)
-{
-    struct stele_request request = {.header.api = STELE_API_OFFSET_COMMIT, .body.offset_commit = body_of(commit)};
-    if (node_id == STELE_NO_NODE)
-        return STELE_COORDINATOR_NOT_AVAILABLE;
-    if (commit->home->node->phase >= STELE_PHASE_STOPPING)
-        return STELE_CANCELLED;
-    struct stele_link *link = stele_peer_lane_link(commit->home, STELE_LANE_MIRROR, node_id);
-    commit->call = (struct stele_call){.done = ended_there};
-    const enum stele_err err = link != NULL ? stele_link_call(link, &commit->call, &request, NULL) : STELE_NO_MEMORY;
-    commit->link = err == STELE_OK ? link : NULL;
-    return err;
 }
 
 void stele_mirror_commit_send(struct stele_mirror_commit *commit)
 {
     const struct stele_metadata_topic *topic = NULL;
-    struct stele_error error = {.text = ""};
-    enum stele_err err = stele_group_id_check(commit->group_id, &error);
-    if (err == STELE_OK)
-        err = stele_offsets_topic(commit->home, &topic, &error);
-    if (err == STELE_OK) {
-        const int32_t number = stele_group_partition(commit->group_id, (int32_t)topic->partition_count);
-        const int32_t leader_id = topic->partitions[number].leader_id;
-        if (leader_id == commit->home->node->node_id) {
-            commit->local = (struct stele_group_request){
-                .request = {.writes = true, .subject = commit->group_id, .run = run_here, .done = ended_here},
-                .client_id = "mirror",
-                .client_host = "",
-                .principal = "",
-                .client = "a mirror"};
-            stele_group_request_address(&commit->local.request, commit->home, topic, number);
-            stele_coordinator_submit(&commit->local.request);
-            return;
-        }
-        err = send_there(commit, leader_id);
-    }
-    if (err != STELE_OK) {
-        set_error(commit, err, error.text);
+    struct stele_error error = {.err = STELE_NO_MEMORY, .text = ""};
+    struct stele_routed_call *call = NULL;
+    if (stele_group_id_check(commit->group_id, &error) == STELE_OK &&
+        stele_offsets_topic(commit->home, &topic, &error) == STELE_OK)
+        call = stele_routed_call_new(commit->home, STELE_MEM_MIRRORS, sizeof(struct stele_mirror_commit *));
+    if (call == NULL) {
+        set_error(commit, error.err, error.text);
         commit->done(commit);
-    }
-}
-
-void stele_mirror_commit_stop(struct stele_mirror_commit *commit)
-{
-    if (commit->link == NULL)
         return;
-    stele_link_cancel(commit->link, &commit->call);
-    ended_there(&commit->call, STELE_CANCELLED, NULL);
+    }
+    *(struct stele_mirror_commit **)stele_routed_call_data(call) = commit;
+    call->request.header.api = STELE_API_OFFSET_COMMIT;
+    call->request.body.offset_commit =
+        (struct stele_offset_commit_request){.group_id = commit->group_id,
+                                             .member_id = "",
+                                             .member_epoch = -1,
+                                             .partitions = commit->partitions,
+                                             .partition_count = commit->partition_count,
+                                             .is_mirrored = commit->lowers ? STELE_COMMIT_LOWERS : STELE_COMMIT_COPIES};
+    call->target = (struct stele_target){
+        .kind = STELE_TARGET_COORDINATOR, .topic = STELE_INTERNAL_OFFSETS, .key = commit->group_id};
+    call->lane = STELE_LANE_MIRROR;
+    call->timeout_ms = TIMEOUT_MS;
+    call->done = ended;
+    stele_routed_call_send(call, commit->calls);
 }

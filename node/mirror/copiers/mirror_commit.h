@@ -1,5 +1,4 @@
-/* Sends the offsets of one group, copied from a source, to the group's coordinator on this node or another. Commits
- * for one coordinator arrive in order. */
+/* Sends the offsets of one group, copied from a source, to the group's coordinator. */
 #ifndef STELE_NODE_MIRROR_MIRROR_COMMIT_H
 #define STELE_NODE_MIRROR_MIRROR_COMMIT_H
 
@@ -16,7 +15,8 @@ enum stele_commit_outcome {
 /** Lives in the caller's memory until `done`. */
 struct stele_mirror_commit {
     /* Set by the caller, and borrowed until `done`. */
-    struct stele_shard *home; /* the control shard */
+    struct stele_shard *home;         /* the control shard */
+    struct stele_routed_calls *calls; /* which its call joins; cancel them only when the node is freed */
     const char *group_id;
     struct stele_commit_partition *partitions;
     size_t partition_count;
@@ -25,16 +25,9 @@ struct stele_mirror_commit {
 
     enum stele_commit_outcome outcome;
     struct stele_error error; /* with RETRY and FAILED */
-
-    /* Private. */
-    struct stele_link *link; /* NULL unless `call` is under way */
-    struct stele_call call;
-    struct stele_group_request local;
 };
 
-/** It may be sent again after `done`. */
+/** It ends within about 4 s, and soon when the node stops. It may be sent again after `done`. */
 void stele_mirror_commit_send(struct stele_mirror_commit *commit);
-/** When the node stops: a commit that waits for another node ends inside this call. */
-void stele_mirror_commit_stop(struct stele_mirror_commit *commit);
 
 #endif

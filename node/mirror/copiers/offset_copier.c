@@ -48,7 +48,7 @@ struct round {
     struct stele_bound_topics topics;
     union kafka_response described;
     struct stele_mirror_progress *progress;
-    struct stele_lag_client lag;
+    struct stele_routed_calls commits;
     struct stele_lag_query query; /* an entry for each local partition */
     struct stele_group_reader reader;
     struct stele_topic_make make;
@@ -89,7 +89,8 @@ static void deinit_round(struct stele_task_part *part)
     struct round *round = STELE_CONTAINER_OF(part, struct round, part);
     stele_active_drop(&round->make.own_turn);
     stele_mirror_progress_free(round->progress);
-    stele_lag_client_deinit(&round->lag);
+    stele_lag_cancel(&round->query);
+    stele_routed_calls_cancel(&round->commits);
     stele_group_reader_deinit(&round->reader);
     stele_bound_topics_deinit(&round->topics);
     stele_offset_copier_deinit(&round->own_copier, mem_of(round));
@@ -100,10 +101,7 @@ static void deinit_round(struct stele_task_part *part)
 
 static void stop_round(struct stele_task_part *part)
 {
-    struct round *round = STELE_CONTAINER_OF(part, struct round, part);
-    stele_lag_client_stop(&round->lag);
-    for (size_t i = 0; i < round->copy_count; i++)
-        stele_mirror_commit_stop(&round->copies[i].commit);
+    stele_routed_calls_expire(&STELE_CONTAINER_OF(part, struct round, part)->commits);
 }
 
 static void finish(struct stele_mirror_task *task)
@@ -377,6 +375,7 @@ static void take_group(struct round *round, const struct stele_source_group *gro
         known->resend_ms = 0;
     }
     round->copies[round->copy_count++] = (struct group_copy){.commit = {.home = round->task->shard,
+                                                                        .calls = &round->commits,
                                                                         .group_id = in->group_id,
                                                                         .partitions = partitions,
                                                                         .partition_count = count,
@@ -568,6 +567,7 @@ static void lower(struct stele_mirror_task *task)
         struct group_copy *copy = &round->copies[stele_group_partition(group_id, (int32_t)topic->partition_count)];
         found += copy->round == NULL;
         *copy = (struct group_copy){.commit = {.home = round->task->shard,
+                                               .calls = &round->commits,
                                                .group_id = group_id,
                                                .partitions = round->limits,
                                                .partition_count = round->copy.truncated_count,
@@ -583,7 +583,7 @@ static void lower(struct stele_mirror_task *task)
 
 static void measured(struct stele_lag_query *query)
 {
-    stele_mirror_task_release(STELE_CONTAINER_OF(query, struct round, query)->task);
+    stele_mirror_task_wake(STELE_CONTAINER_OF(query, struct round, query)->task, read_groups);
 }
 
 static void measure(struct stele_mirror_task *task)
@@ -603,8 +603,7 @@ static void measure(struct stele_mirror_task *task)
     }
     round->query = (struct stele_lag_query){
         .arena = &round->task->arena, .offsets = offsets, .count = round->topics.partition_count, .done = measured};
-    stele_mirror_task_hold(task, 1, read_groups);
-    stele_lag_measure(&round->lag, &round->query);
+    stele_lag_measure(task->shard, &round->query);
 }
 
 static void collect(struct stele_mirror_task *task)
@@ -696,7 +695,6 @@ void stele_offsets_copy(struct stele_mirror_task *task, const struct stele_offse
     round->copier = copy->copier != NULL ? copy->copier : &round->own_copier;
     round->copier->round_number++;
     stele_arena_init(&round->batch_arena, mem_of(round), STELE_MEM_MIRRORS, 0);
-    stele_lag_client_init(&round->lag, task->shard);
     stele_mirror_task_set_part(task, &round->part);
     struct stele_error *error = &round->result.error;
     error->err = stele_bound_topics_of(&round->topics, task, &task->arena, copy->topics, copy->topic_count, error);

@@ -142,7 +142,7 @@ static void looked_up(struct stele_source_call *call, const struct stele_error *
 void stele_fetch__lookup_fired(struct stele_timer *timer)
 {
     struct stele_fetch_feed *feed = STELE_CONTAINER_OF(timer, struct stele_fetch_feed, lookup_timer);
-    struct stele_arena *arena = &feed->shard->mirror_fetchers->arena;
+    struct stele_arena *arena = &stele_fetch__on(feed->shard)->arena;
     if (stele_list_is_empty(&feed->stale) || feed->lookup.exchange != NULL || feed->source == NULL ||
         stele_fetch__is_paused(feed))
         return;

@@ -188,7 +188,7 @@ static size_t count_of(const struct stele_list *list)
 static enum stele_err list_offsets(struct stele_fetch_session *session, struct stele_list *entries, size_t link_offset,
                                    int64_t timestamp)
 {
-    struct stele_arena *arena = &session->feed->shard->mirror_fetchers->arena;
+    struct stele_arena *arena = &stele_fetch__on(session->feed->shard)->arena;
     const size_t count = count_of(entries);
     struct stele_offsets_request list;
     if (!stele_offsets_request_init(&list, arena, count, count, timestamp))
@@ -386,7 +386,7 @@ static int32_t max_bytes_of(const struct stele_fetch_feed *feed)
     const struct stele_mirror *mirror = stele_fetch__mirror(feed);
     const int64_t rate = mirror != NULL ? mirror->definition.bytes_per_s : 0;
     const int64_t share =
-        stele_min_i64(SHARD_BYTES_MAX / feed->shard->mirror_fetchers->session_count, RESPONSE_BYTES_MAX);
+        stele_min_i64(SHARD_BYTES_MAX / stele_fetch__on(feed->shard)->session_count, RESPONSE_BYTES_MAX);
     return (int32_t)stele_max_i64(rate > 0 ? stele_min_i64(share, rate / THROTTLED_FETCHES_PER_S) : share, 1);
 }
 
@@ -425,7 +425,7 @@ static enum stele_err fetch(struct stele_fetch_session *session, struct stele_ar
 static void send_due(struct stele_fetch_session *session)
 {
     struct stele_fetch_feed *feed = session->feed;
-    struct stele_arena *arena = &feed->shard->mirror_fetchers->arena;
+    struct stele_arena *arena = &stele_fetch__on(feed->shard)->arena;
     if (stele_fetch__is_paused(feed))
         return;
     if (!stele_list_is_empty(&session->starts) && session->list.exchange == NULL)
@@ -469,7 +469,7 @@ static struct stele_fetch_session *session_with(struct stele_fetch_feed *feed, i
         stele_list_init(lists[i]);
     stele_timer_init(&session->timer, timer_fired);
     stele_list_push(&feed->sessions, &session->link);
-    feed->shard->mirror_fetchers->session_count++;
+    stele_fetch__on(feed->shard)->session_count++;
     return session;
 }
 
@@ -481,7 +481,7 @@ void stele_fetch__free_session(struct stele_fetch_session *session)
     stele_source_cancel(&session->list);
     stele_timer_cancel(shard->wheel, &session->timer);
     stele_list_remove(&session->link);
-    shard->mirror_fetchers->session_count--;
+    stele_fetch__on(shard)->session_count--;
     stele_mem_free(shard->env->mem, session);
 }
 

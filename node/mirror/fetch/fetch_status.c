@@ -196,7 +196,7 @@ bool stele_mirror_fetchers_visit(struct stele_shard *shard, const char *name, st
                                               int64_t behind_ms),
                                  void *arg)
 {
-    for (struct stele_fetch_topic *topic = shard->mirror_fetchers->topics; topic != NULL; topic = topic->by_id.next) {
+    for (struct stele_fetch_topic *topic = stele_fetch__on(shard)->topics; topic != NULL; topic = topic->by_id.next) {
         const bool is_asked = name[0] == 0 || strcmp(name, topic->feed->name) == 0;
         for (int32_t i = 0; i < topic->capacity && is_asked; i++) {
             if (topic->entries[i] != NULL && !visit_entry(topic->entries[i], arena, each, arg))

@@ -119,7 +119,8 @@ struct stele_fetch_throttle {
 
 struct stele_mirror_fetchers {
     struct stele_shard *shard;
-    bool is_stopped;
+    struct stele_shard_service service;
+    struct stele_pending pending;
     struct stele_list feeds;
     struct stele_fetch_topic *topics; /* a table by local id */
     int32_t session_count;
@@ -132,6 +133,15 @@ struct stele_mirror_fetchers {
 
     struct stele_fetch_throttle throttles[2 * STELE_MIRRORS_MAX]; /* those of the first data shard are used */
 };
+
+extern const char stele_fetch__kind; /* of the shard's service */
+
+/** From any shard. NULL for the control shard. */
+static inline struct stele_mirror_fetchers *stele_fetch__on(const struct stele_shard *shard)
+{
+    struct stele_shard_service *service = stele_shard_service(shard, &stele_fetch__kind);
+    return service != NULL ? STELE_CONTAINER_OF(service, struct stele_mirror_fetchers, service) : NULL;
+}
 
 static inline int64_t stele_fetch__now(const struct stele_fetch_feed *feed)
 {

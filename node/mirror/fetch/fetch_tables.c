@@ -5,6 +5,8 @@
 #include <stdatomic.h>
 #include <string.h>
 
+const char stele_fetch__kind = 0;
+
 enum { THROTTLE_BURST_US = 100000 };
 
 const struct stele_mirror *stele_fetch__mirror(const struct stele_fetch_feed *feed)
@@ -40,7 +42,7 @@ struct stele_fetch_topic *stele_fetch__source_topic(const struct stele_fetch_fee
 static void remove_by_id(struct stele_fetch_topic *topic)
 {
     struct stele_mem *uthash_mem = topic->feed->shard->env->mem;
-    HASH_DELETE(by_id, topic->feed->shard->mirror_fetchers->topics, topic);
+    HASH_DELETE(by_id, stele_fetch__on(topic->feed->shard)->topics, topic);
 }
 
 static bool add_by_source_id(struct stele_fetch_topic *topic)
@@ -53,7 +55,7 @@ static bool add_by_source_id(struct stele_fetch_topic *topic)
 bool stele_fetch__add_topic(struct stele_fetch_topic *topic)
 {
     struct stele_mem *uthash_mem = topic->feed->shard->env->mem;
-    HASH_ADD(by_id, topic->feed->shard->mirror_fetchers->topics, id, sizeof(topic->id), topic);
+    HASH_ADD(by_id, stele_fetch__on(topic->feed->shard)->topics, id, sizeof(topic->id), topic);
     if (topic->by_id.tbl == NULL)
         return false;
     if (add_by_source_id(topic))
@@ -76,7 +78,7 @@ struct stele_fetch_topic *stele_fetch__named_topic(const struct stele_fetch_feed
     const struct stele_metadata_topic *known =
         name != NULL ? stele_metadata_view_topic(stele_shard_view(feed->shard), name) : NULL;
     struct stele_fetch_topic *topic =
-        known != NULL ? stele_fetch__topic(feed->shard->mirror_fetchers, &known->topic_id) : NULL;
+        known != NULL ? stele_fetch__topic(stele_fetch__on(feed->shard), &known->topic_id) : NULL;
     return topic != NULL && topic->feed == feed ? topic : NULL;
 }
 
@@ -92,7 +94,7 @@ void stele_fetch__mark_stale(struct stele_fetch_topic *topic)
 /* Shards that race for a free slot may each take another one. All use the first that matches from then on. */
 static struct stele_fetch_throttle *throttle_of(const struct stele_fetch_feed *feed, int64_t rate, int64_t now_us)
 {
-    struct stele_mirror_fetchers *first = feed->shard->node->shards[STELE_SHARD_DATA].mirror_fetchers;
+    struct stele_mirror_fetchers *first = stele_fetch__on(&feed->shard->node->shards[STELE_SHARD_DATA]);
     const uint32_t key = stele_crc32c(stele_crc32c(0, feed->name, strlen(feed->name)), &rate, sizeof(rate));
     struct stele_fetch_throttle *oldest = first->throttles;
     for (size_t i = 0; i < STELE_ARRAY_LEN(first->throttles); i++) {

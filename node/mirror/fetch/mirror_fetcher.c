@@ -99,7 +99,7 @@ static void read_bindings(struct stele_fetch_feed *feed)
         next = topic->by_source_id.next;
         if (!is_bound_as(topic, binding)) {
             free_topic(topic);
-            look_at_all_soon(feed->shard->mirror_fetchers);
+            look_at_all_soon(stele_fetch__on(feed->shard));
         } else if (binding->caught_up_ms != topic->caught_up_ms) {
             topic->caught_up_ms = binding->caught_up_ms;
             for (int32_t i = 0; i < topic->capacity; i++) {
@@ -305,11 +305,10 @@ static bool take_change(struct stele_mirror_fetchers *fetchers, const struct ste
     return entry != NULL;
 }
 
-static void mirror_changed(struct stele_shard *shard, const struct stele_partition_key *key)
+static void partition_changed(struct stele_shard_service *service, const struct stele_partition_key *key)
 {
-    struct stele_mirror_fetchers *fetchers = shard->mirror_fetchers;
-    if (fetchers == NULL || fetchers->is_stopped)
-        return;
+    struct stele_mirror_fetchers *fetchers = STELE_CONTAINER_OF(service, struct stele_mirror_fetchers, service);
+    struct stele_shard *shard = fetchers->shard;
     if (fetchers->changed_count == fetchers->changed_capacity) {
         const size_t capacity = 2 * fetchers->changed_capacity + 16;
         struct stele_partition_key *changed =
@@ -339,7 +338,7 @@ static void announce_all(struct stele_mirror_fetchers *fetchers)
     for (const struct stele_fetch_topic *topic = fetchers->topics; topic != NULL; topic = topic->by_id.next) {
         for (int32_t i = 0; i < topic->capacity; i++) {
             if (topic->entries[i] != NULL)
-                mirror_changed(fetchers->shard, &topic->entries[i]->key);
+                partition_changed(&fetchers->service, &topic->entries[i]->key);
         }
     }
     stele_mirrored_announce(fetchers->shard);
@@ -357,6 +356,15 @@ static void changes_fired(struct stele_timer *timer)
         look_at_all_soon(fetchers);
 }
 
+static void stop(struct stele_pending *pending)
+{
+    struct stele_mirror_fetchers *fetchers = STELE_CONTAINER_OF(pending, struct stele_mirror_fetchers, pending);
+    stele_pending_end(pending);
+    drop_changes(fetchers);
+    while (!stele_list_is_empty(&fetchers->feeds))
+        free_feed(feed_at(fetchers->feeds.next));
+}
+
 enum stele_err stele_mirror_fetchers_new(struct stele_shard *shard)
 {
     struct stele_mirror_fetchers *fetchers = stele_mem_alloc(shard->env->mem, STELE_MEM_NODE, sizeof(*fetchers));
@@ -366,26 +374,21 @@ enum stele_err stele_mirror_fetchers_new(struct stele_shard *shard)
     stele_list_init(&fetchers->feeds);
     stele_timer_init(&fetchers->timer, changes_fired);
     stele_arena_init(&fetchers->arena, shard->env->mem, STELE_MEM_MIRRORS, 0);
-    shard->mirror_fetchers = fetchers;
-    shard->mirror_changed = mirror_changed;
+    fetchers->service =
+        (struct stele_shard_service){.kind = &stele_fetch__kind, .partition_changed = partition_changed};
+    fetchers->pending.stop = stop;
+    stele_shard_add_service(shard, &fetchers->service);
+    stele_pending_add(shard, &fetchers->pending);
     return STELE_OK;
-}
-
-void stele_mirror_fetchers_stop(struct stele_shard *shard)
-{
-    struct stele_mirror_fetchers *fetchers = shard->mirror_fetchers;
-    fetchers->is_stopped = true;
-    drop_changes(fetchers);
-    while (!stele_list_is_empty(&fetchers->feeds))
-        free_feed(feed_at(fetchers->feeds.next));
 }
 
 void stele_mirror_fetchers_free(struct stele_shard *shard)
 {
-    if (shard->mirror_fetchers == NULL)
+    struct stele_mirror_fetchers *fetchers = stele_fetch__on(shard);
+    if (fetchers == NULL)
         return;
-    stele_mirror_fetchers_stop(shard);
-    stele_arena_deinit(&shard->mirror_fetchers->arena);
-    stele_mem_free(shard->env->mem, shard->mirror_fetchers);
-    shard->mirror_fetchers = NULL;
+    stop(&fetchers->pending);
+    stele_shard_remove_service(shard, &fetchers->service);
+    stele_arena_deinit(&fetchers->arena);
+    stele_mem_free(shard->env->mem, fetchers);
 }

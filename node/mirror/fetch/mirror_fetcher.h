@@ -7,10 +7,9 @@
 #include "node/core/shard.h"
 #include "proto/api.h"
 
-/** Sets the shard's `mirror_fetchers` and `mirror_changed`. The first data shard comes first. Errors: NO_MEMORY. */
+/** Adds the shard's service, which ends every fetch when the shard stops. The first data shard comes first.
+ * Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_mirror_fetchers_new(struct stele_shard *shard);
-/** Ends every fetch, for good. Before stele_sources_stop. */
-void stele_mirror_fetchers_stop(struct stele_shard *shard);
 /** Before stele_sources_free. Also for a shard that has none. */
 void stele_mirror_fetchers_free(struct stele_shard *shard);
 

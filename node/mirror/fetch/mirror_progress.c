@@ -1,36 +1,30 @@
-/* A collection visits the data shards one after the other, so only one thread uses its arena at a time. It asks the
- * other nodes when it is home again. */
 #include "node/mirror/fetch/mirror_progress.h"
 
 #include "base/sort.h"
+#include "node/call/routed_call.h"
 #include "node/metadata/metadata_mirrors.h"
 #include "node/mirror/fetch/mirror_fetcher.h"
 
 #include <string.h>
 
-struct remote {
-    struct stele_call call;
+enum { TIMEOUT_MS = 2000 };
+
+struct query {
     struct stele_mirror_progress *progress;
-    struct stele_link *link; /* NULL: no call is under way */
+    char name[STELE_MIRROR_NAME_BYTES + 1]; /* a longer name matches no mirror */
 };
 
 struct stele_mirror_progress {
-    struct stele_list link; /* in its shard's */
-    struct stele_shard *home;
-    char name[STELE_MIRROR_NAME_BYTES + 1]; /* a longer name matches no mirror */
-    enum stele_progress_scope scope;
-    void (*done)(void *arg); /* NULL: its owner has freed it */
+    struct query query;
+    void (*done)(void *arg);
     void *arg;
-    struct stele_task task;
-    int at;           /* the shard that is visited */
-    bool is_visiting; /* of the home shard: the fields below belong to the task */
+    struct stele_visit visit;        /* of STELE_PROGRESS_NODE */
+    struct stele_routed_calls calls; /* of STELE_PROGRESS_CLUSTER */
 
     struct stele_arena arena;
     struct stele_mirror_partition *partitions;
     size_t count, capacity;
     bool has_no_memory;
-    struct remote *remotes;
-    int remote_count, pending;
 };
 
 /* Most texts repeat those of the partition before. */
@@ -103,86 +97,54 @@ static void add_remote(struct stele_mirror_progress *progress, struct stele_mirr
     add(progress, &partition, 0);
 }
 
-static void responded(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+static void responded(struct stele_routed_call *call, const struct stele_answer *answer)
 {
-    struct remote *remote = STELE_CONTAINER_OF(call, struct remote, call);
-    struct stele_mirror_progress *progress = remote->progress;
-    remote->link = NULL;
-    for (size_t i = 0; err == STELE_OK && i < answer->response->body.mirror_progress.partition_count; i++)
+    struct stele_mirror_progress *progress = ((struct query *)stele_routed_call_data(call))->progress;
+    for (size_t i = 0; answer != NULL && i < answer->response->body.mirror_progress.partition_count; i++)
         add_remote(progress, answer->response->body.mirror_progress.partitions[i]);
-    if (--progress->pending == 0)
+    if (progress->calls.count == 0)
         finish(progress);
 }
 
-static void ask_nodes(struct stele_mirror_progress *progress)
+/* False: no memory. */
+static bool ask_node(struct stele_mirror_progress *progress, struct stele_shard *shard, int32_t node_id)
 {
-    struct stele_shard *shard = progress->home;
-    const struct stele_nodes *nodes = shard->nodes;
-    if (nodes == NULL ||
-        (shard->index == STELE_SHARD_CONTROL ? shard->node->phase >= STELE_PHASE_STOPPING : shard->is_stopping))
-        return;
-    progress->remotes = stele_arena_array(&progress->arena, (size_t)nodes->count, sizeof(*progress->remotes));
-    progress->has_no_memory = progress->has_no_memory || progress->remotes == NULL;
-    for (int i = 0; i < nodes->count && progress->remotes != NULL; i++) {
-        const struct stele_node_status *status = &nodes->items[i].status;
-        if (status->node_id == shard->node->node_id || !status->is_active)
-            continue;
-        struct stele_request request = {.header.api = STELE_API_MIRROR_PROGRESS,
-                                        .body.mirror_progress.name = progress->name};
-        struct remote *remote = &progress->remotes[progress->remote_count++];
-        *remote = (struct remote){
-            .call.done = responded, .progress = progress, .link = stele_peer_client_link(shard, status->node_id)};
-        if (remote->link != NULL && stele_link_call(remote->link, &remote->call, &request, NULL) != STELE_OK)
-            remote->link = NULL;
-        progress->has_no_memory = progress->has_no_memory || remote->link == NULL;
-        progress->pending += remote->link != NULL;
+    struct stele_routed_call *call = stele_routed_call_new(shard, STELE_MEM_MIRRORS, sizeof(struct query));
+    if (call == NULL)
+        return false;
+    struct query *query = stele_routed_call_data(call);
+    *query = progress->query;
+    call->request.header.api = STELE_API_MIRROR_PROGRESS;
+    call->request.body.mirror_progress.name = query->name;
+    call->target.node_id = node_id;
+    call->lane = STELE_LANE_SHARED;
+    call->timeout_ms = TIMEOUT_MS;
+    call->done = responded;
+    stele_routed_call_send(call, &progress->calls);
+    return true;
+}
+
+static bool ask_nodes(struct stele_mirror_progress *progress, struct stele_shard *shard)
+{
+    bool has_memory = ask_node(progress, shard, shard->node->node_id);
+    for (int i = 0; shard->nodes != NULL && i < shard->nodes->count && has_memory; i++) {
+        const struct stele_node_status *status = &shard->nodes->items[i].status;
+        if (status->node_id != shard->node->node_id && status->is_active)
+            has_memory = ask_node(progress, shard, status->node_id);
     }
+    return has_memory;
 }
 
-/* When the node is freed, the links are gone already. */
-static void cancel_calls(struct stele_mirror_progress *progress)
+static void add_shard(struct stele_visit *visit, struct stele_shard *shard)
 {
-    for (int i = 0; i < progress->remote_count && !progress->home->node->is_freeing; i++) {
-        if (progress->remotes[i].link != NULL)
-            stele_link_cancel(progress->remotes[i].link, &progress->remotes[i].call);
-    }
-    progress->remote_count = progress->pending = 0;
-}
-
-static void destroy(struct stele_mirror_progress *progress)
-{
-    struct stele_mem *mem = progress->arena.mem;
-    cancel_calls(progress);
-    stele_list_remove(&progress->link);
-    stele_arena_deinit(&progress->arena);
-    stele_mem_free(mem, progress->partitions);
-    stele_mem_free(mem, progress);
-}
-
-static void came_home(struct stele_task *task)
-{
-    struct stele_mirror_progress *progress = STELE_CONTAINER_OF(task, struct stele_mirror_progress, task);
-    progress->is_visiting = false;
-    if (progress->done == NULL) {
-        destroy(progress);
-        return;
-    }
-    if (progress->scope == STELE_PROGRESS_CLUSTER)
-        ask_nodes(progress);
-    if (progress->pending == 0)
-        finish(progress);
-}
-
-static void visit(struct stele_task *task)
-{
-    struct stele_mirror_progress *progress = STELE_CONTAINER_OF(task, struct stele_mirror_progress, task);
-    struct stele_node_context *node = progress->home->node;
-    if (!stele_mirror_fetchers_visit(&node->shards[progress->at], progress->name, &progress->arena, add, progress))
+    struct stele_mirror_progress *progress = STELE_CONTAINER_OF(visit, struct stele_mirror_progress, visit);
+    if (!stele_mirror_fetchers_visit(shard, progress->query.name, &progress->arena, add, progress))
         progress->has_no_memory = true;
-    const bool is_last = ++progress->at == node->shard_count;
-    struct stele_env *next = is_last ? progress->home->env : node->shards[progress->at].env;
-    task->run = is_last ? came_home : visit;
-    next->ops->post(next, task);
+}
+
+static void visited(struct stele_visit *visit)
+{
+    finish(STELE_CONTAINER_OF(visit, struct stele_mirror_progress, visit));
 }
 
 struct stele_mirror_progress *stele_mirror_progress_start(struct stele_shard *shard, const char *name,
@@ -192,18 +154,18 @@ struct stele_mirror_progress *stele_mirror_progress_start(struct stele_shard *sh
     struct stele_mirror_progress *progress = stele_mem_alloc(shard->env->mem, STELE_MEM_MIRRORS, sizeof(*progress));
     if (progress == NULL)
         return NULL;
-    *progress = (struct stele_mirror_progress){.home = shard,
-                                               .scope = scope,
+    *progress = (struct stele_mirror_progress){.query.progress = progress,
                                                .done = done,
                                                .arg = arg,
-                                               .task.run = visit,
-                                               .at = STELE_SHARD_DATA,
-                                               .is_visiting = true};
-    memcpy(progress->name, name, stele_min_size(strlen(name), sizeof(progress->name) - 1));
+                                               .visit = {.home = shard, .each = add_shard, .done = visited}};
+    memcpy(progress->query.name, name, stele_min_size(strlen(name), sizeof(progress->query.name) - 1));
     stele_arena_init(&progress->arena, shard->env->mem, STELE_MEM_MIRRORS, 0);
-    stele_list_push(&shard->mirror_progress, &progress->link);
-    struct stele_env *first = shard->node->shards[STELE_SHARD_DATA].env;
-    first->ops->post(first, &progress->task);
+    if (scope == STELE_PROGRESS_NODE) {
+        stele_visit_begin(&progress->visit);
+    } else if (!ask_nodes(progress, shard)) {
+        stele_mirror_progress_free(progress);
+        return NULL;
+    }
     return progress;
 }
 
@@ -234,26 +196,11 @@ const struct stele_mirror_partition *stele_mirror_progress_find(const struct ste
 
 void stele_mirror_progress_free(struct stele_mirror_progress *progress)
 {
-    if (progress != NULL && progress->is_visiting)
-        progress->done = NULL;
-    else if (progress != NULL)
-        destroy(progress);
-}
-
-void stele_mirror_progress_stop(struct stele_shard *shard)
-{
-    for (struct stele_list *at = shard->mirror_progress.next; at != &shard->mirror_progress; at = at->next) {
-        struct stele_mirror_progress *progress = STELE_CONTAINER_OF(at, struct stele_mirror_progress, link);
-        if (progress->pending == 0)
-            continue;
-        cancel_calls(progress);
-        finish(progress);
-        at = &shard->mirror_progress; /* `done` may have freed any of them */
-    }
-}
-
-void stele_mirror_progress_free_all(struct stele_shard *shard)
-{
-    while (!stele_list_is_empty(&shard->mirror_progress))
-        destroy(STELE_CONTAINER_OF(shard->mirror_progress.next, struct stele_mirror_progress, link));
+    if (progress == NULL)
+        return;
+    struct stele_mem *mem = progress->arena.mem;
+    stele_routed_calls_cancel(&progress->calls);
+    stele_arena_deinit(&progress->arena);
+    stele_mem_free(mem, progress->partitions);
+    stele_mem_free(mem, progress);
 }

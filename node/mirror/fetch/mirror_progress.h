@@ -1,4 +1,4 @@
-/* Collects what the leaders of mirrored partitions know: from this node's data shards, and from the other nodes by
+/* Collects what the leaders of mirrored partitions know: from this node's data shards, or from all nodes by
  * MirrorProgress requests. It may be used on any shard, and `done` runs on that shard. */
 #ifndef STELE_NODE_MIRROR_MIRROR_PROGRESS_H
 #define STELE_NODE_MIRROR_MIRROR_PROGRESS_H
@@ -27,12 +27,7 @@ STELE_MUST_CHECK enum stele_err stele_mirror_progress_result(const struct stele_
 /** From `done` on: one of those partitions, or NULL. */
 const struct stele_mirror_partition *stele_mirror_progress_find(const struct stele_mirror_progress *progress,
                                                                 const char *topic, int32_t partition);
-/** At any time, also from `done` and while the node is freed. NULL is fine. */
+/** At any time, also from `done` and while the node is freed; with STELE_PROGRESS_NODE only then. NULL is fine. */
 void stele_mirror_progress_free(struct stele_mirror_progress *progress);
-
-/** When the shard stops, before its peer client: collections that wait for other nodes end without them. */
-void stele_mirror_progress_stop(struct stele_shard *shard);
-/** When the node is freed, after the owners of collections: frees those whose messages never came back. */
-void stele_mirror_progress_free_all(struct stele_shard *shard);
 
 #endif

@@ -1,8 +1,15 @@
-/* It goes through the partitions of the offsets topic. One that this node leads is read in one step of its coordinator.
- * Another node is asked at the first of its partitions, for all of them. */
+/* It goes through the partitions of the offsets topic. A node is asked at the first that it leads, for all of them. */
 #include "node/mirror/inventory/local_offsets.h"
 
 #include <string.h>
+
+enum { CALLS_MAX = 16, TIMEOUT_MS = 4000 };
+
+struct query {
+    struct stele_local_offsets *reader;
+    const struct stele_listed_group *group; /* NULL: it lists groups */
+    char group_id[];
+};
 
 static void go_on(struct stele_local_offsets *reader);
 
@@ -12,12 +19,6 @@ static void note_error(struct stele_local_offsets *reader, enum stele_err err)
     (void)stele_error_set(&error, err, "the coordinator on node %d fails: %s", (int)reader->node_id,
                           stele_err_text(err));
     stele_offset_inventory_fail(&reader->groups, &error, NULL);
-}
-
-static struct stele_offset_fetch_request fetch_of(const struct stele_listed_group *group)
-{
-    return (struct stele_offset_fetch_request){
-        .group_id = group->group_id, .member_id = "", .member_epoch = -1, .all_partitions = true};
 }
 
 static void take_offsets(struct stele_local_offsets *reader, const struct stele_listed_group *group,
@@ -31,51 +32,6 @@ static void take_offsets(struct stele_local_offsets *reader, const struct stele_
         stele_offset_inventory_add(&reader->groups, in->topic, in->partition, in->offset, in->metadata);
     }
 }
-
-/* This node. */
-
-/* On the coordinator's shard. */
-static enum stele_err read_here(struct stele_coordinator_request *request, struct stele_coordinator *coordinator)
-{
-    struct stele_local_offsets *reader = STELE_CONTAINER_OF(request, struct stele_local_offsets, request);
-    struct stele_list_groups_response list = {.group_count = 0};
-    struct stele_arena arena;
-    stele_arena_init(&arena, reader->arena.mem, STELE_MEM_MIRRORS, 0);
-    struct stele_group_step step = stele_group_step_now(coordinator, &reader->arena);
-    enum stele_err err = stele_groups_list(coordinator->machine, &step, &list);
-    request->wait_offset = step.wait_offset;
-    for (size_t i = 0; i < list.group_count && err == STELE_OK; i++) {
-        const struct stele_offset_fetch_request fetch = fetch_of(&list.groups[i]);
-        struct stele_offset_fetch_response response;
-        stele_arena_reset(&arena);
-        step = stele_group_step_now(coordinator, &arena);
-        err = stele_groups_fetch_offsets(coordinator->machine, &step, &fetch, &response);
-        if (err == STELE_OK)
-            take_offsets(reader, &list.groups[i], &response);
-    }
-    stele_arena_deinit(&arena);
-    return err;
-}
-
-static void came_home(struct stele_coordinator_request *request)
-{
-    struct stele_local_offsets *reader = STELE_CONTAINER_OF(request, struct stele_local_offsets, request);
-    reader->is_away = false;
-    if (request->error.err != STELE_OK)
-        note_error(reader, request->error.err);
-    go_on(reader);
-}
-
-static void visit_coordinator(struct stele_local_offsets *reader, int32_t number)
-{
-    stele_arena_reset(&reader->arena);
-    reader->request = (struct stele_coordinator_request){.run = read_here, .done = came_home};
-    reader->is_away = true;
-    stele_group_request_address(&reader->request, reader->home, reader->topic, number);
-    stele_coordinator_submit(&reader->request);
-}
-
-/* Another node. */
 
 static bool covers_node(const struct stele_local_offsets *reader, const struct stele_list_groups_response *response)
 {
@@ -113,61 +69,64 @@ static void take_list(struct stele_local_offsets *reader, const struct stele_lis
         note_error(reader, STELE_NO_MEMORY);
 }
 
-static void responded(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+static void responded(struct stele_routed_call *call, const struct stele_answer *answer)
 {
-    struct stele_local_offsets_call *own = STELE_CONTAINER_OF(call, struct stele_local_offsets_call, call);
-    struct stele_local_offsets *reader = own->reader;
-    own->reader = NULL;
-    reader->pending--;
-    if (reader->is_stopped) /* cancelling a call can end others */
-        return;
-    if (err != STELE_OK)
-        note_error(reader, err);
-    else if (own->group != NULL)
-        take_offsets(reader, own->group, &answer->response->body.offset_fetch);
+    const struct query *query = stele_routed_call_data(call);
+    struct stele_local_offsets *reader = query->reader;
+    if (answer == NULL)
+        note_error(reader, call->error.err);
+    else if (query->group != NULL)
+        take_offsets(reader, query->group, &answer->response->body.offset_fetch);
     else
         take_list(reader, &answer->response->body.list_groups);
-    if (reader->pending == 0)
+    if (reader->calls.count == 0)
         go_on(reader);
 }
 
 /* `group` NULL: the next slice of the list. */
 static void call_node(struct stele_local_offsets *reader, const struct stele_listed_group *group)
 {
-    struct stele_local_offsets_call *own = &reader->calls[reader->pending];
-    struct stele_request request = {.header.api = group != NULL ? STELE_API_OFFSET_FETCH : STELE_API_LIST_GROUPS};
-    if (group != NULL)
-        request.body.offset_fetch = fetch_of(group);
-    else
-        request.body.list_groups =
-            (struct stele_list_groups_request){.slice_count = reader->slice_count, .slice = reader->slice++};
-    *own = (struct stele_local_offsets_call){.call.done = responded, .group = group};
-    reader->link = stele_peer_lane_link(reader->home, STELE_LANE_MIRROR, reader->node_id);
-    const enum stele_err err =
-        reader->link != NULL ? stele_link_call(reader->link, &own->call, &request, NULL) : STELE_NO_MEMORY;
-    if (err != STELE_OK) {
-        note_error(reader, err);
+    const char *group_id = group != NULL ? group->group_id : "";
+    const size_t id_bytes = strlen(group_id) + 1;
+    struct stele_routed_call *call =
+        stele_routed_call_new(reader->home, STELE_MEM_MIRRORS, sizeof(struct query) + id_bytes);
+    if (call == NULL) {
+        note_error(reader, STELE_NO_MEMORY);
         return;
     }
-    own->reader = reader;
-    reader->pending++;
+    struct query *query = stele_routed_call_data(call);
+    query->reader = reader;
+    query->group = group;
+    call->request.header.api = group != NULL ? STELE_API_OFFSET_FETCH : STELE_API_LIST_GROUPS;
+    if (group != NULL)
+        call->request.body.offset_fetch =
+            (struct stele_offset_fetch_request){.group_id = memcpy(query->group_id, group_id, id_bytes),
+                                                .member_id = "",
+                                                .member_epoch = -1,
+                                                .all_partitions = true};
+    else
+        call->request.body.list_groups =
+            (struct stele_list_groups_request){.slice_count = reader->slice_count, .slice = reader->slice++};
+    call->target.node_id = reader->node_id;
+    call->lane = STELE_LANE_MIRROR;
+    call->timeout_ms = TIMEOUT_MS;
+    call->done = responded;
+    stele_routed_call_send(call, &reader->calls);
 }
 
 /* The order. */
 
 static bool has_failed(const struct stele_local_offsets *reader)
 {
-    return reader->is_stopped || reader->groups.error.err != STELE_OK;
+    return reader->groups.error.err != STELE_OK;
 }
 
-/* Moves on to the next partition. True: its coordinator is on this node. */
-static bool take_partition(struct stele_local_offsets *reader)
+/* Moves on to the next partition. */
+static void take_partition(struct stele_local_offsets *reader)
 {
     const struct stele_metadata_partition *partitions = reader->topic->partitions;
     size_t first = 0;
     reader->node_id = partitions[reader->number++].leader_id;
-    if (reader->node_id == reader->home->node->node_id)
-        return true;
     while (partitions[first].leader_id != reader->node_id)
         first++;
     if (reader->node_id == STELE_NO_NODE)
@@ -175,28 +134,23 @@ static bool take_partition(struct stele_local_offsets *reader)
                               reader->topic->name, first);
     reader->slice = 0;
     reader->slice_count = first + 1 == reader->number ? 1 : 0;
-    return false;
 }
 
 static void go_on(struct stele_local_offsets *reader)
 {
-    if (reader->home->node->phase >= STELE_PHASE_STOPPING)
-        note_error(reader, STELE_CANCELLED);
-    while (reader->pending == 0 && !has_failed(reader)) {
+    while (reader->calls.count == 0 && !has_failed(reader)) {
         if (reader->next_listed < reader->listed_count) {
-            while (reader->next_listed < reader->listed_count && reader->pending < STELE_LOCAL_OFFSETS_CALLS &&
-                   !has_failed(reader))
+            while (reader->next_listed < reader->listed_count && reader->calls.count < CALLS_MAX && !has_failed(reader))
                 call_node(reader, &reader->listed[reader->next_listed++]);
         } else if (reader->slice < reader->slice_count) {
             call_node(reader, NULL);
         } else if (reader->topic == NULL || reader->number == reader->topic->partition_count) {
             break;
-        } else if (take_partition(reader)) {
-            visit_coordinator(reader, (int32_t)reader->number - 1);
-            return;
+        } else {
+            take_partition(reader);
         }
     }
-    if (reader->pending > 0)
+    if (reader->calls.count > 0)
         return;
     stele_offset_inventory_sort(&reader->groups);
     reader->done(reader);
@@ -220,13 +174,7 @@ void stele_local_offsets_begin(struct stele_local_offsets *reader)
 
 void stele_local_offsets_stop(struct stele_local_offsets *reader)
 {
-    reader->is_stopped = true;
-    /* When the node is freed, the links are gone already. */
-    for (struct stele_local_offsets_call *own = reader->calls; own < reader->calls + STELE_LOCAL_OFFSETS_CALLS; own++) {
-        if (own->reader != NULL && !reader->home->node->is_freeing)
-            stele_link_cancel(reader->link, &own->call);
-        own->reader = NULL;
-    }
+    stele_routed_calls_cancel(&reader->calls);
 }
 
 void stele_local_offsets_deinit(struct stele_local_offsets *reader)

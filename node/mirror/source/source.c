@@ -8,14 +8,22 @@
 
 enum { LINGER_MS = 5000, UNKNOWN_BROKER = INT32_MIN };
 
-static struct stele_source *source_at(struct stele_list *at)
+static struct stele_source *source_of(struct stele_pending *pending)
 {
-    return STELE_CONTAINER_OF(at, struct stele_source, link);
+    return STELE_CONTAINER_OF(pending, struct stele_source, pending);
 }
 
 static struct stele_source_connection *connection_at(struct stele_list *at)
 {
     return STELE_CONTAINER_OF(at, struct stele_source_connection, link);
+}
+
+/* The connections close, and their calls fail with CANCELLED. */
+static void stop(struct stele_pending *pending)
+{
+    struct stele_source *source = source_of(pending);
+    for (struct stele_list *at = source->connections.next; at != &source->connections; at = at->next)
+        stele_source__connection_wake(connection_at(at));
 }
 
 static void free_source(struct stele_source *source)
@@ -24,7 +32,7 @@ static void free_source(struct stele_source *source)
     while (!stele_list_is_empty(&source->connections))
         stele_source__connection_free(connection_at(source->connections.next));
     stele_timer_cancel(source->shard->wheel, &source->linger);
-    stele_list_remove(&source->link);
+    stele_pending_end(&source->pending);
     stele_mem_free(mem, source->brokers);
     stele_mem_free(mem, source);
 }
@@ -60,8 +68,6 @@ static struct stele_source *new_source(struct stele_shard *shard, const struct s
     if (source == NULL)
         return NULL;
     source->shard = shard;
-    source->is_stopped =
-        shard->index == STELE_SHARD_CONTROL ? shard->node->phase >= STELE_PHASE_STOPPING : shard->is_stopping;
     source->params = *params;
     const char **texts[] = {&source->params.bootstrap, &source->params.client_config, &source->params.cluster_id,
                             &source->params.fetcher};
@@ -74,7 +80,8 @@ static struct stele_source *new_source(struct stele_shard *shard, const struct s
     (void)snprintf(source->cluster_id, sizeof(source->cluster_id), "%s", params->cluster_id);
     stele_timer_init(&source->linger, on_linger_over);
     stele_list_init(&source->connections);
-    stele_list_push(&shard->sources, &source->link);
+    source->pending.stop = stop;
+    stele_pending_add(shard, &source->pending);
     return source;
 }
 
@@ -82,10 +89,10 @@ struct stele_source *stele_source_acquire(struct stele_shard *shard, const struc
 {
     struct stele_source *source = NULL;
     /* Whoever asks which cluster is at an address must not get what an earlier caller has found there. */
-    for (struct stele_list *at = shard->sources.next; at != &shard->sources && params->cluster_id[0] != 0;
-         at = at->next) {
-        if (stele_source_has_params(source_at(at), params))
-            source = source_at(at);
+    for (struct stele_pending *at = stele_pending_next(shard, NULL, stop); at != NULL && params->cluster_id[0] != 0;
+         at = stele_pending_next(shard, at, stop)) {
+        if (stele_source_has_params(source_of(at), params))
+            source = source_of(at);
     }
     if (source == NULL)
         source = new_source(shard, params);
@@ -157,18 +164,8 @@ void stele_source_cancel(struct stele_source_call *call)
     }
 }
 
-void stele_sources_stop(struct stele_shard *shard)
-{
-    for (struct stele_list *at = shard->sources.next; at != &shard->sources; at = at->next) {
-        struct stele_source *source = source_at(at);
-        source->is_stopped = true;
-        for (struct stele_list *link = source->connections.next; link != &source->connections; link = link->next)
-            stele_source__connection_wake(connection_at(link));
-    }
-}
-
 void stele_sources_free(struct stele_shard *shard)
 {
-    while (shard->env != NULL && !stele_list_is_empty(&shard->sources))
-        free_source(source_at(shard->sources.next));
+    for (struct stele_pending *at; (at = stele_pending_next(shard, NULL, stop)) != NULL;)
+        free_source(source_of(at));
 }

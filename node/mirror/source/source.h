@@ -115,8 +115,6 @@ enum stele_err stele_source_explain(const struct stele_source *source, enum stel
  * and malformed character becomes '?'. Returns `out`. */
 const char *stele_source_printable(const char *text, char *out, size_t out_bytes);
 
-/** When the shard stops: closes the connections. Calls fail with CANCELLED from now on. */
-void stele_sources_stop(struct stele_shard *shard);
 /** When the node is freed, after all holders. No `done` is called, and no call is touched. */
 void stele_sources_free(struct stele_shard *shard);
 

@@ -509,7 +509,7 @@ void stele_source__connection_wake(struct stele_source_connection *connection)
     struct stele_shard *shard = connection->source->shard;
     const int64_t now_ms = stele_env_mono_ms(shard->env);
     int64_t due_ms = INT64_MAX;
-    if (connection->source->is_stopped)
+    if (stele_shard_is_stopped(connection->source->shard))
         due_ms = connection->state != STELE_SOURCE_CLOSED || !stele_list_is_empty(&connection->queue) ? now_ms : due_ms;
     else if (try_to_send(connection, now_ms) != STELE_OK)
         due_ms = now_ms;
@@ -545,7 +545,7 @@ static void on_timer(struct stele_timer *timer)
     struct stele_source_connection *connection = STELE_CONTAINER_OF(timer, struct stele_source_connection, timer);
     const int64_t now_ms = stele_env_mono_ms(env_of(connection));
     struct stele_error error;
-    if (connection->source->is_stopped) {
+    if (stele_shard_is_stopped(connection->source->shard)) {
         fail(connection, STELE_CANCELLED, "this node is stopping");
         return;
     }

@@ -76,10 +76,9 @@ struct stele_source_broker {
 };
 
 struct stele_source {
-    struct stele_list link;
+    struct stele_pending pending;
     struct stele_shard *shard;
     int refs;
-    bool is_stopped;
     struct stele_timer linger;
     struct stele_source_params params; /* the texts are in `texts` */
     char cluster_id[STELE_SOURCE_CLUSTER_ID_BYTES];

@@ -94,6 +94,9 @@ static void stop_waits(struct stele_mirror_task *task)
     stele_mirror_task_set_part(task, NULL);
     if (task->cancel != NULL)
         task->cancel(task);
+    if (task->inquiry != NULL)
+        stele_log_inquiry_drop(task->inquiry);
+    task->inquiry = NULL;
     stele_timer_cancel(task->shard->wheel, &task->timer);
     while (!stele_list_is_empty(&task->calls)) {
         struct call *call = STELE_CONTAINER_OF(task->calls.next, struct call, link);
@@ -231,8 +234,6 @@ void stele_mirror_task_drop(struct stele_mirror_task *task)
     if (task->is_running) {
         stop_waits(task);
         stele_active_drop(&task->turn);
-        if (task->inquiry != NULL)
-            stele_log_inquiry_drop(task->inquiry);
     }
     stele_mirror_unref(task->mirror);
     stele_arena_deinit(&task->arena);
@@ -425,7 +426,7 @@ static void inquired(struct stele_log_inquiry *inquiry)
     task->inquiry = NULL;
     if (inquiry->has_no_memory)
         stele_mirror_task_fail_for_memory(task);
-    stele_mirror_task_release(task);
+    stele_mirror_task_wake(task, task->next);
 }
 
 void stele_mirror_task_inquire(struct stele_mirror_task *task, struct stele_asked_partition *partitions, size_t count,
@@ -440,7 +441,7 @@ void stele_mirror_task_inquire(struct stele_mirror_task *task, struct stele_aske
                                             .count = count,
                                             .done = inquired},
                                 .task = task};
-    stele_mirror_task_hold(task, 1, next);
+    task->next = next;
     task->doing = "reading the leader epochs of the partitions";
     task->inquiry = &inquiry->inquiry;
     stele_log_inquiry_begin(task->inquiry);
