@@ -1,6 +1,8 @@
 /* Partitions without a leader, and replicas that are not in the ISR. Findings are grouped by the node at fault. */
 #include "doctor/rules.h"
 
+#include <string.h>
+
 /* Some partitions, and the first of them, which explains why they are affected. */
 struct affected {
     struct stele_subjects partitions;
@@ -168,6 +170,57 @@ static void report_offline(struct stele_survey *survey, const struct affected *o
                        "partition elect --unclean %s", name);
 }
 
+enum { INTERNAL_REPLICAS = 3 };
+
+/* Fills `ids` up with brokers that take replicas, from the member `first` on. Returns the new count. */
+static size_t add_brokers(const struct stele_survey *survey, size_t first, int32_t *ids, size_t count)
+{
+    for (size_t i = 0; i < survey->member_count && count < INTERNAL_REPLICAS; i++) {
+        const struct stele_member *member = &survey->members[(first + i) % survey->member_count];
+        const struct stele_described_node *node = member->registration;
+        if (node != NULL && !node->is_cordoned && !contains(ids, count, member->id))
+            ids[count++] = member->id;
+    }
+    return count;
+}
+
+/* An internal topic keeps the replication factor of the cluster in which it was created. */
+static void check_internal_replicas(struct stele_survey *survey, const struct stele_described_topic *topic)
+{
+    const char *setting = strcmp(topic->name, STELE_TXN_TOPIC_NAME) == 0 ? "transaction.state.log.replication.factor"
+                                                                         : "offsets.topic.replication.factor";
+    const char *moves = "";
+    size_t least = INTERNAL_REPLICAS;
+    for (size_t i = 0; i < survey->facts->node_count; i++) {
+        if (stele_survey_number(&survey->facts->nodes[i], setting, -1) != -1)
+            return;
+    }
+    for (size_t i = 0; i < topic->partition_count; i++) {
+        const struct stele_described_partition *partition = &topic->partitions[i];
+        int32_t ids[INTERNAL_REPLICAS];
+        if (partition->replica_count >= INTERNAL_REPLICAS || partition->replica_count == 0)
+            continue;
+        memcpy(ids, partition->replicas, partition->replica_count * sizeof(*ids));
+        if (add_brokers(survey, i, ids, partition->replica_count) < INTERNAL_REPLICAS)
+            return;
+        least = stele_min_size(least, partition->replica_count);
+        moves = stele_rule_text(survey, "%s %s/%d=%d,%d,%d", moves, topic->name, (int)partition->partition, (int)ids[0],
+                                (int)ids[1], (int)ids[2]);
+    }
+    if (least == INTERNAL_REPLICAS)
+        return;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_ISR, "few_internal_replicas", STELE_SEVERITY_WARNING, -1,
+                           "%s has only %s", topic->name, stele_rule_count(survey, least, "replica"));
+    stele_rule_subject(survey, finding, topic->name);
+    stele_rule_cause(survey, finding,
+                     "It was created while the cluster had fewer nodes, so one failed disk can lose what it has "
+                     "acknowledged. If that is intended, set %s.",
+                     setting);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Give each partition three replicas.", "partition reassign%s",
+                   moves);
+}
+
 void stele_check_isr(struct stele_survey *survey)
 {
     if (survey->facts->topics == NULL || survey->facts->quorum == NULL) {
@@ -189,6 +242,8 @@ void stele_check_isr(struct stele_survey *survey)
             else
                 note(survey, &offline, topic, partition);
         }
+        if (topic->is_internal)
+            check_internal_replicas(survey, topic);
     }
     if (offline.topic != NULL)
         report_offline(survey, &offline);

@@ -11,7 +11,7 @@
 #include "base/prng.h"
 #include "replication/types.h"
 
-/** A node that may hold replicas: those in controlled shutdown are left out by the caller. */
+/** A node that may hold replicas: one in controlled shutdown counts as fenced. */
 struct stele_placement_node {
     int32_t node_id;
     bool is_fenced;

@@ -646,6 +646,56 @@ static void test_leader_replaces_a_corrupt_snapshot(void **unused)
     end();
 }
 
+static void expect_three_replicas(const char *name, int32_t isr_count)
+{
+    const struct stele_image_topic *topic =
+        stele_image_topic_named(&control_of(cluster_nodes_leader(&cluster))->mlog.image, name);
+    assert_non_null(topic);
+    for (int32_t number = 0; number < topic->partition_count; number++) {
+        assert_int_equal(topic->partitions[number].state.replicas.count, 3);
+        assert_int_equal(topic->partitions[number].state.isr.count, isr_count);
+    }
+}
+
+static void create_internal_topics(int32_t isr_count)
+{
+    (void)ask(&(struct stele_request){.header.api = STELE_API_FIND_COORDINATOR, .body.find_coordinator.group_id = "g"});
+    (void)ask(&(struct stele_request){.header.api = STELE_API_FIND_COORDINATOR,
+                                      .body.find_coordinator = {.group_id = "", .transactional_id = "a"}});
+    cluster_nodes_run(&cluster, SECOND_US);
+    expect_three_replicas(STELE_OFFSETS_TOPIC_NAME, isr_count);
+    expect_three_replicas(STELE_TXN_TOPIC_NAME, isr_count);
+}
+
+/* Only a node that leads a partition is recorded as shutting down. */
+static void test_topics_are_created_while_a_node_is_stopped(void **state)
+{
+    const int replicas[] = {1, 0, 2};
+    (void)state;
+    begin(1, replicas, 3, "2");
+    stop(others[0]);
+    assert_true(stele_image_member_of(&control_of(controller)->mlog.image, others[0])->is_shutting_down);
+    assert_ok(
+        ask(&(struct stele_request){.header.api = STELE_API_CREATE_TOPIC,
+                                    .body.create_topic = {.name = "u", .partition_count = 3, .replication_factor = -1}})
+            ->body.create_topic.err);
+    expect_three_replicas("u", 2);
+    create_internal_topics(2);
+    cluster_nodes_start(&cluster);
+    cluster_nodes_run(&cluster, 10 * SECOND_US);
+    expect_three_replicas(STELE_TXN_TOPIC_NAME, 3);
+    end();
+}
+
+static void test_internal_topics_get_three_replicas_while_a_voter_is_removed(void **state)
+{
+    (void)state;
+    begin(1, everywhere, 3, "2");
+    alter_voters(STELE_VOTER_REMOVE, others[0]);
+    create_internal_topics(3);
+    end();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -666,6 +716,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_reports_what_the_survivor_lacks),
         cmocka_unit_test(test_old_nodes_are_fenced),
         cmocka_unit_test(test_interrupted_recovery),
+        cmocka_unit_test(test_topics_are_created_while_a_node_is_stopped),
+        cmocka_unit_test(test_internal_topics_get_three_replicas_while_a_voter_is_removed),
     };
 #ifdef STELE_MUTATIONS
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;

@@ -1,5 +1,6 @@
 /* Which nodes get the partitions of a topic: as the request says, or striped over those that are registered. On a node
  * that is alone: itself. */
+#include "base/guard.h"
 #include "node/controller/cordon.h"
 #include "node/controller/mirror_states.h"
 #include "node/controller/replica_list.h"
@@ -44,7 +45,8 @@ static bool is_any_with_room(const struct stele_topic_make *make)
     return member != NULL;
 }
 
-/* Nodes that are cordoned or in controlled shutdown are left out, except to check a given assignment. */
+/* Cordoned nodes are left out, except to check a given assignment. A node that shuts down, or has, comes back like a
+ * fenced one. */
 static enum stele_err find_candidates(struct stele_topic_make *make, bool is_assigned, struct candidates *out)
 {
     const struct stele_image_member *member = make->active->mlog->image.members;
@@ -68,13 +70,14 @@ static enum stele_err find_candidates(struct stele_topic_make *make, bool is_ass
             out->cordoned_id = member->node_id;
             continue;
         }
-        if (member->is_shutting_down && !is_assigned)
+        if (member->is_shutting_down && !is_assigned && !STELE_GUARD(686))
             continue;
+        const bool is_away = member->is_fenced || member->is_shutting_down;
         out->nodes[out->count++] =
             (struct stele_placement_node){.node_id = member->node_id,
-                                          .is_fenced = member->is_fenced || (avoids_full && !has_room(make, member)),
+                                          .is_fenced = is_away || (avoids_full && !has_room(make, member)),
                                           .rack = member->rack};
-        out->active_count += !member->is_fenced;
+        out->active_count += !is_away;
     }
     return STELE_OK;
 }
@@ -165,7 +168,7 @@ static enum stele_err place_as_assigned(struct stele_topic_make *make)
 /* Striped. */
 
 /* Of a topic that grows it is that of its first partition; who comes and goes in a reassignment does not count. */
-static int32_t factor_of(const struct stele_topic_make *make, const struct stele_image_topic *topic)
+static int32_t factor_of(const struct stele_topic_make *make, const struct stele_image_topic *topic, int32_t node_count)
 {
     if (topic != NULL && topic->partition_count > 0) {
         const struct stele_partition_state *state = &topic->partitions[0].state;
@@ -176,11 +179,14 @@ static int32_t factor_of(const struct stele_topic_make *make, const struct stele
     int64_t configured = stele_settings_int(make->active->node->settings, "default.replication.factor");
     if (configured != -1 && !make->is_internal)
         return (int32_t)configured;
-    return is_alone(make) ? 1
-                          : stele_default_replication_factor(stele_quorum_voters(&make->active->mlog->quorum)->count);
+    const int32_t voters = is_alone(make) ? 1 : stele_quorum_voters(&make->active->mlog->quorum)->count;
+    /* Nobody chooses the moment at which an internal topic is created: a voter may just be removed for a readmission.
+     */
+    const bool counts_nodes = make->is_internal && node_count > voters && STELE_GUARD(687);
+    return stele_default_replication_factor(counts_nodes ? node_count : voters);
 }
 
-/* Who votes and is not there yet, or just leaves, comes before long: to wait helps. */
+/* A voter that has not registered yet will do so before long, so a retry helps. */
 static enum stele_err check_factor(struct stele_topic_make *make, const struct candidates *candidates)
 {
     int32_t factor = make->replication_factor,
@@ -228,7 +234,7 @@ static enum stele_err stripe(struct stele_topic_make *make, const struct stele_i
     enum stele_err err = racks == NULL ? no_memory(make) : find_candidates(make, false, &candidates);
     if (err != STELE_OK)
         return err;
-    make->replication_factor = factor_of(make, topic);
+    make->replication_factor = factor_of(make, topic, candidates.count);
     err = check_factor(make, &candidates);
     if (err != STELE_OK)
         return err;
@@ -248,6 +254,6 @@ enum stele_err stele_topic_place(struct stele_topic_make *make, const struct ste
     if (make->assignment_count == 0)
         return stripe(make, topic);
     if (topic != NULL)
-        make->replication_factor = factor_of(make, topic);
+        make->replication_factor = factor_of(make, topic, 0);
     return place_as_assigned(make);
 }
