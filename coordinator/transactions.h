@@ -113,10 +113,12 @@ enum stele_txn_next {
 
 /** What every step is given, and what it returns besides a response. */
 struct stele_txn_step {
-    int64_t now_ms;       /* monotonic */
-    int64_t wall_ms;      /* Unix time */
-    bool is_wall_trusted; /* false: no id expires */
-    bool is_read_only;    /* a request that would emit gets COORDINATOR_NOT_AVAILABLE */
+    int64_t now_ms;        /* monotonic */
+    int64_t wall_ms;       /* Unix time */
+    bool is_wall_trusted;  /* false: no id expires */
+    bool is_read_only;     /* a request that would emit gets COORDINATOR_NOT_AVAILABLE */
+    bool is_disk_full;     /* so does one that would create an id or add a partition */
+    bool is_reserve_short; /* and any other, unless it ends an open transaction */
     struct stele_txn_limits limits;
     struct stele_txn_topics topics;
 

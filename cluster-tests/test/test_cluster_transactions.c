@@ -1297,6 +1297,66 @@ static void test_a_marker_waits_for_a_replica_that_is_away(void **state)
     end();
 }
 
+/* A bit for each node, counted from the coordinator's. */
+static void fill_disks(unsigned nodes)
+{
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "log.dir.reserve.bytes", "67108864"));
+    for (int i = 0; i < CLUSTER_NODES; i++) {
+        struct sim_disk *disk = cluster.nodes[node_after(coordinator, i) - 1].disk;
+        sim_disk_set_quota(disk, (nodes >> i & 1) != 0 ? sim_disk_used_bytes(disk) + (60 << 20) : -1);
+    }
+    cluster_nodes_run(&cluster, 3 * SECOND_US);
+    cluster_nodes_until(&cluster, has_coordinator, "there is a coordinator");
+}
+
+/* By a commit, an abort, a new producer and a timeout; with all disks full, and with only the followers'. */
+static void test_transactions_end_on_full_disks(void **state)
+{
+    (void)state;
+    for (int round = 0; round < 4; round++) {
+        const bool is_v1 = round % 2 == 1;
+        begin_cluster(1 + (uint64_t)round, 3);
+        struct producer commits = producer_of("a", is_v1), aborts = producer_of("b", is_v1);
+        struct producer fenced = producer_of("c", is_v1), dead = {.id = "d", .is_v1 = is_v1}, late = {.id = "e"};
+        assert_ok(init_with(&dead, 10000));
+        write_all(&commits);
+        write_all(&aborts);
+        write_all(&fenced);
+        write_all(&dead);
+        fill_disks(round < 2 ? 7 : 6);
+        assert_ok(end_txn(&commits, true));
+        assert_ok(end_txn(&aborts, false));
+        assert_ok(init_with(&fenced, 60000));
+        assert_int_equal(init_with(&late, 60000), STELE_COORDINATOR_NOT_AVAILABLE);
+        assert_int_equal(add_named(&fenced, "t", 0, NULL), STELE_COORDINATOR_NOT_AVAILABLE);
+        for (int32_t number = 0; number < PARTITIONS; number++)
+            expect_log(number, 8, 3);
+        fill_disks(0);
+        assert_ok(init_with(&late, 60000));
+        end();
+    }
+}
+
+static void test_a_client_cannot_use_up_the_reserve(void **state)
+{
+    char id[1000] = "";
+    int count = 0;
+    (void)state;
+    memset(id, 'x', sizeof(id) - 1);
+    begin_cluster(1, 3);
+    struct producer producer = producer_of("a", false), greedy = producer_of(id, false);
+    write_all(&producer);
+    fill_disks(7);
+    while (count < 200 && init_with(&greedy, 60000) == STELE_OK)
+        count++;
+    assert_in_range(count, 100, 128);
+    assert_ok(end_txn(&producer, true));
+    expect_log(0, 2, 0);
+    fill_disks(0);
+    assert_ok(init_with(&greedy, 60000));
+    end();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -1329,6 +1389,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_repaired_replica_hides_the_same_records),
         cmocka_unit_test(test_a_replica_begins_inside_a_transaction),
         cmocka_unit_test(test_a_marker_waits_for_a_replica_that_is_away),
+        cmocka_unit_test(test_transactions_end_on_full_disks),
+        cmocka_unit_test(test_a_client_cannot_use_up_the_reserve),
     };
 #ifdef STELE_MUTATIONS
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;

@@ -77,7 +77,8 @@ static bool extend(struct stele_transactions *txns, struct txn_id *id, struct st
                         count, count_max);
         return false;
     }
-    struct stele_txn_member *all = stele_txn__may_write(txns, false) ? scratch_partitions(txns, count) : NULL;
+    struct stele_txn_member *all =
+        stele_txn__may_write(txns, TXN_WRITE_BEGINS, false) ? scratch_partitions(txns, count) : NULL;
     if (all == NULL)
         return false;
     merge(all, id->open != NULL ? id->open->partitions : NULL, old_count, added, added_count);

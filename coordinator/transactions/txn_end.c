@@ -47,7 +47,7 @@ static bool end_v1(struct stele_transactions *txns, struct txn_id *id, bool is_c
     }
     if (is_commit && STELE_GUARD(363) && !stele_txn__keeps_records(txns, id))
         return false;
-    if (!stele_txn__may_write(txns, false))
+    if (!stele_txn__may_write(txns, TXN_WRITE_ENDS, false))
         return false;
     stele_txn__decide(txns, id, is_commit, 0);
     stele_txn__store(txns, id);
@@ -68,7 +68,7 @@ static bool end_v2(struct stele_transactions *txns, struct txn_id *id, bool is_c
     if (is_commit && STELE_GUARD(364) && !stele_txn__keeps_records(txns, id))
         return false;
     bool is_exhausted = id->epoch >= txns->step->limits.epoch_max && STELE_GUARD(214);
-    if (!stele_txn__may_write(txns, is_exhausted))
+    if (!stele_txn__may_write(txns, id->state == STELE_TXN_ONGOING ? TXN_WRITE_ENDS : TXN_WRITE_OTHER, is_exhausted))
         return false;
     stele_txn__decide(txns, id, is_commit, STELE_TXN_FLAG_EPOCH_RAISED);
     id->is_v2 = true;
@@ -98,7 +98,7 @@ static bool retry(struct stele_transactions *txns, struct txn_id *id, const stru
     if (request->is_txn_v1 || id->epoch <= txns->step->limits.epoch_max || !STELE_GUARD(215))
         return true;
     /* The coordinator's abort used up the epochs. */
-    if (!stele_txn__may_write(txns, true))
+    if (!stele_txn__may_write(txns, TXN_WRITE_OTHER, true))
         return false;
     stele_txn__renew(txns, id);
     stele_txn__store(txns, id);

@@ -23,7 +23,8 @@ static bool is_valid(struct stele_transactions *txns, const struct stele_init_tr
 
 static struct txn_id *create(struct stele_transactions *txns, const char *name)
 {
-    if (!stele_txn__may_write(txns, true) || !stele_txn__make_room(txns, NULL, stele_txn__id_bytes(name)))
+    if (!stele_txn__may_write(txns, TXN_WRITE_BEGINS, true) ||
+        !stele_txn__make_room(txns, NULL, stele_txn__id_bytes(name)))
         return NULL;
     struct txn_id *id = stele_txn__add(txns, name);
     if (id != NULL)
@@ -47,7 +48,7 @@ static bool may_continue(const struct stele_transactions *txns, const struct txn
 static bool end_transaction(struct stele_transactions *txns, struct txn_id *id, struct txn_producer caller)
 {
     if (id->state == STELE_TXN_ONGOING) {
-        if (!stele_txn__may_write(txns, false))
+        if (!stele_txn__may_write(txns, TXN_WRITE_ENDS, false))
             return false;
         stele_txn__decide(txns, id, false, STELE_TXN_FLAG_EPOCH_RAISED | STELE_TXN_FLAG_FENCED);
         if (STELE_GUARD(207))
@@ -70,7 +71,7 @@ static bool advance(struct stele_transactions *txns, struct txn_id *id, struct t
         return false;
     int epoch = txn_is_previous(id, caller) ? id->epoch : id->epoch + 1;
     bool is_suspect = may_lack_epochs(txns, id), is_exhausted = epoch > txns->step->limits.epoch_max;
-    if (!stele_txn__may_write(txns, is_suspect || is_exhausted))
+    if (!stele_txn__may_write(txns, TXN_WRITE_OTHER, is_suspect || is_exhausted))
         return false;
     if (is_suspect || is_exhausted) {
         stele_txn__renew(txns, id);

@@ -167,8 +167,10 @@ struct txn_id *stele_txn__require(struct stele_transactions *txns, const char *n
 void stele_txn__refuse_producer(struct stele_transactions *txns, const struct txn_id *id, struct txn_producer producer);
 /** Makes the request wait for the markers of the id's transaction. */
 void stele_txn__hold(struct stele_transactions *txns, struct txn_id *id);
+/** What a record is for. Only those that END are limited in number, by the transactions that are open. */
+enum txn_write { TXN_WRITE_BEGINS, TXN_WRITE_ENDS, TXN_WRITE_OTHER };
 /** Call it before a request changes anything. */
-bool stele_txn__may_write(struct stele_transactions *txns, bool needs_spare);
+bool stele_txn__may_write(struct stele_transactions *txns, enum txn_write purpose, bool needs_spare);
 /** Refuses if a mirror has adopted a partition of the id's open transaction, which gives up the records there. */
 bool stele_txn__keeps_records(struct stele_transactions *txns, const struct txn_id *id);
 /** Memory of the response. */

@@ -54,7 +54,8 @@ static bool is_final(const struct stele_transactions *txns)
 
 enum stele_err stele_txn__respond(struct stele_transactions *txns, enum stele_err *out_err, const char **out_message)
 {
-    if (is_final(txns) && txns->emitted_bytes == 0 && STELE_GUARD(200) && stele_txn__may_write(txns, false))
+    if (is_final(txns) && txns->emitted_bytes == 0 && STELE_GUARD(200) &&
+        stele_txn__may_write(txns, TXN_WRITE_OTHER, false))
         stele_txn__emit_tombstone(txns, "");
     *out_err = txns->error.err;
     *out_message = "";
@@ -117,8 +118,15 @@ void stele_txn__hold(struct stele_transactions *txns, struct txn_id *id)
     txns->step->next = STELE_TXN_RUN_AGAIN;
 }
 
-bool stele_txn__may_write(struct stele_transactions *txns, bool needs_spare)
+bool stele_txn__may_write(struct stele_transactions *txns, enum txn_write purpose, bool needs_spare)
 {
+    if ((purpose == TXN_WRITE_BEGINS && txns->step->is_disk_full) ||
+        (purpose == TXN_WRITE_OTHER && txns->step->is_reserve_short && STELE_GUARD(691))) {
+        stele_error_set(&txns->error, STELE_COORDINATOR_NOT_AVAILABLE,
+                        "a disk of __transaction_state is full, so transactions can end but not begin; free some "
+                        "space, see: stele doctor");
+        return false;
+    }
     if (txns->step->is_read_only) {
         stele_error_set(&txns->error, STELE_COORDINATOR_NOT_AVAILABLE,
                         "the coordinator cannot write to __transaction_state; retry, and if this lasts, run: "

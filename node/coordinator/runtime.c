@@ -21,8 +21,9 @@ struct batch {
     struct stele_buf *bytes; /* NULL: it only waits for the records before it */
     int64_t end_offset;      /* as the machine expects it */
     bool is_submitted;       /* false again after a full disk has refused it */
-    int64_t retry_ms;        /* of a marker: when it may try a full disk again */
-    bool is_marker, is_done;
+    int64_t retry_ms;        /* with `ends_stall`: when it may try a full disk again */
+    bool ends_stall;         /* it may use the disk's reserve */
+    bool is_done;
     bool is_orphan; /* its machine was dropped */
 };
 
@@ -120,7 +121,7 @@ static const char *why_read_only(const struct stele_coordinator *coordinator)
     struct stele_internal_log log = stele_internal_log_of(coordinator->all->shard, &coordinator->key);
     if (log.is_under_min_isr)
         return "fewer replicas are in sync than min.insync.replicas; start the missing nodes";
-    if (log.is_disk_full)
+    if (log.is_disk_full && !coordinator->all->uses_reserve)
         return "the disk is full or below log.dir.reserve.bytes; free some space";
     return has_backlog(coordinator) ? "too many records wait to be replicated; check the partition's ISR" : NULL;
 }
@@ -128,6 +129,16 @@ static const char *why_read_only(const struct stele_coordinator *coordinator)
 bool stele_coordinator_is_read_only(const struct stele_coordinator *coordinator)
 {
     return why_read_only(coordinator) != NULL;
+}
+
+static bool is_disk_full(const struct stele_coordinator *coordinator)
+{
+    return stele_internal_log_of(coordinator->all->shard, &coordinator->key).is_disk_full;
+}
+
+bool stele_coordinator_has_used_reserve(const struct stele_coordinator *coordinator, size_t bytes)
+{
+    return is_disk_full(coordinator) && coordinator->reserve_bytes + unbatched_bytes(coordinator) >= bytes;
 }
 
 static void batch_done(struct stele_op *op)
@@ -164,6 +175,9 @@ static enum stele_err add_batch(struct stele_coordinator *coordinator, struct st
     coordinator->batched_offset += record_count;
     batch->coordinator = coordinator;
     batch->bytes = bytes;
+    batch->ends_stall = coordinator->all->uses_reserve;
+    if (batch->ends_stall)
+        coordinator->reserve_bytes = is_disk_full(coordinator) ? coordinator->reserve_bytes + batch_size(batch) : 0;
     batch->end_offset = coordinator->batched_offset;
     stele_list_init(&batch->produce.op.link);
     stele_list_push(&coordinator->batches, &batch->link);
@@ -253,8 +267,9 @@ enum stele_err stele_coordinator_emit_marker(struct stele_coordinator *coordinat
     stele_marker_encode(bytes->bytes, producer_id, producer_epoch, control, timestamp_now(coordinator));
     bytes->count = STELE_MARKER_BYTES;
     err = add_batch(coordinator, bytes, 1);
-    if (err == STELE_OK)
-        batch_at(coordinator->batches.prev)->is_marker = true;
+    for (struct stele_list *at = coordinator->batches.prev;
+         err == STELE_OK && at != &coordinator->batches && !batch_at(at)->ends_stall; at = at->prev)
+        batch_at(at)->ends_stall = at == coordinator->batches.prev || STELE_GUARD(690);
     post_turn(coordinator);
     return err;
 }
@@ -275,6 +290,7 @@ static void submit_batch(struct batch *batch)
                                                .count = batch_size(batch),
                                                .acks = -1,
                                                .is_internal = true,
+                                               .ends_stall = batch->ends_stall,
                                                .appended_us = -1};
     stele_op_submit(&batch->produce.op);
 }
@@ -288,8 +304,8 @@ static bool is_appended(const struct batch *batch)
 static bool may_submit(const struct batch *batch)
 {
     const struct stele_coordinator *coordinator = batch->coordinator;
-    return batch->bytes == NULL || !stele_internal_log_of(coordinator->all->shard, &coordinator->key).is_disk_full ||
-           (batch->is_marker && batch->retry_ms <= stele_env_mono_ms(env_of(coordinator)));
+    return batch->bytes == NULL || !is_disk_full(coordinator) ||
+           (batch->ends_stall && batch->retry_ms <= stele_env_mono_ms(env_of(coordinator)));
 }
 
 /* A batch must not reach the log if the one before it does not. Returns whether all have reached it. */
@@ -526,7 +542,8 @@ static void arm_active(struct stele_coordinator *coordinator)
     int64_t deadline_ms = coordinator->all->ops->deadline(coordinator->machine);
     bool is_read_only = stele_coordinator_is_read_only(coordinator);
     bool has_work = coordinator->wants_tick || coordinator->committed_offset < coordinator->batched_offset;
-    if (is_read_only && has_work)
+    bool is_refused = coordinator->batch_count > 0 && is_stalled(coordinator) && is_disk_full(coordinator);
+    if ((is_read_only && has_work) || is_refused)
         deadline_ms = stele_env_mono_ms(env_of(coordinator)) + READ_ONLY_POLL_MS;
     else if (coordinator->wants_tick || is_stalled(coordinator))
         deadline_ms = stele_env_mono_ms(env_of(coordinator));

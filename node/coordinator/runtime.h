@@ -11,8 +11,8 @@
  * The machine never needs to undo a change: records that a full disk refuses wait in memory until it has room, and
  * after any other failure the machine is dropped and loaded again.
  *  4. While records cannot be committed, the coordinator is read-only. It refuses requests that write, and delays the
- *     machine's ticks. It still serves every request that does not depend on a waiting record. A marker may use the
- *     disk's reserve, but does not overtake a waiting record.
+ *     machine's ticks. It still serves every request that does not depend on a waiting record. A marker, and the
+ * records that wait before it, may use the disk's reserve. With `uses_reserve`, all records may.
  *  5. A request that arrives does not overtake one that was woken.
  * A response that waits for no new record may come from a leader that is deposed and does not know it yet. To rule that
  * out, the step emits a record, if only an unchanged one, and waits for it.
@@ -55,8 +55,9 @@ struct stele_coordinators {
     int64_t commit_timeout_ms;
     const char *commit_timeout_name; /* for error texts: its setting, or a duration such as "5 s" */
     enum stele_budget_kind budget;   /* of the machines' state; uncommitted records may take as much again */
-    int batches_in_flight;           /* beyond these, steps share the next batch */
-    int64_t linger_ms;               /* how long records that no request waits for may wait for others */
+    bool uses_reserve;     /* a full disk does not make it read-only; the machine then only ends what has begun */
+    int batches_in_flight; /* beyond these, steps share the next batch */
+    int64_t linger_ms;     /* how long records that no request waits for may wait for others */
 
     struct stele_coordinator *table; /* iterate with hh.next */
     struct stele_shard_service service;
@@ -94,6 +95,7 @@ struct stele_coordinator {
     struct stele_list batches; /* oldest first */
     int batch_count;
     size_t batch_bytes;
+    size_t reserve_bytes;                  /* of the batches since the disk was last seen with room */
     int64_t loaded_offset, batched_offset; /* ends */
     int64_t reported_offset;               /* to `committed` */
     struct stele_list deferred, woken;     /* requests that wait for a commit, and to run */
@@ -170,6 +172,8 @@ void stele_coordinator_reload(struct stele_coordinator *coordinator);
 bool stele_coordinator_is_active(const struct stele_coordinator *coordinator);
 /** Whether a record that the active machine emitted now would have to wait (invariant 4). */
 bool stele_coordinator_is_read_only(const struct stele_coordinator *coordinator);
+/** With `uses_reserve`: the disk is full, and the coordinator has written `bytes` or more since. */
+bool stele_coordinator_has_used_reserve(const struct stele_coordinator *coordinator, size_t bytes);
 /** From inside a step: the running request, or a held one, will end with COORDINATOR_NOT_AVAILABLE. */
 void stele_coordinator_void(struct stele_coordinator_request *request, const char *why);
 /** Has the active machine's tick called soon. */

@@ -1,5 +1,6 @@
 #include "node/coordinator/txn_service.h"
 
+#include "base/guard.h"
 #include "base/utf8.h"
 #include "node/coordinator/txn_request.h"
 #include "node/metadata/metadata_view.h"
@@ -47,6 +48,9 @@ static bool is_mirrored_since(const void *view, const struct stele_uuid *topic_i
                                stele_metadata_view_mirror_state(view, topic_id, partition) != STELE_MIRROR_NONE);
 }
 
+/* Of a full disk's reserve, what one coordinator may spend on records that a client can multiply. */
+enum { RESERVE_BYTES = 128 << 10 };
+
 struct stele_txn_step stele_txn_step_now(const struct stele_coordinator *coordinator, struct stele_arena *arena)
 {
     struct stele_shard *shard = coordinator->all->shard;
@@ -57,6 +61,8 @@ struct stele_txn_step stele_txn_step_now(const struct stele_coordinator *coordin
                                    .wall_ms = clock.timestamp_ms,
                                    .is_wall_trusted = clock.is_trusted,
                                    .is_read_only = stele_coordinator_is_read_only(coordinator),
+                                   .is_disk_full = stele_coordinator_has_used_reserve(coordinator, 0),
+                                   .is_reserve_short = stele_coordinator_has_used_reserve(coordinator, RESERVE_BYTES),
                                    .limits = {.timeout_max_ms = limits->timeout_max_ms,
                                               .expiration_ms = limits->expiration_ms,
                                               .partitions_max = limits->partitions_max,
@@ -217,6 +223,7 @@ enum stele_err stele_txn_service_new(struct stele_shard *shard, struct stele_led
                                                         .commit_timeout_ms = COMMIT_TIMEOUT_MS,
                                                         .commit_timeout_name = "2 s",
                                                         .budget = STELE_BUDGET_TRANSACTIONS,
+                                                        .uses_reserve = STELE_GUARD(688),
                                                         .batches_in_flight = BATCHES_IN_FLIGHT,
                                                         .linger_ms = LINGER_MS};
     service->ledger = ledger;

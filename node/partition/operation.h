@@ -68,6 +68,7 @@ struct stele_produce_op {
      * waits without a timeout. With `count` 0 nothing is appended, and it waits for the records that the log has. A
      * marker may use the disk reserve. */
     bool is_internal;
+    bool ends_stall;              /* an internal batch that may use the reserve as a marker does */
     const char *transactional_id; /* borrowed; NULL: a transactional batch is refused. With one, acks 1 means all. */
     bool is_txn_v1;
 

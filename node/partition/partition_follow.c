@@ -1,5 +1,6 @@
 /* Following: answers of the leader are appended, the log is cut where it says. Invariants: partition_replica.h. */
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/core/context.h"
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_struct.h"
@@ -301,8 +302,11 @@ static bool has_room(const struct stele_partition *partition, const uint8_t *byt
     const struct stele_log_dirs *dirs = partition->shard->node->log_dirs;
     if (!stele_log_dirs_is_full(dirs, partition->dir))
         return true;
+    const bool has_decisions =
+        partition->is_internal && strcmp(partition->topic, STELE_TXN_TOPIC_NAME) == 0 && STELE_GUARD(689);
     return stele_log_dirs_free_bytes(dirs, partition->dir) - (int64_t)count > stele_log_dirs_reserve(dirs) / 4 &&
-           (stele_producers_first_unstable(stele_log_producers(partition->log)) >= 0 || has_marker(bytes, count));
+           (has_decisions || stele_producers_first_unstable(stele_log_producers(partition->log)) >= 0 ||
+            has_marker(bytes, count));
 }
 
 /* Without batches, the leader's log ends in a gap. */

@@ -223,11 +223,19 @@ static bool has_attribute(const struct stele_produce_op *produce, int attribute)
            (header.attributes & attribute) != 0;
 }
 
+static int32_t record_count(const struct stele_produce_op *produce)
+{
+    struct stele_batch_header header;
+    const bool has_batch =
+        produce->count > 0 && stele_batch_header_read(produce->bytes, produce->count, &header) == STELE_OK;
+    return has_batch ? header.last_offset_delta + 1 : 0;
+}
+
 void stele_produce__internal(struct stele_partition *partition, struct stele_produce_op *produce)
 {
     produce->validated.bytes = produce->count;
-    if (produce->is_marker || has_attribute(produce, STELE_BATCH_CONTROL))
-        partition->txns.marker_end_offset = stele_log_end_offset(partition->log) + (produce->count > 0);
+    if (produce->is_marker || produce->ends_stall || has_attribute(produce, STELE_BATCH_CONTROL))
+        partition->txns.marker_end_offset = stele_log_end_offset(partition->log) + record_count(produce);
     if (produce->count > 0) {
         append(partition, produce);
         return;
@@ -235,7 +243,7 @@ void stele_produce__internal(struct stele_partition *partition, struct stele_pro
     produce->appended.last_offset = stele_log_end_offset(partition->log) - 1;
     produce->appended_us = stele_env_mono_us(partition->shard->env);
     wait_for_ack(partition, produce);
-    if (produce->is_marker) /* a full follower may have the log up to here now */
+    if (produce->is_marker || produce->ends_stall) /* a full follower may have the log up to here now */
         stele_replica_watchers_wake(partition);
     stele_replica__lead_advance(partition);
 }
@@ -297,7 +305,8 @@ static void validate_done(struct stele_job *job)
 /* A marker releases readers and lets compaction go on, and no client can multiply it. */
 static bool needs_room(const struct stele_produce_op *produce)
 {
-    return !produce->is_internal || (produce->count > 0 && !has_attribute(produce, STELE_BATCH_CONTROL));
+    return !produce->is_internal ||
+           (produce->count > 0 && !produce->ends_stall && !has_attribute(produce, STELE_BATCH_CONTROL));
 }
 
 void stele_partition_produce(struct stele_op *op)

@@ -1,4 +1,5 @@
 /* The coordinator runtime and the group handlers on one node with two data shards. */
+#include "base/guard.h"
 #include "coordinator/groups.h"
 #include "node/coordinator/group_markers.h"
 #include "node/core/txn_admission.h"
@@ -7,6 +8,7 @@
 #include "node/test/node_world.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define OFFSETS STELE_OFFSETS_TOPIC_NAME
@@ -976,7 +978,28 @@ static void test_every_allocation_may_fail(void **state)
     }
 }
 
-int main(void)
+static void test_a_waiting_record_does_not_hold_up_a_marker(void **state)
+{
+    (void)state;
+    begin(23);
+    assert_ok(pend(0, 1, 5));
+    prepare_marker(1, 2, true);
+    sim_disk_set_quota(world->disk, sim_disk_used_bytes(world->disk));
+    sim_disk_break(world->disk, "*" OFFSETS "*", SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
+    send_commit("g", 9);
+    assert_false(has_response(conn));
+    sim_disk_mend(world->disk, "*" OFFSETS "*");
+    sim_disk_set_quota(world->disk, sim_disk_used_bytes(world->disk) + 8192);
+    submit_marker();
+    node_world_pass(world, 600);
+    assert_true(marker.done == NULL && marker.err == STELE_OK);
+    assert_ok(take(conn).body.offset_commit.err);
+    assert_int_equal(committed("g"), 9);
+    sim_disk_set_quota(world->disk, INT64_MAX / 2);
+    end();
+}
+
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_first_use_creates_a_protected_topic),
@@ -1002,6 +1025,13 @@ int main(void)
         cmocka_unit_test(test_a_marker_uses_the_reserve_of_a_full_disk),
         cmocka_unit_test(test_stop_or_crash_at_any_step),
         cmocka_unit_test(test_every_allocation_may_fail),
+        cmocka_unit_test(test_a_waiting_record_does_not_hold_up_a_marker),
     };
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
