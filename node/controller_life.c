@@ -163,8 +163,7 @@ static bool draw_ids(struct stele_controller *control, struct stele_uuid *out_di
 static void join_quorum(struct stele_controller *control)
 {
     const char *cluster_id = control->mlog.image.cluster_id;
-    struct stele_quorum_start start = {.settings = stele_quorum_settings_default(),
-                                       .self = {.node_id = control->node->node_id}};
+    struct stele_quorum_start start = {.self = {.node_id = control->node->node_id}};
     if (!draw_ids(control, &start.self.directory_id))
         return;
     if (cluster_id == NULL)
@@ -182,8 +181,7 @@ static void take_part(struct stele_controller *control)
 {
     struct stele_formation_file *file = &control->formation.file;
     struct stele_meta_properties properties;
-    struct stele_quorum_start start = {.settings = stele_quorum_settings_default(),
-                                       .self = {.node_id = file->node_id, .directory_id = file->directory_id},
+    struct stele_quorum_start start = {.self = {.node_id = file->node_id, .directory_id = file->directory_id},
                                        .cluster_id = file->cluster_id};
     for (int i = 0; i < file->peers.count; i++)
         start.peers.ids[start.peers.count++] = stele_peer_list_id(&file->peers, i);

@@ -1,5 +1,10 @@
 #include "replication/quorum_internal.h"
 
+enum {
+    RESUME_MS = 1000, /* a fetch may wait at the leader for half of it */
+    VOTE_TIMEOUT_MS = 30000
+};
+
 struct stele_quorum_settings stele_quorum_settings_default(void)
 {
     return (struct stele_quorum_settings){.election_timeout_ms = 1000,
@@ -156,6 +161,36 @@ static void request(struct stele_quorum *quorum, struct stele_quorum_update *upd
     answer_head(quorum, out);
 }
 
+/* No timeout ends within `ms`. A sign that the leader is gone still starts an election at once. */
+static void extend_timeouts(struct stele_quorum *quorum, int64_t ms)
+{
+    const int64_t until_ms = quorum->now_ms + ms;
+    const bool is_leader_gone = quorum->has_leader_resigned || quorum->is_suspecting;
+    quorum->check_after_ms = stele_max_i64(quorum->check_after_ms, until_ms);
+    quorum->fetch.expires_ms = stele_max_i64(quorum->fetch.expires_ms, until_ms);
+    if (quorum->role != STELE_QUORUM_FOLLOWER || !is_leader_gone) {
+        quorum->role_deadline_ms = stele_max_i64(quorum->role_deadline_ms, until_ms);
+    }
+}
+
+int64_t stele_quorum_request_timeout_ms(const struct stele_quorum *quorum)
+{
+    /* A voter responds after it has persisted. The candidate's own timeout decides how long that may take. */
+    return stele_max_i64(quorum->settings.request_timeout_ms,
+                         quorum->role == STELE_QUORUM_CANDIDATE ? VOTE_TIMEOUT_MS : 0);
+}
+
+static void step_down(struct stele_quorum *quorum, struct stele_quorum_update *update, bool is_stop)
+{
+    if (is_stop) {
+        quorum->is_stopping = true;
+        stele_quorum__fetch_reset(quorum);
+    }
+    if (quorum->role == STELE_QUORUM_LEADER) {
+        stele_quorum__resign(quorum, update);
+    }
+}
+
 static void event_dispatch(struct stele_quorum *quorum, struct stele_quorum_update *update,
                            const struct stele_quorum_event *event)
 {
@@ -174,7 +209,8 @@ static void event_dispatch(struct stele_quorum *quorum, struct stele_quorum_upda
         stele_quorum__fetch_failed(quorum);
         return;
     case STELE_QUORUM_CLOSED:
-        stele_quorum__closed(quorum, event->u.node_id);
+    case STELE_QUORUM_TIMED_OUT:
+        stele_quorum__closed(quorum, event->u.node_id, event->kind == STELE_QUORUM_CLOSED);
         return;
     case STELE_QUORUM_APPENDED:
         stele_quorum__appended(quorum, update, event);
@@ -192,20 +228,19 @@ static void event_dispatch(struct stele_quorum *quorum, struct stele_quorum_upda
             stele_quorum__commit(quorum, update);
         }
         return;
+    case STELE_QUORUM_SLOW_DISK: /* the node that this one waits for may have two such writes to do */
+        quorum->is_disk_slow = true;
+        extend_timeouts(quorum, STELE_GUARD(680) ? 2 * event->u.took_ms + RESUME_MS : 0);
+        return;
+    case STELE_QUORUM_RESUMED:
+        extend_timeouts(quorum, STELE_GUARD(683) ? RESUME_MS : 0);
+        return;
     case STELE_QUORUM_CHANGE:
         stele_quorum__change(quorum, update, event);
         return;
     case STELE_QUORUM_STOP:
-        quorum->is_stopping = true;
-        stele_quorum__fetch_reset(quorum);
-        if (quorum->role == STELE_QUORUM_LEADER) {
-            stele_quorum__resign(quorum, update);
-        }
-        return;
     case STELE_QUORUM_RESIGN:
-        if (quorum->role == STELE_QUORUM_LEADER) {
-            stele_quorum__resign(quorum, update);
-        }
+        step_down(quorum, update, event->kind == STELE_QUORUM_STOP);
         return;
     }
 }
@@ -234,12 +269,14 @@ static void role_timer(struct stele_quorum *quorum, struct stele_quorum_update *
 }
 
 /* The role's timer is of no concern to an observer, unless it led; nor to a node that stops or whose log is about to be
- * changed. */
+ * changed. A follower does not fetch while it syncs, so its leader's silence means nothing then. */
 static bool has_role_timer(const struct stele_quorum *quorum)
 {
     bool is_last_epoch = quorum->election.epoch == INT32_MAX;
     bool is_log_changing = quorum->fetch.is_installing || quorum->fetch.awaited_end >= 0;
-    if (quorum->role == STELE_QUORUM_LEADER || quorum->is_stopping || is_log_changing || is_last_epoch) {
+    bool is_syncing = quorum->role == STELE_QUORUM_FOLLOWER && quorum->has_heard_leader &&
+                      quorum->synced_offset < quorum->appended_offset && STELE_GUARD(682);
+    if (quorum->role == STELE_QUORUM_LEADER || quorum->is_stopping || is_log_changing || is_last_epoch || is_syncing) {
         return false;
     }
     return stele_quorum__may_campaign(quorum) || quorum->role == STELE_QUORUM_RESIGNED;
@@ -282,6 +319,25 @@ static int64_t deadline(const struct stele_quorum *quorum)
     return at;
 }
 
+static void plan_persist(struct stele_quorum *quorum, struct stele_quorum_update *update)
+{
+    const struct stele_election_state *now = &quorum->election, *disk = &quorum->persisted;
+    bool has_voted = now->voted.node_id != disk->voted.node_id ||
+                     !stele_uuid_equal(&now->voted.directory_id, &disk->voted.directory_id);
+    /* A stored vote for the leader already rules out any other in this epoch. A slow disk is spared the write. */
+    bool is_implied = quorum->is_disk_slow && now->leader_id == disk->voted.node_id &&
+                      now->leader_id != quorum->self.node_id && STELE_GUARD(684);
+    bool has_leader = now->leader_id != disk->leader_id && !is_implied;
+    update->has_persist = now->epoch != disk->epoch || has_leader || (has_voted && STELE_GUARD(16));
+    /* It counts no vote before its own is stored, because no event is fed until then. */
+    update->may_send_early = update->has_persist && quorum->role == STELE_QUORUM_CANDIDATE && STELE_GUARD(685);
+    if (update->has_persist) {
+        update->persist = quorum->election;
+        quorum->persisted = quorum->election;
+        quorum->is_disk_slow = false;
+    }
+}
+
 /* After the event: what time has brought, what is to be sent, what has to be on the disk before. */
 static void settle(struct stele_quorum *quorum, struct stele_quorum_update *update)
 {
@@ -299,16 +355,7 @@ static void settle(struct stele_quorum *quorum, struct stele_quorum_update *upda
         send_end(quorum, update);
     }
     stele_quorum__fetch_send(quorum, update);
-
-    const struct stele_election_state *now = &quorum->election, *disk = &quorum->persisted;
-    bool has_voted = now->voted.node_id != disk->voted.node_id ||
-                     !stele_uuid_equal(&now->voted.directory_id, &disk->voted.directory_id);
-    update->has_persist =
-        now->epoch != disk->epoch || now->leader_id != disk->leader_id || (has_voted && STELE_GUARD(16));
-    if (update->has_persist) {
-        update->persist = quorum->election;
-        quorum->persisted = quorum->election;
-    }
+    plan_persist(quorum, update);
     update->deadline_ms = deadline(quorum);
     stele_quorum_check(quorum);
 }

@@ -5,7 +5,8 @@
  * 1. stele_quorum_start once, then stele_quorum_step for every event, one at a time. Every call gives an update.
  * 2. An update is carried out in this order: `persist` written and synced; then `log`, `has_voters` and
  *    `is_leadership_lost`; then `sends`; then `answer` and `change_done`. No other event is fed before the persisting
- *    is over. A failed persisting or append ends the node's quorum: nothing later in the update may happen.
+ *    is over. With `may_send_early`, `sends` come first. A failed persisting or append ends the node's quorum: nothing
+ * later in the update may happen.
  * 3. A change of the log is reported before any other event is fed: APPENDED once for each voters record and once for
  *    the end of what was appended, TRUNCATED. Only an installation takes its time: REPLACED (or FETCH_UNUSABLE) ends
  * it. Records that are damaged, that do not start at the fetch's offset, or whose epochs are below the log's last or
@@ -17,9 +18,11 @@
  * 6. An answer is laid beside the `generation` of its request; the machine drops what it no longer waits for.
  * 7. A leader's own records are appended only while role is LEADER and epoch the one expected; APPENDED tells of them.
  *    They are committed once high_watermark is above them, and the controller is active once is_epoch_committed.
+ * 8. A slow persisting or sync is reported as SLOW_DISK before any other event.
  *
  * What a node holds to
- * 1. One leader an epoch: a vote is persisted before it is told, by node and disk, and stays for the epoch.
+ * 1. One leader an epoch: a vote is persisted before it is granted or counted, by node and disk, and stays for the
+ * epoch.
  * 2. A node that led an epoch never leads it again after a restart, nor votes for another in it (KAFKA-10527).
  * 3. A fetch tells of synced records only; a leader counts itself by what it synced, and only when it is a voter.
  * 4. The high watermark never goes back, and a leader moves it only above the start of its own epoch (KAFKA-12619).
@@ -28,7 +31,11 @@
  * 6. A voter's disk that comes back with less than it acknowledged in the leader's epoch (an older copy, or it lost
  * what it had synced) is refused, and its node ends: its votes are as old. It comes again with an empty disk. A disk
  *    with a later broker epoch than the one that acknowledged is no older copy of it, and is accepted.
- * 7. Suspicion is harmless: whoever hears the leader refuses a pre-vote, and a refused pre-vote changes no epoch. */
+ * 7. Suspicion is harmless: whoever hears the leader refuses a pre-vote, and a refused pre-vote changes no epoch.
+ * 8. A timeout that the disks cannot meet grows. A node assumes that the others' disks are as slow as its own last
+ *    write, and a candidate waits longer for a voter that has granted its pre-vote. Both end with the wait that they
+ * extend.
+ */
 #ifndef STELE_REPLICATION_QUORUM_H
 #define STELE_REPLICATION_QUORUM_H
 
@@ -36,7 +43,8 @@
 
 enum {
     STELE_VOTERS_HISTORY_MAX = 8, /* two would do: all but the last record are committed */
-    STELE_QUORUM_OBSERVERS_MAX = 64
+    STELE_QUORUM_OBSERVERS_MAX = 64,
+    STELE_QUORUM_SLOW_MS = 200 /* a write that takes so long is SLOW_DISK, and a timer that is so late RESUMED */
 };
 
 enum stele_quorum_role {
@@ -98,6 +106,7 @@ struct stele_quorum {
     enum stele_quorum_role role;
     struct stele_election_state election, persisted;
     bool is_stopping;
+    bool is_disk_slow; /* SLOW_DISK came since the last persisting began */
 
     int64_t appended_offset, synced_offset, high_watermark;
     int32_t last_epoch; /* of the log's last record */
@@ -110,6 +119,8 @@ struct stele_quorum {
     bool is_round_unsent, is_round_lost;
     uint32_t granted_mask, refused_mask; /* by place among the voters */
     int32_t lost_rounds;
+    uint32_t pre_voted_mask; /* CANDIDATE: who granted the pre-vote */
+    int64_t candidate_since_ms;
     bool has_heard_leader;    /* FOLLOWER: an answer came, and no sign of the leader's end since */
     bool has_leader_resigned; /* it said so in this epoch */
     bool is_suspecting;       /* its connection closed, and no answer came since */
@@ -121,6 +132,7 @@ struct stele_quorum {
     struct stele_quorum_progress observers[STELE_QUORUM_OBSERVERS_MAX];
     int32_t observer_count;
     int64_t begin_ms, end_retry_ms;
+    int64_t check_after_ms; /* it does not resign for want of contact before */
     uint32_t end_acked_mask;
     struct stele_voters successors;
     struct {
@@ -153,6 +165,8 @@ void stele_quorum_start(struct stele_quorum *quorum, const struct stele_quorum_s
 void stele_quorum_step(struct stele_quorum *quorum, const struct stele_quorum_event *event,
                        struct stele_quorum_update *out_update);
 
+/** How long the owner's connections wait for a response to a request that is sent now. */
+int64_t stele_quorum_request_timeout_ms(const struct stele_quorum *quorum);
 /** The voters in force: those of the last record in the log. */
 const struct stele_voters *stele_quorum_voters(const struct stele_quorum *quorum);
 /** The voters in force for a log that ends at `offset`, for instance for a snapshot; NULL: older than what is kept. */

@@ -106,10 +106,13 @@ enum stele_quorum_event_kind {
     STELE_QUORUM_FETCH_UNUSABLE, /* the records of the answer that was to be appended are damaged or of a wrong epoch;
                                     or an installation failed */
     STELE_QUORUM_CLOSED,    /* the connection to u.node_id closed or could not be made: all requests on it are lost */
+    STELE_QUORUM_TIMED_OUT, /* as CLOSED, but this node gave the connection up: no sign that the other is gone */
     STELE_QUORUM_APPENDED,  /* u.appended: the log grew, by what the update asked for or by the leader's own records */
     STELE_QUORUM_TRUNCATED, /* u.log_end: as the update asked for */
     STELE_QUORUM_REPLACED,  /* u.replaced: the snapshot is installed, the log is empty and begins at its end */
     STELE_QUORUM_SYNCED,    /* u.synced_offset: the log as it stands is synced below it */
+    STELE_QUORUM_SLOW_DISK, /* u.took_ms: the persisting or the sync that has just ended took so long */
+    STELE_QUORUM_RESUMED,   /* the owner did not run for a while, so responses may be waiting to be read */
     STELE_QUORUM_CHANGE,    /* u.change: add, remove or readmit a voter */
     STELE_QUORUM_RESIGN,    /* a leader gives up, for instance since its disk or its controller failed */
     STELE_QUORUM_STOP       /* the node stops cleanly: a leader gives up, nothing more is voted */
@@ -160,6 +163,7 @@ struct stele_quorum_event {
             struct stele_voters voters;
         } replaced;
         int64_t synced_offset;
+        int64_t took_ms;
         struct {
             enum stele_quorum_change_kind kind;
             struct stele_replica_key key;
@@ -190,6 +194,7 @@ struct stele_quorum_update {
 
     struct stele_quorum_request sends[STELE_QUORUM_SENDS_MAX];
     int32_t send_count;
+    bool may_send_early; /* `sends` are a new candidate's requests for votes, and need not wait for `persist` */
 
     bool has_answer; /* to the request of this event; a valid fetch may wait */
     struct stele_quorum_answer answer;

@@ -81,7 +81,7 @@ void stele_quorum__begin_request(struct stele_quorum *quorum, struct stele_quoru
                                  const struct stele_quorum_request *request);
 void stele_quorum__end_request(struct stele_quorum *quorum, struct stele_quorum_update *update,
                                const struct stele_quorum_request *request);
-void stele_quorum__closed(struct stele_quorum *quorum, int32_t node_id);
+void stele_quorum__closed(struct stele_quorum *quorum, int32_t node_id, bool may_be_gone);
 
 /* quorum_leader.c */
 void stele_quorum__fetch_request(struct stele_quorum *quorum, struct stele_quorum_update *update,

@@ -307,7 +307,8 @@ int64_t stele_quorum__check_quorum_ms(const struct stele_quorum *quorum)
         return INT64_MAX;
     }
     sort_descending(contacts, count);
-    return contacts[needed - 1] + quorum->settings.fetch_timeout_ms + quorum->settings.fetch_timeout_ms / 2;
+    const int64_t timeout_ms = quorum->settings.fetch_timeout_ms;
+    return stele_max_i64(contacts[needed - 1] + timeout_ms + timeout_ms / 2, quorum->check_after_ms);
 }
 
 /* The other voters, those with the most first. */

@@ -15,6 +15,8 @@
  * 2. RESIGNED is left in the same epoch by no way: its leader was this node. */
 #include "replication/quorum_internal.h"
 
+enum { SLOW_VOTE_MS_MAX = 15000 };
+
 uint64_t stele_quorum__draw(struct stele_quorum *quorum, uint64_t bound)
 {
     quorum->random += UINT64_C(0x9e3779b97f4a7c15);
@@ -139,6 +141,8 @@ void stele_quorum__candidate(struct stele_quorum *quorum, int32_t epoch)
         quorum->election.voted = quorum->self;
     }
     STELE_ASSERT(stele_replica_key_equal(&quorum->election.voted, &quorum->self));
+    quorum->pre_voted_mask = quorum->role == STELE_QUORUM_PROSPECTIVE ? quorum->granted_mask : 0;
+    quorum->candidate_since_ms = quorum->now_ms;
     quorum->role = STELE_QUORUM_CANDIDATE;
     stele_quorum__fetch_reset(quorum);
     round_begin(quorum);
@@ -149,6 +153,9 @@ void stele_quorum__lead(struct stele_quorum *quorum, struct stele_quorum_update 
     STELE_ASSERT(update->log == STELE_QUORUM_LOG_NONE);
     STELE_ASSERT(!quorum->fetch.is_installing);
     STELE_REACHED(quorum, STELE_QUORUM_REACHED_LEAD);
+    /* A voter's first sync in the epoch takes longer than its vote did, and it does not fetch meanwhile. */
+    const bool was_elected = quorum->role == STELE_QUORUM_CANDIDATE && STELE_GUARD(693);
+    quorum->check_after_ms = quorum->now_ms + (was_elected ? 2 * (quorum->now_ms - quorum->candidate_since_ms) : 0);
     quorum->role = STELE_QUORUM_LEADER;
     quorum->election.leader_id = quorum->self.node_id;
     quorum->is_round_unsent = false;
@@ -211,12 +218,22 @@ static void round_lost(struct stele_quorum *quorum, struct stele_quorum_update *
     quorum->role_deadline_ms = stele_quorum__election_deadline(quorum);
 }
 
+/* A voter that granted its pre-vote and has not responded since is probably still storing its vote. A new round would
+ * only give its disk more to write. */
+static bool awaits_slow_voter(const struct stele_quorum *quorum)
+{
+    return !quorum->is_round_lost && quorum->now_ms - quorum->candidate_since_ms < SLOW_VOTE_MS_MAX &&
+           (quorum->pre_voted_mask & ~(quorum->granted_mask | quorum->refused_mask)) != 0 && STELE_GUARD(681);
+}
+
 void stele_quorum__round_over(struct stele_quorum *quorum, struct stele_quorum_update *update)
 {
-    if (quorum->role == STELE_QUORUM_CANDIDATE) {
-        stele_quorum__prospective(quorum);
-    } else {
+    if (quorum->role != STELE_QUORUM_CANDIDATE) {
         round_lost(quorum, update);
+    } else if (awaits_slow_voter(quorum)) {
+        quorum->role_deadline_ms = stele_quorum__election_deadline(quorum);
+    } else {
+        stele_quorum__prospective(quorum);
     }
 }
 

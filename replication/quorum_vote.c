@@ -195,7 +195,7 @@ void stele_quorum__end_request(struct stele_quorum *quorum, struct stele_quorum_
     }
 }
 
-void stele_quorum__closed(struct stele_quorum *quorum, int32_t node_id)
+void stele_quorum__closed(struct stele_quorum *quorum, int32_t node_id, bool may_be_gone)
 {
     if (quorum->fetch.is_in_flight && quorum->fetch.to == node_id) {
         stele_quorum__fetch_failed(quorum);
@@ -206,7 +206,8 @@ void stele_quorum__closed(struct stele_quorum *quorum, int32_t node_id)
             quorum->refused_mask |= UINT32_C(1) << at;
         }
     }
-    if (quorum->role == STELE_QUORUM_FOLLOWER && node_id == quorum->election.leader_id && !quorum->is_suspecting) {
+    if ((may_be_gone || !STELE_GUARD(692)) && quorum->role == STELE_QUORUM_FOLLOWER &&
+        node_id == quorum->election.leader_id && !quorum->is_suspecting) {
         STELE_REACHED(quorum, STELE_QUORUM_REACHED_SUSPICION);
         quorum->is_suspecting = true;
         quorum->has_heard_leader = false;

@@ -394,6 +394,7 @@ static void flush_done(struct stele_job *job)
         return;
     }
     mlog->synced_to = mlog->flush_end;
+    stele_metadata_log__wrote(mlog, mlog->flush_began_ms);
     stele_metadata_log__install_step(mlog);
     if (!mlog->waits_for_flush)
         stele_metadata_log__sync(mlog);
@@ -423,6 +424,7 @@ void stele_metadata_log__sync(struct stele_metadata_log *mlog)
         return;
     }
     mlog->flush_end = end;
+    mlog->flush_began_ms = stele_env_mono_ms(env);
     mlog->flush_job = (struct stele_job){.work = flush_work, .done = flush_done, .lane = mlog};
     env->ops->job(env, &mlog->flush_job);
 }

@@ -82,7 +82,10 @@ struct stele_metadata_log {
     struct stele_quorum_event own[4]; /* of the log, before all others */
     int own_count;
     int64_t synced_to; /* to be told; -1: nothing */
+    int64_t slow_ms;   /* to be told: the time of a slow write; 0: nothing */
+    int64_t flush_began_ms, persist_began_ms;
     bool is_timer_due;
+    int64_t resume_after_ms; /* no RESUMED is fed before */
     struct stele_timer quorum_timer;
     struct stele_job persist_job;
     struct stele_election_file persist_file;
@@ -244,6 +247,8 @@ void stele_metadata_log__refuse_changes(struct stele_metadata_log *mlog);
 /** Goes on with the changes that wait. */
 void stele_metadata_log__next_change(struct stele_metadata_log *mlog);
 /** A sync ended, an event of the log is to be told: takes the next ones. */
+/** A write of the quorum that began then has ended. */
+void stele_metadata_log__wrote(struct stele_metadata_log *mlog, int64_t began_ms);
 void stele_metadata_log__pump(struct stele_metadata_log *mlog);
 void stele_metadata_log__init_quorum(struct stele_metadata_log *mlog);
 

@@ -10,6 +10,20 @@
 #include <stdio.h>
 #include <string.h>
 
+void stele_metadata_log__wrote(struct stele_metadata_log *mlog, int64_t began_ms)
+{
+    const int64_t ms = stele_env_mono_ms(mlog->shard->env) - began_ms;
+    if (ms >= STELE_QUORUM_SLOW_MS)
+        mlog->slow_ms = stele_max_i64(mlog->slow_ms, ms);
+}
+
+static void send_requests(struct stele_metadata_log *mlog)
+{
+    for (int32_t i = 0; i < mlog->update.send_count && mlog->send != NULL; i++)
+        mlog->send(mlog, &mlog->update.sends[i]);
+    mlog->update.send_count = 0;
+}
+
 static void persist_work(struct stele_job *job)
 {
     struct stele_metadata_log *mlog = STELE_CONTAINER_OF(job, struct stele_metadata_log, persist_job);
@@ -22,6 +36,7 @@ static void persist_done(struct stele_job *job)
 {
     struct stele_metadata_log *mlog = STELE_CONTAINER_OF(job, struct stele_metadata_log, persist_job);
     if (mlog->persist_err == STELE_OK) {
+        stele_metadata_log__wrote(mlog, mlog->persist_began_ms);
         carry_log(mlog);
         stele_metadata_log__pump(mlog);
     } else {
@@ -39,7 +54,10 @@ static void persist(struct stele_metadata_log *mlog)
                                                       .voted_id = state->voted.node_id,
                                                       .voted_directory_id = state->voted.directory_id};
     mlog->persist_job = (struct stele_job){.work = persist_work, .done = persist_done, .lane = mlog};
+    mlog->persist_began_ms = stele_env_mono_ms(mlog->shard->env);
     mlog->shard->env->ops->job(mlog->shard->env, &mlog->persist_job);
+    if (mlog->update.may_send_early)
+        send_requests(mlog);
 }
 
 struct voters_record {
@@ -252,8 +270,7 @@ static void carry_log(struct stele_metadata_log *mlog)
     }
     if (update->is_leadership_lost)
         stele_metadata_log__refuse_changes(mlog);
-    for (int32_t i = 0; i < update->send_count && mlog->send != NULL; i++)
-        mlog->send(mlog, &update->sends[i]);
+    send_requests(mlog);
     bool has_role_changed = update->has_role_changed, has_moved = update->has_high_watermark_moved;
     bool has_change_done = update->has_change_done;
     enum stele_err change_err = update->change_err;
@@ -271,13 +288,35 @@ static void carry_log(struct stele_metadata_log *mlog)
         mlog->changed(mlog);
 }
 
-/* The next event: of the log first, then what a sync says, then the timer, then the others in order. */
+/* Whether the machine's deadline passed a while ago. There is a pause after each time, so that a node that is always
+ * late still times out. */
+static bool has_resumed(struct stele_metadata_log *mlog)
+{
+    enum { PAUSE_MS = 3000 };
+    const int64_t now_ms = stele_env_mono_ms(mlog->shard->env);
+    if (now_ms - STELE_QUORUM_SLOW_MS < mlog->update.deadline_ms || now_ms < mlog->resume_after_ms)
+        return false;
+    mlog->resume_after_ms = now_ms + PAUSE_MS;
+    return true;
+}
+
+/* The next event: a slow write first, then the log's own, then what a sync says, then the timer, then the others in
+ * order. */
 static bool next_event(struct stele_metadata_log *mlog, struct stele_quorum_event *out_event)
 {
     mlog->current = NULL;
+    if (mlog->slow_ms > 0) {
+        *out_event = (struct stele_quorum_event){.kind = STELE_QUORUM_SLOW_DISK, .u.took_ms = mlog->slow_ms};
+        mlog->slow_ms = 0;
+        return true;
+    }
     if (mlog->own_count > 0) {
         *out_event = mlog->own[0];
         memmove(mlog->own, mlog->own + 1, (size_t)--mlog->own_count * sizeof(*mlog->own));
+        return true;
+    }
+    if (has_resumed(mlog)) {
+        *out_event = (struct stele_quorum_event){.kind = STELE_QUORUM_RESUMED};
         return true;
     }
     if (mlog->synced_to >= 0) {
@@ -366,10 +405,29 @@ void stele_metadata_log_feed(struct stele_metadata_log *mlog, struct stele_quoru
     stele_metadata_log__pump(mlog);
 }
 
+static int32_t setting_ms(const struct stele_settings *settings, const char *name, int64_t least_ms)
+{
+    return (int32_t)stele_max_i64(stele_settings_int(settings, name), least_ms);
+}
+
+/* Kafka accepts values that no quorum can work with. */
+static struct stele_quorum_settings quorum_settings(const struct stele_settings *settings)
+{
+    struct stele_quorum_settings out = stele_quorum_settings_default();
+    out.election_timeout_ms = setting_ms(settings, "controller.quorum.election.timeout.ms", 100);
+    out.fetch_timeout_ms = setting_ms(settings, "controller.quorum.fetch.timeout.ms", 200);
+    out.request_timeout_ms = setting_ms(settings, "controller.quorum.request.timeout.ms", 200);
+    out.election_backoff_max_ms = setting_ms(settings, "controller.quorum.election.backoff.max.ms", 1);
+    out.retry_backoff_ms = setting_ms(settings, "controller.quorum.retry.backoff.ms", 1);
+    out.retry_backoff_max_ms = (int32_t)stele_max_i64(out.retry_backoff_max_ms, out.retry_backoff_ms);
+    return out;
+}
+
 void stele_metadata_log_run(struct stele_metadata_log *mlog, const struct stele_metadata_begin *begin,
                             struct stele_quorum_start *start)
 {
     struct stele_env *env = mlog->shard->env;
+    start->settings = quorum_settings(mlog->shard->node->settings);
     start->has_election = begin->has_election;
     start->election = (struct stele_election_state){
         .epoch = begin->election.epoch,

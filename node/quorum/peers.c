@@ -12,7 +12,7 @@
 
 enum {
     MISNAMED_MAX = 40, /* some seconds of them */
-    FETCH_WAIT_MS = 500,
+    FETCH_WAIT_MS_MAX = 500,
     FETCH_BYTES = 1 << 20,
     SNAPSHOT_BYTES = 1 << 20
 };
@@ -65,14 +65,18 @@ static void closed_done(struct stele_quorum_input *input, const struct stele_quo
     peer->is_closed_queued = false;
 }
 
-static void tell_closed(struct stele_peer *peer)
+static void tell_closed(struct stele_peer *peer, enum stele_err why)
 {
     struct stele_peers *peers = peer->peers;
+    const enum stele_quorum_event_kind kind =
+        why == STELE_REQUEST_TIMED_OUT ? STELE_QUORUM_TIMED_OUT : STELE_QUORUM_CLOSED;
+    if (peer->is_closed_queued && kind == STELE_QUORUM_CLOSED)
+        peer->closed.event.kind = kind;
     if (peer->is_closed_queued || peers->is_ended || !peers->mlog->is_running)
         return;
     peer->is_closed_queued = true;
-    peer->closed = (struct stele_quorum_input){.event = {.kind = STELE_QUORUM_CLOSED, .u.node_id = peer->node_id},
-                                               .done = closed_done};
+    peer->closed =
+        (struct stele_quorum_input){.event = {.kind = kind, .u.node_id = peer->node_id}, .done = closed_done};
     stele_metadata_log_feed(peers->mlog, &peer->closed);
 }
 
@@ -129,7 +133,7 @@ static void link_changed(struct stele_link *link, enum stele_err err)
         stele_link_cancel(link, &ask->call);
         drop_call(ask);
     }
-    tell_closed(peer);
+    tell_closed(peer, err);
 }
 
 /* Where the batches of an answer end that go on from the fetch's offset; checked when they are appended. */
@@ -267,7 +271,7 @@ static void call_done(struct stele_call *call, enum stele_err err, const struct 
     if (err != STELE_OK || peers->is_ended || !peers->mlog->is_running) {
         drop_call(ask);
         if (err != STELE_OK)
-            tell_closed(peer);
+            tell_closed(peer, err);
         return;
     }
     peer->heard_ms = stele_env_mono_ms(peers->shard->env);
@@ -288,6 +292,9 @@ static void fill_fetch(const struct stele_peers *peers, const struct stele_quoru
                        struct stele_fetch_partition *partition, struct stele_request *out)
 {
     const int64_t broker_epoch = stele_max_i64(peers->served_epoch, peers->shard->node->node_epoch);
+    const struct stele_quorum_settings *settings = &peers->mlog->quorum.settings;
+    const int64_t wait_ms =
+        stele_min_i64(stele_min_i64(settings->fetch_timeout_ms, settings->request_timeout_ms) / 4, FETCH_WAIT_MS_MAX);
     *partition = (struct stele_fetch_partition){.topic_id = stele_metadata_topic_id(),
                                                 .fetch_offset = from->u.fetch.offset,
                                                 .max_bytes = FETCH_BYTES,
@@ -300,7 +307,7 @@ static void fill_fetch(const struct stele_peers *peers, const struct stele_quoru
                                                 .doubted_offset = -1};
     out->header.api = STELE_API_FETCH;
     out->body.fetch = (struct stele_fetch_request){.replica_id = from->from.node_id,
-                                                   .max_wait_ms = FETCH_WAIT_MS,
+                                                   .max_wait_ms = (int32_t)wait_ms,
                                                    .min_bytes = 1,
                                                    .max_bytes = FETCH_BYTES,
                                                    .partitions = partition,
@@ -398,7 +405,7 @@ void stele_peers_send(struct stele_peers *peers, const struct stele_quorum_reque
     struct stele_mem *mem = peers->shard->env->mem;
     struct peer_call *ask = stele_mem_alloc(mem, STELE_MEM_METADATA, sizeof(*ask));
     if (ask == NULL) {
-        tell_closed(peer);
+        tell_closed(peer, STELE_NO_MEMORY);
         return;
     }
     ask->peer = peer;
@@ -412,10 +419,11 @@ void stele_peers_send(struct stele_peers *peers, const struct stele_quorum_reque
     ask->input.prepare = prepare_answer;
     ask->input.done = answer_taken;
     stele_list_push(&peers->calls, &ask->link);
+    peers->group->request_timeout_ms = stele_quorum_request_timeout_ms(&peers->mlog->quorum);
     enum stele_err err = ask_peer(peers, ask, request);
     if (err != STELE_OK) { /* nothing was queued */
         drop_call(ask);
-        tell_closed(peer);
+        tell_closed(peer, err);
     }
 }
 

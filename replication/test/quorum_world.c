@@ -449,6 +449,13 @@ static void carry_out(struct world *world, struct world_node *node, const struct
     if (node->pending.has_persist) {
         bool is_now = chance(world, 1, 4);
         struct world_event done = *event;
+        if (node->pending.may_send_early) {
+            for (int32_t i = 0; i < node->pending.send_count; i++) {
+                world_check_early_send(world, node, &node->pending.sends[i]);
+                send_request(world, node, &node->pending.sends[i]);
+            }
+            node->pending.send_count = 0;
+        }
         done.kind = WORLD_PERSISTED;
         done.node = node->id;
         done.life = node->life;
@@ -679,6 +686,7 @@ static void persisted(struct world *world, struct world_node *node, const struct
     node->has_election = true;
     node->election = node->pending.persist;
     node->is_busy = false;
+    world_check_send(world, node); /* a candidate's own vote counts from here on */
     finish(world, node, &original);
     message_free(world, original.message);
     drain(world, node);

@@ -224,6 +224,7 @@ uint64_t world_mix(uint64_t hash, const struct world_entry *entry);
 /* quorum_world_check.c */
 void world_check_node(struct world *world, struct world_node *node);
 void world_check_commit(struct world *world, struct world_node *node);
+void world_check_early_send(struct world *world, struct world_node *node, const struct stele_quorum_request *request);
 void world_check_send(struct world *world, struct world_node *node);
 void world_check_answer(struct world *world, struct world_node *node, const struct stele_quorum_request *request,
                         const struct stele_quorum_answer *answer);

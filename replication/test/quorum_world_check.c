@@ -102,6 +102,14 @@ void world_check_send(struct world *world, struct world_node *node)
     }
 }
 
+/* The one exception: a request for a vote promises nothing. */
+void world_check_early_send(struct world *world, struct world_node *node, const struct stele_quorum_request *request)
+{
+    if (request->kind != STELE_QUORUM_VOTE) {
+        world_break(world, "K2", "node %d sends more than requests for votes before it has persisted", node->id);
+    }
+}
+
 void world_check_answer(struct world *world, struct world_node *node, const struct stele_quorum_request *request,
                         const struct stele_quorum_answer *answer)
 {
