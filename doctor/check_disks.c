@@ -1,10 +1,10 @@
-/* Disks that hang, log directories that are offline or full, and when the others will be full.
+/* Disks that hang or are slow, log directories that are offline or full, and when the others will be full.
  *
  * The forecast lets each replica grow at its partition's recent rate until retention holds its size. It leaves out
  * compacted topics, and it extends no rate beyond 100 times the period over which it was measured. */
 #include "doctor/rules.h"
 
-enum { EXTRAPOLATION_MAX = 100, DELETE_DELAY_MS = 60000, CHECK_INTERVAL_MS = 300000 };
+enum { EXTRAPOLATION_MAX = 100, DELETE_DELAY_MS = 60000, CHECK_INTERVAL_MS = 300000, SLOW_SYNC_MS = 500 };
 
 static const int64_t warn_ms = 24 * STELE_HOUR_MS, critical_ms = STELE_HOUR_MS;
 
@@ -242,6 +242,33 @@ static void report_hung(struct stele_survey *survey, const struct stele_doctor_n
                    "dmesg --level=err,warn");
 }
 
+static void check_sync_time(const struct disk *disk)
+{
+    struct stele_survey *survey = disk->survey;
+    const char *path = disk->directory->path;
+    const int id = (int)disk->node->id;
+    const int64_t ms =
+        stele_survey_metric(disk->node, stele_rule_text(survey, "stele_directory_sync_us{directory=\"%s\"}", path)) /
+        1000;
+    if (ms < SLOW_SYNC_MS || disk->directory->is_offline)
+        return;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_DISKS, "slow", STELE_SEVERITY_WARNING, id,
+                           "%s on node %d is slow: a sync takes %lld ms", path, id, (long long)ms);
+    finding->weight = ms;
+    stele_rule_subject(survey, finding, path);
+    stele_rule_cause(
+        survey, finding,
+        "That is the median of its last five syncs. Metadata changes and writes with flush.before.ack wait "
+        "for one sync, and the election of a controller for seven.");
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                   stele_rule_text(survey,
+                                   "On node %d, look for other users of the disk, spent burst credits or a failing "
+                                   "device. Raise the volume's IOPS, or move to a faster one.",
+                                   id),
+                   "iostat -dx 1 5");
+}
+
 static void check_disk(struct disk *disk)
 {
     const struct stele_survey *survey = disk->survey;
@@ -252,6 +279,7 @@ static void check_disk(struct disk *disk)
     }
     disk->room_bytes = whole((double)directory->free_bytes - (double)directory->reserve_bytes);
     int64_t ms = directory->is_offline || directory->is_full || directory->free_bytes < 0 ? -1 : ms_until_full(disk);
+    check_sync_time(disk);
     if (directory->is_offline)
         report_offline(disk);
     else if (ms >= 0)

@@ -63,6 +63,7 @@ stele_module(host
         disk/io_errors.c
         disk/map_guard.c
         disk/spare_space.c
+        disk/sync_times.c
         disk/vfs_posix.c
         health.c
         http/http.c
@@ -98,6 +99,7 @@ target_link_options(host_config PRIVATE -Wl,--wrap=getaddrinfo,--wrap=statx)
 stele_test(test/test_conn_limits.c DEPS stele::host)
 stele_test(test/test_container.c DEPS stele::host)
 stele_test(test/test_dirty_files.c DEPS stele::host)
+stele_test(test/test_sync_times.c DEPS stele::host)
 target_link_options(host_dirty_files PRIVATE -Wl,--wrap=close,--wrap=fsync,--wrap=msync)
 stele_test(test/test_fd_budget.c DEPS stele::host)
 stele_test(test/test_http_head.c DEPS stele::host)

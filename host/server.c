@@ -10,6 +10,7 @@
 #include "host/disk/dirty_files.h"
 #include "host/disk/io_watch.h"
 #include "host/disk/spare_space.h"
+#include "host/disk/sync_times.h"
 #include "host/disk/vfs_posix.h"
 #include "host/http/http.h"
 #include "host/http/http_console.h"
@@ -35,6 +36,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { DRAIN_MS = 2000, DRAIN_STEP_MS = 20, DATA_SHARDS_MAX = 64, SHORTAGE_RETRY_MS = 50, MAJORITY_WAIT_S = 10 };
@@ -499,6 +501,15 @@ static int64_t node_control_blocked_ms(void *arg)
     return began_us == 0 ? 0 : (stele_clock_mono_us() - began_us) / 1000;
 }
 
+static int64_t node_sync_us(void *arg, const char *path)
+{
+    struct stat found;
+    (void)arg;
+    if (STELE_WATCHED(stat(path, &found)) != 0)
+        return 0;
+    return stele_sync_times_median_us(found.st_dev, stele_clock_mono_us());
+}
+
 static void node_space_measured(void *arg, int dir, const char *path, int64_t free_bytes, int64_t reserve_bytes)
 {
     struct server *server = arg;
@@ -522,6 +533,7 @@ static bool make_node(struct server *server)
                                          .check_settings = node_check_settings,
                                          .settings_changed = node_settings_changed,
                                          .oldest_io_us = node_oldest_io_us,
+                                         .sync_us = node_sync_us,
                                          .space_measured = node_space_measured,
                                          .control_blocked_ms = node_control_blocked_ms,
                                          .arg = server};

@@ -1076,6 +1076,34 @@ static void test_json(void **state)
     cJSON_Delete(json);
 }
 
+static void test_slow_disk(void **state)
+{
+    static char name[200];
+    (void)state;
+    (void)snprintf(name, sizeof(name), "stele_directory_sync_us{directory=\"%s\"}", sample.of[1].directories[0].path);
+    sample_set_metric(&sample.of[1], name, 499000);
+    expect("");
+    sample_set_metric(&sample.of[1], name, 700000);
+    expect("w:disks.slow@2");
+    assert_contains(report.findings[0]->summary, sample.of[1].directories[0].path);
+    assert_contains(report.findings[0]->summary, "700 ms");
+}
+
+static void test_few_internal_replicas(void **state)
+{
+    (void)state;
+    sample.partitions[SAMPLE_LOGS][1].replica_count = sample.partitions[SAMPLE_LOGS][1].isr_count = 2;
+    expect("");
+    sample.topics[SAMPLE_LOGS].is_internal = true;
+    expect("w:isr.few_internal_replicas");
+    assert_fix(0, 0, "stele partition reassign logs/1=1,2,3");
+    sample.members[2].is_cordoned = true;
+    expect("");
+    sample.members[2].is_cordoned = false;
+    sample_set_setting(&sample.of[0], "offsets.topic.replication.factor", "2", STELE_SETTING_OF_DEFAULT);
+    expect("");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -1093,6 +1121,8 @@ int main(void)
         TEST(test_isr),
         TEST(test_recent_losses),
         TEST(test_hung_disk),
+        TEST(test_slow_disk),
+        TEST(test_few_internal_replicas),
         TEST(test_full_and_offline_disks),
         TEST(test_time_until_full),
         TEST(test_limits),

@@ -5,6 +5,8 @@
 #include "host/disk/dirty_files.h"
 #include "host/disk/io_watch.h"
 #include "host/disk/map_guard.h"
+#include "host/disk/sync_times.h"
+#include "host/system/clock.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -140,10 +142,14 @@ static int open_retried(struct posix_vfs *vfs, const char *path, int mode)
 
 static int sync_retried(int fd)
 {
+    const int64_t began_us = stele_clock_mono_us();
+    struct stat found;
     int status;
     do
         status = STELE_WATCHED(fsync(fd));
     while (status != 0 && errno == EINTR);
+    if (status == 0 && fstat(fd, &found) == 0)
+        stele_sync_times_add(found.st_dev, began_us, stele_clock_mono_us());
     return status;
 }
 

@@ -48,6 +48,8 @@ static void measure_work(struct stele_job *job)
     const struct stele_node_context *node = STELE_CONTAINER_OF(job, struct stele_disk_monitor, job)->broker->node;
     for (int i = 0; i < node->dir_count; i++) {
         stele_log_dirs_measure(node->log_dirs, i);
+        if (node->options.sync_us != NULL && !stele_log_dirs_is_offline(node->log_dirs, i))
+            node->dirs[i].sync_us = node->options.sync_us(node->options.arg, node->dir_paths[i]);
         if (node->options.space_measured != NULL && !stele_log_dirs_is_offline(node->log_dirs, i))
             node->options.space_measured(node->options.arg, i, node->dir_paths[i],
                                          stele_log_dirs_free_bytes(node->log_dirs, i),

@@ -80,6 +80,7 @@ struct stele_node_limits {
 struct stele_dir_state {
     _Atomic bool has_failed_log; /* gets no clean marker */
     _Atomic bool is_failed;      /* set by the control shard: its partitions were taken offline */
+    _Atomic int64_t sync_us;     /* stele_node_options.sync_us, as last read */
     bool is_full, is_low;        /* the control shard's: as last told to the data shards */
 };
 

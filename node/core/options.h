@@ -51,6 +51,8 @@ struct stele_node_options {
     int64_t (*oldest_io_us)(void *arg);
     /* An exception: called on any shard. For how long a disk operation has blocked the control shard. May be NULL. */
     int64_t (*control_blocked_ms)(void *arg);
+    /* An exception: called in a job. How long recent syncs in this directory took; 0: there was none. May be NULL. */
+    int64_t (*sync_us)(void *arg, const char *path);
     /* An exception: called in a job, one call at a time, with the free space of log directory `dir`. May be NULL. */
     void (*space_measured)(void *arg, int dir, const char *path, int64_t free_bytes, int64_t reserve_bytes);
     void *arg;

@@ -267,6 +267,7 @@ static void take_directories(struct stele_observation *observation, const struct
         view->path = node->dir_paths[i];
         view->reserve_bytes = stele_settings_int(node->settings, "log.dir.reserve.bytes");
         view->free_bytes = -1;
+        view->sync_us = node->dirs[i].sync_us;
         if (dirs == NULL)
             continue;
         view->is_offline = stele_log_dirs_is_offline(dirs, i);

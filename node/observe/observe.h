@@ -22,7 +22,7 @@ struct stele_directory_view {
     const char *path; /* the node's */
     int64_t is_offline, is_full;
     int64_t free_bytes; /* -1 not known */
-    int64_t reserve_bytes, partitions;
+    int64_t reserve_bytes, partitions, sync_us;
 };
 
 enum { STELE_PEER_VIEWS_MAX = 64 };
