@@ -334,8 +334,6 @@ static void set_strict(struct cluster_node *node)
 {
     struct stele_prng prng;
     stele_prng_init(&prng, node->run->plan.seed, STREAM_SCRUBBER);
-    set_int(node, "offsets.topic.replication.factor", 3); /* the default is 2 while a voter is removed */
-    set_int(node, "transaction.state.log.replication.factor", 3);
     set_int(node, "log.scrub.initial.delay.ms", stele_prng_range(&prng, 100, 10000));
     set_int(node, "log.scrub.interval.ms", stele_prng_range(&prng, 5000, 20000));
     if (cluster_frame_flushes(&node->run->plan.frame))
