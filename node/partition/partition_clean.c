@@ -11,6 +11,8 @@
 enum {
     RETRY_MS_MIN = 100,
     RETRY_MS_MAX = 600000,
+    SHORTAGE_RETRY_MS = 30000,
+    SHORTAGE_RETRY_PASSES = 10,
     RESERVE_LEFT_DIVISOR = 8, /* a pass may use the rest of log.dir.reserve.bytes */
     MAP_HALVINGS_MAX = 6,
     THROTTLE_SLICES_PER_S = 10 /* a long wait is served in slices, so that a new rate applies at once */
@@ -107,13 +109,24 @@ static void note_finished(struct stele_partition *partition, const struct stele_
     stele_trace(env, STELE_TRACE_CLEANER_DONE, partition->name, text, stats->end_offset, cleaning->last_duration_ms, 0);
 }
 
+/* A shortage of memory or descriptors ends by itself, so the delay stays short unless the failed pass was costly. */
+static int64_t retry_ms_max(const struct stele_partition *partition, enum stele_err err)
+{
+    if (err != STELE_NO_MEMORY)
+        return RETRY_MS_MAX;
+    const int64_t duration_ms = (stele_env_mono_us(partition->shard->env) - partition->cleaning.began_us) / 1000;
+    const int64_t least_ms = stele_max_i64(partition->shard->node->limits.cleaner.backoff_ms, SHORTAGE_RETRY_MS);
+    return stele_min_i64(stele_max_i64(least_ms, duration_ms * SHORTAGE_RETRY_PASSES), RETRY_MS_MAX);
+}
+
 static void note_failed(struct stele_partition *partition, enum stele_err err, const struct stele_error *error)
 {
     struct stele_cleaning *cleaning = &partition->cleaning;
     struct stele_env *env = partition->shard->env;
     const char *text = error->text[0] != 0 ? error->text : stele_err_text(err);
     const int64_t first_ms = stele_max_i64(partition->shard->node->limits.cleaner.backoff_ms, RETRY_MS_MIN);
-    const int64_t delay_ms = stele_min_i64(first_ms << stele_min_i64(cleaning->failures, 16), RETRY_MS_MAX);
+    const int64_t delay_ms =
+        stele_min_i64(first_ms << stele_min_i64(cleaning->failures, 16), retry_ms_max(partition, err));
     cleaning->failures += cleaning->failures < INT32_MAX;
     cleaning->retry_ms = stele_env_mono_ms(env) + delay_ms;
     cleaning->lacked_memory = err == STELE_NO_MEMORY;

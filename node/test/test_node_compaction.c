@@ -402,6 +402,22 @@ static void test_failing_log_backs_off_and_stops_no_other(void **unused)
     tear_down();
 }
 
+static void test_cleaning_resumes_soon_after_a_long_shortage(void **unused)
+{
+    static const char pattern[] = "*/t-0/*.cleaned";
+    (void)unused;
+    set_up(1, NULL, NULL);
+    write_records(0, RECORDS, KEYS);
+    sim_disk_break(world->disk, pattern, 1U << SIM_DISK_OPEN, STELE_NO_MEMORY, 0); /* as without descriptors */
+    resume();
+    node_world_pass(world, 120000);
+    assert_in_range(describe(0).failures, 10, 14);
+    sim_disk_mend(world->disk, pattern);
+    node_world_pass(world, 30000 + SETTLE_MS);
+    assert_int_equal(records_in(0), KEYS);
+    tear_down();
+}
+
 static void count_temporary(void *arg, const char *name)
 {
     *(int *)arg += strstr(name, ".cleaned") != NULL || strstr(name, ".swap") != NULL;
@@ -494,6 +510,7 @@ int main(void)
         cmocka_unit_test(test_pass_waits_for_a_load),
         cmocka_unit_test(test_batch_above_64_mib_needs_the_feature_level_and_little_memory),
         cmocka_unit_test(test_failing_log_backs_off_and_stops_no_other),
+        cmocka_unit_test(test_cleaning_resumes_soon_after_a_long_shortage),
         cmocka_unit_test(test_throttled_pass_yields_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
