@@ -411,6 +411,7 @@ static enum stele_err open_metadata(struct stele_controller *control)
         open.recovery_point = found->recovery_point;
         open.log_start_offset = found->log_start_offset;
         open.high_watermark = found->high_watermark;
+        open.layout = found->layout;
     }
     struct stele_uuid topic_id = stele_metadata_topic_id();
     enum stele_err err =

@@ -11,6 +11,7 @@ stele_module(storage
         dirs/log_dirs.c
         dirs/log_dirs_delete.c
         dirs/log_dirs_duplicate.c
+        dirs/log_dirs_manifest.c
         dirs/log_dirs_move.c
         dirs/log_dirs_open.c
         dirs/log_dirs_space.c
@@ -20,6 +21,8 @@ stele_module(storage
         files/history.c
         files/identity_files.c
         files/log_state.c
+        files/manifest.c
+        files/manifest_files.c
         files/moved_file.c
         files/replica_checkpoint.c
         files/resync.c
@@ -34,6 +37,7 @@ stele_module(storage
         inspect/verify.c
         inspect/verify_compaction.c
         inspect/verify_log.c
+        inspect/verify_manifest.c
         inspect/verify_points.c
         inspect/verify_state.c
         log/epoch_cache.c
@@ -63,6 +67,7 @@ stele_module(storage
         log/validate.c
         recovery/recover.c
         recovery/recover_compaction.c
+        recovery/recover_epochs.c
         recovery/recover_files.c
         recovery/recover_missing.c
         recovery/recover_scan.c
@@ -112,6 +117,7 @@ stele_test(test/test_log_failures.c DEPS stele_log_world)
 stele_test(test/test_log_gaps.c DEPS stele_log_world)
 stele_test(test/test_promotion.c DEPS stele_log_world)
 stele_test(test/test_log_reasons.c DEPS stele_log_world)
+stele_test(test/test_manifest.c DEPS stele_clean_world stele_disk_files)
 stele_test(test/test_moved_file.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_offset_index.c DEPS stele_storage_test_support)
 stele_test(test/test_offset_map.c DEPS stele::storage)
@@ -133,12 +139,15 @@ stele_test(test/test_set_aside.c DEPS stele_log_world)
 if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     add_library(stele_storage_guarded OBJECT cleaner/clean_choose.c cleaner/clean_producers.c log/log.c log/log_aborted.c
         log/log_doubt.c log/log_extent.c log/log_read.c log/log_trim.c log/log_txn_check.c log/swap.c recovery/recover.c
-        recovery/recover_compaction.c recovery/recover_missing.c recovery/recover_scan.c recovery/set_aside.c)
+        recovery/recover_compaction.c recovery/recover_epochs.c recovery/recover_missing.c recovery/recover_scan.c
+        recovery/set_aside.c cleaner/clean_reader.c dirs/log_dirs_manifest.c dirs/log_dirs_open.c files/manifest.c
+        files/manifest_files.c log/log_scrub.c)
     target_compile_definitions(stele_storage_guarded PUBLIC STELE_MUTATIONS)
     target_link_libraries(stele_storage_guarded PRIVATE stele_flags stele::storage)
-    foreach(name aborted rot set_aside swap)
+    foreach(name aborted manifest rot set_aside swap)
         add_executable(${name}_guarded test/test_${name}.c)
-        target_link_libraries(${name}_guarded PRIVATE stele_flags stele_storage_guarded stele_clean_world)
+        target_link_libraries(${name}_guarded PRIVATE stele_flags stele_storage_guarded stele_clean_world
+            stele_disk_files)
     endforeach()
 endif()
 stele_test(test/test_swap.c DEPS stele_log_world)
@@ -152,6 +161,7 @@ stele_fuzz(test/fuzz_epoch_cache.c DEPS stele::storage stele_disk_files CORPUS t
 stele_fuzz(test/fuzz_history.c DEPS stele::storage stele_disk_files CORPUS test/corpus/history)
 stele_fuzz(test/fuzz_identity.c DEPS stele::storage stele_disk_files CORPUS test/corpus/identity)
 stele_fuzz(test/fuzz_log_state.c DEPS stele::storage CORPUS test/corpus/log_state)
+stele_fuzz(test/fuzz_manifest.c DEPS stele::storage CORPUS test/corpus/manifest)
 stele_fuzz(test/fuzz_replica_checkpoint.c DEPS stele::storage CORPUS test/corpus/replica_checkpoint)
 stele_fuzz(test/fuzz_moved_file.c DEPS stele::storage stele_disk_files CORPUS test/corpus/moved_file)
 stele_test(test/test_verify_crash.c DEPS stele::storage stele_disk_files)

@@ -171,6 +171,10 @@ seq 1 4000 | "$bin/stele" produce many
 expected cluster-crashed
 stop -KILL
 
+# Later releases must be tested against both copies of each manifest.
+find "$work"/{,cluster-}{clean,crashed} -name meta.properties -printf '%h\n' | while read -r dir; do
+    [ -s "$dir/stele-manifest" ] && [ -s "$dir/stele-manifest.copy" ] || { echo "$dir has no manifest" >&2 && exit 1; }
+done
 find "$work" -name .lock -delete
 tar -C "$work" --zstd -cf "$root/cluster-tests/golden/v$version.tar.zst" clean crashed cluster-clean cluster-crashed expected
 ls -l "$root/cluster-tests/golden/v$version.tar.zst"

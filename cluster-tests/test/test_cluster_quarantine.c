@@ -173,6 +173,20 @@ static void unlink_file(int32_t node_id, const char *in, const char *name)
     assert_ok(vfs->ops->unlink(vfs, path));
 }
 
+static void lose_manifest(int32_t node_id)
+{
+    unlink_file(node_id, "a", STELE_MANIFEST_FILE);
+    unlink_file(node_id, "a", STELE_MANIFEST_COPY_FILE);
+}
+
+/* All but the replica checkpoint. */
+static void lose_checkpoints(int32_t node_id)
+{
+    lose_manifest(node_id);
+    unlink_file(node_id, "a", "replication-offset-checkpoint");
+    unlink_file(node_id, "a", "recovery-point-offset-checkpoint");
+}
+
 static void throttle(const char *rate)
 {
     assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "follower.replication.throttled.replicas", "*"));
@@ -229,8 +243,10 @@ static void test_corrupt_last_epoch(void **unused)
         assert_true(cluster_log_find(server(victim)->disk, dir, &place, END + 1, &header));
         (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
         assert_ok(sim_disk_flip(server(victim)->disk, path, place.at + STELE_BATCH_POS_MAGIC - 1, 4));
-        if (!is_recorded)
+        if (!is_recorded) {
             unlink_file(victim, "a", STELE_REPLICA_CHECKPOINT_FILE);
+            lose_manifest(victim);
+        }
         cluster_nodes_start(&cluster);
         assert_ok(put(-1, 1));
         cluster_nodes_run(&cluster, CHECKPOINT_US);
@@ -391,8 +407,7 @@ static void test_raised_epoch_at_the_end_is_truncated(void **unused)
     (void)snprintf(path, sizeof(path), "%s/%020d.log", dir, END - SEGMENT_RECORDS);
     assert_ok(sim_disk_flip(server(leader)->disk, path, STELE_BATCH_POS_MAGIC - 1, 1));
     unlink_file(leader, "a", STELE_REPLICA_CHECKPOINT_FILE);
-    unlink_file(leader, "a", "replication-offset-checkpoint");
-    unlink_file(leader, "a", "recovery-point-offset-checkpoint");
+    lose_checkpoints(leader);
     cluster_nodes_start(&cluster);
     cluster_nodes_run(&cluster, CHECKPOINT_US);
     expect_healed(0);
@@ -448,8 +463,7 @@ static void test_shorter_leader_replaces_nothing(void **unused)
         kill_node(leader, SIM_DEATH_KILL);
         unlink_file(leader, dir, "00000000000000000075.log");
         unlink_file(leader, "a", STELE_REPLICA_CHECKPOINT_FILE);
-        unlink_file(leader, "a", "replication-offset-checkpoint");
-        unlink_file(leader, "a", "recovery-point-offset-checkpoint");
+        lose_checkpoints(leader);
         cluster_nodes_start(&cluster);
         throttle(NULL);
         cluster_nodes_until(&cluster, is_healed, "both are in the ISR");
@@ -474,8 +488,7 @@ static void test_leader_of_another_history_replaces_nothing(void **unused)
         unlink_file(leader, dir, "00000000000000000075.log");
         if (appended > 0)
             unlink_file(leader, "a", STELE_REPLICA_CHECKPOINT_FILE);
-        unlink_file(leader, "a", "replication-offset-checkpoint");
-        unlink_file(leader, "a", "recovery-point-offset-checkpoint");
+        lose_checkpoints(leader);
         cluster_nodes_start(&cluster);
         cluster_nodes_run(&cluster, CHECKPOINT_US);
         if (appended == 0)

@@ -37,10 +37,10 @@ void stele_broker_round_free(struct stele_broker *broker)
     if (round == NULL)
         return;
     for (int i = 0; i < round->gather_count; i++)
-        stele_mem_free(mem, round->gathers[i].points);
+        stele_log_points_free(mem, round->gathers[i].points, round->gathers[i].count);
     stele_visit_deinit(&round->visit);
     stele_mem_free(mem, round->gathers);
-    stele_mem_free(mem, round->points);
+    stele_log_points_free(mem, round->points, 1); /* the other layouts were the gathers' */
     stele_mem_free(mem, round);
     broker->round = NULL;
 }
@@ -175,6 +175,9 @@ static void all_gathered(struct stele_visit *visit)
         round->points[0].recovery_point =
             stele_min_i64(round->points[0].recovery_point, broker->mlog->quorum.high_watermark);
     }
+    round->points[0].topic_id = stele_metadata_topic_id();
+    /* Without memory for it, the next start imports the log. */
+    round->points[0].layout = stele_log_layout(broker->mlog->log, round->points[0].recovery_point);
     round->count = 1;
     for (int i = 0; i < round->gather_count; i++) {
         const struct gather *gather = &round->gathers[i];

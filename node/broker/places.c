@@ -15,7 +15,8 @@ void stele_place_of_found(const struct stele_found_log *found, struct stele_plac
                                       .dir = found->dir,
                                       .recovery_point = found->recovery_point,
                                       .log_start_offset = found->log_start_offset,
-                                      .high_watermark = found->high_watermark};
+                                      .high_watermark = found->high_watermark,
+                                      .layout = found->layout};
 }
 
 static enum stele_err delete_copy(struct stele_places *places, const struct stele_place_left *left)

@@ -23,6 +23,7 @@ struct stele_place {
     bool was_clean;     /* with the offsets: of the checkpoints */
     int dir;
     int64_t recovery_point, log_start_offset, high_watermark;
+    const struct stele_log_layout *layout; /* as in struct stele_found_log */
 };
 
 /** A directory that is nobody's any more. */

@@ -492,6 +492,15 @@ static bool may_be_last_copy(const struct stele_reconcile *reconcile, const stru
            (found->recovery_point > 0 || found->was_clean || found->is_ambiguous || has_offline_dir(reconcile));
 }
 
+/* The topic whose replica the manifest has in this directory, although partition.metadata names another; or NULL. */
+static const struct stele_image_topic *displaced_topic(const struct stele_reconcile *reconcile,
+                                                       const struct stele_found_log *found)
+{
+    const struct stele_partition_key key = {.topic_id = found->recorded_id, .number = found->partition};
+    const bool differs = !stele_uuid_is_zero(&found->topic_id) && !stele_uuid_equal(&found->topic_id, &key.topic_id);
+    return differs ? stele_reconcile__wants(reconcile, &key) : NULL;
+}
+
 static enum stele_err take_found(struct stele_opener *opener, const struct stele_found_log *found,
                                  struct stele_error *error)
 {
@@ -508,15 +517,17 @@ static enum stele_err take_found(struct stele_opener *opener, const struct stele
         stele_place_of_found(found, &place);
         return local == NULL ? STELE_NO_MEMORY : stele_opener_open(opener, local, topic->name, &place);
     }
-    if (!may_be_last_copy(reconcile, found, &key)) {
+    const struct stele_image_topic *displaced = displaced_topic(reconcile, found);
+    const struct stele_image_topic *owner = displaced != NULL ? displaced : topic;
+    if (displaced == NULL && !may_be_last_copy(reconcile, found, &key)) {
         if (is_left(reconcile, found, topic, &topic_id))
             return keep_left(reconcile, found, &topic_id, NULL);
-    } else if (!has_offline_dir(reconcile) && topic->partitions[key.number].state.replicas.count > 1) {
-        const enum stele_err err = keep_left(reconcile, found, &key.topic_id, NULL);
+    } else if (!has_offline_dir(reconcile) && owner->partitions[key.number].state.replicas.count > 1) {
+        const enum stele_err err = keep_left(reconcile, found, &owner->topic_id, NULL);
         if (err == STELE_OK)
             reconcile->places.left[reconcile->places.left_count - 1].is_stray = true;
         return err;
-    } else if (found->is_ambiguous && topic->partitions[key.number].state.replicas.count == 1) {
+    } else if (found->is_ambiguous && owner->partitions[key.number].state.replicas.count == 1) {
         return stele_log_dirs_refuse_duplicate(reconcile->places.dirs, found, error);
     }
     char name[STELE_TOPIC_NAME_MAX + 16];

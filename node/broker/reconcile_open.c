@@ -101,7 +101,8 @@ enum stele_err stele_opener_open(struct stele_opener *opener, struct stele_local
                                           .was_clean = place->was_clean,
                                           .recovery_point = place->recovery_point,
                                           .log_start_offset = place->log_start_offset,
-                                          .high_watermark = place->high_watermark};
+                                          .high_watermark = place->high_watermark,
+                                          .layout = place->layout};
     stele_log_config_default(&setup.config);
     if (reconcile->begun != NULL)
         take_recorded(broker, &setup);

@@ -45,8 +45,9 @@ struct stele_partition_setup {
     bool was_clean;
     int64_t recovery_point, log_start_offset, high_watermark; /* of the checkpoints */
     bool must_exist;                                          /* this node had created its log before it started */
-    bool has_kept_cache;              /* the page cache has survived since `expected` was recorded */
-    struct stele_log_extent expected; /* of the replica checkpoint */
+    bool has_kept_cache;                   /* the page cache has survived since `expected` was recorded */
+    struct stele_log_extent expected;      /* of the manifest */
+    const struct stele_log_layout *layout; /* the same; it outlives the partition. NULL: none */
 };
 
 /** On the control shard: makes the object and hands it to its shard, which opens the log in a job; then open_done on

@@ -9,12 +9,15 @@ struct stele_points {
     bool are_frozen; /* they are those of `partition->open`, whatever the log holds */
     /* The highest that a checkpoint may hold. They are lowered, durably, before the log is cut below them. */
     int64_t told_recovery_point, told_log_start, told_high_watermark;
+    struct stele_log_layout *layout; /* owned: `partition->open.layout`, unless that is the one of the start */
 };
 
-/** The partition's entry for the next round. */
-void stele_points_of(struct stele_partition *partition, struct stele_log_points *out_points);
+/** The partition's entry for the next round. The caller frees its layout. False: no memory. */
+STELE_MUST_CHECK bool stele_points_of(struct stele_partition *partition, struct stele_log_points *out_points);
 /** Keeps the present entry of an open log in `partition->open`, where the next open finds it too. */
 void stele_points_freeze(struct stele_partition *partition);
+/** Takes `layout` for the next open. With NULL, that imports the log. */
+void stele_points_keep_layout(struct stele_partition *partition, struct stele_log_layout *layout);
 /** Notes that a checkpoint may hold these offsets. */
 void stele_points_told(struct stele_partition *partition, const struct stele_log_points *points);
 /** Whether no checkpoint names what the truncation under way removes; and notes that such a round was written. */

@@ -76,6 +76,7 @@ static void forget_old_log(struct stele_partition *partition)
     open->recovery_point = stele_min_i64(open->recovery_point, stele_log_checkpoint_point(log));
     open->high_watermark = stele_min_i64(open->high_watermark, stele_log_high_watermark(log));
     open->expected = stele_log_extent(log, INT64_MAX);
+    stele_points_keep_layout(partition, stele_log_layout(log, INT64_MAX));
     partition->refetch.first_offset = stele_log_aside(log)->first_offset;
     partition->quarantine.distrusts_history = false;
 }

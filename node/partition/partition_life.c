@@ -305,6 +305,7 @@ void stele_partition_free(struct stele_partition *partition)
     stele_txns_free(partition);
     stele_slice_release(&partition->flush.write_back);
     stele_slice_release(&partition->doubt.batch.slice);
+    stele_mem_free(mem, partition->points.layout);
     (void)stele_txn_check_end(partition->txn_checking.check);
     stele_log_free(partition->opening.log);
     stele_log_free(partition->log);

@@ -71,6 +71,8 @@ static void drop_memory(struct stele_mover *mover)
     stele_log_free(mover->copy);
     stele_mem_free(mem, mover->bytes);
     stele_mem_free(mem, mover->producers);
+    stele_mem_free(mem, mover->points.layout);
+    mover->points.layout = NULL;
     mover->copy = NULL;
     mover->bytes = mover->producers = NULL;
     mover->capacity = 0;
@@ -196,6 +198,8 @@ static void close_work(struct stele_job *job)
     if (mover->job_err == STELE_OK)
         mover->job_err =
             stele_log_close_copy(mover->copy, mover->points.log_start_offset, mover->producers, mover->producers_bytes);
+    if (mover->job_err == STELE_OK && (mover->points.layout = stele_log_layout(mover->copy, INT64_MAX)) == NULL)
+        mover->job_err = STELE_NO_MEMORY;
 }
 
 static void open_work(struct stele_job *job)
@@ -208,6 +212,7 @@ static void open_work(struct stele_job *job)
     open.recovery_point = mover->points.recovery_point;
     open.log_start_offset = mover->points.log_start_offset;
     open.high_watermark = mover->points.high_watermark;
+    open.layout = mover->points.layout;
     mover->job_err = stele_log_open(&open, &mover->copy, &report, &error);
 }
 
@@ -502,7 +507,7 @@ static void closed(struct stele_job *job)
     if (mover->partition->replica.replica_count > 1)
         mover->points.recovery_point =
             stele_min_i64(mover->points.recovery_point, stele_log_point_after_cut(mover->copy, high_watermark));
-    mover->points.high_watermark = high_watermark;
+    mover->points.high_watermark = mover->points.layout->high_watermark = high_watermark;
     mover->points.first_segment_base = stele_log_first_base(mover->copy);
     stele_log_free(mover->copy);
     mover->copy = NULL;
@@ -531,6 +536,7 @@ static void close_copy(struct stele_mover *mover)
     }
     mover->points = (struct stele_log_points){.dir = mover->dir,
                                               .partition = partition->key.number,
+                                              .topic_id = partition->key.topic_id,
                                               .log_start_offset = stele_log_start_offset(partition->log)};
     memcpy(mover->points.topic, partition->topic, strlen(partition->topic) + 1);
     mover->from = stele_log_end_offset(partition->log);
@@ -643,10 +649,9 @@ void stele_mover_begin(struct stele_mover *mover)
 
 bool stele_mover_points(struct stele_mover *mover, struct stele_log_points *out_points)
 {
-    if (mover->state != STELE_MOVER_SWAPPING)
-        return false;
     *out_points = mover->points;
-    return true;
+    out_points->layout = stele_log_layout_copy(shard_of(mover)->env->mem, mover->points.layout);
+    return out_points->layout != NULL;
 }
 
 void stele_mover_cut(struct stele_mover *mover, int64_t offset, bool is_restart)

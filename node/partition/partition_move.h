@@ -91,7 +91,7 @@ STELE_MUST_CHECK enum stele_err stele_mover_check_source(struct stele_vfs *vfs, 
 void stele_mover_begin(struct stele_mover *mover);
 /** From the control shard, after `ready`: how the swap went. */
 void stele_mover_swapped(struct stele_mover *mover, bool is_moved, enum stele_err err);
-/** What the checkpoints are to say of the copy; false: nothing yet. On the partition's shard. */
+/** While SWAPPING, on the partition's shard: the copy's entry. The caller frees its layout. False: no memory. */
 bool stele_mover_points(struct stele_mover *mover, struct stele_log_points *out_points);
 /** The log was cut from `offset` on, or (is_restart) begins anew there. */
 void stele_mover_cut(struct stele_mover *mover, int64_t offset, bool is_restart);

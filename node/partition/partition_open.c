@@ -295,6 +295,7 @@ void stele_partition__begin_opening(struct stele_partition *partition, const str
                                               .log_start_offset = setup->log_start_offset,
                                               .high_watermark = setup->high_watermark,
                                               .expected = setup->expected,
+                                              .layout = setup->layout,
                                               .must_exist = setup->must_exist};
     partition->points = (struct stele_points){.are_frozen = true,
                                               .told_recovery_point = setup->recovery_point,

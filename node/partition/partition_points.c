@@ -69,7 +69,7 @@ void stele_points_told(struct stele_partition *partition, const struct stele_log
  * So its checkpoint stays where a cut at the high watermark would leave it: then nothing has to be written before a
  * cut. It costs nothing at a clean start, and after a crash the segments from that of the high watermark on are
  * scanned, mostly the one that would be scanned anyway. */
-static void cap(struct stele_partition *partition, struct stele_log_points *points)
+static bool cap(struct stele_partition *partition, struct stele_log_points *points)
 {
     const struct stele_log *log = partition->log;
     if (partition->replica.replica_count > 1)
@@ -86,35 +86,56 @@ static void cap(struct stele_partition *partition, struct stele_log_points *poin
         points->high_watermark = stele_min_i64(points->high_watermark, floor);
     }
     /* A power loss may remove a directory whose name is not synced. */
-    points->extent = partition->names.are_synced || partition->open.expected.is_known ? stele_log_extent(log, floor)
-                                                                                      : partition->open.expected;
+    const bool is_recorded = partition->names.are_synced || partition->open.expected.is_known;
+    if (is_recorded) {
+        points->extent = stele_log_extent(log, floor);
+        points->layout = stele_log_layout(log, floor);
+    }
     stele_points_told(partition, points);
+    return !is_recorded || points->layout != NULL;
 }
 
-void stele_points_of(struct stele_partition *partition, struct stele_log_points *out_points)
+static bool take_frozen(const struct stele_partition *partition, struct stele_log_points *points)
 {
     const struct stele_log_open *open = &partition->open;
+    points->recovery_point = open->recovery_point;
+    points->log_start_offset = open->log_start_offset;
+    points->high_watermark = stele_max_i64(open->high_watermark, 0);
+    points->extent = open->expected;
+    if (open->layout == NULL)
+        return true;
+    points->layout = stele_log_layout_copy(partition->shard->env->mem, open->layout);
+    if (points->layout != NULL && !open->was_clean) /* a later clean stop must not vouch for the rest */
+        points->layout->end_offset = points->layout->high_watermark;
+    return points->layout != NULL;
+}
+
+bool stele_points_of(struct stele_partition *partition, struct stele_log_points *out_points)
+{
     stele_points_name(out_points, partition->topic, partition->key.number, partition->dir);
     out_points->topic_id = partition->key.topic_id;
-    if (partition->points.are_frozen) {
-        out_points->recovery_point = open->recovery_point;
-        out_points->log_start_offset = open->log_start_offset;
-        out_points->high_watermark = stele_max_i64(open->high_watermark, 0);
-        out_points->extent = open->expected;
-        return;
-    }
+    if (partition->points.are_frozen)
+        return take_frozen(partition, out_points);
     stele_points_take(out_points, partition->log);
-    cap(partition, out_points);
+    const bool is_whole = cap(partition, out_points);
     if (!partition->names.are_synced) /* a recovery point says that the names are synced */
         out_points->recovery_point = out_points->high_watermark =
-            stele_min_i64(out_points->recovery_point, open->recovery_point);
+            stele_min_i64(out_points->recovery_point, partition->open.recovery_point);
+    return is_whole;
+}
+
+void stele_points_keep_layout(struct stele_partition *partition, struct stele_log_layout *layout)
+{
+    stele_mem_free(partition->shard->env->mem, partition->points.layout);
+    partition->open.layout = partition->points.layout = layout;
 }
 
 void stele_points_freeze(struct stele_partition *partition)
 {
     struct stele_log_open *open = &partition->open;
     struct stele_log_points points;
-    stele_points_of(partition, &points);
+    const bool has_memory = stele_points_of(partition, &points);
+    stele_points_keep_layout(partition, has_memory ? points.layout : NULL);
     /* A start within a batch is kept: that batch comes again (keep_behind_cut of partition_follow.c). */
     if (partition->truncation.op != NULL) {
         points.log_start_offset = stele_max_i64(points.log_start_offset, partition->truncation.op->kept_start);

@@ -163,17 +163,20 @@ struct stele_log_points *stele_partitions_points(struct stele_shard *shard, int 
     count += partition->mover != NULL;
     struct stele_log_points *all = stele_mem_array(shard->env->mem, STELE_MEM_NODE, count, sizeof(*all));
     *out_count = 0;
-    if (all == NULL)
-        return NULL;
+    bool has_memory = all != NULL;
     HASH_ITER(hh, shard->partitions, partition, next)
     {
-        if (partition->mover != NULL && stele_mover_points(partition->mover, &all[*out_count]))
-            ++*out_count;
+        if (has_memory && partition->mover != NULL && partition->mover->state == STELE_MOVER_SWAPPING)
+            has_memory = stele_mover_points(partition->mover, &all[(*out_count)++]);
         /* One without a path is on a directory that is offline and gets no checkpoint. */
-        if (partition->path[0] != 0 && (partition->log != NULL || STELE_GUARD(22)))
-            stele_points_of(partition, &all[(*out_count)++]);
+        if (has_memory && partition->path[0] != 0 && (partition->log != NULL || STELE_GUARD(22)))
+            has_memory = stele_points_of(partition, &all[(*out_count)++]);
     }
-    return all;
+    if (has_memory)
+        return all;
+    stele_log_points_free(shard->env->mem, all, *out_count);
+    *out_count = 0;
+    return NULL;
 }
 
 /* Status. */

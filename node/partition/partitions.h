@@ -28,7 +28,7 @@ void stele_partitions_fail_dir(struct stele_shard *shard, int dir);
 /** A log directory became full or low on space, or has room again. */
 void stele_partitions_space_changed(struct stele_shard *shard);
 
-/** The checkpoint entries of the shard's logs. The caller frees the array. NULL: no memory. */
+/** The checkpoint entries of the shard's logs. Free them with stele_log_points_free. NULL: no memory. */
 STELE_MUST_CHECK struct stele_log_points *stele_partitions_points(struct stele_shard *shard, int *out_count);
 /** Resets a checkpoint entry and sets its partition and directory. */
 void stele_points_name(struct stele_log_points *points, const char *topic, int32_t number, int dir);

@@ -24,7 +24,7 @@ static void test_a_refilling_replica_does_not_keep_its_old_recovery_point(void *
     assert_int_equal(count, 1);
     assert_in_range(points->recovery_point, 0, stele_log_recovery_point(partition->log));
     assert_in_range(points->high_watermark, 0, points->recovery_point);
-    stele_mem_free(partition->shard->env->mem, points);
+    stele_log_points_free(partition->shard->env->mem, points, count);
     node_world_free(world);
 }
 

@@ -37,7 +37,7 @@ static bool list_sources(struct stele_clean_pass *pass)
         const struct stele_segment *seg = stele_log_segment(pass->log, i);
         int64_t next_offset = stele_log_segment(pass->log, i + 1)->base_offset;
         pass->sources[pass->source_count++].segment =
-            (struct stele_clean_segment){seg->base_offset, next_offset, seg->bytes};
+            (struct stele_clean_segment){seg->base_offset, next_offset, seg->bytes, seg->sum};
         pass->at += next_offset <= pass->rules.dirty_offset;
     }
     return pass->sources != NULL;
@@ -168,6 +168,8 @@ enum stele_err stele_cleaner_end(struct stele_clean_pass *pass, struct stele_err
         (void)stele_clean__fail(pass, stele_swap_end(pass->swap), "", -1);
     if (pass->update != NULL)
         (void)stele_clean__fail(pass, stele_log_compaction_end(pass->log, pass->update), "", -1);
+    if (pass->reader.has_wrong_sum)
+        stele_log_reject_segment(pass->log, pass->failed_base);
     enum stele_err err = describe_result(pass, error);
     free_pass(pass);
     return err;

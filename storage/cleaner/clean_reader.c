@@ -1,6 +1,7 @@
 #include "storage/cleaner/clean_reader.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 
 void stele_clean_reader_init(struct stele_clean_reader *reader, struct stele_mem *mem, int64_t gaps_below,
                              int64_t start_offset)
@@ -30,6 +31,10 @@ enum stele_err stele_clean_reader_start(struct stele_clean_reader *reader, struc
     reader->order.epoch = -1;
     reader->end_offset = segment->next_offset;
     reader->pos = 0;
+    reader->sum = (struct stele_header_sum){.bytes = 0};
+    reader->segment_sum = segment->sum;
+    if (segment->base_offset < reader->start_offset) /* a deleted batch may be corrupt */
+        reader->segment_sum = reader->sum;
     return stele_scan_start(&reader->scan, file, 0, segment->bytes);
 }
 
@@ -86,6 +91,10 @@ enum stele_err stele_clean_reader_next(struct stele_clean_reader *reader, struct
         err = read_large(reader, out);
     if (err != STELE_OK)
         return err;
+    stele_header_sum_add(&reader->sum, out->pos, &out->header);
+    reader->has_wrong_sum = STELE_GUARD(613) && stele_header_sum_differs(&reader->sum, &reader->segment_sum);
+    if (reader->has_wrong_sum)
+        return STELE_CORRUPT;
     reader->offset = out->header.base_offset;
     order->next_offset = stele_batch_last_offset(&out->header) + 1;
     order->epoch = order->next_offset > reader->start_offset ? out->header.partition_leader_epoch : -1;

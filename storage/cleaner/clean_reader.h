@@ -5,19 +5,23 @@
 #define STELE_STORAGE_CLEAN_READER_H
 
 #include "storage/segment/batch_order.h"
+#include "storage/segment/header_sum.h"
 #include "storage/segment/scan.h"
 
 struct stele_clean_reader {
     struct stele_scan scan;
     struct stele_batch_order order;
-    int64_t start_offset; /* of the log */
-    int64_t end_offset;   /* base of the next segment */
-    int64_t pos, offset;  /* of the batch that was read last, or that could not be read */
-    uint8_t *large;       /* a batch that is larger than the scan's buffer */
+    int64_t start_offset;                     /* of the log */
+    int64_t end_offset;                       /* base of the next segment */
+    int64_t pos, offset;                      /* of the batch that was read last, or that could not be read */
+    uint8_t *large;                           /* a batch that is larger than the scan's buffer */
+    struct stele_header_sum sum, segment_sum; /* of the batches so far, and what it must reach */
+    bool has_wrong_sum;
 };
 
 struct stele_clean_segment {
     int64_t base_offset, next_offset, bytes;
+    struct stele_header_sum sum;
 };
 
 void stele_clean_reader_init(struct stele_clean_reader *reader, struct stele_mem *mem, int64_t gaps_below,

@@ -245,25 +245,11 @@ enum stele_err stele_log_dirs_checkpoint(struct stele_log_dirs *dirs, const stru
     return result;
 }
 
-enum stele_err stele_log_dirs_checkpoint_replicas(struct stele_log_dirs *dirs, const struct stele_uuid *cache_id,
-                                                  const struct stele_log_points *points, int count)
+void stele_log_points_free(struct stele_mem *mem, struct stele_log_points *points, int count)
 {
-    struct stele_replica_checkpoint checkpoint = {.mem = dirs->env->mem, .cache_id = *cache_id};
-    if (dirs->dirs[0].is_offline)
-        return STELE_OFFLINE;
-    checkpoint.entries = stele_mem_array(checkpoint.mem, STELE_MEM_LOG, (size_t)count, sizeof(*checkpoint.entries));
-    if (checkpoint.entries == NULL)
-        return STELE_NO_MEMORY;
-    for (int i = 0; i < count; i++) {
-        if (points[i].extent.is_known)
-            checkpoint.entries[checkpoint.count++] = (struct stele_replica_extent){
-                .topic_id = points[i].topic_id, .partition = points[i].partition, .extent = points[i].extent};
-    }
-    enum stele_err err = stele_replica_checkpoint_write(&checkpoint, vfs_of(dirs), dirs->dirs[0].path);
-    stele_mem_free(checkpoint.mem, checkpoint.entries);
-    if (err != STELE_OK && err != STELE_NO_MEMORY && err != STELE_NO_SPACE)
-        stele_log_dirs_fail(dirs, 0, STELE_REPLICA_CHECKPOINT_FILE " could not be written");
-    return err;
+    for (int i = 0; i < count && points != NULL; i++)
+        stele_mem_free(mem, points[i].layout);
+    stele_mem_free(mem, points);
 }
 
 const struct stele_replica_checkpoint *stele_log_dirs_replicas(const struct stele_log_dirs *dirs)
@@ -347,6 +333,7 @@ void stele_log_dirs_close(struct stele_log_dirs *dirs)
         if (dirs->dirs[i].lock != NULL)
             vfs_of(dirs)->ops->close(dirs->dirs[i].lock);
         stele_mem_free(dirs->env->mem, dirs->dirs[i].path);
+        stele_manifest_clear(&dirs->dirs[i].manifest);
     }
     stele_mem_free(dirs->env->mem, dirs->dirs);
     stele_mem_free(dirs->env->mem, dirs->found);

@@ -21,8 +21,11 @@ struct stele_found_log {
     int dir;
     char topic[STELE_TOPIC_NAME_MAX + 1];
     int32_t partition;
-    struct stele_uuid topic_id; /* zero when partition.metadata is missing, or bad and never synced */
-    int64_t recovery_point, log_start_offset, high_watermark; /* of the checkpoints; 0, 0, -1 without */
+    struct stele_uuid topic_id;    /* of partition.metadata; zero if that is missing or corrupt */
+    struct stele_uuid recorded_id; /* that the manifest has for this name; zero: none */
+    /* Of the manifest, or without one of Kafka's checkpoints; 0, 0, -1 if they do not list the partition. */
+    int64_t recovery_point, log_start_offset, high_watermark;
+    const struct stele_log_layout *layout; /* valid until stele_log_dirs_close; NULL: the log is to be imported */
     bool was_clean;
     bool is_moved;     /* this start ended its move: nothing of it counts as clean */
     bool is_ambiguous; /* it has no id, and neither has the directory of the same name in `other_dir` */
@@ -39,8 +42,8 @@ struct stele_found_future {
 };
 
 /** Creates missing directories, locks each, reads meta.properties, lists partitions, and only when nothing is refused
- * takes the clean markers, reads the checkpoints (a damaged one is traced and counts as absent) and finishes deletions
- * (-delete).
+ * takes the clean markers and finishes deletions (-delete). It reads Kafka's checkpoints only in a directory without a
+ * current manifest; a damaged one is traced and counts as absent.
  *
  * FOREIGN, found before anything is created or locked: the first directory holds partitions or meta.properties but its
  * metadata log (__cluster_metadata-0) does not begin with our FORMAT record, or it is another node's; or another
@@ -186,20 +189,24 @@ struct stele_log_points {
     int32_t partition;
     int64_t recovery_point, log_start_offset, high_watermark; /* high watermark -1: none is known or written */
     int64_t first_segment_base;                               /* log start is written only when above it */
-    struct stele_uuid topic_id;                               /* with a known `extent`: for the replica checkpoint */
+    struct stele_uuid topic_id;
     struct stele_log_extent extent;
+    struct stele_log_layout *layout; /* may be NULL */
 };
-/** Writes the checkpoints of every live directory (job); points of no partition (a high watermark of -1) are left
+/** Frees an array of points, and their layouts. NULL is fine. */
+void stele_log_points_free(struct stele_mem *mem, struct stele_log_points *points, int count);
+/** Writes Kafka's checkpoints of every live directory (job); points of no partition (a high watermark of -1) are left
  * out. A failure takes that directory offline, but for a full disk or lack of memory; the others are written. Returns
  * the last error. Between the condemnation of a partition and this call no points of it were taken. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_checkpoint(struct stele_log_dirs *dirs,
                                                           const struct stele_log_points *points, int count);
-/** Writes the known extents to the replica checkpoint (job). A failure other than NO_SPACE and NO_MEMORY takes the
- * first directory offline. */
+/** After that, updates the manifest of every live directory and the replica checkpoint (job). A failure other than
+ * NO_SPACE and NO_MEMORY takes the directory offline. Returns one of the errors. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_checkpoint_replicas(struct stele_log_dirs *dirs,
                                                                    const struct stele_uuid *cache_id,
                                                                    const struct stele_log_points *points, int count);
-/** The replica checkpoint as it was when the directories were opened; empty if it was missing or corrupt. */
+/** The extents as they were when the directories were opened: those of the manifests, and for any other replica that
+ * of the replica checkpoint. */
 const struct stele_replica_checkpoint *stele_log_dirs_replicas(const struct stele_log_dirs *dirs);
 /** What became of this directory's in the last call. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_checkpoint_err(const struct stele_log_dirs *dirs, int dir);

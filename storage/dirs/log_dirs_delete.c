@@ -228,12 +228,12 @@ enum stele_err stele_log_dirs__forget_in(struct stele_log_dirs *dirs, int at, co
 {
     static const char *const names[] = {STELE_RECOVERY_POINT_FILE, STELE_LOG_START_FILE, STELE_HIGH_WATERMARK_FILE,
                                         STELE_CLEANER_OFFSET_FILE};
-    enum stele_err result = STELE_OK;
-    if (dirs->dirs[at].is_stale)
-        dirs->dirs[at].cleaner_crc = 0;
-    for (size_t i = 0; i < STELE_ARRAY_LEN(names) && dirs->dirs[at].is_stale; i++) {
-        enum stele_err err =
-            dirs->dirs[at].is_offline ? STELE_OK : forget_file(dirs, dirs->dirs[at].path, names[i], topic, gone);
+    if (!dirs->dirs[at].is_stale || dirs->dirs[at].is_offline)
+        return STELE_OK;
+    dirs->dirs[at].cleaner_crc = 0;
+    enum stele_err result = stele_log_dirs__forget_entries(dirs, at, topic, gone);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
+        enum stele_err err = forget_file(dirs, dirs->dirs[at].path, names[i], topic, gone);
         if (err != STELE_OK)
             result = err;
     }

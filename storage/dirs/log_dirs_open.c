@@ -3,6 +3,7 @@
  *  2. No clean marker is taken before everything that may refuse the start was looked at.
  *  3. The first directory works, or there is no start. */
 #include "base/check.h"
+#include "base/guard.h"
 #include "base/sort.h"
 #include "proto/metadata_record.h"
 #include "storage/dirs/log_dirs_struct.h"
@@ -489,32 +490,7 @@ static void fill_found(struct stele_log_dirs *dirs, int at, const struct stele_c
     dirs->dirs[at].is_stale = dirs->dirs[at].is_stale || used < checkpoint->count;
 }
 
-/* partition.metadata is synced before the first flush of the log ends: with a recovery point a bad one is damage,
- * without it is what a crash left, and counts as missing. */
-static enum stele_err check_topic_ids(struct stele_log_dirs *dirs, int at, struct stele_error *error)
-{
-    char name[STELE_TOPIC_NAME_MAX + 16], path[STELE_PATH_BYTES];
-    struct stele_uuid topic_id;
-    for (int i = 0; i < dirs->found_count; i++) {
-        const struct stele_found_log *found = &dirs->found[i];
-        if (found->dir != at || found->recovery_point == 0 || !stele_uuid_is_zero(&found->topic_id))
-            continue;
-        (void)snprintf(name, sizeof(name), "%s-%d", found->topic, found->partition);
-        enum stele_err err = stele_path_join(path, dirs->dirs[at].path, name);
-        if (err == STELE_OK)
-            err = stele_partition_metadata_read(vfs_of(dirs), dirs->env->mem, path, &topic_id);
-        if (err == STELE_CORRUPT)
-            return stele_error_set(error, err,
-                                   "%.300s/" STELE_PARTITION_METADATA_FILE
-                                   " is damaged; restore it from a copy, or move the directory away",
-                                   path);
-        if (err != STELE_OK && err != STELE_NOT_FOUND)
-            return err;
-    }
-    return STELE_OK;
-}
-
-static enum stele_err read_points(struct stele_log_dirs *dirs, int at, struct stele_error *error)
+static enum stele_err import_points(struct stele_log_dirs *dirs, int at, struct stele_error *error)
 {
     static const struct {
         const char *name;
@@ -536,7 +512,24 @@ static enum stele_err read_points(struct stele_log_dirs *dirs, int at, struct st
             (void)stele_error_set(error, err, "%.300s/%s: %s", dir, files[i].name, stele_err_text(err));
     }
     stele_checkpoint_deinit(&checkpoint);
-    return err == STELE_OK ? check_topic_ids(dirs, at, error) : err;
+    for (int i = 0; i < dirs->found_count && err == STELE_OK; i++) {
+        if (dirs->found[i].dir == at)
+            stele_log_dirs__bound_import(dirs, &dirs->found[i]);
+    }
+    return err;
+}
+
+static enum stele_err read_points(struct stele_log_dirs *dirs, int at, struct stele_error *error)
+{
+    struct stele_log_dir *dir = &dirs->dirs[at];
+    int used = 0;
+    const enum stele_err err = stele_log_dirs__read_manifest(dirs, at, error);
+    if (err != STELE_OK || dir->manifest.generation == 0 || !STELE_GUARD(610))
+        return err == STELE_OK ? import_points(dirs, at, error) : err;
+    for (int i = 0; i < dirs->found_count; i++)
+        used += dirs->found[i].dir == at && stele_log_dirs__take_entry(dirs, &dirs->found[i]);
+    dir->is_stale = dir->is_stale || used < dir->manifest.count;
+    return STELE_OK;
 }
 
 static enum stele_err read_replicas(struct stele_log_dirs *dirs, struct stele_error *error)
@@ -544,9 +537,10 @@ static enum stele_err read_replicas(struct stele_log_dirs *dirs, struct stele_er
     const char *dir = dirs->dirs[0].path;
     dirs->replicas.mem = dirs->env->mem;
     enum stele_err err = stele_replica_checkpoint_read(&dirs->replicas, vfs_of(dirs), dir);
+    dirs->has_replica_checkpoint = err == STELE_OK;
     if (err == STELE_CORRUPT || err == STELE_TOO_LARGE)
         stele_trace(dirs->env, STELE_TRACE_CHECKPOINT_BAD, STELE_REPLICA_CHECKPOINT_FILE, stele_err_text(err), 0, 0, 0);
-    else if (err != STELE_OK)
+    else if (err != STELE_OK && err != STELE_NOT_FOUND)
         return stele_error_set(error, err, "%.300s/" STELE_REPLICA_CHECKPOINT_FILE ": %s", dir, stele_err_text(err));
     return STELE_OK;
 }
@@ -631,6 +625,7 @@ static enum stele_err new_dirs(const struct stele_log_dirs_options *options, str
     dirs->dirs = stele_mem_array(mem, STELE_MEM_LOG, (size_t)options->count, sizeof(*dirs->dirs));
     for (int i = 0; i < options->count && dirs->dirs != NULL; i++) {
         dirs->dirs[i].clean_epoch = -1;
+        dirs->dirs[i].manifest.mem = mem;
         dirs->dirs[i].path = stele_mem_string(mem, STELE_MEM_LOG, options->paths[i]);
         if (dirs->dirs[i].path == NULL)
             break;
@@ -654,6 +649,16 @@ static enum stele_err check_options(const struct stele_log_dirs_options *options
         }
     }
     return STELE_OK;
+}
+
+static enum stele_err read_manifests(struct stele_log_dirs *dirs, struct stele_error *error)
+{
+    enum stele_err err = read_replicas(dirs, error);
+    if (err == STELE_OK)
+        err = each_dir(dirs, read_points, error);
+    if (err == STELE_OK && (err = stele_log_dirs__merge_extents(dirs)) != STELE_OK)
+        return stele_error_set(error, err, "out of memory");
+    return err == STELE_OK ? each_dir(dirs, stele_log_dirs__settle_manifest, error) : err;
 }
 
 enum stele_err stele_log_dirs_open(const struct stele_log_dirs_options *options, struct stele_log_dirs **out_dirs,
@@ -681,9 +686,7 @@ enum stele_err stele_log_dirs_open(const struct stele_log_dirs_options *options,
     if (err == STELE_OK)
         err = settle_found(dirs, error);
     if (err == STELE_OK)
-        err = each_dir(dirs, read_points, error);
-    if (err == STELE_OK)
-        err = read_replicas(dirs, error);
+        err = read_manifests(dirs, error);
     if (err == STELE_OK)
         err = each_dir(dirs, take_marker, error);
     if (err == STELE_OK)

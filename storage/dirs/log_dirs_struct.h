@@ -28,6 +28,12 @@ struct stele_log_dir {
     int64_t served_epoch;
     bool has_failed_sync; /* in a life that the controller knows of last */
     int partitions;
+
+    struct stele_manifest manifest; /* as found at the start; empty unless it was current */
+    struct stele_manifest_files files;
+    bool has_outdated_manifest;
+    int64_t generation;     /* of the last update that both files have */
+    int64_t failed_updates; /* since then; each has used up a generation */
 };
 
 struct stele_log_dirs {
@@ -43,7 +49,8 @@ struct stele_log_dirs {
     struct stele_moved_list moved; /* what the file says */
     struct stele_found_log *left;  /* of partitions that are elsewhere by it */
     int left_count, left_capacity;
-    struct stele_replica_checkpoint replicas; /* as found at the start */
+    struct stele_replica_checkpoint replicas; /* as found at the start, and then with the manifests' extents */
+    bool has_replica_checkpoint;              /* a valid one was found */
 };
 
 /** Deletes what a rename has condemned. */
@@ -63,6 +70,24 @@ STELE_MUST_CHECK enum stele_err stele_log_dirs__forget_in(struct stele_log_dirs 
 /** Room for one more element of an array. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs__grow(struct stele_log_dirs *dirs, void **inout_array,
                                                      int *inout_capacity, int count, size_t bytes);
+
+/* Manifests (log_dirs_manifest.c). */
+
+/** Loads the directory's manifest if it is current. The replica checkpoint was read before. Changes no file. */
+STELE_MUST_CHECK enum stele_err stele_log_dirs__read_manifest(struct stele_log_dirs *dirs, int at,
+                                                              struct stele_error *error);
+/** Makes that decision durable: syncs a current manifest, and removes an outdated one. */
+STELE_MUST_CHECK enum stele_err stele_log_dirs__settle_manifest(struct stele_log_dirs *dirs, int at,
+                                                                struct stele_error *error);
+/** Fills in what the manifest says of a partition. False: it has no entry, or one of another topic id. */
+bool stele_log_dirs__take_entry(struct stele_log_dirs *dirs, struct stele_found_log *found);
+/** Without a manifest: corrects what Kafka's files say of a partition by the replica checkpoint, which has a CRC. */
+void stele_log_dirs__bound_import(const struct stele_log_dirs *dirs, struct stele_found_log *found);
+/** Puts the manifests' extents into dirs->replicas. Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_log_dirs__merge_extents(struct stele_log_dirs *dirs);
+/** The manifest's part of stele_log_dirs__forget_in. */
+STELE_MUST_CHECK enum stele_err stele_log_dirs__forget_entries(struct stele_log_dirs *dirs, int at, const char *topic,
+                                                               const struct stele_log_dirs_gone *gone);
 
 /* Moves at a start (log_dirs_move.c). */
 

@@ -97,11 +97,6 @@ enum stele_err stele_history_create(struct stele_env *env, const char *dir)
     return append_line(env, dir, "", 0);
 }
 
-enum stele_err stele_history_adopt(struct stele_env *env, const char *dir)
-{
-    return append_line(env, dir, "+\n", 2);
-}
-
 static int index_of(const char *const *words, int count, const char *word, size_t bytes)
 {
     for (int i = 0; i < count; i++) {

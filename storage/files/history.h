@@ -73,8 +73,6 @@ STELE_MUST_CHECK enum stele_err stele_history_append(struct stele_env *env, cons
 STELE_MUST_CHECK enum stele_err stele_history_create(struct stele_env *env, const char *dir);
 /** Whether an older release wrote the last event. False also if that cannot be read. */
 bool stele_history_is_foreign(struct stele_env *env, const char *dir);
-/** Appends a line without an event, after which the history is not foreign. */
-STELE_MUST_CHECK enum stele_err stele_history_adopt(struct stele_env *env, const char *dir);
 /** Calls `each` for every whole line; lines that do not parse are skipped. A missing file is empty. */
 STELE_MUST_CHECK enum stele_err stele_history_read(struct stele_env *env, const char *dir,
                                                    void (*each)(void *arg, const struct stele_history_event *event),

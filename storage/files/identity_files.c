@@ -2,6 +2,7 @@
  * (checkpoint.h). */
 #include "base/check.h"
 #include "storage/files/checkpoint.h"
+#include "storage/files/resync.h"
 #include "storage/files/text_scan.h"
 
 #include <stdio.h>
@@ -53,7 +54,7 @@ enum stele_err stele_partition_metadata_read(struct stele_vfs *vfs, struct stele
     size_t count = 0;
     enum stele_err err = stele_path_join(path, dir, STELE_PARTITION_METADATA_FILE);
     if (err == STELE_OK)
-        err = stele_vfs_read_whole(vfs, mem, STELE_MEM_LOG, path, FILE_BYTES_MAX, &text, &count);
+        err = stele_stored_read_whole(vfs, mem, STELE_MEM_LOG, path, FILE_BYTES_MAX, &text, &count);
     if (err != STELE_OK)
         return err == STELE_TOO_LARGE ? STELE_CORRUPT : err;
     err = stele_partition_metadata_parse((const char *)text, count, out_topic_id);

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { SLOT_BYTES = STELE_LOG_STATE_SLOT_BYTES, FIELDS_POS = 8, FIELD_COUNT = 13 + 2 * STELE_LOG_STATE_DAMAGE_MAX };
+enum { SLOT_BYTES = STELE_LOG_STATE_SLOT_BYTES, FIELDS_POS = 8, FIELD_COUNT = 14 + 2 * STELE_LOG_STATE_DAMAGE_MAX };
 
 _Static_assert(sizeof(struct stele_log_state) == FIELD_COUNT * sizeof(int64_t), "a slot stores every field");
 

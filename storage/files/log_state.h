@@ -10,6 +10,7 @@
  *   i64  first offset and end offset of each of the 16 entries of `damage`
  *   i64  aside_committed
  *   i64  first offset and end offset of `deleted_tail`
+ *   i64  salvage_id
  *   zeros */
 #ifndef STELE_STORAGE_LOG_STATE_H
 #define STELE_STORAGE_LOG_STATE_H
@@ -43,6 +44,8 @@ struct stele_log_state {
 
     /* Offsets just below the log start offset that had no record to consume. It only explains; all zero: none. */
     struct stele_offset_span deleted_tail;
+
+    int64_t salvage_id; /* a random number by which a salvaged log is told from the one that it replaces; 0: none */
 };
 
 #define STELE_LOG_STATE_NONE ((struct stele_log_state){.first_base = -1, .first_roll = INT64_MAX})

@@ -3,6 +3,7 @@
 #include "base/crc32c.h"
 #include "base/cursor.h"
 #include "base/sort.h"
+#include "storage/files/resync.h"
 
 #include <string.h>
 
@@ -20,6 +21,18 @@ static int compare(const void *left, const void *right)
     return order != 0 ? order : (a->partition > b->partition) - (a->partition < b->partition);
 }
 
+void stele_replica_checkpoint_sort(struct stele_replica_checkpoint *checkpoint)
+{
+    stele_sort(checkpoint->entries, checkpoint->count, sizeof(*checkpoint->entries), compare);
+}
+
+bool stele_log_extent_is_valid(const struct stele_log_extent *extent)
+{
+    return extent->gaps_below >= 0 && extent->gaps_below <= extent->high_watermark && extent->first_base >= 0 &&
+           extent->first_base <= extent->start_offset && extent->start_offset <= extent->high_watermark &&
+           extent->high_watermark <= extent->end_offset;
+}
+
 /* The caller has checked that the reader holds a whole entry. */
 static bool read_entry(struct stele_reader *reader, int32_t version, struct stele_replica_extent *entry)
 {
@@ -33,9 +46,7 @@ static bool read_entry(struct stele_reader *reader, int32_t version, struct stel
     extent->end_offset = stele_read_i64(reader);
     extent->epoch = stele_read_i32(reader);
     extent->gaps_below = version == VERSION_GAPS ? stele_read_i64(reader) : 0;
-    return extent->gaps_below >= 0 && extent->gaps_below <= extent->high_watermark && extent->first_base >= 0 &&
-           extent->first_base <= extent->start_offset && extent->start_offset <= extent->high_watermark &&
-           extent->high_watermark <= extent->end_offset;
+    return stele_log_extent_is_valid(extent);
 }
 
 enum stele_err stele_replica_checkpoint_parse(struct stele_replica_checkpoint *checkpoint, const uint8_t *bytes,
@@ -73,9 +84,9 @@ enum stele_err stele_replica_checkpoint_read(struct stele_replica_checkpoint *ch
     size_t count = 0;
     enum stele_err err = stele_path_join(path, dir, STELE_REPLICA_CHECKPOINT_FILE);
     if (err == STELE_OK)
-        err = stele_vfs_read_whole(vfs, checkpoint->mem, STELE_MEM_LOG, path, FILE_BYTES_MAX, &bytes, &count);
+        err = stele_stored_read_whole(vfs, checkpoint->mem, STELE_MEM_LOG, path, FILE_BYTES_MAX, &bytes, &count);
     if (err != STELE_OK)
-        return err == STELE_NOT_FOUND ? STELE_OK : err;
+        return err;
     err = stele_replica_checkpoint_parse(checkpoint, bytes, count);
     stele_mem_free(checkpoint->mem, bytes);
     return err;
@@ -91,7 +102,7 @@ enum stele_err stele_replica_checkpoint_write(struct stele_replica_checkpoint *c
     uint8_t *bytes = stele_mem_raw(checkpoint->mem, STELE_MEM_LOG, count);
     if (bytes == NULL)
         return STELE_NO_MEMORY;
-    stele_sort(checkpoint->entries, checkpoint->count, sizeof(*checkpoint->entries), compare);
+    stele_replica_checkpoint_sort(checkpoint);
     struct stele_writer writer = stele_writer_of(bytes + CRC_BYTES, count - CRC_BYTES);
     stele_write_i32(&writer, version);
     stele_write_bytes(&writer, checkpoint->cache_id.bytes, sizeof(checkpoint->cache_id));

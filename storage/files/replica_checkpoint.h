@@ -1,6 +1,6 @@
-/* What a node last knew of each of its replicas, so that it notices one that was removed, shortened or rolled back.
- * The file is in the first log directory and is replaced with every round of checkpoints. Unlike Kafka's checkpoints it
- * names partitions by topic id, and it covers records that are not synced yet.
+/* The extents of a node's replicas, in its first log directory. It is replaced with every round of checkpoints. Older
+ * releases decide by it. This one reads it for a log that no manifest lists, and to tell whether a manifest is current
+ * (storage/dirs/log_dirs_manifest.c).
  *
  * Format, big-endian:
  *   u32       CRC-32C of all that follows
@@ -26,6 +26,8 @@ struct stele_log_extent {
     int64_t cleaned_offset; /* for cleaner-offset-checkpoint; not stored in this file */
 };
 
+bool stele_log_extent_is_valid(const struct stele_log_extent *extent);
+
 struct stele_replica_extent {
     struct stele_uuid topic_id;
     int32_t partition;
@@ -43,9 +45,10 @@ struct stele_replica_checkpoint {
 /** Fills an empty checkpoint, which stays empty on failure. Errors: CORRUPT, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_replica_checkpoint_parse(struct stele_replica_checkpoint *checkpoint,
                                                                const uint8_t *bytes, size_t count);
-/** As parse. A missing file is an empty checkpoint. Further errors: TOO_LARGE, IO. */
+/** As parse. Further errors: NOT_FOUND, TOO_LARGE, IO. */
 STELE_MUST_CHECK enum stele_err stele_replica_checkpoint_read(struct stele_replica_checkpoint *checkpoint,
                                                               struct stele_vfs *vfs, const char *dir);
+void stele_replica_checkpoint_sort(struct stele_replica_checkpoint *checkpoint);
 /** Sorts the entries and replaces the file durably. Errors: IO, NO_SPACE, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_replica_checkpoint_write(struct stele_replica_checkpoint *checkpoint,
                                                                struct stele_vfs *vfs, const char *dir);

@@ -113,6 +113,31 @@ static enum stele_err read_point(const struct stele_salvaging *s, const char *di
     return err == STELE_NO_MEMORY ? err : STELE_OK;
 }
 
+/* Replaces the points by those of a manifest beside the input. Once one input has had a manifest, a log start offset
+ * without a checksum deletes nothing. */
+static enum stele_err read_manifest(struct stele_salvaging *s, const char *dir, struct stele_salvage_points *points)
+{
+    char parent[STELE_PATH_BYTES], topic[STELE_TOPIC_NAME_MAX + 1];
+    struct stele_manifest manifest = {.mem = s->env->mem};
+    struct stele_manifest_files files;
+    enum stele_dir_kind kind = STELE_DIR_LIVE;
+    int32_t partition = 0;
+    if (stele_partition_dir_parse(split(dir, parent), topic, &partition, &kind) != STELE_OK || kind != STELE_DIR_LIVE)
+        return STELE_OK;
+    const enum stele_err err = stele_manifest_read(&manifest, s->env->vfs, parent, &files);
+    const struct stele_manifest_entry *entry = stele_manifest_find(&manifest, topic, partition);
+    if (entry != NULL) {
+        points->start = entry->log_start_offset;
+        points->recovery_point = entry->recovery_point;
+        points->high_watermark = entry->high_watermark;
+        s->has_manifest = true;
+    } else if (s->has_manifest) {
+        points->start = -1;
+    }
+    stele_manifest_clear(&manifest);
+    return err == STELE_NO_MEMORY ? err : STELE_OK;
+}
+
 static enum stele_err read_input(struct stele_salvaging *s, const char *dir)
 {
     struct stele_salvage_points points;
@@ -123,6 +148,8 @@ static enum stele_err read_input(struct stele_salvaging *s, const char *dir)
         err = read_point(s, dir, STELE_HIGH_WATERMARK_FILE, &points.high_watermark);
     if (err == STELE_OK)
         err = read_point(s, dir, STELE_CLEANER_OFFSET_FILE, &points.cleaned_offset);
+    if (err == STELE_OK)
+        err = read_manifest(s, dir, &points);
     if (err == STELE_OK)
         err = stele_salvage__scan(s, dir, &points);
     return fail(s, err, "read", dir);
@@ -300,6 +327,8 @@ static enum stele_err write_log(struct stele_salvaging *s, const char *dir)
     }
     if (err == STELE_OK)
         err = skip_to(&w, s->report.end_offset);
+    if (err == STELE_OK)
+        err = stele_log_mark_salvaged(w.log);
     if (err == STELE_OK)
         err = stele_log_close(w.log);
     stele_log_free(w.log);

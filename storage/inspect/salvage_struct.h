@@ -57,6 +57,7 @@ struct stele_salvage_points {
 };
 
 struct stele_salvaging {
+    bool has_manifest; /* an input so far had one beside it */
     struct stele_env *env;
     const struct stele_salvage_options *options;
     struct stele_error *error;

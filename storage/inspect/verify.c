@@ -231,6 +231,9 @@ static enum stele_err check_metadata(struct stele_verifying *v, const char *topi
         stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1, "the file cannot be parsed");
     else if (err != STELE_OK)
         return err;
+    else if (v->entry != NULL && !stele_uuid_is_zero(&v->entry->topic_id) &&
+             !stele_uuid_equal(&topic_id, &v->entry->topic_id))
+        stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1, STELE_MANIFEST_FILE " has another topic id");
     else if (topic[0] != 0 && strcmp(topic, v->topic_before) == 0 &&
              memcmp(&topic_id, &v->topic_id_before, sizeof(topic_id)) != 0)
         stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1, "another partition of the topic has another topic id");
@@ -419,6 +422,7 @@ static void deinit(struct stele_verifying *v)
     for (int i = 0; i < STELE_POINT_COUNT; i++)
         stele_checkpoint_deinit(&v->points[i]);
     stele_checkpoint_deinit(&v->partitions);
+    stele_manifest_clear(&v->manifest);
     stele_epoch_cache_deinit(&v->epochs);
     stele_epoch_cache_deinit(&v->file_epochs);
     stele_producers_free(v->producers);
@@ -433,7 +437,7 @@ enum stele_err stele_verify(struct stele_env *env, const char *path, const struc
                             struct stele_verify_report *out_report)
 {
     struct stele_verify_report report = {0};
-    struct stele_verifying v = {.env = env, .options = options, .report = &report};
+    struct stele_verifying v = {.env = env, .options = options, .report = &report, .manifest.mem = env->mem};
     struct stele_stat stat;
     for (int i = 0; i < STELE_POINT_COUNT; i++)
         stele_checkpoint_init(&v.points[i], env->mem);

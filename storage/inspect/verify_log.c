@@ -264,6 +264,7 @@ static enum stele_err take_batch(struct stele_verifying *v, const struct reading
         return err;
     check_order(v, reading, scanned);
     check_epoch(v, reading, scanned);
+    stele_verify__manifest_batch(v, reading->path, reading->base, (int64_t)reading->count, scanned);
     err = walk_records(v, reading->path, scanned, &walked);
     if (err == STELE_OK && header->partition_leader_epoch > stele_epoch_cache_latest(&v->epochs))
         err = stele_epoch_cache_assign(&v->epochs, header->partition_leader_epoch, header->base_offset);

@@ -28,13 +28,14 @@ enum stele_err stele_verify__points_load(struct stele_verifying *v, const char *
         return err;
     err = v->env->vfs->ops->stat(v->env->vfs, path, &stat);
     v->was_clean = err == STELE_OK;
-    return err == STELE_NOT_FOUND || v->log_dir == NULL ? STELE_OK : err;
+    return err == STELE_OK || err == STELE_NOT_FOUND || v->log_dir == NULL ? stele_verify__manifest_load(v, dir) : err;
 }
 
 void stele_verify__points_of(struct stele_verifying *v, const char *topic, int32_t partition)
 {
     v->rebuilt_from = v->cut_from = INT64_MAX;
     v->is_clean = v->was_clean;
+    v->entry = topic == NULL ? NULL : stele_manifest_find(&v->manifest, topic, partition);
     for (int i = 0; i < STELE_POINT_COUNT; i++) {
         v->point[i] = -1;
         if (topic != NULL)
@@ -44,8 +45,9 @@ void stele_verify__points_of(struct stele_verifying *v, const char *topic, int32
      * a clean stop and in a partition that no checkpoint names. */
     if (v->was_clean || v->point[STELE_POINT_RECOVERY] < 0)
         return;
-    v->rebuilt_from = v->point[STELE_POINT_RECOVERY];
-    v->cut_from = stele_max_i64(v->rebuilt_from, v->point[STELE_POINT_HIGH_WATERMARK]);
+    v->rebuilt_from = v->entry != NULL ? v->entry->recovery_point : v->point[STELE_POINT_RECOVERY];
+    v->cut_from = stele_max_i64(v->rebuilt_from,
+                                v->entry != NULL ? v->entry->high_watermark : v->point[STELE_POINT_HIGH_WATERMARK]);
 }
 
 static void tell(struct stele_verifying *v, enum stele_verify_point point, const char *what, int64_t other)

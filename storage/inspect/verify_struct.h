@@ -1,15 +1,18 @@
 /* The inside of verify: verify.c walks directories, verify_log.c reads batches and the indexes beside them,
- * verify_state.c replays producers and epochs, verify_points.c compares checkpoints, verify_compaction.c knows the
- * legal gaps. */
+ * verify_state.c replays producers and epochs, verify_points.c compares checkpoints, verify_manifest.c the
+ * manifest, verify_compaction.c knows the legal gaps. */
 #ifndef STELE_STORAGE_VERIFY_STRUCT_H
 #define STELE_STORAGE_VERIFY_STRUCT_H
 
 #include "storage/files/checkpoint.h"
 #include "storage/files/compaction_file.h"
+#include "storage/files/manifest.h"
 #include "storage/inspect/file_window.h"
 #include "storage/inspect/verify.h"
 #include "storage/log/epoch_cache.h"
 #include "storage/log/producer_state.h"
+#include "storage/segment/header_sum.h"
+#include "storage/segment/scan.h"
 #include "storage/segment/txn_index.h"
 
 enum stele_verify_point {
@@ -50,14 +53,16 @@ struct stele_verifying {
     const char *log_dir; /* NULL: only a partition or a file of it is read */
     struct stele_checkpoint points[STELE_POINT_COUNT];
     struct stele_checkpoint partitions; /* those that were found; offsets mean nothing */
-    bool was_clean;                     /* the marker is there */
-    bool is_partition;                  /* the path holds segments */
+    struct stele_manifest manifest;
+    bool was_clean;    /* the marker is there */
+    bool is_partition; /* the path holds segments */
     char topic_before[STELE_TOPIC_NAME_MAX + 1];
     struct stele_uuid topic_id_before;
 
     /* of the partition */
     const char *dir, *name;
-    int64_t *bases, *snapshots; /* ascending */
+    const struct stele_manifest_entry *entry; /* NULL: none */
+    int64_t *bases, *snapshots;               /* ascending */
     int base_count, snapshot_count, next_snapshot;
     int64_t base_capacity, snapshot_capacity;
     int64_t point[STELE_POINT_COUNT]; /* of the checkpoints; -1: none */
@@ -81,6 +86,7 @@ struct stele_verifying {
     bool has_aside; /* the checkpoints may still describe the log that was set aside */
 
     /* of the segment */
+    struct stele_header_sum sum;
     struct stele_seen_batch *batches;
     int64_t batch_count, batch_capacity;
     struct stele_seen_abort *aborts;
@@ -135,6 +141,13 @@ STELE_MUST_CHECK enum stele_err stele_verify__compaction_list(struct stele_verif
 void stele_verify__compaction_compare(struct stele_verifying *v, struct stele_file_window *window, int64_t base);
 /** Whether the offsets from v->expected up to segment `at` may be missing. */
 bool stele_verify__is_gap(const struct stele_verifying *v, int at);
+
+/* verify_manifest.c */
+/** After the checkpoints are loaded. */
+STELE_MUST_CHECK enum stele_err stele_verify__manifest_load(struct stele_verifying *v, const char *dir);
+/** For each valid batch of the segment at `base`, whose file is `path`. */
+void stele_verify__manifest_batch(struct stele_verifying *v, const char *path, int64_t base, int64_t file_bytes,
+                                  const struct stele_scanned *batch);
 
 /* verify_points.c */
 STELE_MUST_CHECK enum stele_err stele_verify__points_load(struct stele_verifying *v, const char *dir);

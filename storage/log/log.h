@@ -15,7 +15,7 @@
 #define STELE_STORAGE_LOG_H
 
 #include "storage/files/history.h"
-#include "storage/files/replica_checkpoint.h"
+#include "storage/files/manifest.h"
 #include "storage/log/epoch_cache.h"
 #include "storage/log/producer_state.h"
 #include "storage/log/retention.h"
@@ -37,10 +37,12 @@ struct stele_log_open {
     bool is_suspect;          /* scanned from the segment of suspect_offset on, wherever the recovery point is */
     int64_t suspect_offset;
     int64_t written_end; /* no crash can have torn what is below: the page cache has survived; 0: not known */
-    struct stele_log_extent expected; /* what the node last recorded of it */
-    bool was_open;                    /* this process closed it, and recorded `expected` then */
+    struct stele_log_extent expected;      /* what the node last recorded of it */
+    const struct stele_log_layout *layout; /* the same; borrowed. NULL: the log is imported from its files */
+    bool was_open;                         /* this process closed it, and recorded `expected` then */
     /* Of a log without a compaction state, which Kafka may have compacted: gaps below it are no damage. With 0, that
-     * holds for segments that Kafka rolled if cleanup.policy has compact and the log is not replicated. */
+     * holds for segments that Kafka rolled if cleanup.policy has compact and the log is not replicated, or was closed
+     * by Kafka. */
     int64_t imported_gaps_below;
     int32_t unclean_epoch; /* of the partition's last unclean election, which `expected` may predate; 0: none */
     bool is_replicated;    /* it has other replicas, from which it can be refilled */
@@ -71,6 +73,9 @@ void stele_log_attach(struct stele_log *log, struct stele_file_cache *cache);
  * be freed also when this failed, but for EXISTS: a flush, a swap or a write of the compaction state is under way,
  * nothing was done. */
 STELE_MUST_CHECK enum stele_err stele_log_close(struct stele_log *log);
+/** Before the close of a log that is to replace a replica's: no manifest will count against its batches. Errors: IO,
+ * NO_SPACE, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_log_mark_salvaged(struct stele_log *log);
 /** Frees without touching a file (after close, or as a crash does). NULL is fine. No job and no slice may hold it. */
 void stele_log_free(struct stele_log *log);
 
@@ -176,6 +181,8 @@ void stele_slice_release(struct stele_slice *slice);
 /** Shortens a slice that stele_log_read has just returned to whole batches, and returns the offset after the last. Only
  * for a slice above the log's compaction gaps. -1: the headers could not be read, and the slice is unchanged. */
 int64_t stele_log_trim_slice(struct stele_log *log, struct stele_slice *slice);
+/** The batches of the segment at `base_offset` do not have its header sum. Records all of it as damaged. */
+void stele_log_reject_segment(struct stele_log *log, int64_t base_offset);
 /** A pinned slice could not be read. Verifies its batches, which blocks, and records the damage. The log is FAILED only
  * if the disk takes no writes either. */
 void stele_log_slice_unreadable(struct stele_log *log, const struct stele_slice *slice);
@@ -221,6 +228,9 @@ struct stele_log_doubt {
     enum stele_err (*see)(void *arg, const struct stele_scanned *batch); /* called by work for each; may be NULL */
     void *see_arg;
     bool has_txns; /* one of them is transactional */
+    /* `sum` grows by each batch that continues it, and is compared with the segment's on the way. */
+    struct stele_header_sum sum, segment_sum;
+    bool has_wrong_sum;
 
     /* the log's */
     int64_t segment_base, cut_count;
@@ -395,6 +405,8 @@ const struct stele_log_aside *stele_log_aside(const struct stele_log *log);
 
 /** The part of the log below `offset_max`, also of a FAILED log. */
 struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t offset_max);
+/** The same part, for the manifest. The caller frees it. NULL: no memory. */
+struct stele_log_layout *stele_log_layout(const struct stele_log *log, int64_t offset_max);
 /** Whether the log still has the last committed record of `extent`, or has deleted it. True for an unknown extent. */
 bool stele_log_reaches(const struct stele_log *log, const struct stele_log_extent *extent);
 /** Whether the file of a segment is gone, shorter than the log has written it, or not the one that a swap wrote. In a

@@ -56,8 +56,8 @@ enum stele_err stele_log__seek_before(struct stele_log *log, int at, int64_t pos
     return err;
 }
 
-bool stele_log__header_before(const struct stele_log *log, int at, int64_t pos, int64_t offset,
-                              struct stele_batch_header *out)
+static bool header_before(const struct stele_log *log, int at, int64_t pos, int64_t offset,
+                          struct stele_batch_header *out)
 {
     int64_t end = 0, ignored = 0;
     if (pos == 0 && at == 0)
@@ -77,17 +77,18 @@ bool stele_log__header_after(const struct stele_log *log, int at, int64_t pos, s
 }
 
 /* Only in a log without other replicas. With them, several batches of another epoch may be a divergent history. */
-static void tolerate_epoch(struct stele_log *log, int at, const struct stele_scanned *batch)
+void stele_log__tolerate_epoch(const struct stele_log *log, struct stele_epoch_cache *epochs, int at,
+                               const struct stele_scanned *batch)
 {
     const int64_t offset = batch->header.base_offset;
     const int32_t epoch = batch->header.partition_leader_epoch;
     struct stele_batch_header other;
-    if (log->is_replicated || !stele_epoch_cache_contradicts(&log->epochs, offset, epoch))
+    if (log->is_replicated || !stele_epoch_cache_contradicts(epochs, offset, epoch))
         return;
     if (stele_log__header_after(log, at, batch->pos + batch->bytes, &other))
-        stele_epoch_cache_tolerate(&log->epochs, offset, epoch, other.base_offset, other.partition_leader_epoch);
-    if (stele_log__header_before(log, at, batch->pos, offset, &other))
-        stele_epoch_cache_tolerate(&log->epochs, offset, epoch, other.base_offset, other.partition_leader_epoch);
+        stele_epoch_cache_tolerate(epochs, offset, epoch, other.base_offset, other.partition_leader_epoch);
+    if (header_before(log, at, batch->pos, offset, &other))
+        stele_epoch_cache_tolerate(epochs, offset, epoch, other.base_offset, other.partition_leader_epoch);
 }
 
 /* Moves the cursor from a bad batch to the next valid one, or to the end of the segment. */
@@ -101,7 +102,7 @@ static enum stele_err skip_damage(struct stele_log *log, int at, struct stele_sc
             0, cursor->next_offset + 1, INT64_MAX, cursor->bound, cursor->epochs, cursor->epochs_from};
         err = stele_scan_next(scan, &batch);
         if (err == STELE_OK)
-            tolerate_epoch(log, at, &batch);
+            stele_log__tolerate_epoch(log, &log->epochs, at, &batch);
         if (err == STELE_CORRUPT)
             err = stele_scan_resync(scan, behind.next_offset);
         else if (err == STELE_OK && batch.pos > cursor->pos && stele_log__advance(&behind, &batch.header))
@@ -152,7 +153,7 @@ static enum stele_err examine(struct stele_log *log, int at, struct stele_scan *
         const struct stele_log_cursor before = cursor;
         enum stele_err err = stele_scan_next(scan, &batch);
         if (err == STELE_OK)
-            tolerate_epoch(log, at, &batch);
+            stele_log__tolerate_epoch(log, &log->epochs, at, &batch);
         if (err == STELE_OK && stele_log__advance(&cursor, &batch.header)) {
             before_gap = batch.header.base_offset > before.next_offset ? before : cursor;
             continue;
@@ -222,6 +223,18 @@ void stele_log_reject_last_epoch(struct stele_log *log)
     (void)stele_log__settle_read(log, err);
 }
 
+void stele_log_reject_segment(struct stele_log *log, int64_t base_offset)
+{
+    if (stele_log__usable(log) != STELE_OK)
+        return;
+    const int at = stele_log__floor(log, base_offset);
+    struct stele_segment *seg = log->segments[at];
+    const struct stele_log_cursor from = {.next_offset = base_offset};
+    const struct stele_log_cursor to = {.pos = seg->bytes, .next_offset = stele_log__bound(log, at)};
+    if (seg->base_offset == base_offset)
+        (void)stele_log__settle_read(log, record(log, seg, &from, &to, false));
+}
+
 enum stele_err stele_log__verify_begin(struct stele_log *log, int at, struct stele_log_doubt *doubt)
 {
     const struct stele_scrub_mark *mark = &log->scrub_mark;
@@ -230,6 +243,7 @@ enum stele_err stele_log__verify_begin(struct stele_log *log, int at, struct ste
     doubt->segment_base = seg->base_offset;
     doubt->cut_count = log->cut_count;
     doubt->mem = log->env->mem;
+    doubt->segment_sum = seg->sum;
     const struct stele_epoch_entry *epoch = stele_epoch_cache_entry_at(&log->epochs, doubt->offset);
     doubt->epoch = epoch == NULL ? (struct stele_epoch_entry){.epoch = -1} : *epoch;
     doubt->epoch.start_offset = doubt->offset;
@@ -283,6 +297,9 @@ void stele_log_doubt_work(struct stele_log_doubt *doubt)
         err = stele_scan_next(&scan, &batch);
         if (err == STELE_OK && !stele_log__advance(cursor, &batch.header))
             err = STELE_CORRUPT;
+        if (err == STELE_OK)
+            stele_header_sum_add(&doubt->sum, batch.pos, &batch.header);
+        doubt->has_wrong_sum = doubt->has_wrong_sum || stele_header_sum_differs(&doubt->sum, &doubt->segment_sum);
         if (err != STELE_OK || cursor->next_offset <= doubt->offset)
             continue;
         doubt->bytes += batch.bytes;

@@ -23,6 +23,50 @@ struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t of
     return extent;
 }
 
+uint32_t stele_log__swap_crc(const struct stele_log *log, int64_t base_offset)
+{
+    const struct stele_compacted_segment *entry = stele_compaction_file_find(&log->compaction, base_offset);
+    return entry == NULL ? 0 : entry->file_crc;
+}
+
+/* Above the high watermark, an open log may be truncated without an update of the manifest. */
+struct stele_log_layout *stele_log_layout(const struct stele_log *log, int64_t offset_max)
+{
+    const struct stele_log_extent extent = stele_log_extent(log, offset_max);
+    const int64_t end = log->is_closed || !STELE_GUARD(612) ? extent.end_offset : extent.high_watermark;
+    int epoch_count = log->epochs.count, segment_count = log->segment_count;
+    while (epoch_count > 0 && log->epochs.entries[epoch_count - 1].start_offset >= end)
+        epoch_count--;
+    while (segment_count > 0 && stele_log__bound(log, segment_count - 1) > end)
+        segment_count--;
+    struct stele_log_layout *layout = stele_log_layout_new(log->env->mem, epoch_count, segment_count);
+    if (layout == NULL)
+        return NULL;
+    layout->high_watermark = extent.high_watermark;
+    layout->end_offset = end;
+    layout->salvage_id = log->state.salvage_id;
+    for (int i = 0; i < epoch_count; i++)
+        layout->epochs[i] =
+            (struct stele_layout_epoch){log->epochs.entries[i].start_offset, log->epochs.entries[i].epoch};
+    for (int at = 0; at < segment_count; at++) {
+        const struct stele_segment *seg = log->segments[at];
+        layout->segments[at] =
+            (struct stele_layout_segment){.base_offset = seg->base_offset,
+                                          .end_offset = stele_max_i64(stele_log__bound(log, at), seg->base_offset),
+                                          .bytes = (int32_t)seg->bytes,
+                                          .sum_bytes = seg->sum.bytes,
+                                          .sum_crc = seg->sum.crc,
+                                          .swap_crc = stele_log__swap_crc(log, seg->base_offset)};
+    }
+    return layout;
+}
+
+enum stele_err stele_log_mark_salvaged(struct stele_log *log)
+{
+    log->state.salvage_id = (int64_t)(log->env->ops->random(log->env) >> 1) | 1;
+    return stele_log__write_state(log, true);
+}
+
 bool stele_log_reaches(const struct stele_log *log, const struct stele_log_extent *extent)
 {
     if (log->log_end_offset < extent->high_watermark)

@@ -1,5 +1,6 @@
 #include "storage/log/log_scrub.h"
 
+#include "base/guard.h"
 #include "storage/log/log_struct.h"
 
 enum stele_err stele_log_scrub_begin(struct stele_log *log, struct stele_log_scrub *scrub)
@@ -23,6 +24,10 @@ enum stele_err stele_log_scrub_begin(struct stele_log *log, struct stele_log_scr
     const int at = stele_log__floor(log, scrub->offset);
     scrub->doubt = (struct stele_log_doubt){
         .offset = scrub->offset, .end_offset = scrub->end_offset, .max_bytes = scrub->max_bytes};
+    const struct stele_scrub_mark *mark = &log->scrub_mark;
+    if (mark->offset == scrub->offset && mark->segment_base == log->segments[at]->base_offset &&
+        mark->cut_count == log->cut_count)
+        scrub->doubt.sum = mark->sum;
     err = stele_log__verify_begin(log, at, &scrub->doubt);
     if (err == STELE_END)
         scrub->offset = stele_log__bound(log, at);
@@ -35,18 +40,38 @@ void stele_log_scrub_work(struct stele_log_scrub *scrub)
     scrub->bytes = scrub->doubt.bytes;
 }
 
+/* A segment that was imported gets its sum here. Errors: DAMAGED_RANGE, IO (the log is now FAILED), NO_MEMORY. */
+static enum stele_err check_sum(struct stele_log *log, const struct stele_log_doubt *doubt)
+{
+    struct stele_segment *seg = log->segments[stele_log__floor(log, doubt->segment_base)];
+    const int known = log->damaged_count;
+    if (seg->base_offset != doubt->segment_base || stele_log__is_damaged(log, doubt->offset))
+        return STELE_OK;
+    if (!doubt->has_wrong_sum || !STELE_GUARD(611)) {
+        if (doubt->sum.bytes > seg->sum.bytes)
+            seg->sum = doubt->sum;
+        return STELE_OK;
+    }
+    stele_log_reject_segment(log, seg->base_offset);
+    return log->is_failed ? STELE_IO : log->damaged_count > known ? STELE_DAMAGED_RANGE : STELE_NO_MEMORY;
+}
+
 enum stele_err stele_log_scrub_end(struct stele_log *log, struct stele_log_scrub *scrub)
 {
     const struct stele_log_doubt *doubt = &scrub->doubt;
-    const enum stele_err err = stele_log_doubt_end(log, &scrub->doubt);
+    enum stele_err err = stele_log_doubt_end(log, &scrub->doubt);
     if (err != STELE_OK && err != STELE_DAMAGED_RANGE)
         return err;
     if (stele_log__usable(log) != STELE_OK || doubt->cut_count != log->cut_count)
         return stele_log__usable(log);
+    if (err == STELE_OK && (err = check_sum(log, doubt)) != STELE_OK && err != STELE_DAMAGED_RANGE)
+        return err;
     log->scrub_mark = (struct stele_scrub_mark){.offset = doubt->cursor.next_offset,
                                                 .segment_base = doubt->segment_base,
                                                 .cut_count = log->cut_count,
                                                 .pos = doubt->err == STELE_OK ? doubt->cursor.pos : 0};
+    if (!doubt->has_wrong_sum)
+        log->scrub_mark.sum = doubt->sum;
     const int64_t least = scrub->offset + (err == STELE_OK); /* also if nothing was wrong where the job stopped */
     scrub->offset = doubt->err == STELE_END ? doubt->cursor.bound : stele_max_i64(doubt->cursor.next_offset, least);
     log->has_txns = log->has_txns || doubt->has_txns;

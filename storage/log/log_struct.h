@@ -13,7 +13,8 @@ struct stele_unlink_due {
 /** Where the last scrub step ended, so that the next one needs no lookup. */
 struct stele_scrub_mark {
     int64_t offset, segment_base, cut_count;
-    int64_t pos; /* 0: there is no mark */
+    int64_t pos;                 /* 0: there is no mark */
+    struct stele_header_sum sum; /* of that segment so far */
 };
 
 struct stele_log {
@@ -117,12 +118,14 @@ STELE_MUST_CHECK enum stele_err stele_log__drop_segments(struct stele_log *log, 
 int64_t stele_log__bound(const struct stele_log *log, int at);
 /** The segment in which a read of `offset` finds its first batch, as far as that is known without reading. */
 int stele_log__first_to_read(const struct stele_log *log, int64_t offset);
-/** The header before position `pos` of segment `at`, where the batch of `offset` starts; also in the previous segment.
- * False if there is none, or if it cannot be read. */
-bool stele_log__header_before(const struct stele_log *log, int at, int64_t pos, int64_t offset,
-                              struct stele_batch_header *out);
-/** The same for the header at `pos`, where a batch ends; also in the next segment. */
+/** The header at position `pos` of segment `at`, where a batch ends; also in the next segment. False if there is none,
+ * or if it cannot be read. */
 bool stele_log__header_after(const struct stele_log *log, int at, int64_t pos, struct stele_batch_header *out);
+/** stele_epoch_cache_tolerate for a batch of segment `at` and its neighbours, unless the log has other replicas. */
+void stele_log__tolerate_epoch(const struct stele_log *log, struct stele_epoch_cache *epochs, int at,
+                               const struct stele_scanned *batch);
+/** file_crc of the segment's entry in the compaction state; 0: no swap wrote it. */
+uint32_t stele_log__swap_crc(const struct stele_log *log, int64_t base_offset);
 /** The epoch cache begins at the log start offset, which may be inside a batch. Without other replicas, the cache can
  * be wrong about that batch (stele_epoch_cache_tolerate). */
 static inline int64_t stele_log__epochs_from(const struct stele_log *log)

@@ -77,7 +77,7 @@ static enum stele_err skip_corrupt(struct stele_log *log, struct stele_scan *sca
 
 static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, int at, int64_t to)
 {
-    const struct stele_segment *seg = log->segments[at];
+    struct stele_segment *seg = log->segments[at];
     struct stele_file *file = NULL;
     struct stele_scanned batch;
     enum stele_err err = stele_cached_file_pin(seg->file, &file);
@@ -92,6 +92,7 @@ static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, int
         }
         if (err != STELE_OK || batch.header.base_offset >= to)
             break;
+        stele_header_sum_add(&seg->sum, batch.pos, &batch.header); /* the truncation has reset it */
         if (stele_batch_last_offset(&batch.header) >= stele_producers_map_end(log->producers))
             err = apply_scanned(log, &batch);
     }

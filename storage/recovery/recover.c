@@ -1,5 +1,6 @@
 /* Opening a log: what facts 8.2 to 8.5 ask, with the departures of the design: an I/O error never empties a segment,
- * and what is damaged below the recovery point or the high watermark is kept.
+ * and what is damaged below the recovery point or the high watermark is kept. docs/dev/architecture.md has the table
+ * of what it finds against the manifest.
  *
  * Invariants
  *  1. Recovery may stop anywhere and start again: every step leaves files from which the next open draws the same
@@ -98,144 +99,44 @@ static enum stele_err open_segments(struct stele_recovery *rec)
     return STELE_OK;
 }
 
-/* The epoch of the batch that holds `*inout_offset`, or of the next one of its segment, to whose base the offset is
- * then raised; -1: none is known. The segments that may be read end at `end`. */
-static enum stele_err epoch_from(struct stele_recovery *rec, int64_t end, int64_t *inout_offset, int32_t *out_epoch)
+/* Whether the segment is the one that the manifest lists, as far as that shows without reading it. */
+static bool is_as_recorded(const struct stele_recovery *rec, const struct stele_segment *seg)
 {
-    const int at = stele_log__floor(rec->log, *inout_offset);
-    const int64_t bound = at + 1 < rec->log->segment_count ? rec->log->segments[at + 1]->base_offset : end;
-    struct stele_batch_header header;
-    int64_t pos = 0;
-    enum stele_err err = stele_segment_find(rec->log->segments[at], *inout_offset, &pos, &header);
-    if (err == STELE_OK && header.base_offset >= bound && STELE_GUARD(146))
-        err = STELE_CORRUPT; /* its base offset is, which says nothing against the epochs */
-    *out_epoch = err == STELE_OK ? header.partition_leader_epoch : -1;
-    if (err == STELE_OK)
-        *inout_offset = stele_max_i64(*inout_offset, header.base_offset);
-    return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
+    const struct stele_layout_segment *entry = stele_log_layout_find(rec->open->layout, seg->base_offset);
+    return entry != NULL && entry->end_offset <= rec->durable_end && entry->bytes == seg->bytes &&
+           (entry->swap_crc == stele_log__swap_crc(rec->log, seg->base_offset) || !STELE_GUARD(615));
 }
 
-/* Whether the epochs agree with both neighbours of the batch at `offset`. A corrupt epoch hits one batch, and an
- * outdated file seldom does. */
-static bool are_neighbours_right(const struct stele_log *log, int64_t offset)
+/* A salvaged log may have other batches than the one that it replaces. */
+static void take_layout(struct stele_recovery *rec)
 {
-    const int at = stele_log__floor(log, offset);
-    struct stele_batch_header header, other;
-    int64_t pos = 0;
-    if (stele_epoch_cache_epoch_at(&log->epochs, offset) < 0 ||
-        stele_segment_find(log->segments[at], offset, &pos, &header) != STELE_OK)
-        return false;
-    if (stele_log__header_before(log, at, pos, header.base_offset, &other) &&
-        stele_epoch_cache_contradicts(&log->epochs, other.base_offset, other.partition_leader_epoch))
-        return false;
-    return stele_log__header_after(log, at, pos + STELE_BATCH_PREFIX_BYTES + header.length, &other) &&
-           !stele_epoch_cache_contradicts(&log->epochs, other.base_offset, other.partition_leader_epoch);
-}
-
-/* A file that was restored from a backup together with its checksum lacks the later epochs. Then the last batch below
- * `end` has such an epoch, and an adjacent batch confirms it. */
-static bool are_epochs_outdated(const struct stele_log *log, int64_t end)
-{
-    const int at = stele_log__floor(log, end - 1);
-    const int32_t latest = stele_epoch_cache_latest(&log->epochs);
-    struct stele_batch_header header, other;
-    int64_t pos = 0;
-    if (stele_segment_find(log->segments[at], end - 1, &pos, &header) != STELE_OK ||
-        header.partition_leader_epoch <= latest)
-        return false;
-    return (stele_log__header_before(log, at, pos, header.base_offset, &other) &&
-            other.partition_leader_epoch > latest) ||
-           (stele_log__header_after(log, at, pos + STELE_BATCH_PREFIX_BYTES + header.length, &other) &&
-            other.partition_leader_epoch == header.partition_leader_epoch);
-}
-
-/* Compares the epochs with the batches on both sides of each entry, and with the first and the last batch below `end`.
- * The first entry starts where the log began when the file was written, which the checkpoint may not have recorded. */
-static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, bool *out_are_wrong)
-{
-    struct stele_epoch_cache *epochs = &rec->log->epochs;
-    enum stele_err err = STELE_OK;
-    *out_are_wrong = false;
-    if (rec->epochs.count > 0 && rec->open->is_replicated && end > rec->start && are_epochs_outdated(rec->log, end))
-        stele_epoch_cache_clear(&rec->epochs);
-    if (rec->epochs.count > 0 && epochs->count > 0 && epochs->entries[0].start_offset <= rec->start)
-        return STELE_OK; /* a batch that contradicts a file with the right checksum is corrupt itself */
-    if (rec->epochs.count > 0 && epochs->count > 0 && !rec->open->is_replicated && end > rec->start) {
-        int64_t offset = stele_min_i64(epochs->entries[0].start_offset, end) - 1;
-        int32_t epoch = -1;
-        err = epoch_from(rec, end, &offset, &epoch);
-        if (err == STELE_OK && epoch > epochs->entries[0].epoch)
-            return STELE_OK; /* the epochs go down there, and a rebuild would keep only the earlier ones */
+    struct stele_log_open *open = rec->open;
+    const struct stele_log *log = rec->log;
+    const int64_t salvage_id = rec->known.salvage_id;
+    if (open->layout != NULL && salvage_id != 0 && salvage_id != open->layout->salvage_id && STELE_GUARD(616))
+        open->layout = NULL;
+    if (open->layout == NULL)
+        return;
+    rec->recorded_end = open->was_clean || !STELE_GUARD(617) ? open->layout->end_offset : open->layout->high_watermark;
+    if (log->aside.count > 0)
+        rec->recorded_end = stele_min_i64(rec->recorded_end, log->aside.first_offset);
+    rec->durable_end = open->was_clean ? rec->recorded_end : stele_min_i64(rec->recorded_end, rec->point);
+    /* A replica that can refetch then takes no committed batch for torn. */
+    if (rec->may_lack_damage && open->is_replicated && STELE_GUARD(620))
+        rec->point = stele_max_i64(rec->point, rec->recorded_end);
+    for (int at = 0; at < log->segment_count; at++) {
+        struct stele_segment *seg = log->segments[at];
+        const struct stele_layout_segment *entry = stele_log_layout_find(open->layout, seg->base_offset);
+        if (is_as_recorded(rec, seg))
+            seg->sum = (struct stele_header_sum){.bytes = entry->sum_bytes, .crc = entry->sum_crc};
     }
-    for (int i = -1; i <= 2 * epochs->count && err == STELE_OK && !*out_are_wrong; i++) {
-        int64_t offset = i < 0                    ? rec->start
-                         : i == 2 * epochs->count ? end - 1
-                                                  : epochs->entries[i / 2].start_offset - i % 2;
-        int32_t epoch = -1;
-        if (offset >= rec->start && offset < end)
-            err = epoch_from(rec, end, &offset, &epoch);
-        if (i < 0 && epochs->count > 0 && epoch == epochs->entries[0].epoch)
-            epochs->entries[0].start_offset = stele_min_i64(epochs->entries[0].start_offset, rec->start);
-        *out_are_wrong =
-            epoch >= 0 && epoch != stele_epoch_cache_epoch_at(epochs, offset) &&
-            !(rec->open->is_replicated && are_neighbours_right(rec->log, offset)); /* a refetch settles that */
-    }
-    return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "cannot read the segment's batches");
 }
 
-/* Whether a segment begins with the first epoch after `latest`, the last one of a restored file of epochs. The segment
- * before it may then be from the backup too, and end with records that were truncated since. */
-static bool may_hide_a_truncation(const struct stele_log *log, int32_t latest)
+/* What a swap wrote is compared with the compaction state instead. */
+static bool is_unexpected(const struct stele_recovery *rec, const struct stele_segment *seg)
 {
-    for (int i = 0; i < log->epochs.count; i++) {
-        const struct stele_epoch_entry *entry = &log->epochs.entries[i];
-        if (entry->epoch > latest) {
-            const int at = stele_log__floor(log, entry->start_offset);
-            return at > 0 && log->segments[at]->base_offset == entry->start_offset;
-        }
-    }
-    return false;
-}
-
-/* Rebuilds the epochs from the first `count` segments, which end at `end`, if they are not what the batches say. */
-static enum stele_err check_epochs(struct stele_recovery *rec, int count, int64_t end)
-{
-    bool are_wrong = false;
-    const int32_t latest = stele_epoch_cache_latest(&rec->log->epochs);
-    const bool had_checksum = rec->epochs.count > 0;
-    enum stele_err err = are_epochs_wrong(rec, end, &are_wrong);
-    if (err != STELE_OK || !are_wrong)
-        return err;
-    stele_trace(rec->env, STELE_TRACE_CHECKPOINT_BAD, rec->open->name, "leader-epoch-checkpoint does not match the log",
-                0, 0, 0);
-    const bool is_restored = had_checksum && rec->epochs.count == 0;
-    err = stele_recovery_rebuild_epochs(rec, count);
-    if (err == STELE_OK && is_restored && may_hide_a_truncation(rec->log, latest) && STELE_GUARD(138))
-        rec->is_mixed = true;
-    return err;
-}
-
-/* Loads the epochs, and checks those of the first `count` segments. The scan of the others adds theirs. */
-static enum stele_err load_epochs(struct stele_recovery *rec, int count)
-{
-    struct stele_log *log = rec->log;
-    struct stele_epoch_cache *epochs = &log->epochs;
-    enum stele_err err = rec->files.has_epochs ? stele_epoch_cache_load(epochs, rec->env->vfs, log->dir) : STELE_OK;
-    if (err != STELE_OK && err != STELE_CORRUPT)
-        return stele_recovery_fail(rec, err, NULL, "the file leader-epoch-checkpoint cannot be read");
-    if (err == STELE_CORRUPT)
-        stele_epoch_cache_clear(epochs);
-    rec->had_epochs = epochs->count > 0 || err == STELE_CORRUPT;
-    err = STELE_OK;
-    const bool is_verified = STELE_GUARD(131) && stele_epoch_cache_checksum(epochs) == rec->known.epochs_checksum;
-    if (is_verified || (rec->open->is_replicated && STELE_GUARD(165))) {
-        struct stele_epoch_cache *copy = is_verified ? &rec->epochs : &rec->unverified_epochs;
-        for (int i = 0; i < epochs->count && err == STELE_OK; i++)
-            err = stele_epoch_cache_assign(copy, epochs->entries[i].epoch, epochs->entries[i].start_offset);
-    }
-    if (err != STELE_OK || count >= log->segment_count)
-        return err;
-    return check_epochs(rec, count, log->segments[count]->base_offset);
+    return rec->open->layout != NULL && !is_as_recorded(rec, seg) &&
+           stele_compaction_file_find(&rec->log->compaction, seg->base_offset) == NULL && STELE_GUARD(619);
 }
 
 /* True when segment `at` must be read again for its indexes: one is missing, or its transaction index cannot be
@@ -269,8 +170,8 @@ static bool has_healed(const struct stele_recovery *rec, int at)
     const struct stele_log *log = rec->log;
     const int64_t base_offset = log->segments[at]->base_offset;
     const struct stele_compacted_segment *listed = stele_compaction_file_find(&log->compaction, base_offset);
-    if (rec->is_migrated || base_offset < log->compaction.lost_below || (listed != NULL && listed->bytes >= 0))
-        return false; /* the history only guesses, and stele_recovery_check_compaction has yet to find its ranges */
+    if (base_offset < log->compaction.lost_below || (listed != NULL && listed->bytes >= 0))
+        return false; /* stele_recovery_check_compaction has yet to find its ranges */
     for (int i = 0; i < rec->known.damage_count; i++) {
         const int64_t first = stele_max_i64(rec->known.damage[i].first, stele_max_i64(rec->start, base_offset));
         const int64_t end = stele_min_i64(rec->known.damage[i].end, log->segments[at + 1]->base_offset);
@@ -312,7 +213,7 @@ static enum stele_err heal_sealed(struct stele_recovery *rec, int *inout_first, 
         const int damaged_count = rec->log->damaged_count;
         bool needs = false, overlaps = false;
         enum stele_err err = needs_rebuild(rec, at, &needs, &reason);
-        bool must_scan = needs || has_hint_in(rec, at);
+        bool must_scan = needs || has_hint_in(rec, at) || is_unexpected(rec, seg);
         if (err == STELE_OK && !must_scan)
             err = stele_recovery_is_short(rec, at, &must_scan);
         if (err == STELE_OK && must_scan)
@@ -351,9 +252,11 @@ static enum stele_err load_clean(struct stele_recovery *rec, bool *out_is_clean)
                   ? stele_recovery_read_tail(rec, last, &is_sound)
                   : stele_recovery_fail(rec, err, log->segments[last], "cannot read the segment or its indexes");
     }
+    if (err == STELE_OK && is_sound)
+        err = stele_recovery_import_epochs(rec, rec->end);
     if (err != STELE_OK)
         return err;
-    *out_is_clean = is_sound;
+    *out_is_clean = is_sound = is_sound && rec->end <= stele_max_i64(rec->epochs_end, rec->start);
     const struct stele_txn_index *txns = &log->segments[last]->txns;
     if (is_sound && stele_aborted_txn_find(txns->entries, txns->count, rec->end) < txns->count)
         *out_is_clean = is_sound = false; /* no later entry could follow one that is beyond the end */
@@ -476,33 +379,13 @@ static enum stele_err drop_stray_snapshots(struct stele_recovery *rec)
     return STELE_OK;
 }
 
-/* Epochs that have no batch go; when the last batch's is not the last one known, the file was wrong. Where retention
- * deleted the last batch before the file knew of its epoch nobody can tell: a log with nothing in it then says that it
- * knows none, and can be compared with any. By an epoch of before it would count as one that parted there. */
-static enum stele_err settle_epochs(struct stele_recovery *rec)
-{
-    struct stele_epoch_cache *epochs = &rec->log->epochs;
-    if (rec->start == rec->end && rec->last_epoch < 0 && !rec->open->was_clean) {
-        stele_epoch_cache_clear(epochs);
-        return STELE_OK;
-    }
-    stele_epoch_cache_truncate_from_end(epochs, rec->end);
-    if (rec->last_epoch >= 0 && stele_epoch_cache_latest(epochs) != rec->last_epoch) {
-        enum stele_err err = stele_recovery_rebuild_epochs(rec, rec->log->segment_count);
-        if (err != STELE_OK)
-            return err;
-    }
-    stele_epoch_cache_truncate_from_start(epochs, rec->start);
-    return STELE_OK;
-}
-
 /* A clean close left it so, and nothing was mended: the next one has nothing to do unless something changes. An index
  * of times that lacks its closing entry is sound, and is not as it was left. */
 static bool is_as_closed(const struct stele_recovery *rec)
 {
     struct stele_segment *active = stele_log__active(rec->log);
     struct stele_time_entry last;
-    return !rec->is_changed && !rec->is_snapshot_behind && !rec->open->is_new &&
+    return !rec->is_changed && !rec->is_snapshot_behind && !rec->has_wrong_epoch_file && !rec->open->is_new &&
            stele_time_index_last(&active->times, &last) == STELE_OK && last.timestamp == active->max_timestamp;
 }
 
@@ -562,36 +445,48 @@ static enum stele_err end_rescan(const struct stele_log *log)
     return err == STELE_NO_SPACE ? STELE_OK : err; /* a full disk must not keep the log closed */
 }
 
+/* The first segment that is scanned, or after a clean stop the one whose tail is read. */
+static enum stele_err choose_first(struct stele_recovery *rec, int *out_first, bool *inout_is_clean)
+{
+    struct stele_log *log = rec->log;
+    const struct stele_log_open *open = rec->open;
+    int first = open->was_clean ? log->segment_count - 1 : stele_log__floor(log, open->recovery_point);
+    if (open->is_suspect)
+        first = (int)stele_min_i64(first, stele_log__floor(log, open->suspect_offset));
+    if (rec->files.needs_rescan)
+        first = 0;
+    /* No flush ever reached it: its name may be the page cache's alone, and a later one must not outlive it. */
+    if (!open->was_clean && open->recovery_point <= log->segments[0]->base_offset) {
+        log->is_first_unnamed = open->is_unnamed && log->segment_count == 1;
+        rec->is_changed = rec->is_changed || !log->is_first_unnamed;
+    }
+    enum stele_err err = open->was_clean ? STELE_OK : check_before(rec, &first);
+    if (err == STELE_OK)
+        err = stele_recovery_import_epochs(rec, log->segments[first]->base_offset);
+    /* Only a scan tells the epochs from there on. */
+    *out_first = (int)stele_min_i64(first, stele_log__floor(log, stele_max_i64(rec->epochs_end, rec->start)));
+    *inout_is_clean = *inout_is_clean && *out_first == first;
+    return err;
+}
+
 static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
 {
     struct stele_log *log = rec->log;
     const struct stele_log_open *open = rec->open;
-    int first = log->segment_count;
+    int first = 0;
     bool is_clean = open->was_clean && !(STELE_GUARD(150) && open->is_suspect) && !rec->files.needs_rescan;
-    if (log->segment_count > 0) {
+    if (log->segment_count > 0)
         rec->start = stele_max_i64(rec->start, log->segments[0]->base_offset);
-        first = open->was_clean ? log->segment_count - 1 : stele_log__floor(rec->log, open->recovery_point);
-        if (open->is_suspect)
-            first = (int)stele_min_i64(first, stele_log__floor(rec->log, open->suspect_offset));
-        if (rec->files.needs_rescan)
-            first = 0;
-        /* No flush ever reached it: its name may be the page cache's alone, and a later one must not outlive it. */
-        if (!open->was_clean && open->recovery_point <= log->segments[0]->base_offset) {
-            log->is_first_unnamed = open->is_unnamed && log->segment_count == 1;
-            rec->is_changed = rec->is_changed || !log->is_first_unnamed;
-        }
-    }
-    enum stele_err err = open->was_clean ? STELE_OK : check_before(rec, &first);
+    take_layout(rec);
+    enum stele_err err = stele_recovery_load_epochs(rec);
+    if (err == STELE_OK && log->segment_count > 0)
+        err = choose_first(rec, &first, &is_clean);
     rec->end = rec->start;
-    if (err == STELE_OK)
-        err = load_epochs(rec, first);
     rec->last_epoch = -1;
     if (err == STELE_OK)
         err = heal_sealed(rec, &first, &is_clean);
     if (err == STELE_OK && log->segment_count > 0)
         err = is_clean ? load_clean(rec, &is_clean) : stele_recovery_scan_from(rec, first);
-    if (err == STELE_OK && is_clean)
-        err = check_epochs(rec, log->segment_count, rec->end);
     if (err == STELE_OK)
         err = settle_end(rec);
     if (err == STELE_OK)
@@ -600,7 +495,7 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
         err = stele_recovery_cover(
             rec, 0, &(struct stele_damaged_range){.first_offset = rec->start, .last_offset = rec->end - 1});
     if (err == STELE_OK)
-        err = settle_epochs(rec);
+        stele_recovery_settle_epochs(rec);
     if (err == STELE_OK)
         err = drop_stray_snapshots(rec);
     if (err == STELE_OK)
@@ -694,11 +589,11 @@ enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_lo
     };
     stele_found_files_init(&rec.files, open->env, open->dir);
     stele_epoch_cache_init(&rec.epochs, open->env->mem);
-    stele_epoch_cache_init(&rec.unverified_epochs, open->env->mem);
+    stele_epoch_cache_init(&rec.epoch_file, open->env->mem);
     stele_scan_init(&rec.scan, open->env->mem);
     enum stele_err err = open_log(&rec);
     stele_epoch_cache_deinit(&rec.epochs);
-    stele_epoch_cache_deinit(&rec.unverified_epochs);
+    stele_epoch_cache_deinit(&rec.epoch_file);
     stele_scan_deinit(&rec.scan);
     stele_found_files_deinit(&rec.files);
     if (err != STELE_OK) {

@@ -22,14 +22,17 @@ struct stele_recovery {
     int64_t skipped_base, skipped_pos; /* the first invalid batch that a replay of producers has met; pos -1: none */
     int32_t last_epoch;                /* of the last batch read, -1 */
     struct stele_log_state known;      /* of earlier runs; log->state collects what this open finds */
-    bool is_migrated;                  /* `known` was rebuilt from the history */
-    bool is_foreign;                   /* an older release has run since the state file was written */
+    bool may_lack_damage;              /* `known` is lost or old */
+    int64_t recorded_end;              /* open->layout holds below it */
+    int64_t durable_end;               /* the same for what no power loss can have taken; at most recorded_end */
     int64_t imported_below;            /* Kafka may have compacted the log below it, so any gap there is legal */
-    struct stele_epoch_cache epochs;   /* the file's, if its checksum is known and right; otherwise empty */
-    struct stele_epoch_cache unverified_epochs; /* in a replicated log, the file's if `epochs` are not */
-    bool is_mixed;                              /* it has segments of two copies */
-    bool has_lost_state;                        /* the compaction file is missing, corrupt or older than the log */
-    bool ends_in_damage;                        /* the last segment does */
+    struct stele_epoch_cache epochs;   /* what the batches below epochs_end must have */
+    int64_t epochs_end;
+    struct stele_epoch_cache epoch_file; /* leader-epoch-checkpoint; empty if it is missing or corrupt */
+    bool has_wrong_epoch_file;           /* it lacks or misstates an epoch of the log */
+    bool is_mixed;                       /* nothing tells which batches are of its history */
+    bool has_lost_state;                 /* the compaction file is missing, corrupt or older than the log */
+    bool ends_in_damage;                 /* the last segment does */
     bool had_epochs;         /* the epoch file had entries: a directory without a segment is then not a new one */
     bool has_error;          /* `error` is filled */
     bool is_changed;         /* names or sizes changed on disk: one sync of the directory is due */
@@ -73,8 +76,16 @@ STELE_MUST_CHECK enum stele_err stele_recovery_scan_one(struct stele_recovery *r
 /** Reads a segment from its last index entry on, to learn its end and last epoch (rec->end, rec->last_epoch).
  * `*out_is_sound` false: it or its index is not what a roll or a clean stop leaves, scan it. */
 STELE_MUST_CHECK enum stele_err stele_recovery_read_tail(struct stele_recovery *rec, int at, bool *out_is_sound);
-/** Fills the epoch cache from the batch headers of segments [0, count). */
-STELE_MUST_CHECK enum stele_err stele_recovery_rebuild_epochs(struct stele_recovery *rec, int count);
+/** Reads the file of epochs, and sets rec->epochs and the log's to what a checksum covers. */
+STELE_MUST_CHECK enum stele_err stele_recovery_load_epochs(struct stele_recovery *rec);
+/** Without a layout: raises epochs_end to `end` if the file agrees with the batches. Reads two headers an epoch. */
+STELE_MUST_CHECK enum stele_err stele_recovery_import_epochs(struct stele_recovery *rec, int64_t end);
+bool stele_recovery_has_wrong_epoch(const struct stele_recovery *rec, const struct stele_batch_header *header);
+/** For each valid batch of the main scan. `is_first`: of the log. Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_recovery_take_epoch(struct stele_recovery *rec,
+                                                          const struct stele_batch_header *header, bool is_first);
+/** Once the end is settled: drops the epochs that have no batch. */
+void stele_recovery_settle_epochs(struct stele_recovery *rec);
 /** Records a damaged range of segment `at`, whose base is filled in. */
 STELE_MUST_CHECK enum stele_err stele_recovery_damage(struct stele_recovery *rec, int at,
                                                       const struct stele_damaged_range *range);

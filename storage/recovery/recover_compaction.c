@@ -4,19 +4,19 @@
 
 #include <string.h>
 
-/* Where gaps are legal in a log without a state file. Two or more segments before the first
- * roll here come from Kafka, which may have compacted them. Only a single replica is taken so: one of
- * several can be refilled. */
+/* Where gaps are legal in a log without a state file. Two or more segments before the first roll here come from Kafka,
+ * which may have compacted them. One of several replicas is taken so only if no node has ever had it. */
 static int64_t imported_below(const struct stele_recovery *rec)
 {
     const struct stele_log_open *open = rec->open;
-    if (open->imported_gaps_below > 0 || !open->config.cleanup_compact || open->is_replicated)
-        return open->imported_gaps_below;
-    if (rec->files.count < 2 || rec->files.segments[1].base_offset >= rec->known.first_roll)
-        return 0;
     /* A loss of power can take the record of that roll together with the ends of segments, but not the history file:
      * see roll_to. */
     const bool is_foreign = !rec->files.has_history && !open->expected.is_known;
+    if (open->imported_gaps_below > 0 || !open->config.cleanup_compact ||
+        (open->is_replicated && !(is_foreign && open->was_clean && !rec->files.has_state)))
+        return open->imported_gaps_below;
+    if (rec->files.count < 2 || rec->files.segments[1].base_offset >= rec->known.first_roll)
+        return 0;
     return is_foreign ? INT64_MAX : stele_min_i64(rec->known.first_roll, rec->point);
 }
 
@@ -174,23 +174,25 @@ static enum stele_err lower_cleaned_offset(struct stele_recovery *rec)
                : stele_recovery_fail(rec, err, NULL, "the file " STELE_COMPACTION_FILE " cannot be written");
 }
 
-/* The evidence may be only in the memory of a running node. Without it, the next start would take the first gap for a
- * torn tail. A log on a full disk still opens. */
-static void record_lost_state(struct stele_recovery *rec)
+static enum stele_err store(struct stele_recovery *rec)
 {
     struct stele_compaction_file *file = &rec->log->compaction;
     bool is_replaced = false;
     file->generation++;
-    if (stele_compaction_file_write(rec->env, rec->open->dir, file, &is_replaced) != STELE_OK && !is_replaced)
+    const enum stele_err err = stele_compaction_file_write(rec->env, rec->open->dir, file, &is_replaced);
+    if (err != STELE_OK && !is_replaced)
         file->generation--;
+    return err;
 }
 
 enum stele_err stele_recovery_check_compaction(struct stele_recovery *rec)
 {
     struct stele_compaction_file *file = &rec->log->compaction;
     enum stele_err err = STELE_OK;
-    if (rec->imported_below > 0)
-        return list_imported_gaps(rec);
+    if (rec->imported_below > 0) {
+        err = list_imported_gaps(rec);
+        return err == STELE_OK && rec->open->is_replicated ? store(rec) : err; /* no later open takes it for Kafka's */
+    }
     file->lost_below = stele_min_i64(file->lost_below, rec->end);
     /* No read can run into a prefix, so the range takes no bytes of a segment. */
     if (file->lost_below > rec->start)
@@ -199,7 +201,9 @@ enum stele_err stele_recovery_check_compaction(struct stele_recovery *rec)
             &(struct stele_damaged_range){.first_offset = rec->start, .last_offset = file->lost_below - 1});
     for (int i = 0; i < file->count && err == STELE_OK; i++)
         err = check_listed(rec, &file->segments[i]);
+    /* The evidence may be only in the memory of a running node. Without it, the next start would take the first gap for
+     * a torn tail. A log on a full disk still opens. */
     if (err == STELE_OK && rec->has_lost_state && file->lost_below > rec->start)
-        record_lost_state(rec);
+        (void)store(rec);
     return err == STELE_OK ? lower_cleaned_offset(rec) : err;
 }

@@ -153,8 +153,6 @@ static enum stele_err note_name(void *arg, const char *text)
         files->has_history = true;
     if (strncmp(text, STELE_LOG_STATE_FILE, strlen(STELE_LOG_STATE_FILE)) == 0) /* or its mark */
         files->has_state = true;
-    if (strcmp(text, HISTORY_GAP_FILE) == 0)
-        files->had_history_gap = true;
     if (strstr(text, ".aside-") != NULL)
         files->has_aside = true;
     if (strcmp(text, STELE_LEADER_EPOCH_FILE) == 0)

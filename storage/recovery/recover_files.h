@@ -25,7 +25,6 @@ struct stele_found_files {
     bool has_history, has_state, has_epochs, has_compaction, has_aside;
     struct stele_compaction_file compaction; /* generation 0: the file is missing or corrupt */
     bool needs_rescan;                       /* STELE_RESCAN_FILE exists */
-    bool had_history_gap;                    /* release 0.4 had marked the history as lacking lines */
     bool has_failed_sync;                    /* the mark of resync.h */
     char (*leftovers)[64];                   /* names to be unlinked or renamed */
     int leftover_count, leftover_capacity;

@@ -33,10 +33,12 @@ struct segment_scan {
     int64_t bad_pos;                    /* of what did not check; -1 none */
     int64_t gap_pos;                    /* of a valid batch that was refused because it leaves a gap; -1 none */
     int64_t skipped_bytes, skipped_end; /* of the batch at bad_pos if only its offset or epoch is wrong; otherwise 0 */
-    bool is_rebuilding;                 /* indexes */
-    int txn_count;                      /* entries of the transaction index that the batches so far agree with */
-    bool is_txn_changed;                /* the index was not what the batches say */
-    bool is_main;                       /* part of the scan that decides about the log's end: epochs, gaps and cuts */
+    struct stele_header_sum sum;        /* of the batches so far */
+    bool has_wrong_sum;
+    bool is_rebuilding;  /* indexes */
+    int txn_count;       /* entries of the transaction index that the batches so far agree with */
+    bool is_txn_changed; /* the index was not what the batches say */
+    bool is_main;        /* part of the scan that decides about the log's end: epochs, gaps and cuts */
 };
 
 static enum stele_err read_control(struct stele_recovery *rec, const struct stele_scanned *batch,
@@ -128,61 +130,6 @@ static bool is_below_point(const struct stele_recovery *rec, int64_t offset)
     return wanted < rec->point || (STELE_GUARD(122) && stele_log_state_is_damaged(&rec->known, wanted, wanted + 1));
 }
 
-/* No CRC covers a batch's epoch, so it is compared with what has one. The file of epochs is written before the recovery
- * point passes an epoch. Above that point, the replica checkpoint has the epoch of the last committed record. If the
- * file agrees with it, the file describes the same history up to there. */
-static bool has_wrong_epoch(const struct stele_recovery *rec, const struct stele_batch_header *header)
-{
-    const struct stele_log_extent *committed = &rec->open->expected;
-    const int64_t last = committed->high_watermark - 1;
-    const int32_t epoch = header->partition_leader_epoch;
-    const int64_t offset = stele_batch_offset_near(header, rec->open->is_replicated ? rec->start : 0);
-    const bool contradicts_file = stele_epoch_cache_contradicts(&rec->epochs, offset, epoch);
-    if (epoch < 0)
-        return epoch != -1;
-    /* What lies beyond the end of a closed log was copied in, and the file knows nothing of it. */
-    const bool is_copied = committed->is_known && header->base_offset >= committed->end_offset;
-    if ((rec->open->was_clean && !is_copied) || header->base_offset < rec->open->recovery_point)
-        return contradicts_file;
-    if (!rec->open->is_replicated || committed->epoch < 0 || header->base_offset > last || !STELE_GUARD(134))
-        return false;
-    if (rec->open->unclean_epoch > committed->epoch && epoch > committed->epoch && STELE_GUARD(136))
-        return false; /* that election, or one before it, may have given the offsets to other records */
-    return epoch > committed->epoch || (epoch < committed->epoch && stele_batch_last_offset(header) >= last) ||
-           (contradicts_file && stele_epoch_cache_epoch_at(&rec->epochs, last) == committed->epoch);
-}
-
-/* No CRC covers an epoch. One that has grown shows when the next batch, which is no torn write, goes on with one
- * between `before` and it. */
-static bool has_raised_epoch(const struct stele_recovery *rec, int at, const struct stele_scanned *batch,
-                             int32_t before)
-{
-    const struct stele_batch_header *header = &batch->header;
-    struct stele_batch_header next;
-    return header->partition_leader_epoch > before &&
-           stele_log__header_after(rec->log, at, batch->pos + batch->bytes, &next) &&
-           next.base_offset > header->base_offset &&
-           (is_below_point(rec, stele_batch_last_offset(header)) ||
-            stele_batch_last_offset(header) < rec->open->expected.high_watermark) &&
-           next.partition_leader_epoch >= stele_max_i64(before, 0) &&
-           next.partition_leader_epoch < header->partition_leader_epoch && !has_wrong_epoch(rec, &next);
-}
-
-/* The checksum of the epoch file is not synced, so a power loss can take it. A batch still counts as corrupt if the
- * file contradicts it but neither of its neighbours. Should the file be the corrupt one, a refetch repairs that too. */
-static bool is_outvoted(const struct segment_scan *scan, const struct stele_scanned *batch)
-{
-    const struct stele_recovery *rec = scan->rec;
-    const struct stele_epoch_cache *file = &rec->unverified_epochs;
-    const int64_t offset = batch->header.base_offset;
-    struct stele_batch_header next;
-    return offset >= rec->start && offset < rec->open->recovery_point &&
-           stele_epoch_cache_contradicts(file, offset, batch->header.partition_leader_epoch) &&
-           !stele_epoch_cache_contradicts(file, scan->expected - 1, scan->epoch) &&
-           stele_log__header_after(rec->log, scan->at, batch->pos + batch->bytes, &next) &&
-           !stele_epoch_cache_contradicts(file, next.base_offset, next.partition_leader_epoch);
-}
-
 /* No CRC covers a base offset. A corrupt one shows when what comes after the batch fits its true place. */
 static bool has_moved(const struct segment_scan *scan, const struct stele_scanned *batch)
 {
@@ -205,60 +152,39 @@ static bool is_unknown_cleaning(const struct stele_recovery *rec, const struct s
            header->base_offset >= rec->log->compaction.state.gaps_below;
 }
 
+/* In a partition's only replica, the epochs go down where a node has appended to copied segments. A corrupt epoch hits
+ * one batch, so an import wants the file of epochs or the next batch to confirm it. */
+static bool may_go_down(const struct segment_scan *scan, const struct stele_scanned *batch)
+{
+    const struct stele_recovery *rec = scan->rec;
+    const struct stele_batch_header *header = &batch->header;
+    struct stele_batch_header next;
+    if (rec->open->is_replicated || scan->expected >= rec->point || header->partition_leader_epoch >= scan->epoch)
+        return false;
+    return scan->expected < rec->epochs_end ||
+           stele_epoch_cache_epoch_at(&rec->epoch_file, header->base_offset) == header->partition_leader_epoch ||
+           (stele_log__header_after(rec->log, scan->at, batch->pos + batch->bytes, &next) &&
+            next.partition_leader_epoch < scan->epoch);
+}
+
 /* What a batch must be to follow the last one. It must also be of no older epoch: bytes of an earlier life of the file,
  * before a truncation, may lie behind a lost write. */
-static bool follows(const struct segment_scan *scan, const struct stele_batch_header *header, int32_t epoch_before)
-{
-    const struct stele_batch_order order = {.next_offset = scan->expected,
-                                            .gaps_below = scan->rec->log->compaction.state.gaps_below,
-                                            .epoch = epoch_before};
-    return stele_batch_place(&order, header) == STELE_BATCH_FOLLOWS && !has_wrong_epoch(scan->rec, header) &&
-           !is_unknown_cleaning(scan->rec, header) &&
-           stele_batch_last_offset(header) - scan->seg->base_offset <= INT32_MAX;
-}
-
-/* Epochs go down where a node has appended to copied segments. Whether the file of epochs or an adjacent batch confirms
- * an epoch that is out of order. Above the point, or with other replicas, it may be of a divergent history. */
-static bool is_epoch_confirmed(const struct segment_scan *scan, const struct stele_scanned *batch)
+static bool follows(const struct segment_scan *scan, const struct stele_scanned *batch)
 {
     struct stele_recovery *rec = scan->rec;
-    struct stele_epoch_cache *file = &rec->epochs;
-    const int64_t offset = batch->header.base_offset;
-    const int32_t epoch = batch->header.partition_leader_epoch;
-    struct stele_batch_header other;
-    int32_t before = batch->pos > 0 ? scan->epoch : -1, after = -1;
-    if (rec->open->is_replicated || epoch < 0 || offset >= rec->point)
-        return false;
-    if (batch->pos == 0 && stele_log__header_before(rec->log, scan->at, 0, offset, &other))
-        before = other.partition_leader_epoch;
-    stele_epoch_cache_tolerate(file, offset, epoch, scan->expected - 1, before);
-    if (stele_log__header_after(rec->log, scan->at, batch->pos + batch->bytes, &other)) {
-        after = other.partition_leader_epoch;
-        stele_epoch_cache_tolerate(file, offset, epoch, other.base_offset, after);
-    }
-    if (stele_epoch_cache_epoch_at(file, offset) >= 0 && !stele_epoch_cache_contradicts(file, offset, epoch))
-        return true;
-    if (after >= 0 && file->count > 0 && file->entries[0].start_offset == other.base_offset)
-        return true; /* the next batch's epoch has pushed this one out of the file */
-    return before == epoch ||
-           (epoch < scan->epoch && ((before >= 0 && before < epoch) || (after >= epoch && after < scan->epoch)));
-}
-
-/* Where the epoch of a batch starts if it is a new one. A gap at the start of the log belongs to the first epoch. */
-static int64_t epoch_start(const struct stele_recovery *rec, int at, int64_t pos,
-                           const struct stele_batch_header *header)
-{
-    const struct stele_log *log = rec->log;
-    const int32_t epoch = header->partition_leader_epoch;
-    const struct stele_epoch_cache *file = rec->epochs.count > 0 ? &rec->epochs : &rec->unverified_epochs;
-    /* Its first batches may be damaged. */
-    for (int i = 0; i < file->count && epoch > stele_epoch_cache_latest(&log->epochs); i++) {
-        const int64_t start = file->entries[i].start_offset;
-        if (file->entries[i].epoch == epoch && start < header->base_offset && stele_log__is_damaged(log, start))
-            return start;
-    }
-    const bool is_first = at == 0 && pos == 0 && log->epochs.count == 0;
-    return is_first ? log->segments[0]->base_offset : header->base_offset;
+    const struct stele_batch_header *header = &batch->header;
+    const struct stele_batch_order order = {.next_offset = scan->expected,
+                                            .gaps_below = rec->log->compaction.state.gaps_below,
+                                            .epoch = may_go_down(scan, batch) ? -1 : scan->epoch};
+    const enum stele_batch_place place = stele_batch_place(&order, header);
+    if (place == STELE_BATCH_FOLLOWS && scan->expected < rec->epochs_end)
+        stele_log__tolerate_epoch(rec->log, &rec->epochs, scan->at, batch);
+    /* In an import, nothing tells which of the two epochs is the corrupt one. */
+    if (place == STELE_BATCH_OLDER_EPOCH && rec->open->is_replicated &&
+        scan->expected > stele_max_i64(rec->epochs_end, rec->start) && scan->expected < rec->point && STELE_GUARD(138))
+        rec->is_mixed = true;
+    return place == STELE_BATCH_FOLLOWS && !stele_recovery_has_wrong_epoch(rec, header) &&
+           !is_unknown_cleaning(rec, header) && stele_batch_last_offset(header) - scan->seg->base_offset <= INT32_MAX;
 }
 
 /* No checksum covers a base offset, and one that has grown looks like a legal gap. In a segment that is sealed and
@@ -287,10 +213,7 @@ static enum stele_err take_batch(struct segment_scan *scan, const struct stele_s
 {
     struct stele_recovery *rec = scan->rec;
     const struct stele_batch_header *header = &batch->header;
-    const bool is_valid = (follows(scan, header, scan->epoch) && !has_raised_epoch(rec, scan->at, batch, scan->epoch) &&
-                           !is_outvoted(scan, batch)) ||
-                          (is_epoch_confirmed(scan, batch) && follows(scan, header, -1));
-    enum stele_err err = is_valid ? check_after_gap(scan, batch) : STELE_CORRUPT;
+    enum stele_err err = follows(scan, batch) ? check_after_gap(scan, batch) : STELE_CORRUPT;
     if (err == STELE_CORRUPT && (header->base_offset == scan->expected || has_moved(scan, batch))) {
         scan->skipped_bytes = batch->bytes;
         scan->skipped_end = scan->expected + header->last_offset_delta + 1;
@@ -312,14 +235,12 @@ static enum stele_err take_batch(struct segment_scan *scan, const struct stele_s
         err = stele_segment_index_batch(scan->seg, &rec->log->config, batch->pos, batch->bytes, header);
     if (err == STELE_INVALID_ARGUMENT)
         err = STELE_OK; /* an entry that does not fit is left out: the index is a hint */
+    if (err == STELE_OK && scan->is_main)
+        err = stele_recovery_take_epoch(rec, header, scan->at == 0 && batch->pos == 0);
     if (err != STELE_OK)
         return err;
-    if (scan->is_main && header->partition_leader_epoch >= 0) {
-        err = stele_epoch_cache_assign(&rec->log->epochs, header->partition_leader_epoch,
-                                       epoch_start(rec, scan->at, batch->pos, header));
-        if (err != STELE_OK)
-            return err;
-    }
+    stele_header_sum_add(&scan->sum, batch->pos, header);
+    scan->has_wrong_sum = scan->has_wrong_sum || stele_header_sum_differs(&scan->sum, &scan->seg->sum);
     if (scan->is_main)
         rec->last_epoch = header->partition_leader_epoch;
     scan->epoch = header->partition_leader_epoch;
@@ -464,6 +385,23 @@ static enum stele_err sync_txns(struct stele_recovery *rec, struct stele_segment
     return err == STELE_OK ? rec->env->vfs->ops->sync_dir(rec->env->vfs, rec->open->dir) : err;
 }
 
+/* Every batch is valid and in order. If they are not those that were recorded, any of them may be the corrupt one. */
+static enum stele_err settle_sum(struct segment_scan *scan)
+{
+    struct stele_recovery *rec = scan->rec;
+    struct stele_segment *seg = scan->seg;
+    if (!scan->has_wrong_sum || !STELE_GUARD(618)) {
+        if (scan->sum.bytes > seg->sum.bytes)
+            seg->sum = scan->sum;
+        return STELE_OK;
+    }
+    const int64_t end =
+        scan->at + 1 < rec->log->segment_count ? rec->log->segments[scan->at + 1]->base_offset : scan->expected;
+    const struct stele_damaged_range range = {
+        .first_offset = seg->base_offset, .last_offset = end - 1, .end_pos = seg->bytes};
+    return seg->base_offset < rec->start ? STELE_OK : stele_recovery_cover(rec, scan->at, &range);
+}
+
 /* OK also when something did not check: scan->bad_pos says where. */
 static enum stele_err scan_segment(struct segment_scan *scan)
 {
@@ -487,6 +425,8 @@ static enum stele_err scan_segment(struct segment_scan *scan)
             stele_cached_file_unpin(seg->file);
         }
     }
+    if (err == STELE_OK)
+        err = settle_sum(scan);
     if (err == STELE_OK && scan->is_rebuilding && scan->txn_count < seg->txns.count) {
         scan->is_txn_changed = true;
         err = stele_txn_index_truncate(&seg->txns, seg->txns.entries[scan->txn_count].last_offset);
@@ -599,6 +539,8 @@ static enum stele_err cut_tail(struct stele_recovery *rec, struct stele_segment 
     if (err != STELE_OK)
         return stele_recovery_fail(rec, err, seg, "its torn tail cannot be truncated");
     seg->bytes = pos;
+    if (seg->sum.bytes > pos)
+        seg->sum = (struct stele_header_sum){.bytes = 0};
     rec->report.bytes_cut += bytes;
     note_cut(rec, rec->end, bytes, STELE_REASON_TORN_TAIL);
     return STELE_OK;
@@ -631,7 +573,7 @@ static enum stele_err settle_overlap(struct stele_recovery *rec, int at, enum jo
         rec->is_mixed = true;
         rec->last_epoch = -1;
         stele_producers_clear(log->producers, seg->base_offset);
-        stele_epoch_cache_truncate_from_end(&log->epochs, seg->base_offset);
+        stele_epoch_cache_truncate_from_end(&log->epochs, stele_max_i64(seg->base_offset, rec->epochs_end));
         *out_join = JOIN_ON;
         return STELE_OK;
     }
@@ -770,9 +712,8 @@ static enum stele_err scan_segments(struct stele_recovery *rec, int first, bool 
     enum stele_err err = stele_recovery_state_at(rec, log->producers, base_offset);
     if (err != STELE_OK)
         return err;
-    stele_epoch_cache_truncate_from_end(&log->epochs, base_offset);
-    /* Without a batch before it nothing tells whether the file of epochs is right about what came before. */
-    rec->last_epoch = first == 0 ? -1 : stele_epoch_cache_latest(&log->epochs);
+    stele_epoch_cache_truncate_from_end(&log->epochs, stele_max_i64(base_offset, rec->epochs_end));
+    rec->last_epoch = first == 0 ? -1 : stele_epoch_cache_epoch_at(&log->epochs, base_offset - 1);
     rec->end = base_offset;
     for (int at = first; at < log->segment_count; at += join != JOIN_GONE) {
         join = JOIN_ON;
@@ -924,71 +865,6 @@ enum stele_err stele_recovery_scan_one(struct stele_recovery *rec, int at, bool 
     return err;
 }
 
-/* Epochs that are rebuilt around a bad batch may be wrong. The scan of its sealed segment makes the replica refetch. */
-static void suspect(struct stele_recovery *rec, int64_t offset, int64_t bound)
-{
-    if (rec->open->is_replicated && offset >= rec->start && offset < bound && bound < INT64_MAX)
-        (void)stele_log_state_add_damage(&rec->known, offset, offset + 1);
-}
-
-/* What rotted is passed over, as far as batches of the segment lie behind it: their epochs are as true. */
-static enum stele_err assign_epochs(struct stele_recovery *rec, int at, int64_t *inout_doubted)
-{
-    const struct stele_log *log = rec->log;
-    const struct stele_segment *seg = log->segments[at];
-    int64_t bound = at + 1 < log->segment_count ? log->segments[at + 1]->base_offset : INT64_MAX;
-    int64_t end = seg->base_offset;
-    struct stele_file *file = NULL;
-    struct stele_scanned batch;
-    enum stele_err err = stele_cached_file_pin(seg->file, &file);
-    if (err != STELE_OK)
-        return err;
-    err = stele_scan_start(&rec->scan, file, 0, seg->bytes);
-    while (err == STELE_OK) {
-        err = stele_segment_scan_next(seg, &rec->scan, &batch);
-        if (err == STELE_CORRUPT) {
-            suspect(rec, end, bound);
-            err = stele_scan_resync(&rec->scan, end);
-            continue;
-        }
-        if (err != STELE_OK)
-            break;
-        const struct segment_scan place = {.rec = rec, .at = at, .expected = end};
-        if (batch.header.base_offset < end || batch.header.base_offset >= bound || has_moved(&place, &batch)) {
-            suspect(rec, end, bound);
-            continue;
-        }
-        end = stele_batch_last_offset(&batch.header) + 1;
-        const int32_t latest = stele_epoch_cache_latest(&rec->log->epochs);
-        if (batch.header.partition_leader_epoch <= latest)
-            continue;
-        if (has_wrong_epoch(rec, &batch.header) || has_raised_epoch(rec, at, &batch, latest)) {
-            suspect(rec, batch.header.base_offset, bound);
-            *inout_doubted = stele_min_i64(*inout_doubted, batch.header.base_offset);
-            continue;
-        }
-        /* A doubted batch before the first entry would contradict none, and so never be found corrupt. */
-        const int64_t start = epoch_start(rec, at, batch.pos, &batch.header);
-        err = stele_epoch_cache_assign(&rec->log->epochs, batch.header.partition_leader_epoch,
-                                       latest < 0 && rec->open->is_replicated ? stele_min_i64(start, *inout_doubted)
-                                                                              : start);
-    }
-    stele_cached_file_unpin(seg->file);
-    return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
-}
-
-enum stele_err stele_recovery_rebuild_epochs(struct stele_recovery *rec, int count)
-{
-    int64_t doubted = INT64_MAX;
-    stele_epoch_cache_clear(&rec->log->epochs);
-    for (int at = 0; at < count; at++) {
-        enum stele_err err = assign_epochs(rec, at, &doubted);
-        if (err != STELE_OK)
-            return stele_recovery_fail(rec, err, rec->log->segments[at], "it cannot be read");
-    }
-    return STELE_OK;
-}
-
 /* Reads from the batch of the last index entry on. CORRUPT: an entry or a batch is not what it should be, or entries
  * are missing (restarts of Kafka leave gaps of more than one interval, but not of many). */
 static enum stele_err read_tail(struct stele_recovery *rec, struct stele_segment *seg,
@@ -1013,7 +889,7 @@ static enum stele_err read_tail(struct stele_recovery *rec, struct stele_segment
         const bool is_placed = is_first && entry->pos > 0
                                    ? last == entry->offset
                                    : stele_batch_place(&order, &batch.header) == STELE_BATCH_FOLLOWS;
-        if (!is_placed || has_wrong_epoch(rec, &batch.header) ||
+        if (!is_placed || stele_recovery_has_wrong_epoch(rec, &batch.header) ||
             (batch.pos - entry->pos > 4 * rec->log->config.index_interval_bytes &&
              !stele_offset_index_is_full(&seg->offsets)))
             err = STELE_CORRUPT;

@@ -225,9 +225,6 @@ enum stele_err stele_set_aside_run(struct stele_env *env, const char *dir, const
         err = stele_found_files_load(&files, NULL);
     if (err == STELE_OK)
         err = env->vfs->ops->list(env->vfs, dir, see_name, &listing);
-    /* A log that could not be opened has not been migrated, and the history would overrule the state file. */
-    if (err == STELE_OK && stele_history_is_foreign(env, dir))
-        err = stele_history_adopt(env, dir);
     if (err == STELE_OK) {
         /* After an attempt that failed, the segments that have gone stay gone. */
         const int64_t from = plan->is_all ? -1 : plan->offset;

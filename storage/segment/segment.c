@@ -214,6 +214,7 @@ enum stele_err stele_segment_successor(const struct stele_segment *cleaned, cons
     if (seg == NULL)
         return STELE_NO_MEMORY;
     seg->bytes = cleaned->bytes;
+    seg->sum = cleaned->sum;
     seg->mtime_ms = cleaned->mtime_ms;
     seg->max_timestamp = cleaned->max_timestamp;
     seg->offset_of_max_timestamp = cleaned->offset_of_max_timestamp;
@@ -380,6 +381,7 @@ enum stele_err stele_segment_append(struct stele_segment *seg, const struct stel
                                           .pos = (int32_t)seg->bytes,
                                           .length = (int32_t)headers[i].length,
                                           .last_offset_delta = headers[i].last_offset_delta};
+        stele_header_sum_add(&seg->sum, seg->bytes, &headers[i]);
         seg->bytes += batch_bytes;
     }
     STELE_ASSERT(seg->bytes == end);
@@ -520,6 +522,8 @@ enum stele_err stele_segment_truncate(struct stele_segment *seg, int64_t offset)
     seg->is_unsynced = true;
     seg->bytes = pos;
     seg->dense_pos = seg->dense_end = 0;
+    if (seg->sum.bytes > pos)
+        seg->sum = (struct stele_header_sum){.bytes = 0};
     memset(seg->recent, 0, sizeof(seg->recent));
     while (seg->joint_count > 0 && seg->joints[seg->joint_count - 1].pos >= pos)
         seg->joint_count--;

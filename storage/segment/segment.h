@@ -9,6 +9,7 @@
 #define STELE_STORAGE_SEGMENT_H
 
 #include "proto/record_batch.h"
+#include "storage/segment/header_sum.h"
 #include "storage/segment/log_config.h"
 #include "storage/segment/time_index.h"
 #include "storage/segment/txn_index.h"
@@ -28,7 +29,8 @@ struct stele_segment {
     struct stele_cached_file *file;
     struct stele_index offsets, times;
     struct stele_txn_index txns;
-    int64_t max_timestamp; /* -1 none */
+    struct stele_header_sum sum; /* of the batches as they were written or first read; it may end before `bytes` */
+    int64_t max_timestamp;       /* -1 none */
     int64_t offset_of_max_timestamp;
     bool is_max_known;        /* a sealed segment learns it from the last time index entry at first use */
     int64_t hidden_timestamp; /* what damage in it may hide is not younger; -1: it hides nothing */

@@ -1,6 +1,7 @@
 #include "storage/test/log_world.h"
 
 #include "storage/files/checkpoint.h"
+#include "storage/log/log_struct.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,6 +48,7 @@ void world_init(struct log_world *w, struct sim_disk *disk)
 
 void world_deinit(struct log_world *w)
 {
+    world_lose_manifest(w);
     world_drop(w);
     stele_file_cache_free(w->cache);
     assert_int_equal(sim_disk_in_use(w->disk), 0);
@@ -73,8 +75,22 @@ int world_tear_down(void **state)
     return 0;
 }
 
+void world_lose_manifest(struct log_world *w)
+{
+    stele_mem_free(w->test.env.mem, w->layout);
+    w->open.layout = w->layout = NULL;
+    w->has_manifest = false;
+}
+
 void world_drop(struct log_world *w)
 {
+    if (w->has_manifest && w->log != NULL) {
+        w->log->is_closed = true; /* the test names the high watermark later */
+        stele_mem_free(w->test.env.mem, w->layout);
+        w->layout = stele_log_layout(w->log, INT64_MAX);
+        assert_non_null(w->layout);
+        w->open.layout = NULL;
+    }
     stele_log_free(w->log);
     w->log = NULL;
 }
@@ -82,6 +98,11 @@ void world_drop(struct log_world *w)
 void world_open(struct log_world *w)
 {
     w->error.text[0] = 0;
+    if (w->layout != NULL) {
+        const int64_t high_watermark = stele_max_i64(w->open.high_watermark, w->open.expected.high_watermark);
+        w->layout->high_watermark = stele_min_i64(high_watermark, w->layout->end_offset);
+        w->open.layout = w->layout;
+    }
     enum stele_err err = stele_log_open(&w->open, &w->log, &w->report, &w->error);
     if (err != STELE_OK)
         print_error("%s\n", w->error.text);

@@ -20,6 +20,8 @@ struct log_world {
     struct stele_file_cache *cache;
     struct stele_log *log; /* NULL when it is not open */
     struct stele_log_open open;
+    bool has_manifest;               /* each drop of the log updates `layout`, and each open goes by it */
+    struct stele_log_layout *layout; /* of the whole log; an open lowers it to its high watermark */
     struct stele_recovery_report report;
     struct stele_error error;
     int64_t traced[STELE_TRACE_KIND_COUNT][STELE_REASON_COUNT]; /* events whose text was that of the reason */
@@ -40,6 +42,8 @@ struct stele_vfs *world_vfs(struct log_world *w);
 
 /** Opens by w->open; must succeed. */
 void world_open(struct log_world *w);
+/** From now on, every open imports the log. */
+void world_lose_manifest(struct log_world *w);
 /** Frees the log as the death of the process does. */
 void world_drop(struct log_world *w);
 /** As after the death of the process: unclean, with these checkpoints. */

@@ -440,18 +440,20 @@ static void test_create_crashes(void **state)
     assert_true(with_id > 10 && without_id > 10 && with_id + without_id < 200);
 }
 
-/* A damaged partition.metadata and a partition in two places are refused by name, and the markers stay. */
+/* A corrupt partition.metadata counts as missing. A partition in two places is refused by name, and the markers stay.
+ */
 static void test_refused_partitions(void **state)
 {
     struct fixture *f = *state;
     struct stele_log_dirs *dirs = NULL;
     format_dirs(f);
     put_partition(f, "/a/t-0");
-    disk_put_text(f->disk, "/a/" STELE_CLEAN_SHUTDOWN_FILE, "{}");
     disk_put_text(f->disk, "/a/" STELE_RECOVERY_POINT_FILE, "0\n1\nt 0 1\n");
     disk_put_text(f->disk, "/a/t-0/" STELE_PARTITION_METADATA_FILE, "version: 0\ntopic_id: ??8AAQIDBAUGBwgJCgsMDQ");
-    assert_int_equal(open_dirs(f, &dirs), STELE_CORRUPT);
-    assert_non_null(strstr(f->error.text, "/a/t-0/" STELE_PARTITION_METADATA_FILE));
+    assert_ok(open_dirs(f, &dirs));
+    assert_true(stele_uuid_is_zero(&stele_log_dirs_found(dirs, 1)->topic_id));
+    stele_log_dirs_close(dirs);
+    disk_put_text(f->disk, "/a/" STELE_CLEAN_SHUTDOWN_FILE, "{}");
     disk_put_text(f->disk, "/a/t-0/" STELE_PARTITION_METADATA_FILE, "version: 0\ntopic_id: " TOPIC_ID);
     put_partition(f, "/b/c/t-0");
     assert_int_equal(open_dirs(f, &dirs), STELE_CORRUPT);
@@ -660,7 +662,7 @@ static void test_checkpoint_of_a_compacted_log(void **state)
     struct stele_log_points point = {.topic = "z", .topic_id = {{7}}, .extent = {true, 0, 0, 0, 90, 90, 0, 0}};
     struct fixture *f = *state;
     struct stele_log_dirs *dirs = NULL;
-    uint8_t bytes[128];
+    uint8_t bytes[256];
     format_dirs(f);
     for (int round = 0; round < 3; round++) {
         point.extent.gaps_below = round == 1 ? 70 : 0;
@@ -671,7 +673,7 @@ static void test_checkpoint_of_a_compacted_log(void **state)
         assert_ok(stele_log_dirs_checkpoint(dirs, &point, 1));
         assert_ok(stele_log_dirs_checkpoint_replicas(dirs, &point.topic_id, &point, 1));
         assert_int_equal(sim_disk_peek(f->disk, "/a/" STELE_REPLICA_CHECKPOINT_FILE, bytes, sizeof(bytes), 0),
-                         round == 1 ? 88 : 80);
+                         24 + 3 * (round == 1 ? 64 : 56)); /* with the stamps of two manifests */
         if (round == 0)
             assert_false(disk_has(f->disk, "/a/" STELE_CLEANER_OFFSET_FILE));
         else

@@ -17,13 +17,18 @@ enum { RECORDS = 30, MANY = 60 };
 
 static int set_up(void **state)
 {
-    return world_set_up(state);
+    const int result = world_set_up(state);
+    ((struct log_world *)*state)->has_manifest = true;
+    return result;
 }
 
 /* On a copy of the world's disk. */
 static void begin_copy(struct log_world *copy, struct log_world *w)
 {
     world_init(copy, sim_disk_copy(w->disk));
+    copy->has_manifest = w->has_manifest;
+    if (w->layout != NULL)
+        copy->layout = stele_log_layout_copy(copy->test.env.mem, w->layout);
 }
 
 static void flip_bit(struct log_world *w, struct path path, int64_t bit)
@@ -743,23 +748,19 @@ static void test_corrupt_base_offset_or_epoch(void **state)
     }
 }
 
-/* A log that an older release wrote has no checksum of its epochs. The next batch shows which one is corrupt. */
-static void test_raised_epoch_without_a_checksum(void **state)
+/* Without a manifest, nothing tells which of two epochs that are out of order is the corrupt one. */
+static void test_import_with_epochs_out_of_order(void **state)
 {
     struct log_world *w = *state;
+    w->open.is_replicated = true;
     world_fill(w, RECORDS);
     world_flip(w, world_file(7, ".log"), world_pos(w, 13, 7) + 15);
     world_delete(w, world_path(STELE_LOG_STATE_FILE));
-    struct log_world copy;
-    begin_copy(&copy, w);
+    world_lose_manifest(w);
     world_reopen(w, 0, RECORDS);
-    check_all_but(w, 13, RECORDS);
-
-    /* If it was committed but not synced, the log is truncated before it and not after it. */
-    copy.open.expected = (struct stele_log_extent){.is_known = true, .high_watermark = RECORDS, .end_offset = RECORDS};
-    world_reopen(&copy, 0, 0);
-    assert_int_equal(stele_log_end_offset(copy.log), 13);
-    world_deinit(&copy);
+    world_check_damaged(w, 0, RECORDS - 1);
+    assert_int_equal(w->report.bytes_cut, 0);
+    assert_true(stele_set_aside_plan(w->log, false).is_all);
 }
 
 /* Below the recovery point, recovery reads only a few headers. It must not make a corrupt one the truth. */
@@ -793,8 +794,8 @@ static void test_corrupt_epoch_is_not_adopted(void **state)
     }
 }
 
-/* A power loss can take the checksum of the epochs. The flipped epoch is in order, so only their file shows it. */
-static void test_scan_compares_epochs_without_a_checksum(void **state)
+/* The flipped epoch is in order, so only the manifest shows it. */
+static void test_scan_compares_epochs_with_the_manifest(void **state)
 {
     static const int64_t borders[] = {10, 14}; /* inside a segment, and between two */
     for (size_t i = 0; i < 2 * STELE_ARRAY_LEN(borders); i++) {
@@ -820,7 +821,7 @@ static void test_scan_compares_epochs_without_a_checksum(void **state)
     }
 }
 
-/* The epochs that start behind a corrupt base offset are rebuilt too, and the damage is known at once. */
+/* The epochs that start behind a corrupt base offset are known without their file. */
 static void test_epochs_behind_a_moved_batch(void **state)
 {
     struct log_world *w = *state;
@@ -834,6 +835,7 @@ static void test_epochs_behind_a_moved_batch(void **state)
     world_delete(w, world_path(STELE_LEADER_EPOCH_FILE));
     world_reopen(w, RECORDS, RECORDS);
     assert_int_equal(stele_epoch_cache_epoch_at(stele_log_epochs(w->log), 10), 6);
+    scrub(w);
     assert_int_equal(stele_log_damage_offset(w->log), 8);
 }
 
@@ -860,11 +862,18 @@ static void test_checkpoint_from_before_an_unclean_election(void **state)
     world_open(w);
     world_append(w, 10, 1);
     world_append(w, RECORDS - 10, 3);
+    world_drop(w);
+    w->has_manifest = false;
+    w->layout->epoch_count = 1;
     w->open.expected = (struct stele_log_extent){.is_known = true, .high_watermark = 20, .end_offset = 20, .epoch = 1};
     for (w->open.unclean_epoch = 3; w->open.unclean_epoch < 6; w->open.unclean_epoch += 2) { /* then a second one */
         world_reopen(w, 0, 0);
         assert_int_equal(stele_log_end_offset(w->log), RECORDS);
+        assert_int_equal(stele_epoch_cache_epoch_at(stele_log_epochs(w->log), 10), 3);
     }
+    w->open.unclean_epoch = 0; /* without such an election, those batches are not the committed ones */
+    world_reopen(w, 0, 0);
+    assert_int_equal(stele_log_end_offset(w->log), 10);
 }
 
 /* Above the recovery point, every bit of the epoch of the batches that bound an epoch. */
@@ -957,7 +966,7 @@ static void test_epochs_that_go_down(void **state)
     for (size_t i = 0; i < 2 * STELE_ARRAY_LEN(logs); i++) {
         const char *epochs = logs[i / 2].epochs, *file = logs[i / 2].file;
         void *world = NULL;
-        assert_int_equal(world_set_up(&world), 0);
+        assert_int_equal(set_up(&world), 0);
         struct log_world *w = world;
         world_open(w);
         for (int offset = 0; offset < RECORDS; offset++) {
@@ -970,6 +979,8 @@ static void test_epochs_that_go_down(void **state)
         const int64_t bytes = world_pos(w, 1, 0);
         world_stop(w);
         if (file != NULL) {
+            world_lose_manifest(w);
+            w->has_manifest = true;
             world_delete(w, world_path(STELE_LOG_STATE_FILE));
             world_delete(w, world_path(STELE_LEADER_EPOCH_FILE));
             world_write(w, world_path(STELE_LEADER_EPOCH_FILE), file, strlen(file), 0);
@@ -1253,8 +1264,7 @@ static void test_a_read_error_that_hid_real_damage(void **state)
     }
 }
 
-/* The checksum of the epochs is lost. A rebuild would adopt the corrupt epoch of offset 3, which fits its neighbours.
- */
+/* An import without a checksum of the epochs. A scan could not tell that offset 1 has the corrupt one. */
 static void test_corrupt_base_offset_does_not_discard_the_epochs(void **state)
 {
     struct log_world *w = *state;
@@ -1264,15 +1274,16 @@ static void test_corrupt_base_offset_does_not_discard_the_epochs(void **state)
     world_append(w, 4, 2);
     world_append(w, 6, 3);
     world_append(w, RECORDS - 10, 6);
-    const int64_t epoch_pos = world_pos(w, 3, 0) + STELE_BATCH_POS_EPOCH + 3, base_pos = world_pos(w, 9, 7);
+    const int64_t epoch_pos = world_pos(w, 1, 0) + STELE_BATCH_POS_EPOCH + 3, base_pos = world_pos(w, 9, 7);
     world_stop(w);
     assert_ok(sim_disk_flip(w->disk, world_file(0, ".log").text, epoch_pos, 1));
     assert_ok(sim_disk_flip(w->disk, world_file(7, ".log").text, base_pos, 4));
     world_delete(w, world_path(STELE_LOG_STATE_FILE));
+    world_lose_manifest(w);
     world_reopen(w, RECORDS, RECORDS);
-    assert_int_equal(stele_epoch_cache_epoch_at(stele_log_epochs(w->log), 3), 2);
+    assert_int_equal(stele_epoch_cache_epoch_at(stele_log_epochs(w->log), 1), 2);
     scrub(w);
-    assert_int_equal(stele_log_damage_offset(w->log), 3);
+    assert_int_equal(stele_log_damage_offset(w->log), 1);
 }
 
 /* A backup has put a segment with other boundaries over the log. */
@@ -1375,13 +1386,13 @@ int main(int argc, char **argv)
         CASE(test_every_bit_of_a_batch),
         CASE(test_doubt_of_every_bit),
         CASE(test_corrupt_base_offset_or_epoch),
-        CASE(test_raised_epoch_without_a_checksum),
+        CASE(test_import_with_epochs_out_of_order),
         CASE(test_corrupt_epoch_after_a_crash),
         CASE(test_epochs_behind_a_moved_batch),
         CASE(test_corrupt_base_offset_does_not_lead_a_cut),
         CASE(test_checkpoint_from_before_an_unclean_election),
         CASE(test_corrupt_epoch_is_not_adopted),
-        CASE(test_scan_compares_epochs_without_a_checksum),
+        CASE(test_scan_compares_epochs_with_the_manifest),
         CASE(test_outdated_epochs_are_no_damage),
         CASE(test_restored_epochs_are_no_damage),
         cmocka_unit_test(test_epochs_that_go_down),

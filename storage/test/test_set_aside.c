@@ -269,6 +269,7 @@ static void test_crash_in_the_open_of_a_log_without_segments(void **state)
     world_delete(w, world_path(STELE_LOG_STATE_FILE));
     world_sync(w);
     w->open.was_clean = w->open.must_exist = false;
+    w->open.expected = (struct stele_log_extent){.is_known = false}; /* it would tell where the log began */
     for (int64_t at = 1; has_struck; at++) {
         for (int round = 0; round < 12; round++) {
             struct log_world copy;
@@ -399,9 +400,10 @@ static void test_corrupt_state_loses_nothing(void **state)
     const struct path path = world_path(STELE_LOG_STATE_FILE);
     fill(w);
     retain(w, 1300);
+    world_checkpoint(w);
     corrupt(w, 16);
     w->open.recovery_point = w->open.high_watermark = 0;
-    w->open.expected.is_known = false;
+    w->has_manifest = true;
     for (int i = 0; i < 5; i++) {
         if (i == 0 || i == 2)
             world_flip(w, path, 20);
