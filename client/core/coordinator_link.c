@@ -1,5 +1,7 @@
 #include "client/core/coordinator_link.h"
 
+#include "base/guard.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -11,6 +13,9 @@ enum {
     QUICK_ATTEMPTS = 50,
     IN_FLIGHT_MAX = 64,        /* what a node reads ahead on one connection */
     LINK_BACKOFF_MS = 3600000, /* the link never reconnects by itself */
+    SILENT_MS = 1000,          /* until other nodes are asked */
+    LOOKOUT_INTERVAL_MS = 100,
+    LOOKOUT_TIMEOUT_MS = 1000, /* plus the time for which the coordinator has been silent */
 };
 
 static struct coordinator_link *coordinator_of(struct stele_link *link)
@@ -248,6 +253,79 @@ int64_t stele_coordinator__retry_ms(const struct coordinator_link *coordinator)
     return coordinator->state == COORDINATOR_FINDING ? INT64_MAX : coordinator->backoff.at_ms;
 }
 
+/* A silent coordinator */
+
+/* Each request goes to the next node, because one that is cut off still names the old coordinator. */
+static void next_lookout_address(struct stele_link *link, char out_address[STELE_ADDRESS_BYTES])
+{
+    const struct coordinator_link *coordinator = STELE_CONTAINER_OF(link, struct coordinator_link, lookout);
+    int32_t index = link->address_at % coordinator->node_count;
+    if (coordinator->nodes[index].node_id == coordinator->node_id)
+        index = (index + 1) % coordinator->node_count;
+    link->address_at = index + 1;
+    memcpy(out_address, coordinator->nodes[index].address, STELE_ADDRESS_BYTES);
+}
+
+/* INT64_MAX: no response is awaited, or there is no other node. */
+static int64_t silent_ms(const struct coordinator_link *coordinator)
+{
+    if (coordinator->state != COORDINATOR_KNOWN || coordinator->node_count < 2 ||
+        stele_list_is_empty(&coordinator->link.calls) || !STELE_GUARD(671))
+        return INT64_MAX;
+    return coordinator->link.active_ms + coordinator->hold_ms + SILENT_MS;
+}
+
+static void lookout_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+{
+    struct coordinator_link *coordinator = STELE_CONTAINER_OF(call, struct coordinator_link, lookout_call);
+    const struct stele_find_coordinator_response *found =
+        err == STELE_OK ? &answer->response->body.find_coordinator : NULL;
+    const int64_t now_ms = stele_env_mono_ms(coordinator->group.env), from_ms = silent_ms(coordinator);
+    if (now_ms < from_ms)
+        return;
+    coordinator->lookout_ms = now_ms + stele_max_i64(LOOKOUT_INTERVAL_MS, (now_ms - from_ms) / 16);
+    if (found != NULL && found->err == STELE_OK && found->node_id != coordinator->node_id &&
+        is_address(found->host, found->port)) {
+        stele_address_join(found->host, found->port, coordinator->address);
+        coordinator->node_id = found->node_id;
+        coordinator->must_close = true;
+    }
+}
+
+static void close_lookout(struct coordinator_link *coordinator)
+{
+    stele_link_cancel(&coordinator->lookout, &coordinator->lookout_call);
+    stele_link_drop(&coordinator->lookout);
+    coordinator->lookout.backoff = (struct stele_backoff){0};
+}
+
+static void tick_lookout(struct coordinator_link *coordinator, int64_t now_ms)
+{
+    struct stele_link *lookout = &coordinator->lookout;
+    const int64_t from_ms = silent_ms(coordinator);
+    if (coordinator->lookout_call.frame != NULL && now_ms >= from_ms)
+        stele_link_tick(lookout, now_ms);
+    if (coordinator->lookout_call.frame != NULL && now_ms >= from_ms && lookout->conn != NULL)
+        return;
+    close_lookout(coordinator);
+    if (now_ms < from_ms || now_ms < coordinator->lookout_ms)
+        return;
+    struct stele_request request = {.header.api = STELE_API_FIND_COORDINATOR,
+                                    .body.find_coordinator = {.group_id = coordinator->group_id,
+                                                              .transactional_id = coordinator->transactional_id}};
+    coordinator->lookout_ms = now_ms + LOOKOUT_INTERVAL_MS;
+    coordinator->lookout_call = (struct stele_call){.done = lookout_done};
+    if (stele_link_call(lookout, &coordinator->lookout_call, &request, NULL) == STELE_OK)
+        stele_link_set_deadline(lookout, &coordinator->lookout_call, now_ms + LOOKOUT_TIMEOUT_MS + now_ms - from_ms);
+}
+
+static int64_t lookout_deadline(const struct coordinator_link *coordinator)
+{
+    if (coordinator->lookout_call.frame != NULL && coordinator->lookout.conn != NULL)
+        return stele_link_deadline(&coordinator->lookout);
+    return stele_max_i64(silent_ms(coordinator), coordinator->lookout_ms);
+}
+
 /* The connection */
 
 void stele_coordinator__close(struct coordinator_link *coordinator)
@@ -255,6 +333,7 @@ void stele_coordinator__close(struct coordinator_link *coordinator)
     static const struct stele_answer none;
     struct stele_link *link = &coordinator->link;
     coordinator->is_closing = true;
+    close_lookout(coordinator);
     stele_link_drop(link);
     while (!stele_list_is_empty(&link->calls)) {
         struct stele_call *call = STELE_CONTAINER_OF(link->calls.next, struct stele_call, link);
@@ -269,6 +348,7 @@ void stele_coordinator__postpone(struct coordinator_link *coordinator, int64_t m
 {
     struct stele_link *link = &coordinator->link;
     link->set_up_ms += ms;
+    coordinator->lookout_ms = stele_env_mono_ms(coordinator->group.env) + LOOKOUT_INTERVAL_MS;
     for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next)
         STELE_CONTAINER_OF(at, struct stele_call, link)->deadline_ms += ms;
 }
@@ -279,6 +359,8 @@ void stele_coordinator__tick(struct coordinator_link *coordinator, int64_t now_m
         stele_link_tick(&coordinator->link, now_ms);
     if (coordinator->must_close)
         stele_coordinator__close(coordinator);
+    else
+        tick_lookout(coordinator, now_ms);
 }
 
 void stele_coordinator__tell_queued(struct coordinator_link *coordinator, struct stele_client *client)
@@ -289,7 +371,9 @@ void stele_coordinator__tell_queued(struct coordinator_link *coordinator, struct
 
 int64_t stele_coordinator__deadline(const struct coordinator_link *coordinator)
 {
-    return coordinator->must_close ? 0 : stele_link_deadline(&coordinator->link);
+    if (coordinator->must_close)
+        return 0;
+    return stele_min_i64(stele_link_deadline(&coordinator->link), lookout_deadline(coordinator));
 }
 
 void stele_coordinator__init(struct coordinator_link *coordinator, const struct stele_client *client,
@@ -312,6 +396,8 @@ void stele_coordinator__init(struct coordinator_link *coordinator, const struct 
     stele_link_init(&coordinator->link, group);
     coordinator->link.next_address = next_address;
     coordinator->link.changed = link_changed;
+    stele_link_init(&coordinator->lookout, group);
+    coordinator->lookout.next_address = next_lookout_address;
 }
 
 void stele_coordinator__deinit(struct coordinator_link *coordinator)

@@ -1,6 +1,6 @@
 /* A connection to the coordinator of one group or transactional id. It finds the coordinator through any node, and
- * finds it again quickly after a failure. It shares nothing that changes with its client, so it can run on the
- * heartbeat thread. */
+ * finds it again quickly after a failure. While the coordinator is silent, it asks the other nodes whether there is a
+ * new one. It shares nothing that changes with its client, so it can run on the heartbeat thread. */
 #ifndef STELE_CLIENT_COORDINATOR_LINK_H
 #define STELE_CLIENT_COORDINATOR_LINK_H
 
@@ -22,6 +22,10 @@ struct coordinator_link {
     struct coordinator_node *nodes;    /* from metadata responses */
     int32_t node_count;
     struct stele_call metadata_call, find_call;
+    int64_t hold_ms;           /* the owner's: how long the coordinator may hold the pending request */
+    struct stele_link lookout; /* to another node, while the coordinator is silent */
+    struct stele_call lookout_call;
+    int64_t lookout_ms; /* no request on it before */
     struct stele_backoff backoff;
     int64_t backoff_max_ms;
     bool has_served;            /* the coordinator has served a request on this connection */

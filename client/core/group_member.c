@@ -277,6 +277,7 @@ static void send_heartbeat(struct group_member *member, int64_t now_ms)
     stele_link_set_deadline(&member->coordinator.link, &member->call, now_ms + wait_ms + member->patience_ms);
     member->is_calling = member->may_be_known = true;
     member->is_held = wait_ms > 0;
+    member->coordinator.hold_ms = wait_ms;
     member->is_call_leave = member->phase == MEMBER_LEAVING;
     /* The coordinator accepts no revocation from the first heartbeat on a connection, or from one with an old epoch. */
     member->must_send_owned = member->must_send_all;
