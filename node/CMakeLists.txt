@@ -271,6 +271,7 @@ stele_module(node
         quorum/leader_search.c
         quorum/metadata_install.c
         quorum/metadata_load.c
+        quorum/link_monitor.c
         quorum/metadata_log.c
         quorum/metadata_quorum.c
         quorum/metadata_serve.c

@@ -54,6 +54,7 @@ static void serve(struct stele_controller *control)
     node->has_cluster_id = true;
     node->is_ready = true;
     stele_broker_begin_rounds(&control->broker);
+    stele_link_monitor_check(&control->broker.links);
     stele_broker_take_new_settings(&control->broker); /* of records that came meanwhile */
     stele_setting_shadows_log(&control->broker);
     stele_reconcile_stir(&control->broker.reconcile);
@@ -354,6 +355,7 @@ void stele_controller_metadata_changed(struct stele_controller *control)
     stele_life_look(&control->broker.life);
     if (control->node->phase == STELE_PHASE_SERVING) {
         stele_broker_take_new_settings(&control->broker);
+        stele_link_monitor_check(&control->broker.links);
         stele_reconcile_stir(&control->broker.reconcile);
     }
     look_at_mirrors(control);
@@ -605,6 +607,7 @@ void stele_controller_check_stopped(struct stele_controller *control)
     stele_active_scan_end(&control->scan);
     stele_active_recovery_stop(&control->recovery);
     stele_isr_wishes_end(&control->broker.wishes);
+    stele_link_monitor_end(&control->broker.links);
     stele_forward_end(&control->forward);
     stele_life_end(&control->broker.life);
     stele_active_nodes_end(&control->active_nodes);

@@ -58,6 +58,8 @@ stele_test(test/test_node_life.c DEPS stele::replication)
 target_sources(replication_node_life PRIVATE node_life.c) # built anew, with the guards that can be off
 target_compile_definitions(replication_node_life PRIVATE STELE_MUTATIONS)
 stele_test(test/test_leader.c DEPS stele::replication)
+target_sources(replication_leader PRIVATE leader.c leader_isr.c) # built anew, with the guards that can be off
+target_compile_definitions(replication_leader PRIVATE STELE_MUTATIONS)
 stele_test(test/test_placement.c DEPS stele::replication)
 stele_test(test/test_registry.c DEPS stele::replication)
 stele_test(test/test_types.c DEPS stele::replication)

@@ -59,8 +59,8 @@ struct stele_partition_change {
     int64_t start_offset;      /* modes UNCLEAN, COMPARED: for the state's start_offset */
     bool has_isr;              /* from the leader, checked by stele_alter_partition */
     struct stele_node_set isr;
-    /* With has_isr: the leader's disk is full, and one of these members of `isr` is to lead instead. If they are at
-     * least min.insync.replicas, the old leader also leaves the ISR. */
+    /* With has_isr: the leader is full or cut off, and one of these members of `isr` is to lead instead. If they are
+     * at least min.insync.replicas, the old leader also leaves the ISR. */
     struct stele_node_set successors;
     bool fences_fetches; /* start a new leader epoch, so that no earlier fetch can bring a replica into the ISR */
     bool has_recovered;  /* the leader says that it is no longer recovering */

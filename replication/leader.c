@@ -22,6 +22,7 @@ static const struct stele_leader_replica REPLICA_UNKNOWN = {
     .sync_mark_ms = INT64_MIN,
     .caught_up_ms = INT64_MIN,
     .offline_epoch = -1,
+    .returned_ms = INT64_MIN,
     .sync_caught_up_ms = INT64_MIN,
 };
 
@@ -85,6 +86,21 @@ static void note_log(struct stele_leader *leader, const struct stele_log_view *l
     leader->log = *log;
 }
 
+static void set_status(struct stele_leader *leader, struct stele_leader_replica *replica,
+                       const struct stele_node_status *status)
+{
+    if (status->is_silent && !replica->status.is_silent && STELE_GUARD(661)) {
+        replica->has_fetched = false;
+    }
+    if (replica->status.is_silent && !status->is_silent) {
+        replica->returned_ms = leader->now_ms;
+    }
+    if (status->node_id == leader->node_id) {
+        leader->standing = status->standing;
+    }
+    replica->status = *status;
+}
+
 static void set_replicas(struct stele_leader *leader, const struct stele_leader_event *event)
 {
     const struct stele_node_set *replicas = &event->state->replicas;
@@ -92,12 +108,13 @@ static void set_replicas(struct stele_leader *leader, const struct stele_leader_
     for (int32_t i = 0; i < replicas->count; i++) {
         const struct stele_leader_replica *known = stele_leader__replica(leader, replicas->ids[i]);
         followers[i] = known ? *known : REPLICA_UNKNOWN;
-        followers[i].status = (struct stele_node_status){.node_id = replicas->ids[i], .node_epoch = -1};
+        struct stele_node_status status = {.node_id = replicas->ids[i], .node_epoch = -1};
         for (int32_t k = 0; k < event->node_count; k++) {
             if (event->nodes[k].node_id == replicas->ids[i]) {
-                followers[i].status = event->nodes[k];
+                status = event->nodes[k];
             }
         }
+        set_status(leader, &followers[i], &status);
         bool is_offline = stele_node_set_has(&event->state->offline, replicas->ids[i]);
         followers[i].offline_epoch = is_offline ? followers[i].status.node_epoch : -1;
     }
@@ -119,6 +136,7 @@ static void begin_followers(struct stele_leader *leader, bool is_kept)
         int64_t since_ms = is_in_sync ? leader->now_ms : INT64_MIN;
         fresh.status = replica->status;
         fresh.offline_epoch = replica->offline_epoch;
+        fresh.returned_ms = replica->returned_ms;
         if (is_kept) {
             fresh.node_epoch = replica->node_epoch;
             fresh.end_offset = replica->end_offset;
@@ -401,7 +419,7 @@ static void take_nodes(struct stele_leader *leader, const struct stele_leader_ev
         const struct stele_node_status *status = &event->nodes[i];
         struct stele_leader_replica *replica = stele_leader__replica(leader, status->node_id);
         if (replica && status->node_epoch >= replica->status.node_epoch) {
-            replica->status = *status;
+            set_status(leader, replica, status);
             update->wakes_waiters = true; /* the low watermark waits for those that live */
         }
     }
@@ -489,9 +507,19 @@ void stele_leader_step(struct stele_leader *leader, const struct stele_leader_ev
     stele_leader_check(leader);
 }
 
+bool stele_leader_is_stranded(const struct stele_leader *leader)
+{
+    for (int32_t i = 0; i < leader->replicas.count && leader->standing == STELE_STANDING_ISOLATED; i++) {
+        if (leader->followers[i].status.is_silent && stele_leader_is_in_sync(leader, leader->replicas.ids[i])) {
+            return true;
+        }
+    }
+    return leader->standing == STELE_STANDING_DEPOSED;
+}
+
 enum stele_err stele_leader_admits(const struct stele_leader *leader, int32_t acks)
 {
-    if (!leader->is_leading) {
+    if (!leader->is_leading || leader->standing == STELE_STANDING_DEPOSED) {
         return STELE_NOT_LEADER_OR_FOLLOWER;
     }
     if (acks < -1 || acks > 1) {
@@ -501,7 +529,7 @@ enum stele_err stele_leader_admits(const struct stele_leader *leader, int32_t ac
     if (acks == -1 && leader->isr.count < stele_leader_min_isr(leader)) {
         return STELE_NOT_ENOUGH_REPLICAS;
     }
-    return STELE_OK;
+    return acks == -1 && stele_leader_is_stranded(leader) ? STELE_NOT_LEADER_OR_FOLLOWER : STELE_OK;
 }
 
 /* Which is true of everything before `offset`: what is written here, on all that may be elected, or on their disks. */
@@ -539,7 +567,8 @@ struct stele_produce_outcome stele_leader_produce_outcome(struct stele_leader *l
         return outcome;
     }
     if (leader->high_watermark < wait->required_offset) {
-        outcome.is_pending = true;
+        outcome.is_pending = !stele_leader_is_stranded(leader);
+        outcome.err = outcome.is_pending ? STELE_OK : STELE_NOT_LEADER_OR_FOLLOWER;
         return outcome;
     }
     if (stele_leader__maximal_isr_count(leader) < stele_leader_min_isr(leader)) {

@@ -31,19 +31,33 @@
  *  - A follower that reports damage (one of release 0.4, or one that has set segments aside) is proposed for removal at
  *    once, named so that it does not become eligible.
  *  - A replica on a full disk is in the ISR only while fewer than min.insync.replicas members have room. A leader on a
- *    full disk asks the controller to elect a member that has room and every record. */
+ *    full disk asks the controller to elect a member that has room and every record.
+ *  - A silent follower leaves the ISR at once, unless fewer than min.insync.replicas members would be left. A leader
+ *    that reaches too few replicas asks the controller to elect one of the silent members instead.
+ *  - A follower that was silent joins, or holds the high watermark, only after a new fetch: until then its connection
+ *    may not work. */
 #ifndef STELE_REPLICATION_LEADER_H
 #define STELE_REPLICATION_LEADER_H
 
 #include "replication/fetch.h"
 
-/** What the metadata image says of a node. A node that is not there: all zero, epoch -1. */
+/** Whether a node can rely on its own metadata. */
+enum stele_standing {
+    STELE_STANDING_CONNECTED,
+    STELE_STANDING_ISOLATED, /* it reaches neither a controller nor a majority of the voters, and may be fenced */
+    STELE_STANDING_DEPOSED,  /* it is fenced in metadata that only other nodes have */
+};
+
+/** What the metadata image and the link monitor say of a node. A node that is not there: all zero, epoch -1. */
 struct stele_node_status {
     int32_t node_id;
-    uint32_t rack;      /* equal numbers, equal racks; 0: none */
-    int64_t node_epoch; /* of its present registration; -1: none */
-    bool is_active;     /* registered and not fenced */
-    bool is_leaving;    /* in controlled shutdown */
+    uint32_t rack;                /* equal numbers, equal racks; 0: none */
+    int64_t node_epoch;           /* of its present registration; -1: none */
+    bool is_active;               /* registered and not fenced */
+    bool is_leaving;              /* in controlled shutdown */
+    bool is_silent;               /* this node does not reach it */
+    bool is_unsteady;             /* its link flaps: it joins only an ISR that needs it */
+    enum stele_standing standing; /* of this node itself; CONNECTED for the others */
 };
 
 struct stele_leader_settings {
@@ -53,6 +67,7 @@ struct stele_leader_settings {
 };
 
 enum {
+    STELE_JOIN_LAG_MS = 200,       /* the high watermark waits for a follower that was silent once it is this close */
     STELE_ISR_RESEND_MS = 50,      /* after an answer that leaves the outcome open */
     STELE_ISR_BACKOFF_MS = 250,    /* before another try after INELIGIBLE_REPLICA */
     STELE_HANDOVER_RETRY_MS = 1000 /* between two requests for a successor; a 0.3 controller ignores them */
@@ -70,6 +85,7 @@ struct stele_isr_change {
     struct stele_node_set damaged;       /* not in isr because they lost records: not to be eligible either (KIP-966) */
     bool is_synced;                      /* all that was ever committed is on the disks of isr */
     struct stele_node_set successors;    /* members of isr that should lead instead; empty: the leader stays */
+    bool is_cut_off;                     /* the successors are silent, and the controller must check them */
 };
 
 struct stele_isr_answer {
@@ -96,8 +112,9 @@ struct stele_leader_replica {
     int64_t node_epoch; /* of the last accepted fetch; -1: none */
     int64_t end_offset, synced_offset, start_offset, damaged_offset;
     int64_t cleaned_offset; /* of its last fetch; 0: not known */
-    bool has_fetched;       /* in this leader epoch */
+    bool has_fetched;       /* in this leader epoch, and since it last fell silent */
     bool is_disk_full;      /* of its last fetch */
+    int64_t returned_ms;    /* when its last silence ended; INT64_MIN: there was none */
 
     /* The leader's end at the last fetch and when that was; a mark for the synced offset, left when it is reached. */
     int64_t fetch_mark_offset, fetch_mark_ms;
@@ -155,7 +172,8 @@ struct stele_leader {
     struct stele_node_set isr; /* committed */
     bool is_recovering;
     bool is_unsynced; /* as the metadata has it, until the controller has taken the wish to say otherwise */
-    bool has_elr;     /* as the metadata has it: others than the ISR may lead */
+    enum stele_standing standing;
+    bool has_elr; /* as the metadata has it: others than the ISR may lead */
     enum stele_isr_state isr_state;
     struct stele_isr_change change;  /* unless COMMITTED */
     bool is_change_open;             /* its answer told nothing: wait for metadata */
@@ -224,6 +242,10 @@ void stele_leader_check(const struct stele_leader *leader);
 
 /** How many replicas must be in sync: min.insync.replicas, but no more than there are. */
 int32_t stele_leader_min_isr(const struct stele_leader *leader);
+
+/** Whether another node probably leads, and this one cannot learn it: it is deposed, or it is isolated and waits for a
+ * silent follower. Writes with acks=all then get NOT_LEADER_OR_FOLLOWER, so that clients ask other nodes. */
+bool stele_leader_is_stranded(const struct stele_leader *leader);
 
 /** Whether a produce may be appended. Errors: NOT_LEADER_OR_FOLLOWER, INVALID_REQUIRED_ACKS, NOT_ENOUGH_REPLICAS. */
 STELE_MUST_CHECK enum stele_err stele_leader_admits(const struct stele_leader *leader, int32_t acks);

@@ -44,7 +44,7 @@ bool stele_leader__is_eligible(const struct stele_leader_replica *replica)
            replica->node_epoch == replica->status.node_epoch && replica->node_epoch != replica->offline_epoch;
 }
 
-bool stele_leader__is_caught_up(const struct stele_leader *leader, const struct stele_leader_replica *replica)
+static bool is_within(const struct stele_leader *leader, const struct stele_leader_replica *replica, int64_t lag_ms)
 {
     if (stele_leader__counted(leader, replica) >= leader->log.end_offset) {
         return true;
@@ -56,7 +56,23 @@ bool stele_leader__is_caught_up(const struct stele_leader *leader, const struct 
     if (leader->settings.is_flush_before_ack) {
         caught_up_ms = stele_min_i64(caught_up_ms, replica->sync_caught_up_ms);
     }
-    return caught_up_ms >= leader->now_ms - leader->settings.replica_lag_ms;
+    return caught_up_ms >= leader->now_ms - lag_ms;
+}
+
+bool stele_leader__is_caught_up(const struct stele_leader *leader, const struct stele_leader_replica *replica)
+{
+    return is_within(leader, replica, leader->settings.replica_lag_ms);
+}
+
+/* Writes do not wait while a follower copies what it missed in a silence. The lag that is tolerated grows with time,
+ * because a distant follower under constant load never comes closer than its round trip. */
+static bool is_about_to_join(const struct stele_leader *leader, const struct stele_leader_replica *replica)
+{
+    int64_t lag_ms = leader->settings.replica_lag_ms;
+    if (replica->returned_ms != INT64_MIN && STELE_GUARD(662)) {
+        lag_ms = stele_min_i64(lag_ms, STELE_JOIN_LAG_MS + (leader->now_ms - replica->returned_ms) / 32);
+    }
+    return is_within(leader, replica, lag_ms);
 }
 
 /* What an earlier incarnation reported, or a node that is fenced since, may no longer be true. */
@@ -69,14 +85,21 @@ static bool is_full(const struct stele_leader *leader, int32_t index)
     return replica->is_disk_full && stele_leader__is_eligible(replica);
 }
 
-/* How many more ISR members with room an acks=all write needs; 0 or less: none. */
+/* How many more ISR members that have room and are not silent an acks=all write needs; 0 or less: none. */
 static int32_t missing_with_room(const struct stele_leader *leader)
 {
     int32_t missing = stele_leader_min_isr(leader);
     for (int32_t i = 0; i < leader->replicas.count; i++) {
-        missing -= stele_node_set_has(&leader->isr, leader->replicas.ids[i]) && !is_full(leader, i);
+        missing -= stele_node_set_has(&leader->isr, leader->replicas.ids[i]) && !is_full(leader, i) &&
+                   !leader->followers[i].status.is_silent;
     }
     return missing;
+}
+
+/* Whether the follower's link lets it join the ISR. */
+static bool has_working_link(const struct stele_leader *leader, const struct stele_leader_replica *replica)
+{
+    return !replica->status.is_silent && (!replica->status.is_unsteady || missing_with_room(leader) > 0);
 }
 
 /* A full replica that the ISR needs stays: without it the high watermark would stop, and retention with it. */
@@ -212,8 +235,8 @@ static bool holds_watermark(struct stele_leader *leader, int32_t index)
                         : stele_node_set_has(&leader->isr, node_id)) {
         return true;
     }
-    if (stele_leader__is_eligible(replica) && stele_leader__is_caught_up(leader, replica) &&
-        (!STELE_GUARD(111) || !replica->is_disk_full)) {
+    if (stele_leader__is_eligible(replica) && replica->has_fetched && has_working_link(leader, replica) &&
+        is_about_to_join(leader, replica) && (!STELE_GUARD(111) || !replica->is_disk_full)) {
         STELE_REACHED(leader, STELE_LEADER_REACHED_JOINER_WAITED);
         return true;
     }
@@ -280,6 +303,7 @@ static void begin_change(struct stele_leader *leader, enum stele_isr_state state
     change->partition_epoch = leader->partition_epoch;
     change->isr = *isr;
     change->successors.count = 0;
+    change->is_cut_off = false;
     change->is_synced = is_synced(leader, isr);
     for (int32_t i = 0; i < isr->count; i++) {
         const struct stele_leader_replica *replica = stele_leader__replica(leader, isr->ids[i]);
@@ -295,7 +319,7 @@ static bool may_expand(const struct stele_leader *leader, int32_t index, int32_t
     const struct stele_leader_replica *replica = &leader->followers[index];
     int32_t node_id = leader->replicas.ids[index];
     if (node_id == leader->node_id || stele_node_set_has(&leader->isr, node_id) ||
-        !stele_leader__is_eligible(replica) || replica->damaged_offset >= 0) {
+        !stele_leader__is_eligible(replica) || replica->damaged_offset >= 0 || !has_working_link(leader, replica)) {
         return false;
     }
     if (STELE_GUARD(4) && !replica->has_fetched) {
@@ -335,6 +359,20 @@ static bool propose_expand(struct stele_leader *leader, int32_t fetcher_id, stru
     return false;
 }
 
+/* Below min.insync.replicas nothing commits without them either, and as members they can take over. */
+static void remove_silent(struct stele_leader *leader, struct stele_node_set *isr)
+{
+    struct stele_node_set reached = {.count = 0};
+    for (int32_t i = 0; i < isr->count; i++) {
+        if (!stele_leader__replica(leader, isr->ids[i])->status.is_silent) {
+            reached.ids[reached.count++] = isr->ids[i];
+        }
+    }
+    if (STELE_GUARD(660) && (reached.count >= stele_leader_min_isr(leader) || !STELE_GUARD(663))) {
+        *isr = reached;
+    }
+}
+
 static bool propose_shrink(struct stele_leader *leader, bool is_scan, struct stele_leader_update *update)
 {
     struct stele_node_set isr = {.count = 0};
@@ -349,6 +387,7 @@ static bool propose_shrink(struct stele_leader *leader, bool is_scan, struct ste
             isr.ids[isr.count++] = node_id;
         }
     }
+    remove_silent(leader, &isr);
     if (isr.count == leader->isr.count) {
         return false;
     }
@@ -358,11 +397,35 @@ static bool propose_shrink(struct stele_leader *leader, bool is_scan, struct ste
     return true;
 }
 
-/* A successor has every record, so that a handover loses none that acks=1 acknowledged. A full leader appends nothing,
- * so its followers catch up. */
+/* Whether this leader reaches too few replicas, although enough others are active. */
+static bool is_cut_off(const struct stele_leader *leader)
+{
+    int32_t reached = 1, others = 0;
+    for (int32_t i = 0; i < leader->replicas.count; i++) {
+        const struct stele_leader_replica *replica = &leader->followers[i];
+        if (leader->replicas.ids[i] != leader->node_id && replica->status.is_active &&
+            replica->status.node_epoch != replica->offline_epoch) {
+            others++;
+            reached += !replica->status.is_silent;
+        }
+    }
+    const int32_t min_isr = stele_leader_min_isr(leader);
+    return reached < min_isr && others >= min_isr && leader->standing == STELE_STANDING_CONNECTED && STELE_GUARD(664);
+}
+
+/* The successor of a full leader has every record, so that the handover loses none that acks=1 acknowledged. A full
+ * leader appends nothing, so its followers catch up. */
+static bool may_succeed_full(const struct stele_leader *leader, const struct stele_leader_replica *replica)
+{
+    return stele_leader__is_eligible(replica) && !replica->status.is_silent &&
+           (!STELE_GUARD(113) || !replica->is_disk_full) &&
+           (!STELE_GUARD(114) || stele_leader__counted(leader, replica) >= leader->log.end_offset);
+}
+
 static bool propose_handover(struct stele_leader *leader, struct stele_leader_update *update)
 {
-    if (!leader->log.is_disk_full || leader->now_ms < leader->handover_after_ms) {
+    const bool cut_off = is_cut_off(leader);
+    if ((!leader->log.is_disk_full && !cut_off) || leader->now_ms < leader->handover_after_ms) {
         return false;
     }
     struct stele_node_set successors = {.count = 0};
@@ -370,8 +433,7 @@ static bool propose_handover(struct stele_leader *leader, struct stele_leader_up
         const struct stele_leader_replica *replica = &leader->followers[i];
         const int32_t node_id = leader->replicas.ids[i];
         if (node_id != leader->node_id && stele_node_set_has(&leader->isr, node_id) &&
-            stele_leader__is_eligible(replica) && (!STELE_GUARD(113) || !replica->is_disk_full) &&
-            (!STELE_GUARD(114) || stele_leader__counted(leader, replica) >= leader->log.end_offset)) {
+            (cut_off ? replica->status.is_silent : may_succeed_full(leader, replica))) {
             successors.ids[successors.count++] = node_id;
         }
     }
@@ -382,6 +444,7 @@ static bool propose_handover(struct stele_leader *leader, struct stele_leader_up
     leader->handover_after_ms = leader->now_ms + STELE_HANDOVER_RETRY_MS;
     begin_change(leader, STELE_ISR_RECOVER, &leader->isr, update);
     leader->change.successors = update->isr_change.successors = successors;
+    leader->change.is_cut_off = update->isr_change.is_cut_off = cut_off;
     return true;
 }
 
@@ -444,7 +507,7 @@ int64_t stele_leader__deadline(const struct stele_leader *leader)
     if (leader->isr_state == STELE_ISR_COMMITTED && leader->retry_after_ms > leader->now_ms) {
         deadline_ms = stele_min_i64(deadline_ms, leader->retry_after_ms);
     }
-    if (leader->log.is_disk_full && leader->handover_after_ms > leader->now_ms) {
+    if (leader->handover_after_ms > leader->now_ms && (leader->log.is_disk_full || is_cut_off(leader))) {
         deadline_ms = stele_min_i64(deadline_ms, leader->handover_after_ms);
     }
     return deadline_ms;

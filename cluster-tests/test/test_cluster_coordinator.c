@@ -168,10 +168,14 @@ static void test_a_load_gets_a_corrupt_batch_from_another_replica(void **state)
     }
 }
 
+/* With this session timeout, the commit times out before the node finds the others silent. */
 static void test_an_isolated_coordinator_acknowledges_nothing(void **state)
 {
     (void)state;
-    begin_group(1);
+    begin_nodes(1, "offsets.topic.num.partitions", "1");
+    cluster_nodes_set(&cluster, "broker.session.timeout.ms", "60000");
+    begin_topic(places, 3, NULL);
+    cluster_nodes_until(&cluster, has_coordinator, "the group has a coordinator");
     assert_ok(commit(1).err);
     cut(coordinator, next_node(coordinator), true);
     cut(coordinator, next_node(next_node(coordinator)), true);
@@ -179,6 +183,22 @@ static void test_an_isolated_coordinator_acknowledges_nothing(void **state)
     assert_int_equal(outcome.err, STELE_COORDINATOR_NOT_AVAILABLE);
     assert_non_null(strstr(outcome.message, "offsets.commit.timeout.ms"));
     assert_int_not_equal(call(coordinator, &describe_request).offset.offset, 2);
+    cut(coordinator, next_node(coordinator), false);
+    cut(coordinator, next_node(next_node(coordinator)), false);
+    end();
+}
+
+static void test_an_isolated_coordinator_sends_its_clients_away(void **state)
+{
+    (void)state;
+    begin_group(1);
+    assert_ok(commit(1).err);
+    cut(coordinator, next_node(coordinator), true);
+    cut(coordinator, next_node(next_node(coordinator)), true);
+    const int64_t cut_us = cluster.world.now_us;
+    assert_int_equal(commit(2).err, STELE_NOT_COORDINATOR);
+    assert_true(cluster.world.now_us - cut_us < 3 * (int64_t)SECOND_US);
+    assert_int_equal(commit(3).err, STELE_NOT_COORDINATOR);
     cut(coordinator, next_node(coordinator), false);
     cut(coordinator, next_node(next_node(coordinator)), false);
     end();
@@ -290,6 +310,7 @@ int main(void)
         cmocka_unit_test(test_an_acknowledged_commit_survives_the_coordinator),
         cmocka_unit_test(test_a_load_gets_a_corrupt_batch_from_another_replica),
         cmocka_unit_test(test_an_isolated_coordinator_acknowledges_nothing),
+        cmocka_unit_test(test_an_isolated_coordinator_sends_its_clients_away),
         cmocka_unit_test(test_below_min_isr_commits_are_refused_and_reads_work),
         cmocka_unit_test(test_below_min_isr_a_member_outlasts_a_newcomer_and_a_silent_member),
         cmocka_unit_test(test_the_topic_gets_no_fewer_replicas_than_configured),

@@ -1,5 +1,6 @@
 /* Hello: the first request of a connection. */
 #include "node/api/services.h"
+#include "node/metadata/metadata_view.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -40,6 +41,25 @@ static const char *starting_text(struct stele_server_call *call, const char *oth
     return kept != NULL ? kept : otherwise;
 }
 
+/* For the link monitor of the sender (node/quorum/link_monitor.h). */
+static void report_links(struct stele_server_call *call)
+{
+    struct stele_hello_response *response = &call->response.body.hello;
+    const struct stele_nodes *nodes = call->shard->nodes;
+    const struct stele_metadata_view *view = call->shard->node->is_ready ? stele_shard_view(call->shard) : NULL;
+    if (nodes == NULL || view == NULL)
+        return;
+    const struct stele_known_node *sender = stele_nodes_find(view->nodes, call->request.body.hello.node_id);
+    if (sender != NULL && !sender->status.is_active)
+        response->fenced_offset = view->offset;
+    int32_t *silent = stele_arena_array(&call->arena, (size_t)nodes->count, sizeof(*silent));
+    for (int i = 0; silent != NULL && i < nodes->count; i++) {
+        if (nodes->items[i].status.is_silent && nodes->items[i].status.is_active)
+            silent[response->silent_node_count++] = nodes->items[i].status.node_id;
+    }
+    response->silent_nodes = silent;
+}
+
 void stele_handle_hello(struct stele_server_call *call)
 {
     static const struct stele_api_range all[] = {
@@ -76,6 +96,7 @@ void stele_handle_hello(struct stele_server_call *call)
         call->close_why = "no file descriptors are left for connections";
     } else if (is_of_node) {
         call->session->is_of_node = true;
+        report_links(call);
     } else if (stele_node_is_control_blocked(node)) {
         response->err = STELE_BROKER_NOT_AVAILABLE;
         response->message = "the disk of this node's metadata log does not respond; use another node";

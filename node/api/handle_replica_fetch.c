@@ -467,6 +467,8 @@ void stele_handle_replica_fetch(struct stele_server_call *call)
         stele_server_call_done(call);
         return;
     }
+    /* A follower fetches again only after a response, or on a new connection. */
+    stele_nodes_note_contact(call->shard->nodes, request->replica_id, stele_env_mono_ms(call->shard->env));
     if (connection->replica == NULL)
         connection->replica = stele_replica_session_new(call->shard, connection->id);
     if (fetch == NULL || connection->replica == NULL) {

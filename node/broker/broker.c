@@ -45,6 +45,12 @@ static void fail_dirs(struct stele_visit *visit, struct stele_shard *shard)
     }
 }
 
+static bool publish_links(struct stele_link_monitor *monitor)
+{
+    struct stele_broker *broker = STELE_CONTAINER_OF(monitor, struct stele_broker, links);
+    return broker->node->phase == STELE_PHASE_SERVING && stele_broker_tell_nodes(broker) == STELE_OK;
+}
+
 enum stele_err stele_broker_init(struct stele_broker *broker, struct stele_active *active,
                                  const struct stele_peer_list *founders, void (*left)(struct stele_broker *broker))
 {
@@ -65,6 +71,8 @@ enum stele_err stele_broker_init(struct stele_broker *broker, struct stele_activ
     stele_broker_init_rounds(broker); /* they begin late, and a stop may come before */
     stele_broker_init_settings(broker);
     stele_life_init(&broker->life, broker);
+    stele_link_monitor_init(&broker->links, broker->shard, broker->mlog, publish_links);
+    active->links = &broker->links;
     stele_reconcile_init(&broker->reconcile, broker);
     stele_moves_init(&broker->moves);
     broker->nodes_visit = (struct stele_visit){.home = broker->shard, .each = take_nodes};
@@ -79,6 +87,7 @@ enum stele_err stele_broker_init(struct stele_broker *broker, struct stele_activ
 
 void stele_broker_deinit(struct stele_broker *broker)
 {
+    stele_link_monitor_end(&broker->links);
     stele_reconcile_deinit(&broker->reconcile);
     stele_broker_round_free(broker);
     stele_disk_monitor_deinit(&broker->disks);

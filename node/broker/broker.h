@@ -23,6 +23,7 @@ struct stele_broker {
     void (*left)(struct stele_broker *broker);
 
     struct stele_life life;
+    struct stele_link_monitor links;
     struct stele_isr_wishes wishes;
     struct stele_reconcile reconcile;
     struct stele_moves moves;
@@ -30,7 +31,7 @@ struct stele_broker {
 
     /* broker_views.c */
     struct stele_nodes *nodes; /* NULL: not built yet */
-    int64_t nodes_records;     /* of the image, when it was built */
+    int64_t nodes_records;     /* the image's member records plus the changes of `links`, when it was built */
     struct stele_visit nodes_visit;
 
     /* broker_settings.c */
@@ -58,7 +59,8 @@ void stele_broker_deinit(struct stele_broker *broker);
 /** No job or message is under way that a stopping node must wait for. */
 bool stele_broker_is_idle(const struct stele_broker *broker);
 
-/** In a cluster: tells the shards of the nodes that the image names, when they are others. Errors: NO_MEMORY. */
+/** In a cluster: tells the shards of the nodes that the image names, when they or their links have changed.
+ * Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_broker_tell_nodes(struct stele_broker *broker);
 /** Publishes the image as a view (node/metadata/metadata_view.h), unless the last one is current. Without memory it
  * sets the node's `is_view_stale`, until a later call succeeds. */

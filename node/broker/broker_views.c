@@ -50,6 +50,12 @@ static void fill(const struct stele_broker *broker, const struct stele_image_mem
                                            .listeners = listeners,
                                            .listener_count = (int)member->listener_count};
     find_address(broker, member, out_known->peer_address);
+    stele_link_monitor_describe(&broker->links, &out_known->status);
+}
+
+static int64_t nodes_version(const struct stele_broker *broker)
+{
+    return broker->mlog->image.member_records + broker->links.changes;
 }
 
 /* Brings `broker->nodes` up to date. */
@@ -58,7 +64,7 @@ static enum stele_err update_nodes(struct stele_broker *broker)
     struct stele_mem *mem = broker->shard->env->mem;
     const struct stele_image *image = &broker->mlog->image;
     size_t count = 0, listener_count = 0, at = 0;
-    if (broker->nodes != NULL && broker->nodes_records == image->member_records)
+    if (broker->nodes != NULL && broker->nodes_records == nodes_version(broker))
         return STELE_OK;
     for (const struct stele_image_member *member = image->members; member != NULL; member = member->next) {
         count++;
@@ -82,13 +88,13 @@ static enum stele_err update_nodes(struct stele_broker *broker)
         return STELE_NO_MEMORY;
     stele_nodes_unref(broker->nodes);
     broker->nodes = nodes;
-    broker->nodes_records = image->member_records;
+    broker->nodes_records = nodes_version(broker);
     return STELE_OK;
 }
 
 enum stele_err stele_broker_tell_nodes(struct stele_broker *broker)
 {
-    if (!broker->node->is_clustered || broker->reconcile.told_members == broker->mlog->image.member_records)
+    if (!broker->node->is_clustered || broker->reconcile.told_members == nodes_version(broker))
         return STELE_OK;
     enum stele_err err = update_nodes(broker);
     if (err != STELE_OK)

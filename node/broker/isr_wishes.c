@@ -202,9 +202,13 @@ static enum stele_err fill_one(struct stele_isr_wishes *wishes, const struct ste
                                                   .damaged_count = (size_t)change->damaged.count,
                                                   .is_synced = change->is_synced,
                                                   .successors = change->successors.ids,
-                                                  .successor_count = (size_t)change->successors.count,
+                                                  .silent_successors = change->successors.ids,
                                                   .report = (int32_t)wish->report,
                                                   .source_epoch = wish->source_epoch};
+    if (change->is_cut_off)
+        partition->silent_successor_count = (size_t)change->successors.count;
+    else
+        partition->successor_count = (size_t)change->successors.count;
     return STELE_OK;
 }
 

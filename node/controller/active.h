@@ -13,6 +13,7 @@
 #define STELE_NODE_ACTIVE_H
 
 #include "base/arena.h"
+#include "node/quorum/link_monitor.h"
 #include "node/quorum/peers.h"
 #include "replication/registry.h"
 
@@ -44,7 +45,8 @@ struct stele_active {
     struct stele_shard *shard; /* the control shard */
     struct stele_metadata_log *mlog;
     struct stele_peers *peers;
-    struct stele_active_nodes *nodes; /* set by stele_active_nodes_init */
+    struct stele_active_nodes *nodes;       /* set by stele_active_nodes_init */
+    const struct stele_link_monitor *links; /* the broker's */
     struct stele_registry registry;
     bool is_active;
     int32_t epoch;                  /* of the quorum, in which it is */

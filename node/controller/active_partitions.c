@@ -39,6 +39,32 @@ static enum stele_err answer_of(struct stele_partition_alter *alter, const struc
     return STELE_OK;
 }
 
+/* The sender cannot tell a cut link from a dead node, so the controller asks whom the candidate reaches. */
+static bool reaches_enough(const struct stele_link_monitor *links, const struct stele_partition_state *state,
+                           const struct stele_partition_view *view, int32_t node_id)
+{
+    int32_t reached = 0;
+    for (int32_t i = 0; i < state->replicas.count; i++) {
+        const int32_t other = state->replicas.ids[i];
+        reached += other != state->leader_id && stele_partition_view_accepts(view, other) &&
+                   stele_link_monitor_reaches(links, other, other) && stele_link_monitor_reaches(links, node_id, other);
+    }
+    return reached >= stele_partition_min_isr(view->min_isr, state) || !STELE_GUARD(665);
+}
+
+static struct stele_node_set able_successors(const struct stele_active *active,
+                                             const struct stele_partition_state *state,
+                                             const struct stele_partition_view *view,
+                                             const struct stele_altered_partition *asked)
+{
+    struct stele_node_set able = {.count = 0};
+    for (size_t i = 0; i < asked->silent_successor_count && able.count < STELE_REPLICAS_MAX; i++) {
+        if (reaches_enough(active->links, state, view, asked->silent_successors[i]))
+            able.ids[able.count++] = asked->silent_successors[i];
+    }
+    return able;
+}
+
 static enum stele_err change_one(struct stele_partition_alter *alter, const struct stele_image_topic *topic,
                                  struct stele_image_partition *partition, const struct stele_altered_partition *asked,
                                  struct stele_alter_partition_result *result)
@@ -67,6 +93,11 @@ static enum stele_err change_one(struct stele_partition_alter *alter, const stru
     request.damaged_count = (int32_t)asked->damaged_count;
     request.successor_count = (int32_t)asked->successor_count;
     stele_active_view(alter->turn.active, topic, &partition->state, NULL, NULL, &view);
+    const struct stele_node_set able = able_successors(alter->turn.active, &partition->state, &view, asked);
+    if (able.count > 0) {
+        request.successors = able.ids;
+        request.successor_count = able.count;
+    }
     result->err = stele_alter_partition(&partition->state, &request, &view, &outcome);
     if (result->err != STELE_OK && result->err != STELE_NEW_LEADER_ELECTED)
         return STELE_OK;

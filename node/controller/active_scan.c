@@ -28,6 +28,12 @@ static int64_t count_partitions(const struct stele_image *image)
     return count;
 }
 
+static bool has_flapping_link(const struct stele_active *active, int32_t node_id)
+{
+    const struct stele_known_node *known = stele_nodes_find(active->shard->nodes, node_id);
+    return known != NULL && known->status.is_unsteady;
+}
+
 /* Errors: NO_MEMORY. */
 static enum stele_err look_at(struct stele_active_scan *scan, const struct stele_image_topic *topic, int32_t number)
 {
@@ -38,6 +44,7 @@ static enum stele_err look_at(struct stele_active_scan *scan, const struct stele
         return STELE_OK;
     stele_active_view(scan->active, topic, &partition->state, NULL, NULL, &view);
     if (!stele_partition_wants_preferred(&partition->state, &view) ||
+        has_flapping_link(scan->active, partition->state.replicas.ids[0]) ||
         stele_partition_elect(&partition->state, STELE_ELECT_PREFERRED, STELE_NO_NODE, &view, &outcome) != STELE_OK)
         return STELE_OK;
     enum stele_err err = stele_active_add_partition(&scan->turn, &topic->topic_id, number, &outcome.next);

@@ -8,9 +8,6 @@
 
 /** Below this feature level a controller of release 0.4 may take over, which would ignore the cordon. */
 enum { STELE_FEATURE_CORDON = 6 };
-/** The lowest feature level that a node with process.roles=controller registers as supported: below it, a controller of
- * release 0.4 may take over and give it replicas. Every other node registers a lower one. */
-enum { STELE_FEATURE_DEDICATED_CONTROLLER = 6 };
 
 bool stele_node_is_cordoned(const struct stele_image *image, int32_t node_id);
 /** Whether `member` has process.roles=controller, and so never gets replicas. */

@@ -1,10 +1,10 @@
 #include "node/controller/node_watch.h"
 
+#include "base/guard.h"
 #include "node/core/context.h"
 
 enum {
     QUIET_MS = 750,           /* until a probe; an idle node fetches metadata every 500 ms */
-    SILENCE_MS_MIN = 2000,    /* until suspicion */
     PREVIOUS_LEADER_MS = 300, /* that the previous controller has, at least, to respond to its successor */
     CHECK_MS = 50,            /* between checks while a node is silent */
     CHECK_MS_MAX = 100,       /* of that time count; the rest of a longer gap was a stall of the controller */
@@ -68,12 +68,14 @@ static int64_t last_heard_ms(const struct stele_node_watch *watch, const struct 
     int64_t fetch_ms = stele_max_i64(last_fetch_ms(quorum->voters, stele_quorum_voters(quorum)->count, peer->node_id),
                                      last_fetch_ms(quorum->observers, quorum->observer_count, peer->node_id));
     int64_t heartbeat_ms = stele_registry_contact_ms(&watch->active->registry, peer->node_id);
+    if (STELE_GUARD(670)) /* a heartbeat still arrives when only the way back is cut */
+        heartbeat_ms = stele_min_i64(heartbeat_ms, stele_link_monitor_contact_ms(watch->active->links, peer->node_id));
     return stele_max_i64(0, stele_max_i64(peer->heard_ms, stele_max_i64(fetch_ms, heartbeat_ms)));
 }
 
 static int64_t silence_limit_ms(const struct stele_node_watch *watch)
 {
-    return stele_max_i64(SILENCE_MS_MIN, watch->active->registry.settings.session_ms / 4);
+    return stele_link_monitor_limit_ms(watch->active->links);
 }
 
 /* Returns when to check this peer again. */

@@ -21,6 +21,9 @@ struct stele_txn_admission;
 /** From this feature level on, logs are compacted and consumer groups are served. */
 enum { STELE_FEATURE_COMPACTION = 4, STELE_FEATURE_GROUPS = 4, STELE_FEATURE_TRANSACTIONS = 6 };
 enum { STELE_FEATURE_MIRRORS = 6 };
+/** The lowest feature level that a node with process.roles=controller registers as supported: below it, a controller of
+ * release 0.4 may take over and give it replicas. Every other node registers a lower one. */
+enum { STELE_FEATURE_DEDICATED_CONTROLLER = 6 };
 
 /** NEW -> STARTING -> SERVING | FAILED, and SERVING -> STOPPING -> STOPPED. */
 enum stele_phase {

@@ -83,6 +83,26 @@ const struct stele_known_node *stele_nodes_find(const struct stele_nodes *nodes,
     return NULL;
 }
 
+bool stele_nodes_is_silent(const struct stele_nodes *nodes, int32_t node_id)
+{
+    const struct stele_known_node *known = stele_nodes_find(nodes, node_id);
+    return known != NULL && known->status.is_silent;
+}
+
+void stele_nodes_note_contact(struct stele_nodes *nodes, int32_t node_id, int64_t now_ms)
+{
+    enum { STEP_MS = 50 }; /* all shards read this memory, so it is written rarely */
+    const struct stele_known_node *known = stele_nodes_find(nodes, node_id);
+    if (known != NULL && now_ms - known->contact_ms >= STEP_MS)
+        nodes->items[known - nodes->items].contact_ms = now_ms;
+}
+
+int64_t stele_nodes_contact_ms(const struct stele_nodes *nodes, int32_t node_id)
+{
+    const struct stele_known_node *known = stele_nodes_find(nodes, node_id);
+    return known != NULL ? known->contact_ms : 0;
+}
+
 const struct stele_known_listener *stele_known_listener_of(const struct stele_known_node *known, const char *name)
 {
     for (int i = 0; i < known->listener_count; i++) {

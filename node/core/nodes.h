@@ -1,5 +1,5 @@
-/* What a shard knows of the nodes of the cluster: made by the control shard from its image, never changed, shared by
- * counting. */
+/* What a shard knows of the nodes of the cluster: made by the control shard from its image and its link monitor, and
+ * shared by counting. Only `contact_ms` ever changes. */
 #ifndef STELE_NODE_NODES_H
 #define STELE_NODE_NODES_H
 
@@ -28,6 +28,7 @@ struct stele_known_node {
     const char *rack;                       /* "": none */
     const struct stele_known_listener *listeners;
     int listener_count;
+    _Atomic int64_t contact_ms; /* monotonic: about when a data shard last had a round trip with it; 0: none has */
 };
 
 struct stele_nodes {
@@ -46,6 +47,11 @@ struct stele_nodes *stele_nodes_ref(struct stele_nodes *nodes);
 void stele_nodes_unref(struct stele_nodes *nodes);
 /** NULL when it is not there; `nodes` may be NULL. */
 const struct stele_known_node *stele_nodes_find(const struct stele_nodes *nodes, int32_t node_id);
+/** Whether this node does not reach that one (node/quorum/link_monitor.h). `nodes` may be NULL, here and below. */
+bool stele_nodes_is_silent(const struct stele_nodes *nodes, int32_t node_id);
+/** From any shard: a round trip with that node has just succeeded. */
+void stele_nodes_note_contact(struct stele_nodes *nodes, int32_t node_id, int64_t now_ms);
+int64_t stele_nodes_contact_ms(const struct stele_nodes *nodes, int32_t node_id);
 /** Its listener of that name, or NULL. */
 const struct stele_known_listener *stele_known_listener_of(const struct stele_known_node *known, const char *name);
 

@@ -20,6 +20,7 @@ enum stele_peer_lane {
     STELE_LANE_ADMISSION,
     STELE_LANE_MARKER,
     STELE_LANE_MIRROR, /* group offsets that a mirror copies */
+    STELE_LANE_PROBE,  /* node/quorum/link_monitor.h */
     STELE_LANE_COUNT
 };
 

@@ -1,4 +1,5 @@
 /* Decodes a Kafka request and calls its handler. ApiVersions is here too, because it lists the handlers. */
+#include "base/guard.h"
 #include "node/api/services.h"
 #include "node/core/context.h"
 #include "node/kafka/kafka_call.h"
@@ -139,8 +140,29 @@ static const char *greet(struct stele_session *session)
     return NULL;
 }
 
+/* Kafka's clients keep asking the node that they are connected to, so one that is cut off closes the connection. A new
+ * connection gets metadata, because its client may know no other node. It gets no coordinator: librdkafka would keep
+ * coming back to this one. */
+static bool should_ask_elsewhere(const struct kafka_call *kafka)
+{
+    enum { AFTER_FIRST_MS = 150 };
+    struct stele_session *session = kafka->call->session;
+    const struct stele_shard *shard = kafka->call->shard;
+    if (kafka->header.api_key != KAFKA_METADATA && kafka->header.api_key != KAFKA_FIND_COORDINATOR)
+        return false;
+    const struct stele_known_node *self = stele_nodes_find(shard->nodes, shard->node->node_id);
+    const int64_t now_ms = stele_env_mono_ms(shard->env);
+    session->new_until_ms = stele_min_i64(session->new_until_ms, now_ms + AFTER_FIRST_MS);
+    return self != NULL && self->status.standing != STELE_STANDING_CONNECTED &&
+           (kafka->header.api_key == KAFKA_FIND_COORDINATOR || now_ms > session->new_until_ms);
+}
+
 static void handle(struct kafka_call *kafka)
 {
+    if (should_ask_elsewhere(kafka) && STELE_GUARD(674)) {
+        stele_server_call_fail(kafka->call, "this node is cut off from the controller, so its metadata is stale");
+        return;
+    }
     if (kafka->call->shard->node->access.is_on && !stele_access_begin(kafka->call))
         return;
     switch (kafka->header.api_key) {

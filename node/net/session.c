@@ -666,6 +666,7 @@ enum stele_err stele_session_new(struct stele_shard *shard, struct stele_service
     session->refs = 1;
     session->life_node_id = STELE_NO_NODE;
     session->active_ms = stele_env_mono_ms(shard->env);
+    session->new_until_ms = session->active_ms + 2000; /* time for TLS and SASL */
     stele_list_init(&session->calls);
     stele_timer_init(&session->idle_timer, idle_fired);
     stele_timer_init(&session->quota_pause.timer, NULL);

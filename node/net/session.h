@@ -118,6 +118,7 @@ struct stele_session {
     bool is_telling_members;          /* that visit is under way, and holds a reference */
     struct stele_timer idle_timer;
     int64_t active_ms;
+    int64_t new_until_ms; /* node/kafka/kafka_dispatch.c: it gets metadata from a node that is cut off */
 };
 
 /** Errors: NO_MEMORY, CLOSED (the shard stops). */

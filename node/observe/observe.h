@@ -31,7 +31,7 @@ enum { STELE_PEER_VIEWS_MAX = 64 };
 struct stele_peer_view {
     int32_t node_id;
     char name[12];
-    int64_t fetcher_lag, fetcher_partitions, quorum_lag, tombstones_held;
+    int64_t fetcher_lag, fetcher_partitions, quorum_lag, tombstones_held, is_silent;
 };
 
 struct stele_topic_view {

@@ -13,8 +13,12 @@ static struct stele_peer_view *peer_of(struct stele_observation *observation, in
     if (observation->peer_count == STELE_PEER_VIEWS_MAX)
         return NULL;
     struct stele_peer_view *peer = &observation->peers[observation->peer_count++];
-    *peer = (struct stele_peer_view){
-        .node_id = node_id, .fetcher_lag = -1, .fetcher_partitions = -1, .quorum_lag = -1, .tombstones_held = -1};
+    *peer = (struct stele_peer_view){.node_id = node_id,
+                                     .fetcher_lag = -1,
+                                     .fetcher_partitions = -1,
+                                     .quorum_lag = -1,
+                                     .tombstones_held = -1,
+                                     .is_silent = -1};
     (void)snprintf(peer->name, sizeof(peer->name), "%d", (int)node_id);
     return peer;
 }
@@ -112,6 +116,17 @@ static void take_quorum(struct stele_observation *observation, const struct stel
         take_lag(observation, quorum, quorum->observers[i].key.node_id, &quorum->observers[i]);
 }
 
+static void take_links(struct stele_observation *observation, const struct stele_shard *shard)
+{
+    for (int i = 0; shard->nodes != NULL && i < shard->nodes->count; i++) {
+        const struct stele_node_status *status = &shard->nodes->items[i].status;
+        struct stele_peer_view *peer =
+            status->node_id != shard->node->node_id ? peer_of(observation, status->node_id) : NULL;
+        if (peer != NULL)
+            peer->is_silent = status->is_silent;
+    }
+}
+
 void stele_observe__cluster(struct stele_observation *observation)
 {
     const struct stele_active *active = observation->active;
@@ -125,6 +140,7 @@ void stele_observe__cluster(struct stele_observation *observation)
     views->quorum_missing = views->quorum_lost ? active->node->quorum_loss.missing_count : 0;
     views->active_controller = active->is_active;
     views->quorum_leader = STELE_NO_NODE;
+    take_links(observation, active->shard);
     if (active->mlog->is_running)
         take_quorum(observation, active->mlog);
 }

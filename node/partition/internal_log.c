@@ -10,7 +10,7 @@ struct stele_internal_log stele_internal_log_of(const struct stele_shard *shard,
 {
     const struct stele_partition *partition = stele_partition_find(shard, key);
     if (partition == NULL || partition->state != STELE_PARTITION_OPEN ||
-        partition->replica.role != STELE_REPLICA_LEADER)
+        partition->replica.role != STELE_REPLICA_LEADER || stele_leader_is_stranded(&partition->replica.leader))
         return (struct stele_internal_log){.leader_epoch = -1};
     const struct stele_leader *leader = &partition->replica.leader;
     return (struct stele_internal_log){.leader_epoch = leader->leader_epoch,

@@ -7,7 +7,7 @@
 #include "storage/log/producer_state.h"
 
 struct stele_internal_log {
-    int32_t leader_epoch;  /* -1: this node does not lead the partition, and the other fields are zero */
+    int32_t leader_epoch;  /* -1: this node does not lead the partition, or is stranded; the rest is zero */
     int32_t unclean_epoch; /* no unclean election began a later leader epoch */
     int64_t start_offset, end_offset;
     int64_t gaps_below;    /* from here on offsets are consecutive */

@@ -127,9 +127,12 @@ static void lead_step(struct stele_partition *partition, struct stele_leader_eve
 {
     struct stele_replica *replica = &partition->replica;
     int32_t epoch = replica->leader.is_leading ? replica->leader.leader_epoch : -1, isr = replica->leader.isr.count;
+    const bool was_stranded = stele_leader_is_stranded(&replica->leader);
     event->now_ms = stele_env_mono_ms(partition->shard->env);
     event->log = stele_replica__view(partition);
     stele_leader_step(&replica->leader, event, out_update);
+    if (partition->is_internal && was_stranded != stele_leader_is_stranded(&replica->leader))
+        stele_shard_partition_changed(partition->shard, &partition->key);
     if (replica->leader.is_leading && replica->leader.leader_epoch == epoch)
         count_isr(partition, event, isr);
     enum stele_err err =
@@ -261,7 +264,8 @@ void stele_replica__resign(struct stele_partition *partition)
 static bool is_same_status(const struct stele_node_status *a, const struct stele_node_status *b)
 {
     return a->rack == b->rack && a->node_epoch == b->node_epoch && a->is_active == b->is_active &&
-           a->is_leaving == b->is_leaving;
+           a->is_leaving == b->is_leaving && a->is_silent == b->is_silent && a->is_unsteady == b->is_unsteady &&
+           a->standing == b->standing;
 }
 
 void stele_replica__lead_nodes_changed(struct stele_partition *partition)
@@ -282,6 +286,8 @@ void stele_replica__lead_nodes_changed(struct stele_partition *partition)
         }
         if (!is_same_status(&known, &now))
             changed[event.node_count++] = now;
+        if (now.is_silent && !known.is_silent && STELE_GUARD(672)) /* an idle partition is not fetched by itself */
+            stele_replica_watchers_recall(partition, now.node_id);
     }
     struct stele_leader_update update;
     if (event.node_count > 0)

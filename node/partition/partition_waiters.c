@@ -41,6 +41,8 @@ enum stele_err stele_op__check(struct stele_op *op)
     /* Who leads by the metadata, and does not since it was started anew, follows nobody: it may have lost what readers
      * hold, and they would take its word for the leader's. */
     bool follows = replica->role == STELE_REPLICA_FOLLOWER && replica->leader_id != STELE_NO_NODE;
+    if (!is_fenced && replica->role == STELE_REPLICA_LEADER && replica->leader.standing == STELE_STANDING_DEPOSED)
+        return STELE_NOT_LEADER_OR_FOLLOWER;
     if (!is_fenced && (replica->role == STELE_REPLICA_LEADER || (follows && op->may_follow)))
         return STELE_OK;
     op->current_leader_id = replica->leader_id;

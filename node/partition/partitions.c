@@ -143,6 +143,7 @@ void stele_shard_take_nodes(struct stele_shard *shard)
     struct stele_nodes *nodes = atomic_exchange(&shard->next_nodes, NULL);
     if (nodes == NULL)
         return;
+    stele_replica_fetchers_reconnect(shard, nodes);
     stele_nodes_unref(shard->nodes);
     shard->nodes = nodes;
     HASH_ITER(hh, shard->partitions, partition, next)

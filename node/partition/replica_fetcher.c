@@ -9,6 +9,12 @@
 #include <string.h>
 
 enum { REST_MS = 20 }; /* after a loss, before the next request; connections have a back-off of their own */
+enum {
+    PATIENCE_MS = 1200,         /* for a response, beyond replica.fetch.wait.max.ms */
+    PATIENCE_DOUBLINGS = 10,    /* replica.socket.timeout.ms usually ends a request before that */
+    PATIENCE_MEMORY_MS = 60000, /* after so long without a replacement, it is the first again */
+    LAST_CHANCE_MS = 100,       /* after a stall of this shard, the response may wait in the socket */
+};
 
 struct stele_replica_fetcher {
     struct stele_list all;
@@ -25,6 +31,11 @@ struct stele_replica_fetcher {
     int64_t received_bytes, acked_bytes; /* of the stream's window: as last received, and as last sent back */
     int64_t rest_until_ms;
     struct stele_timer timer;
+
+    struct stele_timer silence_timer;
+    int64_t overdue_ms; /* the link's active_ms when a response was last found overdue */
+    int64_t replaced_ms;
+    int doublings;
 
     struct stele_task kick_task, closed_task;
     bool is_kicked, is_closed_told;
@@ -50,6 +61,54 @@ static void kick(struct stele_replica_fetcher *fetcher);
 static void timer_fired(struct stele_timer *timer)
 {
     kick(STELE_CONTAINER_OF(timer, struct stele_replica_fetcher, timer));
+}
+
+/* Silence. */
+
+static void watch_silence(struct stele_replica_fetcher *fetcher)
+{
+    struct stele_shard *shard = fetcher->shard;
+    const int64_t now_ms = stele_env_mono_ms(shard->env), active_ms = fetcher->link.active_ms;
+    if (fetcher->under_way == 0 || !fetcher->link.is_ready || shard->fetchers.is_stopped || !STELE_GUARD(667))
+        return;
+    if (now_ms - fetcher->replaced_ms > PATIENCE_MEMORY_MS)
+        fetcher->doublings = 0;
+    const int64_t due_ms =
+        active_ms + shard->node->limits.replica_fetch_wait_ms + ((int64_t)PATIENCE_MS << fetcher->doublings);
+    if (!stele_timer_is_armed(&fetcher->silence_timer)) {
+        fetcher->overdue_ms = now_ms >= due_ms ? active_ms : -1;
+        stele_shard_arm(shard, &fetcher->silence_timer, now_ms >= due_ms ? now_ms + LAST_CHANCE_MS : due_ms);
+    }
+}
+
+static void silence_fired(struct stele_timer *timer)
+{
+    struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(timer, struct stele_replica_fetcher, silence_timer);
+    if (!fetcher->link.is_ready || fetcher->overdue_ms != fetcher->link.active_ms) {
+        watch_silence(fetcher);
+        return;
+    }
+    fetcher->replaced_ms = stele_env_mono_ms(fetcher->shard->env);
+    fetcher->doublings += fetcher->doublings < PATIENCE_DOUBLINGS;
+    STELE_METRIC_ADD(fetcher->shard->env->metrics, replica_reconnects, 1);
+    stele_link_drop(&fetcher->link);
+}
+
+/* An attempt from the time of the silence may wait seconds for the kernel's next SYN. */
+void stele_replica_fetchers_reconnect(struct stele_shard *shard, const struct stele_nodes *nodes)
+{
+    struct stele_list *all = &shard->fetchers.all;
+    for (struct stele_list *at = all->next; at != all && !shard->fetchers.is_stopped; at = at->next) {
+        struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(at, struct stele_replica_fetcher, all);
+        if (!stele_nodes_is_silent(shard->nodes, fetcher->node_id) || stele_nodes_is_silent(nodes, fetcher->node_id))
+            continue;
+        fetcher->doublings = 0;
+        if (!fetcher->link.is_ready) {
+            fetcher->link.backoff = (struct stele_backoff){0};
+            stele_link_drop(&fetcher->link);
+            stele_link_tick(&fetcher->link, stele_env_mono_ms(shard->env));
+        }
+    }
 }
 
 /* Losses. */
@@ -427,6 +486,7 @@ static void kick_arrived(struct stele_task *task)
     const int64_t now_ms = stele_env_mono_ms(shard->env);
     while (now_ms >= fetcher->rest_until_ms && ask(fetcher)) {
     }
+    watch_silence(fetcher);
     if (fetcher->rest_until_ms > now_ms)
         stele_shard_arm(shard, &fetcher->timer, fetcher->rest_until_ms);
 }
@@ -468,6 +528,7 @@ static struct stele_replica_fetcher *fetcher_to(struct stele_shard *shard, int32
     fetcher->call.responded = responded;
     stele_fetcher_init(&fetcher->session);
     stele_timer_init(&fetcher->timer, timer_fired);
+    stele_timer_init(&fetcher->silence_timer, silence_fired);
     stele_list_push(all, &fetcher->all);
     return fetcher;
 }
@@ -491,6 +552,7 @@ void stele_replica_fetchers_stop(struct stele_shard *shard)
             stele_link_cancel(&fetcher->link, &fetcher->call);
         stele_link_close(&fetcher->link);
         stele_timer_cancel(shard->wheel, &fetcher->timer);
+        stele_timer_cancel(shard->wheel, &fetcher->silence_timer);
     }
 }
 
@@ -501,6 +563,7 @@ void stele_replica_fetchers_free(struct stele_shard *shard)
             STELE_CONTAINER_OF(shard->fetchers.all.next, struct stele_replica_fetcher, all);
         stele_list_remove(&fetcher->all);
         stele_timer_cancel(shard->wheel, &fetcher->timer);
+        stele_timer_cancel(shard->wheel, &fetcher->silence_timer);
         stele_link_abandon(&fetcher->link);
         free_lines(fetcher, &fetcher->session.entries);
         free_lines(fetcher, &fetcher->session.forgotten);

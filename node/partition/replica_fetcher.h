@@ -7,6 +7,7 @@
  *  1. A partition is in the fetcher of its leader, by a line that outlives its stay until the server was told.
  *  2. An answer that is not streamed is of the question that the server knew when it made it: the latest one of that
  *     request or before.
+ *  3. A connection on which a response is overdue is replaced. The time that a response may take doubles each time.
  * States: idle -> asking (kick) -> idle (answers), any -> lost (the connection ends) -> idle (a while later). */
 #ifndef STELE_NODE_REPLICA_FETCHER_H
 #define STELE_NODE_REPLICA_FETCHER_H
@@ -30,6 +31,8 @@ struct stele_replica_line {
 void stele_replica_fetchers_init(struct stele_shard *shard);
 /** No more questions. */
 void stele_replica_fetchers_stop(struct stele_shard *shard);
+/** Before `nodes` replaces the shard's list: connects at once to the leaders that are no longer silent. */
+void stele_replica_fetchers_reconnect(struct stele_shard *shard, const struct stele_nodes *nodes);
 /** At the end of the node. */
 void stele_replica_fetchers_free(struct stele_shard *shard);
 

@@ -479,6 +479,7 @@ static void ask_arrived(struct stele_task *task)
 {
     struct stele_replica_part *part = STELE_CONTAINER_OF(task, struct stele_replica_part, ask_task);
     const struct stele_replica_question *question = &part->question;
+    part->node_id = question->node_id;
     part->err = STELE_OK;
     part->result_count = 0;
     if (question->drops_all)

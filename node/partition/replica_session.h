@@ -81,6 +81,7 @@ struct stele_replica_part {
 
     /* its shard's */
     enum stele_replica_part_state state;
+    int32_t node_id; /* the follower's, from its last request */
     struct stele_fetch_session entries;
     struct stele_list homeless; /* watchers of partitions that went, until that is answered */
     uint64_t round;
@@ -143,6 +144,8 @@ void stele_replica_part_wake(struct stele_replica_part *part);
 void stele_replica_watchers_wake(struct stele_partition *partition);
 /** The high watermark moved: those that wait for it are answered, others hear of it with their next answer. */
 void stele_replica_watchers_raise(struct stele_partition *partition);
+/** Makes that follower send its fetch of the partition again, as soon as a response reaches it. */
+void stele_replica_watchers_recall(struct stele_partition *partition, int32_t node_id);
 /** The partition goes from its shard. */
 void stele_replica_watchers_part(struct stele_partition *partition);
 

@@ -36,6 +36,16 @@ void stele_replica_watchers_raise(struct stele_partition *partition)
     }
 }
 
+void stele_replica_watchers_recall(struct stele_partition *partition, int32_t node_id)
+{
+    struct stele_list *watchers = &partition->replica.watchers;
+    for (struct stele_list *at = watchers->next; at != watchers; at = at->next) {
+        if (watcher_at(at)->part->node_id == node_id)
+            watcher_at(at)->is_counted = false;
+    }
+    stele_replica_watchers_wake(partition);
+}
+
 static void forget_partition(struct stele_replica_entry *entry)
 {
     entry->partition = NULL;

@@ -1,6 +1,11 @@
 /* The leader machine, rule by rule. B numbers are past bugs of Kafka's that must not come back. */
+#include "base/guard.h"
 #include "base/test/support.h"
 #include "replication/leader.h"
+
+#include <stdlib.h>
+
+int stele_mutation;
 
 enum { A = 1, B = 2, C = 3, D = 4 }; /* A leads */
 
@@ -964,9 +969,103 @@ static void test_nearest_replica(void **state)
     assert_int_equal(stele_leader_read_replica(&fixture.leader, 3, 4), A); /* not in sync */
 }
 
-int main(void)
+static void set_silent(struct fixture *fixture, int32_t node_id, bool is_silent)
 {
+    fixture->nodes[node_id - 1].is_silent = is_silent;
+    step(fixture, (struct stele_leader_event){.kind = STELE_LEADER_NODES, .nodes = fixture->nodes, .node_count = 4});
+}
+
+/* All have 10 records when C falls silent and leaves the ISR. The lag limit is 30 s. */
+static void begin_without_silent(struct fixture *fixture)
+{
+    const struct stele_node_set rest = set_of(A, B, 0);
+    begin(fixture, set_of(A, B, C), 10);
+    fixture->leader.settings.replica_lag_ms = 30000;
+    fetch(fixture, B, 10);
+    fetch(fixture, C, 10);
+    set_silent(fixture, C, true);
+    assert_true(fixture->update.has_isr_change && stele_node_set_equal(&fixture->update.isr_change.isr, &rest));
+    answer(fixture, STELE_OK, rest, 8);
+    assert_false(fixture->update.has_isr_change);
+}
+
+static void test_follower_that_was_silent_must_fetch_again(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    begin_without_silent(&fixture);
+    set_silent(&fixture, C, false);
+    assert_false(fixture.update.has_isr_change);
+    append(&fixture, 1);
+    fetch(&fixture, B, 11);
+    assert_int_equal(fixture.leader.high_watermark, 11);
+    fetch(&fixture, C, 11);
+    assert_int_equal(fixture.leader.isr_state, STELE_ISR_EXPAND);
+}
+
+static void test_watermark_does_not_wait_for_a_backlog(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    begin_without_silent(&fixture);
+    append(&fixture, 1000);
+    fetch(&fixture, B, 1010);
+    tick(&fixture, 14000);
+    set_silent(&fixture, C, false);
+    fetch(&fixture, C, 10);
+    append(&fixture, 1);
+    fetch(&fixture, B, 1011);
+    assert_int_equal(fixture.leader.high_watermark, 1011);
+    /* From then on it is always one second behind. In the end the high watermark waits, so that it can join. */
+    int seconds = 0;
+    for (; fixture.leader.isr_state != STELE_ISR_EXPAND && seconds < 60; seconds++) {
+        const int64_t before = fixture.log.end_offset;
+        tick(&fixture, 1000);
+        fetch(&fixture, C, before - 1);
+        append(&fixture, 1);
+        fetch(&fixture, B, before + 1);
+    }
+    assert_in_range(seconds, 10, 59);
+}
+
+static void test_cut_off_leader_names_silent_successors(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    begin_without_silent(&fixture);
+    set_silent(&fixture, B, true);
+    const struct stele_isr_change *change = &fixture.update.isr_change;
+    assert_true(fixture.update.has_isr_change && change->is_cut_off);
+    assert_int_equal(change->isr.count, 2);
+    assert_int_equal(change->successors.count, 1);
+    assert_int_equal(change->successors.ids[0], B);
+    answer(&fixture, STELE_OK, set_of(A, B, 0), 8); /* the controller found B no better */
+    assert_int_equal(fixture.update.deadline_ms, fixture.now_ms + STELE_HANDOVER_RETRY_MS);
+    append(&fixture, 1);
+    assert_true(outcome_of(&fixture, -1, 11).is_pending);
+}
+
+static void test_unsteady_follower_joins_only_when_needed(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    begin_without_silent(&fixture);
+    fixture.nodes[C - 1].is_unsteady = true;
+    set_silent(&fixture, C, false);
+    fetch(&fixture, C, 10);
+    assert_false(fixture.update.has_isr_change);
+    set_silent(&fixture, B, true);
+    assert_int_equal(fixture.leader.isr_state, STELE_ISR_EXPAND);
+}
+
+int main(int argc, char **argv)
+{
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_follower_that_was_silent_must_fetch_again),
+        cmocka_unit_test(test_watermark_does_not_wait_for_a_backlog),
+        cmocka_unit_test(test_cut_off_leader_names_silent_successors),
+        cmocka_unit_test(test_unsteady_follower_joins_only_when_needed),
         cmocka_unit_test(test_watermark_is_the_smallest_of_the_set),
         cmocka_unit_test(test_follower_may_go_backwards),
         cmocka_unit_test(test_fetch_is_checked_in_order),

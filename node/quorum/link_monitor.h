@@ -1,0 +1,48 @@
+/* Which other nodes this node can reach. It probes every registered node twice a second, on a connection of its own.
+ * The probe is a Hello, which every release serves at once on the shard of the connection.
+ *
+ * Invariants
+ *  1. Only a round trip counts as contact: the response to a probe, or a replica fetch, which follows a response. A
+ *     link that is cut in one direction is therefore silent at both ends, and a node that is slow is not.
+ *  2. A node is silent after stele_link_monitor_limit_ms without contact. Time in which this shard did not run is not
+ *     counted.
+ *  3. A node that falls silent twice within a minute is unsteady until it has been in contact for 8 s.
+ *  4. A new broker epoch starts without a history.
+ * Everything here runs on the control shard. The data shards get the result with the node list (node/core/nodes.h). */
+#ifndef STELE_NODE_QUORUM_LINK_MONITOR_H
+#define STELE_NODE_QUORUM_LINK_MONITOR_H
+
+#include "node/quorum/metadata_log.h"
+
+struct stele_link_monitor {
+    struct stele_shard *shard;
+    struct stele_metadata_log *mlog;
+    /* After `changes` has grown. It is called again until it returns true. */
+    bool (*publish)(struct stele_link_monitor *monitor);
+    int64_t changes, published; /* count the changes of what stele_link_monitor_describe says */
+    int64_t member_records;     /* of the image, when `links` last matched it */
+    struct stele_list links;
+    struct stele_timer timer;
+    int64_t due_ms; /* of the timer */
+    enum stele_standing standing;
+    bool is_ended;
+};
+
+/** Borrows `mlog`. Probes begin with the first stele_link_monitor_check. */
+void stele_link_monitor_init(struct stele_link_monitor *monitor, struct stele_shard *shard,
+                             struct stele_metadata_log *mlog, bool (*publish_to)(struct stele_link_monitor *monitor));
+/** Closes the connections and frees everything. May be called twice. */
+void stele_link_monitor_end(struct stele_link_monitor *monitor);
+/** Call when the node begins to serve, and from then on after each change of the metadata or of the quorum's leader. */
+void stele_link_monitor_check(struct stele_link_monitor *monitor);
+
+/** A quarter of broker.session.timeout.ms, and at least 2 s. */
+int64_t stele_link_monitor_limit_ms(const struct stele_link_monitor *monitor);
+/** Sets the link fields of a status that has its node id and broker epoch. */
+void stele_link_monitor_describe(const struct stele_link_monitor *monitor, struct stele_node_status *status);
+/** The monotonic time of the last contact. INT64_MAX: the node is this one, or is not probed. */
+int64_t stele_link_monitor_contact_ms(const struct stele_link_monitor *monitor, int32_t node_id);
+/** Whether `from_id` was in contact within the last second, and did not then report `to_id` as silent. */
+bool stele_link_monitor_reaches(const struct stele_link_monitor *monitor, int32_t from_id, int32_t to_id);
+
+#endif
