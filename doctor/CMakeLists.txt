@@ -7,6 +7,7 @@ stele_module(doctor
         check_integrity.c
         check_isr.c
         check_limits.c
+        check_links.c
         check_losses.c
         check_mirrors.c
         check_nodes.c

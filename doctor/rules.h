@@ -131,6 +131,7 @@ void stele_check_no_response(struct stele_survey *survey);
 void stele_check_rights(struct stele_survey *survey);
 void stele_check_quorum(struct stele_survey *survey);
 void stele_check_nodes(struct stele_survey *survey);
+void stele_check_links(struct stele_survey *survey);
 void stele_check_addresses(struct stele_survey *survey);
 void stele_check_disks(struct stele_survey *survey);
 /** Whether the node says so of itself. `node` may be NULL. */

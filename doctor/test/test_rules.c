@@ -294,6 +294,19 @@ static void test_recent_losses(void **state)
     assert_contains(report.findings[0]->cause, "offsets 10 to 16 of orders/0");
 }
 
+static void test_cut_link(void **state)
+{
+    (void)state;
+    sample_set_metric(&sample.of[2], "stele_cluster_link_silent{node=\"1\"}", 1);
+    expect("w:nodes.link_cut@3");
+    assert_contains(report.findings[0]->cause, "node 3 gets no response from node 1");
+    sample_set_metric(&sample.of[0], "stele_cluster_link_silent{node=\"3\"}", 1);
+    expect("w:nodes.link_cut@1");
+    assert_contains(report.findings[0]->cause, "neither");
+    sample.nodes[0].err = STELE_REQUEST_TIMED_OUT; /* the node is at fault, not the link */
+    expect("c:nodes.stopped_responding@1");
+}
+
 static void test_hung_disk(void **state)
 {
     (void)state;
@@ -1120,6 +1133,7 @@ int main(void)
         TEST(test_a_stale_bootstrap_address),
         TEST(test_isr),
         TEST(test_recent_losses),
+        TEST(test_cut_link),
         TEST(test_hung_disk),
         TEST(test_slow_disk),
         TEST(test_few_internal_replicas),
