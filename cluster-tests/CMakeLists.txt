@@ -76,6 +76,7 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_rot.c
     sim/cluster/cluster_salvage.c
     sim/cluster/cluster_script.c
+    sim/cluster/cluster_stalls.c
     sim/cluster/cluster_states.c
     sim/cluster/cluster_try.c
     sim/cluster/cluster_txn_audit.c
@@ -128,7 +129,7 @@ set_tests_properties(sim_config sim_config_piped sim_config_clients sim_config_p
 
 # The same with guards that can be switched off (replication/guard.h), and what test_mutations.sh finds with each.
 if(TARGET stele_guarded)
-    add_executable(sim_mutations sim/cluster/sim_cluster.c)
+    add_executable(sim_mutations sim/cluster/sim_cluster.c ../client/core/coordinator_link.c)
     target_compile_definitions(sim_mutations PRIVATE STELE_MUTATIONS)
     target_link_libraries(sim_mutations PRIVATE stele_flags stele_guarded sim_cluster_objects)
     set_target_properties(sim_mutations PROPERTIES OUTPUT_NAME stele-sim-mutations)
@@ -192,6 +193,9 @@ foreach(scenario
     "s64-lost-decision 60 ST5 1"
     "s65-commits-without-power 540 ST11"
     "s66-commit-after-metadata-failure 0 -"
+    "s70-stalls 0 -"
+    "s71-flapping 0 - 2"
+    "s72-cut-off-leader 0 -"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})
@@ -291,6 +295,12 @@ endif()
 stele_test(test/test_cluster_memory.c DEPS stele_one_partition)
 stele_test(test/test_cluster_metrics.c DEPS stele_one_partition)
 stele_test(test/test_cluster_failover_wait.c DEPS stele_one_partition)
+stele_test(test/test_cluster_links.c DEPS stele_one_partition)
+if(TARGET stele_guarded)
+    add_executable(links_guarded test/test_cluster_links.c)
+    target_compile_definitions(links_guarded PRIVATE STELE_MUTATIONS)
+    target_link_libraries(links_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
+endif()
 stele_test(test/test_cluster_min_isr.c DEPS stele_one_partition)
 stele_test(test/test_cluster_cordon.c DEPS stele_one_partition)
 stele_test(test/test_cluster_topic_defaults.c DEPS stele_one_partition)

@@ -26,6 +26,9 @@ CLUSTER_RUNS = {
     "group_sim": ["--config", "cluster-tests/sim/groups.conf"],
     "migration_sim": ["--config", "cluster-tests/sim/migration.conf"],
     "power_sim": ["--script", "cluster-tests/sim/scenarios/s65-commits-without-power.script"],
+    "stall_sim": ["--script", "cluster-tests/sim/scenarios/s70-stalls.script"],
+    "flap_sim": ["--script", "cluster-tests/sim/scenarios/s71-flapping.script"],
+    "handover_sim": ["--script", "cluster-tests/sim/scenarios/s72-cut-off-leader.script"],
     "mirror_sim": ["--mirror", "deposed"],
     "promotion_sim": ["--mirror", "collision"],
 }

@@ -373,6 +373,7 @@ struct cluster {
     struct cluster_txns *txns;           /* NULL: the run has no transactions */
     struct cluster_outcomes *outcomes;   /* likewise */
     struct cluster_kafka_clients *kafka; /* NULL: the run has none */
+    struct cluster_stalls *stalls;       /* NULL: the run does not measure gaps */
     bool is_calm, is_over, is_ending;    /* no faults any more; programs stop; nodes stop */
     bool is_checked;                     /* the last checks have passed */
     bool has_changed_voters;             /* somebody tried to */

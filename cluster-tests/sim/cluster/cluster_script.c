@@ -1,5 +1,6 @@
 /* Plans as text, both ways. */
 #include "cluster-tests/sim/cluster/cluster_script.h"
+#include "cluster-tests/sim/cluster/cluster_stalls.h"
 
 #include "base/check.h"
 #include "base/trace.h"
@@ -166,6 +167,10 @@ void cluster_plan_write(const struct cluster_plan *plan, FILE *file)
         (void)fprintf(file, "kafka\n");
     if (frame->lingers)
         (void)fprintf(file, "lingers\n");
+    for (int bit = 0; cluster_stall_name(bit) != NULL; bit++) {
+        if ((frame->stalls >> bit & 1) != 0)
+            (void)fprintf(file, "stalls %s\n", cluster_stall_name(bit));
+    }
     if (frame->has_racks)
         (void)fprintf(file, "racks\n");
     for (int i = 0; i < frame->topic_setting_count; i++)
@@ -417,6 +422,16 @@ static bool take_setting(struct words *words, struct cluster_setting *settings, 
     return take_word(words, setting->value);
 }
 
+static void take_stalls(struct words *words, struct cluster_frame *frame)
+{
+    for (int bit = 0; cluster_stall_name(bit) != NULL; bit++) {
+        if (take(words, cluster_stall_name(bit))) {
+            frame->stalls |= UINT32_C(1) << bit;
+            bit = -1;
+        }
+    }
+}
+
 /* True when it is a line of the frame; out_is_fine whether it makes sense. */
 static bool take_frame(struct words *words, struct cluster_frame *frame, bool *out_is_fine)
 {
@@ -450,6 +465,8 @@ static bool take_frame(struct words *words, struct cluster_frame *frame, bool *o
         frame->has_kafka = true;
     } else if (take(words, "lingers")) {
         frame->lingers = true;
+    } else if (take(words, "stalls")) {
+        take_stalls(words, frame);
     } else if (take(words, "strict")) {
         frame->is_strict = true;
     } else if (take(words, "topic")) {

@@ -20,6 +20,7 @@
  *     kafka                                further clients speak Kafka's protocol; only with strict
  *     lingers                              after a fatal error, a node runs on until it is killed
  *     strict                               faults keep to the budget (cluster_budget.h), and cluster_strict.h checks
+ *     stalls link freeze                   these faults, with a bound on the gaps that they cause (cluster_stalls.h)
  *     topic min.insync.replicas 1          a setting of all topics; of all nodes: node NAME VALUE
  *
  * Nodes have roles, by one partition: the first that is not led by the active controller when a role is named first.
@@ -134,6 +135,7 @@ struct cluster_frame {
     int topic_count, partition_count, dir_count, client_count, spare_count;
     int sends_percent;
     int level; /* the feature level that the cluster is formed with; 0: the newest */
+    uint32_t stalls; /* bits of cluster_stall_name */
     bool forces_nothing, has_racks, is_strict, lingers;
     bool has_kafka;   /* clients of cluster_kafka_clients.h */
     bool names_racks; /* a file said so, not the seed */

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_groups.h"
 #include "cluster-tests/sim/cluster/cluster_kafka_clients.h"
+#include "cluster-tests/sim/cluster/cluster_stalls.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
 #include <stdio.h>
@@ -625,6 +626,7 @@ static void free_run(struct cluster *run, struct cluster_result *out_result)
     cluster_groups_free(run);
     cluster_txns_free(run);
     cluster_kafka_clients_free(run);
+    cluster_stalls_free(run);
     cluster_outcomes_free(run->outcomes);
     for (int i = 0; i < run->node_count; i++) {
         sim_event_cancel(&run->world, &run->nodes[i].up);
@@ -676,6 +678,7 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     cluster_groups_start(run);
     cluster_txns_start(run);
     cluster_kafka_clients_start(run);
+    cluster_stalls_start(run);
     cluster_faults_begin(run);
     cluster_reach(run, CLUSTER_POINT_SEED);
     if (run->node_count == 1)
@@ -683,7 +686,7 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     int64_t lasts_us = run->plan.frame.lasts_us;
     if (lasts_us == 0)
         step_until(run, CLUSTER_FAULTS_US);
-    while (run->world.now_us < lasts_us && !cluster_watch_is_over(run))
+    while (run->world.now_us < lasts_us && !(cluster_watch_is_over(run) && cluster_stalls_are_over(run)))
         step_until(run, run->world.now_us + LOOK_US);
     sim_world_log(&run->world, "CALM");
     run->is_calm = true;

@@ -1,0 +1,495 @@
+#include "cluster-tests/sim/cluster/cluster_stalls.h"
+
+#include "cluster-tests/sim/cluster/cluster_kafka.h"
+#include "cluster-tests/sim/cluster/cluster_run.h"
+#include "cluster-tests/sim/runtime/sim_image.h"
+
+#include <stdlib.h>
+
+#define TOPIC "stalls"
+
+enum { STREAM = 1450, PARTITIONS = 5, GROUPS = 4, PROBES = PARTITIONS + GROUPS, MS = 1000 };
+enum {
+    PACE_MS = 40,
+    BOUND_MS = 3000,
+    CONTROLLER_BOUND_MS = 5000,
+    HEALED_BOUND_MS = 500,
+    HEALED_MS = 4000, /* longer than the network takes to deliver what waited */
+    WHOLE_MS = 15000, /* a node with a flapping link stays out for 8 s */
+    NO_BOUND_MS = 60000,
+};
+
+/* The writes to one partition, or the commits of one group. */
+struct probe {
+    struct cluster_stalls *stalls;
+    struct stele_group_consumer *consumer; /* NULL: it writes */
+    bool is_waiting;
+    int64_t sent_us, acknowledged_us;
+};
+
+struct cluster_stalls {
+    struct cluster *run;
+    struct sim_client sim;
+    struct stele_prng prng;
+    struct stele_producer *producer;
+    struct probe probes[PROBES];
+    struct cluster_kafka kafka;
+    bool is_blocked[CLUSTER_NODES_MAX][CLUSTER_NODES_MAX];
+    const char *fault, *phase;
+    int64_t from_us, bound_ms, longest_us; /* of the phase */
+    int controller, a, b;                  /* three different nodes, from 0 on */
+};
+
+static int64_t now_us(const struct cluster_stalls *stalls)
+{
+    return sim_world_now_us(&stalls->run->world);
+}
+
+static int64_t draw(struct cluster_stalls *stalls, int64_t least, int64_t most)
+{
+    return stele_prng_range(&stalls->prng, least, most);
+}
+
+/* The load */
+
+static void probe_ended(struct probe *probe, int code)
+{
+    probe->is_waiting = false;
+    if (code == 0)
+        probe->acknowledged_us = now_us(probe->stalls);
+}
+
+static void delivered(void *arg, const struct stele_delivery *delivery)
+{
+    probe_ended(&((struct cluster_stalls *)arg)->probes[delivery->tag], delivery->result.code);
+}
+
+static void committed(void *arg, const struct stele_commit_report *report)
+{
+    probe_ended(arg, report->result.code);
+}
+
+static void drive_probe(struct cluster_stalls *stalls, int number)
+{
+    struct probe *probe = &stalls->probes[number];
+    const int64_t waited_us = now_us(stalls) - stele_max_i64(probe->acknowledged_us, stalls->from_us);
+    stalls->longest_us = stele_max_i64(stalls->longest_us, waited_us);
+    if (waited_us > stalls->bound_ms * MS)
+        sim_world_fail(&stalls->run->world, "L13: %s, %s: no %s %d for %lld ms", stalls->fault, stalls->phase,
+                       probe->consumer != NULL ? "commit of group" : "write to partition", number,
+                       (long long)stalls->bound_ms);
+    if (probe->is_waiting || now_us(stalls) < probe->sent_us + (int64_t)PACE_MS * MS)
+        return;
+    const struct stele_message message = {.partition = number, .timestamp = -1, .value = "x", .value_bytes = 1};
+    const struct stele_topic_offset offset = {.topic = TOPIC, .offset = now_us(stalls)};
+    probe->sent_us = now_us(stalls);
+    probe->is_waiting = true;
+    const struct stele_result result =
+        probe->consumer != NULL ? stele_group_consumer_commit_async(probe->consumer, &offset, 1, committed, probe)
+                                : stele_producer_send(stalls->producer, &message, (uint64_t)number);
+    if (result.code != 0)
+        sim_world_fail(&stalls->run->world, "L13: %s, %s: %s", stalls->fault, stalls->phase, result.text);
+}
+
+static void work(struct cluster_stalls *stalls, int64_t ms)
+{
+    for (const int64_t until_us = now_us(stalls) + ms * MS; now_us(stalls) < until_us;) {
+        for (int i = 0; i < PROBES; i++)
+            drive_probe(stalls, i);
+        (void)stele_client_poll(stalls->sim.client, PACE_MS / 2);
+    }
+}
+
+static void begin_phase(struct cluster_stalls *stalls, const char *phase, int64_t bound_ms)
+{
+    sim_world_log(&stalls->run->world, "STALLS longest gap %lld ms (%s, %s); next: %s",
+                  (long long)stalls->longest_us / MS, stalls->fault, stalls->phase, phase);
+    stalls->phase = phase;
+    stalls->bound_ms = bound_ms;
+    stalls->from_us = now_us(stalls);
+    stalls->longest_us = 0;
+}
+
+/* The cluster */
+
+/* NULL: no node is the active controller. */
+static const struct stele_metadata_log *controller_log(const struct cluster_stalls *stalls)
+{
+    const struct stele_metadata_log *found = NULL;
+    for (int i = 0; i < stalls->run->node_count; i++) {
+        const struct stele_metadata_log *mlog = cluster_metadata_of(&stalls->run->nodes[i]);
+        if (mlog != NULL && mlog->quorum.role == STELE_QUORUM_LEADER &&
+            (found == NULL || mlog->quorum.election.epoch > found->quorum.election.epoch))
+            found = mlog;
+    }
+    return found;
+}
+
+static struct stele_partition_state state_of(const struct cluster_stalls *stalls, int partition)
+{
+    const struct stele_metadata_log *mlog = controller_log(stalls);
+    if (mlog == NULL)
+        sim_world_fail(&stalls->run->world, "L13: %s, %s: there is no controller", stalls->fault, stalls->phase);
+    return stele_image_topic_named(&mlog->image, TOPIC)->partitions[partition].state;
+}
+
+static bool is_whole(const struct cluster_stalls *stalls)
+{
+    const struct stele_metadata_log *mlog = controller_log(stalls);
+    for (const struct stele_image_topic *topic = mlog != NULL ? mlog->image.by_name : NULL; topic != NULL;
+         topic = topic->by_name.next) {
+        for (int32_t i = 0; i < topic->partition_count; i++) {
+            const struct stele_partition_state *state = &topic->partitions[i].state;
+            if (state->isr.count < state->replicas.count || state->leader_id != state->replicas.ids[0])
+                return false;
+        }
+    }
+    return mlog != NULL;
+}
+
+static void await_whole(struct cluster_stalls *stalls)
+{
+    for (int waited_ms = 0; !is_whole(stalls); waited_ms += PACE_MS) {
+        if (waited_ms > WHOLE_MS)
+            sim_world_fail(&stalls->run->world, "L13: after %s, a replica stays out of the ISR", stalls->fault);
+        work(stalls, PACE_MS);
+    }
+}
+
+static void choose_nodes(struct cluster_stalls *stalls)
+{
+    const int count = stalls->run->node_count, step = (int)draw(stalls, 1, count - 1);
+    stalls->controller = controller_log(stalls)->quorum.self.node_id - 1;
+    stalls->a = (stalls->controller + step) % count;
+    stalls->b = (stalls->controller + step % (count - 1) + 1) % count;
+    sim_world_log(&stalls->run->world, "STALLS %s: controller n%d, a n%d, b n%d", stalls->fault, stalls->controller + 1,
+                  stalls->a + 1, stalls->b + 1);
+}
+
+enum direction { OUT = 1, IN = 2, BOTH = 3 };
+
+static void cut(struct cluster_stalls *stalls, int a, int b, enum direction direction)
+{
+    for (unsigned way = OUT; way <= IN; way++) {
+        const int from = way == OUT ? a : b, to = way == OUT ? b : a;
+        if ((direction & way) != 0 && !stalls->is_blocked[from][to])
+            sim_net_block(&stalls->run->world, from, to);
+        stalls->is_blocked[from][to] |= (direction & way) != 0;
+    }
+}
+
+static void heal(struct cluster_stalls *stalls)
+{
+    for (int i = 0; i < CLUSTER_NODES_MAX * CLUSTER_NODES_MAX; i++) {
+        const int from = i / CLUSTER_NODES_MAX, to = i % CLUSTER_NODES_MAX;
+        if (stalls->is_blocked[from][to])
+            sim_net_free(&stalls->run->world, from, to);
+        stalls->is_blocked[from][to] = false;
+    }
+}
+
+static void hold_and_heal(struct cluster_stalls *stalls, int64_t bound_ms, int64_t ms)
+{
+    begin_phase(stalls, "while it lasts", bound_ms);
+    work(stalls, ms);
+    heal(stalls);
+    begin_phase(stalls, "after it", HEALED_BOUND_MS);
+    work(stalls, HEALED_MS);
+}
+
+/* The sum over the partitions of the topic. */
+static int64_t epochs(const struct cluster_stalls *stalls, bool of_leaders)
+{
+    int64_t sum = 0;
+    for (int i = 0; i < PARTITIONS; i++)
+        sum += of_leaders ? state_of(stalls, i).leader_epoch : state_of(stalls, i).partition_epoch;
+    return sum;
+}
+
+static void check_changes(const struct cluster_stalls *stalls, const char *what, int64_t count, int64_t most)
+{
+    if (count > most)
+        sim_world_fail(&stalls->run->world, "L13: %s: %lld changes of %s; at most %lld are needed", stalls->fault,
+                       (long long)count, what, (long long)most);
+}
+
+/* The faults */
+
+static void cut_link(struct cluster_stalls *stalls)
+{
+    const int64_t before = epochs(stalls, true);
+    cut(stalls, stalls->a, stalls->b, (enum direction)draw(stalls, OUT, BOTH));
+    hold_and_heal(stalls, BOUND_MS, draw(stalls, 5000, 9000));
+    check_changes(stalls, "leaders", epochs(stalls, true) - before, 0);
+}
+
+static bool gets_kafka_metadata(struct cluster_stalls *stalls, bool reconnects)
+{
+    const union kafka_request request = {.metadata = {.topics = NULL}};
+    union kafka_response response;
+    struct stele_arena arena;
+    if (reconnects && !cluster_kafka_connect(&stalls->kafka, stalls->run->nodes[stalls->a].server.address, BOUND_MS))
+        return false;
+    stele_arena_init(&arena, &stalls->run->mem, STELE_MEM_SIM, 0);
+    const bool is_served =
+        cluster_kafka_call(&stalls->kafka, &arena, KAFKA_METADATA, 12, &request, BOUND_MS, &response);
+    stele_arena_deinit(&arena);
+    return is_served;
+}
+
+/* Kafka's clients ask another node only when they lose their connection. */
+static void cut_controller_link(struct cluster_stalls *stalls)
+{
+    bool is_right = gets_kafka_metadata(stalls, true);
+    cut(stalls, stalls->a, stalls->controller, (enum direction)draw(stalls, OUT, BOTH));
+    begin_phase(stalls, "at first", BOUND_MS);
+    work(stalls, BOUND_MS + PACE_MS);
+    is_right = is_right && !gets_kafka_metadata(stalls, false) && gets_kafka_metadata(stalls, true);
+    if (!is_right)
+        sim_world_fail(&stalls->run->world,
+                       "L13: a node that is cut off must close old Kafka connections, and no others");
+    cluster_kafka_close(&stalls->kafka);
+    hold_and_heal(stalls, BOUND_MS, draw(stalls, 2000, 6000));
+}
+
+static void isolate_node(struct cluster_stalls *stalls, int node, int64_t bound_ms)
+{
+    const enum direction direction = (enum direction)draw(stalls, OUT, BOTH);
+    for (int other = 0; other < stalls->run->node_count; other++) {
+        if (other != node)
+            cut(stalls, node, other, direction);
+    }
+    hold_and_heal(stalls, bound_ms, bound_ms + draw(stalls, 2000, 11000));
+}
+
+static void isolate(struct cluster_stalls *stalls)
+{
+    isolate_node(stalls, stalls->a, BOUND_MS);
+}
+
+static void isolate_controller(struct cluster_stalls *stalls)
+{
+    isolate_node(stalls, stalls->controller, CONTROLLER_BOUND_MS);
+}
+
+static void freeze_node(struct cluster_stalls *stalls, int node, int64_t bound_ms)
+{
+    const int64_t ms = bound_ms + draw(stalls, 2000, 6000);
+    sim_process_pause(&stalls->run->nodes[node].server.process, ms * MS);
+    hold_and_heal(stalls, bound_ms, ms);
+}
+
+static void freeze(struct cluster_stalls *stalls)
+{
+    freeze_node(stalls, stalls->a, BOUND_MS);
+}
+
+static void freeze_controller(struct cluster_stalls *stalls)
+{
+    freeze_node(stalls, stalls->controller, CONTROLLER_BOUND_MS);
+}
+
+/* As a firewall that forgets its state: new connections work. */
+static void silence_connections(struct cluster_stalls *stalls)
+{
+    while (sim_net_silence(&stalls->run->world, stalls->a, stalls->b, 0, false)) {
+    }
+    hold_and_heal(stalls, BOUND_MS, 5000);
+}
+
+/* A partition without a replica on the controller. */
+static int partition_apart(struct cluster_stalls *stalls)
+{
+    for (int i = 0; i < PARTITIONS; i++) {
+        const struct stele_partition_state state = state_of(stalls, i);
+        if (!stele_node_set_has(&state.replicas, stalls->controller + 1))
+            return i;
+    }
+    sim_world_fail(&stalls->run->world, "%s needs five nodes", stalls->fault);
+}
+
+/* The second cut may come after the ISR has shrunk, so that only one member is left to take over. */
+static void cut_leader_from_followers(struct cluster_stalls *stalls)
+{
+    const struct stele_node_set replicas = state_of(stalls, partition_apart(stalls)).replicas;
+    cut(stalls, replicas.ids[0] - 1, replicas.ids[1] - 1, BOTH);
+    begin_phase(stalls, "the first cut", BOUND_MS);
+    work(stalls, draw(stalls, 0, 1) * 4000);
+    cut(stalls, replicas.ids[0] - 1, replicas.ids[2] - 1, BOTH);
+    hold_and_heal(stalls, BOUND_MS, 6000);
+}
+
+/* Two faults, so writes stop. The leader must not hand over to a follower that is gone. */
+static void freeze_followers(struct cluster_stalls *stalls)
+{
+    const int partition = partition_apart(stalls);
+    const struct stele_partition_state before = state_of(stalls, partition);
+    for (int i = 1; i < before.replicas.count; i++)
+        sim_process_pause(&stalls->run->nodes[before.replicas.ids[i] - 1].server.process, (int64_t)5000 * MS);
+    begin_phase(stalls, "while it lasts", NO_BOUND_MS);
+    work(stalls, 4900);
+    check_changes(stalls, "leaders", state_of(stalls, partition).leader_epoch - before.leader_epoch, 0);
+    work(stalls, HEALED_MS);
+}
+
+/* The first return is taken for a healing, so the second cut costs as much as the first. The others cost nothing. */
+static void flap(struct cluster_stalls *stalls, int other, int64_t leader_changes)
+{
+    int64_t before = epochs(stalls, true);
+    for (int round = 0; round < 5; round++) {
+        if (round == 2) {
+            check_changes(stalls, "leaders", epochs(stalls, true) - before, leader_changes);
+            before = epochs(stalls, true);
+        }
+        cut(stalls, stalls->a, other, BOTH);
+        begin_phase(stalls, "a cut", round < 2 ? BOUND_MS : HEALED_BOUND_MS);
+        work(stalls, 3500);
+        heal(stalls);
+        work(stalls, draw(stalls, 3000, 4000));
+    }
+    check_changes(stalls, "leaders", epochs(stalls, true) - before, 0);
+}
+
+static void flap_link(struct cluster_stalls *stalls)
+{
+    flap(stalls, stalls->b, 0);
+}
+
+static void flap_controller_link(struct cluster_stalls *stalls)
+{
+    flap(stalls, stalls->controller, (int64_t)3 * PARTITIONS);
+}
+
+/* A node gets the CPU for a moment now and then, while connections wait for retransmissions. */
+static void starve(struct cluster_stalls *stalls)
+{
+    struct sim_world *world = &stalls->run->world;
+    const int64_t before = epochs(stalls, false);
+    begin_phase(stalls, "while it lasts", NO_BOUND_MS);
+    for (int round = 0; round < 20; round++) {
+        const int64_t ms = draw(stalls, 100, 700);
+        sim_process_pause(&stalls->run->nodes[stalls->a].server.process, ms * MS);
+        (void)sim_net_stall(world, stalls->a, stalls->b, draw(stalls, 0, 99), draw(stalls, 200, 1400) * MS);
+        (void)sim_net_stall(world, stalls->b, stalls->a, draw(stalls, 0, 99), draw(stalls, 200, 1400) * MS);
+        work(stalls, ms + draw(stalls, 60, 100));
+    }
+    work(stalls, HEALED_MS);
+    check_changes(stalls, "the ISR", epochs(stalls, false) - before, 0);
+}
+
+/* As when the host of their virtual machines stops. */
+static void freeze_all(struct cluster_stalls *stalls)
+{
+    const int64_t before = epochs(stalls, false);
+    begin_phase(stalls, "while it lasts", NO_BOUND_MS);
+    for (int node = 0; node < stalls->run->node_count; node++)
+        sim_process_pause(&stalls->run->nodes[node].server.process, draw(stalls, 3000, 3100) * MS);
+    work(stalls, 3000 + HEALED_MS);
+    check_changes(stalls, "the ISR", epochs(stalls, false) - before, 0);
+}
+
+static const struct {
+    const char *name;
+    void (*run)(struct cluster_stalls *stalls);
+} faults[] = {
+    {"link", cut_link},
+    {"controller-link", cut_controller_link},
+    {"isolate", isolate},
+    {"isolate-controller", isolate_controller},
+    {"freeze", freeze},
+    {"freeze-controller", freeze_controller},
+    {"silent-connections", silence_connections},
+    {"leader-links", cut_leader_from_followers},
+    {"freeze-followers", freeze_followers},
+    {"flap", flap_link},
+    {"flap-controller", flap_controller_link},
+    {"starve", starve},
+    {"freeze-all", freeze_all},
+};
+
+const char *cluster_stall_name(int bit)
+{
+    return bit < (int)STELE_ARRAY_LEN(faults) ? faults[bit].name : NULL;
+}
+
+/* The client */
+
+static void open_probes(struct cluster_stalls *stalls)
+{
+    struct sim_client *sim = &stalls->sim;
+    struct stele_result result;
+    sim->client = cluster_client_new(stalls->run, sim, &stalls->prng, "30000");
+    result = stele_topic_create_replicated(sim->client, TOPIC, PARTITIONS, 3, NULL);
+    if (result.code == 0)
+        stalls->producer = stele_producer_new(sim->client, TOPIC, NULL, delivered, stalls, &result);
+    for (int i = 0; i < PROBES && result.code == 0; i++) {
+        const char group[] = {'s', (char)('0' + i), 0};
+        const struct stele_setting settings[] = {{"group.id", group}, {"enable.auto.commit", "false"}, {NULL, NULL}};
+        stalls->probes[i].stalls = stalls;
+        if (i >= PARTITIONS)
+            stalls->probes[i].consumer = stele_group_consumer_new(sim->client, settings, &result);
+    }
+    if (result.code != 0)
+        sim_world_fail(&stalls->run->world, "L13: the client cannot start: %s", result.text);
+}
+
+/* The strict checker does not know the topic's records, so the topic goes. */
+static void close_probes(struct cluster_stalls *stalls)
+{
+    for (int i = PARTITIONS; i < PROBES; i++)
+        stele_group_consumer_free(stalls->probes[i].consumer);
+    stele_producer_free(stalls->producer);
+    const struct stele_result result = stele_topic_delete(stalls->sim.client, TOPIC);
+    if (result.code != 0)
+        sim_world_fail(&stalls->run->world, "L13: the topic cannot be deleted: %s", result.text);
+    stele_client_free(stalls->sim.client);
+    stalls->sim.client = NULL;
+}
+
+static void script(struct sim_client *sim)
+{
+    struct cluster_stalls *stalls = sim->arg;
+    open_probes(stalls);
+    stalls->fault = stalls->phase = "the start";
+    begin_phase(stalls, "the start", NO_BOUND_MS);
+    work(stalls, 2000);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(faults); i++) {
+        if ((stalls->run->plan.frame.stalls >> i & 1) == 0)
+            continue;
+        work(stalls, draw(stalls, 1000, 3000));
+        begin_phase(stalls, "before it", HEALED_BOUND_MS);
+        stalls->fault = faults[i].name;
+        choose_nodes(stalls);
+        faults[i].run(stalls);
+        begin_phase(stalls, "until all replicas are back", HEALED_BOUND_MS);
+        await_whole(stalls);
+    }
+    close_probes(stalls);
+}
+
+void cluster_stalls_start(struct cluster *run)
+{
+    if (run->plan.frame.stalls == 0)
+        return;
+    struct cluster_stalls *stalls = run->stalls = sim_alloc(sizeof(*stalls));
+    stalls->run = run;
+    stele_prng_init(&stalls->prng, run->plan.seed, STREAM);
+    stalls->kafka.sim = &stalls->sim;
+    stalls->sim.arg = stalls;
+    stalls->sim.script = script;
+    sim_client_start(&stalls->sim, &run->world, "stalls", (int64_t)8000 * MS);
+}
+
+bool cluster_stalls_are_over(const struct cluster *run)
+{
+    return run->stalls == NULL || run->stalls->sim.is_done;
+}
+
+void cluster_stalls_free(struct cluster *run)
+{
+    if (!cluster_stalls_are_over(run))
+        sim_world_fail(&run->world, "L13: the run ends before its last fault; raise `lasts`");
+    if (run->stalls != NULL)
+        sim_client_deinit(&run->stalls->sim);
+    free(run->stalls);
+}
