@@ -27,6 +27,9 @@ table ip chaos {
     set blocked { type ipv4_addr . ipv4_addr; }
     set delayed { type ipv4_addr; }
     counter dropped {}
+    chain lossy {
+        type filter hook forward priority filter;
+    }
     chain arriving {
         type filter hook prerouting priority mangle;
         ip saddr . ip daddr @blocked counter name dropped drop
@@ -141,8 +144,12 @@ class Network:
         self._delay_line.seconds_by_source[node] = seconds
         run("nft", f"add element ip chaos delayed {{ {host(node)} }}")
 
+    def lose(self, percent: int) -> None:
+        """Drops that share of the packets between nodes, at random."""
+        run("nft", f"add rule ip chaos lossy numgen random mod 100 < {percent} counter name dropped drop")
+
     def heal(self) -> None:
-        run("nft", "flush set ip chaos blocked; flush set ip chaos delayed")
+        run("nft", "flush set ip chaos blocked; flush set ip chaos delayed; flush chain ip chaos lossy")
 
     def close(self) -> None:
         """Removes the nodes' namespaces and the rules, so that another Network can be created."""

@@ -28,6 +28,7 @@ struct control {
     _Atomic int64_t error;
     _Atomic int64_t affected_calls;
     _Atomic int64_t bad_device, bad_inode, bad_pos; /* an unreadable sector; inode 0: none */
+    _Atomic int64_t sync_delay_us;
 };
 
 enum { SECTOR_BYTES = 4096 };
@@ -50,7 +51,7 @@ __attribute__((constructor)) static void map_control(void)
 /* Waits as the faults require. Returns true, with errno set, if the call must fail. */
 static bool must_fail(enum operation operation)
 {
-    int64_t delay_us = control->delay_us;
+    int64_t delay_us = control->delay_us + (operation == OPERATION_SYNC ? control->sync_delay_us : 0);
     if (delay_us > 0 || control->is_hung || (control->failing & operation))
         control->affected_calls++;
     if (delay_us > 0)

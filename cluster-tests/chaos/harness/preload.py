@@ -15,7 +15,7 @@ class Control(ctypes.Structure):
     _fields_ = [
         (name, ctypes.c_int64)
         for name in ("clock_offset_s", "delay_us", "is_hung", "failing", "error", "affected_calls")
-        + ("bad_device", "bad_inode", "bad_pos")
+        + ("bad_device", "bad_inode", "bad_pos", "sync_delay_us")
     ]
 
 
@@ -44,6 +44,10 @@ class Preload:
         """Delays every read, write and sync."""
         self._control.delay_us = round(seconds * 1e6)
 
+    def slow_syncs(self, seconds: float) -> None:
+        """Delays every sync."""
+        self._control.sync_delay_us = round(seconds * 1e6)
+
     def hang_disk(self) -> None:
         """Blocks every read, write and sync until `heal_disk`."""
         self._control.is_hung = 1
@@ -65,7 +69,7 @@ class Preload:
             os.close(previous)
 
     def heal_disk(self) -> None:
-        self._control.delay_us = self._control.failing = self._control.is_hung = 0
+        self._control.delay_us = self._control.sync_delay_us = self._control.failing = self._control.is_hung = 0
 
     def affected_calls(self) -> int:
         """The calls delayed, blocked or failed so far. It shows that a fault had an effect."""
