@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import cast
 
 import checker
+import gaps
 import history
 import report
 import schedule
@@ -132,6 +133,8 @@ def run(options: argparse.Namespace, out: Path) -> int:
 def conclude(events: list[Event], anomalies: list[checker.Anomaly], out: Path) -> int:
     (out / "report.html").write_text(report.render(events, anomalies))
     print(", ".join(f"{count} {name}" for name, count in report.totals(events).items()))
+    for fault, *cells in gaps.rows(events):
+        print(f"longest gap, {fault}: " + ", ".join(f"{title} {cell}" for title, cell in zip(gaps.COLUMNS, cells)))
     print(f"report: {out / 'report.html'}")
     for kind, count in Counter(anomaly.kind for anomaly in anomalies).items():
         print(f"FAILED: {count} {kind}, first: {next(anomaly.text for anomaly in anomalies if anomaly.kind == kind)}")

@@ -9,6 +9,7 @@ import random
 import re
 import resource
 import shutil
+import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -139,6 +140,53 @@ def partial_partition(scene: Scene) -> Steps:
 
 
 @fault(needs=Feature.NETWORK, overlaps=True)
+def one_way_link(scene: Scene) -> Steps:
+    ends = [scene.node.id, scene.rng.choice(scene.other_ids())]
+    scene.rng.shuffle(ends)
+    scene.detail = f"node {ends[0]} cannot send to node {ends[1]}"
+    scene.cluster.network.block(ends[:1], ends[1:])
+    yield from until_network_heals(scene)
+
+
+@fault(needs=Feature.NETWORK)
+def flapping_link(scene: Scene) -> Steps:
+    other = scene.rng.choice(scene.other_ids())
+    scene.detail = f"to node {other}"
+    for _ in range(2):
+        scene.cluster.network.partition([scene.node.id], [other])
+        time.sleep(2.5)
+        scene.cluster.network.heal()
+        time.sleep(2)
+    scene.cluster.network.partition([scene.node.id], [other])
+    yield from until_network_heals(scene)
+
+
+@fault(needs=Feature.NETWORK)
+def long_partition(scene: Scene) -> Steps:
+    """When it ends, the old connections wait many seconds for the kernel's next retransmission."""
+    node, others = [scene.node.id], scene.other_ids()
+    scene.detail, blocks = scene.rng.choice(
+        [
+            ("cannot send to nodes", [(node, others)]),
+            ("cannot hear nodes", [(others, node)]),
+            ("both ways", [(node, others), (others, node)]),
+        ]
+    )
+    for sources, targets in blocks:
+        scene.cluster.network.block(sources, targets)
+    time.sleep(13)
+    yield from until_network_heals(scene)
+
+
+@fault(needs=Feature.NETWORK, overlaps=True)
+def packet_loss(scene: Scene) -> Steps:
+    percent = scene.rng.choice([2, 5, 10])
+    scene.target, scene.detail = "all links", f"{percent}%"
+    scene.cluster.network.lose(percent)
+    yield from until_network_heals(scene)
+
+
+@fault(needs=Feature.NETWORK, overlaps=True)
 def one_way_partition(scene: Scene) -> Steps:
     node, others = [scene.node.id], scene.other_ids()
     scene.detail, sources, targets = scene.rng.choice(
@@ -190,6 +238,20 @@ def slow_disk(scene: Scene) -> Steps:
     scene.detail = f"{milliseconds} ms a call"
     scene.node.preload.slow_disk(milliseconds / 1000)
     yield from until_disk_heals(scene)
+
+
+@fault(needs=Feature.PRELOAD)
+def slow_syncs(scene: Scene) -> Steps:
+    """Every sync of every node takes 700 ms, until the others have replaced the controller that was killed."""
+    controller = scene.cluster.controller()
+    scene.target, scene.detail = "all nodes", f"the controller, {controller}, is killed"
+    for node in scene.cluster.nodes:
+        node.preload.slow_syncs(0.7)
+    controller.kill()
+    wait_for("a new controller", lambda: scene.cluster.controller_id() != controller.id)
+    yield
+    for node in scene.cluster.nodes:
+        node.preload.heal_disk()
 
 
 @fault(needs=Feature.PRELOAD, overlaps=True)

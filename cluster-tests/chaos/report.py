@@ -6,6 +6,7 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
 
+import gaps
 from checker import Anomaly
 from history import Ack, CommitAck, Copied, Copy, EpochBump, Event, Injection, Note, Read, Run, Send
 
@@ -222,6 +223,7 @@ def render(events: Sequence[Event], anomalies: Sequence[Anomaly]) -> str:
             ((when(a.time), a.kind, a.text) for a in shown),
         ),
         table("Skipped faults", ["Fault", "Reason"], untested.items()),
+        table("Longest gap for each kind of fault", ["Fault", *gaps.COLUMNS], gaps.rows(events)),
         f"<h2>Timeline</h2>{timeline.svg()}",
         table(
             "Faults",

@@ -8,6 +8,7 @@ from dataclasses import replace
 from html.parser import HTMLParser
 from pathlib import Path
 
+import gaps
 import report
 import schedule
 from checker import check
@@ -254,6 +255,19 @@ class Schedule(unittest.TestCase):
     def test_only_different_overlapping_faults_share_a_step(self) -> None:
         pairs = {step.fault + step.second_fault for steps in self.draw(1) for step in steps if step.second_fault}
         self.assertTrue(pairs and pairs <= {"ab", "ac", "ba", "bc", "ca", "cb"}, pairs)
+
+
+class Gaps(unittest.TestCase):
+    def test_a_wait_counts_for_the_fault_and_the_time_after_it(self) -> None:
+        events: list[Event] = [Injection(10, 20, 30, "cut", "node 1", "injected", "")]
+        events += [Injection(40, 41, 42, name, "node 1", "injected", "") for name in ("pause", "cut")]
+        for number, (start, end) in enumerate([(1, 9), (11, 13), (12, 14), (19, 21.5), (35, 39)]):
+            events += [sent(number, start), Ack(end, f"native-p:{number}", number)]
+        events += commit("one", 1, 40, 40.5)
+        self.assertEqual(
+            gaps.rows(events),
+            [["cut", "2.0 s", "1.5 s", "-", "-", "-"], ["cut and pause", "-", "-", "-", "-", "0.5 s"]],
+        )
 
 
 class Report(unittest.TestCase):
