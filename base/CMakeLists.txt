@@ -37,6 +37,8 @@ target_link_libraries(stele_test_support PRIVATE stele_flags PUBLIC stele::base 
 
 stele_test(test/test_address.c)
 stele_test(test/test_budget.c)
+target_sources(base_budget PRIVATE budget.c) # with the guards that can be off
+target_compile_definitions(base_budget PRIVATE STELE_MUTATIONS)
 stele_test(test/test_cursor.c)
 stele_test(test/test_err.c)
 stele_test(test/test_timing_wheel.c)

@@ -33,8 +33,16 @@ static void count(struct stele_mem *mem, uint32_t tag, int64_t bytes, int64_t bl
     atomic_fetch_add_explicit(&mem->total_bytes, bytes, memory_order_relaxed);
     atomic_fetch_add_explicit(&mem->tag_bytes[tag], bytes, memory_order_relaxed);
     atomic_fetch_add_explicit(&mem->tag_blocks[tag], blocks, memory_order_relaxed);
-    if (is_stored_tag[tag])
-        atomic_fetch_add_explicit(&mem->stored_bytes, bytes, memory_order_relaxed);
+    if (!is_stored_tag[tag])
+        return;
+    atomic_fetch_add_explicit(&mem->stored_bytes, bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(&mem->stored_blocks, blocks, memory_order_relaxed);
+}
+
+int64_t stele_mem_stored(const struct stele_mem *mem)
+{
+    return atomic_load_explicit(&mem->stored_bytes, memory_order_relaxed) +
+           atomic_load_explicit(&mem->stored_blocks, memory_order_relaxed) * mem->block_overhead_bytes;
 }
 
 int64_t stele_mem_room(const struct stele_mem *mem)
@@ -44,7 +52,11 @@ int64_t stele_mem_room(const struct stele_mem *mem)
         return INT64_MAX;
     const int64_t stored = atomic_load_explicit(&mem->stored_bytes, memory_order_relaxed);
     const int64_t total = atomic_load_explicit(&mem->total_bytes, memory_order_relaxed);
-    return stele_max_i64(limit - stored, limit / 2) - (total - stored);
+    const int64_t left = limit - stele_mem_stored(mem);
+    /* A coordinator's records wait only for their commit, and must not fail the requests that wrote them. */
+    const int64_t soon = left + atomic_load_explicit(&mem->tag_bytes[STELE_MEM_COORDINATOR], memory_order_relaxed);
+    const int64_t least = soon < 0 ? limit / 2 : stele_min_i64(stele_max_i64(soon, limit / 4), limit / 2);
+    return stele_max_i64(left, least) - (total - stored);
 }
 
 /* One compressed batch can fill any limit, so it leaves room for the requests of others. */

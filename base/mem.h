@@ -3,8 +3,9 @@
  *
  * Stored memory (base/mem.def) holds what the node has accepted and cannot drop. The limit never fails it, so that a
  * node with too much state starts and lets the operator remove some; budgets (base/budget.h) bound it instead. All
- * other memory may take what stored memory leaves of the limit, and at least half of the limit. Large compression
- * buffers leave a part of the budget for requests free.
+ * other memory may take what stored memory leaves of the limit, and at least a quarter of the limit. A node whose
+ * stored memory alone exceeds the limit leaves it half. Large compression buffers leave a part of the budget for
+ * requests free.
  *
  * Thread safety: every function may be called from any thread (jobs allocate too). */
 #ifndef STELE_BASE_MEM_H
@@ -40,6 +41,8 @@ struct stele_mem {
     _Atomic int64_t limit_bytes; /* over all tags; 0 = none */
     _Atomic int64_t total_bytes;
     _Atomic int64_t stored_bytes; /* a part of total_bytes */
+    _Atomic int64_t stored_blocks;
+    int64_t block_overhead_bytes; /* what the process needs for a block beside its bytes; counted for stored ones */
     _Atomic int64_t tag_bytes[STELE_MEM_TAG_COUNT];
     _Atomic int64_t tag_blocks[STELE_MEM_TAG_COUNT];
     _Atomic int64_t calls; /* allocations and growths that no cache served, also failed ones */
@@ -66,6 +69,9 @@ STELE_MUST_CHECK char *stele_mem_string(struct stele_mem *mem, enum stele_mem_ta
 
 /** Gives a block back; NULL is fine. */
 void stele_mem_free(struct stele_mem *mem, void *ptr);
+
+/** The bytes of stored memory, with the overhead of its blocks. */
+int64_t stele_mem_stored(const struct stele_mem *mem);
 
 /** How many more bytes the limit leaves for memory that is not stored; may be negative. INT64_MAX without a limit. */
 int64_t stele_mem_room(const struct stele_mem *mem);

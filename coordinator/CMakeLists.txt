@@ -78,11 +78,11 @@ stele_fuzz(test/fuzz_replay.c DEPS stele_group_machine CORPUS test/corpus/replay
 # These tests have their own copies of the files with guards, which their argument can switch off.
 add_library(stele_group_guards OBJECT
     classic/classic_join.c classic/classic_members.c classic/classic_rebalance.c classic/classic_requests.c
-    classic/classic_store.c consumer/heartbeat.c consumer/migration.c consumer/mixed_requests.c groups/describe.c
-    members/members.c members/ownership.c offsets/markers.c offsets/offsets.c offsets/pending.c)
+    classic/classic_store.c common/ledger.c consumer/heartbeat.c consumer/migration.c consumer/mixed_requests.c
+    groups/describe.c members/members.c members/ownership.c offsets/markers.c offsets/offsets.c offsets/pending.c)
 target_compile_definitions(stele_group_guards PUBLIC STELE_MUTATIONS)
 target_link_libraries(stele_group_guards PRIVATE stele_flags stele::proto)
-stele_test(test/test_budgets.c DEPS stele_group_machine)
+stele_test(test/test_budgets.c DEPS stele_group_guards stele_group_machine)
 stele_test(test/test_classic.c DEPS stele_group_guards stele_group_machine)
 stele_test(test/test_membership.c DEPS stele_group_guards stele_group_machine)
 stele_test(test/test_migration.c DEPS stele_group_guards stele_group_machine)

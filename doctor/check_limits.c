@@ -6,6 +6,7 @@
 
 enum {
     NEAR_PERCENT = 80,
+    BUDGET_NEAR_PERCENT = 75, /* the controller refuses by an estimate, which can be a fifth above the use */
     MEMORY_NEAR_PERCENT = 70,
     MEMORY_PAUSE_PERCENT = 80 /* a node without memory budgets stops reading from clients */
 };
@@ -92,36 +93,45 @@ static const char *budget_clients(struct stele_survey *survey, const struct stel
     return list;
 }
 
+/* Releases before 0.6 do not report it. Their ledgers refuse the first client at 70 % of the budget. */
+static int64_t fill_percent(struct stele_survey *survey, const struct stele_doctor_node *node,
+                            enum stele_budget_kind kind, int64_t used, int64_t budget)
+{
+    const enum stele_budget_role role = stele_budget_role_of(kind);
+    const int64_t reported = budget_metric(survey, node, "fill_percent", kind);
+    const double open_percent = role == STELE_BUDGET_LEDGER ? 100 - STELE_BUDGET_RESERVE_PERCENT : 100;
+    if (reported >= 0 || budget <= 0 || role == STELE_BUDGET_CACHE)
+        return reported;
+    return (int64_t)((double)stele_min_i64(used, budget) * 100 * 100 / open_percent / (double)budget);
+}
+
 static void check_budget(struct stele_survey *survey, const struct stele_doctor_node *node, enum stele_budget_kind kind)
 {
-    static const struct {
-        const char *effect;
-        bool refuses; /* so the operator should know before it is used up */
-    } kinds[STELE_BUDGET_COUNT] = {
-        [STELE_BUDGET_REQUESTS] = {"large requests wait, and slow connections are closed", false},
-        [STELE_BUDGET_CONNECTIONS] = {"new connections replace idle ones", false},
-        [STELE_BUDGET_SESSIONS] = {"consumers fetch without a session", false},
-        [STELE_BUDGET_PRODUCERS] = {"the longest idle producers are evicted", false},
-        [STELE_BUDGET_GROUPS] = {"new groups and members are refused", true},
-        [STELE_BUDGET_OFFSETS] = {"new committed offsets are refused", true},
-        [STELE_BUDGET_METADATA] = {"new topics, partitions, ACLs, users and quotas are refused", true},
-        [STELE_BUDGET_TRANSACTIONS] = {"new transactional ids are refused, or idle ones expire early", true},
-    };
     const int64_t used = budget_metric(survey, node, "used_bytes", kind),
                   budget = budget_metric(survey, node, "bytes", kind);
     const char *name = stele_budget_name(kind), *clients = budget_clients(survey, node, kind);
-    if (clients[0] == 0 && !(kinds[kind].refuses && reaches(used, budget, NEAR_PERCENT)))
+    const bool is_stored = stele_budget_role_of(kind) >= STELE_BUDGET_STORED;
+    if (clients[0] == 0 && !(is_stored && fill_percent(survey, node, kind, used, budget) >= BUDGET_NEAR_PERCENT))
         return;
     struct stele_finding *finding =
         stele_rule_finding(survey, STELE_CHECK_LIMITS, "memory_budget", STELE_SEVERITY_WARNING, node->id,
                            "Node %d is short of memory for %s: it uses %s of %s", (int)node->id, name,
                            stele_rule_size(survey, used), stele_rule_size(survey, budget));
-    stele_rule_cause(survey, finding, "At the budget, %s.%s%s%s", kinds[kind].effect,
+    stele_rule_cause(survey, finding, "%s the budget, %s.%s%s%s",
+                     stele_budget_role_of(kind) == STELE_BUDGET_LEDGER ? "Near" : "At", stele_budget_effect(kind),
                      clients[0] != 0 ? " In the last five minutes this concerned " : "", clients,
                      clients[0] != 0 ? "." : "");
-    stele_rule_fix_at(
-        survey, finding, node, "Fix the client, or raise the budget if memory.limit has room for it.",
-        stele_rule_text(survey, "config set --node memory.budget.%s=%lld", name, doubled(stele_max_i64(budget, used))));
+    const char *setting = stele_rule_text(survey, "memory.budget.%s", name);
+    const int64_t limit = stele_survey_number(node, "memory.limit", 0);
+    /* An explicit budget would take the kind out of the pool, and the node beyond its limit. */
+    if (is_stored && limit > 0 && stele_survey_number(node, setting, 0) == 0)
+        stele_rule_fix_at(survey, finding, node,
+                          "Fix the client and delete what it has left, or raise the limit if there is memory for it.",
+                          stele_rule_text(survey, "config set --node memory.limit=%lld", doubled(limit)));
+    else
+        stele_rule_fix_at(
+            survey, finding, node, "Fix the client, or raise the budget if memory.limit has room for it.",
+            stele_rule_text(survey, "config set --node %s=%lld", setting, doubled(stele_max_i64(budget, used))));
 }
 
 static void check_memory(struct stele_survey *survey, const struct stele_doctor_node *node)

@@ -397,6 +397,7 @@ static int serve(struct steled *steled)
     steled->ready_fd = -1;
     stele_log_output_init(&output, STDERR_FILENO);
     stele_vfs_posix_on_error(steled->vfs, log_io_error, &sink);
+    steled->mem.block_overhead_bytes = 32; /* the header of base/mem.c, and malloc's with its padding */
     steled->mem.machine_bytes = stele_max_i64(sysconf(_SC_PHYS_PAGES), 0) / 4 * 3 * sysconf(_SC_PAGESIZE);
     tell_start(steled);
     limit_memory(steled, &sink);

@@ -314,7 +314,7 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     target_compile_definitions(stele_guarded PRIVATE STELE_MUTATIONS)
     target_link_libraries(stele_guarded PRIVATE stele_flags stele::node)
     foreach(test active_partitions authorizer hidden_names mirror_selection node node_fetch node_mirror_differences
-                 node_groups node_mirrors node_source node_partition_txn node_login node_budgets)
+                 node_groups node_mirrors node_source node_partition_txn node_login node_budgets node_stored_budgets)
         add_executable(node_${test}_guarded test/test_${test}.c)
         target_compile_definitions(node_${test}_guarded PRIVATE STELE_MUTATIONS)
         target_link_libraries(node_${test}_guarded PRIVATE stele_flags stele_guarded stele_node_world)

@@ -41,6 +41,7 @@ stele_module(storage
         inspect/verify_points.c
         inspect/verify_state.c
         log/epoch_cache.c
+        log/evicted.c
         log/log.c
         log/log_aborted.c
         log/log_append.c
@@ -106,6 +107,9 @@ stele_test(test/test_cleaner.c DEPS stele_clean_world)
 stele_test(test/test_cleaner_failures.c DEPS stele_clean_world)
 stele_test(test/test_election_file.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_epoch_cache.c DEPS stele::storage stele_disk_files)
+stele_test(test/test_evicted.c DEPS stele_clean_world)
+target_sources(storage_evicted PRIVATE cleaner/clean_producers.c log/log_retry.c log/producer_pool.c log/producer_state.c)
+target_compile_definitions(storage_evicted PRIVATE STELE_MUTATIONS) # their guards can be off
 stele_test(test/test_explain.c DEPS stele_log_world)
 stele_test(test/test_file_cache.c DEPS stele_storage_test_support)
 stele_test(test/test_history.c DEPS stele::storage stele_disk_files)

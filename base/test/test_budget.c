@@ -1,11 +1,15 @@
 /* Budgets, and how the limit treats stored memory. */
+#include "base/guard.h"
 #include "base/mem_cache.h"
 #include "base/test/support.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
-static void test_the_limit_never_fails_stored_memory_and_leaves_half_to_the_rest(void **state)
+int stele_mutation;
+
+static void test_the_limit_never_fails_stored_memory_and_leaves_some_to_the_rest(void **state)
 {
     (void)state;
     struct stele_test_mem test;
@@ -22,6 +26,13 @@ static void test_the_limit_never_fails_stored_memory_and_leaves_half_to_the_rest
     assert_int_equal(stele_mem_room(mem), 0);
     stele_mem_free(mem, much);
     assert_int_equal(stele_mem_room(mem), 400);
+    void *most = stele_mem_raw(mem, STELE_MEM_OFFSETS, 600);
+    assert_int_equal(stele_mem_room(mem), 300 - 500);
+    mem->block_overhead_bytes = 10;
+    assert_int_equal(stele_mem_room(mem), 280 - 500);
+    mem->block_overhead_bytes = 100;
+    assert_int_equal(stele_mem_room(mem), 250 - 500);
+    stele_mem_free(mem, most);
     stele_mem_free(mem, little);
     stele_mem_free(mem, request);
     stele_test_mem_check_empty(&test);
@@ -63,6 +74,94 @@ static void test_a_budget_sums_its_tags_and_names_its_setting(void **state)
     assert_non_null(strstr(text, "memory.budget.connections"));
     stele_mem_free(mem, plain);
     stele_mem_free(mem, tls);
+}
+
+enum { WHOLE = 1000000, PERCENT = WHOLE / 100 };
+
+static struct stele_mem *with_pool(struct stele_test_mem *test)
+{
+    stele_test_mem_init(test);
+    for (enum stele_budget_kind kind = 0; kind < STELE_BUDGET_COUNT; kind++)
+        stele_budget_set(&test->mem, kind, 0, WHOLE);
+    return &test->mem;
+}
+
+/* Pins as much as a client that holds much may, and returns that. */
+static int64_t fill(struct stele_mem *mem, enum stele_budget_kind kind)
+{
+    const int64_t bytes =
+        stele_budget_limit(mem, kind) - stele_budget_reserve(mem, kind) - stele_budget_claim(mem, kind);
+    stele_budget_pin(mem, kind, bytes);
+    assert_int_equal(stele_budget_fill_percent(mem, kind), 100);
+    return bytes;
+}
+
+static void test_every_kind_keeps_its_share_and_its_reserve_in_a_full_pool(void **state)
+{
+    (void)state;
+    for (int first = 0; first < STELE_BUDGET_COUNT; first++) {
+        struct stele_test_mem test;
+        struct stele_mem *mem = with_pool(&test);
+        int64_t total = 0;
+        for (int i = 0; i < STELE_BUDGET_COUNT; i++) {
+            const enum stele_budget_kind kind = (enum stele_budget_kind)((first + i) % STELE_BUDGET_COUNT);
+            if (stele_budget_role_of(kind) < STELE_BUDGET_STORED)
+                continue;
+            assert_true(stele_budget_limit(mem, kind) >=
+                        (total == 0 ? 35 * PERCENT : stele_budget_scale(mem, kind) / 2));
+            total += fill(mem, kind) + stele_budget_reserve(mem, kind);
+        }
+        assert_in_range(total, 69 * PERCENT, 70 * PERCENT);
+        for (enum stele_budget_kind kind = 0; kind < STELE_BUDGET_COUNT; kind++) {
+            if (stele_budget_role_of(kind) == STELE_BUDGET_LEDGER)
+                assert_int_equal(fill(mem, kind), 0);
+        }
+    }
+}
+
+static void test_the_kind_that_has_borrowed_most_is_refused_first(void **state)
+{
+    (void)state;
+    struct stele_test_mem test;
+    struct stele_mem *mem = with_pool(&test);
+    assert_true(stele_budget_limit(mem, STELE_BUDGET_METADATA) >= WHOLE / 2);
+    const int64_t offsets = fill(mem, STELE_BUDGET_OFFSETS);
+    assert_in_range(fill(mem, STELE_BUDGET_METADATA), 20 * PERCENT, 21 * PERCENT);
+    assert_int_equal(fill(mem, STELE_BUDGET_OFFSETS), 0);
+    stele_budget_pin(mem, STELE_BUDGET_OFFSETS, -offsets);
+    assert_true(fill(mem, STELE_BUDGET_METADATA) >= 30 * PERCENT);
+    stele_budget_set(mem, STELE_BUDGET_OFFSETS, PERCENT, WHOLE);
+    assert_int_equal(stele_budget_limit(mem, STELE_BUDGET_OFFSETS), PERCENT);
+}
+
+static void test_a_reserve_stays_when_another_kind_exceeds_its_budget(void **state)
+{
+    (void)state;
+    struct stele_test_mem test;
+    struct stele_mem *mem = with_pool(&test);
+    const int64_t reserve = stele_budget_reserve(mem, STELE_BUDGET_OFFSETS);
+    fill(mem, STELE_BUDGET_OFFSETS);
+    assert_true(stele_budget_admits(mem, STELE_BUDGET_OFFSETS, 0, reserve));
+    stele_budget_pin(mem, STELE_BUDGET_METADATA, WHOLE / 2);
+    assert_false(stele_budget_admits(mem, STELE_BUDGET_OFFSETS, 1, reserve));
+    assert_true(stele_budget_admits(mem, STELE_BUDGET_OFFSETS, reserve, 0));
+    stele_budget_pin(mem, STELE_BUDGET_OFFSETS, reserve);
+    assert_false(stele_budget_admits(mem, STELE_BUDGET_OFFSETS, 1, 0));
+}
+
+static void test_idle_producers_and_connections_give_way(void **state)
+{
+    (void)state;
+    struct stele_test_mem test;
+    struct stele_mem *mem = with_pool(&test);
+    void *idle = stele_mem_raw(mem, STELE_MEM_PRODUCERS, (size_t)stele_budget_limit(mem, STELE_BUDGET_PRODUCERS));
+    assert_int_equal(stele_budget_limit(mem, STELE_BUDGET_CONNECTIONS), 25 * PERCENT);
+    assert_true(stele_budget_has_room(mem, STELE_BUDGET_METADATA, WHOLE / 2));
+    void *topics = stele_mem_raw(mem, STELE_MEM_METADATA, WHOLE / 2);
+    assert_in_range(stele_budget_limit(mem, STELE_BUDGET_PRODUCERS), 3 * PERCENT, 9 * PERCENT);
+    assert_int_equal(stele_budget_limit(mem, STELE_BUDGET_CONNECTIONS), 25 * PERCENT / 3);
+    stele_mem_free(mem, idle);
+    stele_mem_free(mem, topics);
 }
 
 static void test_the_most_frequent_client_is_named_and_the_log_has_a_rate(void **state)
@@ -162,12 +261,17 @@ static void test_a_cache_is_bounded_and_takes_no_odd_block(void **state)
     stele_test_mem_check_empty(&test);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_limit_never_fails_stored_memory_and_leaves_half_to_the_rest),
+        cmocka_unit_test(test_the_limit_never_fails_stored_memory_and_leaves_some_to_the_rest),
         cmocka_unit_test(test_compression_leaves_room_for_requests),
         cmocka_unit_test(test_a_budget_sums_its_tags_and_names_its_setting),
+        cmocka_unit_test(test_every_kind_keeps_its_share_and_its_reserve_in_a_full_pool),
+        cmocka_unit_test(test_the_kind_that_has_borrowed_most_is_refused_first),
+        cmocka_unit_test(test_a_reserve_stays_when_another_kind_exceeds_its_budget),
+        cmocka_unit_test(test_idle_producers_and_connections_give_way),
         cmocka_unit_test(test_the_most_frequent_client_is_named_and_the_log_has_a_rate),
         cmocka_unit_test(test_a_cached_block_is_counted_and_reused_for_any_size_that_it_holds),
         cmocka_unit_test(test_a_cache_is_bounded_and_takes_no_odd_block),

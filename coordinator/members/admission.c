@@ -12,9 +12,9 @@ int64_t stele_groups_membership_end(const struct stele_groups *groups, const cha
     return stele_coord_membership_end(groups, stele_coord_group_find(groups, group_id));
 }
 
-/** Whether `account` may grow to `bytes`. `out_next` is what it would be then. */
+/** Whether `account` may grow to `bytes`. `new_id` is NULL if its group exists. `out_next` is what it would be then. */
 static bool may_grow(const struct stele_groups *groups, enum stele_budget_kind kind,
-                     const struct stele_account *account, int64_t bytes, bool group_exists,
+                     const struct stele_account *account, int64_t bytes, const char *new_id,
                      struct stele_account *out_next)
 {
     const struct stele_group_step *step = groups->step;
@@ -22,12 +22,13 @@ static bool may_grow(const struct stele_groups *groups, enum stele_budget_kind k
     *out_next = (struct stele_account){bytes, account->payer};
     if (step->client != NULL)
         out_next->payer = stele_payer_of(step->principal, step->client_host, step->client_id);
+    out_next->payer.family = new_id != NULL ? stele_family_of(new_id) : account->payer.family;
     const struct stele_ledger *ledger = kind == STELE_BUDGET_GROUPS ? &ledgers->groups : &ledgers->offsets;
-    const int64_t limit = stele_budget_limit(groups->mem, kind);
-    const int64_t headroom = stele_ledger_headroom(ledger, limit, account, *out_next, group_exists);
+    const int64_t scale = stele_budget_scale(groups->mem, kind);
+    const int64_t headroom = stele_ledger_headroom(ledger, scale, account, *out_next, new_id == NULL);
     /* What a load has brought, however much, does not shut out the groups with the best claim. */
-    return stele_coord_has_room(groups, kind, bytes - account->bytes, headroom) ||
-           (headroom == 0 && step->client != NULL && stele_ledger_attributed_bytes(ledger) + bytes <= limit / 2);
+    return stele_budget_admits(groups->mem, kind, bytes - account->bytes, headroom) ||
+           (headroom == 0 && step->client != NULL && stele_ledger_attributed_bytes(ledger) + bytes <= scale / 2);
 }
 
 static enum stele_err refuse(const struct stele_groups *groups, const struct coord_group *group,
@@ -38,19 +39,28 @@ static enum stele_err refuse(const struct stele_groups *groups, const struct coo
         (void)snprintf(reserved, sizeof reserved, " Groups have reserved %lld bytes.",
                        (long long)groups->config.ledgers->groups.total_bytes);
     stele_coord_note_pressure(groups, group, kind, STELE_BUDGET_REFUSED);
-    return stele_error_set(error, err,
-                           "%s.%s Above %d %% of the budget, only groups and clients that hold little may grow",
-                           stele_budget_error(groups->mem, kind, text), reserved, STELE_LEDGER_COMMON_PERCENT);
+    return stele_error_set(error, err, "%s.%s The last %lld bytes are kept for groups and clients that hold little",
+                           stele_budget_error(groups->mem, kind, text), reserved,
+                           (long long)stele_budget_reserve(groups->mem, kind));
 }
 
 /** How far a group may exceed its reservation: not at all for a member that takes no other's place. */
 static int64_t overdraft_bytes(struct stele_groups *groups, const struct coord_group *group, bool is_from_member)
 {
-    const int64_t reserved = group->reservation.bytes, limit = stele_budget_limit(groups->mem, STELE_BUDGET_GROUPS);
+    const int64_t reserved = group->reservation.bytes, scale = stele_budget_scale(groups->mem, STELE_BUDGET_GROUPS);
     if (!is_from_member &&
         stele_coord_footprint(groups, group, NULL) + stele_coord_member_footprint(NULL, 0) / 2 > reserved)
         return 0;
-    return stele_min_i64(reserved / 4, stele_max_i64(limit / 32, OVERDRAFT_BYTES));
+    return stele_min_i64(reserved / 4, stele_max_i64(scale / 32, OVERDRAFT_BYTES));
+}
+
+static bool reserve_new(struct stele_groups *groups, const char *group_id, int64_t bytes)
+{
+    struct stele_account next;
+    if (!may_grow(groups, STELE_BUDGET_GROUPS, &(struct stele_account){0}, bytes, group_id, &next))
+        return false;
+    groups->admitted = next;
+    return true;
 }
 
 /** Raises the reservation as far as the change needs. `is_from_member`: it adds no member. */
@@ -61,16 +71,12 @@ static bool reserve(struct stele_groups *groups, struct coord_group *group, cons
     if (groups->config.ledgers == NULL)
         return true;
     int64_t bytes = stele_coord_footprint(groups, group, change);
-    if (group == NULL) {
-        if (!may_grow(groups, STELE_BUDGET_GROUPS, &(struct stele_account){0}, bytes, false, &next))
-            return false;
-        groups->admitted = next;
-        return true;
-    }
+    if (group == NULL)
+        return reserve_new(groups, change->group_id, bytes);
     stele_coord_reserve_loaded(groups, group);
     const int64_t reserved = group->reservation.bytes;
-    if (bytes > reserved && may_grow(groups, STELE_BUDGET_GROUPS, &group->reservation, bytes, true, &next))
-        stele_ledger_set(&groups->config.ledgers->groups, &group->reservation, next);
+    if (bytes > reserved && may_grow(groups, STELE_BUDGET_GROUPS, &group->reservation, bytes, NULL, &next))
+        stele_coord_set_reservation(groups, group, next);
     else if (bytes > reserved + overdraft_bytes(groups, group, is_from_member))
         return false;
     if (!is_from_member || bytes > reserved)
@@ -118,7 +124,7 @@ enum stele_err stele_coord_admit_heartbeat(struct stele_groups *groups, struct c
     if (member == NULL)
         member = stele_coord_member_by_instance(group, request->instance_id);
     shrink(groups, owned);
-    struct coord_change change = {.replaced = member, .subscription = subscription};
+    struct coord_change change = {.group_id = request->group_id, .replaced = member, .subscription = subscription};
     if (member != NULL && subscription == NULL)
         change.subscription = member->subscription;
     change.more_bytes = stele_coord_member_footprint(
@@ -143,7 +149,8 @@ enum stele_err stele_coord_admit_classic_join(struct stele_groups *groups, struc
 {
     /* A request for a member id reserves what the join with that id will need. */
     const bool is_known = choices != NULL || is_pending;
-    struct coord_change change = {.more_bytes = choices_growth(request, choices) +
+    struct coord_change change = {.group_id = request->group_id,
+                                  .more_bytes = choices_growth(request, choices) +
                                                 (is_known ? 0 : stele_coord_member_footprint(NULL, 0))};
     return change.more_bytes <= 0 ? STELE_OK : admit(groups, group, &change, choices != NULL, NULL);
 }
@@ -177,19 +184,19 @@ enum stele_err stele_coord_admit_mixed_join(struct stele_groups *groups, struct 
     return err;
 }
 
-enum stele_err stele_coord_admit_offset(struct stele_groups *groups, struct coord_group *group, bool is_new,
+enum stele_err stele_coord_admit_offset(struct stele_groups *groups, struct coord_group *group, const char *new_id,
                                         int64_t more_bytes, struct stele_error *error)
 {
     struct stele_account none = {0}, *account = group != NULL ? &group->offsets_account : &none, next;
     enum stele_budget_kind kind = STELE_BUDGET_OFFSETS;
     if (groups->config.ledgers == NULL || more_bytes <= 0)
         return STELE_OK;
-    if (may_grow(groups, kind, account, account->bytes + more_bytes, !is_new, &next)) {
+    if (may_grow(groups, kind, account, account->bytes + more_bytes, new_id, &next)) {
         kind = STELE_BUDGET_GROUPS;
         if (group != NULL)
             stele_ledger_set(&groups->config.ledgers->offsets, account,
                              (struct stele_account){account->bytes, next.payer});
-        if (group != NULL || reserve(groups, NULL, NULL, false))
+        if (group != NULL || reserve_new(groups, new_id, stele_coord_footprint(groups, NULL, NULL)))
             return STELE_OK;
     }
     if (groups->has_refused_offset)

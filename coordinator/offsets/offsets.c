@@ -245,7 +245,7 @@ static const struct stele_metadata_topic *require_partition(const struct stele_g
 }
 
 /** `group` is NULL if the offset would be its first. */
-static enum stele_err check_room(struct stele_groups *groups, struct coord_group *group, bool is_new_group,
+static enum stele_err check_room(struct stele_groups *groups, struct coord_group *group, const char *new_id,
                                  const struct stele_group_admission *admission,
                                  const struct stele_commit_partition *commit, struct stele_error *error)
 {
@@ -259,10 +259,10 @@ static enum stele_err check_room(struct stele_groups *groups, struct coord_group
                                "several groups",
                                group->id, STELE_GROUP_OFFSETS_MAX);
     if (admission != NULL)
-        return stele_coord_admit_pending(groups, group, is_new_group, admission->producer_id, commit, error);
+        return stele_coord_admit_pending(groups, group, new_id, admission->producer_id, commit, error);
     if (old != NULL && bytes <= COORD_FREE_METADATA_BYTES)
         return STELE_OK;
-    return stele_coord_admit_offset(groups, group, is_new_group,
+    return stele_coord_admit_offset(groups, group, new_id,
                                     bytes + (old != NULL ? -metadata_bytes(old->metadata) : entry_bytes(count)), error);
 }
 
@@ -319,8 +319,8 @@ static bool takes_mirrored(const struct stele_groups *groups, const struct coord
 }
 
 /** Creates the group with its first offset. */
-static enum stele_err commit_partition(struct stele_groups *groups, struct coord_group **inout_group, bool is_new_group,
-                                       const struct stele_offset_commit_request *request,
+static enum stele_err commit_partition(struct stele_groups *groups, struct coord_group **inout_group,
+                                       const char *new_id, const struct stele_offset_commit_request *request,
                                        const struct stele_group_admission *admission,
                                        const struct stele_commit_partition *commit, struct stele_error *error)
 {
@@ -344,7 +344,7 @@ static enum stele_err commit_partition(struct stele_groups *groups, struct coord
                                name, commit->partition, bytes, bytes_max);
     if (request->is_mirrored && !takes_mirrored(groups, *inout_group, topic, commit, error))
         return error->err;
-    if (check_room(groups, *inout_group, is_new_group, admission, commit, error) != STELE_OK)
+    if (check_room(groups, *inout_group, new_id, admission, commit, error) != STELE_OK)
         return error->err;
     if (*inout_group == NULL && (*inout_group = stele_coord_group_add(groups, request->group_id)) == NULL)
         return STELE_OK;
@@ -379,14 +379,14 @@ int64_t stele_coord_commit(struct stele_groups *groups, const struct stele_offse
 {
     struct stele_error error = {0};
     struct coord_group *group = stele_coord_group_find(groups, request->group_id);
-    const bool is_new_group = group == NULL;
+    const char *new_id = group == NULL ? request->group_id : NULL;
     groups->has_refused_offset = false;
     if ((admission != NULL ? admit_txn_commit : admit_commit)(groups, group, request, &error) == STELE_OK) {
         struct stele_group_partition_result *results =
             stele_coord_arena_alloc(groups, groups->step->arena, request->partition_count, sizeof *results);
         for (size_t i = 0; i < request->partition_count && !coord_has_failed(groups); i++) {
             const struct stele_commit_partition *commit = &request->partitions[i];
-            commit_partition(groups, &group, is_new_group, request, admission, commit, &error);
+            commit_partition(groups, &group, new_id, request, admission, commit, &error);
             if (error.err == STELE_COORDINATOR_LOAD_IN_PROGRESS) /* clients retry only a whole request */
                 break;
             set_result(groups, &results[i], commit->topic, commit->partition, &error);

@@ -144,16 +144,21 @@ static struct coord_pending *find_pending(struct coord_unstable *unstable, int64
 
 /** Whether the pending offsets of other producers are why `bytes` more would take the budget's use above `max_bytes`.
  */
-static bool is_crowded_out(const struct stele_groups *groups, int64_t producer_id, int64_t bytes, int64_t max_bytes)
+static bool is_crowded_out(const struct stele_groups *groups, int64_t bytes, int64_t max_bytes)
+{
+    const int64_t excess_bytes = stele_budget_used(groups->mem, STELE_BUDGET_OFFSETS) + bytes - max_bytes;
+    return excess_bytes > 0 && excess_bytes <= groups->config.ledgers->pending_bytes;
+}
+
+/** A transaction that waited while it holds pending offsets could wait for one that waits for it. */
+static bool may_wait(const struct stele_groups *groups, int64_t producer_id)
 {
     const struct coord_producer *producer;
     HASH_FIND(hh, groups->producers, &producer_id, sizeof producer_id, producer);
-    const int64_t excess_bytes = stele_budget_used(groups->mem, STELE_BUDGET_OFFSETS) + bytes - max_bytes;
-    return excess_bytes > 0 &&
-           excess_bytes <= groups->config.ledgers->pending_bytes - (producer != NULL ? producer->pending_bytes : 0);
+    return producer == NULL || producer->pending_bytes == 0 || !STELE_GUARD(707);
 }
 
-enum stele_err stele_coord_admit_pending(struct stele_groups *groups, struct coord_group *group, bool is_new_group,
+enum stele_err stele_coord_admit_pending(struct stele_groups *groups, struct coord_group *group, const char *new_id,
                                          int64_t producer_id, const struct stele_commit_partition *commit,
                                          struct stele_error *error)
 {
@@ -175,12 +180,13 @@ enum stele_err stele_coord_admit_pending(struct stele_groups *groups, struct coo
     const int64_t limit_bytes = stele_budget_limit(groups->mem, STELE_BUDGET_OFFSETS);
     const bool is_advance = strlen(coord_text(commit->metadata)) <= COORD_FREE_METADATA_BYTES &&
                             stele_coord_offset_find(groups, group, commit->topic, commit->partition) != NULL;
-    const int64_t max_bytes = is_advance ? limit_bytes / 4 * 5 : limit_bytes / 100 * STELE_LEDGER_COMMON_PERCENT;
+    const int64_t max_bytes = is_advance ? limit_bytes + stele_budget_scale(groups->mem, STELE_BUDGET_OFFSETS) / 4
+                                         : limit_bytes - stele_budget_reserve(groups->mem, STELE_BUDGET_OFFSETS);
     if (is_advance && other_count == 0 && stele_budget_used(groups->mem, STELE_BUDGET_OFFSETS) + bytes <= max_bytes)
         return STELE_OK;
-    if (stele_coord_admit_offset(groups, group, is_new_group, bytes, error) == STELE_OK)
+    if (stele_coord_admit_offset(groups, group, new_id, bytes, error) == STELE_OK)
         return STELE_OK;
-    if ((is_advance && other_count > 0) || is_crowded_out(groups, producer_id, bytes, max_bytes))
+    if (may_wait(groups, producer_id) && ((is_advance && other_count > 0) || is_crowded_out(groups, bytes, max_bytes)))
         error->err = STELE_COORDINATOR_LOAD_IN_PROGRESS;
     return error->err;
 }

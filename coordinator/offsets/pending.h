@@ -59,7 +59,7 @@ void stele_coord_unstable_free(struct stele_groups *groups, struct coord_unstabl
 void stele_coord_supersede(struct coord_unstable *unstable);
 /** Whether the budget and the limit for one partition allow the pending offset. Otherwise sets `error`. `group` is NULL
  * if the offset would be its first. */
-enum stele_err stele_coord_admit_pending(struct stele_groups *groups, struct coord_group *group, bool is_new_group,
+enum stele_err stele_coord_admit_pending(struct stele_groups *groups, struct coord_group *group, const char *new_id,
                                          int64_t producer_id, const struct stele_commit_partition *commit,
                                          struct stele_error *error);
 void stele_coord_pending_put(struct stele_groups *groups, struct coord_group *group, struct coord_producer *producer,

@@ -6,20 +6,13 @@
 
 enum { HISTORY_UNDER_PRESSURE = 2 };
 
-bool stele_coord_has_room(const struct stele_groups *groups, enum stele_budget_kind kind, int64_t more_bytes,
-                          int64_t headroom_bytes)
-{
-    const int64_t limit = stele_budget_limit(groups->mem, kind), bytes = more_bytes + headroom_bytes;
-    return stele_budget_has_room(groups->mem, kind, bytes) &&
-           (kind != STELE_BUDGET_GROUPS || limit == 0 || groups->config.ledgers->groups.total_bytes + bytes <= limit);
-}
-
 static bool is_under_pressure(const struct stele_groups *groups)
 {
-    const int64_t limit = stele_budget_limit(groups->mem, STELE_BUDGET_GROUPS);
+    const enum stele_budget_kind kind = STELE_BUDGET_GROUPS;
+    const int64_t limit = stele_budget_limit(groups->mem, kind);
     /* A refusal can leave the budget a little below the mark. */
-    return !stele_coord_has_room(groups, STELE_BUDGET_GROUPS, limit / 10,
-                                 limit / 100 * (100 - STELE_LEDGER_COMMON_PERCENT));
+    return limit > 0 && stele_budget_claim(groups->mem, kind) + stele_budget_scale(groups->mem, kind) / 10 >
+                            limit - stele_budget_reserve(groups->mem, kind);
 }
 
 void stele_coord_note_pressure(const struct stele_groups *groups, const struct coord_group *group,
@@ -32,10 +25,15 @@ void stele_coord_note_pressure(const struct stele_groups *groups, const struct c
         groups->sink.pressure(groups->sink.arg, kind, action, client != NULL ? client : name);
 }
 
+void stele_coord_set_reservation(struct stele_groups *groups, struct coord_group *group, struct stele_account next)
+{
+    stele_budget_pin(groups->mem, STELE_BUDGET_GROUPS, next.bytes - group->reservation.bytes);
+    stele_ledger_set(&groups->config.ledgers->groups, &group->reservation, next);
+}
+
 static void reserve(struct stele_groups *groups, struct coord_group *group, int64_t bytes)
 {
-    stele_ledger_set(&groups->config.ledgers->groups, &group->reservation,
-                     (struct stele_account){bytes, group->reservation.payer});
+    stele_coord_set_reservation(groups, group, (struct stele_account){bytes, group->reservation.payer});
 }
 
 void stele_coord_reserve_loaded(struct stele_groups *groups, struct coord_group *group)
@@ -86,9 +84,11 @@ void stele_coord_charge_offsets(struct stele_groups *groups, struct coord_group 
 
 void stele_coord_accounts_open(struct stele_groups *groups, struct coord_group *group)
 {
+    group->reservation.payer.family = group->offsets_account.payer.family = stele_family_of(group->id);
     if (groups->config.ledgers == NULL || !groups->is_loaded)
         return;
-    stele_ledger_set(&groups->config.ledgers->groups, &group->reservation, groups->admitted);
+    groups->admitted.payer.family = group->reservation.payer.family;
+    stele_coord_set_reservation(groups, group, groups->admitted);
     group->offsets_account.payer = groups->admitted.payer;
     group->is_reserved = groups->admitted.bytes > 0;
     groups->admitted = (struct stele_account){0};

@@ -6,8 +6,8 @@
  *  1. A load, a deletion and a request that makes nothing grow are never refused for memory.
  *  2. The account for members is a reservation. It covers what the assignor will allocate later, and it falls only when
  *     the members have not changed for STELE_GROUP_RESERVATION_MS. So a member that restarts finds its room again.
- *  3. The reservations of a node's groups stay within the budget, except for what a load brings. Half a budget may
- *     then be reserved on top of that.
+ *  3. The reservations of a node's groups stay within the budget, except for what a load brings. Half the budget's
+ * scale may then be reserved on top of that.
  *  4. The members that a group has may exceed its reservation by up to a quarter, so that they can rebalance.
  *  5. A group whose topics have outgrown its reservation admits members and assigns as if they had not grown. */
 #ifndef STELE_COORDINATOR_ADMISSION_H
@@ -34,9 +34,9 @@ enum stele_err stele_coord_admit_assignments(struct stele_groups *groups, struct
 enum stele_err stele_coord_admit_mixed_join(struct stele_groups *groups, struct coord_group *group,
                                             const struct kafka_join_group_request *request,
                                             const struct coord_member *member);
-/** Whether the offsets may grow by `more_bytes`. `is_new`: the group did not exist before the request. Otherwise sets
- * `error` to INVALID_COMMIT_OFFSET_SIZE, with the whole explanation only for the first refusal of a step. */
-enum stele_err stele_coord_admit_offset(struct stele_groups *groups, struct coord_group *group, bool is_new,
+/** Whether the offsets may grow by `more_bytes`. `new_id` is NULL if the group existed before the request. Otherwise
+ * sets `error` to INVALID_COMMIT_OFFSET_SIZE, with the whole explanation only for the first refusal of a step. */
+enum stele_err stele_coord_admit_offset(struct stele_groups *groups, struct coord_group *group, const char *new_id,
                                         int64_t more_bytes, struct stele_error *error);
 
 /* A group that has to wait gets false from these, and its assignment timer brings it back. */
@@ -66,6 +66,8 @@ size_t stele_coord_extent_of(const struct coord_group *group, const struct coord
 /** Of a group that has just been added: it gets what the step has admitted. */
 void stele_coord_accounts_open(struct stele_groups *groups, struct coord_group *group);
 void stele_coord_accounts_close(struct stele_groups *groups, struct coord_group *group);
+/** Replaces its reservation, in the ledger and in the budget. */
+void stele_coord_set_reservation(struct stele_groups *groups, struct coord_group *group, struct stele_account next);
 /** Reserves what a loaded group holds, unless that is done. */
 void stele_coord_reserve_loaded(struct stele_groups *groups, struct coord_group *group);
 /** After a change of its members. Under pressure it shortens the history, but keeps the latest entry. */
@@ -74,9 +76,6 @@ void stele_coord_renew_reservation(struct stele_groups *groups, struct coord_gro
 bool stele_coord_expire_reservation(struct stele_groups *groups, struct coord_group *group);
 /** `bytes` may be negative. */
 void stele_coord_charge_offsets(struct stele_groups *groups, struct coord_group *group, int64_t bytes);
-/** Whether a budget has `headroom_bytes` left after `more_bytes` more are held and reserved. */
-bool stele_coord_has_room(const struct stele_groups *groups, enum stele_budget_kind kind, int64_t more_bytes,
-                          int64_t headroom_bytes);
 /** Reports an action to the owner, in the name of the step's client or else of the group. */
 void stele_coord_note_pressure(const struct stele_groups *groups, const struct coord_group *group,
                                enum stele_budget_kind kind, enum stele_budget_action action);
@@ -85,6 +84,7 @@ void stele_coord_note_pressure(const struct stele_groups *groups, const struct c
 
 /** What a request would change in a group. */
 struct coord_change {
+    const char *group_id;                    /* needed if the request creates the group */
     const struct coord_member *replaced;     /* not counted, except for its choices; may be NULL */
     struct coord_subscription *subscription; /* of the member that takes its place; may be NULL */
     size_t partition_count;                  /* the least that the group will assign */

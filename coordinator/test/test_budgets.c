@@ -1,5 +1,6 @@
 /* The memory budgets for groups and offsets: a greedy client is refused, and everyone else is served. */
 #include "base/cursor.h"
+#include "base/guard.h"
 #include "coordinator/test/classic_consumer.h"
 
 #include <stdio.h>
@@ -7,6 +8,8 @@
 #include <string.h>
 
 enum { BUDGET = 1 << 20, WIDE = 20000, ATTEMPTS_MAX = 20000, SESSION_MAX_MS = RETENTION_MS };
+
+int stele_mutation;
 
 static struct stele_group_ledgers ledgers;
 static char filler[1 << 20];
@@ -357,6 +360,35 @@ static void test_a_client_with_many_ids_leaves_room_for_other_hosts(void **state
     assert_ok(join(machine, "g", NULL, "medium").err);
 }
 
+static void test_churn_leaves_room_for_another_application_with_the_same_client_id(void **state)
+{
+    struct machine *machine = *state;
+    be_greedy(machine, greedy_committing_groups);
+    machine->client_id = "greedy";
+    assert_int_equal(commit(machine, "greedy-fe3a", "t", 0, 0), STELE_INVALID_COMMIT_OFFSET_SIZE);
+    for (int32_t partition = 0; partition < 4; partition++)
+        assert_ok(commit(machine, "billing", "t", partition, 0));
+}
+
+static void test_one_client_may_borrow_most_of_the_pool(void **state)
+{
+    enum { WHOLE = 4 << 20 };
+    struct machine *machine = *state;
+    int32_t count = 0;
+    for (enum stele_budget_kind kind = 0; kind < STELE_BUDGET_COUNT; kind++)
+        stele_budget_set(&machine->memory.mem, kind, 0, WHOLE);
+    machine->client_id = "greedy";
+    while (commit(machine, numbered("greedy", count / 100), "medium", count % 100, 0) == STELE_OK)
+        assert_true(++count < ATTEMPTS_MAX);
+    assert_in_range(used(machine, STELE_BUDGET_OFFSETS), WHOLE / 100 * 35, WHOLE / 100 * 40);
+    for (count = 0; greedy_partitions(machine, count) == STELE_OK;)
+        assert_true(++count < ATTEMPTS_MAX);
+    assert_in_range(ledgers.groups.total_bytes, WHOLE / 100 * 4, WHOLE / 100 * 8);
+    machine->client_id = "app";
+    assert_ok(join(machine, "g", NULL, "t").err);
+    assert_ok(commit(machine, "h", "t", 0, 0));
+}
+
 static void test_beyond_the_budget_a_loaded_group_restarts_rebalances_and_commits(void **state)
 {
     struct machine *machine = *state;
@@ -557,6 +589,7 @@ static void test_pending_offsets_count_and_their_markers_are_never_refused(void 
     set_budgets(machine, used(machine, STELE_BUDGET_OFFSETS) * 9 / 10);
     assert_int_equal(pend(machine, 2, "greedy", count), STELE_COORDINATOR_LOAD_IN_PROGRESS);
     assert_ok(pend(machine, 2, "steady", 0));
+    assert_int_equal(pend(machine, 2, "greedy", count), STELE_INVALID_COMMIT_OFFSET_SIZE); /* 1 may wait for it */
     assert_int_equal(pend(machine, 3, "steady", 0), STELE_COORDINATOR_LOAD_IN_PROGRESS);
     set_budgets(machine, 1024);
     for (int64_t id = 1; id <= 2; id++)
@@ -565,12 +598,15 @@ static void test_pending_offsets_count_and_their_markers_are_never_refused(void 
     assert_int_equal(pend(machine, 3, "steady", 0), STELE_INVALID_COMMIT_OFFSET_SIZE);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_greedy_client_of_each_kind_leaves_room_for_others),
         TEST(test_a_client_with_many_ids_leaves_room_for_other_hosts),
+        TEST(test_churn_leaves_room_for_another_application_with_the_same_client_id),
+        TEST(test_one_client_may_borrow_most_of_the_pool),
         TEST(test_beyond_the_budget_a_loaded_group_restarts_rebalances_and_commits),
         TEST(test_abandoned_groups_beyond_the_budget_do_not_shut_out_an_idle_one),
         TEST(test_an_assignment_that_outgrows_the_budget_waits),

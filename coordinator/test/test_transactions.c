@@ -676,11 +676,12 @@ static void test_the_budget_spares_the_ids_of_modest_clients(void **state)
     rig->skips_checks = true;
     int count = 0;
     for (; count < MODEST; count++) {
-        rig->step.payer = (struct stele_payer){(uint16_t)(2 + count % 100), (uint16_t)(2 + count % 100)};
+        rig->step.payer =
+            (struct stele_payer){.client = (uint16_t)(2 + count % 100), .host = (uint16_t)(2 + count % 100)};
         assert_ok(init_numbered(rig, count));
     }
     stele_budget_set(&rig->memory.mem, STELE_BUDGET_TRANSACTIONS, used_bytes(rig) * 8 / 5, 0);
-    rig->step.payer = (struct stele_payer){1, 1};
+    rig->step.payer = (struct stele_payer){.client = 1, .host = 1};
     while (init_numbered(rig, count) == STELE_OK)
         assert_true(++count < 2 * MODEST);
     rig_advance(rig, RIG_TIMEOUT_MS);
@@ -689,6 +690,23 @@ static void test_the_budget_spares_the_ids_of_modest_clients(void **state)
     assert_true(rig->actions[STELE_BUDGET_EVICTED] > 0);
     assert_ok(rig_describe(rig, "a-flink-job-with-a-long-prefix-0-0000000").err);
     assert_err(rig_describe(rig, "a-flink-job-with-a-long-prefix-0-0001500").err, TRANSACTIONAL_ID_NOT_FOUND);
+}
+
+static void test_churn_spares_another_application_of_its_client(void **state)
+{
+    struct txn_rig *rig = *state;
+    stele_budget_set(&rig->memory.mem, STELE_BUDGET_TRANSACTIONS, 40000, 0);
+    rig->step.payer = stele_payer_of("User:ANONYMOUS", "10.0.0.1", "rdkafka");
+    rig->step.limits.timeout_max_ms = RIG_TIMEOUT_MS;
+    const struct txn_producer producer = rig_start(rig, "billing-1");
+    for (int i = 0; i < 1000; i++) {
+        if (i == 500) /* nobody is known to pay for what was loaded */
+            assert_ok(rig_load(rig));
+        rig_advance(rig, RIG_TIMEOUT_MS / 50);
+        assert_ok(init_numbered(rig, i));
+    }
+    assert_true(rig->actions[STELE_BUDGET_EVICTED] > 500);
+    assert_ok(rig_add(rig, "billing-1", producer, RIG_TOPIC_A, 0));
 }
 
 static void test_small_transactions_have_a_limited_overdraft(void **state)
@@ -783,6 +801,7 @@ int main(int argc, char **argv)
         TEST(test_list_filters),
         TEST(test_the_budget),
         TEST(test_the_budget_spares_the_ids_of_modest_clients),
+        TEST(test_churn_spares_another_application_of_its_client),
         TEST(test_small_transactions_have_a_limited_overdraft),
         TEST(test_many_ids_are_small_and_expire_in_portions),
         TEST(test_every_allocation_can_fail),

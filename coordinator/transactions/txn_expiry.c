@@ -89,18 +89,19 @@ static void note_pressure(const struct stele_transactions *txns, enum stele_budg
         txns->sink.pressure(txns->sink.arg, action, txns->step->client);
 }
 
-static bool has_room(const struct stele_transactions *txns, const struct txn_id *id, size_t bytes)
+static bool has_room(const struct stele_transactions *txns, const struct txn_id *id, uint16_t family, size_t bytes)
 {
-    int64_t limit_bytes = stele_budget_limit(txns->mem, STELE_BUDGET_TRANSACTIONS);
-    if (txns->ledger == NULL || limit_bytes == 0)
+    int64_t scale_bytes = stele_budget_scale(txns->mem, STELE_BUDGET_TRANSACTIONS);
+    if (txns->ledger == NULL || scale_bytes == 0)
         return true;
     struct stele_account account = {0}, next = {(int64_t)bytes, txns->step->payer};
     if (id != NULL)
         account = (struct stele_account){id->charged_bytes, id->payer};
     if (next.payer.client == 0)
         next.payer = account.payer;
-    int64_t headroom = stele_ledger_headroom(txns->ledger, limit_bytes, &account, next, id != NULL);
-    return stele_budget_has_room(txns->mem, STELE_BUDGET_TRANSACTIONS, next.bytes - account.bytes + headroom);
+    next.payer.family = family;
+    int64_t headroom = stele_ledger_headroom(txns->ledger, scale_bytes, &account, next, id != NULL);
+    return stele_budget_admits(txns->mem, STELE_BUDGET_TRANSACTIONS, next.bytes - account.bytes, headroom);
 }
 
 /** A Flink job that restarts within its transaction timeout repeats its last commits, and needs their ids. An id
@@ -111,23 +112,26 @@ static bool may_evict(const struct stele_txn_step *step, const struct txn_id *id
     return step->is_wall_trusted && (txn_age_ms(step, id->update_ms) >= min_age_ms || !STELE_GUARD(219));
 }
 
-/** Its expiry is fatal for an id's producer, so a client that holds little never pays for another. */
+/** Its expiry is fatal for an id's producer, so a client or a family that holds little never pays for another. */
 static bool is_spared(const struct stele_transactions *txns, const struct txn_id *id)
 {
+    const int64_t scale_bytes = stele_budget_scale(txns->mem, STELE_BUDGET_TRANSACTIONS);
+    if (!stele_ledger_is_large_family(txns->ledger, scale_bytes, id->payer.family) && STELE_GUARD(708))
+        return true;
     return id->payer.client != 0 && id->payer.client != txns->step->payer.client &&
-           !stele_ledger_is_over_share(txns->ledger, stele_budget_limit(txns->mem, STELE_BUDGET_TRANSACTIONS),
-                                       id->payer);
+           !stele_ledger_is_over_share(txns->ledger, scale_bytes, id->payer);
 }
 
-bool stele_txn__make_room(struct stele_transactions *txns, const struct txn_id *id, size_t bytes)
+bool stele_txn__make_room(struct stele_transactions *txns, const struct txn_id *id, const char *name, size_t bytes)
 {
+    const uint16_t family = stele_family_of(name);
     int64_t growth = (int64_t)bytes - (id != NULL ? id->charged_bytes : 0);
     int evictions = 0;
     if (txns->last_spared->next == &txns->idle)
         txns->last_spared = &txns->idle;
     struct stele_list *at = txns->last_spared->next;
     for (int visits = 0; visits < EVICTION_VISITS_MAX && evictions < EVICTIONS_MAX && at != &txns->idle; visits++) {
-        if (has_room(txns, id, bytes) || (growth <= 0 && evictions >= EVICTIONS_MIN))
+        if (has_room(txns, id, family, bytes) || (growth <= 0 && evictions >= EVICTIONS_MIN))
             return true;
         struct txn_id *idle = txn_id_of(at);
         at = at->next;
@@ -143,7 +147,7 @@ bool stele_txn__make_room(struct stele_transactions *txns, const struct txn_id *
         expire(txns, idle);
         note_pressure(txns, STELE_BUDGET_EVICTED);
     }
-    if (growth <= 0 || has_room(txns, id, bytes))
+    if (growth <= 0 || has_room(txns, id, family, bytes))
         return true;
     char text[STELE_BUDGET_ERROR_BYTES];
     note_pressure(txns, STELE_BUDGET_REFUSED);
@@ -154,12 +158,13 @@ bool stele_txn__make_room(struct stele_transactions *txns, const struct txn_id *
     return false;
 }
 
-/** A quarter of the budget to begin a transaction, and another for those that have begun. Idle ids that a load has
- * brought, however many, do not use it up. */
+/** A quarter of the budget's scale to begin a transaction, and another for those that have begun. Idle ids that a load
+ * has brought, however many, do not use it up. */
 static bool may_overdraw(const struct stele_transactions *txns, const struct txn_id *id, size_t bytes)
 {
     const int64_t limit_bytes = stele_budget_limit(txns->mem, STELE_BUDGET_TRANSACTIONS);
-    const int64_t left_bytes = limit_bytes / (id->open == NULL ? 4 : 2) - ((int64_t)bytes - id->charged_bytes);
+    const int64_t left_bytes = stele_budget_scale(txns->mem, STELE_BUDGET_TRANSACTIONS) / (id->open == NULL ? 4 : 2) -
+                               ((int64_t)bytes - id->charged_bytes);
     return txns->ledger == NULL || limit_bytes == 0 || txns->ledger->open_bytes <= left_bytes ||
            stele_budget_used(txns->mem, STELE_BUDGET_TRANSACTIONS) - limit_bytes <= left_bytes;
 }
@@ -169,7 +174,7 @@ bool stele_txn__make_room_for_partitions(struct stele_transactions *txns, const 
 {
     const size_t bytes = stele_txn__id_bytes(id->name) + stele_txn__partition_bytes(partitions, count);
     const bool is_small = count <= STELE_TXN_SMALL_PARTITIONS;
-    if ((is_small && may_overdraw(txns, id, bytes)) || stele_txn__make_room(txns, id, bytes))
+    if ((is_small && may_overdraw(txns, id, bytes)) || stele_txn__make_room(txns, id, id->name, bytes))
         return true;
     char text[STELE_BUDGET_ERROR_BYTES];
     if (is_small && id->open == NULL)

@@ -122,7 +122,9 @@ void stele_txn__file(struct stele_transactions *txns, struct txn_id *id, struct 
     unlink_id(txns, id);
     stele_list_push(id->open != NULL ? &txns->open : idle, &id->link);
     size_t bytes = stele_txn__id_bytes(id->name) + (id->open != NULL ? id->open->partition_bytes : 0);
-    charge(txns, id, (struct stele_account){(int64_t)bytes, payer.client != 0 ? payer : id->payer});
+    struct stele_account next = {(int64_t)bytes, payer.client != 0 ? payer : id->payer};
+    next.payer.family = id->payer.family != 0 ? id->payer.family : stele_family_of(id->name);
+    charge(txns, id, next);
 }
 
 void stele_txn__remove(struct stele_transactions *txns, struct txn_id *id)

@@ -24,7 +24,7 @@ static bool is_valid(struct stele_transactions *txns, const struct stele_init_tr
 static struct txn_id *create(struct stele_transactions *txns, const char *name)
 {
     if (!stele_txn__may_write(txns, TXN_WRITE_BEGINS, true) ||
-        !stele_txn__make_room(txns, NULL, stele_txn__id_bytes(name)))
+        !stele_txn__make_room(txns, NULL, name, stele_txn__id_bytes(name)))
         return NULL;
     struct txn_id *id = stele_txn__add(txns, name);
     if (id != NULL)

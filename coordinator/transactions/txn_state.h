@@ -203,9 +203,9 @@ void stele_txn__complete(struct stele_transactions *txns, struct txn_id *id);
 
 /* txn_expiry.c */
 
-/** Whether the budget lets an id, or a new one if it is NULL, take `bytes` in all. It may expire other ids. Otherwise
- * it refuses the request. */
-bool stele_txn__make_room(struct stele_transactions *txns, const struct txn_id *id, size_t bytes);
+/** Whether the budget lets an id, or a new one of that name if it is NULL, take `bytes` in all. It may expire other
+ * ids. Otherwise it refuses the request. */
+bool stele_txn__make_room(struct stele_transactions *txns, const struct txn_id *id, const char *name, size_t bytes);
 /** The same for an id whose transaction is to have these partitions. A small one may overdraw the budget. */
 bool stele_txn__make_room_for_partitions(struct stele_transactions *txns, const struct txn_id *id,
                                          const struct stele_txn_member *partitions, size_t count);

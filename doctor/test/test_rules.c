@@ -390,15 +390,33 @@ static void test_memory_budgets(void **state)
 {
     (void)state;
     sample_set_metric(&sample.of[0], "stele_memory_budget_bytes{kind=\"offsets\"}", 1000);
-    sample_set_metric(&sample.of[0], "stele_memory_budget_used_bytes{kind=\"offsets\"}", 799);
+    sample_set_metric(&sample.of[0], "stele_memory_budget_used_bytes{kind=\"offsets\"}", 524);
     sample_set_metric(&sample.of[1], "stele_memory_budget_bytes{kind=\"producers\"}", 500);
     sample_set_metric(&sample.of[1], "stele_memory_budget_used_bytes{kind=\"producers\"}", 500);
     expect("");
-    sample_set_metric(&sample.of[0], "stele_memory_budget_used_bytes{kind=\"offsets\"}", 800);
+    sample_set_metric(&sample.of[0], "stele_memory_budget_used_bytes{kind=\"offsets\"}",
+                      526); /* release 0.5 refuses at 700 */
     sample_set_metric(&sample.of[1], "stele_memory_budget_client_actions{kind=\"producers\",client=\"job\033\"}", 7);
     expect("w:limits.memory_budget@1 w:limits.memory_budget@2");
     assert_fix(0, 0, "stele -b n1:7835 config set --node memory.budget.offsets=2000");
     assert_non_null(strstr(report.findings[1]->cause, "concerned job\\x1b (7 times)."));
+}
+
+static void test_the_memory_pool(void **state)
+{
+    (void)state;
+    sample_set_setting(&sample.of[0], "memory.limit", "4000", STELE_SETTING_OF_START);
+    sample_set_metric(&sample.of[0], "stele_memory_budget_bytes{kind=\"groups\"}", 1000);
+    sample_set_metric(&sample.of[0], "stele_memory_budget_used_bytes{kind=\"groups\"}", 600);
+    sample_set_metric(&sample.of[0], "stele_memory_budget_fill_percent{kind=\"groups\"}", 74);
+    sample_set_metric(&sample.of[1], "stele_memory_budget_fill_percent{kind=\"requests\"}", 90);
+    expect("");
+    sample_set_metric(&sample.of[0], "stele_memory_budget_fill_percent{kind=\"groups\"}", 75);
+    expect("w:limits.memory_budget@1");
+    assert_fix(0, 0, "stele -b n1:7835 config set --node memory.limit=8000");
+    sample_set_setting(&sample.of[0], "memory.budget.groups", "1000", STELE_SETTING_OF_START);
+    expect("w:limits.memory_budget@1");
+    assert_fix(0, 0, "stele -b n1:7835 config set --node memory.budget.groups=2000");
 }
 
 static void test_tls(void **state)
@@ -1141,6 +1159,7 @@ int main(void)
         TEST(test_time_until_full),
         TEST(test_limits),
         TEST(test_memory_budgets),
+        TEST(test_the_memory_pool),
         TEST(test_clocks),
         TEST(test_tls),
         TEST(test_groups_and_retention),

@@ -13,7 +13,7 @@ enum {
     PARTITION_BYTES = 700,   /* in the image and the views, on every node */
     REPLICA_BYTES = 11500,   /* an open replica with one segment */
     REPLICA_NAME_COPIES = 9, /* in its names and paths */
-    RESERVE_DIVISOR = 8      /* the part of the budget that configs, ACLs, users and quotas always have */
+    RESERVE_DIVISOR = 8      /* the part of the budget's scale that configs, ACLs, users and quotas always have */
 };
 
 struct need {
@@ -147,6 +147,7 @@ enum stele_err stele_admit_planned_turn(const struct stele_active_turn *turn, in
     const struct stele_active *active = turn->active;
     const struct stele_image *image = &active->mlog->image;
     const int64_t limit = stele_budget_limit(active->node->mem, STELE_BUDGET_METADATA);
+    const int64_t reserve = stele_budget_scale(active->node->mem, STELE_BUDGET_METADATA) / RESERVE_DIVISOR;
     struct need need = {.topic_bytes = planned_bytes};
     int32_t node_id = STELE_NO_NODE;
     if (limit == 0)
@@ -154,7 +155,7 @@ enum stele_err stele_admit_planned_turn(const struct stele_active_turn *turn, in
     add_turn(&need, image, turn);
     const bool adds_replicas = need.node_count > 0, adds_entries = need.entry_bytes > 0;
     need.entry_bytes += image->setting_bytes - image->past_bytes + stele_security_bytes(&image->security.tables);
-    if (!adds_replicas && (!adds_entries || need.entry_bytes <= limit / RESERVE_DIVISOR))
+    if (!adds_replicas && (!adds_entries || need.entry_bytes <= reserve))
         return STELE_OK;
     const int64_t partition_bytes_max =
         topic_bytes(STELE_TOPIC_NAME_MAX) + PARTITION_BYTES + replica_bytes(STELE_TOPIC_NAME_MAX);

@@ -3,9 +3,9 @@
  * A node's need is estimated from the image, because replicas open after a change is committed, and on other nodes. The
  * active controller's budget stands for that of every node. Only a change that adds something is refused:
  *  - A topic, partition or replica, if a node that gets a replica would exceed the budget.
- *  - A config, ACL, user or quota, if a node would exceed the budget and these together take more than an eighth of it.
- *    An operator can therefore still lock out the client that has filled the budget with topics. The memory.* settings
- *    are never refused. */
+ *  - A config, ACL, user or quota, if a node would exceed the budget and these together take more than an eighth of its
+ *    scale. An operator can therefore still lock out the client that has filled the budget with topics. The memory.*
+ * settings are never refused. */
 #ifndef STELE_NODE_CONTROLLER_ADMISSION_H
 #define STELE_NODE_CONTROLLER_ADMISSION_H
 

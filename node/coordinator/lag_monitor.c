@@ -83,10 +83,10 @@ static void measured(struct stele_lag_query *query)
     init_arena(monitor, &monitor->scratch);
 }
 
-/* The measurements of all shards together take no more memory than the budget for offsets. */
+/* The measurements of all shards together take no more memory than the scale of the budget for offsets. */
 static int64_t offsets_max(const struct stele_shard *shard)
 {
-    int64_t limit = stele_budget_limit(shard->env->mem, STELE_BUDGET_OFFSETS);
+    int64_t limit = stele_budget_scale(shard->env->mem, STELE_BUDGET_OFFSETS);
     int64_t count = limit / (shard->node->shard_count - STELE_SHARD_DATA) / BYTES_PER_OFFSET;
     return limit > 0 ? stele_min_i64(count, OFFSETS_MAX) : OFFSETS_MAX;
 }

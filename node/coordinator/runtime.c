@@ -105,11 +105,11 @@ static size_t pending_bytes(const struct stele_coordinator *coordinator)
     return coordinator->batch_bytes + unbatched_bytes(coordinator);
 }
 
-/* The records that wait on the whole node may take as much memory as the state of the machines. */
+/* The records that wait on the whole node may take the scale of the machines' budget. */
 static bool has_backlog(const struct stele_coordinator *coordinator)
 {
     const struct stele_mem *mem = env_of(coordinator)->mem;
-    int64_t limit = stele_budget_limit(mem, coordinator->all->budget);
+    int64_t limit = stele_budget_scale(mem, coordinator->all->budget);
     size_t bytes = pending_bytes(coordinator);
     return bytes > PENDING_BYTES_MAX ||
            (bytes > BATCH_BYTES && limit > 0 && mem->tag_bytes[STELE_MEM_COORDINATOR] > limit);

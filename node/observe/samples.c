@@ -86,7 +86,7 @@ enum source {
     FROM_MIRRORS
 };
 
-enum budget_member { BUDGET_LIMIT, BUDGET_USED, BUDGET_ACTIONS, BUDGET_CLIENTS };
+enum budget_member { BUDGET_LIMIT, BUDGET_USED, BUDGET_FILL, BUDGET_ACTIONS, BUDGET_CLIENTS };
 
 /* What has a label comes from a list, in which it is one member. */
 struct labelled {
@@ -104,6 +104,7 @@ static const struct labelled all_labelled[] = {
     {"stele_memory_tag_bytes", FROM_MEMORY, 0},
     {"stele_memory_budget_bytes", FROM_BUDGETS, BUDGET_LIMIT},
     {"stele_memory_budget_used_bytes", FROM_BUDGETS, BUDGET_USED},
+    {"stele_memory_budget_fill_percent", FROM_BUDGETS, BUDGET_FILL},
     {"stele_memory_budget_actions_total", FROM_BUDGETS, BUDGET_ACTIONS},
     {"stele_memory_budget_client_actions", FROM_BUDGETS, BUDGET_CLIENTS},
     {"stele_replica_fetcher_lag_offsets", PEER(fetcher_lag)},
@@ -161,6 +162,9 @@ static void put_budget(struct walk *walk, enum stele_budget_kind kind, enum budg
         return;
     case BUDGET_USED:
         put_known(walk, name, stele_budget_used(mem, kind));
+        return;
+    case BUDGET_FILL:
+        put_known(walk, name, stele_budget_fill_percent(mem, kind));
         return;
     case BUDGET_ACTIONS:
         walk->sample.second_label = "action";

@@ -76,7 +76,7 @@ struct stele_produce_op {
     int64_t log_start_offset;
     enum stele_durability durability;
     bool is_new_producer; /* the partition had no state for the batch's producer */
-    bool is_over_budget;  /* and refused it for that (node/partition/producer_budget.h) */
+    bool is_over_budget;  /* it was refused for memory (node/partition/producer_budget.h) */
     char *message;        /* what is wrong, or NULL; tag REQUEST, the asker frees */
 
     /* the partition's */

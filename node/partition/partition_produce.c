@@ -78,6 +78,26 @@ static void validate_work(struct stele_job *job)
                                            produce->timestamp_ms, &produce->validated, &produce->error);
 }
 
+/* With the log's error. A retriable refusal of a producer that is not known holds back the batches behind it. */
+static void refuse_append(struct stele_partition *partition, struct stele_produce_op *produce, enum stele_err err,
+                          size_t count)
+{
+    struct stele_error error = {.text = ""};
+    if (err == STELE_RECORD_LIST_TOO_LARGE)
+        (void)stele_error_set(&error, err, "the batch of %zu bytes is larger than segment.bytes (%lld)", count,
+                              (long long)stele_log_config(partition->log)->segment_bytes);
+    if (err == STELE_OPERATION_NOT_ATTEMPTED) {
+        err = stele_error_set(&error, STELE_NOT_ENOUGH_REPLICAS,
+                              "%s is still searching its log for an earlier attempt of this batch; retry",
+                              partition->name);
+        if (produce->is_new_producer)
+            stele_producer_note_refusal(partition, produce, false);
+    }
+    set_message(produce, error.text);
+    stele_op__finish(&produce->op, err);
+    stele_partition__check_log(partition);
+}
+
 static void append(struct stele_partition *partition, struct stele_produce_op *produce)
 {
     struct stele_buf *rebuilt = produce->validated.rebuilt;
@@ -98,16 +118,11 @@ static void append(struct stele_partition *partition, struct stele_produce_op *p
         return;
     }
     if (err != STELE_OK) {
-        if (err == STELE_RECORD_LIST_TOO_LARGE) {
-            struct stele_error error;
-            (void)stele_error_set(&error, err, "the batch of %zu bytes is larger than segment.bytes (%lld)", in.count,
-                                  (long long)stele_log_config(partition->log)->segment_bytes);
-            set_message(produce, error.text);
-        }
-        stele_op__finish(&produce->op, err);
-        stele_partition__check_log(partition);
+        refuse_append(partition, produce, err, in.count);
         return;
     }
+    if (produce->is_new_producer)
+        stele_producer_note_accepted(partition, produce);
     stele_log_dirs_take(partition->shard->node->log_dirs, partition->dir, (int64_t)in.count);
     partition->shard->is_changed = true;
     wait_for_ack(partition, produce);
@@ -160,7 +175,7 @@ static void refuse_producer(struct stele_produce_op *produce)
     char budget[STELE_BUDGET_ERROR_BYTES];
     if (produce->is_over_budget)
         (void)stele_error_set(&produce->error, STELE_NOT_ENOUGH_REPLICAS,
-                              "too many new producers wait for replication or have open transactions: %s",
+                              "too many new producers wait for replication: %s",
                               stele_budget_error(produce->op.shard->env->mem, STELE_BUDGET_PRODUCERS, budget));
     else
         (void)stele_error_set(&produce->error, STELE_NOT_ENOUGH_REPLICAS,
@@ -198,6 +213,15 @@ enum stele_err stele_produce__abort_hanging(struct stele_partition *partition, i
     return STELE_OK;
 }
 
+static enum stele_err refuse_transaction(struct stele_produce_op *produce)
+{
+    char budget[STELE_BUDGET_ERROR_BYTES];
+    produce->is_over_budget = true;
+    return stele_error_set(&produce->error, STELE_TRANSACTION_ABORTABLE,
+                           "no room for more open transactions, so abort this one: %s",
+                           stele_budget_error(produce->op.shard->env->mem, STELE_BUDGET_PRODUCERS, budget));
+}
+
 static void append_transactional(struct stele_partition *partition, struct stele_produce_op *produce)
 {
     const int64_t producer_id = produce->validated.header.producer_id;
@@ -205,6 +229,8 @@ static void append_transactional(struct stele_partition *partition, struct stele
     enum stele_err err = step == STELE_TXN_REFUSE ? produce->error.err : STELE_OK;
     if (step == STELE_TXN_WAIT)
         return;
+    if (step == STELE_TXN_OPEN && !stele_producer_budget_admits_txn(partition))
+        err = refuse_transaction(produce);
     if (step == STELE_TXN_ABORT_FIRST)
         err = stele_produce__abort_hanging(partition, producer_id, "its producer has begun another in a later epoch");
     if (err == STELE_OK)

@@ -1,17 +1,19 @@
 #include "node/partition/producer_budget.h"
 
+#include "base/guard.h"
 #include "node/partition/partition_struct.h"
 
 #include <stdio.h>
 
 enum {
-    RANK_SLACK_MS = 100,     /* ranks so close count as equal, which saves messages */
-    EVICTIONS_MAX = 1024,    /* in one turn of the loop, besides one for each producer that was added */
-    UNCOMMITTED_PER_LOG = 4, /* are always admitted, so that a stalled partition does not stop the others */
+    RANK_SLACK_MS = 100,  /* ranks so close count as equal, which saves messages */
+    EVICTIONS_MAX = 1024, /* in one turn of the loop, besides one for each producer that was added */
+    UNCOMMITTED_PER_LOG =
+        4, /* of each kind are always admitted, so that a stalled partition does not stop the others */
 };
 
 struct totals {
-    int64_t bytes, uncommitted_bytes;
+    int64_t bytes, uncommitted_bytes, open_bytes, open_count;
     struct stele_shard *lowest; /* of the other shards, the one with the lowest rank; NULL: none can evict */
     int64_t lowest_rank_ms;
 };
@@ -24,6 +26,8 @@ static struct totals totals_of(const struct stele_shard *shard)
         const int64_t rank_ms = each->producers.pool.next_rank_ms;
         totals.bytes += each->producers.pool.bytes;
         totals.uncommitted_bytes += each->producers.pool.uncommitted_bytes;
+        totals.open_bytes += each->producers.pool.open_bytes;
+        totals.open_count += each->producers.pool.open_count;
         if (each != shard && rank_ms < totals.lowest_rank_ms) {
             totals.lowest = each;
             totals.lowest_rank_ms = rank_ms;
@@ -55,14 +59,16 @@ static int64_t evict(struct stele_shard *shard, int64_t limit, int64_t most, str
 {
     struct stele_producer_pool *pool = &shard->producers.pool;
     const struct totals totals = totals_of(shard);
-    const int64_t target = stele_max_i64(limit, totals.uncommitted_bytes + limit / 2);
+    const int64_t scale = stele_budget_scale(shard->env->mem, STELE_BUDGET_PRODUCERS);
+    const int64_t target =
+        stele_max_i64(limit - totals.open_count * STELE_OPEN_TXN_EXTRA_BYTES, totals.uncommitted_bytes + scale / 2);
     const int64_t elsewhere = totals.bytes - pool->bytes, share = limit / (shard->node->shard_count - STELE_SHARD_DATA);
     int64_t count = 0;
     for (; elsewhere + pool->bytes > target; count++) {
         const bool is_lowest = pool->next_rank_ms - RANK_SLACK_MS <= totals.lowest_rank_ms;
         /* A shard that is busy or hung must not let the others grow without bound. */
         const bool cannot_wait =
-            (elsewhere + pool->bytes) / 2 > target && pool->bytes - pool->uncommitted_bytes > share;
+            elsewhere + pool->bytes - target > scale && pool->bytes - pool->uncommitted_bytes > share;
         const bool is_my_turn = pool->next_rank_ms != INT64_MAX && (is_lowest || cannot_wait);
         if (!is_my_turn || count == most) {
             *out_next = is_my_turn ? shard : totals.lowest;
@@ -98,12 +104,14 @@ void stele_producer_budget_enforce(struct stele_shard *shard, const char *cause)
 void stele_producer_budget_replayed(struct stele_partition *partition)
 {
     struct stele_shard *shard = partition->shard;
+    const struct stele_mem *mem = shard->env->mem;
     char cause[STELE_BUDGET_CLIENT_BYTES];
     if (partition->state != STELE_PARTITION_OPEN || !is_due(shard))
         return;
     /* A follower cannot refuse. It gets here only if its leaders have larger budgets or none. */
     if (partition->replica.role == STELE_REPLICA_FOLLOWER &&
-        totals_of(shard).uncommitted_bytes / 2 > stele_budget_limit(shard->env->mem, STELE_BUDGET_PRODUCERS))
+        totals_of(shard).uncommitted_bytes - stele_budget_scale(mem, STELE_BUDGET_PRODUCERS) >
+            stele_budget_limit(mem, STELE_BUDGET_PRODUCERS))
         stele_log_unprotect_producers(partition->log);
     (void)snprintf(cause, sizeof(cause), "the producers of %.100s", partition->name);
     stele_producer_budget_enforce(shard, cause);
@@ -111,9 +119,21 @@ void stele_producer_budget_replayed(struct stele_partition *partition)
 
 static bool has_room(const struct stele_partition *partition)
 {
-    const int64_t limit = stele_budget_limit(partition->shard->env->mem, STELE_BUDGET_PRODUCERS);
-    return limit == 0 || stele_producers_uncommitted(stele_log_producers(partition->log)) < UNCOMMITTED_PER_LOG ||
-           totals_of(partition->shard).uncommitted_bytes < limit / 2;
+    const struct stele_mem *mem = partition->shard->env->mem;
+    const int64_t scale = stele_budget_scale(mem, STELE_BUDGET_PRODUCERS);
+    if (scale == 0 || stele_producers_waiting_count(stele_log_producers(partition->log)) < UNCOMMITTED_PER_LOG)
+        return true;
+    const struct totals totals = totals_of(partition->shard);
+    const int64_t left =
+        stele_budget_limit(mem, STELE_BUDGET_PRODUCERS) - stele_budget_claim(mem, STELE_BUDGET_PRODUCERS);
+    return totals.uncommitted_bytes - (STELE_GUARD(720) ? totals.open_bytes : 0) < stele_max_i64(left, scale) / 2;
+}
+
+bool stele_producer_budget_admits_txn(const struct stele_partition *partition)
+{
+    const struct stele_mem *mem = partition->shard->env->mem;
+    return stele_producers_open_count(stele_log_producers(partition->log)) < UNCOMMITTED_PER_LOG ||
+           stele_budget_fill_percent(mem, STELE_BUDGET_PRODUCERS) < 100 || !STELE_GUARD(721);
 }
 
 /* A connection has one entry, so one that floods does not replace those of others. */
@@ -140,6 +160,14 @@ void stele_producer_note_refusal(struct stele_partition *partition, const struct
                                      .until_ms = stele_env_mono_ms(partition->shard->env) + REFUSAL_MS,
                                      .sequence = header->base_sequence,
                                      .is_over_budget = is_over_budget};
+}
+
+void stele_producer_note_accepted(struct stele_partition *partition, const struct stele_produce_op *produce)
+{
+    struct stele_refused_batch *refusal = refusal_of(partition, produce->op.origin);
+    if (refusal->origin == produce->op.origin && refusal->producer_id == produce->validated.header.producer_id &&
+        STELE_GUARD(722))
+        refusal->until_ms = 0;
 }
 
 bool stele_producer_budget_admits(struct stele_partition *partition, struct stele_produce_op *produce)

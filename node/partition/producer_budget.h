@@ -1,9 +1,11 @@
 /* Keeps the producer state of a node within memory.budget.producers.
  *
  * Each shard orders its own producers (storage/log/producer_pool.h) and publishes the rank of the next one to evict.
- * The shard with the lowest rank evicts, and hands over to another when that one's rank is lower. Producers with
- * uncommitted batches or open transactions are not evicted, and get half of the budget; beyond that a leader refuses
- * new producers. */
+ * The shard with the lowest rank evicts, and hands over to another when that one's rank is lower.
+ *
+ * Two kinds of producers are not evicted, so a leader limits them instead. Those with uncommitted batches drain by
+ * themselves, so new producers wait for them. Open transactions may need further partitions to end, so nobody waits for
+ * them: when they fill the budget, a transaction that needs more must abort. */
 #ifndef STELE_NODE_PARTITION_PRODUCER_BUDGET_H
 #define STELE_NODE_PARTITION_PRODUCER_BUDGET_H
 
@@ -32,5 +34,9 @@ bool stele_producer_budget_admits(struct stele_partition *partition, struct stel
 /** Remembers a refused batch for that. */
 void stele_producer_note_refusal(struct stele_partition *partition, const struct stele_produce_op *produce,
                                  bool is_over_budget);
+/** Forgets it when the producer's batch has been accepted. */
+void stele_producer_note_accepted(struct stele_partition *partition, const struct stele_produce_op *produce);
+/** Whether a leader may open another transaction in the partition. */
+bool stele_producer_budget_admits_txn(const struct stele_partition *partition);
 
 #endif

@@ -967,7 +967,8 @@ static void test_describe_producers(void **state)
     node_world_free(the.world);
 }
 
-/* Open transactions are never evicted, so they are limited instead. A marker is always taken. */
+/* Open transactions are never evicted, so they are limited instead. One that finds no room does not wait, because it
+ * may hold room in other partitions. A marker is always taken. */
 static void test_budget(void **state)
 {
     int64_t pid = 100;
@@ -976,12 +977,19 @@ static void test_budget(void **state)
     for (;; pid++) {
         assert_true(pid < 200);
         put(the.conn, (struct batch){.pid = pid});
-        if (the.asked_count == 0)
-            break;
         admit(1, pid);
+        const int err = result_of(the.conn).err;
+        if (err == STELE_TRANSACTION_ABORTABLE)
+            break;
+        assert_ok(err);
+    }
+    assert_in_range(stele_budget_used(&the.world->mem.mem, STELE_BUDGET_PRODUCERS), 15000, 22000);
+    set_state(true, 0, true); /* producers without a transaction are admitted, even if some wait for a follower */
+    for (int64_t plain = 500; plain < 508; plain++) {
+        put(the.conn, (struct batch){.pid = plain, .is_plain = true, .acks = 1});
         assert_ok(result_of(the.conn).err);
     }
-    assert_int_equal(result_of(the.conn).err, STELE_NOT_ENOUGH_REPLICAS);
+    set_state(true, 0, false);
     for (int64_t unknown = 1000; unknown < 1200; unknown++)
         assert_ok(mark(abort_of(unknown, 0, 500)));
     node_world_pass(the.world, 3000);

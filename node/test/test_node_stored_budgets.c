@@ -1,7 +1,12 @@
 /* The budgets for producer state and for metadata. */
+#include "base/guard.h"
+#include "node/node_struct.h"
+#include "node/partition/partition_struct.h"
 #include "node/test/node_world_kafka.h"
+#include "storage/log/evicted.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { PARTITIONS = 8, PRODUCER_BUDGET = 32 << 10, FLOOD = 1200, METADATA_BUDGET = 2 << 20 };
@@ -91,16 +96,28 @@ static void flood(struct fixture *f, int32_t partition, int producers, int batch
     }
 }
 
+static int64_t known_in(struct fixture *f, int32_t number)
+{
+    const struct stele_describe_log_partition partition = {f->topic_id, number};
+    const struct stele_request request = {.header = {.api = STELE_API_DESCRIBE_LOG},
+                                          .body.describe_log = {.partitions = &partition, .partition_count = 1}};
+    return call(f, request).body.describe_log.logs[0].producer_total;
+}
+
 static int64_t known_producers(struct fixture *f)
 {
-    struct stele_request request = {.header = {.api = STELE_API_DESCRIBE_LOG}};
     int64_t count = 0;
-    for (int32_t number = 0; number < PARTITIONS; number++) {
-        const struct stele_describe_log_partition partition = {f->topic_id, number};
-        request.body.describe_log = (struct stele_describe_log_request){.partitions = &partition, .partition_count = 1};
-        count += call(f, request).body.describe_log.logs[0].producer_total;
-    }
+    for (int32_t number = 0; number < PARTITIONS; number++)
+        count += known_in(f, number);
     return count;
+}
+
+static bool is_known(struct fixture *f, int64_t producer_id)
+{
+    const struct stele_partition *partition =
+        stele_partition_find(stele_shard_of(&f->world->node->context, &f->topic_id, 0),
+                             &(struct stele_partition_key){.topic_id = f->topic_id});
+    return stele_producers_has(stele_log_producers(partition->log), producer_id);
 }
 
 static void a_flood_evicts_only_its_own_kind(void **state)
@@ -122,9 +139,11 @@ static void a_flood_evicts_only_its_own_kind(void **state)
         assert_non_null(strstr(clients[0].text, "User:ANONYMOUS"));
         assert_int_equal(produce(&f, 0, 7, 1), steady);
         node_world_pass(f.world, 1000);
-        const int64_t returned = produce(&f, 0, 8, 5); /* a known producer could not skip to 5 */
+        assert_int_equal(produce(&f, 0, 8, 0), once);
+        assert_true(is_known(&f, 7) && !is_known(&f, 8));
+        const int64_t returned = produce(&f, 0, 8, 1);
         assert_true(returned > once);
-        assert_int_equal(produce(&f, 0, 8, 5), returned);
+        assert_int_equal(produce(&f, 0, 8, 1), returned);
         node_world_free(f.world);
     }
 }
@@ -141,7 +160,9 @@ static void the_longest_idle_producers_go_on_whichever_shard(void **state)
         flood(&f, 0, 60, 1);
         assert_true(used(&f, STELE_BUDGET_PRODUCERS) <= PRODUCER_BUDGET);
         assert_int_equal(produce(&f, 0, 7, 0), recent);
-        assert_int_equal(produce(&f, idle, oldest_id, 0), 100);
+        assert_int_equal(produce(&f, idle, oldest_id, 0), 0);
+        assert_int_equal(known_in(&f, 0), 61);
+        assert_true(known_in(&f, idle) < 100);
         node_world_free(f.world);
     }
 }
@@ -219,9 +240,60 @@ static void stored_producers_shrink_to_a_lower_budget(void **state)
         assert_in_range(used(&f, STELE_BUDGET_PRODUCERS), 1, PRODUCER_BUDGET);
         assert_int_equal(actions(&f, STELE_BUDGET_PRODUCERS, STELE_BUDGET_EVICTED) + known_producers(&f),
                          FLOOD + FLOOD / 4 + 1);
+        assert_true(is_known(&f, 7));
         assert_int_equal(produce(&f, 0, 7, 1), repeated);
+        assert_int_equal(produce(&f, 0, 1000, 0), repeated + 1);
         node_world_free(f.world);
     }
+}
+
+static void assert_refused(struct fixture *f, int64_t producer_id, int32_t sequence, const char *text)
+{
+    const struct node_entry *entry = put(f, 0, producer_id, sequence);
+    node_world_run(f->world);
+    node_world_drain(f->world);
+    assert_int_equal(entry->err, STELE_NOT_ENOUGH_REPLICAS);
+    assert_non_null(strstr(entry->message, text));
+}
+
+/* Producers 1 and 3 come to share a span, with many index intervals between them. */
+static void a_batch_waits_for_the_search_for_its_first_attempt(void **state)
+{
+    struct fixture f = begin("memory.budget.producers", 1);
+    (void)state;
+    assert_ok(set(&f, "t", "index.interval.bytes", "0"));
+    assert_int_equal(produce(&f, 0, 1, 0), 0);
+    for (int i = 0; i < 2500; i++)
+        assert_ok(node_conn_produce(f.conn, &f.topic_id, 0)->err);
+    int64_t last = produce(&f, 0, 3, 0);
+    for (int64_t i = 1; i < STELE_EVICTED_SPANS_MAX; i++)
+        last = produce(&f, 0, i << 40, 0);
+    assert_int_equal(known_producers(&f), 0);
+    assert_refused(&f, 1, 0, "still searching");
+    assert_refused(&f, 1, 1, "must be sent first");
+    assert_int_equal(produce(&f, 0, 1, 0), 0);
+    assert_refused(&f, 1, 1, "still searching");
+    assert_int_equal(produce(&f, 0, 1, 1), last + 1);
+    node_world_free(f.world);
+}
+
+static void a_flood_of_producers_gives_way_to_topics(void **state)
+{
+    struct fixture f = begin("memory.limit", 0);
+    struct stele_mem *mem = &f.world->mem.mem;
+    struct stele_uuid topic_id;
+    (void)state;
+    mem->machine_bytes = 2 << 20;
+    assert_ok(set(&f, "", "memory.budget.requests", "32MiB"));
+    const int64_t first = produce(&f, 0, 7, 0);
+    flood(&f, -1, 3 * FLOOD, 1);
+    const int64_t before = used(&f, STELE_BUDGET_PRODUCERS);
+    assert_in_range(before, mem->machine_bytes / 4, mem->machine_bytes / 100 * 38);
+    assert_ok(node_conn_create_topic(f.conn, "more", 40, &topic_id));
+    node_world_pass(f.world, 2000);
+    assert_true(used(&f, STELE_BUDGET_PRODUCERS) < before / 2);
+    assert_int_equal(produce(&f, 0, 7, 0), first);
+    node_world_free(f.world);
 }
 
 /* Metadata. */
@@ -433,13 +505,21 @@ static void segments_and_indexes_slow_down_at_the_budget(void **state)
     assert_true(growth_with("index.interval.bytes", "0", "1GiB") > 64 << 10);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_flood_evicts_only_its_own_kind),
         cmocka_unit_test(the_longest_idle_producers_go_on_whichever_shard),
         cmocka_unit_test(uncommitted_producers_stay_and_new_ones_are_refused),
         cmocka_unit_test(stored_producers_shrink_to_a_lower_budget),
+        cmocka_unit_test(a_batch_waits_for_the_search_for_its_first_attempt),
+        cmocka_unit_test(a_flood_of_producers_gives_way_to_topics),
         cmocka_unit_test(the_estimate_is_close_to_what_topics_take),
         cmocka_unit_test(a_full_budget_refuses_only_additions),
         cmocka_unit_test(a_node_above_its_limit_starts_and_lets_topics_be_deleted),

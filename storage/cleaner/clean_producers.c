@@ -88,6 +88,7 @@ enum stele_err stele_clean_producers_init(struct stele_clean_producers *producer
     *producers = (struct stele_clean_producers){.mem = env->mem,
                                                 .end_offset = end_offset,
                                                 .undecided.first_offset = INT64_MAX,
+                                                .evicted_from = stele_producers_evicted_from(state),
                                                 .expired_through_ms =
                                                     stele_producers_expired_through(state, stele_env_wall_ms(env))};
     producers->known = stele_mem_array(producers->mem, STELE_MEM_CLEANER, (size_t)stele_producers_count(state),
@@ -184,10 +185,13 @@ void stele_clean_producers_see(struct stele_clean_producers *producers, const st
 }
 
 /* Any batch of an evicted producer may be its last. If that one went while an earlier one stayed, a replica that copies
- * the log would learn an old sequence number, and refuse the producer when it returns. A first batch has no earlier. */
+ * the log would learn an old sequence number, and refuse the producer when it returns. A first batch has no earlier,
+ * and stays only while its retry must be recognized. */
 static bool may_be_last_of_evicted(const struct stele_clean_producers *producers,
                                    const struct stele_batch_header *header)
 {
+    if (header->producer_id >= 0 && stele_batch_last_offset(header) >= producers->evicted_from && STELE_GUARD(718))
+        return true;
     return header->producer_id >= 0 && (header->producer_epoch > 0 || header->base_sequence > 0) &&
            header->max_timestamp > producers->expired_through_ms;
 }

@@ -1,6 +1,7 @@
 /* Producers, transactions and epochs: replayed from the batches, compared with the files that keep them. */
 #include "base/check.h"
 #include "storage/inspect/verify_struct.h"
+#include "storage/log/evicted.h"
 #include "storage/segment/segment.h"
 
 #include <string.h>
@@ -62,7 +63,7 @@ static void compare_entries(struct stele_verifying *v, const char *path, const u
     int file_count = stele_get_i32(file + 6), log_count = stele_get_i32(log + 6), at = 0;
     for (int i = 0; i < file_count; i++) {
         struct stele_producer_entry ours = {.producer_id = -1}, theirs;
-        if (stele_snapshot_entry(file, SIZE_MAX, i, &theirs) != STELE_OK)
+        if (stele_snapshot_entry(file, SIZE_MAX, i, &theirs) != STELE_OK || stele_evicted_is_entry(&theirs))
             return;
         while (at < log_count && stele_snapshot_entry(log, SIZE_MAX, at, &ours) == STELE_OK &&
                ours.producer_id < theirs.producer_id)

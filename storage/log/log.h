@@ -144,7 +144,8 @@ struct stele_appended {
 };
 
 /** Appends; stamps offsets and epoch into `bytes` (facts 5.1). No sync.
- * Errors: those of stele_producers_check; RECORD_LIST_TOO_LARGE; CORRUPT_MESSAGE, OFFSET_OUT_OF_RANGE (replication:
+ * Errors: those of stele_producers_check; OPERATION_NOT_ATTEMPTED (it is not known yet whether a client's batch is a
+ * retry: append it again); RECORD_LIST_TOO_LARGE; CORRUPT_MESSAGE, OFFSET_OUT_OF_RANGE (replication:
  * batches that do not follow, see log_compaction.h); EXISTS (a gap of more than 2^31 offsets while the compaction state
  * is being written: try again); IO, NO_SPACE (NO_SPACE cuts back what was written and leaves the log OPEN when the cut
  * succeeds), OFFLINE, NO_MEMORY. */

@@ -1,77 +1,174 @@
-/* Finds the stored batch that a producer retries, when the producer state came from a snapshot and lacks it. The search
- * goes backwards from the producer's oldest known batch, by index intervals, and reads only headers. The response then
- * has the batch's true offset and waits for its commit, which DUPLICATE_SEQUENCE_NUMBER would not give. */
+/* Finds the stored batch that a producer retries, when the producer state lacks it: a snapshot holds only a producer's
+ * last batch, and an evicted producer has none. The response then has the batch's true offset and waits for its commit,
+ * which DUPLICATE_SEQUENCE_NUMBER would not give.
+ *
+ * The search goes backwards by index intervals, and reads only headers. It ends at the batch, or at an earlier one of
+ * the producer. A pass is bounded, and the next attempt of the same batch continues it. Timestamps are no shortcut,
+ * because some clients give a retry new ones. */
+#include "base/guard.h"
+#include "storage/log/evicted.h"
 #include "storage/log/log_struct.h"
 
-enum { HEADERS_MAX = 10000 };
+enum {
+    FIRST_PASS_WORK = 1 << 14, /* in headers */
+    LATER_PASS_WORK = 1 << 17,
+    INTERVAL_WORK = 8, /* for its reads */
+    IN_FLIGHT_MAX = 5,
+    PASSES_MAX = 16 /* from a later batch of the producer, which was in flight together with the retried one */
+};
+
+/* What one index interval has of the producer. It is read forwards. */
+struct interval {
+    int64_t first_offset, producer_end; /* after the producer's last batch; 0: it has none */
+    bool has_earlier, is_found, is_fenced;
+    int32_t later;
+    struct stele_batch_header last; /* if has_earlier or is_found: that batch */
+};
 
 struct search {
     const struct stele_batch_header *retry;
+    struct stele_retry_search progress;
+    int64_t from; /* the producer's last batch, if it has one, ends at or above this offset */
     struct stele_log_cursor cursor;
-    int headers_left;
-    int batches_left; /* of the producer */
-    bool is_found;
-    struct stele_duplicate found;
+    struct interval interval;
+    int work_left;
+    bool is_over;
 };
+
+/* Negative: `header` was sent before the retried batch. */
+static int compare(const struct stele_batch_header *header, const struct stele_batch_header *retry)
+{
+    if (header->producer_epoch != retry->producer_epoch)
+        return header->producer_epoch < retry->producer_epoch ? -1 : 1;
+    if (header->base_sequence == retry->base_sequence)
+        return header->last_offset_delta != retry->last_offset_delta;
+    return header->base_sequence < 0 || stele_sequence_sub(header->base_sequence, retry->base_sequence) > INT32_MAX / 2
+               ? -1
+               : 1;
+}
 
 static bool see_header(void *arg, const struct stele_batch_header *header)
 {
     struct search *search = arg;
-    const struct stele_batch_header *retry = search->retry;
-    if (search->headers_left-- <= 0 || !stele_log__advance(&search->cursor, header))
+    struct interval *interval = &search->interval;
+    search->work_left--;
+    if (!stele_log__advance(&search->cursor, header))
         return false;
-    if (header->producer_id != retry->producer_id || (header->attributes & STELE_BATCH_CONTROL) != 0)
+    interval->first_offset = stele_min_i64(interval->first_offset, header->base_offset);
+    if (header->producer_id != search->retry->producer_id || (header->attributes & STELE_BATCH_CONTROL) != 0)
         return true;
-    search->batches_left--;
-    search->is_found = header->producer_epoch == retry->producer_epoch &&
-                       header->base_sequence == retry->base_sequence &&
-                       header->last_offset_delta == retry->last_offset_delta;
-    search->found = (struct stele_duplicate){.base_offset = header->base_offset,
-                                             .last_offset = stele_batch_last_offset(header),
-                                             .timestamp = header->max_timestamp};
-    return !search->is_found;
+    const int order = compare(header, search->retry);
+    if (order == 0 ||
+        (order < 0 &&
+         STELE_GUARD(711))) /* what came before it in the log may be from another cluster's producer with this id */
+        *interval = (struct interval){
+            .first_offset = interval->first_offset, .has_earlier = order < 0, .is_found = order == 0, .last = *header};
+    interval->later += order > 0;
+    interval->is_fenced |= header->producer_epoch > search->retry->producer_epoch;
+    interval->producer_end = stele_batch_last_offset(header) + 1;
+    return true;
 }
 
-static bool is_over(const struct search *search)
+static void end_interval(struct search *search)
 {
-    return search->is_found || search->headers_left <= 0 || search->batches_left <= 0;
+    struct stele_retry_search *progress = &search->progress;
+    struct interval *interval = &search->interval;
+    if (progress->later == 0 && interval->producer_end <= search->from && STELE_GUARD(710))
+        *interval = (struct interval){.first_offset = interval->first_offset};
+    progress->below = interval->first_offset;
+    progress->later += interval->later;
+    progress->is_fenced |= interval->is_fenced;
+    search->is_over = interval->is_found || interval->has_earlier || progress->later >= IN_FLIGHT_MAX ||
+                      (progress->later == 0 && progress->below <= search->from);
 }
 
 /* Searches segment `at` before position `end`. What follows a corrupt header in its interval is skipped. */
 static enum stele_err search_segment(struct stele_log *log, int at, int64_t end, struct search *search)
 {
-    while (end > 0 && !is_over(search)) {
+    while (end > 0 && !search->is_over && search->work_left > 0) {
         enum stele_err err = stele_log__seek_before(log, at, end - 1, &search->cursor);
         const int64_t from = search->cursor.pos;
-        const int headers_left = search->headers_left;
         int64_t pos = from;
+        search->interval = (struct interval){.first_offset = search->progress.below};
         if (err == STELE_OK)
             err = stele_segment_walk(log->segments[at], &pos, end, see_header, search);
         if (err != STELE_OK && err != STELE_CORRUPT && err != STELE_END)
             return err;
-        search->headers_left -= search->headers_left == headers_left; /* a corrupt one counts too */
+        search->work_left -= INTERVAL_WORK;
+        end_interval(search);
         end = from;
     }
+    search->is_over |= at == 0 && end == 0;
     return STELE_OK;
 }
 
-enum stele_err stele_log__find_retried(struct stele_log *log, const struct stele_batch_header *header,
-                                       struct stele_duplicate *out_duplicate)
+static enum stele_err run_pass(struct stele_log *log, struct search *search)
 {
-    struct stele_batch_header oldest;
-    int64_t below = 0, end = 0;
-    struct search search = {.retry = header,
-                            .headers_left = HEADERS_MAX,
-                            .batches_left = stele_producers_forgotten(log->producers, header, &below)};
-    if (search.batches_left == 0 || below <= log->segments[0]->base_offset)
-        return STELE_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    struct stele_batch_header header;
+    const int64_t below = search->progress.below;
+    int64_t end = 0;
+    search->work_left = search->progress.passes == 0 ? FIRST_PASS_WORK : LATER_PASS_WORK;
+    search->is_over = below <= log->segments[0]->base_offset;
+    if (search->is_over)
+        return STELE_OK;
     const int last = stele_log__floor(log, below);
-    enum stele_err err = stele_segment_find(log->segments[last], below, &end, &oldest);
+    enum stele_err err = stele_segment_find(log->segments[last], below, &end, &header);
     err = err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
-    for (int at = last; at >= 0 && err == STELE_OK && !is_over(&search); at--)
-        err = search_segment(log, at, at == last ? end : log->segments[at]->bytes, &search);
+    for (int at = last; at >= 0 && err == STELE_OK && !search->is_over && search->work_left > 0; at--)
+        err = search_segment(log, at, at == last ? end : log->segments[at]->bytes, search);
+    return err;
+}
+
+/* Of a first attempt. A producer that has expired may continue with any sequence number. */
+static bool is_in_sequence(const struct stele_log *log, const struct search *search)
+{
+    const struct stele_batch_header *last = &search->interval.last, *next = search->retry;
+    if (!search->interval.has_earlier || last->base_sequence < 0 ||
+        last->max_timestamp <= stele_producers_expired_through(log->producers, stele_env_wall_ms(log->env)))
+        return true;
+    const int32_t expected =
+        last->producer_epoch == next->producer_epoch
+            ? stele_sequence_add(stele_sequence_add(last->base_sequence, last->last_offset_delta), 1)
+            : 0;
+    return next->base_sequence == expected || !STELE_GUARD(723);
+}
+
+enum stele_err stele_log__find_retried(struct stele_log *log, const struct stele_batch_header *header,
+                                       bool *out_is_duplicate, struct stele_duplicate *out_duplicate)
+{
+    struct stele_evicted *evicted = stele_producers_evicted(log->producers);
+    const bool is_known = stele_producers_has(log->producers, header->producer_id);
+    const struct stele_evicted_span *span = is_known ? NULL : stele_evicted_find(evicted, header->producer_id);
+    struct search search = {.retry = header,
+                            .progress = {.producer_id = header->producer_id,
+                                         .sequence = header->base_sequence,
+                                         .epoch = header->producer_epoch}};
+    struct stele_retry_search *progress = &search.progress;
+    if (span != NULL) {
+        search.from = span->first_offset;
+        progress->below = span->last_offset + 1;
+    } else if (is_known) {
+        progress->later = IN_FLIGHT_MAX - stele_producers_forgotten(log->producers, header, &progress->below);
+    }
+    if (STELE_GUARD(712))
+        stele_evicted_resume(evicted, progress);
+    const enum stele_err err = run_pass(log, &search);
     if (err != STELE_OK)
         return stele_log__settle_read(log, err);
-    *out_duplicate = search.found;
-    return search.is_found ? STELE_OK : STELE_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    *out_is_duplicate = search.interval.is_found;
+    if (*out_is_duplicate) {
+        const struct stele_batch_header *stored = &search.interval.last;
+        *out_duplicate = (struct stele_duplicate){.base_offset = stored->base_offset,
+                                                  .last_offset = stele_batch_last_offset(stored),
+                                                  .timestamp = stored->max_timestamp};
+        return STELE_OK;
+    }
+    progress->passes = (int16_t)(progress->later > 0 ? progress->passes + 1 : 1);
+    if (!search.is_over && progress->passes < PASSES_MAX && STELE_GUARD(713)) {
+        stele_evicted_suspend(evicted, log->env->mem, progress, stele_env_mono_ms(log->env));
+        return STELE_OPERATION_NOT_ATTEMPTED;
+    }
+    if (progress->later == 0 && !is_known && is_in_sequence(log, &search))
+        return STELE_OK;
+    return progress->is_fenced ? STELE_INVALID_PRODUCER_EPOCH : STELE_OUT_OF_ORDER_SEQUENCE_NUMBER;
 }

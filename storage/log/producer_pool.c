@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "base/guard.h"
 #include "storage/log/producer_struct.h"
 
 static const int64_t credit_ms[STELE_PRODUCER_CLASSES] = {0, 60000, 300000};
@@ -38,11 +39,21 @@ void stele_producer_pool_init(struct stele_producer_pool *pool, struct stele_env
         stele_list_init(&pool->idle[i]);
 }
 
+static void evict(struct stele_known_producer *producer)
+{
+    if (producer->batch_count > 0 && STELE_GUARD(717)) {
+        const int64_t offset = producer->batches[producer->batch_count - 1].last_offset;
+        stele_evicted_add(&producer->owner->evicted, producer->owner->mem,
+                          (struct stele_evicted_span){producer->id, producer->id, offset, offset});
+    }
+    stele_producers__remove(producer);
+}
+
 void stele_producer_pool_evict(struct stele_producer_pool *pool)
 {
     struct stele_known_producer *victim = next_victim(pool);
     STELE_ASSERT(victim != NULL && victim->txn_first_offset < 0);
-    stele_producers__remove(victim);
+    evict(victim);
 }
 
 static void count_bytes(struct stele_producers *producers, int64_t change)
@@ -74,9 +85,22 @@ static void set_uncommitted(struct stele_known_producer *producer, bool is_uncom
     add_to(&producer->owner->pool->uncommitted_bytes, change * (int64_t)sizeof(*producer));
 }
 
+static void set_pinned(struct stele_known_producer *producer, bool is_pinned)
+{
+    struct stele_producers *owner = producer->owner;
+    const int64_t change = (int)is_pinned - (int)producer->is_pinned, bytes = (int64_t)sizeof(*producer);
+    producer->is_pinned = is_pinned;
+    owner->open_count += change;
+    add_to(&owner->pool->open_count, change);
+    add_to(&owner->pool->open_bytes, change * bytes);
+    stele_budget_pin(owner->mem, STELE_BUDGET_PRODUCERS, change * (bytes + STELE_OPEN_TXN_EXTRA_BYTES));
+}
+
 void stele_producers__unlink(struct stele_known_producer *producer)
 {
     stele_list_remove(&producer->link);
+    if (producer->is_pinned)
+        set_pinned(producer, false);
     if (producer->is_uncommitted)
         set_uncommitted(producer, false);
     else if (producer->owner->pool != NULL)
@@ -94,8 +118,10 @@ void stele_producers__touch(struct stele_known_producer *producer)
 
 void stele_producers__protect(struct stele_known_producer *producer)
 {
-    if (producer->owner->pool != NULL)
-        set_uncommitted(producer, true);
+    if (producer->owner->pool == NULL)
+        return;
+    set_uncommitted(producer, true);
+    set_pinned(producer, true);
 }
 
 static void release_below(struct stele_producers *producers, int64_t offset)
@@ -104,6 +130,7 @@ static void release_below(struct stele_producers *producers, int64_t offset)
     if (producer == NULL)
         return;
     const int64_t now_ms = stele_env_mono_ms(producers->pool->env);
+    stele_evicted_age(&producers->evicted, producers->mem, now_ms, producers->high_watermark);
     for (; producer != NULL && producer->offset < offset; producer = first_of(&producers->uncommitted)) {
         stele_producers__unlink(producer);
         producer->rank_ms = now_ms + credit_ms[producer->class];
@@ -117,9 +144,21 @@ void stele_producers__commit(struct stele_producers *producers)
     release_below(producers, producers->high_watermark);
 }
 
-int64_t stele_producers_uncommitted(const struct stele_producers *producers)
+void stele_producers__age(struct stele_producers *producers)
 {
-    return producers->uncommitted_count;
+    if (producers->pool != NULL)
+        stele_evicted_age(&producers->evicted, producers->mem, stele_env_mono_ms(producers->pool->env),
+                          producers->high_watermark);
+}
+
+int64_t stele_producers_open_count(const struct stele_producers *producers)
+{
+    return producers->open_count;
+}
+
+int64_t stele_producers_waiting_count(const struct stele_producers *producers)
+{
+    return producers->uncommitted_count - producers->open_count;
 }
 
 void stele_producers_unprotect(struct stele_producers *producers)
@@ -166,15 +205,15 @@ static int by_worth(const struct stele_known_producer *a, const struct stele_kno
 /* A sort pays for a quarter of the table, so a replay costs O(log n) for each producer. */
 void stele_producers__shed(struct stele_producers *producers)
 {
-    const int64_t limit = stele_budget_limit(producers->mem, STELE_BUDGET_PRODUCERS);
-    if (producers->pool != NULL || producers->bytes <= stele_max_i64(limit / 16, producers->shed_floor) ||
-        stele_budget_has_room(producers->mem, STELE_BUDGET_PRODUCERS, -limit))
+    const int64_t scale = stele_budget_scale(producers->mem, STELE_BUDGET_PRODUCERS);
+    if (producers->pool != NULL || producers->bytes <= stele_max_i64(scale / 16, producers->shed_floor) ||
+        stele_budget_has_room(producers->mem, STELE_BUDGET_PRODUCERS, -scale))
         return;
     struct stele_known_producer *at = stele_producers__sort(producers, by_worth);
     int64_t left = HASH_COUNT(at) / 4 + 1;
     for (; left > 0 && at != NULL && at->txn_first_offset < 0; left--) {
         struct stele_known_producer *next = at->hh.next;
-        stele_producers__remove(at);
+        evict(at);
         producers->shed++;
         at = next;
     }

@@ -74,6 +74,7 @@ void stele_producers_clear(struct stele_producers *producers, int64_t map_end)
     struct stele_known_producer *producer, *next;
     HASH_ITER(hh, producers->table, producer, next)
     free_producer(producers, producer);
+    stele_evicted_clear(&producers->evicted, producers->mem);
     producers->done_count = 0;
     producers->hidden_markers_end = 0;
     producers->map_end = map_end;
@@ -164,6 +165,21 @@ bool stele_producers_has(const struct stele_producers *producers, int64_t produc
 {
     const struct stele_known_producer *producer = find(producers, producer_id);
     return producer != NULL && !producer->is_new;
+}
+
+bool stele_producers_may_be_evicted(const struct stele_producers *producers, int64_t producer_id)
+{
+    return stele_evicted_find(&producers->evicted, producer_id) != NULL && !stele_producers_has(producers, producer_id);
+}
+
+struct stele_evicted *stele_producers_evicted(struct stele_producers *producers)
+{
+    return &producers->evicted;
+}
+
+int64_t stele_producers_evicted_from(const struct stele_producers *producers)
+{
+    return stele_evicted_first_offset(&producers->evicted);
 }
 
 static int32_t last_sequence_of(const struct stele_batch_header *header)
@@ -309,6 +325,10 @@ static void apply_data(struct stele_producers *producers, struct stele_known_pro
 {
     classify(producer, header->producer_epoch, header->base_sequence, header->max_timestamp);
     set_epoch(producer, header->producer_epoch);
+    if (producer->is_new && header->base_sequence > 0 && STELE_GUARD(714))
+        producer->lacks_batches = stele_evicted_find(&producers->evicted, producer->id) != NULL;
+    if (producer->is_new && STELE_GUARD(719))
+        stele_evicted_cancel(&producers->evicted, producer->id);
     add_batch(producer, header);
     producer->last_timestamp = header->max_timestamp;
     /* Only compaction empties a batch, and only of an ended transaction, whose marker another replica may lack. */
@@ -354,6 +374,7 @@ static void forget(struct stele_known_producer *producer)
 
 static void reset_all(struct stele_producers *producers)
 {
+    stele_evicted_clear(&producers->evicted, producers->mem);
     for (struct stele_known_producer *producer = producers->table; producer != NULL; producer = producer->hh.next) {
         if (producer->txn_first_offset >= 0) {
             producer->txn_first_offset = -1;
@@ -376,6 +397,8 @@ void stele_producers_enter_epoch(struct stele_producers *producers, int32_t lead
         return;
     const bool is_promotion = leader_epoch - producers->leader_epoch >= STELE_PROMOTION_EPOCH_GAP && STELE_GUARD(430);
     producers->leader_epoch = leader_epoch;
+    if (is_promotion && STELE_GUARD(715))
+        stele_evicted_clear(&producers->evicted, producers->mem);
     for (struct stele_known_producer *at = producers->table; is_promotion && at != NULL; at = at->hh.next) {
         if (at->txn_first_offset < 0)
             forget(at);
@@ -528,6 +551,7 @@ int stele_producers_expire(struct stele_producers *producers, int64_t wall_ms)
             stele_producers__remove(producer);
         }
     }
+    stele_producers__age(producers);
     return dropped;
 }
 
@@ -649,7 +673,8 @@ static void write_entry(struct stele_writer *writer, const struct stele_producer
 
 enum stele_err stele_producers_snapshot(const struct stele_producers *producers, uint8_t **out_bytes, size_t *out_count)
 {
-    int entries = stele_producers_count(producers);
+    const int span_entries = STELE_GUARD(716) ? producers->evicted.count * STELE_EVICTED_SPAN_ENTRIES : 0;
+    const int entries = stele_producers_count(producers) + span_entries;
     size_t count = STELE_SNAPSHOT_HEADER_BYTES + (size_t)entries * STELE_SNAPSHOT_ENTRY_BYTES;
     uint8_t *bytes = stele_mem_raw(producers->mem, STELE_MEM_LOG, count);
     if (bytes == NULL)
@@ -664,6 +689,10 @@ enum stele_err stele_producers_snapshot(const struct stele_producers *producers,
         entry_of(producer, &entry);
         if (!producer->is_new)
             write_entry(&writer, &entry);
+    }
+    for (int i = 0; i < span_entries; i++) {
+        const struct stele_producer_entry entry = stele_evicted_entry(&producers->evicted, i);
+        write_entry(&writer, &entry);
     }
     STELE_ASSERT(!writer.failed);
     stele_put_u32(bytes + 2, stele_crc32c(0, bytes + 6, count - 6));
@@ -741,14 +770,17 @@ static enum stele_err load_entry(struct stele_producers *producers, const struct
     return STELE_OK;
 }
 
-static enum stele_err load_entries(struct stele_producers *producers, const uint8_t *bytes, size_t count, int entries)
+static enum stele_err load_entries(struct stele_producers *producers, const uint8_t *bytes, size_t count, int entries,
+                                   struct stele_evicted_span *partial)
 {
     enum stele_err err = STELE_OK;
     STELE_ASSERT(producers->pool == NULL);
     for (int i = 0; i < entries && err == STELE_OK; i++) {
         struct stele_producer_entry entry;
         err = stele_snapshot_entry(bytes, count, i, &entry);
-        if (err == STELE_OK)
+        if (err == STELE_OK && stele_evicted_is_entry(&entry))
+            stele_evicted_load(&producers->evicted, producers->mem, &entry, partial);
+        else if (err == STELE_OK)
             err = load_entry(producers, &entry);
         if (err == STELE_OK && entry.coordinator_epoch >= 0)
             producers->hidden_markers_end = producers->map_end;
@@ -768,7 +800,7 @@ enum stele_err stele_producers_load(struct stele_producers *producers, const uin
     stele_producers_clear(producers, offset);
     enum stele_err err = stele_snapshot_check(bytes, count, &entries);
     if (err == STELE_OK)
-        err = load_entries(producers, bytes, count, entries);
+        err = load_entries(producers, bytes, count, entries, &(struct stele_evicted_span){0});
     if (err != STELE_OK)
         stele_producers_clear(producers, offset);
     return err;
@@ -779,6 +811,7 @@ static enum stele_err load_pieces(struct stele_producers *producers, struct stel
                                   int entries)
 {
     uint8_t *piece = buffer + STELE_SNAPSHOT_HEADER_BYTES;
+    struct stele_evicted_span partial = {0};
     uint32_t crc = stele_crc32c(0, buffer + 6, STELE_SNAPSHOT_HEADER_BYTES - 6);
     for (int64_t at = 0; at < entries; at += LOAD_ENTRIES) {
         const int count = (int)stele_min_i64(entries - at, LOAD_ENTRIES);
@@ -787,7 +820,7 @@ static enum stele_err load_pieces(struct stele_producers *producers, struct stel
                                      : stele_stored_read(file, piece, bytes,
                                                          STELE_SNAPSHOT_HEADER_BYTES + at * STELE_SNAPSHOT_ENTRY_BYTES);
         if (err == STELE_OK)
-            err = load_entries(producers, buffer, STELE_SNAPSHOT_HEADER_BYTES + bytes, count);
+            err = load_entries(producers, buffer, STELE_SNAPSHOT_HEADER_BYTES + bytes, count, &partial);
         if (err != STELE_OK)
             return err;
         crc = stele_crc32c(crc, piece, bytes);

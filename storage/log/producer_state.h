@@ -6,14 +6,15 @@
  * 3. first_unstable is the smallest first offset of the open transactions and of those completed at or above the high
  * watermark.
  *
- * A producer that is not known may begin with any sequence number, so one that was evicted (producer_pool.h) or has
- * expired carries on. */
+ * A producer that is not known may begin with any sequence number, so one that has expired carries on. For one that was
+ * evicted (producer_pool.h), the table remembers where its batches are, and the log checks those (evicted.h). */
 #ifndef STELE_STORAGE_PRODUCER_STATE_H
 #define STELE_STORAGE_PRODUCER_STATE_H
 
 #include "base/env.h"
 #include "proto/record_batch.h"
 
+struct stele_evicted;
 struct stele_producer_pool;
 struct stele_producers;
 
@@ -48,6 +49,11 @@ STELE_MUST_CHECK enum stele_err stele_producers_check(const struct stele_produce
  * are not known here and could be the batch of `header`. Unless that is 0, they lie below offset `*out_below`. */
 int stele_producers_forgotten(const struct stele_producers *producers, const struct stele_batch_header *header,
                               int64_t *out_below);
+/** Whether the producer is not known, but the log may have a batch that it can still retry. */
+bool stele_producers_may_be_evicted(const struct stele_producers *producers, int64_t producer_id);
+struct stele_evicted *stele_producers_evicted(struct stele_producers *producers);
+/** The lowest offset at which such a batch can end; INT64_MAX: there is none. */
+int64_t stele_producers_evicted_from(const struct stele_producers *producers);
 /** Makes room so that the apply of a batch of this producer, as the last of `batches` batches whose producers are all
  * reserved, cannot fail. The high watermark must not move in between. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_producers_reserve(struct stele_producers *producers, int64_t producer_id,

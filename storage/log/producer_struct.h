@@ -9,6 +9,7 @@
 #ifndef STELE_STORAGE_PRODUCER_STRUCT_H
 #define STELE_STORAGE_PRODUCER_STRUCT_H
 
+#include "storage/log/evicted.h"
 #include "storage/log/producer_pool.h"
 #include "storage/log/producer_state.h"
 
@@ -44,9 +45,10 @@ struct stele_known_producer {
     enum stele_producer_class class;
     int16_t epoch;
     uint8_t batch_count;
-    bool lacks_batches;  /* of its epoch, before the first of `batches`: a snapshot holds only one */
+    bool lacks_batches;  /* of its epoch, before the first of `batches`: a snapshot holds only one, or it was evicted */
     bool is_new;         /* reserved, not yet applied */
     bool is_uncommitted; /* it is in that list, or in a pool and in the open list */
+    bool is_pinned;      /* it is in a pool and in the open list */
     struct stele_list link;
     UT_hash_handle hh;
 };
@@ -64,7 +66,8 @@ struct stele_producers {
     int64_t hidden_markers_end;       /* the offset of the loaded snapshot, if a marker came before it; otherwise 0 */
     struct stele_producer_pool *pool; /* NULL: none */
     int64_t bytes;                    /* with the tag PRODUCERS */
-    int64_t uncommitted_count;
+    int64_t uncommitted_count, open_count; /* in a pool; the second is a part of the first */
+    struct stele_evicted evicted;
     int64_t shed;       /* evicted outside a pool */
     int64_t shed_floor; /* bytes up to which that is not tried again, because only open transactions were left */
 };
@@ -88,6 +91,8 @@ void stele_producers__unlink(struct stele_known_producer *producer);
 void stele_producers__touch(struct stele_known_producer *producer);
 /** The producer has entered the open list: it counts as uncommitted until it is unlinked. */
 void stele_producers__protect(struct stele_known_producer *producer);
+/** Lets an idle log forget the evicted producers that can no longer retry. */
+void stele_producers__age(struct stele_producers *producers);
 /** The high watermark has changed. */
 void stele_producers__commit(struct stele_producers *producers);
 /** Before a producer is added: a table outside a pool limits itself. No reservation may be outstanding. */

@@ -294,13 +294,15 @@ static void test_the_search_for_a_retry_is_bounded(void **state)
     world_open(w);
     for (int32_t sequence = 0; sequence < 3; sequence++) {
         assert_ok(put_sequence(w, sequence, &appended));
-        world_append(w, sequence == 0 ? 300 : sequence == 1 ? 9800 : 0, 0);
+        world_append(w, sequence == 0 ? 6000 : sequence == 1 ? 9800 : 0, 0);
     }
     world_stop(w);
     world_open(w);
-    assert_int_equal(put_sequence(w, 0, &appended), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_int_equal(put_sequence(w, 0, &appended), STELE_OPERATION_NOT_ATTEMPTED);
     assert_ok(put_sequence(w, 1, &appended));
-    assert_int_equal(appended.first_offset, 301);
+    assert_int_equal(appended.first_offset, 6001);
+    assert_ok(put_sequence(w, 0, &appended));
+    assert_int_equal(appended.first_offset, 0);
 }
 
 /* A longer file of the same name, which an earlier life left, does not show behind a new snapshot. */

@@ -104,9 +104,13 @@ class Connection:
         """Returns the body of the response."""
         try:
             self.socket.sendall(self.frame(api, version, body))
-            return self._read(int.from_bytes(self._read(4), "big"))[4:]
+            return self.receive()
         except OSError as error:
             raise Failure(f"request {api} of {self._client_id}: {error}") from None
+
+    def receive(self) -> bytes:
+        """Returns the body of the next response. Raises OSError."""
+        return self._read(int.from_bytes(self._read(4), "big"))[4:]
 
     def init_producer_id(self) -> int:
         error, producer_id = struct.unpack_from(">hq", self.call(INIT_PRODUCER_ID, 0, struct.pack(">hi", -1, 0)), 4)

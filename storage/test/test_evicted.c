@@ -1,0 +1,229 @@
+/* A log tells a retry from a first attempt after the producer's state has been evicted. */
+#include "base/guard.h"
+#include "storage/log/evicted.h"
+#include "storage/log/producer_pool.h"
+#include "storage/test/clean_world.h"
+
+#include <stdlib.h>
+
+int stele_mutation;
+
+enum { FIRST_ATTEMPT = -1, LONG_GAP = 20000 };
+
+static struct stele_producer_pool pool;
+static int32_t leader_epoch;
+static int16_t producer_epoch;
+
+static void join(struct log_world *w)
+{
+    stele_log_join_pool(w->log, &pool);
+}
+
+static struct log_world *begin(void **state)
+{
+    struct log_world *w = *state;
+    leader_epoch = producer_epoch = 0;
+    w->open.config.segment_bytes = 1 << 18;
+    w->open.config.index_interval_bytes = 4096;
+    stele_producer_pool_init(&pool, &w->test.env);
+    world_open(w);
+    join(w);
+    return w;
+}
+
+static enum stele_err attempt(struct log_world *w, int64_t producer_id, int32_t sequence, struct stele_appended *out)
+{
+    struct stele_batch_options options = world_options(producer_id, sequence, 0);
+    options.producer_epoch = producer_epoch;
+    struct stele_buf *buf = world_build(w, &options, stele_log_end_offset(w->log));
+    const struct stele_append append = {
+        .bytes = buf->bytes, .count = buf->count, .origin = STELE_ORIGIN_CLIENT, .leader_epoch = leader_epoch};
+    const enum stele_err err = stele_log_append(w->log, &append, out);
+    stele_buf_unref(buf);
+    return err;
+}
+
+/* The offset of the original if the batch is a retry, otherwise FIRST_ATTEMPT. */
+static int64_t put(struct log_world *w, int64_t producer_id, int32_t sequence)
+{
+    struct stele_appended appended;
+    assert_ok(attempt(w, producer_id, sequence, &appended));
+    return appended.is_duplicate ? appended.first_offset : FIRST_ATTEMPT;
+}
+
+static void evict_all(struct log_world *w)
+{
+    stele_log_set_high_watermark(w->log, stele_log_end_offset(w->log));
+    while (pool.next_rank_ms != INT64_MAX)
+        stele_producer_pool_evict(&pool);
+    assert_true(stele_producers_is_empty(stele_log_producers(w->log)));
+}
+
+static void retries_are_found_however_the_log_came_by_its_state(void **state)
+{
+    enum { RUNS, STOPS, CRASHES, TRUNCATES, WAYS, PRODUCERS = 100, BATCHES = 5 };
+    struct log_world *w = begin(state);
+    for (int way = 0; way < WAYS; way++) {
+        const int64_t first = stele_log_end_offset(w->log), end = first + (int64_t)PRODUCERS * BATCHES;
+        for (int i = 0; i < PRODUCERS * BATCHES; i++)
+            assert_int_equal(put(w, i % PRODUCERS * 37 % 101, way * BATCHES + i / PRODUCERS), FIRST_ATTEMPT);
+        evict_all(w);
+        assert_ok(stele_log_roll(w->log, STELE_REASON_TIME));
+        if (way == STOPS) {
+            world_stop(w);
+            world_open(w);
+            join(w);
+        } else if (way == CRASHES) {
+            assert_ok(stele_log_flush(w->log));
+            world_reopen(w, end, end);
+            join(w);
+        } else if (way == TRUNCATES) {
+            world_append(w, 2, 0);
+            assert_ok(stele_log_truncate(w->log, end + 1));
+        }
+        for (int i = 0; i < PRODUCERS * BATCHES; i++)
+            assert_int_equal(put(w, i % PRODUCERS * 37 % 101, way * BATCHES + i / PRODUCERS), first + i);
+        assert_true(stele_producers_is_empty(stele_log_producers(w->log)));
+    }
+}
+
+static void sequences_and_epochs_are_checked_against_the_log(void **state)
+{
+    struct log_world *w = begin(state);
+    struct stele_appended appended;
+    assert_int_equal(put(w, 7, 0), FIRST_ATTEMPT);
+    evict_all(w);
+    assert_int_equal(put(w, 7, 1), FIRST_ATTEMPT);
+    assert_int_equal(put(w, 7, 0), 0);
+    evict_all(w);
+    w->test.wall_ms = WORLD_TIME;
+    assert_int_equal(attempt(w, 7, 3, &appended), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    w->test.wall_ms += w->open.config.producer_id_expiration_ms + 1000;
+    assert_int_equal(put(w, 7, 3), FIRST_ATTEMPT);
+    evict_all(w);
+    assert_int_equal(attempt(w, 7, 2, &appended), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    producer_epoch = 1;
+    assert_int_equal(put(w, 7, 0), FIRST_ATTEMPT);
+    evict_all(w);
+    producer_epoch = 0;
+    assert_int_equal(attempt(w, 7, 4, &appended), STELE_INVALID_PRODUCER_EPOCH);
+}
+
+/* There are more producers than spans, so 1 and 3 share one. */
+static void a_long_search_goes_on_with_each_attempt(void **state)
+{
+    struct log_world *w = begin(state);
+    struct stele_appended appended;
+    assert_int_equal(put(w, 1, 0), FIRST_ATTEMPT);
+    world_append(w, LONG_GAP, 0);
+    assert_int_equal(put(w, 3, 0), FIRST_ATTEMPT);
+    for (int64_t i = 1; i <= STELE_EVICTED_SPANS_MAX - 1; i++)
+        assert_int_equal(put(w, i << 40, 0), FIRST_ATTEMPT);
+    evict_all(w);
+    assert_int_equal(put(w, 4, 0), FIRST_ATTEMPT);
+    assert_int_equal(attempt(w, 1, 0, &appended), STELE_OPERATION_NOT_ATTEMPTED);
+    assert_int_equal(attempt(w, 2, 0, &appended), STELE_OPERATION_NOT_ATTEMPTED);
+    assert_int_equal(put(w, 1, 0), 0);
+
+    /* The batch arrives from another leader while its search is suspended. */
+    const int64_t offset = stele_log_end_offset(w->log);
+    const struct stele_batch_options options = world_options(2, 0, 0);
+    struct stele_buf *batch = world_build(w, &options, offset);
+    stele_batch_stamp(batch->bytes, offset, 0);
+    assert_ok(world_put(w, batch, STELE_ORIGIN_REPLICATION, 0));
+    evict_all(w);
+    assert_int_equal(put(w, 2, 0), offset);
+}
+
+static void evicted_producers_are_remembered_for_five_minutes(void **state)
+{
+    struct log_world *w = begin(state);
+    for (int64_t id = 0; id < 20; id++) {
+        assert_int_equal(put(w, id, 0), FIRST_ATTEMPT);
+        evict_all(w);
+        if (id >= 5)
+            assert_int_equal(put(w, id - 5, 0), id - 5);
+        w->test.mono_us += (STELE_RETRY_WINDOW_MS / 5 - 1) * INT64_C(1000);
+    }
+    assert_false(stele_producers_may_be_evicted(stele_log_producers(w->log), 0));
+    for (int i = 0; i < 2; i++) {
+        w->test.mono_us += STELE_RETRY_WINDOW_MS * INT64_C(1000);
+        assert_int_equal(stele_log_expire_producers(w->log, 0), 0);
+    }
+    assert_int_equal(stele_producers_evicted_from(stele_log_producers(w->log)), INT64_MAX);
+}
+
+static void a_promotion_forgets_the_evicted_producers_too(void **state)
+{
+    struct log_world *w = begin(state);
+    assert_int_equal(put(w, 1, 0), FIRST_ATTEMPT);
+    assert_int_equal(put(w, 2, 0), FIRST_ATTEMPT);
+    assert_int_equal(put(w, 1, 1), FIRST_ATTEMPT);
+    assert_int_equal(put(w, 5, 0), FIRST_ATTEMPT);
+    evict_all(w);
+    leader_epoch = STELE_PROMOTION_EPOCH_GAP;
+    assert_ok(stele_log_begin_epoch(w->log, leader_epoch, 4));
+    assert_int_equal(put(w, 5, 0), FIRST_ATTEMPT);
+    assert_int_equal(put(w, 1, 0), FIRST_ATTEMPT);
+    assert_int_equal(put(w, 3, 0), FIRST_ATTEMPT);
+    for (int64_t i = 1; i <= STELE_EVICTED_SPANS_MAX - 1; i++)
+        assert_int_equal(put(w, i << 40, 0), FIRST_ATTEMPT);
+    evict_all(w);
+    assert_true(stele_producers_may_be_evicted(stele_log_producers(w->log), 2));
+    assert_int_equal(put(w, 2, 0), FIRST_ATTEMPT); /* all of these are in one index interval */
+    assert_int_equal(put(w, 1, 0), 5);
+    assert_int_equal(put(w, 1, 1), FIRST_ATTEMPT);
+}
+
+static void compaction_keeps_a_first_batch_that_may_be_retried(void **state)
+{
+    struct clean_world *c = *state;
+    stele_producer_pool_init(&pool, &c->w.test.env);
+    clean_write(c, "x 1:a a |");
+    join(&c->w);
+    stele_producer_pool_evict(&pool);
+    assert_ok(clean_run(c));
+    clean_expect(c, "0x [1] 2a");
+    world_drop(&c->w);
+}
+
+static void spans_cover_every_producer_also_without_memory(void **state)
+{
+    enum { PRODUCERS = 2000 };
+    (void)state;
+    for (int has_memory = 0; has_memory < 2; has_memory++) {
+        struct stele_test_mem test;
+        struct stele_evicted evicted = {.count = 0};
+        stele_test_mem_init(&test);
+        stele_test_mem_fail(&test, !has_memory, true);
+        for (int64_t i = 0; i < PRODUCERS; i++) {
+            const int64_t id = i * 7919 % 1009;
+            stele_evicted_add(&evicted, &test.mem, (struct stele_evicted_span){id, id, i, i});
+        }
+        assert_int_equal(evicted.count, has_memory ? STELE_EVICTED_SPANS_MAX : 1);
+        for (int64_t i = 0; i < PRODUCERS; i++) {
+            const struct stele_evicted_span *span = stele_evicted_find(&evicted, i * 7919 % 1009);
+            assert_non_null(span);
+            assert_in_range(i, span->first_offset, span->last_offset);
+        }
+        stele_evicted_clear(&evicted, &test.mem);
+        stele_test_mem_check_empty(&test);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_set_up, world_tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(retries_are_found_however_the_log_came_by_its_state),
+        TEST(sequences_and_epochs_are_checked_against_the_log),
+        TEST(a_long_search_goes_on_with_each_attempt),
+        TEST(evicted_producers_are_remembered_for_five_minutes),
+        TEST(a_promotion_forgets_the_evicted_producers_too),
+        cmocka_unit_test_setup_teardown(compaction_keeps_a_first_batch_that_may_be_retried, clean_set_up,
+                                        clean_tear_down),
+        cmocka_unit_test(spans_cover_every_producer_also_without_memory),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
