@@ -31,12 +31,12 @@ void cluster_limits_draw_memory(struct cluster_plan *plan)
             setting("memory.limit", LIMIT_BYTES_MIN + sim_draw_log(&prng, LIMIT_BYTES_MAX - LIMIT_BYTES_MIN));
 }
 
-/* At the budget for a stored kind, docs/memory.md allows final refusals and duplicates, so those have room for the
- * workload. Consumers also work without sessions. */
+/* At the budget for a stored kind, docs/memory.md allows final refusals, so those have room for the workload.
+ * Consumers also work without sessions, and producers without their state. */
 int cluster_limits_draw_node(const struct cluster *run, int number, struct cluster_setting *out_settings)
 {
-    static const char *const stored[] = {"memory.budget.metadata", "memory.budget.producers", "memory.budget.groups",
-                                         "memory.budget.offsets", "memory.budget.transactions"};
+    static const char *const stored[] = {"memory.budget.metadata", "memory.budget.groups", "memory.budget.offsets",
+                                         "memory.budget.transactions"};
     struct stele_prng prng;
     int count = 0;
     if (!run->plan.frame.is_strict || cluster_frame_node_setting(&run->plan.frame, "memory.limit") == NULL)
@@ -46,6 +46,8 @@ int cluster_limits_draw_node(const struct cluster *run, int number, struct clust
     stele_prng_init(&prng, run->plan.seed, STREAM_BUDGETS + (uint64_t)number);
     if (sim_chance(&prng, 1, 2))
         out_settings[count++] = setting("memory.budget.sessions", stele_prng_range(&prng, 1, 8000));
+    out_settings[count++] =
+        setting("memory.budget.producers", sim_chance(&prng, 1, 2) ? stele_prng_range(&prng, 1, 4000) : STORED_BYTES);
     return count;
 }
 
