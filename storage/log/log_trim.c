@@ -144,21 +144,44 @@ enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offse
     return err;
 }
 
-static enum stele_err replace_all(struct stele_log *log, int64_t offset)
+static enum stele_err add_empty(struct stele_log *log, int64_t offset)
 {
     struct stele_segment *seg = NULL;
-    enum stele_reason reasons[1] = {STELE_REASON_TRUNCATED};
-    enum stele_err err = STELE_OK;
-    /* From the end, so that what is left at any time is a log; the new one may have the name of one of them. */
-    while (log->segment_count > 0 && err == STELE_OK)
-        err = stele_log__drop_segments(log, log->segment_count - 1, log->segment_count, reasons);
-    if (err == STELE_OK)
-        err = stele_segment_create(log->env, log->cache, log->dir, offset, &log->config, &seg);
+    enum stele_err err = stele_segment_create(log->env, log->cache, log->dir, offset, &log->config, &seg);
     if (err == STELE_OK)
         err = stele_log__add_segment(log, seg);
     if (err != STELE_OK)
-        stele_segment_free(log->segment_count == 0 ? seg : NULL);
+        stele_segment_free(seg);
     return err;
+}
+
+/* The replica may be in the ISR, so what is left at any time must end where the log did. The new segment comes first,
+ * and the old ones go from the front. */
+static enum stele_err replace_at_end(struct stele_log *log)
+{
+    const enum stele_reason reasons[1] = {STELE_REASON_TRUNCATED};
+    enum stele_err err = STELE_OK;
+    if (stele_log__active(log)->base_offset < log->log_end_offset)
+        err = add_empty(log, log->log_end_offset);
+    while (log->segment_count > 1 && err == STELE_OK) {
+        err = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);
+        if (err == STELE_OK)
+            err = stele_log__drop_segments(log, 0, 1, reasons);
+    }
+    return err;
+}
+
+static enum stele_err replace_all(struct stele_log *log, int64_t offset)
+{
+    const enum stele_reason reasons[1] = {STELE_REASON_TRUNCATED};
+    const struct stele_segment *active = stele_log__active(log);
+    enum stele_err err = STELE_OK;
+    if (offset == log->log_end_offset && (active->base_offset < offset || active->bytes == 0) && STELE_GUARD(550))
+        return replace_at_end(log);
+    /* From the end, so that what is left at any time is a log; the new one may have the name of one of them. */
+    while (log->segment_count > 0 && err == STELE_OK)
+        err = stele_log__drop_segments(log, log->segment_count - 1, log->segment_count, reasons);
+    return err == STELE_OK ? add_empty(log, offset) : err;
 }
 
 int64_t stele_log_point_after_cut(const struct stele_log *log, int64_t offset)

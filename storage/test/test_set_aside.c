@@ -527,6 +527,32 @@ static void test_crash_in_a_restart(void **state)
     crash_everywhere(w, try_restart, check_no_damage);
 }
 
+static void try_restart_at_the_end(struct log_world *w)
+{
+    if (stele_log_restart_at(w->log, END) == STELE_OK)
+        check_short(w, END, END);
+    else
+        assert_true(sim_disk_has_struck(w->disk));
+}
+
+static void check_same_end(struct log_world *w)
+{
+    check_short(w, stele_log_start_offset(w->log), END);
+}
+
+/* A replica in the ISR restarts there when its leader has deleted every record. */
+static void test_a_restart_at_the_end_never_shortens_the_log(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    w->open.recovery_point = w->open.high_watermark = 0;
+    w->open.expected = (struct stele_log_extent){.is_known = false};
+    crash_everywhere(w, try_restart_at_the_end, check_same_end);
+    assert_ok(stele_log_roll(w->log, STELE_REASON_GAP));
+    assert_ok(stele_log_flush(w->log));
+    crash_everywhere(w, try_restart_at_the_end, check_same_end);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, world_set_up, world_tear_down)
 
 /* An argument switches that guard off (base/guard.h). */
@@ -560,6 +586,7 @@ int main(int argc, char **argv)
         TEST(test_torn_history_is_not_foreign),
         TEST(test_foreign_history_invents_no_lost_segment),
         TEST(test_crash_in_a_restart),
+        TEST(test_a_restart_at_the_end_never_shortens_the_log),
         TEST(test_an_old_splice_is_damage),
         TEST(test_state_is_durable_after_the_first_roll),
     };
