@@ -141,8 +141,8 @@ static const char *greet(struct stele_session *session)
 }
 
 /* Kafka's clients keep asking the node that they are connected to, so one that is cut off closes the connection. A new
- * connection gets metadata, because its client may know no other node. It gets no coordinator: librdkafka would keep
- * coming back to this one. */
+ * connection gets metadata, because its client may know no other node, and is closed if it then stays idle. It gets no
+ * coordinator: librdkafka would keep coming back to this one. */
 static bool should_ask_elsewhere(const struct kafka_call *kafka)
 {
     enum { AFTER_FIRST_MS = 150 };
@@ -153,8 +153,13 @@ static bool should_ask_elsewhere(const struct kafka_call *kafka)
     const struct stele_known_node *self = stele_nodes_find(shard->nodes, shard->node->node_id);
     const int64_t now_ms = stele_env_mono_ms(shard->env);
     session->new_until_ms = stele_min_i64(session->new_until_ms, now_ms + AFTER_FIRST_MS);
-    return self != NULL && self->status.standing != STELE_STANDING_CONNECTED &&
-           (kafka->header.api_key == KAFKA_FIND_COORDINATOR || now_ms > session->new_until_ms);
+    if (self == NULL || self->status.standing == STELE_STANDING_CONNECTED)
+        return false;
+    if (kafka->header.api_key == KAFKA_FIND_COORDINATOR || now_ms > session->new_until_ms)
+        return true;
+    if (stele_timer_is_armed(&session->idle_timer))
+        stele_shard_arm(session->shard, &session->idle_timer, session->new_until_ms + 1);
+    return false;
 }
 
 static void handle(struct kafka_call *kafka)

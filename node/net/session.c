@@ -177,6 +177,15 @@ void stele_session_resume(struct stele_session *session, unsigned reasons)
     }
 }
 
+/* As long as librdkafka has this connection, it opens none to a node that knows better. */
+static bool has_served_its_purpose(const struct stele_session *session, int64_t now_ms)
+{
+    const struct stele_known_node *self = stele_nodes_find(session->shard->nodes, session->shard->node->node_id);
+    return session->is_kafka && self != NULL && self->status.standing != STELE_STANDING_CONNECTED &&
+           session->active_ms <= session->new_until_ms && now_ms > session->new_until_ms &&
+           stele_list_is_empty(&session->calls) && !expects_bytes(session);
+}
+
 static void idle_fired(struct stele_timer *timer)
 {
     struct stele_session *session = STELE_CONTAINER_OF(timer, struct stele_session, idle_timer);
@@ -187,6 +196,8 @@ static void idle_fired(struct stele_timer *timer)
         due_ms = now_ms + shard->node->limits.idle_ms;
     if (due_ms <= now_ms)
         close_conn(session, "it was idle for connections.max.idle.ms", false);
+    else if (has_served_its_purpose(session, now_ms))
+        close_conn(session, "it only fetched metadata, and this node is cut off from the controller", true);
     else if (expects_bytes(session) && stalled_ms <= now_ms)
         close_conn(session, "it sent nothing for 60 s in the middle of a request", false);
     else
