@@ -10,7 +10,7 @@
 #include <string.h>
 
 enum { CRC_BYTES = 4, HEADER_BYTES = 52, ENTRY_BYTES = 48, EXTENT_BYTES = 44, LAYOUT_BYTES = 32 };
-enum { EPOCH_BYTES = 12, SEGMENT_BYTES = 32 };
+enum { EPOCH_BYTES = 12, SEGMENT_BYTES = 52 };
 
 /* Layouts. */
 
@@ -132,6 +132,9 @@ static bool read_lists(struct stele_reader *reader, struct stele_log_layout *lay
         segment->sum_bytes = stele_read_i32(reader);
         segment->sum_crc = stele_read_u32(reader);
         segment->swap_crc = stele_read_u32(reader);
+        segment->txn_crc = stele_read_u32(reader);
+        segment->txn_checked_from = stele_read_i64(reader);
+        segment->txn_stable_offset = stele_read_i64(reader);
         if (segment->base_offset <= base_before || segment->end_offset < segment->base_offset ||
             segment->sum_bytes < 0 || segment->sum_bytes > segment->bytes)
             return false;
@@ -260,6 +263,9 @@ static void write_layout(struct stele_writer *writer, const struct stele_log_lay
         stele_write_i32(writer, segment->sum_bytes);
         stele_write_u32(writer, segment->sum_crc);
         stele_write_u32(writer, segment->swap_crc);
+        stele_write_u32(writer, segment->txn_crc);
+        stele_write_i64(writer, segment->txn_checked_from);
+        stele_write_i64(writer, segment->txn_stable_offset);
     }
 }
 

@@ -20,7 +20,8 @@
  *        i32 epoch
  *     u8 1 if a layout follows: i64 high watermark, end offset, salvage id; i32 number of epochs, of segments;
  *        for each epoch: i32 epoch, i64 start offset
- *        for each segment: i64 base offset, end offset; i32 bytes, sum_bytes; u32 sum_crc, swap_crc
+ *        for each segment: i64 base offset, end offset; i32 bytes, sum_bytes; u32 sum_crc, swap_crc;
+ *           u32 txn_crc; i64 txn_checked_from, txn_stable_offset
  *   zeros */
 #ifndef STELE_STORAGE_MANIFEST_H
 #define STELE_STORAGE_MANIFEST_H
@@ -41,6 +42,8 @@ struct stele_layout_segment {
     int32_t sum_bytes; /* the two fields of its struct stele_header_sum */
     uint32_t sum_crc;
     uint32_t swap_crc; /* file_crc of its entry in the compaction state; 0: no swap wrote it */
+    uint32_t txn_crc;  /* of the entries of its transaction index */
+    int64_t txn_checked_from, txn_stable_offset; /* as in struct stele_txn_index */
 };
 
 /** The leader epochs and the segments of a log below `end_offset`, both ascending. One block of tag LOG. */

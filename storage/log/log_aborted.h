@@ -1,8 +1,8 @@
 /* The aborted transactions of a log, for read_committed readers and the cleaner.
  *
  * A .txnindex has no checksum, and a missing one looks like a segment without aborts. So a file is only a copy: entries
- * count when this process has derived them from the batches, by an append, by recovery or by a check. A check reads a
- * segment in jobs, and replaces the file if that is wrong. A log is checked only once it is known to have transactions.
+ * count when they were derived from the batches, by an append, by recovery or by a check: in this process, or in an
+ * earlier one that left their CRC in the manifest. A check reads a segment in jobs, and replaces the file if that is wrong. A log is checked only once it is known to have transactions.
  *
  * Invariants
  *  1. No entry is used whose marker is below its index's `checked_from`.

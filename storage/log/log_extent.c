@@ -56,7 +56,10 @@ struct stele_log_layout *stele_log_layout(const struct stele_log *log, int64_t o
                                           .bytes = (int32_t)seg->bytes,
                                           .sum_bytes = seg->sum.bytes,
                                           .sum_crc = seg->sum.crc,
-                                          .swap_crc = stele_log__swap_crc(log, seg->base_offset)};
+                                          .swap_crc = stele_log__swap_crc(log, seg->base_offset),
+.txn_crc = stele_txn_index_crc(&seg->txns),
+.txn_checked_from = seg->txns.undecided_end > 0 ? INT64_MAX : seg->txns.checked_from,
+.txn_stable_offset = seg->txns.stable_offset};
     }
     return layout;
 }

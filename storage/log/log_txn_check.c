@@ -240,7 +240,7 @@ static enum stele_err choose(struct stele_log *log, struct stele_txn_check *chec
                               .has_opens = has_opens(log, index),
                               .is_known = is_known && at == target,
                               .known_count = index->is_loaded ? index->count : index->evicted_count,
-                              .known_crc = index->is_loaded ? stele_txn_index_crc(index) : index->evicted_crc,
+                              .known_crc = stele_txn_index_crc(index),
                               .undecided_from = INT64_MAX,
                               .producers = stele_producers_new(log->env->mem, INT64_MAX)};
     check->start_offset = log->log_start_offset;

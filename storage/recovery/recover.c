@@ -513,15 +513,30 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
     return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "the log cannot be opened");
 }
 
+/* What an earlier run knew of a transaction index still holds if the segment and the entries are the same. */
+static void take_recorded_txns(const struct stele_recovery *rec, int at)
+{
+    struct stele_segment *seg = rec->log->segments[at];
+    const struct stele_layout_segment *entry = stele_log_layout_find(rec->open->layout, seg->base_offset);
+    if (!is_as_recorded(rec, seg) || entry->txn_checked_from >= seg->txns.checked_from ||
+        (entry->txn_crc != stele_txn_index_crc(&seg->txns) && STELE_GUARD(642)))
+        return;
+    seg->txns.checked_from = entry->txn_checked_from;
+    seg->txns.stable_offset = at + 1 < rec->log->segment_count ? entry->txn_stable_offset : 0;
+}
+
 /* The scan has derived the entries of its segments, unless it has met damage, or has kept some without their batches.
  */
-static void settle_txns(struct stele_log *log)
+static void settle_txns(const struct stele_recovery *rec)
 {
+    struct stele_log *log = rec->log;
     for (int at = 0; at < log->segment_count; at++) {
         struct stele_txn_index *txns = &log->segments[at]->txns;
         log->has_txns = log->has_txns || txns->exists;
         if (log->damaged_count > 0 || txns->base_offset < log->compaction.state.gaps_below)
             stele_txn_index_distrust(txns);
+        if (log->damaged_count == 0)
+            take_recorded_txns(rec, at);
         if (at + 1 < log->segment_count)
             stele_txn_index_retire(txns);
         else
@@ -567,7 +582,7 @@ static enum stele_err open_log(struct stele_recovery *rec)
     err = examine_skipped(rec);
     if (err != STELE_OK)
         return stele_recovery_fail(rec, err, NULL, "the log cannot be opened");
-    settle_txns(rec->log);
+    settle_txns(rec);
     stele_log_check(rec->log);
     return STELE_OK;
 }

@@ -27,6 +27,8 @@ void stele_txn_index_distrust(struct stele_txn_index *index)
 
 uint32_t stele_txn_index_crc(const struct stele_txn_index *index)
 {
+    if (!index->is_loaded)
+        return index->evicted_crc;
     return index->count == 0 ? 0 : stele_crc32c(0, index->entries, (size_t)index->count * sizeof(*index->entries));
 }
 
@@ -219,10 +221,10 @@ enum stele_err stele_txn_index_load(struct stele_txn_index *index)
     stele_mem_free(index->env->mem, bytes);
     if (err != STELE_OK && err != STELE_NOT_FOUND)
         return err;
+    index->is_loaded = true;
     if (index->count != index->evicted_count || stele_txn_index_crc(index) != index->evicted_crc)
         stele_txn_index_distrust(index);
     drop_carried(index);
-    index->is_loaded = true;
     return STELE_OK;
 }
 

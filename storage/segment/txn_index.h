@@ -59,7 +59,7 @@ void stele_txn_index_adopt(struct stele_txn_index *index, struct stele_aborted_t
                            bool is_as_file);
 /** Replaces the file by the loaded entries, durably. Errors: IO, NO_SPACE, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_txn_index_replace(struct stele_txn_index *index);
-/** Of the loaded entries; only to be compared within this process. */
+/** Of the entries, loaded or evicted, in the machine's byte order; 0 if there are none. */
 uint32_t stele_txn_index_crc(const struct stele_txn_index *index);
 /** The first entry whose marker is at or after `offset`, or `count`. */
 int stele_aborted_txn_find(const struct stele_aborted_txn *entries, int count, int64_t offset);

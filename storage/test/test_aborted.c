@@ -111,6 +111,35 @@ static void a_wrong_index_is_rebuilt_before_it_is_used(void **state)
     assert_true(rebuilds(&c->w) > FAULTS);
 }
 
+static void a_wrong_index_differs_from_the_manifest(void **state)
+{
+    struct clean_world *c = *state;
+    c->w.has_manifest = true;
+    a_wrong_index_is_rebuilt_before_it_is_used(state);
+}
+
+static void a_restart_replays_no_recorded_segment(void **state)
+{
+    struct clean_world *c = *state;
+    c->w.has_manifest = true;
+    clean_write(c, SCRIPT " 3:g 3- 3:h 3+");
+    for (int i = 0; i < 3; i++) {
+        const enum life life = i == 1 ? CRASH : CLEAN_STOP;
+        commit_all(&c->w);
+        go_down(&c->w, life);
+        come_up(&c->w, life);
+        for (int at = 0; at < stele_log_segment_count(c->w.log); at++) {
+            struct stele_txn_check *check = stele_txn_check_new(c->w.log, stele_log_segment(c->w.log, at)->base_offset, 1);
+            int jobs = 0;
+            for (; stele_txn_check_step(c->w.log, check); jobs++)
+                (void)stele_txn_check_work(check);
+            assert_ok(stele_txn_check_end(check));
+            assert_int_equal(jobs, 1); /* which reads the index */
+        }
+        clean_check(c);
+    }
+}
+
 static void right_indexes_are_left_alone(void **state)
 {
     struct clean_world *c = *state;
@@ -563,6 +592,8 @@ int main(int argc, char **argv)
 #endif
     const struct CMUnitTest tests[] = {
         CASE(a_wrong_index_is_rebuilt_before_it_is_used),
+        CASE(a_wrong_index_differs_from_the_manifest),
+        CASE(a_restart_replays_no_recorded_segment),
         CASE(right_indexes_are_left_alone),
         CASE(all_indexes_and_snapshots_are_lost),
         CASE(the_active_segment_is_checked_while_it_grows),
