@@ -11,7 +11,8 @@ stele_module(storage
         dirs/log_dirs.c
         dirs/log_dirs_delete.c
         dirs/log_dirs_duplicate.c
-        dirs/log_dirs_manifest.c
+        dirs/log_dirs_identity.c
+    dirs/log_dirs_manifest.c
         dirs/log_dirs_move.c
         dirs/log_dirs_open.c
         dirs/log_dirs_space.c

@@ -7,6 +7,7 @@
 #include "base/guard.h"
 #include "storage/dirs/log_dirs_struct.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* The stamp's key, and the present generation. A directory has no id until it is formatted. */
@@ -185,6 +186,9 @@ static enum stele_err store(struct stele_log_dirs *dirs, int at, struct stele_ma
 {
     struct stele_log_dir *dir = &dirs->dirs[at];
     manifest->directory_id = stamp_of(dirs, at).topic_id;
+    manifest->served_epoch = dir->served_epoch;
+    manifest->node_id = dir->properties.node_id;
+    (void)snprintf(manifest->cluster_id, sizeof(manifest->cluster_id), "%s", dir->properties.cluster_id);
     manifest->generation = dir->generation + 1 + dir->failed_updates;
     const enum stele_err err = stele_manifest_write(manifest, dirs->env->vfs, dir->path, &dir->files);
     dir->failed_updates = err == STELE_OK ? 0 : dir->failed_updates + 1;

@@ -249,16 +249,15 @@ static enum stele_err look(struct stele_log_dirs *dirs, int at, struct stele_err
         return stele_error_set(error, err, "%.300s cannot be listed: %s", dir->path, stele_err_text(err));
     if (at == 0)
         err = check_first(&looking, error);
-    if (err == STELE_OK && looking.has_properties)
-        err = stele_meta_properties_read(vfs_of(dirs), dirs->env->mem, dir->path, &dir->properties, error);
+    const bool is_used = looking.has_partition || looking.has_properties || looking.has_metadata;
+    if (err == STELE_OK && is_used)
+        err = stele_log_dirs__read_identity(dirs, at, looking.has_properties, error);
     if (err != STELE_OK)
         return err;
-    dir->has_properties = looking.has_properties;
-    if (at == 0 && looking.has_properties && dirs->node_id >= 0 && dir->properties.node_id != dirs->node_id)
+    if (at == 0 && dir->has_properties && dirs->node_id >= 0 && dir->properties.node_id != dirs->node_id)
         return stele_error_set(error, STELE_FOREIGN,
                                "%.300s belongs to node %d, this is node %d: choose another directory or set node.id",
                                dir->path, (int)dir->properties.node_id, (int)dirs->node_id);
-    bool is_used = looking.has_partition || looking.has_properties || looking.has_metadata;
     return at > 0 && is_used ? check_other(dirs, at, error) : STELE_OK;
 }
 
@@ -579,9 +578,9 @@ static enum stele_err take_marker(struct stele_log_dirs *dirs, int at, struct st
     /* Another directory without meta.properties is empty. If it replaces one, the controller misses that one's id. */
     dirs->dirs[at].clean_epoch =
         at > 0 && !dirs->dirs[at].has_properties ? dirs->dirs[0].clean_epoch : marker.node_epoch;
-    err = stele_served_epoch_read(vfs_of(dirs), dirs->env->mem, dir, &dirs->dirs[at].served_epoch);
+    err = stele_log_dirs__settle_identity(dirs, at, error);
     if (err != STELE_OK)
-        return stele_error_set(error, err, "%.300s/" STELE_SERVED_EPOCH_FILE ": %s", dir, stele_err_text(err));
+        return err;
     err = look_for_failed_sync(dirs, at);
     if (err != STELE_OK)
         return stele_error_set(error, err, "%.300s/" STELE_SYNC_FAILED_FILE ": %s", dir, stele_err_text(err));

@@ -24,6 +24,7 @@ struct stele_log_dir {
     uint32_t cleaner_crc;             /* of the entries of cleaner-offset-checkpoint as last written; 0: not known */
     bool has_properties;
     struct stele_meta_properties properties;
+    bool has_bad_properties; /* the file is missing or corrupt, and `properties` are the manifest's */
     int64_t clean_epoch; /* of the marker that was taken; -1: none */
     int64_t served_epoch;
     bool has_failed_sync; /* in a life that the controller knows of last */
@@ -88,6 +89,16 @@ STELE_MUST_CHECK enum stele_err stele_log_dirs__merge_extents(struct stele_log_d
 /** The manifest's part of stele_log_dirs__forget_in. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs__forget_entries(struct stele_log_dirs *dirs, int at, const char *topic,
                                                                const struct stele_log_dirs_gone *gone);
+
+/* A directory's identity (log_dirs_identity.c). */
+
+/** Sets `properties` and `has_properties` from meta.properties, or from the manifest if that file is lost or corrupt.
+ * Writes nothing. Errors: CORRUPT (no manifest helps), IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_log_dirs__read_identity(struct stele_log_dirs *dirs, int at, bool has_file,
+                                                              struct stele_error *error);
+/** Replaces a bad meta.properties if there is room, and sets `served_epoch`. The manifest has been read. */
+STELE_MUST_CHECK enum stele_err stele_log_dirs__settle_identity(struct stele_log_dirs *dirs, int at,
+                                                                struct stele_error *error);
 
 /* Moves at a start (log_dirs_move.c). */
 

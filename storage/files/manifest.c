@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-enum { CRC_BYTES = 4, HEADER_BYTES = 52, ENTRY_BYTES = 48, EXTENT_BYTES = 44, LAYOUT_BYTES = 32 };
+enum { CRC_BYTES = 4, HEADER_BYTES = 128, ENTRY_BYTES = 48, EXTENT_BYTES = 44, LAYOUT_BYTES = 32 };
 enum { EPOCH_BYTES = 12, SEGMENT_BYTES = 52 };
 
 /* Layouts. */
@@ -216,6 +216,9 @@ enum stele_err stele_manifest_parse(struct stele_manifest *manifest, const uint8
     manifest->generation = stele_read_i64(&reader);
     read_uuid(&reader, &manifest->directory_id);
     read_uuid(&reader, &manifest->cache_id);
+    manifest->served_epoch = stele_read_i64(&reader);
+    manifest->node_id = stele_read_i32(&reader);
+    memcpy(manifest->cluster_id, stele_read_bytes(&reader, sizeof(manifest->cluster_id)), sizeof(manifest->cluster_id) - 1);
     const bool is_valid = manifest->generation > 0 && manifest->generation < INT64_MAX / 2;
     const enum stele_err err = is_valid ? read_entries(&reader, manifest) : STELE_CORRUPT;
     if (err != STELE_OK)
@@ -303,6 +306,9 @@ enum stele_err stele_manifest_encode(struct stele_manifest *manifest, uint8_t **
     stele_write_i64(&writer, manifest->generation);
     stele_write_bytes(&writer, manifest->directory_id.bytes, sizeof(manifest->directory_id.bytes));
     stele_write_bytes(&writer, manifest->cache_id.bytes, sizeof(manifest->cache_id.bytes));
+    stele_write_i64(&writer, manifest->served_epoch);
+    stele_write_i32(&writer, manifest->node_id);
+    stele_write_bytes(&writer, manifest->cluster_id, sizeof(manifest->cluster_id));
     for (int i = 0; i < manifest->count; i++)
         write_entry(&writer, &manifest->entries[i]);
     stele_put_u32(bytes, stele_crc32c(0, bytes + CRC_BYTES, count - CRC_BYTES));

@@ -13,6 +13,7 @@
  *   u32       bytes before those zeros
  *   i64       generation, which counts the updates
  *   16 bytes  directory id; 16 bytes page cache id
+ *   i64       served epoch; i32 node id; 64 bytes cluster id, padded with zeros
  *   entries, ascending by topic name and partition:
  *     u8 length of the topic name, the name and a zero byte; i32 partition; 16 bytes topic id
  *     i64 recovery point, log start offset, high watermark
@@ -78,6 +79,10 @@ struct stele_manifest {
     int64_t generation; /* 0: there is none */
     struct stele_uuid directory_id;
     struct stele_uuid cache_id; /* of the boot and mounts under which it was written; zero: not known */
+    /* Copies of what stele-served-epoch and meta.properties hold without a checksum. */
+    int64_t served_epoch;
+    int32_t node_id;
+    char cluster_id[64]; /* empty: the directory was not formatted */
     struct stele_manifest_entry *entries;
     int count;
     uint8_t *bytes; /* holds the topic names */

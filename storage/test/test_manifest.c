@@ -507,6 +507,54 @@ static void test_mark_of_a_full_disk_deletes_nothing(void **state)
     world_check_readable(w, 0, END);
 }
 
+static void expect_identity(struct log_world *w, const struct stele_meta_properties *expected)
+{
+    struct stele_meta_properties found;
+    struct stele_log_dirs *dirs = open_dirs(w);
+    assert_true(stele_log_dirs_identity(dirs, &found));
+    stele_log_dirs_close(dirs);
+    for (int i = 0; i < 2; i++) { /* and in the file */
+        assert_string_equal(found.cluster_id, expected->cluster_id);
+        assert_string_equal(found.directory_id, expected->directory_id);
+        assert_int_equal(found.node_id, expected->node_id);
+        assert_ok(stele_meta_properties_read(world_vfs(w), w->test.env.mem, "/a", &found, NULL));
+    }
+}
+
+static void test_identity_is_restored(void **state)
+{
+    static const char path[] = "/a/" STELE_META_PROPERTIES_FILE;
+    struct log_world *w = *state;
+    struct stele_meta_properties properties;
+    uint8_t text[256];
+    create_recorded(w, 5, 1);
+    assert_ok(stele_meta_properties_read(world_vfs(w), w->test.env.mem, "/a", &properties, NULL));
+    const size_t count = sim_disk_peek(w->disk, path, text, sizeof(text), 0);
+    for (size_t bit = 0; bit < 8 * count; bit++) {
+        disk_put(w->disk, path, text, count);
+        assert_ok(sim_disk_flip(w->disk, path, (int64_t)bit / 8, (uint8_t)(1U << bit % 8)));
+        expect_identity(w, &properties);
+    }
+    assert_ok(world_vfs(w)->ops->unlink(world_vfs(w), path));
+    expect_identity(w, &properties);
+    strcpy(properties.cluster_id, "AAAAAAAAAAAAAAAAAAAAAQ"); /* as stele quorum recover does */
+    assert_ok(stele_meta_properties_write(world_vfs(w), "/a", &properties, 0));
+    expect_identity(w, &properties);
+}
+
+static void test_served_epoch_does_not_fall(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_log_dirs *dirs = create_dirs(w);
+    assert_ok(stele_log_dirs_mark_served(dirs, 7));
+    assert_ok(record(w, dirs, 5, 1));
+    stele_log_dirs_close(dirs);
+    assert_ok(stele_served_epoch_write(world_vfs(w), "/a", 3));
+    dirs = open_dirs(w);
+    assert_int_equal(stele_log_dirs_served_epoch(dirs, 0), 7);
+    stele_log_dirs_close(dirs);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, world_set_up, world_tear_down)
 
 /* An argument switches that guard off (base/guard.h). */
@@ -528,6 +576,8 @@ int main(int argc, char **argv)
         TEST(test_crash_in_an_update),
         TEST(test_what_a_start_has_read_is_durable),
         TEST(test_corrupt_topic_id_counts_as_missing),
+        TEST(test_identity_is_restored),
+        TEST(test_served_epoch_does_not_fall),
         TEST(test_entry_is_not_of_a_later_replica),
         TEST(test_scrubber_finds_a_base_offset_in_a_gap),
         TEST(test_recovery_finds_a_base_offset_in_a_gap),
