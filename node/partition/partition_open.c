@@ -46,11 +46,12 @@ static enum stele_err sync_opened(struct stele_partition *partition, struct stel
     return stele_log_is_failed(log) || (err != STELE_NO_SPACE && err != STELE_NO_MEMORY) ? err : STELE_OK;
 }
 
-/* Since the directory was listed. The file of an unnamed partition is written when its names are synced. */
+/* Since the directory was listed. The file of an unnamed partition is written when its names are synced. A clean start
+ * leaves this to the periodic check of files. */
 static bool has_lost_id(const struct stele_partition *partition, struct stele_env *env)
 {
     struct stele_uuid topic_id;
-    return partition->names.are_synced &&
+    return partition->names.are_synced && !partition->open.was_clean &&
            stele_partition_metadata_read(env->vfs, env->mem, partition->path, &topic_id) == STELE_NOT_FOUND;
 }
 

@@ -544,13 +544,13 @@ static enum stele_err read_replicas(struct stele_log_dirs *dirs, struct stele_er
     return STELE_OK;
 }
 
-/* Before any log is opened, which takes its own mark away. */
-static enum stele_err look_for_failed_sync(struct stele_log_dirs *dirs, int at)
+/* Before any log is opened, which takes its own mark away. A clean stop has closed every log, so none has a mark. */
+static enum stele_err look_for_failed_sync(struct stele_log_dirs *dirs, int at, bool was_clean)
 {
     const char *dir = dirs->dirs[at].path;
     bool was_marked = false, is_due = false;
     enum stele_err err = stele_resync_is_due(vfs_of(dirs), dir, &was_marked);
-    for (int i = 0; i < dirs->found_count && err == STELE_OK && !was_marked && !is_due; i++) {
+    for (int i = 0; i < dirs->found_count && err == STELE_OK && !was_clean && !was_marked && !is_due; i++) {
         const struct stele_found_log *found = &dirs->found[i];
         char name[STELE_TOPIC_NAME_MAX + 16], path[STELE_PATH_BYTES];
         if (found->dir != at)
@@ -581,7 +581,7 @@ static enum stele_err take_marker(struct stele_log_dirs *dirs, int at, struct st
     err = stele_log_dirs__settle_identity(dirs, at, error);
     if (err != STELE_OK)
         return err;
-    err = look_for_failed_sync(dirs, at);
+    err = look_for_failed_sync(dirs, at, marker.was_clean);
     if (err != STELE_OK)
         return stele_error_set(error, err, "%.300s/" STELE_SYNC_FAILED_FILE ": %s", dir, stele_err_text(err));
     for (int i = 0; i < dirs->found_count; i++) {

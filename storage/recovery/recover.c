@@ -238,6 +238,17 @@ static enum stele_err heal_sealed(struct stele_recovery *rec, int *inout_first, 
     return STELE_OK;
 }
 
+/* The indexes of a segment this small have no entry but the closing one, so its batches tell more at less cost. */
+static enum stele_err activate_last(struct stele_recovery *rec, struct stele_segment *seg)
+{
+    rec->is_tail_unindexed = is_as_recorded(rec, seg) ? seg->bytes <= rec->log->config.index_interval_bytes : seg->bytes == 0;
+    if (!rec->is_tail_unindexed)
+        return stele_segment_activate(seg);
+    const enum stele_err err = stele_segment_restart_indexes(seg);
+    seg->is_unsynced = false;
+    return err;
+}
+
 /* After a clean stop: the tail is looked at, not scanned, unless it contradicts the stop. */
 static enum stele_err load_clean(struct stele_recovery *rec, bool *out_is_clean)
 {
@@ -247,7 +258,7 @@ static enum stele_err load_clean(struct stele_recovery *rec, bool *out_is_clean)
     bool is_sound = false, needs = false;
     enum stele_err err = needs_rebuild(rec, last, &needs, &reason);
     if (err == STELE_OK && !needs && !has_hint_in(rec, last)) {
-        err = stele_segment_activate(log->segments[last]);
+        err = activate_last(rec, log->segments[last]);
         err = err == STELE_OK
                   ? stele_recovery_read_tail(rec, last, &is_sound)
                   : stele_recovery_fail(rec, err, log->segments[last], "cannot read the segment or its indexes");
@@ -386,7 +397,7 @@ static bool is_as_closed(const struct stele_recovery *rec)
     struct stele_segment *active = stele_log__active(rec->log);
     struct stele_time_entry last;
     return !rec->is_changed && !rec->is_snapshot_behind && !rec->has_wrong_epoch_file && !rec->open->is_new &&
-           stele_time_index_last(&active->times, &last) == STELE_OK && last.timestamp == active->max_timestamp;
+           (rec->is_tail_unindexed || (stele_time_index_last(&active->times, &last) == STELE_OK && last.timestamp == active->max_timestamp));
 }
 
 static void settle_offsets(struct stele_recovery *rec, bool is_clean)

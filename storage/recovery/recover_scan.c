@@ -794,7 +794,7 @@ static enum stele_err load_snapshot(struct stele_recovery *rec, struct stele_pro
     for (int i = rec->files.snapshot_count - 1; i >= 0; i--) {
         int64_t offset = rec->files.snapshots[i];
         char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
-        if (offset > target || offset < first)
+        if (offset > target || offset < first || offset == 0) /* no producer has written before offset 0 */
             continue;
         stele_segment_name(offset, ".snapshot", name);
         enum stele_err err = stele_path_join(path, rec->open->dir, name);
@@ -876,6 +876,10 @@ static enum stele_err read_tail(struct stele_recovery *rec, struct stele_segment
     bool is_time_sound =
         has_no_time || (time->timestamp >= 0 && time->offset >= seg->base_offset && time->offset < entry->offset);
     int64_t end = seg->base_offset;
+    if (seg->bytes == 0 && entry->pos == 0 && is_time_sound) {
+        rec->end = end;
+        return STELE_OK;
+    }
     enum stele_err err = stele_cached_file_pin(seg->file, &file);
     if (err != STELE_OK)
         return err;
@@ -893,6 +897,8 @@ static enum stele_err read_tail(struct stele_recovery *rec, struct stele_segment
             (batch.pos - entry->pos > 4 * rec->log->config.index_interval_bytes &&
              !stele_offset_index_is_full(&seg->offsets)))
             err = STELE_CORRUPT;
+        if (err == STELE_OK && rec->is_tail_unindexed)
+            err = stele_segment_index_batch(seg, &rec->log->config, batch.pos, batch.bytes, &batch.header);
         is_time_sound = is_time_sound || (last == time->offset && batch.header.max_timestamp == time->timestamp);
         is_first = false;
         end = last + 1;
