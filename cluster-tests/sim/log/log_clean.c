@@ -138,13 +138,7 @@ static void start(struct run *run)
     struct crash_world *world = run->world;
     struct stele_recovery_report report;
     struct stele_error error = {.text = ""};
-    struct stele_log_open open = {.env = &world->test.env,
-                                  .dir = CRASH_DIR,
-                                  .name = "t-0",
-                                  .config = world->config,
-                                  .recovery_point = world->checkpoint.recovery_point,
-                                  .log_start_offset = world->checkpoint.log_start_offset,
-                                  .high_watermark = world->checkpoint.high_watermark};
+    const struct stele_log_open open = crash_open_inputs(world);
     world->model.doing = "recovery of a compacted log";
     while (world->log == NULL) {
         sim_disk_arm(world->disk, crash_chance(world, 1, 3) ? draw(run, 1, 60) : 0,
@@ -159,6 +153,8 @@ static void start(struct run *run)
     MODEL_CHECK(&world->model, stele_log_end_offset(world->log) >= world->durable_end,
                 "the log ends at %lld, %lld was promised", (long long)stele_log_end_offset(world->log),
                 (long long)world->durable_end);
+    if (world->is_replicated && !stele_log_reaches(world->log, &world->extent)) /* the lost tail is given up */
+        crash_record(world, INT64_MAX);
     keyed_adopt(&run->model, world->log);
     check(run);
 }

@@ -38,6 +38,8 @@
     P(CRASH_IN_TRUNCATION)                                                                                             \
     P(OPEN_CLEAN)                                                                                                      \
     P(OPEN_UNCLEAN)                                                                                                    \
+    P(OPEN_RECORDED)  \
+    P(OPEN_REPLICATED)  \
     P(OPEN_TWICE)                                                                                                      \
     P(FULL_DISK)                                                                                                       \
     P(FULL_DISK_AT_SYNC)                                                                                               \
@@ -119,6 +121,10 @@ struct crash_world {
     struct stele_prng prng;
     struct log_model model;
     struct crash_checkpoint checkpoint;
+    /* The rest of the log's entry in the manifest. Without `has_manifest`, every start imports the log. */
+    struct stele_log_extent extent;
+    struct stele_log_layout *layout;
+    bool has_manifest, is_replicated;
     int64_t durable_end; /* promised over a power loss */
     int64_t kept_end;    /* promised over the death of the process */
     int64_t start_max;   /* the log start can be no higher */
@@ -155,6 +161,10 @@ enum stele_err crash_work(struct crash_world *world);
 enum stele_err crash_close(struct crash_world *world);
 /** Writes the checkpoints from the log. */
 void crash_write_checkpoint(struct crash_world *world);
+/** Records the log below `offset_max` in the manifest. With -1, the entry is lost. */
+void crash_record(struct crash_world *world, int64_t offset_max);
+/** What the next start goes by. */
+struct stele_log_open crash_open_inputs(struct crash_world *world);
 /** Cuts the log at `offset`, the checkpoints first. */
 enum stele_err crash_truncate(struct crash_world *world, int64_t offset);
 /** Learns the producers from the log again. */

@@ -277,6 +277,7 @@ static void rot_checkpoint(struct crash_world *world)
     struct crash_checkpoint *checkpoint = &world->checkpoint;
     if (world->had_damage || log_model_has_rot(&world->model, 0, INT64_MAX))
         return;
+    crash_record(world, -1); /* only an import reads those files */
     switch (stele_prng_below(&world->prng, 3)) {
     case 0:
         checkpoint->recovery_point = 0;

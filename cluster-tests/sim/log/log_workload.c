@@ -302,6 +302,31 @@ static enum stele_err work_flush(struct crash_world *world)
     return err;
 }
 
+void crash_record(struct crash_world *world, int64_t offset_max)
+{
+    const bool is_recorded = world->has_manifest && offset_max >= 0;
+    stele_mem_free(mem_of(world), world->layout);
+    world->layout = is_recorded ? stele_log_layout(world->log, offset_max) : NULL;
+    world->extent = is_recorded ? stele_log_extent(world->log, offset_max) : (struct stele_log_extent){.is_known = false};
+}
+
+struct stele_log_open crash_open_inputs(struct crash_world *world)
+{
+    world->reached[POINT_OPEN_RECORDED] += world->layout != NULL;
+    world->reached[POINT_OPEN_REPLICATED] += world->layout != NULL && world->is_replicated;
+    return (struct stele_log_open){.env = &world->test.env,
+                                   .dir = CRASH_DIR,
+                                   .name = "t-0",
+                                   .config = world->config,
+                                   .was_clean = world->checkpoint.is_clean,
+                                   .recovery_point = world->checkpoint.recovery_point,
+                                   .log_start_offset = world->checkpoint.log_start_offset,
+                                   .high_watermark = world->checkpoint.high_watermark,
+                                   .expected = world->extent,
+                                   .layout = world->layout,
+                                   .is_replicated = world->is_replicated};
+}
+
 void crash_write_checkpoint(struct crash_world *world)
 {
     struct stele_log *log = world->log;
@@ -310,6 +335,7 @@ void crash_write_checkpoint(struct crash_world *world)
         (struct crash_checkpoint){.recovery_point = stele_log_checkpoint_point(log),
                                   .log_start_offset = stele_log_start_offset(log),
                                   .high_watermark = world->is_lossy_mark ? mark : stele_min_i64(mark, synced)};
+    crash_record(world, INT64_MAX);
 }
 
 enum stele_err crash_truncate(struct crash_world *world, int64_t offset)
@@ -321,6 +347,8 @@ enum stele_err crash_truncate(struct crash_world *world, int64_t offset)
         stele_min_i64(checkpoint->recovery_point, stele_log_point_after_cut(world->log, offset));
     checkpoint->high_watermark = stele_min_i64(checkpoint->high_watermark, offset);
     checkpoint->log_start_offset = stele_min_i64(checkpoint->log_start_offset, offset);
+    if (world->extent.high_watermark > offset)
+        crash_record(world, offset);
     world->durable_end = stele_min_i64(world->durable_end, offset);
     world->kept_end = stele_min_i64(world->kept_end, offset);
     enum stele_err err = stele_log_truncate(world->log, offset);
@@ -359,6 +387,8 @@ static enum stele_err work_restart_at(struct crash_world *world)
     world->model.doing = "restart_at";
     world->epoch++;
     world->checkpoint = (struct crash_checkpoint){.log_start_offset = world->checkpoint.log_start_offset};
+    if (world->extent.is_known)
+        crash_record(world, stele_log_start_offset(world->log));
     world->durable_end = 0;
     world->kept_end = 0;
     world->start_max = offset;

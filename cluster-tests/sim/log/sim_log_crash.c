@@ -229,15 +229,8 @@ static enum stele_err open_log(struct crash_world *world, struct stele_recovery_
 {
     struct crash_checkpoint *checkpoint = &world->checkpoint;
     struct stele_error error = {.err = STELE_OK};
-    struct stele_log_open open = {.env = &world->test.env,
-                                  .dir = CRASH_DIR,
-                                  .name = "t-0",
-                                  .config = world->config,
-                                  .is_new = world->is_new,
-                                  .was_clean = checkpoint->is_clean,
-                                  .recovery_point = checkpoint->recovery_point,
-                                  .log_start_offset = checkpoint->log_start_offset,
-                                  .high_watermark = checkpoint->high_watermark};
+    struct stele_log_open open = crash_open_inputs(world);
+    open.is_new = world->is_new;
     world->is_named = !world->is_new; /* a start that is not the first syncs it */
     world->is_new = false;
     checkpoint->is_clean = false; /* the marker goes before a log is touched */
@@ -298,6 +291,8 @@ static void check_damage(struct crash_world *world, const struct crash_checkpoin
     struct log_model *model = &world->model;
     struct stele_log *log = world->log;
     int64_t point = stele_max_i64(before->high_watermark, before->recovery_point), from = 0;
+    if (world->is_replicated) /* it may report committed records that were not synced, since it can refetch them */
+        point = stele_max_i64(point, world->extent.high_watermark);
     world->point_max = stele_max_i64(world->point_max, point);
     for (int i = 0; i < stele_log_damaged_count(log); i++)
         MODEL_CHECK(model, point <= 0 || stele_log_damaged(log, i)->first_offset < world->point_max,
@@ -380,6 +375,8 @@ static void heal(struct crash_world *world)
                     (long long)sound_end);
         check_log(world);
     }
+    if (world->is_replicated && !stele_log_reaches(world->log, &world->extent))
+        crash_record(world, INT64_MAX);
     if (crash_chance(world, 1, 2))
         world->epoch++;
     crash_meet_producers(world);
@@ -574,6 +571,8 @@ static void run_begin(struct crash_world *world, uint64_t seed)
     memset(world->producers, 0, sizeof(world->producers)); /* a seed says all */
     world->has_lost_pages = world->has_late_errors = false;
     world->sync_failures = 0;
+    world->has_manifest = seed % 3 != 0;
+    world->is_replicated = seed % 3 == 2;
     draw_config(world);
     disk_new(world, seed);
     world->is_new = true;
@@ -584,6 +583,7 @@ static void run_begin(struct crash_world *world, uint64_t seed)
 static void run_end(struct crash_world *world)
 {
     drop_log(world);
+    crash_record(world, -1);
     crash_drop_pending(world);
     stele_file_cache_free(world->cache);
     sim_disk_free(world->disk);
