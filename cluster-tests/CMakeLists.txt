@@ -77,6 +77,7 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_salvage.c
     sim/cluster/cluster_script.c
     sim/cluster/cluster_stalls.c
+    sim/cluster/cluster_state_rot.c
     sim/cluster/cluster_states.c
     sim/cluster/cluster_try.c
     sim/cluster/cluster_txn_audit.c

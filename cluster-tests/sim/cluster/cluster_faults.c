@@ -374,6 +374,21 @@ static bool forms_with(const struct cluster *run, const struct cluster_node *nod
     return false;
 }
 
+static void rot_state(struct cluster_node *node, const struct cluster_fault *fault)
+{
+    if (cluster_skip(node->run, CLUSTER_SKIP_ONLY_STRICT, !node->run->plan.frame.is_strict))
+        return;
+    if (fault->for_us <= 0 || node->server.state == SIM_SERVER_DOWN) {
+        cluster_rot_state(node, fault->arg);
+        return;
+    }
+    node->pending_state_rot = fault->arg + 1;
+    if (fault->arg % 2 == 1)
+        stop(node, fault->for_us);
+    else
+        die(node, SIM_DEATH_KILL, fault->for_us);
+}
+
 static void strike(struct cluster *run, const struct cluster_fault *fault)
 {
     struct cluster_node *node = node_at(run, fault->a);
@@ -423,6 +438,9 @@ static void strike(struct cluster *run, const struct cluster_fault *fault)
         }
         node->pending_loss = fault->arg + 1;
         stop(node, fault->for_us);
+        break;
+    case CLUSTER_STATE_ROT:
+        rot_state(node, fault);
         break;
     case CLUSTER_REMOUNT:
         node->wants_remount = node->server.state != SIM_SERVER_DOWN;

@@ -208,6 +208,18 @@ static struct cluster_topic *owner_of(struct cluster_node *node, struct cluster_
     return topic;
 }
 
+void cluster_note_lost_files(struct cluster_node *node, struct cluster_topic *topic, int number)
+{
+    if (!cluster_target_is_internal(topic)) {
+        struct cluster_replica *replica = &node->replicas[topic - node->run->book.topics][number];
+        struct cluster_partition *partition = &topic->partitions[number];
+        const bool is_open = cluster_node_lives(node) && has_open_log(node, topic, number);
+        replica->files = is_open ? CLUSTER_FILES_UNNOTICED : CLUSTER_FILES_REFILLING;
+        partition->lost_gaps_below = stele_max_i64(partition->lost_gaps_below, replica->gaps_below);
+    }
+    cluster_note_replica_loss(node, topic, number);
+}
+
 static void lose_files(struct cluster_node *node, struct cluster_topic *topic, int number, enum sim_file_loss loss)
 {
     struct cluster *run = node->run;
@@ -247,13 +259,7 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
             cluster_note_rot(node, owner, number, cluster_past_of(node, owner, number)->backup_rot);
         remember_disk(node, before);
         cluster_budget_note_damage(node, topic, number, is_hidden);
-        if (!cluster_target_is_internal(topic)) {
-            struct cluster_replica *replica = &node->replicas[owner - run->book.topics][number];
-            struct cluster_partition *partition = &owner->partitions[number];
-            replica->files = is_owner_open ? CLUSTER_FILES_UNNOTICED : CLUSTER_FILES_REFILLING;
-            partition->lost_gaps_below = stele_max_i64(partition->lost_gaps_below, replica->gaps_below);
-        }
-        cluster_note_replica_loss(node, owner, number);
+        cluster_note_lost_files(node, owner, number);
         cluster_reach(run, is_owner_open ? CLUSTER_POINT_LOST_WHILE_OPEN : CLUSTER_POINT_LOST_WHILE_CLOSED);
         sim_world_log(&run->world, "%s: %s suffers file loss %d", node->server.process.name, dir, (int)loss);
         return;

@@ -80,14 +80,15 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "throttles",
                                                            "added partitions",
                                                            "descriptors",
-                                                           "memory limits"};
+                                                           "memory limits",
+"state files"};
     return names[class];
 }
 
 bool cluster_class_is_call(enum cluster_class class)
 {
     return (class >= CLUSTER_CLASS_TOPICS && class <= CLUSTER_CLASS_DISK_MOVES) || class == CLUSTER_CLASS_REPLACEMENT ||
-           class == CLUSTER_CLASS_POLICY || (class >= CLUSTER_CLASS_UPGRADE && class != CLUSTER_CLASS_DESCRIPTORS);
+           class == CLUSTER_CLASS_POLICY || (class >= CLUSTER_CLASS_UPGRADE && class != CLUSTER_CLASS_DESCRIPTORS && class != CLUSTER_CLASS_STATE_ROT);
 }
 
 bool cluster_class_is_strict(enum cluster_class class)
@@ -314,6 +315,14 @@ static void draw_descriptors(struct maker *maker, struct cluster_fault *fault)
     }
 }
 
+/* A running node soon overwrites most of these files, so it usually goes down first. */
+static void draw_state_rot(struct maker *maker, struct cluster_fault *fault)
+{
+    *fault = (struct cluster_fault){.kind = CLUSTER_STATE_ROT, .a = maker->self, .b = CLUSTER_NOBODY};
+    fault->arg = draw(maker, 0, INT32_MAX);
+    fault->for_us = draw(maker, 0, 3) > 0 ? draw_log(maker, SECOND_US / 100, 5 * SECOND_US) : 0;
+}
+
 static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cluster_class class)
 {
     static const enum cluster_fault_kind of[] = {
@@ -416,6 +425,8 @@ static void make_class(struct maker *maker, enum cluster_class class, int64_t me
             return;
         if (class == CLUSTER_CLASS_DESCRIPTORS)
             draw_descriptors(maker, &fault);
+        else if (class == CLUSTER_CLASS_STATE_ROT)
+            draw_state_rot(maker, &fault);
         else
             draw_fault(maker, &fault, class);
         fault.at_us = at_us;

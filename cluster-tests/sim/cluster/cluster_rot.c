@@ -348,13 +348,13 @@ static bool is_fresh(const struct cluster_node *node, const char *dir, const cha
     return count < FRESH_BATCHES;
 }
 
-/* Another limit: above the recovery point, a corrupt epoch can go unnoticed if it lies between those of its neighbours.
- */
-static bool may_pass(const struct cluster_node *node, const char *dir, struct cluster_log_place place,
+/* Another limit: in a batch that the last checkpoint does not cover, a corrupt epoch can go unnoticed if it lies between
+ * those of its neighbours. */
+static bool is_plausible(const struct cluster_node *node, const char *dir, struct cluster_log_place place,
                      int32_t epoch_before, int32_t epoch)
 {
     struct stele_batch_header next;
-    if (place.offset <= checkpointed(node, dir) || epoch < epoch_before)
+    if (epoch < epoch_before)
         return false;
     const bool has_next = cluster_log_find(node->server.disk, dir, &place, place.offset, &next);
     return epoch <= (has_next ? next.partition_leader_epoch : EPOCH_MAX);
@@ -399,8 +399,8 @@ void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *faul
         /* In a cleaned range, a corrupt base offset can pass for a gap: a limit in docs/corruption.md. */
         const bool is_of_epoch = stele_prng_chance(&prng, 1, 2) || files.is_compacted;
         const int bit = (int)stele_prng_below(&prng, is_of_epoch ? 32 : 64);
-        if (is_of_epoch && cluster_skip(run, CLUSTER_SKIP_PLAUSIBLE_EPOCH,
-                                        may_pass(node, dir, place, choice.epoch_before,
+        if (is_of_epoch && rot.to > checkpointed_to && cluster_skip(run, CLUSTER_SKIP_PLAUSIBLE_EPOCH,
+                                        is_plausible(node, dir, place, choice.epoch_before,
                                                  (int32_t)((uint32_t)header.partition_leader_epoch ^ 1U << bit))))
             return;
         flip_bit(node, path, place.at, (is_of_epoch ? STELE_BATCH_POS_MAGIC : STELE_BATCH_POS_LENGTH) - 1 - bit / 8,

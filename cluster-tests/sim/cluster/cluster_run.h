@@ -137,6 +137,9 @@ enum {
     P(POSTPONED, "faults that waited for the budget")                                                                  \
     P(INTACT_AGAIN, "nodes intact again")                                                                              \
     P(HIDDEN_LOSS, "losses after the last checkpoint")                                                                 \
+    P(STATE_FILE_DAMAGED, "state files damaged") \
+    P(MANIFEST_COPY_DAMAGED, "single copies of a manifest damaged") \
+    P(MANIFEST_DAMAGED, "manifests damaged in both copies") \
     P(OFFSETS_DAMAGED, "damaged replicas of __consumer_offsets")                                                       \
     P(TXN_STATE_DAMAGED, "damaged replicas of __transaction_state")                                                    \
     P(LEVEL_RAISED, "feature levels raised")                                                                           \
@@ -252,6 +255,7 @@ struct cluster_node {
     /* Copies of its disk, or NULL: by back-up, and before the last lose-files, the newest first. */
     struct sim_disk *backup, *before_loss[4];
     int64_t pending_loss; /* + 1: the arg of a lose-files that waits for it to stop; 0: none */
+    int64_t pending_state_rot; /* the same for a state-rot */
     int64_t sent_at_loss; /* the number of records sent before it last lost data of any replica */
     int64_t failed_calls; /* of its disk, before this life */
     bool has_lost_data;
@@ -492,6 +496,10 @@ void cluster_rot(struct cluster_node *node, const struct cluster_fault *fault);
 void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *fault);
 /** Damages a .txnindex of the node, or none. The log has all that it says, so this needs no budget and no excuse. */
 void cluster_rot_index(struct cluster_node *node, const struct cluster_fault *fault);
+/** Damages one file that holds no records, or both copies of a manifest (cluster_state_rot.c). */
+void cluster_rot_state(struct cluster_node *node, int64_t seed);
+/** Tells the checkers that the replica has to refetch, or will notice that it has to. */
+void cluster_note_lost_files(struct cluster_node *node, struct cluster_topic *topic, int number);
 
 void cluster_note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number, struct cluster_rot rot);
 /** When a replica's log was opened: if its files are valid, no rot excuses it any more. */

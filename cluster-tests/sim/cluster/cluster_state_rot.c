@@ -1,0 +1,119 @@
+/* The fault class "state files": one file without records is removed, shortened, corrupted or replaced by an older
+ * copy; or both copies of a manifest are. Except for stele-compaction, the checkers are told of no loss. */
+#include "base/check.h"
+#include "cluster-tests/sim/cluster/cluster_run.h"
+#include "cluster-tests/sim/runtime/sim_disk_struct.h"
+#include "cluster-tests/sim/runtime/sim_file_loss.h"
+#include "storage/files/compaction_file.h"
+#include "storage/files/manifest.h"
+#include "storage/files/moved_file.h"
+#include "storage/files/resync.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { PATH_BYTES = STELE_PATH_BYTES + 256 };
+
+/* False: the file is missing, or the damage would not change it. */
+static bool damage(struct cluster_node *node, const char *path, struct stele_prng *prng)
+{
+    static const char *const texts[] = {"corrupted", "shortened", "removed", "replaced by an older copy"};
+    struct sim_disk *disk = node->server.disk;
+    uint8_t bytes[4096];
+    int64_t used = (int64_t)sim_disk_peek(disk, path, bytes, sizeof(bytes), 0);
+    const bool has_backup = node->backup != NULL && sim_file_bytes(node->backup, path) >= 0;
+    const int64_t how = stele_prng_range(prng, used > 0 ? 0 : 2, has_backup ? 3 : 2);
+    if (sim_file_bytes(disk, path) < 0)
+        return false;
+    while (used > 1 && bytes[used - 1] == 0) /* preallocated */
+        used--;
+    if (how == 0) {
+        const int64_t pos = stele_prng_range(prng, 0, used - 1);
+        STELE_ASSERT(sim_disk_flip(disk, path, pos, (uint8_t)(1U << stele_prng_below(prng, 8))) == STELE_OK);
+    } else if (how == 3) {
+        sim_restore_file(disk, path, node->backup);
+    } else {
+        sim_shorten_file(disk, path, how == 1 ? stele_prng_range(prng, 0, used - 1) : -1);
+    }
+    sim_world_log(&node->run->world, "%s: %s is %s", node->server.process.name, path, texts[how]);
+    return true;
+}
+
+struct choice {
+    struct sim_disk *disk;
+    struct stele_prng *prng;
+    const char *dir;
+    uint64_t count;
+    char path[PATH_BYTES];
+};
+
+/* Leaves out records, what an operation under way has just written, and the limits of docs/durability.md. */
+static void consider(void *arg, const char *name)
+{
+    static const char *const left_out[] = {"*.log*", "*.aside-*", "*.tmp",          "*.cleaned",           "*.swap",
+                                           "*.deleted", ".lock", STELE_MOVED_FILE, STELE_SYNC_FAILED_FILE};
+    struct choice *choice = arg;
+    char path[PATH_BYTES];
+    (void)snprintf(path, sizeof(path), "%s/%s", choice->dir, name);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(left_out); i++) {
+        if (sim_pattern_fits(left_out[i], name))
+            return;
+    }
+    if (sim_file_bytes(choice->disk, path) >= 0 && stele_prng_below(choice->prng, ++choice->count) == 0)
+        memcpy(choice->path, path, sizeof(path));
+}
+
+static bool damage_any(struct cluster_node *node, const char *dir, struct stele_prng *prng, struct choice *out_choice)
+{
+    *out_choice = (struct choice){.disk = node->server.disk, .prng = prng, .dir = dir};
+    sim_disk_peek_names(node->server.disk, dir, consider, out_choice);
+    if (out_choice->count == 0 || !damage(node, out_choice->path, prng))
+        return false;
+    cluster_reach(node->run, CLUSTER_POINT_STATE_FILE_DAMAGED);
+    return true;
+}
+
+static bool damage_replica(struct cluster_node *node, struct stele_prng *prng)
+{
+    struct cluster *run = node->run;
+    struct choice choice;
+    char dir[STELE_PATH_BYTES];
+    struct cluster_topic *topic =
+        cluster_target(run, (int)stele_prng_range(prng, 0, cluster_plan_last_target(&run->plan)));
+    const int number = (int)stele_prng_below(prng, (uint64_t)topic->partition_count);
+    const struct cluster_strict_files files = cluster_target_files(topic, number);
+    if (!topic->is_seen || topic->is_gone || !cluster_strict_find(node->server.disk, &files, dir) ||
+        !damage_any(node, dir, prng, &choice))
+        return false;
+    cluster_budget_note_damage(node, topic, number, false);
+    if (sim_pattern_fits("*/" STELE_COMPACTION_FILE, choice.path))
+        cluster_note_lost_files(node, topic, number);
+    return true;
+}
+
+static bool damage_manifest(struct cluster_node *node, const char *dir, int copies, struct stele_prng *prng)
+{
+    const int first = (int)stele_prng_below(prng, 2);
+    char path[PATH_BYTES];
+    int count = 0;
+    for (int i = 0; i < copies; i++) {
+        (void)snprintf(path, sizeof(path), "%s/%s", dir, stele_manifest_name((first + i) % 2));
+        count += damage(node, path, prng);
+    }
+    if (count > 0)
+        cluster_reach(node->run, count == 2 ? CLUSTER_POINT_MANIFEST_DAMAGED : CLUSTER_POINT_MANIFEST_COPY_DAMAGED);
+    return count > 0;
+}
+
+void cluster_rot_state(struct cluster_node *node, int64_t seed)
+{
+    struct stele_prng prng;
+    struct choice choice;
+    stele_prng_init(&prng, node->run->world.seed, (uint64_t)seed);
+    const char dir[] = {(char)('a' + stele_prng_range(&prng, 0, node->dir_count - 1)), 0};
+    const int64_t target = stele_prng_range(&prng, 0, 5);
+    const bool is_done = target < 2    ? damage_manifest(node, dir, (int)target + 1, &prng)
+                         : target == 2 ? damage_any(node, dir, &prng, &choice)
+                                       : damage_replica(node, &prng);
+    (void)cluster_skip(node->run, CLUSTER_SKIP_NO_DATA, !is_done);
+}
