@@ -120,7 +120,8 @@ enum stele_err stele_integrity_restore_directory(struct stele_partition *partiti
 {
     struct stele_uuid topic_id;
     enum stele_err err = stele_partition_metadata_read(env->vfs, env->mem, partition->path, &topic_id);
-    if (err == STELE_OK && !stele_uuid_equal(&topic_id, &partition->key.topic_id))
+    if (err == STELE_OK && !stele_uuid_equal(&topic_id, &partition->key.topic_id) &&
+        !stele_topic_id_is_corrupt(&topic_id, &partition->key.topic_id))
         return stele_error_set(&partition->opening.error, STELE_INCONSISTENT_TOPIC_ID,
                                "%.300s was replaced by a directory of another topic: move it away and restart the node",
                                partition->path);

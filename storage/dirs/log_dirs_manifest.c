@@ -71,20 +71,6 @@ enum stele_err stele_log_dirs__settle_manifest(struct stele_log_dirs *dirs, int 
                : stele_error_set(error, err, "%.300s/" STELE_MANIFEST_FILE ": %s", dir->path, stele_err_text(err));
 }
 
-/* Two random ids are never so alike: one is a corrupt copy of the other. */
-static bool differ_in_one_character(const struct stele_uuid *one, const struct stele_uuid *other)
-{
-    char texts[2][STELE_UUID_TEXT_BYTES];
-    int differences = 0;
-    if (memcmp(one->bytes, other->bytes, 6) != 0 && memcmp(one->bytes + 6, other->bytes + 6, 10) != 0)
-        return false;
-    stele_uuid_text(one, texts[0]);
-    stele_uuid_text(other, texts[1]);
-    for (size_t i = 0; texts[0][i] != 0; i++)
-        differences += texts[0][i] != texts[1][i];
-    return differences == 1 && STELE_GUARD(607);
-}
-
 bool stele_log_dirs__take_entry(struct stele_log_dirs *dirs, struct stele_found_log *found)
 {
     const struct stele_manifest_entry *entry =
@@ -92,7 +78,7 @@ bool stele_log_dirs__take_entry(struct stele_log_dirs *dirs, struct stele_found_
     if (entry == NULL)
         return false;
     found->recorded_id = entry->topic_id;
-    if (differ_in_one_character(&found->topic_id, &entry->topic_id)) {
+    if (stele_topic_id_is_corrupt(&found->topic_id, &entry->topic_id)) {
         stele_trace(dirs->env, STELE_TRACE_CHECKPOINT_BAD, STELE_PARTITION_METADATA_FILE, "its topic id is corrupt", 0,
                     0, 0);
         found->topic_id = (struct stele_uuid){{0}};
@@ -113,7 +99,7 @@ void stele_log_dirs__bound_import(const struct stele_log_dirs *dirs, struct stel
     struct stele_log_extent extent = stele_replica_checkpoint_find(replicas, &found->topic_id, found->partition);
     for (size_t i = 0; i < replicas->count && !extent.is_known; i++) {
         const struct stele_replica_extent *entry = &replicas->entries[i];
-        if (entry->partition == found->partition && differ_in_one_character(&found->topic_id, &entry->topic_id)) {
+        if (entry->partition == found->partition && stele_topic_id_is_corrupt(&found->topic_id, &entry->topic_id)) {
             found->topic_id = (struct stele_uuid){{0}};
             extent = entry->extent;
         }

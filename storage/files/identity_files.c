@@ -1,6 +1,7 @@
 /* partition.metadata, meta.properties, the clean-shutdown marker and the epoch that a directory served in
  * (checkpoint.h). */
 #include "base/check.h"
+#include "base/guard.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/resync.h"
 #include "storage/files/text_scan.h"
@@ -33,6 +34,19 @@ enum stele_err stele_partition_metadata_parse(const char *text, size_t count, st
         return STELE_CORRUPT;
     *out_topic_id = uuid;
     return STELE_OK;
+}
+
+bool stele_topic_id_is_corrupt(const struct stele_uuid *one, const struct stele_uuid *other)
+{
+    char texts[2][STELE_UUID_TEXT_BYTES];
+    int differences = 0;
+    if (memcmp(one->bytes, other->bytes, 6) != 0 && memcmp(one->bytes + 6, other->bytes + 6, 10) != 0)
+        return false;
+    stele_uuid_text(one, texts[0]);
+    stele_uuid_text(other, texts[1]);
+    for (size_t i = 0; texts[0][i] != 0; i++)
+        differences += texts[0][i] != texts[1][i];
+    return differences == 1 && STELE_GUARD(607);
 }
 
 /* Is this what a crash leaves of a file that was written but not synced: a beginning of one, then only zeros? */
