@@ -240,6 +240,8 @@ add_executable(sim_log_damage
     sim/log/damage_history.c
     sim/log/sim_log_damage.c)
 target_link_libraries(sim_log_damage PRIVATE stele_flags stele_one_partition)
+add_test(NAME sim_log_damage COMMAND sim_log_damage --share 17)
+set_tests_properties(sim_log_damage PROPERTIES LABELS sim TIMEOUT 900)
 stele_test(test/test_cluster_file_loss.c DEPS stele_one_partition TIMEOUT 600)
 if(TARGET stele_guarded)
     add_executable(file_loss_guarded test/test_cluster_file_loss.c)

@@ -20,8 +20,8 @@ static bool is_corrupt(const struct stele_meta_properties *file, const struct st
 {
     if (strcmp(file->directory_id, recorded->directory_id) != 0)
         return !is_other_id(file->directory_id, recorded->directory_id);
-    return file->node_id != recorded->node_id ||
-           (strcmp(file->cluster_id, recorded->cluster_id) != 0 && !is_other_id(file->cluster_id, recorded->cluster_id));
+    return file->node_id != recorded->node_id || (strcmp(file->cluster_id, recorded->cluster_id) != 0 &&
+                                                  !is_other_id(file->cluster_id, recorded->cluster_id));
 }
 
 /* The cluster id stays empty if no manifest has an identity. */
@@ -48,7 +48,8 @@ enum stele_err stele_log_dirs__read_identity(struct stele_log_dirs *dirs, int at
         return stele_error_set(error, err, "%.300s/" STELE_MANIFEST_FILE ": %s", dir->path, stele_err_text(err));
     if (has_file)
         err = stele_meta_properties_read(dirs->env->vfs, dirs->env->mem, dir->path, &dir->properties, error);
-    const bool is_bad = !has_file || err == STELE_CORRUPT || (err == STELE_OK && is_corrupt(&dir->properties, &recorded));
+    const bool is_bad =
+        !has_file || err == STELE_CORRUPT || (err == STELE_OK && is_corrupt(&dir->properties, &recorded));
     dir->has_bad_properties = is_bad && recorded.cluster_id[0] != 0 && STELE_GUARD(643);
     if (dir->has_bad_properties)
         dir->properties = recorded;

@@ -25,7 +25,7 @@ struct stele_log_dir {
     bool has_properties;
     struct stele_meta_properties properties;
     bool has_bad_properties; /* the file is missing or corrupt, and `properties` are the manifest's */
-    int64_t clean_epoch; /* of the marker that was taken; -1: none */
+    int64_t clean_epoch;     /* of the marker that was taken; -1: none */
     int64_t served_epoch;
     bool has_failed_sync; /* in a life that the controller knows of last */
     int partitions;

@@ -218,7 +218,8 @@ enum stele_err stele_manifest_parse(struct stele_manifest *manifest, const uint8
     read_uuid(&reader, &manifest->cache_id);
     manifest->served_epoch = stele_read_i64(&reader);
     manifest->node_id = stele_read_i32(&reader);
-    memcpy(manifest->cluster_id, stele_read_bytes(&reader, sizeof(manifest->cluster_id)), sizeof(manifest->cluster_id) - 1);
+    memcpy(manifest->cluster_id, stele_read_bytes(&reader, sizeof(manifest->cluster_id)),
+           sizeof(manifest->cluster_id) - 1);
     const bool is_valid = manifest->generation > 0 && manifest->generation < INT64_MAX / 2;
     const enum stele_err err = is_valid ? read_entries(&reader, manifest) : STELE_CORRUPT;
     if (err != STELE_OK)

@@ -2,7 +2,8 @@
  *
  * A .txnindex has no checksum, and a missing one looks like a segment without aborts. So a file is only a copy: entries
  * count when they were derived from the batches, by an append, by recovery or by a check: in this process, or in an
- * earlier one that left their CRC in the manifest. A check reads a segment in jobs, and replaces the file if that is wrong. A log is checked only once it is known to have transactions.
+ * earlier one that left their CRC in the manifest. A check reads a segment in jobs, and replaces the file if that is
+ * wrong. A log is checked only once it is known to have transactions.
  *
  * Invariants
  *  1. No entry is used whose marker is below its index's `checked_from`.

@@ -50,16 +50,16 @@ struct stele_log_layout *stele_log_layout(const struct stele_log *log, int64_t o
             (struct stele_layout_epoch){log->epochs.entries[i].start_offset, log->epochs.entries[i].epoch};
     for (int at = 0; at < segment_count; at++) {
         const struct stele_segment *seg = log->segments[at];
-        layout->segments[at] =
-            (struct stele_layout_segment){.base_offset = seg->base_offset,
-                                          .end_offset = stele_max_i64(stele_log__bound(log, at), seg->base_offset),
-                                          .bytes = (int32_t)seg->bytes,
-                                          .sum_bytes = seg->sum.bytes,
-                                          .sum_crc = seg->sum.crc,
-                                          .swap_crc = stele_log__swap_crc(log, seg->base_offset),
-.txn_crc = stele_txn_index_crc(&seg->txns),
-.txn_checked_from = seg->txns.undecided_end > 0 ? INT64_MAX : seg->txns.checked_from,
-.txn_stable_offset = seg->txns.stable_offset};
+        layout->segments[at] = (struct stele_layout_segment){
+            .base_offset = seg->base_offset,
+            .end_offset = stele_max_i64(stele_log__bound(log, at), seg->base_offset),
+            .bytes = (int32_t)seg->bytes,
+            .sum_bytes = seg->sum.bytes,
+            .sum_crc = seg->sum.crc,
+            .swap_crc = stele_log__swap_crc(log, seg->base_offset),
+            .txn_crc = stele_txn_index_crc(&seg->txns),
+            .txn_checked_from = seg->txns.undecided_end > 0 ? INT64_MAX : seg->txns.checked_from,
+            .txn_stable_offset = seg->txns.stable_offset};
     }
     return layout;
 }

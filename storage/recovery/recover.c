@@ -241,7 +241,8 @@ static enum stele_err heal_sealed(struct stele_recovery *rec, int *inout_first, 
 /* The indexes of a segment this small have no entry but the closing one, so its batches tell more at less cost. */
 static enum stele_err activate_last(struct stele_recovery *rec, struct stele_segment *seg)
 {
-    rec->is_tail_unindexed = is_as_recorded(rec, seg) ? seg->bytes <= rec->log->config.index_interval_bytes : seg->bytes == 0;
+    rec->is_tail_unindexed =
+        is_as_recorded(rec, seg) ? seg->bytes <= rec->log->config.index_interval_bytes : seg->bytes == 0;
     if (!rec->is_tail_unindexed)
         return stele_segment_activate(seg);
     const enum stele_err err = stele_segment_restart_indexes(seg);
@@ -397,7 +398,8 @@ static bool is_as_closed(const struct stele_recovery *rec)
     struct stele_segment *active = stele_log__active(rec->log);
     struct stele_time_entry last;
     return !rec->is_changed && !rec->is_snapshot_behind && !rec->has_wrong_epoch_file && !rec->open->is_new &&
-           (rec->is_tail_unindexed || (stele_time_index_last(&active->times, &last) == STELE_OK && last.timestamp == active->max_timestamp));
+           (rec->is_tail_unindexed ||
+            (stele_time_index_last(&active->times, &last) == STELE_OK && last.timestamp == active->max_timestamp));
 }
 
 static void settle_offsets(struct stele_recovery *rec, bool is_clean)

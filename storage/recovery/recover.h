@@ -36,7 +36,7 @@ struct stele_recovery {
     bool had_epochs;         /* the epoch file had entries: a directory without a segment is then not a new one */
     bool has_error;          /* `error` is filled */
     bool is_changed;         /* names or sizes changed on disk: one sync of the directory is due */
-    bool is_tail_unindexed; /* after a clean stop: the last segment's indexes come from its batches, not from files */
+    bool is_tail_unindexed;  /* after a clean stop: the last segment's indexes come from its batches, not from files */
     bool is_snapshot_behind; /* the producer state is made of an older snapshot than that of the end */
 };
 

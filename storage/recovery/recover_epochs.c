@@ -90,7 +90,8 @@ enum stele_err stele_recovery_load_epochs(struct stele_recovery *rec)
     const struct stele_log_open *open = rec->open;
     struct stele_epoch_cache *file = &rec->epoch_file;
     /* A log that has never had a record has no epochs. */
-    const bool is_unused = open->layout != NULL && open->layout->end_offset == 0 && rec->log->segment_count == 1 && rec->log->segments[0]->bytes == 0;
+    const bool is_unused = open->layout != NULL && open->layout->end_offset == 0 && rec->log->segment_count == 1 &&
+                           rec->log->segments[0]->bytes == 0;
     const enum stele_err err =
         rec->files.has_epochs && !is_unused ? stele_epoch_cache_load(file, rec->env->vfs, open->dir) : STELE_OK;
     if (err != STELE_OK && err != STELE_CORRUPT)

@@ -129,7 +129,8 @@ static void a_restart_replays_no_recorded_segment(void **state)
         go_down(&c->w, life);
         come_up(&c->w, life);
         for (int at = 0; at < stele_log_segment_count(c->w.log); at++) {
-            struct stele_txn_check *check = stele_txn_check_new(c->w.log, stele_log_segment(c->w.log, at)->base_offset, 1);
+            struct stele_txn_check *check =
+                stele_txn_check_new(c->w.log, stele_log_segment(c->w.log, at)->base_offset, 1);
             int jobs = 0;
             for (; stele_txn_check_step(c->w.log, check); jobs++)
                 (void)stele_txn_check_work(check);

@@ -110,8 +110,8 @@ static bool has_recovered(struct cluster_node *node, const struct stele_image *i
     const struct stele_image_member *member = stele_image_member_of(image, node->number + 1);
     if (node->is_gone)
         return member == NULL;
-    if (!is_running(node) || node->has_disk_trouble || node->pending_loss > 0 || node->pending_state_rot > 0 || node->wants_wipe ||
-        injury->armed_starts == node->server.starts || node->run->world.now_us < injury->until_us)
+    if (!is_running(node) || node->has_disk_trouble || node->pending_loss > 0 || node->pending_state_rot > 0 ||
+        node->wants_wipe || injury->armed_starts == node->server.starts || node->run->world.now_us < injury->until_us)
         return false;
     /* Until the controller has registered this process, the ISR may be that of the previous one. */
     if (member == NULL || member->is_fenced || member->node_epoch != node->server.node->context.node_epoch ||

@@ -81,14 +81,15 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "added partitions",
                                                            "descriptors",
                                                            "memory limits",
-"state files"};
+                                                           "state files"};
     return names[class];
 }
 
 bool cluster_class_is_call(enum cluster_class class)
 {
     return (class >= CLUSTER_CLASS_TOPICS && class <= CLUSTER_CLASS_DISK_MOVES) || class == CLUSTER_CLASS_REPLACEMENT ||
-           class == CLUSTER_CLASS_POLICY || (class >= CLUSTER_CLASS_UPGRADE && class != CLUSTER_CLASS_DESCRIPTORS && class != CLUSTER_CLASS_STATE_ROT);
+           class == CLUSTER_CLASS_POLICY ||
+           (class >= CLUSTER_CLASS_UPGRADE && class != CLUSTER_CLASS_DESCRIPTORS && class != CLUSTER_CLASS_STATE_ROT);
 }
 
 bool cluster_class_is_strict(enum cluster_class class)

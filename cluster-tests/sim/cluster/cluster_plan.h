@@ -79,8 +79,8 @@
     F(ADD_PARTITION, "add-partition", GROWTH)          /* to topic a. Not in a run with delete-topic. */               \
     F(NO_DESCRIPTORS, "no-descriptors", DESCRIPTORS)   /* arg of 1000 calls that need a descriptor find none */        \
     F(FEW_DESCRIPTORS, "few-descriptors", DESCRIPTORS) /* each data shard may use arg for log files */                 \
-    F(MEMORY_LIMIT, "memory-limit", MEMORY_LIMIT)      /* the operator lowers memory.limit to arg bytes on all nodes */ \
-    /* A state file of a is damaged; arg: seed. With a duration, a is first killed, or stopped if arg is odd. */ \
+    F(MEMORY_LIMIT, "memory-limit", MEMORY_LIMIT) /* the operator lowers memory.limit to arg bytes on all nodes */     \
+    /* A state file of a is damaged; arg: seed. With a duration, a is first killed, or stopped if arg is odd. */       \
     F(STATE_ROT, "state-rot", STATE_ROT)
 
 enum cluster_fault_kind {

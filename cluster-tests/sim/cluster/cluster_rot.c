@@ -348,10 +348,10 @@ static bool is_fresh(const struct cluster_node *node, const char *dir, const cha
     return count < FRESH_BATCHES;
 }
 
-/* Another limit: in a batch that the last checkpoint does not cover, a corrupt epoch can go unnoticed if it lies between
- * those of its neighbours. */
+/* Another limit: in a batch that the last checkpoint does not cover, a corrupt epoch can go unnoticed if it lies
+ * between those of its neighbours. */
 static bool is_plausible(const struct cluster_node *node, const char *dir, struct cluster_log_place place,
-                     int32_t epoch_before, int32_t epoch)
+                         int32_t epoch_before, int32_t epoch)
 {
     struct stele_batch_header next;
     if (epoch < epoch_before)
@@ -399,9 +399,10 @@ void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *faul
         /* In a cleaned range, a corrupt base offset can pass for a gap: a limit in docs/corruption.md. */
         const bool is_of_epoch = stele_prng_chance(&prng, 1, 2) || files.is_compacted;
         const int bit = (int)stele_prng_below(&prng, is_of_epoch ? 32 : 64);
-        if (is_of_epoch && rot.to > checkpointed_to && cluster_skip(run, CLUSTER_SKIP_PLAUSIBLE_EPOCH,
-                                        is_plausible(node, dir, place, choice.epoch_before,
-                                                 (int32_t)((uint32_t)header.partition_leader_epoch ^ 1U << bit))))
+        if (is_of_epoch && rot.to > checkpointed_to &&
+            cluster_skip(run, CLUSTER_SKIP_PLAUSIBLE_EPOCH,
+                         is_plausible(node, dir, place, choice.epoch_before,
+                                      (int32_t)((uint32_t)header.partition_leader_epoch ^ 1U << bit))))
             return;
         flip_bit(node, path, place.at, (is_of_epoch ? STELE_BATCH_POS_MAGIC : STELE_BATCH_POS_LENGTH) - 1 - bit / 8,
                  (uint8_t)(1U << bit % 8));

@@ -137,9 +137,9 @@ enum {
     P(POSTPONED, "faults that waited for the budget")                                                                  \
     P(INTACT_AGAIN, "nodes intact again")                                                                              \
     P(HIDDEN_LOSS, "losses after the last checkpoint")                                                                 \
-    P(STATE_FILE_DAMAGED, "state files damaged") \
-    P(MANIFEST_COPY_DAMAGED, "single copies of a manifest damaged") \
-    P(MANIFEST_DAMAGED, "manifests damaged in both copies") \
+    P(STATE_FILE_DAMAGED, "state files damaged")                                                                       \
+    P(MANIFEST_COPY_DAMAGED, "single copies of a manifest damaged")                                                    \
+    P(MANIFEST_DAMAGED, "manifests damaged in both copies")                                                            \
     P(OFFSETS_DAMAGED, "damaged replicas of __consumer_offsets")                                                       \
     P(TXN_STATE_DAMAGED, "damaged replicas of __transaction_state")                                                    \
     P(LEVEL_RAISED, "feature levels raised")                                                                           \
@@ -254,10 +254,10 @@ struct cluster_node {
     int64_t rots;            /* of batches, on this disk or one before */
     /* Copies of its disk, or NULL: by back-up, and before the last lose-files, the newest first. */
     struct sim_disk *backup, *before_loss[4];
-    int64_t pending_loss; /* + 1: the arg of a lose-files that waits for it to stop; 0: none */
+    int64_t pending_loss;      /* + 1: the arg of a lose-files that waits for it to stop; 0: none */
     int64_t pending_state_rot; /* the same for a state-rot */
-    int64_t sent_at_loss; /* the number of records sent before it last lost data of any replica */
-    int64_t failed_calls; /* of its disk, before this life */
+    int64_t sent_at_loss;      /* the number of records sent before it last lost data of any replica */
+    int64_t failed_calls;      /* of its disk, before this life */
     bool has_lost_data;
     bool has_scripted_damage;           /* rot or read-fail, which name files and not a replica */
     const struct cluster_fault *ambush; /* waits for its next set-aside; NULL: none */

@@ -50,8 +50,8 @@ struct choice {
 /* Leaves out records, what an operation under way has just written, and the limits of docs/durability.md. */
 static void consider(void *arg, const char *name)
 {
-    static const char *const left_out[] = {"*.log*", "*.aside-*", "*.tmp",          "*.cleaned",           "*.swap",
-                                           "*.deleted", ".lock", STELE_MOVED_FILE, STELE_SYNC_FAILED_FILE};
+    static const char *const left_out[] = {"*.log*",    "*.aside-*", "*.tmp",          "*.cleaned",           "*.swap",
+                                           "*.deleted", ".lock",     STELE_MOVED_FILE, STELE_SYNC_FAILED_FILE};
     struct choice *choice = arg;
     char path[PATH_BYTES];
     (void)snprintf(path, sizeof(path), "%s/%s", choice->dir, name);

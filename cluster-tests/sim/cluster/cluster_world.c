@@ -172,7 +172,8 @@ static void dead(struct sim_server *server)
         !cluster_skip(run, CLUSTER_SKIP_BUDGET, run->is_calm || !cluster_budget_allows(run, node, CLUSTER_HARM_FILES)))
         cluster_lose_files(node, node->pending_loss - 1);
     node->pending_loss = 0;
-    if (node->pending_state_rot > 0 && !cluster_skip(run, CLUSTER_SKIP_BUDGET, run->is_calm || !cluster_budget_allows(run, node, CLUSTER_HARM_FILES)))
+    if (node->pending_state_rot > 0 &&
+        !cluster_skip(run, CLUSTER_SKIP_BUDGET, run->is_calm || !cluster_budget_allows(run, node, CLUSTER_HARM_FILES)))
         cluster_rot_state(node, node->pending_state_rot - 1);
     node->pending_state_rot = 0;
     node->is_amnesiac = loses || (node->is_amnesiac && !node->has_served);

@@ -38,8 +38,8 @@
     P(CRASH_IN_TRUNCATION)                                                                                             \
     P(OPEN_CLEAN)                                                                                                      \
     P(OPEN_UNCLEAN)                                                                                                    \
-    P(OPEN_RECORDED)  \
-    P(OPEN_REPLICATED)  \
+    P(OPEN_RECORDED)                                                                                                   \
+    P(OPEN_REPLICATED)                                                                                                 \
     P(OPEN_TWICE)                                                                                                      \
     P(FULL_DISK)                                                                                                       \
     P(FULL_DISK_AT_SYNC)                                                                                               \

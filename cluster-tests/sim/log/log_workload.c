@@ -307,7 +307,8 @@ void crash_record(struct crash_world *world, int64_t offset_max)
     const bool is_recorded = world->has_manifest && offset_max >= 0;
     stele_mem_free(mem_of(world), world->layout);
     world->layout = is_recorded ? stele_log_layout(world->log, offset_max) : NULL;
-    world->extent = is_recorded ? stele_log_extent(world->log, offset_max) : (struct stele_log_extent){.is_known = false};
+    world->extent =
+        is_recorded ? stele_log_extent(world->log, offset_max) : (struct stele_log_extent){.is_known = false};
 }
 
 struct stele_log_open crash_open_inputs(struct crash_world *world)
