@@ -141,6 +141,27 @@ static void a_restart_replays_no_recorded_segment(void **state)
     }
 }
 
+static void a_restored_segment_shows_no_aborted_record(void **state)
+{
+    struct clean_world *c = *state;
+    const struct path path = world_file(0, ".log");
+    struct stele_file *file = NULL;
+    uint8_t backup[1024];
+    bool ignored = false;
+    world_stop(&c->w);
+    c->w.open.is_replicated = true;
+    world_open(&c->w);
+    clean_write(c, "3:a 3:b 3- x |");
+    commit_all(&c->w);
+    const size_t count = sim_disk_peek(c->w.disk, path.text, backup, sizeof(backup), 0);
+    assert_ok(clean_run(c));
+    assert_ok(world_vfs(&c->w)->ops->open(world_vfs(&c->w), path.text, STELE_OPEN_WRITE, &file));
+    assert_ok(stele_file_write(file, backup, count, 0));
+    file->vfs->ops->close(file);
+    assert_int_equal(ask(&c->w, 0, 3, &ignored), STELE_OFFLINE);
+    assert_true(stele_log_has_lost_files(c->w.log));
+}
+
 static void right_indexes_are_left_alone(void **state)
 {
     struct clean_world *c = *state;
@@ -595,6 +616,7 @@ int main(int argc, char **argv)
         CASE(a_wrong_index_is_rebuilt_before_it_is_used),
         CASE(a_wrong_index_differs_from_the_manifest),
         CASE(a_restart_replays_no_recorded_segment),
+        CASE(a_restored_segment_shows_no_aborted_record),
         CASE(right_indexes_are_left_alone),
         CASE(all_indexes_and_snapshots_are_lost),
         CASE(the_active_segment_is_checked_while_it_grows),
