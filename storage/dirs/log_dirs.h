@@ -27,6 +27,7 @@ struct stele_found_log {
     int64_t recovery_point, log_start_offset, high_watermark;
     const struct stele_log_layout *layout; /* valid until stele_log_dirs_close; NULL: the log is to be imported */
     bool was_clean;
+    bool is_unreadable; /* partition.metadata could not be opened, so `topic_id` is the manifest's */
     bool is_moved;     /* this start ended its move: nothing of it counts as clean */
     bool is_ambiguous; /* it has no id, and neither has the directory of the same name in `other_dir` */
     int other_dir;

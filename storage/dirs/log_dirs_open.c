@@ -384,7 +384,8 @@ static enum stele_err see_partition(void *arg, const char *name)
     enum stele_err err = stele_path_join(path, dir, name);
     if (err == STELE_OK)
         err = stele_partition_metadata_read(vfs_of(dirs), dirs->env->mem, path, &found.topic_id);
-    if (err != STELE_OK && err != STELE_NOT_FOUND && err != STELE_CORRUPT)
+    found.is_unreadable = err == STELE_IO && entry == ENTRY_LIVE;
+    if (err != STELE_OK && err != STELE_NOT_FOUND && err != STELE_CORRUPT && !found.is_unreadable)
         return stele_error_set(listing->error, err, "%.300s/" STELE_PARTITION_METADATA_FILE ": %s", path,
                                stele_err_text(err));
     err = err == STELE_NOT_FOUND ? check_is_dir(dirs, dir, name, &entry) : STELE_OK;
@@ -553,7 +554,7 @@ static enum stele_err look_for_failed_sync(struct stele_log_dirs *dirs, int at, 
     for (int i = 0; i < dirs->found_count && err == STELE_OK && !was_clean && !was_marked && !is_due; i++) {
         const struct stele_found_log *found = &dirs->found[i];
         char name[STELE_TOPIC_NAME_MAX + 16], path[STELE_PATH_BYTES];
-        if (found->dir != at)
+        if (found->dir != at || found->is_unreadable)
             continue;
         (void)snprintf(name, sizeof(name), "%s-%d", found->topic, found->partition);
         err = stele_path_join(path, dir, name);
@@ -650,11 +651,28 @@ static enum stele_err check_options(const struct stele_log_dirs_options *options
     return STELE_OK;
 }
 
+/* A partition that cannot be read fails alone when it is opened. Without an id it could be taken for a leftover. */
+static enum stele_err name_unreadable(struct stele_log_dirs *dirs, int at, struct stele_error *error)
+{
+    for (int i = 0; i < dirs->found_count; i++) {
+        struct stele_found_log *found = &dirs->found[i];
+        if (found->dir != at || !found->is_unreadable)
+            continue;
+        if (stele_uuid_is_zero(&found->recorded_id))
+            return stele_error_set(error, STELE_IO, "%.200s/%.100s-%d/" STELE_PARTITION_METADATA_FILE ": %s",
+                                   dirs->dirs[at].path, found->topic, (int)found->partition, stele_err_text(STELE_IO));
+        found->topic_id = found->recorded_id;
+    }
+    return STELE_OK;
+}
+
 static enum stele_err read_manifests(struct stele_log_dirs *dirs, struct stele_error *error)
 {
     enum stele_err err = read_replicas(dirs, error);
     if (err == STELE_OK)
         err = each_dir(dirs, read_points, error);
+    if (err == STELE_OK)
+        err = each_dir(dirs, name_unreadable, error);
     if (err == STELE_OK && (err = stele_log_dirs__merge_extents(dirs)) != STELE_OK)
         return stele_error_set(error, err, "out of memory");
     return err == STELE_OK ? each_dir(dirs, stele_log_dirs__settle_manifest, error) : err;

@@ -258,6 +258,20 @@ static void test_corrupt_topic_id_counts_as_missing(void **state)
     }
 }
 
+static void test_unreadable_partition_does_not_stop_the_start(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_log_dirs *dirs = NULL;
+    create_recorded(w, 100, 1);
+    sim_disk_break(w->disk, "*t-0/*", 0, STELE_IO, 0);
+    const struct stele_found_log found = find(w);
+    assert_true(stele_uuid_equal(&found.topic_id, &topic_id));
+    assert_int_equal(found.log_start_offset, 100);
+    assert_ok(stele_manifest_remove(world_vfs(w), "/a"));
+    assert_int_equal(try_open(w, &dirs), STELE_IO);
+    assert_non_null(strstr(w->error.text, "/a/t-0/" STELE_PARTITION_METADATA_FILE));
+}
+
 static bool is_gone(void *arg, int32_t partition)
 {
     (void)arg;
@@ -578,6 +592,7 @@ int main(int argc, char **argv)
         TEST(test_corrupt_topic_id_counts_as_missing),
         TEST(test_identity_is_restored),
         TEST(test_served_epoch_does_not_fall),
+        TEST(test_unreadable_partition_does_not_stop_the_start),
         TEST(test_entry_is_not_of_a_later_replica),
         TEST(test_scrubber_finds_a_base_offset_in_a_gap),
         TEST(test_recovery_finds_a_base_offset_in_a_gap),
