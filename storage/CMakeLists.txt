@@ -38,7 +38,6 @@ stele_module(storage
         inspect/verify.c
         inspect/verify_compaction.c
         inspect/verify_log.c
-        inspect/verify_manifest.c
         inspect/verify_points.c
         inspect/verify_state.c
         log/epoch_cache.c

@@ -253,6 +253,24 @@ static enum stele_err note_batch(struct stele_verifying *v, const struct stele_s
     return err;
 }
 
+/* Only for a segment that the manifest lists as it is, and that no power loss can have changed. */
+static void check_sum(struct stele_verifying *v, const struct reading *reading, const struct stele_scanned *batch)
+{
+    const int64_t base = reading->base;
+    const struct stele_layout_segment *recorded = stele_log_layout_find(v->entry ? v->entry->layout : NULL, base);
+    const struct stele_compacted_segment *swapped = stele_compaction_file_find(&v->compaction, base);
+    if (batch->pos == 0)
+        v->sum = (struct stele_header_sum){.bytes = 0};
+    if (recorded == NULL || batch->pos != v->sum.bytes || v->has_aside || recorded->bytes != (int64_t)reading->count ||
+        recorded->swap_crc != (swapped == NULL ? 0 : swapped->file_crc) ||
+        (!v->was_clean && recorded->end_offset > v->entry->high_watermark))
+        return;
+    stele_header_sum_add(&v->sum, batch->pos, &batch->header);
+    if (stele_header_sum_differs(&v->sum, &(struct stele_header_sum){recorded->sum_bytes, recorded->sum_crc}))
+        stele_verify__found(v, STELE_FINDING_DAMAGE, reading->path, -1,
+                            "a base offset or a leader epoch is not the one that " STELE_MANIFEST_FILE " records");
+}
+
 static enum stele_err take_batch(struct stele_verifying *v, const struct reading *reading,
                                  const struct stele_scanned *scanned)
 {
@@ -264,7 +282,7 @@ static enum stele_err take_batch(struct stele_verifying *v, const struct reading
         return err;
     check_order(v, reading, scanned);
     check_epoch(v, reading, scanned);
-    stele_verify__manifest_batch(v, reading->path, reading->base, (int64_t)reading->count, scanned);
+    check_sum(v, reading, scanned);
     err = walk_records(v, reading->path, scanned, &walked);
     if (err == STELE_OK && header->partition_leader_epoch > stele_epoch_cache_latest(&v->epochs))
         err = stele_epoch_cache_assign(&v->epochs, header->partition_leader_epoch, header->base_offset);

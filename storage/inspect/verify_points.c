@@ -1,4 +1,4 @@
-/* The checkpoints of a log directory against its logs. */
+/* The checkpoints and the manifest of a log directory against its logs. */
 #include "storage/inspect/verify_struct.h"
 
 #include <string.h>
@@ -9,6 +9,24 @@ static const char *const names[STELE_POINT_COUNT] = {
     [STELE_POINT_HIGH_WATERMARK] = STELE_HIGH_WATERMARK_FILE,
     [STELE_POINT_CLEANER] = STELE_CLEANER_OFFSET_FILE,
 };
+
+static enum stele_err load_manifest(struct stele_verifying *v, const char *dir)
+{
+    char path[STELE_PATH_BYTES];
+    struct stele_manifest_files files;
+    const enum stele_err err = stele_manifest_read(&v->manifest, v->env->vfs, dir, &files);
+    if (err != STELE_OK || v->log_dir == NULL)
+        return v->log_dir == NULL && err != STELE_NO_MEMORY ? STELE_OK : err;
+    for (int i = 0; i < 2; i++) {
+        v->report->files += files.is_valid[i] || files.is_corrupt[i];
+        /* A crash tears only one of them. */
+        const bool is_torn = !v->was_clean && !files.is_corrupt[1 - i];
+        if (files.is_corrupt[i] && stele_path_join(path, dir, stele_manifest_name(i)) == STELE_OK)
+            stele_verify__found(v, is_torn ? STELE_FINDING_CRASH : STELE_FINDING_DAMAGE, path, -1,
+                                "the file is corrupt; the node rewrites it after its next start");
+    }
+    return STELE_OK;
+}
 
 /* A checkpoint that does not parse is told by whoever walks the directory; here it says nothing. Nor does a directory
  * above a partition that cannot be read. */
@@ -28,7 +46,7 @@ enum stele_err stele_verify__points_load(struct stele_verifying *v, const char *
         return err;
     err = v->env->vfs->ops->stat(v->env->vfs, path, &stat);
     v->was_clean = err == STELE_OK;
-    return err == STELE_OK || err == STELE_NOT_FOUND || v->log_dir == NULL ? stele_verify__manifest_load(v, dir) : err;
+    return err == STELE_OK || err == STELE_NOT_FOUND || v->log_dir == NULL ? load_manifest(v, dir) : err;
 }
 
 void stele_verify__points_of(struct stele_verifying *v, const char *topic, int32_t partition)

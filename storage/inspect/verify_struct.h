@@ -1,6 +1,6 @@
 /* The inside of verify: verify.c walks directories, verify_log.c reads batches and the indexes beside them,
- * verify_state.c replays producers and epochs, verify_points.c compares checkpoints, verify_manifest.c the
- * manifest, verify_compaction.c knows the legal gaps. */
+ * verify_state.c replays producers and epochs, verify_points.c compares checkpoints, verify_compaction.c knows the
+ * legal gaps. */
 #ifndef STELE_STORAGE_VERIFY_STRUCT_H
 #define STELE_STORAGE_VERIFY_STRUCT_H
 
@@ -141,13 +141,6 @@ STELE_MUST_CHECK enum stele_err stele_verify__compaction_list(struct stele_verif
 void stele_verify__compaction_compare(struct stele_verifying *v, struct stele_file_window *window, int64_t base);
 /** Whether the offsets from v->expected up to segment `at` may be missing. */
 bool stele_verify__is_gap(const struct stele_verifying *v, int at);
-
-/* verify_manifest.c */
-/** After the checkpoints are loaded. */
-STELE_MUST_CHECK enum stele_err stele_verify__manifest_load(struct stele_verifying *v, const char *dir);
-/** For each valid batch of the segment at `base`, whose file is `path`. */
-void stele_verify__manifest_batch(struct stele_verifying *v, const char *path, int64_t base, int64_t file_bytes,
-                                  const struct stele_scanned *batch);
 
 /* verify_points.c */
 STELE_MUST_CHECK enum stele_err stele_verify__points_load(struct stele_verifying *v, const char *dir);

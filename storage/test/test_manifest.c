@@ -1,6 +1,7 @@
 /* The manifest of a log directory: its two files, when it is current, and what a log is compared with. */
 #include "proto/metadata_record.h"
 #include "storage/dirs/log_dirs.h"
+#include "storage/inspect/verify.h"
 #include "storage/log/log_scrub.h"
 #include "storage/test/clean_world.h"
 #include "storage/test/compacted_world.h"
@@ -382,6 +383,39 @@ static void test_cleaner_finds_a_base_offset_in_a_gap(void **state)
     assert_int_equal(stele_log_damage_offset(w->log), 0);
 }
 
+static void note_finding(void *arg, const struct stele_finding *finding)
+{
+    *(int *)arg +=
+        strstr(finding->text, STELE_MANIFEST_FILE) != NULL || strstr(finding->path, STELE_MANIFEST_FILE) != NULL;
+}
+
+static int manifest_findings(struct log_world *w)
+{
+    int count = 0;
+    struct stele_verify_report report;
+    assert_ok(stele_verify(&w->test.env, "/a", &(struct stele_verify_options){.found = note_finding, .arg = &count},
+                           &report));
+    return count;
+}
+
+static void test_verify_compares_with_it(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_log_dirs *dirs = create_dirs(w);
+    w->open.dir = "/a/t-0";
+    fill_cleaned(w);
+    struct stele_log_points points = {
+        .topic = "t", .topic_id = topic_id, .high_watermark = END, .layout = stele_log_layout(w->log, END)};
+    assert_ok(stele_log_dirs_checkpoint_replicas(dirs, &topic_id, &points, 1));
+    stele_mem_free(w->test.env.mem, points.layout);
+    stele_log_dirs_close(dirs);
+    assert_int_equal(manifest_findings(w), 0);
+    assert_ok(sim_disk_flip(w->disk, "/a/t-0/00000000000000000000.log", 7, 2));
+    assert_int_equal(manifest_findings(w), 1);
+    assert_ok(sim_disk_flip(w->disk, COPY, 60, 1));
+    assert_int_equal(manifest_findings(w), 2);
+}
+
 /* The manifest is not updated for these three. */
 
 static void keep_layout(struct log_world *w)
@@ -598,6 +632,7 @@ int main(int argc, char **argv)
         TEST(test_recovery_finds_a_base_offset_in_a_gap),
         TEST(test_scrubber_sums_an_imported_segment),
         cmocka_unit_test_setup_teardown(test_cleaner_finds_a_base_offset_in_a_gap, clean_set_up, clean_tear_down),
+        TEST(test_verify_compares_with_it),
         TEST(test_swap_of_the_same_size_is_no_damage),
         TEST(test_truncation_above_the_high_watermark_is_no_damage),
         TEST(test_salvaged_log_is_imported),
