@@ -467,8 +467,10 @@ void stele_handle_replica_fetch(struct stele_server_call *call)
         stele_server_call_done(call);
         return;
     }
-    /* A follower fetches again only after a response, or on a new connection. */
-    stele_nodes_note_contact(call->shard->nodes, request->replica_id, stele_env_mono_ms(call->shard->env));
+    /* A follower also renews a streamed fetch when its own logs change. That does not show that responses reach it. */
+    if (connection->replica == NULL || request->stream_window_bytes == 0 ||
+        request->stream_acked_bytes > connection->replica->window.acked_bytes)
+        stele_nodes_note_contact(call->shard->nodes, request->replica_id, stele_env_mono_ms(call->shard->env));
     if (connection->replica == NULL)
         connection->replica = stele_replica_session_new(call->shard, connection->id);
     if (fetch == NULL || connection->replica == NULL) {
