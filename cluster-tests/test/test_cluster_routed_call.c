@@ -4,6 +4,7 @@
 #include "cluster-tests/test/one_partition.h"
 #include "node/call/routed_call.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -332,6 +333,25 @@ static void test_only_a_silent_link_is_bypassed(void **state)
     end();
 }
 
+/* No call has used the link before, so only the probes know of the cut. */
+static void test_a_link_that_is_cut_one_way_is_bypassed_at_once(void **state)
+{
+    char names[2][16];
+    (void)state;
+    begin_test(14);
+    assert_ok(put(-1, 1));
+    for (int i = 0; i < 2; i++)
+        (void)snprintf(names[i], sizeof(names[i]), "n%d", (int)others[i]);
+    const int from = sim_net_host(&cluster.world, names[0]), to = sim_net_host(&cluster.world, names[1]);
+    sim_net_block(&cluster.world, from, to);
+    cluster_nodes_run(&cluster, 2500 * (int64_t)MS_US);
+    run_call(new_marker(others[0], others[1]));
+    assert_int_equal(outcome.err, STELE_UNKNOWN_TOPIC_ID);
+    assert_true(outcome.us < 50 * (int64_t)MS_US);
+    sim_net_free(&cluster.world, from, to);
+    end();
+}
+
 static void lower_level(struct sim_server *server)
 {
     server->node->context.feature_level = STELE_FEATURE_RELAY - 1;
@@ -456,6 +476,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_cancelled_call_disturbs_no_other),
         cmocka_unit_test(test_a_call_ends_with_its_node),
         cmocka_unit_test(test_only_a_silent_link_is_bypassed),
+        cmocka_unit_test(test_a_link_that_is_cut_one_way_is_bypassed_at_once),
         cmocka_unit_test(test_nothing_is_relayed_below_the_level),
         cmocka_unit_test(test_a_relay_refuses_what_it_cannot_pass_on),
         cmocka_unit_test(test_a_visit_that_begins_again_comes_once_more),

@@ -151,12 +151,13 @@ static void count_trace(struct sim_server *server, const struct stele_trace_even
     delay_traces += event->kind == STELE_TRACE_TXN_MARKERS_DELAYED;
 }
 
-static void begin_coordinator(uint64_t seed)
+static void begin_coordinator(uint64_t seed, const char *lag_ms)
 {
     last_ask = NULL;
     memset(start_offsets, 0, sizeof(start_offsets));
     begin_nodes(seed, "transaction.state.log.num.partitions", "1");
     cluster_nodes_set(&cluster, "offsets.topic.num.partitions", "1");
+    cluster_nodes_set(&cluster, "replica.lag.time.max.ms", lag_ms);
     cluster_nodes_start(&cluster);
     cluster_nodes_until(&cluster, all_registered, "all are registered");
     (void)call(cluster_nodes_leader(&cluster),
@@ -167,7 +168,7 @@ static void begin_coordinator(uint64_t seed)
 
 static void begin_cluster(uint64_t seed, size_t replica_count)
 {
-    begin_coordinator(seed);
+    begin_coordinator(seed, "1000");
     create_topic(replica_count);
 }
 
@@ -1035,14 +1036,14 @@ static void test_wide_decisions_take_limited_memory_and_delay_no_small_one(void 
 /* Returns the third node. */
 static int32_t begin_apart_from_the_controller(uint64_t seed)
 {
-    begin_coordinator(seed);
+    begin_coordinator(seed, "30000");
     while (coordinator == cluster_nodes_leader(&cluster)) {
         fail_over();
         cluster_nodes_start(&cluster);
         cluster_nodes_until(&cluster, has_coordinator, "there is a coordinator");
     }
     cluster_nodes_until(&cluster, all_registered, "all are registered");
-    create_topic(1);
+    create_topic(CLUSTER_NODES);
     restart_nodes();
     return 1 + 2 + 3 - coordinator - cluster_nodes_leader(&cluster);
 }

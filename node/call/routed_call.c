@@ -152,13 +152,19 @@ static int32_t locate(struct stele_routed_call *call)
     return STELE_NO_NODE;
 }
 
+/* The node's probes also cover connections that have had no request since the cut. */
+static bool is_silent(const struct stele_routed_call *call)
+{
+    return stele_attempt_silence_ms(call->direct) >= SILENCE_MS ||
+           stele_nodes_is_silent(call->shard->nodes, call->node_id);
+}
+
 /* A node that the controller cannot reach is fenced, so no other relay is needed. An older release would run the
  * request itself. */
 static void relay_if_silent(struct stele_routed_call *call)
 {
     const struct stele_node_context *node = call->shard->node;
-    if (call->is_direct || call->has_relayed || call->relayed != NULL || !STELE_GUARD(570) ||
-        stele_attempt_silence_ms(call->direct) < SILENCE_MS ||
+    if (call->is_direct || call->has_relayed || call->relayed != NULL || !STELE_GUARD(570) || !is_silent(call) ||
         (node->feature_level < STELE_FEATURE_RELAY && STELE_GUARD(572)) ||
         !stele_route_may_relay(stele_route_of(&call->request)))
         return;

@@ -13,8 +13,9 @@
  *     the new node within 10 ms of a change of the metadata, so it must be safe to repeat.
  *  3. A call for another node ends by its deadline, and at once when the shard stops. A handler of this node is hurried
  *     then, but the call waits for it, because it reads the request.
- *  4. If the other node is silent for 500 ms, a request that is PEER_ONLY and UNORDERED (proto/api.def) is also sent
- *     through the active controller, from feature level 7 on. Both copies may run, and the first response counts.
+ *  4. If the other node has owed a response for 500 ms, or its link is known to be silent, a request that is PEER_ONLY
+ *     and UNORDERED (proto/api.def) is also sent through the active controller, from feature level 7 on. Both copies
+ * may run, and the first response counts.
  *  5. Calls may overtake each other, and a request may still run after its call has failed. */
 #ifndef STELE_NODE_CALL_ROUTED_CALL_H
 #define STELE_NODE_CALL_ROUTED_CALL_H
