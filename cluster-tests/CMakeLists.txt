@@ -197,6 +197,7 @@ foreach(scenario
     "s70-stalls 0 -"
     "s71-flapping 0 - 2"
     "s72-cut-off-leader 0 -"
+    "s73-cut-transactions 570 L13 1"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})

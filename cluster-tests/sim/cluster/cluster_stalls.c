@@ -4,6 +4,7 @@
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define TOPIC "stalls"
@@ -34,6 +35,9 @@ struct cluster_stalls {
     struct stele_producer *producer;
     struct probe probes[PROBES];
     struct cluster_kafka kafka;
+    struct sim_client txn_sim; /* of the fault link-transactions */
+    bool wants_transactions;
+    int64_t txn_us; /* when the latest transaction became visible; 0: none is expected */
     bool is_blocked[CLUSTER_NODES_MAX][CLUSTER_NODES_MAX];
     const char *fault, *phase;
     int64_t from_us, bound_ms, longest_us; /* of the phase */
@@ -96,6 +100,10 @@ static void work(struct cluster_stalls *stalls, int64_t ms)
     for (const int64_t until_us = now_us(stalls) + ms * MS; now_us(stalls) < until_us;) {
         for (int i = 0; i < PROBES; i++)
             drive_probe(stalls, i);
+        if (stalls->txn_us != 0 &&
+            now_us(stalls) - stele_max_i64(stalls->txn_us, stalls->from_us) > stalls->bound_ms * MS)
+            sim_world_fail(&stalls->run->world, "L13: %s, %s: no transaction for %lld ms", stalls->fault, stalls->phase,
+                           (long long)stalls->bound_ms);
         (void)stele_client_poll(stalls->sim.client, PACE_MS / 2);
     }
 }
@@ -221,6 +229,63 @@ static void cut_link(struct cluster_stalls *stalls)
     cut(stalls, stalls->a, stalls->b, (enum direction)draw(stalls, OUT, BOTH));
     hold_and_heal(stalls, BOUND_MS, draw(stalls, 5000, 9000));
     check_changes(stalls, "leaders", epochs(stalls, true) - before, 0);
+}
+
+static void run_transaction(struct cluster_stalls *stalls, struct stele_transactor *transactor,
+                            struct stele_producer *producer)
+{
+    struct stele_txn_result result = stele_transactor_begin(transactor);
+    for (int i = 0; i < PARTITIONS && result.code == 0; i++) {
+        const struct stele_message message = {.partition = i, .timestamp = -1, .value = "t", .value_bytes = 1};
+        result.code = stele_producer_send(producer, &message, 0).code;
+    }
+    if (result.code == 0)
+        result = stele_transactor_commit(transactor, STELE_COMMIT_UNTIL_VISIBLE, NO_BOUND_MS);
+    if (result.code != 0 || !result.is_visible)
+        sim_world_fail(&stalls->run->world, "L13: %s, %s: a transaction is not visible: error %d %s", stalls->fault,
+                       stalls->phase, result.code, result.text);
+}
+
+/* Each transaction has a new id, so they meet every coordinator and need producer ids. */
+static void transact(struct sim_client *sim)
+{
+    struct cluster_stalls *stalls = sim->arg;
+    sim->client = cluster_client_new(stalls->run, sim, &stalls->prng, "30000");
+    for (int count = 0; stalls->wants_transactions; count++) {
+        char id[24];
+        (void)snprintf(id, sizeof(id), "stalls-%d", count);
+        struct stele_transactor *transactor = stele_transactor_new(sim->client, id, NULL, NULL);
+        struct stele_producer *producer =
+            transactor != NULL ? stele_transactor_producer_new(transactor, TOPIC, NULL, NULL, NULL, NULL) : NULL;
+        if (producer == NULL || stele_transactor_init(transactor, NO_BOUND_MS).code != 0)
+            sim_world_fail(&stalls->run->world, "L13: %s, %s: a transactor cannot start", stalls->fault, stalls->phase);
+        run_transaction(stalls, transactor, producer);
+        stalls->txn_us = now_us(stalls);
+        stele_producer_free(producer);
+        stele_transactor_free(transactor);
+        sim_client_pause(sim, (int64_t)PACE_MS * MS);
+    }
+    stele_client_free(sim->client);
+    sim->client = NULL;
+    stalls->txn_us = 0;
+}
+
+static void cut_link_under_transactions(struct cluster_stalls *stalls)
+{
+    stalls->wants_transactions = true;
+    stalls->txn_sim = (struct sim_client){.arg = stalls, .script = transact};
+    sim_client_start(&stalls->txn_sim, &stalls->run->world, "stalls-txn", 0);
+    begin_phase(stalls, "the first transaction", BOUND_MS);
+    stalls->txn_us = now_us(stalls);
+    for (unsigned way = OUT; way <= BOTH; way++) {
+        work(stalls, draw(stalls, 2000, 3000));
+        cut(stalls, stalls->a, stalls->b, (enum direction)way);
+        hold_and_heal(stalls, BOUND_MS, draw(stalls, 6000, 9000));
+        await_whole(stalls);
+    }
+    stalls->wants_transactions = false;
+    while (!stalls->txn_sim.is_done)
+        work(stalls, PACE_MS);
 }
 
 static bool gets_kafka_metadata(struct cluster_stalls *stalls, bool reconnects)
@@ -405,6 +470,7 @@ static const struct {
     {"flap-controller", flap_controller_link},
     {"starve", starve},
     {"freeze-all", freeze_all},
+    {"link-transactions", cut_link_under_transactions},
 };
 
 const char *cluster_stall_name(int bit)
@@ -491,5 +557,7 @@ void cluster_stalls_free(struct cluster *run)
         sim_world_fail(&run->world, "L13: the run ends before its last fault; raise `lasts`");
     if (run->stalls != NULL)
         sim_client_deinit(&run->stalls->sim);
+    if (run->stalls != NULL && run->stalls->txn_sim.is_done)
+        sim_client_deinit(&run->stalls->txn_sim);
     free(run->stalls);
 }
