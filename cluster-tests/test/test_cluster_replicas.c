@@ -3,6 +3,7 @@
 #include "cluster-tests/test/one_partition.h"
 #include "node/partition/replica_session.h"
 #include "storage/files/checkpoint.h"
+#include "storage/files/manifest.h"
 #include "storage/files/resync.h"
 
 #include <stdio.h>
@@ -952,6 +953,13 @@ static void test_older_copy(void **state)
         assert_ok(stele_served_epoch_read(vfs, &cluster.process.mem, path, &served));
         assert_int_equal(served, epoch);
         assert_ok(stele_served_epoch_write(vfs, path, epoch - 1));
+        struct stele_manifest manifest = {.mem = &cluster.process.mem};
+        struct stele_manifest_files files;
+        assert_ok(stele_manifest_read(&manifest, vfs, path, &files));
+        manifest.served_epoch = epoch - 1;
+        manifest.generation++;
+        assert_ok(stele_manifest_write(&manifest, vfs, path, &files));
+        stele_manifest_clear(&manifest);
         sim_server_start(server);
         cluster_nodes_run(&cluster, 20 * SECOND_US);
         assert_int_equal(older_told > 0, dir == 1);

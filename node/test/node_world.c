@@ -176,7 +176,17 @@ static bool net_has_hung_up(struct stele_conn *conn)
     return conn_of(conn)->has_hung_up;
 }
 
-static const struct stele_net_ops net_ops = {.send = net_send,
+/* The other nodes that a test registers do not exist. */
+static enum stele_err net_connect(struct stele_net *net, const char *address, const struct stele_conn_handler *handler,
+                                  void *arg, struct stele_conn **out_conn)
+{
+    (void)net, (void)address, (void)handler, (void)arg;
+    *out_conn = NULL;
+    return STELE_UNREACHABLE;
+}
+
+static const struct stele_net_ops net_ops = {.connect = net_connect,
+                                             .send = net_send,
                                              .resume = net_resume,
                                              .close = net_close,
                                              .peer = net_peer,

@@ -362,6 +362,9 @@ static const struct stele_elect_leaders_response *elect(struct test *test, enum 
         .header.api = STELE_API_ELECT_LEADERS,
         .body.elect_leaders = {.mode = mode, .partitions = names, .partition_count = count}};
     (void)node_conn_send(test->conn, &request, NULL, 0);
+    node_world_run(test->world);
+    if (mode == STELE_ELECTION_UNCLEAN)
+        node_world_pass(test->world, 2100); /* the other nodes do not describe their logs */
     node_conn_take(test->conn, answer);
     return &answer->response.body.elect_leaders;
 }
