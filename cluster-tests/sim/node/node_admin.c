@@ -104,10 +104,13 @@ static void grow_topic(struct run_client *self, int number)
 
 /* Records */
 
-/* From life `first` of the topic on. */
-static void ask_deletion(struct run_topic *topic, int first, int32_t partition, int64_t offset)
+static void ask_deletion(struct run_topic *topic, int32_t partition, int64_t offset)
 {
-    for (int i = first; i < topic->life_count; i++) {
+    struct run_trims *trims = &topic->trims[partition];
+    trims->count++;
+    trims->all_count += offset == STELE_OFFSET_LATEST;
+    trims->offset = stele_max_i64(trims->offset, offset);
+    for (int i = 0; i < topic->life_count; i++) {
         struct run_partition *it = &topic->lives[i]->partitions[partition];
         it->all_asked += offset == STELE_OFFSET_LATEST;
         it->start_asked = stele_max_i64(it->start_asked, offset);
@@ -125,11 +128,12 @@ static void delete_records(struct run_client *self, int number)
     bool is_all = run_chance(self, 1, 8);
     int64_t wanted = is_all ? STELE_OFFSET_LATEST : run_range(self, 0, last->written_end), start = -1;
     /* Whichever topic the name means when it comes. */
-    ask_deletion(topic, 0, partition, wanted);
-    int lives = topic->life_count;
+    ask_deletion(topic, partition, wanted);
     int64_t sent = self->sent[STELE_API_DELETE_RECORDS];
     struct stele_result result = stele_records_delete(self->sim.client, topic->name, partition, wanted, &start);
-    ask_deletion(topic, lives, partition, wanted);
+    topic->trims[partition].all_count -= is_all;
+    if (--topic->trims[partition].count == 0)
+        topic->trims[partition].offset = 0;
     bool is_over = result.code == 0 && self->sent[STELE_API_DELETE_RECORDS] == sent + 1;
     for (int i = 0; i < topic->life_count && is_all && is_over; i++)
         topic->lives[i]->partitions[partition].all_asked--;

@@ -65,8 +65,11 @@ struct run_life *model_life(struct run *run, int number, const struct stele_uuid
     life->topic = number;
     life->id = *id;
     life->seen_us = run->world.now_us;
-    for (int i = 0; i < RUN_PARTITIONS_MAX; i++)
+    for (int i = 0; i < RUN_PARTITIONS_MAX; i++) {
         life->partitions[i].number = i;
+        life->partitions[i].all_asked = topic->trims[i].all_count;
+        life->partitions[i].start_asked = topic->trims[i].offset;
+    }
     topic->lives[topic->life_count++] = life;
     if (topic->life_count > 1)
         run_reach(run, RUN_POINT_TOPIC_AGAIN);

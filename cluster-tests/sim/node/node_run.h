@@ -145,6 +145,12 @@ struct run_tuned {
     int64_t changes, late_us; /* begun; one that was given up may come until then */
 };
 
+/* The DeleteRecords calls for a partition that have not returned. They also reach a topic that is created meanwhile. */
+struct run_trims {
+    int count, all_count; /* the second: those that delete all records */
+    int64_t offset;       /* the highest of the others */
+};
+
 struct run_topic {
     char name[16];
     int partition_count; /* it is made with; it may grow */
@@ -162,6 +168,7 @@ struct run_topic {
     int64_t late_us;    /* until then one that was given up may come */
     int64_t deleted_us; /* until then one may have been deleted; INT64_MIN: never */
     struct run_tuned tuned[RUN_TUNED];
+    struct run_trims trims[RUN_PARTITIONS_MAX];
 };
 
 struct run_producer {
