@@ -199,7 +199,7 @@ foreach(scenario
     "s72-cut-off-leader 0 -"
     "s73-cut-transactions 570 L13 1"
     "b07-read-in-the-rack 0 -"
-    "b22-lost-answer 11 D2")
+    "b22-lost-answer 11 D2|D11")
     string(REPLACE " " ";" scenario ${scenario})
     list(GET scenario 0 name)
     list(GET scenario 1 guard)
