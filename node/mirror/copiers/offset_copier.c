@@ -395,13 +395,13 @@ static void check_offsets_topic(struct stele_mirror_task *task)
 {
     struct round *round = round_of(task);
     const struct stele_topic_make *make = &round->make;
-    struct stele_error error;
     if (make->error.err == STELE_OK || make->error.err == STELE_TOPIC_ALREADY_EXISTS) {
         send_copies(task);
         return;
     }
-    (void)stele_error_set(&error, make->error.err, "cannot create %s: %.400s", make->name, make->error.text);
-    note_error(round, &error);
+    if (round->result.error.err == STELE_OK)
+        (void)stele_error_set(&round->result.error, make->error.err, "cannot create %s: %.400s", make->name,
+                              make->error.text);
     finish(task);
 }
 
