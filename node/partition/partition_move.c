@@ -230,7 +230,8 @@ static enum stele_err check_batches(struct stele_mover *mover, size_t *out_first
         int64_t bytes = left < STELE_BATCH_HEADER_BYTES ? 0 : stele_batch_size(mover->bytes + at);
         if (bytes < STELE_BATCH_HEADER_BYTES || (uint64_t)bytes > left)
             break;
-        if (stele_batch_check(mover->bytes + at, (size_t)bytes, &header) != STELE_OK)
+        if (stele_batch_check(mover->bytes + at, (size_t)bytes, &header) != STELE_OK ||
+            !stele_copy_check_add(&mover->check, mover->slice.pos + (int64_t)at, &header))
             return STELE_CORRUPT_MESSAGE;
         if (!has_first && stele_batch_last_offset(&header) >= mover->from) {
             has_first = true;
@@ -417,6 +418,18 @@ static int64_t delay_ms(struct stele_mover *mover)
     return (next_us - now_us + 999) / 1000;
 }
 
+static void report_corruption(struct stele_mover *mover)
+{
+    struct stele_partition *partition = mover->partition;
+    if (!mover->check.has_wrong_sum) {
+        stele_partition_doubt(partition, mover->bad_offset);
+    } else if (partition->state == STELE_PARTITION_OPEN &&
+               (partition->owner.holder == STELE_HOLDER_NONE || is_held(mover))) {
+        stele_copy_check_reject(&mover->check, partition->log);
+        stele_partition__check_log(partition);
+    }
+}
+
 static void copied(struct stele_job *job)
 {
     struct stele_mover *mover = mover_of(job);
@@ -434,7 +447,7 @@ static void copied(struct stele_job *job)
     if (!mover->is_of_copy && mover->generation != partition->generation)
         mover->job_err = STELE_OK; /* it was cut while it was read */
     if (!mover->is_of_copy && mover->job_err == STELE_CORRUPT_MESSAGE)
-        stele_partition_doubt(partition, mover->bad_offset);
+        report_corruption(mover);
     if (!is_settled(mover, mover->is_of_copy ? "the future replica could not be written" : "the log could not be read"))
         return;
     int64_t wait_ms = is_held(mover) ? 0 : delay_ms(mover);
@@ -463,6 +476,7 @@ static bool copy_more(struct stele_mover *mover)
         return false;
     mover->file = stele_cached_file_send(mover->slice.file)->file; /* pinned */
     mover->generation = partition->generation;
+    stele_copy_check_begin(&mover->check, log, &mover->slice);
     run(mover, copy_work, copied);
     return true;
 }

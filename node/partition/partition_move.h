@@ -29,6 +29,7 @@
 #include "node/core/shard.h"
 #include "storage/dirs/log_dirs.h"
 #include "storage/log/log_compaction.h"
+#include "storage/log/log_copy.h"
 
 enum stele_mover_state { STELE_MOVER_COPYING, STELE_MOVER_SWAPPING, STELE_MOVER_OPENING };
 
@@ -71,6 +72,7 @@ struct stele_mover {
     struct stele_compaction compaction;
     int64_t from, generation; /* of the log when the range was found; of a cut or the close: its offset */
     int64_t bad_offset;       /* in the range, the batch that does not check, when one does not */
+    struct stele_copy_check check;
     uint8_t *bytes;
     size_t capacity;
     size_t appended_bytes;

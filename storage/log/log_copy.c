@@ -1,6 +1,31 @@
 /* A copy of a log beside it, until it takes its place. */
+#include "storage/log/log_copy.h"
+
 #include "base/check.h"
 #include "storage/log/log_struct.h"
+
+void stele_copy_check_begin(struct stele_copy_check *check, const struct stele_log *log,
+                            const struct stele_slice *slice)
+{
+    const struct stele_segment *seg = log->segments[stele_log__floor(log, slice->base_offset)];
+    if (slice->pos == 0 || check->segment_base != seg->base_offset || check->cut_count != log->cut_count)
+        *check = (struct stele_copy_check){.segment_base = seg->base_offset, .cut_count = log->cut_count};
+    check->segment_sum = seg->sum;
+    check->has_wrong_sum = false;
+}
+
+bool stele_copy_check_add(struct stele_copy_check *check, int64_t pos, const struct stele_batch_header *header)
+{
+    stele_header_sum_add(&check->sum, pos, header);
+    check->has_wrong_sum = stele_header_sum_differs(&check->sum, &check->segment_sum);
+    return !check->has_wrong_sum;
+}
+
+void stele_copy_check_reject(const struct stele_copy_check *check, struct stele_log *log)
+{
+    if (check->cut_count == log->cut_count && check->segment_base >= log->segments[0]->base_offset)
+        stele_log_reject_segment(log, check->segment_base);
+}
 
 /* The largest epoch that both know ends at the smaller of its two ends; behind it they may differ. */
 int64_t stele_log_common_end(const struct stele_log *log, const struct stele_log *copy)
