@@ -107,6 +107,10 @@ static void fix_by_salvage(struct stele_survey *survey, struct stele_finding *fi
             stele_rule_text(survey, "%smkdir %s && scp -rp %s %s %s && ", copying, stele_rule_quote(survey, local),
                             path_argument(survey, remote, name, ""),
                             path_argument(survey, remote, "*-offset-checkpoint", ""), stele_rule_quote(survey, local));
+        /* A node of an older release has no manifest. */
+        copying =
+            stele_rule_text(survey, "%s{ scp -p %s %s || true; } && ", copying,
+                            path_argument(survey, remote, "stele-manifest*", ""), stele_rule_quote(survey, local));
         inputs = stele_rule_text(survey, "%s %s", inputs, path_argument(survey, local, name, ""));
     }
     const char *renames = stele_rule_text(survey, "mv %s %s && mv %s %s && sync", live,
@@ -224,8 +228,13 @@ static void report_node(struct stele_survey *survey, const struct stele_doctor_n
     if (offline.first != NULL) {
         struct stele_finding *finding =
             report(survey, node, &offline, "offline", STELE_SEVERITY_WARNING, "cannot serve its replicas of");
-        stele_rule_cause(survey, finding, "Reading or writing their files failed; the node's log names the files.");
-        stele_rule_fix_restart(survey, finding, node->id, "Check the disk, and restart the node.", "");
+        stele_rule_cause(
+            survey, finding,
+            "Their files cannot be read or written, or are in two log directories. The node's log names the files.");
+        stele_rule_fix_restart(
+            survey, finding, node->id,
+            "Check the disk and the files' owner, or keep one of two copies as the log says. Then restart the node.",
+            "");
     }
     if (uncleanable.first != NULL) {
         struct stele_finding *finding =

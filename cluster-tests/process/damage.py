@@ -194,7 +194,7 @@ def doctor_fixes(cluster: Cluster) -> tuple[Node, list[str]]:
 
 def shell(cluster: Cluster, node: Node, command: str) -> subprocess.CompletedProcess[str]:
     """Runs a command as on the node's machine, with its unreadable sector. All hosts are this one, so cp is scp."""
-    scp = 'scp() { cp "$1" "${2#*:}" ${3#*:} "$4"; }; '
+    scp = 'scp() { if [ $# = 3 ]; then cp "$1" ${2#*:} "$3"; else cp "$1" "${2#*:}" ${3#*:} "$4"; fi; }; '
     variables = node.preload.environment | {"PATH": f"{cluster.programs}:{os.environ['PATH']}"}
     words = [f"{name}={value}" for name, value in variables.items()]
     return run("env", "-C", cluster.work, *words, "bash", "-c", scp + command, check=False)

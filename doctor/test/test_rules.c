@@ -930,7 +930,9 @@ static void test_segment_integrity(void **state)
     expect("c:segments.corrupt_everywhere@1");
     assert_fix(0, 0,
                "mkdir salvage-logs-0.2 && scp -rp n2:/data/logs-0 'n2:/data/*-offset-checkpoint' salvage-logs-0.2 && "
+               "{ scp -p 'n2:/data/stele-manifest*' salvage-logs-0.2 || true; } && "
                "mkdir salvage-logs-0.3 && scp -rp n3:/data/logs-0 'n3:/data/*-offset-checkpoint' salvage-logs-0.3 && "
+               "{ scp -p 'n3:/data/stele-manifest*' salvage-logs-0.3 || true; } && "
                "stele log salvage /data/logs-0 salvage-logs-0.2/logs-0 salvage-logs-0.3/logs-0 --to "
                "/data/logs-0.salvaged && "
                "mv /data/logs-0 /data/logs-0.damaged && mv /data/logs-0.salvaged /data/logs-0 && sync");

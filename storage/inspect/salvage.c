@@ -120,13 +120,18 @@ static enum stele_err read_manifest(struct stele_salvaging *s, const char *dir, 
     char parent[STELE_PATH_BYTES], topic[STELE_TOPIC_NAME_MAX + 1];
     struct stele_manifest manifest = {.mem = s->env->mem};
     struct stele_manifest_files files;
+    struct stele_uuid topic_id;
     enum stele_dir_kind kind = STELE_DIR_LIVE;
     int32_t partition = 0;
     if (stele_partition_dir_parse(split(dir, parent), topic, &partition, &kind) != STELE_OK || kind != STELE_DIR_LIVE)
         return STELE_OK;
     const enum stele_err err = stele_manifest_read(&manifest, s->env->vfs, parent, &files);
     const struct stele_manifest_entry *entry = stele_manifest_find(&manifest, topic, partition);
-    if (entry != NULL) {
+    /* The manifest is outdated if an older release has since created the topic again. */
+    const bool is_of_other =
+        entry != NULL && stele_partition_metadata_read(s->env->vfs, s->env->mem, dir, &topic_id) == STELE_OK &&
+        !stele_uuid_equal(&topic_id, &entry->topic_id) && !stele_topic_id_is_corrupt(&topic_id, &entry->topic_id);
+    if (entry != NULL && !is_of_other) {
         points->start = entry->log_start_offset;
         points->recovery_point = entry->recovery_point;
         points->high_watermark = entry->high_watermark;
