@@ -1,7 +1,7 @@
 import json
 import shutil
 
-from harness import run_test
+from harness import run_test, wait_for
 from harness.common import run
 
 
@@ -33,8 +33,11 @@ def a_directory_is_left_out_once(cluster):
     assert (finding["rule"], finding["subject_count"]) == ("files_missing", 2), finding
     node.stop()
 
-    start_with(node, first, second, wait=False)
-    assert node.wait_exit() != 0
+    start_with(node, first, second)
+    cluster.stele("topic", "create", "other")
+    cluster.stele("produce", "other", stdin="served\n")
+    assert "segments.offline" in cluster.stele("doctor", check=False).stdout
+    node.stop()
     assert f"move the copy in {first} out of log.dirs: it has no records" in node.log_text()
     assert f"the copy in {first} has only the records from offset 1 on" in node.log_text()
     run(cluster.programs / "stele", "log", "salvage", first / "t-1", second / "t-1", "--to", cluster.work / "merged")
@@ -43,6 +46,81 @@ def a_directory_is_left_out_once(cluster):
     (cluster.work / "merged").rename(first / "t-1")
     node.start()
     assert records(cluster) == ["new", "old0", "old1"]
+
+
+def a_copy_by_hand_is_not_taken_for_the_newer_one(cluster):
+    node, second = cluster[1], cluster.work / "second"
+    cluster.start()
+    cluster.create_topic("t", 1)
+    cluster.stele("produce", "t", stdin="a\n")
+    node.stop()
+    start_with(node, node.data, second)
+    node.stop()
+    run("cp", "-r", node.data / "t-0", second)
+    for _ in range(2):
+        node.start()
+        node.stop()
+    assert node.log_text().count(f"move the copy in {second} out of log.dirs: it was not written last") == 2
+    shutil.rmtree(second / "t-0")
+    node.start()
+    assert records(cluster) == ["a"]
+
+
+def a_move_by_hand_keeps_records_deleted(cluster):
+    node, second, third = cluster[1], cluster.work / "second", cluster.work / "third"
+    cluster.start()
+    cluster.create_topic("t", 1)
+    cluster.stele("produce", "t", stdin="a\nb\n")
+    cluster.stele("topic", "trim", "t/0", "--before", 1)
+    node.stop()
+    start_with(node, node.data, second, third)
+    for source, target, listed in (node.data, second, [second, third]), (second, third, [third]):
+        node.stop()
+        (source / "t-0").rename(target / "t-0")
+        start_with(node, node.data, *listed)
+        assert records(cluster) == ["b"]
+
+
+def a_move_finds_a_base_offset_in_a_gap(cluster):
+    node, second = cluster[1], cluster.work / "second"
+    node.settings["log.cleaner.backoff.ms"] = 50
+    cluster.start()
+    settings = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0, "segment.bytes": 50000}
+    cluster.create_topic("t", 1, settings=settings)
+    for line in "a:1", "b:2", "c:old", "c:3", "d:" + "x" * 49900:
+        cluster.stele("produce", "t", "-K", ":", "-X", "enable.idempotence=false", stdin=line + "\n")
+    wait_for("compaction", lambda: "old" not in records(cluster))
+    node.stop()
+    with (node.data / "t-0" / f"{0:020}.log").open("r+b") as segment:
+        second_batch = 12 + int.from_bytes(segment.read(12)[8:], "big")
+        segment.seek(second_batch)
+        segment.write((2).to_bytes(8, "big"))
+    node.settings["log.cleaner.backoff.ms"] = 3600000
+    start_with(node, node.data, second)
+    assert "segments.corrupt" not in cluster.stele("doctor", check=False).stdout
+    assert cluster.stele("partition", "move", "--node", node.id, "--wait", f"t/0={second}", check=False).returncode != 0
+    assert not (second / "t-0").exists()
+    assert "segments.corrupt" in cluster.stele("doctor", check=False).stdout
+
+
+def a_salvage_ignores_the_manifest_of_an_earlier_topic(cluster):
+    node, copy = cluster[1], cluster.work / "copy"
+    cluster.create_topic("t", 1)
+    cluster.stele("produce", "t", stdin="a\nb\n")
+    cluster.stele("topic", "trim", "t/0", "--before", 2)
+    node.stop()
+    copy.mkdir()
+    shutil.copy(node.data / "stele-manifest", copy)
+    node.start()
+    cluster.stele("topic", "delete", "t")
+    cluster.create_topic("t", 1)
+    for value in "cde":
+        cluster.stele("produce", "t", stdin=value + "\n")
+    node.stop()
+    (node.data / "t-0").rename(copy / "t-0")
+    run(cluster.programs / "stele", "log", "salvage", copy / "t-0", "--to", node.data / "t-0")
+    node.start()
+    assert records(cluster) == ["c", "d", "e"]
 
 
 def the_first_directory_is_retired(cluster):
@@ -62,4 +140,8 @@ def the_first_directory_is_retired(cluster):
 
 
 run_test(a_directory_is_left_out_once, size=1, start=False)
+run_test(a_copy_by_hand_is_not_taken_for_the_newer_one, size=1, start=False)
+run_test(a_move_by_hand_keeps_records_deleted, size=1, start=False)
+run_test(a_move_finds_a_base_offset_in_a_gap, size=1, start=False)
+run_test(a_salvage_ignores_the_manifest_of_an_earlier_topic, size=1)
 run_test(the_first_directory_is_retired, start=False)

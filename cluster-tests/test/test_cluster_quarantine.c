@@ -671,14 +671,70 @@ static void test_two_directories_without_an_id_make_room(void **unused)
     end();
 }
 
+static void start_with_offline_replica(int32_t node_id)
+{
+    sim_server_start(server(node_id));
+    cluster_nodes_run(&cluster, 2 * CHECKPOINT_US);
+    assert_non_null(cluster_nodes_control(&cluster, node_id));
+    assert_null(replica(node_id));
+    assert_int_equal(traced[STELE_TRACE_LOG_FAILED], 1);
+    assert_false(stele_node_set_has(&partition()->isr, node_id));
+}
+
+static void count_markers(void *arg, const char *name)
+{
+    *(int *)arg += strcmp(name, STELE_CLEAN_SHUTDOWN_FILE) == 0;
+}
+
+static void test_duplicate_is_offline_until_one_is_moved_away(void **unused)
+{
+    int marker_count = 0;
+    (void)unused;
+    set_up(3);
+    cluster_nodes_set(&cluster, "log.dirs", "a,b");
+    restart(victim, SIM_DEATH_KILL);
+    expect_healed(0);
+    kill_node(victim, SIM_DEATH_KILL);
+    struct stele_vfs *vfs = sim_disk_vfs(server(victim)->disk);
+    assert_ok(vfs->ops->mkdir(vfs, "b/t-0"));
+    assert_ok(stele_partition_metadata_write(vfs, "b/t-0", &topic_id, true));
+    start_with_offline_replica(victim);
+    assert_int_equal(traced[STELE_TRACE_PARTITION_DUPLICATE], 1);
+    assert_ok(put(-1, 1));
+    sim_server_stop(server(victim));
+    cluster_nodes_run(&cluster, 60 * SECOND_US);
+    assert_null(cluster_nodes_control(&cluster, victim));
+    sim_disk_peek_names(server(victim)->disk, "b", count_markers, &marker_count);
+    assert_int_equal(marker_count, 0);
+    vfs = sim_disk_vfs(server(victim)->disk);
+    assert_ok(vfs->ops->rename(vfs, "b/t-0", "away"));
+    cluster_nodes_start(&cluster);
+    expect_healed(0);
+    assert_int_equal(traced[STELE_TRACE_REPLICA_INCOMPLETE], 0);
+    end();
+}
+
+static void test_unreadable_id_without_a_manifest_is_offline(void **unused)
+{
+    (void)unused;
+    set_up(1);
+    kill_node(leader, SIM_DEATH_KILL);
+    assert_ok(stele_manifest_remove(sim_disk_vfs(server(leader)->disk), "a"));
+    sim_disk_break(server(leader)->disk, "a/t-0/" STELE_PARTITION_METADATA_FILE, 0, STELE_IO, 0);
+    start_with_offline_replica(leader);
+    sim_disk_heal(server(leader)->disk);
+    restart(leader, SIM_DEATH_KILL);
+    expect_healed(0);
+    end();
+}
+
 static void test_operator_chooses_between_two_last_copies(void **unused)
 {
     (void)unused;
     set_up(1);
     leave_two_without_an_id(leader);
-    sim_server_start(server(leader));
-    cluster_nodes_run(&cluster, 5 * SECOND_US);
-    assert_null(cluster_nodes_control(&cluster, leader));
+    start_with_offline_replica(leader);
+    kill_node(leader, SIM_DEATH_KILL);
     struct stele_vfs *vfs = sim_disk_vfs(server(leader)->disk);
     assert_ok(vfs->ops->rename(vfs, "b/t-0", "away"));
     cluster_nodes_start(&cluster);
@@ -708,6 +764,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_last_copy_without_an_id_is_kept),
         cmocka_unit_test(test_directory_of_an_unknown_topic_makes_room),
         cmocka_unit_test(test_two_directories_without_an_id_make_room),
+        cmocka_unit_test(test_duplicate_is_offline_until_one_is_moved_away),
+        cmocka_unit_test(test_unreadable_id_without_a_manifest_is_offline),
         cmocka_unit_test(test_operator_chooses_between_two_last_copies),
 #ifndef STELE_MUTATIONS
         cmocka_unit_test(test_crash_at_every_step),

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "node/broker/broker.h"
 #include "node/broker/removal.h"
+#include "node/partition/partition.h"
 #include "node/partition/partitions.h"
 
 #include <string.h>
@@ -22,8 +23,8 @@ struct stele_round {
     struct gather *gathers; /* one a data shard */
     int gather_count;
     struct stele_visit visit;
-    struct stele_log_points *points; /* of all */
-    int count;
+    struct stele_log_points *points; /* of the metadata log, the spare copies, and the gathers */
+    int count, spare_count;
     enum stele_err err;
     bool has_written, writes_replicas;
     struct stele_list waits; /* who asked before it began */
@@ -40,7 +41,7 @@ void stele_broker_round_free(struct stele_broker *broker)
         stele_log_points_free(mem, round->gathers[i].points, round->gathers[i].count);
     stele_visit_deinit(&round->visit);
     stele_mem_free(mem, round->gathers);
-    stele_log_points_free(mem, round->points, 1); /* the other layouts were the gathers' */
+    stele_log_points_free(mem, round->points, 1 + round->spare_count); /* the other layouts were the gathers' */
     stele_mem_free(mem, round);
     broker->round = NULL;
 }
@@ -150,12 +151,50 @@ static void write_done(struct stele_job *job)
     round_end(round);
 }
 
+/* Whether `found` is a further copy of a replica that is offline because of it. */
+static bool is_spare(struct stele_broker *broker, const struct stele_found_log *found)
+{
+    if (!found->is_duplicate && !found->is_ambiguous)
+        return false;
+    const struct stele_image_topic *topic = stele_image_topic_named(&broker->mlog->image, found->topic);
+    if (topic == NULL || (found->is_duplicate && !stele_uuid_equal(&topic->topic_id, &found->topic_id)))
+        return false;
+    const struct stele_partition_key key = {.topic_id = topic->topic_id, .number = found->partition};
+    const struct stele_local *local = stele_reconcile_find(&broker->reconcile, &key);
+    return local != NULL && local->state == STELE_LOCAL_OPEN && local->open_err == STELE_OFFLINE &&
+           stele_partition_dir(local->partition) != found->dir;
+}
+
+/* Such a copy keeps its entries, for the operator may choose it or salvage it. With `out_points` NULL, only counts. */
+static int take_spares(struct stele_broker *broker, struct stele_log_points *out_points)
+{
+    const struct stele_log_dirs *dirs = broker->node->log_dirs;
+    int count = 0;
+    for (int i = 0; i < stele_log_dirs_found_count(dirs); i++) {
+        const struct stele_found_log *found = stele_log_dirs_found(dirs, i);
+        if (!is_spare(broker, found))
+            continue;
+        if (out_points != NULL) {
+            struct stele_log_points *points = &out_points[count];
+            stele_points_name(points, found->topic, found->partition, found->dir);
+            points->topic_id = found->topic_id;
+            points->recovery_point = found->recovery_point;
+            points->log_start_offset = found->log_start_offset;
+            points->high_watermark = found->high_watermark;
+            if (found->layout != NULL) /* without memory, the copy would be imported */
+                points->layout = stele_log_layout_copy(broker->shard->env->mem, found->layout);
+        }
+        count++;
+    }
+    return count;
+}
+
 static void all_gathered(struct stele_visit *visit)
 {
     struct stele_round *round = STELE_CONTAINER_OF(visit, struct stele_round, visit);
     struct stele_broker *broker = round->broker;
     struct stele_mem *mem = broker->shard->env->mem;
-    int count = 1; /* the metadata log's */
+    int count = 1 + take_spares(broker, NULL); /* the first is the metadata log's */
     for (int i = 0; i < round->gather_count; i++) {
         count += round->gathers[i].count;
         if (round->gathers[i].points == NULL)
@@ -178,7 +217,8 @@ static void all_gathered(struct stele_visit *visit)
     round->points[0].topic_id = stele_metadata_topic_id();
     /* Without memory for it, the next start imports the log. */
     round->points[0].layout = stele_log_layout(broker->mlog->log, round->points[0].recovery_point);
-    round->count = 1;
+    round->spare_count = take_spares(broker, &round->points[1]);
+    round->count = 1 + round->spare_count;
     for (int i = 0; i < round->gather_count; i++) {
         const struct gather *gather = &round->gathers[i];
         if (gather->count > 0)

@@ -443,7 +443,7 @@ static bool has_all_replicas(const struct stele_broker *broker)
         const struct stele_found_log *found = stele_log_dirs_found(dirs, i);
         const struct stele_partition_key key = {.topic_id = found->topic_id, .number = found->partition};
         const struct stele_image_topic *topic = stele_reconcile__wants(&broker->reconcile, &key);
-        missing -= topic != NULL && strcmp(topic->name, found->topic) == 0;
+        missing -= topic != NULL && !found->is_duplicate && strcmp(topic->name, found->topic) == 0;
     }
     return missing == 0 || !STELE_GUARD(640);
 }

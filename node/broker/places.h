@@ -15,12 +15,13 @@ struct stele_place_topic {
 /** A partition that is to have a place; the rest is filled in by the job. */
 struct stele_place {
     int32_t number;
-    bool is_placed;     /* the job came so far */
-    bool has_directory; /* false: none could be made, or it may have one on a log directory that is offline */
-    bool is_made;       /* its directory was made just now */
-    bool is_unmade;     /* there was no room for its directory yet */
-    bool is_new;        /* its names are not synced */
-    bool was_clean;     /* with the offsets: of the checkpoints */
+    bool is_placed;          /* the job came so far */
+    bool has_directory;      /* false: none could be made, or it may have one on a log directory that is offline */
+    bool is_made;            /* its directory was made just now */
+    bool is_unmade;          /* there was no room for its directory yet */
+    bool is_new;             /* its names are not synced */
+    bool was_clean;          /* with the offsets: of the checkpoints */
+    const char *why_offline; /* static; not NULL: its files are not to be touched */
     int dir;
     int64_t recovery_point, log_start_offset, high_watermark;
     const struct stele_log_layout *layout; /* as in struct stele_found_log */

@@ -2,6 +2,7 @@
 #include "node/broker/reconcile.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/broker/broker.h"
 #include "node/broker/removal.h"
 #include "node/partition/partition.h"
@@ -501,22 +502,67 @@ static const struct stele_image_topic *displaced_topic(const struct stele_reconc
     return differs ? stele_reconcile__wants(reconcile, &key) : NULL;
 }
 
+static enum stele_err open_found(struct stele_opener *opener, const struct stele_found_log *found,
+                                 const struct stele_partition_key *key, const char *why_offline)
+{
+    struct stele_place place;
+    struct stele_local *local = stele_reconcile__add(opener->reconcile, key);
+    stele_place_of_found(found, &place);
+    place.why_offline = why_offline;
+    return local == NULL ? STELE_NO_MEMORY : stele_opener_open(opener, local, found->topic, &place);
+}
+
+/* The operator chooses between the copies. The first one stands for the replica, which is offline until then. */
+static enum stele_err take_duplicate(struct stele_opener *opener, const struct stele_found_log *found,
+                                     const struct stele_partition_key *key)
+{
+    struct stele_reconcile *reconcile = opener->reconcile;
+    struct stele_error advice;
+    if (STELE_GUARD(622)) /* no copy is recovered, so no clean marker may vouch for one */
+        reconcile->broker->node->dirs[found->dir].has_failed_log = true;
+    reconcile->has_left = true; /* a removal deletes only one */
+    if (stele_reconcile_find(reconcile, key) != NULL)
+        return STELE_OK;
+    if (stele_log_dirs_explain_duplicate(reconcile->places.dirs, found, &advice) != STELE_OK)
+        stele_trace(reconcile->broker->shard->env, STELE_TRACE_PARTITION_DUPLICATE, NULL, advice.text, 0, 0, 0);
+    return open_found(opener, found, key,
+                      "it was found in two log directories; stop the node, keep one copy, and start it again");
+}
+
+static enum stele_err ignore_found(struct stele_reconcile *reconcile, const struct stele_found_log *found)
+{
+    char name[STELE_TOPIC_NAME_MAX + 16];
+    (void)snprintf(name, sizeof(name), "%s-%d", found->topic, (int)found->partition);
+    stele_trace(reconcile->broker->shard->env, STELE_TRACE_PARTITION_STRAY, name,
+                stele_log_dirs_path(reconcile->places.dirs, found->dir), 0, 0, 0);
+    return STELE_OK;
+}
+
 static enum stele_err take_found(struct stele_opener *opener, const struct stele_found_log *found,
                                  struct stele_error *error)
 {
     struct stele_reconcile *reconcile = opener->reconcile;
     struct stele_image_topic *topic = topic_of(reconcile, found);
     struct stele_uuid topic_id;
-    struct stele_place place;
     struct stele_partition_key key = {.number = found->partition};
     if (topic != NULL)
         key.topic_id = topic->topic_id;
-    if (stele_reconcile__wants(reconcile, &key) != NULL && stele_reconcile_find(reconcile, &key) == NULL &&
-        !found->is_ambiguous && (may_be_of(reconcile, found) || has_lost_id(reconcile, found, topic))) {
-        struct stele_local *local = stele_reconcile__add(reconcile, &key);
-        stele_place_of_found(found, &place);
-        return local == NULL ? STELE_NO_MEMORY : stele_opener_open(opener, local, topic->name, &place);
-    }
+    const bool is_wanted = stele_reconcile__wants(reconcile, &key) != NULL;
+    const bool is_free = is_wanted && stele_reconcile_find(reconcile, &key) == NULL;
+    /* Its id is not lost but unknown, so it is neither opened nor deleted. */
+    if (found->is_unreadable && stele_uuid_is_zero(&found->topic_id) && STELE_GUARD(623))
+        return is_free ? open_found(opener, found, &key,
+                                    "its partition.metadata could not be read; check the disk, and that the node's "
+                                    "user owns the directory's files, then restart the node")
+                       : ignore_found(reconcile, found);
+    const bool is_of_topic = is_wanted && (may_be_of(reconcile, found) || has_lost_id(reconcile, found, topic));
+    if (is_of_topic && ((found->is_duplicate && STELE_GUARD(621)) ||
+                        (found->is_ambiguous && topic->partitions[key.number].state.replicas.count == 1)))
+        return take_duplicate(opener, found, &key);
+    if (is_wanted && !is_free && found->is_ambiguous) /* the one that has the place may be no better */
+        return ignore_found(reconcile, found);
+    if (is_of_topic && is_free && !found->is_ambiguous)
+        return open_found(opener, found, &key, NULL);
     const struct stele_image_topic *displaced = displaced_topic(reconcile, found);
     const struct stele_image_topic *owner = displaced != NULL ? displaced : topic;
     if (displaced == NULL && !may_be_last_copy(reconcile, found, &key)) {
@@ -528,26 +574,31 @@ static enum stele_err take_found(struct stele_opener *opener, const struct stele
             reconcile->places.left[reconcile->places.left_count - 1].is_stray = true;
         return err;
     } else if (found->is_ambiguous && owner->partitions[key.number].state.replicas.count == 1) {
-        return stele_log_dirs_refuse_duplicate(reconcile->places.dirs, found, error);
+        return stele_log_dirs_explain_duplicate(reconcile->places.dirs, found, error);
     }
-    char name[STELE_TOPIC_NAME_MAX + 16];
-    (void)snprintf(name, sizeof(name), "%s-%d", found->topic, (int)found->partition);
-    stele_trace(reconcile->broker->shard->env, STELE_TRACE_PARTITION_STRAY, name,
-                stele_log_dirs_path(reconcile->places.dirs, found->dir), 0, 0, 0);
-    return STELE_OK;
+    return ignore_found(reconcile, found);
 }
 
-/* Those with an id first: one without takes a place that no other has. */
+enum { RANK_COUNT = 4 };
+
+/* Of several directories of one name, that of the lowest rank takes the replica's place. Of duplicates it is the one
+ * that a manifest describes, so that the entry is kept. */
+static int rank_of(const struct stele_found_log *found)
+{
+    if (stele_uuid_is_zero(&found->topic_id))
+        return found->is_unreadable ? 2 : 3;
+    return found->is_duplicate && found->layout == NULL;
+}
+
 static enum stele_err take_all_found(struct stele_reconcile *reconcile, struct stele_error *error)
 {
     struct stele_opener opener = {.reconcile = reconcile};
     struct stele_log_dirs *dirs = reconcile->broker->node->log_dirs;
     enum stele_err err = STELE_OK;
     int count = stele_log_dirs_found_count(dirs);
-    for (int i = 0; i < 2 * count && err == STELE_OK; i++) {
+    for (int i = 0; i < RANK_COUNT * count && err == STELE_OK; i++) {
         const struct stele_found_log *found = stele_log_dirs_found(dirs, i % count);
-        if (strcmp(found->topic, STELE_METADATA_TOPIC_NAME) != 0 &&
-            stele_uuid_is_zero(&found->topic_id) == (i >= count))
+        if (strcmp(found->topic, STELE_METADATA_TOPIC_NAME) != 0 && rank_of(found) == i / count)
             err = take_found(&opener, found, error);
     }
     return err;

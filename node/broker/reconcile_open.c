@@ -119,6 +119,8 @@ enum stele_err stele_opener_open(struct stele_opener *opener, struct stele_local
             setup.expected = (struct stele_log_extent){.is_known = false};
     }
     (void)snprintf(name, sizeof(name), "%s-%d", topic, (int)place->number);
+    if (place->why_offline != NULL)
+        setup.why_offline = place->why_offline;
     if (!place->has_directory)
         setup.why_offline = "its log directory is offline";
     else if (stele_path_join(path, stele_log_dirs_path(broker->node->log_dirs, place->dir), name) != STELE_OK)

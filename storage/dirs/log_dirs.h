@@ -27,9 +27,10 @@ struct stele_found_log {
     int64_t recovery_point, log_start_offset, high_watermark;
     const struct stele_log_layout *layout; /* valid until stele_log_dirs_close; NULL: the log is to be imported */
     bool was_clean;
-    bool is_unreadable; /* partition.metadata could not be opened, so `topic_id` is the manifest's */
-    bool is_moved;     /* this start ended its move: nothing of it counts as clean */
-    bool is_ambiguous; /* it has no id, and neither has the directory of the same name in `other_dir` */
+    bool is_unreadable; /* partition.metadata could not be opened, so `topic_id` is the manifest's, or zero */
+    bool is_duplicate;  /* the directory of the same name in `other_dir` has the same id: neither is to be opened */
+    bool is_moved;      /* this start ended its move: nothing of it counts as clean */
+    bool is_ambiguous;  /* it has no id, and neither has the directory of the same name in `other_dir` */
     int other_dir;
 };
 
@@ -62,9 +63,9 @@ STELE_MUST_CHECK enum stele_err stele_log_dirs_open(const struct stele_log_dirs_
 int stele_log_dirs_found_count(const struct stele_log_dirs *dirs);
 const struct stele_found_log *stele_log_dirs_found(const struct stele_log_dirs *dirs, int index);
 /** Returns CORRUPT, with an `error` that says whether to keep `found` or the one in its `other_dir`. Lists both. */
-STELE_MUST_CHECK enum stele_err stele_log_dirs_refuse_duplicate(const struct stele_log_dirs *dirs,
-                                                                const struct stele_found_log *found,
-                                                                struct stele_error *error);
+STELE_MUST_CHECK enum stele_err stele_log_dirs_explain_duplicate(const struct stele_log_dirs *dirs,
+                                                                 const struct stele_found_log *found,
+                                                                 struct stele_error *error);
 /** The copies of moves that were not ended, of the directories that work. */
 int stele_log_dirs_future_count(const struct stele_log_dirs *dirs);
 const struct stele_found_future *stele_log_dirs_future(const struct stele_log_dirs *dirs, int index);

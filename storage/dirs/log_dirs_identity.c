@@ -45,11 +45,13 @@ enum stele_err stele_log_dirs__read_identity(struct stele_log_dirs *dirs, int at
     struct stele_meta_properties recorded;
     enum stele_err err = read_recorded(dirs, at, &recorded);
     if (err != STELE_OK)
-        return stele_error_set(error, err, "%.300s/" STELE_MANIFEST_FILE ": %s", dir->path, stele_err_text(err));
+        return stele_log_dirs__file_error(dir, STELE_MANIFEST_FILE, err, error);
     if (has_file)
         err = stele_meta_properties_read(dirs->env->vfs, dirs->env->mem, dir->path, &dir->properties, error);
-    const bool is_bad =
-        !has_file || err == STELE_CORRUPT || (err == STELE_OK && is_corrupt(&dir->properties, &recorded));
+    if (err == STELE_IO)
+        err = stele_meta_properties_read(dirs->env->vfs, dirs->env->mem, dir->path, &dir->properties, error);
+    const bool is_bad = !has_file || err == STELE_CORRUPT || err == STELE_IO || err == STELE_TOO_LARGE ||
+                        (err == STELE_OK && is_corrupt(&dir->properties, &recorded));
     dir->has_bad_properties = is_bad && recorded.cluster_id[0] != 0 && STELE_GUARD(643);
     if (dir->has_bad_properties)
         dir->properties = recorded;
@@ -62,8 +64,10 @@ enum stele_err stele_log_dirs__settle_identity(struct stele_log_dirs *dirs, int 
     struct stele_log_dir *dir = &dirs->dirs[at];
     struct stele_env *env = dirs->env;
     enum stele_err err = stele_served_epoch_read(env->vfs, env->mem, dir->path, &dir->served_epoch);
-    if (err != STELE_OK)
-        return stele_error_set(error, err, "%.300s/" STELE_SERVED_EPOCH_FILE ": %s", dir->path, stele_err_text(err));
+    if (err == STELE_IO)
+        err = stele_served_epoch_read(env->vfs, env->mem, dir->path, &dir->served_epoch);
+    if (err != STELE_OK && (err != STELE_IO || dir->manifest.generation == 0))
+        return stele_log_dirs__file_error(dir, STELE_SERVED_EPOCH_FILE, err, error);
     if (STELE_GUARD(644))
         dir->served_epoch = stele_max_i64(dir->served_epoch, dir->manifest.served_epoch);
     if (!dir->has_bad_properties)
@@ -72,6 +76,6 @@ enum stele_err stele_log_dirs__settle_identity(struct stele_log_dirs *dirs, int 
                 "it is missing or corrupt; it is restored from " STELE_MANIFEST_FILE, 0, 0, 0);
     err = stele_meta_properties_write(env->vfs, dir->path, &dir->properties, stele_env_wall_ms(env));
     if (err != STELE_OK && err != STELE_NO_SPACE)
-        return stele_error_set(error, err, "%.300s/" STELE_META_PROPERTIES_FILE ": %s", dir->path, stele_err_text(err));
+        return stele_log_dirs__file_error(dir, STELE_META_PROPERTIES_FILE, err, error);
     return STELE_OK;
 }

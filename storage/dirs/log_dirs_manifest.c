@@ -41,7 +41,7 @@ enum stele_err stele_log_dirs__read_manifest(struct stele_log_dirs *dirs, int at
     const struct stele_log_extent stamp = stele_replica_checkpoint_find(&dirs->replicas, &key.topic_id, key.partition);
     const enum stele_err err = stele_manifest_read(&dir->manifest, dirs->env->vfs, dir->path, &dir->files);
     if (err != STELE_OK)
-        return stele_error_set(error, err, "%.300s/" STELE_MANIFEST_FILE ": %s", dir->path, stele_err_text(err));
+        return stele_log_dirs__file_error(dir, STELE_MANIFEST_FILE, err, error);
     const char *why = stamp.is_known ? "both of its copies are missing or corrupt" : NULL;
     if (dir->manifest.generation > 0)
         why = why_outdated(dirs, at, &stamp);
@@ -66,9 +66,7 @@ enum stele_err stele_log_dirs__settle_manifest(struct stele_log_dirs *dirs, int 
         err = stele_manifest_remove(dirs->env->vfs, dir->path);
     else if (dir->manifest.generation > 0 && STELE_GUARD(606))
         err = stele_manifest_sync(dirs->env, dir->path, &dir->files);
-    return err == STELE_OK
-               ? err
-               : stele_error_set(error, err, "%.300s/" STELE_MANIFEST_FILE ": %s", dir->path, stele_err_text(err));
+    return err == STELE_OK ? err : stele_log_dirs__file_error(dir, STELE_MANIFEST_FILE, err, error);
 }
 
 bool stele_log_dirs__take_entry(struct stele_log_dirs *dirs, struct stele_found_log *found)
@@ -78,6 +76,9 @@ bool stele_log_dirs__take_entry(struct stele_log_dirs *dirs, struct stele_found_
     if (entry == NULL)
         return false;
     found->recorded_id = entry->topic_id;
+    /* An entry without an extent may be of a replica that was never opened in this directory. */
+    if (found->is_unreadable && entry->extent.is_known)
+        found->topic_id = entry->topic_id;
     if (stele_topic_id_is_corrupt(&found->topic_id, &entry->topic_id)) {
         stele_trace(dirs->env, STELE_TRACE_CHECKPOINT_BAD, STELE_PARTITION_METADATA_FILE, "its topic id is corrupt", 0,
                     0, 0);
@@ -109,6 +110,31 @@ void stele_log_dirs__bound_import(const struct stele_log_dirs *dirs, struct stel
     found->log_start_offset = extent.start_offset;
     found->recovery_point = stele_min_i64(found->recovery_point, extent.end_offset);
     found->high_watermark = stele_min_i64(found->high_watermark, extent.high_watermark);
+}
+
+static bool is_recorded_elsewhere(const struct stele_log_dirs *dirs, const struct stele_found_log *found)
+{
+    for (int at = 0; at < dirs->count; at++) {
+        const struct stele_manifest_entry *entry =
+            stele_manifest_find(&dirs->dirs[at].manifest, found->topic, found->partition);
+        if (at != found->dir && entry != NULL && stele_uuid_equal(&entry->topic_id, &found->topic_id))
+            return true;
+    }
+    return false;
+}
+
+/* After a crash, a directory that no manifest lists may be a new replica, and the extent that of an earlier one. */
+void stele_log_dirs__keep_start_offsets(struct stele_log_dirs *dirs, bool was_clean)
+{
+    for (int i = 0; i < dirs->found_count; i++) {
+        struct stele_found_log *found = &dirs->found[i];
+        if (!stele_uuid_is_zero(&found->recorded_id) || !(was_clean || is_recorded_elsewhere(dirs, found)))
+            continue;
+        const struct stele_log_extent extent =
+            stele_replica_checkpoint_find(&dirs->replicas, &found->topic_id, found->partition);
+        if (extent.is_known)
+            found->log_start_offset = extent.start_offset;
+    }
 }
 
 /* An entry that a move has left behind says nothing about the replica. */

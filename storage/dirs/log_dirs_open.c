@@ -12,7 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define METADATA_DIR "__cluster_metadata-0"
+#define METADATA_TOPIC "__cluster_metadata"
+#define METADATA_DIR METADATA_TOPIC "-0"
 #define METADATA_LOG METADATA_DIR "/00000000000000000000.log"
 
 /* A snapshot's first batch ends with the record that takes it above 1 MiB, and a record can be as large as a request.
@@ -31,6 +32,9 @@ static enum entry parse_name(const char *name, struct stele_found_log *out_found
 {
     enum stele_dir_kind kind;
     if (stele_partition_dir_parse(name, out_found->topic, &out_found->partition, &kind) != STELE_OK)
+        return ENTRY_OTHER;
+    const char *number = strrchr(name, '-') + 1;
+    if (kind == STELE_DIR_LIVE && number[0] == '0' && number[1] != 0) /* a node opens t-1, never t-01 */
         return ENTRY_OTHER;
     return kind == STELE_DIR_LIVE ? ENTRY_LIVE : kind == STELE_DIR_FUTURE ? ENTRY_FUTURE : ENTRY_MARKED;
 }
@@ -69,8 +73,8 @@ static enum stele_err look_at(void *arg, const char *name)
     else if (!looking->has_partition) {
         enum entry entry = parse_name(name, &found);
         enum stele_err err = check_is_dir(looking->dirs, looking->path, name, &entry);
-        looking->has_partition = entry != ENTRY_OTHER;
-        return err;
+        looking->has_partition = entry != ENTRY_OTHER || err == STELE_IO;
+        return err == STELE_IO ? STELE_OK : err;
     }
     return STELE_OK;
 }
@@ -192,6 +196,17 @@ static enum stele_err look_at_metadata(const struct stele_log_dirs *dirs, const 
     return err;
 }
 
+/* A log directory other than the first that has our metadata log; NULL: none. */
+static const char *misplaced_first(const struct stele_log_dirs *dirs)
+{
+    for (int i = 1; i < dirs->count; i++) {
+        enum beginning beginning = BEGINS_NOT;
+        if (look_at_metadata(dirs, dirs->dirs[i].path, &beginning) == STELE_OK && beginning == BEGINS_OURS)
+            return dirs->dirs[i].path;
+    }
+    return NULL;
+}
+
 /* The first directory: its metadata log decides. What a crash leaves of one that was never synced has no other data
  * beside it. */
 static enum stele_err check_first(const struct looking *looking, struct stele_error *error)
@@ -209,6 +224,11 @@ static enum stele_err check_first(const struct looking *looking, struct stele_er
                                "%.300s/" METADATA_LOG
                                ": the first batch is damaged; restore the file from a copy of this directory",
                                looking->path);
+    const char *first = beginning == BEGINS_NOT ? misplaced_first(looking->dirs) : NULL;
+    if (first != NULL)
+        return stele_error_set(error, STELE_FOREIGN,
+                               "the metadata log is in %.200s and not in %.200s: list that directory first in log.dirs",
+                               first, looking->path);
     return stele_error_set(error, STELE_FOREIGN,
                            "%.250s holds data of another program (Kafka?), or its metadata log is not in this first "
                            "of log.dirs; it was left untouched: give an empty directory with --data or log.dirs",
@@ -422,18 +442,9 @@ static void settle_futures(struct stele_log_dirs *dirs)
     dirs->future_count = kept;
 }
 
-/* Logs the previous refusal, so that one start names every duplicate. */
-static enum stele_err refuse_duplicate(const struct stele_log_dirs *dirs, const struct stele_found_log *found,
-                                       enum stele_err previous, struct stele_error *error)
-{
-    if (previous != STELE_OK && error != NULL)
-        stele_trace(dirs->env, STELE_TRACE_PARTITION_DUPLICATE, NULL, error->text, 0, 0, 0);
-    return stele_log_dirs_refuse_duplicate(dirs, found, error);
-}
-
-/* Puts what was found in order; a partition may be in one place only. Those of offline directories are left out. Of two
- * topics one may be left from before the name was taken again, while its directory was offline. Two directories
- * without an id may also belong to two topics. */
+/* Puts what was found in order, and marks duplicates; only a second metadata log is refused. Those of offline
+ * directories are left out. Of two topics one may be left from before the name was taken again, while its directory was
+ * offline. Two directories without an id may also belong to two topics. */
 static enum stele_err settle_found(struct stele_log_dirs *dirs, struct stele_error *error)
 {
     enum stele_err err = STELE_OK;
@@ -458,20 +469,29 @@ static enum stele_err settle_found(struct stele_log_dirs *dirs, struct stele_err
             two->other_dir = one->dir;
             if (stele_uuid_is_zero(&one->topic_id))
                 one->is_ambiguous = two->is_ambiguous = true;
+            else if (strcmp(one->topic, METADATA_TOPIC) == 0)
+                err = stele_log_dirs_explain_duplicate(dirs, one, error);
             else
-                err = refuse_duplicate(dirs, one, err, error);
+                one->is_duplicate = two->is_duplicate = true;
         }
     }
     return err;
 }
 
-/* A damaged checkpoint counts as absent: recovery starts at 0, the log at its first segment. */
+/* A damaged or unreadable checkpoint counts as absent: recovery starts at 0, the log at its first segment. */
 static enum stele_err read_checkpoint(struct stele_log_dirs *dirs, struct stele_checkpoint *checkpoint, const char *dir,
                                       const char *name)
 {
     struct stele_error error = {.text = ""};
     enum stele_err err = stele_checkpoint_read(checkpoint, vfs_of(dirs), dir, name, &error);
-    if (err == STELE_CORRUPT || err == STELE_TOO_LARGE) {
+    if (err == STELE_IO)
+        err = stele_checkpoint_read(checkpoint, vfs_of(dirs), dir, name, &error);
+    if (err == STELE_IO) {
+        stele_checkpoint_deinit(checkpoint);
+        stele_checkpoint_init(checkpoint, dirs->env->mem);
+        (void)stele_error_set(&error, err, "it cannot be read");
+    }
+    if (err == STELE_CORRUPT || err == STELE_TOO_LARGE || err == STELE_IO) {
         stele_trace(dirs->env, STELE_TRACE_CHECKPOINT_BAD, name, error.text, 0, 0, 0);
         return STELE_OK;
     }
@@ -541,7 +561,7 @@ static enum stele_err read_replicas(struct stele_log_dirs *dirs, struct stele_er
     if (err == STELE_CORRUPT || err == STELE_TOO_LARGE)
         stele_trace(dirs->env, STELE_TRACE_CHECKPOINT_BAD, STELE_REPLICA_CHECKPOINT_FILE, stele_err_text(err), 0, 0, 0);
     else if (err != STELE_OK && err != STELE_NOT_FOUND)
-        return stele_error_set(error, err, "%.300s/" STELE_REPLICA_CHECKPOINT_FILE ": %s", dir, stele_err_text(err));
+        return stele_log_dirs__file_error(&dirs->dirs[0], STELE_REPLICA_CHECKPOINT_FILE, err, error);
     return STELE_OK;
 }
 
@@ -575,7 +595,7 @@ static enum stele_err take_marker(struct stele_log_dirs *dirs, int at, struct st
     struct stele_clean_shutdown marker;
     enum stele_err err = stele_clean_shutdown_take(vfs_of(dirs), dirs->env->mem, dir, &marker);
     if (err != STELE_OK)
-        return stele_error_set(error, err, "%.300s/" STELE_CLEAN_SHUTDOWN_FILE ": %s", dir, stele_err_text(err));
+        return stele_log_dirs__file_error(&dirs->dirs[at], STELE_CLEAN_SHUTDOWN_FILE, err, error);
     /* Another directory without meta.properties is empty. If it replaces one, the controller misses that one's id. */
     dirs->dirs[at].clean_epoch =
         at > 0 && !dirs->dirs[at].has_properties ? dirs->dirs[0].clean_epoch : marker.node_epoch;
@@ -589,6 +609,8 @@ static enum stele_err take_marker(struct stele_log_dirs *dirs, int at, struct st
         if (dirs->found[i].dir == at)
             dirs->found[i].was_clean = marker.was_clean && !dirs->found[i].is_moved;
     }
+    if (at == 0)
+        stele_log_dirs__keep_start_offsets(dirs, marker.was_clean);
     stele_log_dirs__finish_deletions(dirs, dir);
     return STELE_OK;
 }
@@ -651,28 +673,11 @@ static enum stele_err check_options(const struct stele_log_dirs_options *options
     return STELE_OK;
 }
 
-/* A partition that cannot be read fails alone when it is opened. Without an id it could be taken for a leftover. */
-static enum stele_err name_unreadable(struct stele_log_dirs *dirs, int at, struct stele_error *error)
-{
-    for (int i = 0; i < dirs->found_count; i++) {
-        struct stele_found_log *found = &dirs->found[i];
-        if (found->dir != at || !found->is_unreadable)
-            continue;
-        if (stele_uuid_is_zero(&found->recorded_id))
-            return stele_error_set(error, STELE_IO, "%.200s/%.100s-%d/" STELE_PARTITION_METADATA_FILE ": %s",
-                                   dirs->dirs[at].path, found->topic, (int)found->partition, stele_err_text(STELE_IO));
-        found->topic_id = found->recorded_id;
-    }
-    return STELE_OK;
-}
-
 static enum stele_err read_manifests(struct stele_log_dirs *dirs, struct stele_error *error)
 {
     enum stele_err err = read_replicas(dirs, error);
     if (err == STELE_OK)
         err = each_dir(dirs, read_points, error);
-    if (err == STELE_OK)
-        err = each_dir(dirs, name_unreadable, error);
     if (err == STELE_OK && (err = stele_log_dirs__merge_extents(dirs)) != STELE_OK)
         return stele_error_set(error, err, "out of memory");
     return err == STELE_OK ? each_dir(dirs, stele_log_dirs__settle_manifest, error) : err;

@@ -68,6 +68,9 @@ STELE_MUST_CHECK enum stele_err stele_log_dirs__condemn_as(struct stele_log_dirs
 STELE_MUST_CHECK enum stele_err stele_log_dirs__forget_in(struct stele_log_dirs *dirs, int dir, const char *topic,
                                                           const struct stele_log_dirs_gone *gone);
 
+/** Returns `err`, with an `error` that names the file of `dir` and the way out. */
+STELE_MUST_CHECK enum stele_err stele_log_dirs__file_error(const struct stele_log_dir *dir, const char *name,
+                                                           enum stele_err err, struct stele_error *error);
 /** Room for one more element of an array. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs__grow(struct stele_log_dirs *dirs, void **inout_array,
                                                      int *inout_capacity, int count, size_t bytes);
@@ -84,6 +87,9 @@ STELE_MUST_CHECK enum stele_err stele_log_dirs__settle_manifest(struct stele_log
 bool stele_log_dirs__take_entry(struct stele_log_dirs *dirs, struct stele_found_log *found);
 /** Without a manifest: corrects what Kafka's files say of a partition by the replica checkpoint, which has a CRC. */
 void stele_log_dirs__bound_import(const struct stele_log_dirs *dirs, struct stele_found_log *found);
+/** Gives partition directories that were moved by hand their log start offsets, so that deleted records stay deleted.
+ * `was_clean`: the first log directory had its marker. */
+void stele_log_dirs__keep_start_offsets(struct stele_log_dirs *dirs, bool was_clean);
 /** Puts the manifests' extents into dirs->replicas. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs__merge_extents(struct stele_log_dirs *dirs);
 /** The manifest's part of stele_log_dirs__forget_in. */

@@ -91,7 +91,7 @@ STELE_MUST_CHECK enum stele_err stele_meta_properties_write(struct stele_vfs *vf
                                                             int64_t wall_ms);
 
 struct stele_clean_shutdown {
-    bool was_clean;     /* the marker was there */
+    bool was_clean;     /* the marker was there, and readable */
     int64_t node_epoch; /* that it holds; -1: none, or nothing that makes sense */
 };
 /** The clean-shutdown marker. take: reports what it says and removes it (durably) before any log is touched. */

@@ -248,16 +248,19 @@ enum stele_err stele_clean_shutdown_take(struct stele_vfs *vfs, struct stele_mem
     enum stele_err err = stele_path_join(path, dir, STELE_CLEAN_SHUTDOWN_FILE);
     if (err == STELE_OK)
         err = stele_vfs_read_whole(vfs, mem, STELE_MEM_LOG, path, FILE_BYTES_MAX, &text, &count);
+    if (err == STELE_IO)
+        err = stele_vfs_read_whole(vfs, mem, STELE_MEM_LOG, path, FILE_BYTES_MAX, &text, &count);
     if (err == STELE_OK)
         found.node_epoch = epoch_of_marker((const char *)text, count);
+    found.was_clean = err != STELE_IO;
     stele_mem_free(mem, text);
     if (err == STELE_NOT_FOUND) {
         *out_found = (struct stele_clean_shutdown){.was_clean = false, .node_epoch = -1};
         return STELE_OK;
     }
-    if (err == STELE_OK || err == STELE_TOO_LARGE)
+    if (err == STELE_OK || err == STELE_TOO_LARGE || err == STELE_IO)
         err = vfs->ops->unlink(vfs, path);
-    if (err == STELE_OK)
+    if (err == STELE_OK || err == STELE_NOT_FOUND)
         err = vfs->ops->sync_dir(vfs, dir);
     if (err == STELE_OK)
         *out_found = found;

@@ -440,8 +440,8 @@ static void test_create_crashes(void **state)
     assert_true(with_id > 10 && without_id > 10 && with_id + without_id < 200);
 }
 
-/* A corrupt partition.metadata counts as missing. A partition in two places is refused by name, and the markers stay.
- */
+/* A corrupt partition.metadata counts as missing. A partition in two places is marked. A metadata log in two places is
+ * refused by name, and the markers stay. */
 static void test_refused_partitions(void **state)
 {
     struct fixture *f = *state;
@@ -456,9 +456,30 @@ static void test_refused_partitions(void **state)
     disk_put_text(f->disk, "/a/" STELE_CLEAN_SHUTDOWN_FILE, "{}");
     disk_put_text(f->disk, "/a/t-0/" STELE_PARTITION_METADATA_FILE, "version: 0\ntopic_id: " TOPIC_ID);
     put_partition(f, "/b/c/t-0");
-    assert_int_equal(open_dirs(f, &dirs), STELE_CORRUPT);
+    put_partition(f, "/b/c/t-00");
+    assert_ok(open_dirs(f, &dirs));
+    assert_int_equal(stele_log_dirs_found_count(dirs), 3);
+    assert_true(stele_log_dirs_found(dirs, 1)->is_duplicate && stele_log_dirs_found(dirs, 2)->is_duplicate);
+    assert_int_equal(stele_log_dirs_explain_duplicate(dirs, stele_log_dirs_found(dirs, 1), &f->error), STELE_CORRUPT);
     assert_non_null(strstr(f->error.text, "t-0 is in /a and in /b/c"));
+    stele_log_dirs_close(dirs);
+    disk_put_text(f->disk, "/a/" STELE_CLEAN_SHUTDOWN_FILE, "{}");
+    disk_put_text(f->disk, METADATA "/" STELE_PARTITION_METADATA_FILE, "version: 0\ntopic_id: " TOPIC_ID);
+    put_partition(f, "/b/c/__cluster_metadata-0");
+    assert_int_equal(open_dirs(f, &dirs), STELE_CORRUPT);
+    assert_non_null(strstr(f->error.text, "__cluster_metadata-0 is in /a and in /b/c"));
     assert_true(disk_has(f->disk, "/a/" STELE_CLEAN_SHUTDOWN_FILE));
+}
+
+static void test_first_directory_is_listed_second(void **state)
+{
+    struct fixture *f = *state;
+    struct stele_log_dirs *dirs = NULL;
+    format_dirs(f);
+    f->paths[0] = "/b/c";
+    f->paths[1] = "/a";
+    assert_int_equal(open_dirs(f, &dirs), STELE_FOREIGN);
+    assert_non_null(strstr(f->error.text, "the metadata log is in /a and not in /b/c"));
 }
 
 /* Deletions that a stop broke off are finished, and only they. */
@@ -985,6 +1006,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_found, setup, teardown),
         cmocka_unit_test_setup_teardown(test_bad_checkpoints, setup, teardown),
         cmocka_unit_test_setup_teardown(test_refused_partitions, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_first_directory_is_listed_second, setup, teardown),
         cmocka_unit_test_setup_teardown(test_deletions, setup, teardown),
         cmocka_unit_test_setup_teardown(test_create, setup, teardown),
         cmocka_unit_test_setup_teardown(test_create_crashes, setup, teardown),

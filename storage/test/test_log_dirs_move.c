@@ -408,8 +408,9 @@ static void test_both(void **state)
     struct fixture *f = *state;
     struct stele_log_dirs *dirs = NULL;
     put_partition(f, "/b/t-0", "new");
-    assert_int_equal(open_on(f, f->disk, &dirs), STELE_CORRUPT);
-    assert_non_null(strstr(f->error.text, "t-0 is in /a and in /b"));
+    assert_ok(open_on(f, f->disk, &dirs));
+    assert_true(stele_log_dirs_found(dirs, 1)->is_duplicate && stele_log_dirs_found(dirs, 2)->is_duplicate);
+    stele_log_dirs_close(dirs);
     struct stele_moved_list list;
     struct stele_moved moved = {.topic_id = topic_id()};
     bool is_in_doubt;

@@ -262,15 +262,31 @@ static void test_corrupt_topic_id_counts_as_missing(void **state)
 static void test_unreadable_partition_does_not_stop_the_start(void **state)
 {
     struct log_world *w = *state;
-    struct stele_log_dirs *dirs = NULL;
     create_recorded(w, 100, 1);
     sim_disk_break(w->disk, "*t-0/*", 0, STELE_IO, 0);
     const struct stele_found_log found = find(w);
     assert_true(stele_uuid_equal(&found.topic_id, &topic_id));
     assert_int_equal(found.log_start_offset, 100);
     assert_ok(stele_manifest_remove(world_vfs(w), "/a"));
-    assert_int_equal(try_open(w, &dirs), STELE_IO);
-    assert_non_null(strstr(w->error.text, "/a/t-0/" STELE_PARTITION_METADATA_FILE));
+    const struct stele_found_log unknown = find(w);
+    assert_true(unknown.is_unreadable && stele_uuid_is_zero(&unknown.topic_id));
+}
+
+static void test_unreadable_file_without_a_checksum_does_not_stop_the_start(void **state)
+{
+    static const char *const paths[] = {"/a/" STELE_META_PROPERTIES_FILE, "/a/" STELE_SERVED_EPOCH_FILE,
+                                        "/a/" STELE_CLEAN_SHUTDOWN_FILE};
+    struct log_world *w = *state;
+    create_recorded(w, 100, 1);
+    assert_ok(stele_clean_shutdown_write(world_vfs(w), "/a", 3));
+    for (size_t i = 0; i < STELE_ARRAY_LEN(paths); i++)
+        sim_disk_break(w->disk, paths[i], 1U << SIM_DISK_OPEN, STELE_IO, 0);
+    const struct stele_found_log found = find(w);
+    assert_true(found.log_start_offset == 100 && !found.was_clean);
+    sim_disk_heal(w->disk);
+    assert_ok(stele_manifest_remove(world_vfs(w), "/a"));
+    sim_disk_break(w->disk, "/a/*-offset-checkpoint", 1U << SIM_DISK_OPEN, STELE_IO, 0);
+    assert_null(find(w).layout);
 }
 
 static bool is_gone(void *arg, int32_t partition)
@@ -627,6 +643,7 @@ int main(int argc, char **argv)
         TEST(test_identity_is_restored),
         TEST(test_served_epoch_does_not_fall),
         TEST(test_unreadable_partition_does_not_stop_the_start),
+        TEST(test_unreadable_file_without_a_checksum_does_not_stop_the_start),
         TEST(test_entry_is_not_of_a_later_replica),
         TEST(test_scrubber_finds_a_base_offset_in_a_gap),
         TEST(test_recovery_finds_a_base_offset_in_a_gap),
