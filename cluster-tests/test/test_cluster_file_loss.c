@@ -754,6 +754,25 @@ static void test_clean_stop_outlasts_a_start_without_a_quorum(void **unused)
     tear_down();
 }
 
+/* meta.properties is lost well before the first periodic checkpoint of the start that found no manifest. */
+static void test_lost_manifest_is_written_at_once(void **unused)
+{
+    (void)unused;
+    set_up(3, 1);
+    stop_node(victim);
+    sim_shorten_file(server(victim)->disk, "a/" STELE_MANIFEST_FILE, 10);
+    sim_shorten_file(server(victim)->disk, "a/" STELE_MANIFEST_COPY_FILE, -1);
+    sim_server_start(server(victim));
+    cluster_nodes_run(&cluster, SECOND_US);
+    assert_int_equal(server(victim)->state, SIM_SERVER_SERVING);
+    sim_server_die(server(victim), SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 1000);
+    sim_shorten_file(server(victim)->disk, "a/" STELE_META_PROPERTIES_FILE, 10);
+    sim_server_start(server(victim));
+    expect_restored();
+    tear_down();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -777,6 +796,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_clean_stop_outlasts_a_change_of_directories),
         cmocka_unit_test(test_directory_with_a_replica_is_not_retired),
         cmocka_unit_test(test_clean_stop_outlasts_a_start_without_a_quorum),
+        cmocka_unit_test(test_lost_manifest_is_written_at_once),
         cmocka_unit_test(test_only_replica),
         cmocka_unit_test(test_every_loss),
     };

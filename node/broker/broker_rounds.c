@@ -1,9 +1,11 @@
 /* The rounds of the control shard: checkpoints of all logs. */
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/broker/broker.h"
 #include "node/broker/removal.h"
 #include "node/partition/partition.h"
 #include "node/partition/partitions.h"
+#include "storage/dirs/log_dirs_identity.h"
 
 #include <string.h>
 
@@ -308,4 +310,6 @@ void stele_broker_begin_rounds(struct stele_broker *broker)
     stele_shard_arm(broker->shard, &broker->checkpoint_timer, now_ms + node->limits.checkpoint_ms);
     stele_disk_monitor_begin(&broker->disks);
     stele_visit_begin(&broker->rounds_visit);
+    if (stele_log_dirs_found_bad_manifest(node->log_dirs) && STELE_GUARD(835))
+        stele_broker_checkpoint_soon(broker);
 }

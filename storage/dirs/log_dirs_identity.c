@@ -1,4 +1,6 @@
 /* meta.properties and stele-served-epoch have no checksum, so the manifest has copies that take over. */
+#include "storage/dirs/log_dirs_identity.h"
+
 #include "base/guard.h"
 #include "storage/dirs/log_dirs_struct.h"
 
@@ -59,6 +61,22 @@ enum stele_err stele_log_dirs__read_identity(struct stele_log_dirs *dirs, int at
     return dir->has_bad_properties ? STELE_OK : err;
 }
 
+enum stele_err stele_log_dirs__restore_identity(struct stele_log_dirs *dirs, int at)
+{
+    struct stele_log_dir *dir = &dirs->dirs[at];
+    if (!dir->has_bad_properties)
+        return STELE_OK;
+    const enum stele_err err =
+        stele_meta_properties_write(dirs->env->vfs, dir->path, &dir->properties, stele_env_wall_ms(dirs->env));
+    dir->has_bad_properties = err != STELE_OK;
+    return err;
+}
+
+bool stele_log_dirs_found_bad_manifest(const struct stele_log_dirs *dirs)
+{
+    return dirs->has_bad_manifest;
+}
+
 enum stele_err stele_log_dirs__settle_identity(struct stele_log_dirs *dirs, int at, struct stele_error *error)
 {
     struct stele_log_dir *dir = &dirs->dirs[at];
@@ -74,7 +92,7 @@ enum stele_err stele_log_dirs__settle_identity(struct stele_log_dirs *dirs, int 
         return STELE_OK;
     stele_trace(env, STELE_TRACE_CHECKPOINT_BAD, STELE_META_PROPERTIES_FILE,
                 "it is missing or corrupt; it is restored from " STELE_MANIFEST_FILE, 0, 0, 0);
-    err = stele_meta_properties_write(env->vfs, dir->path, &dir->properties, stele_env_wall_ms(env));
+    err = STELE_GUARD(836) ? stele_log_dirs__restore_identity(dirs, at) : STELE_OK;
     if (err != STELE_OK && err != STELE_NO_SPACE)
         return stele_log_dirs__file_error(dir, STELE_META_PROPERTIES_FILE, err, error);
     return STELE_OK;

@@ -47,6 +47,8 @@ enum stele_err stele_log_dirs__read_manifest(struct stele_log_dirs *dirs, int at
         why = why_outdated(dirs, at, &stamp);
     dir->generation = stele_max_i64(dir->manifest.generation, stamp.end_offset);
     dir->has_outdated_manifest = why != NULL && dir->manifest.generation > 0;
+    if (why != NULL || (dir->manifest.generation > 0 && !(dir->files.is_valid[0] && dir->files.is_valid[1])))
+        dirs->has_bad_manifest = true;
     if (why != NULL) {
         stele_trace(dirs->env, STELE_TRACE_MANIFEST_IGNORED, dir->path, why, 0, 0, 0);
         stele_manifest_clear(&dir->manifest);
@@ -58,12 +60,22 @@ enum stele_err stele_log_dirs__read_manifest(struct stele_log_dirs *dirs, int at
     return STELE_OK;
 }
 
+/* On a full disk, this makes the room for a meta.properties that could not be restored. */
+static enum stele_err remove_outdated(struct stele_log_dirs *dirs, int at)
+{
+    enum stele_err err = stele_manifest_remove(dirs->env->vfs, dirs->dirs[at].path);
+    if (err != STELE_OK)
+        return err;
+    err = stele_log_dirs__restore_identity(dirs, at);
+    return err == STELE_NO_SPACE ? STELE_OK : err;
+}
+
 enum stele_err stele_log_dirs__settle_manifest(struct stele_log_dirs *dirs, int at, struct stele_error *error)
 {
     const struct stele_log_dir *dir = &dirs->dirs[at];
     enum stele_err err = STELE_OK;
     if (dir->has_outdated_manifest)
-        err = stele_manifest_remove(dirs->env->vfs, dir->path);
+        err = remove_outdated(dirs, at);
     else if (dir->manifest.generation > 0 && STELE_GUARD(606))
         err = stele_manifest_sync(dirs->env, dir->path, &dir->files);
     return err == STELE_OK ? err : stele_log_dirs__file_error(dir, STELE_MANIFEST_FILE, err, error);
@@ -228,8 +240,11 @@ static enum stele_err write_manifest(struct stele_log_dirs *dirs, int at, const 
                                               .extent = point->extent,
                                               .layout = point->layout};
     }
-    const enum stele_err err = store(dirs, at, &manifest);
+    enum stele_err err = store(dirs, at, &manifest);
     stele_mem_free(manifest.mem, manifest.entries);
+    /* The start had no room for it. If there still is none, a later round tries again. */
+    if (err == STELE_OK && STELE_GUARD(837) && stele_log_dirs__restore_identity(dirs, at) == STELE_IO)
+        err = STELE_IO;
     return err;
 }
 

@@ -599,9 +599,6 @@ static enum stele_err take_marker(struct stele_log_dirs *dirs, int at, struct st
     /* Another directory without meta.properties is empty. If it replaces one, the controller misses that one's id. */
     dirs->dirs[at].clean_epoch =
         at > 0 && !dirs->dirs[at].has_properties ? dirs->dirs[0].clean_epoch : marker.node_epoch;
-    err = stele_log_dirs__settle_identity(dirs, at, error);
-    if (err != STELE_OK)
-        return err;
     err = look_for_failed_sync(dirs, at, marker.was_clean);
     if (err != STELE_OK)
         return stele_error_set(error, err, "%.300s/" STELE_SYNC_FAILED_FILE ": %s", dir, stele_err_text(err));
@@ -680,6 +677,8 @@ static enum stele_err read_manifests(struct stele_log_dirs *dirs, struct stele_e
         err = each_dir(dirs, read_points, error);
     if (err == STELE_OK && (err = stele_log_dirs__merge_extents(dirs)) != STELE_OK)
         return stele_error_set(error, err, "out of memory");
+    if (err == STELE_OK)
+        err = each_dir(dirs, stele_log_dirs__settle_identity, error);
     return err == STELE_OK ? each_dir(dirs, stele_log_dirs__settle_manifest, error) : err;
 }
 

@@ -52,6 +52,7 @@ struct stele_log_dirs {
     int left_count, left_capacity;
     struct stele_replica_checkpoint replicas; /* as found at the start, and then with the manifests' extents */
     bool has_replica_checkpoint;              /* a valid one was found */
+    bool has_bad_manifest;                    /* at the start, one was outdated or had lost a copy */
 };
 
 /** Deletes what a rename has condemned. */
@@ -102,7 +103,10 @@ STELE_MUST_CHECK enum stele_err stele_log_dirs__forget_entries(struct stele_log_
  * Writes nothing. Errors: CORRUPT (no manifest helps), IO, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs__read_identity(struct stele_log_dirs *dirs, int at, bool has_file,
                                                               struct stele_error *error);
-/** Replaces a bad meta.properties if there is room, and sets `served_epoch`. The manifest has been read. */
+/** Writes meta.properties again if it is still bad. Errors: IO, NO_SPACE. */
+STELE_MUST_CHECK enum stele_err stele_log_dirs__restore_identity(struct stele_log_dirs *dirs, int at);
+/** Replaces a bad meta.properties if there is room, and sets `served_epoch`. The manifest has been read, and an
+ * outdated one is still there. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs__settle_identity(struct stele_log_dirs *dirs, int at,
                                                                 struct stele_error *error);
 

@@ -606,6 +606,50 @@ static void test_identity_is_restored(void **state)
     expect_identity(w, &properties);
 }
 
+/* Leaves the identity only in the manifest, which an older release has outdated if `is_outdated`. */
+static struct stele_meta_properties lose_properties(struct log_world *w, bool is_outdated)
+{
+    struct stele_replica_checkpoint older = {.mem = w->test.env.mem};
+    struct stele_meta_properties properties;
+    create_recorded(w, 5, 1);
+    assert_ok(stele_meta_properties_read(world_vfs(w), w->test.env.mem, "/a", &properties, NULL));
+    assert_ok(stele_vfs_replace(world_vfs(w), "/a", STELE_META_PROPERTIES_FILE, "#", 1));
+    if (is_outdated)
+        assert_ok(stele_replica_checkpoint_write(&older, world_vfs(w), "/a"));
+    return properties;
+}
+
+static void test_identity_outlasts_an_outdated_manifest(void **state)
+{
+    struct log_world *w = *state, copy;
+    const struct stele_meta_properties properties = lose_properties(w, true);
+    bool has_struck = true;
+    for (int64_t at = 1; has_struck; at++) {
+        struct stele_log_dirs *dirs = NULL;
+        world_init(&copy, sim_disk_copy(w->disk));
+        sim_disk_arm(copy.disk, at, &(struct sim_disk_fault){.is_crash = true});
+        if (try_open(&copy, &dirs) == STELE_OK)
+            stele_log_dirs_close(dirs);
+        has_struck = sim_disk_has_struck(copy.disk);
+        sim_disk_crash(copy.disk, SIM_DISK_KILL);
+        expect_identity(&copy, &properties);
+        world_deinit(&copy);
+    }
+}
+
+static void test_identity_is_restored_when_there_is_room(void **state)
+{
+    struct log_world *w = *state;
+    const struct stele_meta_properties properties = lose_properties(w, false);
+    sim_disk_set_quota(w->disk, 0);
+    struct stele_log_dirs *dirs = open_dirs(w);
+    sim_disk_set_quota(w->disk, -1);
+    assert_ok(record(w, dirs, 6, 1));
+    stele_log_dirs_close(dirs);
+    assert_ok(stele_manifest_remove(world_vfs(w), "/a"));
+    expect_identity(w, &properties);
+}
+
 static void test_served_epoch_does_not_fall(void **state)
 {
     struct log_world *w = *state;
@@ -641,6 +685,8 @@ int main(int argc, char **argv)
         TEST(test_what_a_start_has_read_is_durable),
         TEST(test_corrupt_topic_id_counts_as_missing),
         TEST(test_identity_is_restored),
+        TEST(test_identity_outlasts_an_outdated_manifest),
+        TEST(test_identity_is_restored_when_there_is_room),
         TEST(test_served_epoch_does_not_fall),
         TEST(test_unreadable_partition_does_not_stop_the_start),
         TEST(test_unreadable_file_without_a_checksum_does_not_stop_the_start),
