@@ -10,11 +10,61 @@
 #include "storage/files/resync.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { PATH_BYTES = STELE_PATH_BYTES + 256 };
 
-/* False: the file is missing, or the damage would not change it. */
+/* Returns the content of a file, which the caller frees. A missing file is empty. */
+static uint8_t *peek_whole(struct sim_disk *disk, char dir, const char *name, size_t *out_count)
+{
+    char path[PATH_BYTES];
+    (void)snprintf(path, sizeof(path), "%c/%s", dir, name);
+    const size_t count = (size_t)stele_max_i64(sim_file_bytes(disk, path), 0);
+    uint8_t *bytes = malloc(count + 1);
+    STELE_ASSERT(bytes != NULL);
+    *out_count = count > 0 ? sim_disk_peek(disk, path, bytes, count, 0) : 0;
+    return bytes;
+}
+
+/* Counts the valid copies of the manifest, and those of them that agree with a valid meta.properties. */
+static void count_identities(struct cluster_node *node, char dir, int *out_valid, int *out_agreeing)
+{
+    struct stele_meta_properties file = {.node_id = -1};
+    struct sim_disk *disk = node->server.disk;
+    size_t count = 0;
+    uint8_t *bytes = peek_whole(disk, dir, STELE_META_PROPERTIES_FILE, &count);
+    const bool has_file = stele_meta_properties_parse((const char *)bytes, count, &file, NULL) == STELE_OK;
+    free(bytes);
+    *out_valid = *out_agreeing = 0;
+    for (int i = 0; i < 2; i++) {
+        struct stele_manifest manifest = {.mem = &node->run->mem};
+        char id[STELE_UUID_TEXT_BYTES];
+        bytes = peek_whole(disk, dir, stele_manifest_name(i), &count);
+        if (stele_manifest_parse(&manifest, bytes, count) == STELE_OK) {
+            stele_uuid_text(&manifest.directory_id, id);
+            *out_valid += 1;
+            *out_agreeing += has_file && manifest.node_id == file.node_id && strcmp(id, file.directory_id) == 0 &&
+                             strcmp(manifest.cluster_id, file.cluster_id) == 0;
+        }
+        stele_manifest_clear(&manifest);
+        free(bytes);
+    }
+}
+
+/* A node refuses a log directory that has lost both meta.properties and its manifest (docs/corruption.md). So either is
+ * damaged only while the other is intact. A lone copy of a manifest may not be synced yet. */
+static bool takes_last_identity(struct cluster_node *node, const char *path)
+{
+    int valid = 0, agreeing = 0;
+    const bool is_properties = strcmp(path + 1, "/" STELE_META_PROPERTIES_FILE) == 0;
+    if (!is_properties && !sim_pattern_fits("*/" STELE_MANIFEST_FILE "*", path))
+        return false;
+    count_identities(node, path[0], &valid, &agreeing);
+    return is_properties ? agreeing < 2 : valid > 0 && agreeing == 0;
+}
+
+/* False: the file is missing or spared, or the damage would not change it. */
 static bool damage(struct cluster_node *node, const char *path, struct stele_prng *prng)
 {
     static const char *const texts[] = {"corrupted", "shortened", "removed", "replaced by an older copy"};
@@ -23,7 +73,7 @@ static bool damage(struct cluster_node *node, const char *path, struct stele_prn
     int64_t used = (int64_t)sim_disk_peek(disk, path, bytes, sizeof(bytes), 0);
     const bool has_backup = node->backup != NULL && sim_file_bytes(node->backup, path) >= 0;
     const int64_t how = stele_prng_range(prng, used > 0 ? 0 : 2, has_backup ? 3 : 2);
-    if (sim_file_bytes(disk, path) < 0)
+    if (sim_file_bytes(disk, path) < 0 || takes_last_identity(node, path))
         return false;
     while (used > 1 && bytes[used - 1] == 0) /* preallocated */
         used--;
