@@ -134,6 +134,7 @@ stele_module(node
         kafka/kafka_keys.c
         kafka/kafka_log_dirs.c
         kafka/kafka_metadata.c
+        kafka/kafka_misdirected.c
         kafka/kafka_offsets.c
         kafka/kafka_partitions.c
         kafka/kafka_produce.c

@@ -1,6 +1,7 @@
 """A leader that was frozen does not judge Kafka's requests by its old log. They carry no leader epoch here."""
 
 import struct
+import time
 
 from harness import run_test, wait_for
 from wire import connect, read_answer
@@ -83,4 +84,39 @@ def a_woken_leader_waits_for_its_metadata(cluster):
     assert error_code(consumer) == NOT_LEADER_OR_FOLLOWER
 
 
-run_test(a_deposed_leader_sends_clients_on, a_woken_leader_waits_for_its_metadata)
+def leader_in_metadata(sock):
+    send(sock, 3, 1, struct.pack(">ih1s", 1, 1, b"t"))
+    response = read_answer(sock)
+    topic = struct.pack(">h1sbi", 1, b"t", 0, 1)
+    return struct.unpack_from(">hii", response, response.index(topic) + len(topic))[2]
+
+
+def a_client_that_stays_with_a_follower_is_told_once_of_no_leader(cluster):
+    """librdkafka leaves such a node only when the leader in its metadata changes."""
+    cluster.create_topic("t")
+    leader = cluster.leader("t")
+    follower = cluster.others(leader)[0].address
+    producer, consumer, ordinary = (connect(follower, wait=60) for _ in range(3))
+    wait_for("a refusal", lambda: send_produce(ordinary, 0) or error_code(ordinary) == NOT_LEADER_OR_FOLLOWER)
+    stuck = {producer: send_produce, consumer: send_fetch}
+    began = time.monotonic()
+
+    def all_are_told():
+        for sock, request in list(stuck.items()):
+            request(sock, 0)
+            assert error_code(sock) == NOT_LEADER_OR_FOLLOWER
+            if leader_in_metadata(sock) == -1:
+                assert time.monotonic() - began > 2.9
+                assert leader_in_metadata(sock) == leader.id
+                del stuck[sock]
+        assert leader_in_metadata(ordinary) == leader.id
+        return not stuck
+
+    wait_for("metadata without a leader", all_are_told)
+
+
+run_test(
+    a_deposed_leader_sends_clients_on,
+    a_woken_leader_waits_for_its_metadata,
+    a_client_that_stays_with_a_follower_is_told_once_of_no_leader,
+)

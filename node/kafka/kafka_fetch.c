@@ -2,6 +2,7 @@
 #include "base/sort.h"
 #include "node/api/consumer_session.h"
 #include "node/kafka/kafka_deposed.h"
+#include "node/kafka/kafka_misdirected.h"
 #include "node/kafka/kafka_refetch.h"
 #include "node/metadata/metadata_view.h"
 #include "proto/record_batch.h"
@@ -56,6 +57,8 @@ static bool fill_partition(struct kafka_call *kafka, const struct stele_fetch_ta
 {
     struct kafka_partition_error error = error_of(kafka, target, result);
     bool is_good = error.code == 0;
+    if (error.code == STELE_NOT_LEADER_OR_FOLLOWER)
+        stele_kafka_note_misdirected(kafka->call->session, &result->topic_id, result->partition);
     stele_kafka_defaults(KAFKA_TYPE_OF(out), out);
     out->partition_index = result->partition;
     out->error_code = error.code;

@@ -1,5 +1,6 @@
 /* Metadata. */
 #include "node/kafka/kafka_call.h"
+#include "node/kafka/kafka_misdirected.h"
 #include "node/metadata/metadata_view.h"
 #include "storage/files/checkpoint.h"
 
@@ -33,9 +34,9 @@ int32_t stele_kafka_cluster_operations(const struct kafka_call *kafka)
 }
 
 static bool fill_partition(struct kafka_call *kafka, const struct stele_metadata_response *native,
-                           const struct stele_metadata_partition *in, struct kafka_metadata_response_partitions *out)
+const struct stele_uuid *topic_id, const struct stele_metadata_partition *in, struct kafka_metadata_response_partitions *out)
 {
-    bool has_leader = stele_kafka_is_listed(native, in->leader_id);
+    bool has_leader = stele_kafka_is_listed(native, in->leader_id) && !stele_kafka_take_misdirected(kafka->call->session, topic_id, in);
     int32_t *offline = NULL;
     *out = (struct kafka_metadata_response_partitions){.error_code = has_leader ? 0 : STELE_LEADER_NOT_AVAILABLE,
                                                        .partition_index = in->partition,
@@ -77,7 +78,7 @@ static bool fill_topic(struct kafka_call *kafka, const struct stele_metadata_res
         out->topic_authorized_operations = stele_access_operations(kafka->call, STELE_RESOURCE_TOPIC, in->name);
     bool has_memory = KAFKA_ARRAY(kafka->arena, out->partitions, in->partition_count);
     for (size_t i = 0; has_memory && i < in->partition_count; i++)
-        has_memory = fill_partition(kafka, native, &in->partitions[i], &out->partitions[i]);
+        has_memory = fill_partition(kafka, native, &in->topic_id, &in->partitions[i], &out->partitions[i]);
     return has_memory;
 }
 

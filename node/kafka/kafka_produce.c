@@ -1,6 +1,7 @@
 /* Produce. */
 #include "node/api/services.h"
 #include "node/kafka/kafka_deposed.h"
+#include "node/kafka/kafka_misdirected.h"
 #include "storage/log/validate.h"
 
 enum { ZSTD_VERSION = 7, STORAGE_ERROR_VERSION = 4, ABORTABLE_VERSION = 11, TXN_V2_VERSION = 12 };
@@ -73,6 +74,8 @@ static void fill_partition(struct kafka_call *kafka, const struct stele_produce_
         note_refusal(kafka->call, result, error.code);
     else if (follows_refusal(kafka->call, result))
         error.code = kafka->call->session->refusals.code;
+    if (error.code == STELE_NOT_LEADER_OR_FOLLOWER)
+        stele_kafka_note_misdirected(kafka->call->session, &result->topic_id, result->partition);
     out->index = result->partition;
     out->error_code = error.code;
     out->error_message = stele_kafka_message(result->message);

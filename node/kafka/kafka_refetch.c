@@ -1,8 +1,7 @@
 #include "node/kafka/kafka_refetch.h"
 
 #include "base/crc32c.h"
-
-enum { SLOTS = 256 };
+#include "node/kafka/kafka_history.h"
 
 static uint32_t hash_of(const struct stele_fetch_partition *partition)
 {
@@ -14,17 +13,16 @@ static uint32_t hash_of(const struct stele_fetch_partition *partition)
 void stele_kafka_refetch_note(struct stele_session *session, const struct stele_fetch_partition *partition)
 {
     const uint32_t hash = hash_of(partition);
-    if (session->sent_fetches == NULL)
-        session->sent_fetches =
-            stele_mem_array(session->shard->env->mem, STELE_MEM_CONNECTION, SLOTS, sizeof(*session->sent_fetches));
-    if (session->sent_fetches != NULL)
-        session->sent_fetches[hash % SLOTS] = hash;
+    struct kafka_history *history = stele_kafka_history_create(session);
+    if (history != NULL)
+        history->sent_fetches[hash % KAFKA_SENT_FETCHES] = hash;
 }
 
 bool stele_kafka_is_refetch(const struct stele_session *session, const struct stele_fetch_partition *partition)
 {
-    if (session->sent_fetches == NULL)
+    const struct kafka_history *history = stele_kafka_history(session);
+    if (history == NULL)
         return false;
     const uint32_t hash = hash_of(partition);
-    return session->sent_fetches[hash % SLOTS] == hash;
+    return history->sent_fetches[hash % KAFKA_SENT_FETCHES] == hash;
 }
