@@ -1,5 +1,6 @@
 """A leader that was frozen does not judge Kafka's requests by its old log. They carry no leader epoch here."""
 
+import itertools
 import struct
 import time
 
@@ -7,6 +8,7 @@ from harness import run_test, wait_for
 from wire import connect, read_answer
 
 OFFSET_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER, OUT_OF_ORDER_SEQUENCE_NUMBER = 1, 6, 45
+FETCH_SESSION_ID_NOT_FOUND = 70
 PARTITION = struct.pack(">ih1sii", 1, 1, b"t", 1, 0)  # one topic with one partition
 
 
@@ -84,6 +86,39 @@ def a_woken_leader_waits_for_its_metadata(cluster):
     assert error_code(consumer) == NOT_LEADER_OR_FOLLOWER
 
 
+def fetch_in_session(sock, session, epoch):
+    """Returns the session's id and the partition's error code, or the response's if it has no partition."""
+    topics = PARTITION + struct.pack(">qqi", 1, -1, 1 << 20) if epoch == 0 else bytes(4)
+    send(sock, 1, 7, struct.pack(">iiiibii", -1, 0, 0, 1 << 20, 0, session, epoch) + topics + bytes(4))
+    response = read_answer(sock)
+    error, session, count = struct.unpack_from(">hii", response, 4)
+    return session, struct.unpack_from(">h", response, 10 + len(PARTITION))[0] if count else error
+
+
+def an_isolated_leader_sends_idle_consumers_on(cluster):
+    cluster.create_topic("t")
+    old = cluster.leader("t")
+    consumer, in_session = connect(old.address, wait=60), connect(old.address, wait=60)
+    cluster.stele("produce", "t", stdin="one\n")
+    send_fetch(consumer, 0)
+    assert error_code(consumer) == 0
+    session, error = fetch_in_session(in_session, 0, 0)
+    assert session != 0 and error == fetch_in_session(in_session, session, 1)[1] == 0
+    for node in cluster.others(old):
+        node.pause()
+    wait_for("an error", lambda: send_fetch(consumer, 1) or error_code(consumer) == NOT_LEADER_OR_FOLLOWER)
+    send_fetch(consumer, 1)
+    assert error_code(consumer) == NOT_LEADER_OR_FOLLOWER
+    codes = [0, 0, NOT_LEADER_OR_FOLLOWER, 0]
+    tool = connect(old.address, wait=60)  # still reads, and finds the end of the log
+    assert [send_fetch(tool, offset) or error_code(tool) for offset in (0, 1, 1, 1)] == codes
+    epochs = itertools.count(2)
+    wait_for("a reset", lambda: fetch_in_session(in_session, session, next(epochs))[1] == FETCH_SESSION_ID_NOT_FOUND)
+    assert fetch_in_session(in_session, 0, 0)[1] == NOT_LEADER_OR_FOLLOWER
+    for node in cluster.others(old):
+        node.resume()
+
+
 def leader_in_metadata(sock):
     send(sock, 3, 1, struct.pack(">ih1s", 1, 1, b"t"))
     response = read_answer(sock)
@@ -118,5 +153,6 @@ def a_client_that_stays_with_a_follower_is_told_once_of_no_leader(cluster):
 run_test(
     a_deposed_leader_sends_clients_on,
     a_woken_leader_waits_for_its_metadata,
+    an_isolated_leader_sends_idle_consumers_on,
     a_client_that_stays_with_a_follower_is_told_once_of_no_leader,
 )

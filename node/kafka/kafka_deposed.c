@@ -1,6 +1,7 @@
 #include "node/kafka/kafka_deposed.h"
 
 #include "node/core/context.h"
+#include "node/kafka/kafka_history.h"
 #include "node/metadata/metadata_view.h"
 
 enum { WAIT_MS = 1000 };
@@ -18,6 +19,32 @@ bool stele_kafka_may_be_deposed(struct stele_shard *shard, const struct stele_uu
     const bool leads = topic != NULL && partition >= 0 && (size_t)partition < topic->partition_count &&
                        topic->partitions[partition].leader_id == node->node_id;
     return node->is_clustered && (!leads || node->is_view_stale || node->quorum_loss.is_leaderless);
+}
+
+bool stele_kafka_should_send_consumer_away(struct stele_session *session, bool has_records, bool is_incremental)
+{
+    const struct stele_known_node *self = stele_nodes_find(session->shard->nodes, session->shard->node->node_id);
+    const bool is_isolated = self != NULL && self->status.standing == STELE_STANDING_ISOLATED;
+    const bool is_empty = is_isolated && !has_records;
+    struct kafka_history *history = is_empty ? stele_kafka_history_create(session) : stele_kafka_history(session);
+    if (history == NULL)
+        return false;
+    history->has_fetched_in_contact = history->has_fetched_in_contact || !is_isolated;
+    const bool is_due = is_empty && (history->has_fetched_in_contact || history->was_fetch_empty);
+    history->was_fetch_empty = is_empty && (!is_due || is_incremental);
+    return is_due;
+}
+
+bool stele_kafka_misses_isr_member(struct stele_shard *shard, const struct stele_uuid *topic_id, int32_t partition)
+{
+    const struct stele_metadata_topic *topic = stele_metadata_view_topic_of(stele_shard_view(shard), topic_id);
+    if (topic == NULL || partition < 0 || (size_t)partition >= topic->partition_count)
+        return false;
+    for (size_t i = 0; i < topic->partitions[partition].isr_count; i++) {
+        if (stele_nodes_is_silent(shard->nodes, topic->partitions[partition].isr[i]))
+            return true;
+    }
+    return false;
 }
 
 static void timer_fired(struct stele_timer *timer)

@@ -13,5 +13,12 @@
 bool stele_kafka_may_be_deposed(struct stele_shard *shard, const struct stele_uuid *topic_id, int32_t partition);
 /** Calls `respond` after the wait; at once on a single node, or without memory. */
 void stele_kafka_wait_for_deposal(struct kafka_call *kafka, void (*respond)(struct kafka_call *kafka));
+/** Call once for each Fetch response. An isolated node cannot know whether a partition goes on elsewhere, and a
+ * consumer that gets no error does not ask for minutes. True for an empty response of such a node, if the connection
+ * read records before the isolation. Otherwise true for every second one, and for the next after an incremental one:
+ * the rest of the cluster may be down, and a tool must still find the end of the log. */
+bool stele_kafka_should_send_consumer_away(struct stele_session *session, bool has_records, bool is_incremental);
+/** Whether this node does not reach a member of the partition's ISR. */
+bool stele_kafka_misses_isr_member(struct stele_shard *shard, const struct stele_uuid *topic_id, int32_t partition);
 
 #endif

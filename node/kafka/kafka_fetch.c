@@ -145,9 +145,49 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_server_ca
     return fill_endpoints(kafka, &hints);
 }
 
+static bool has_records(const struct stele_fetch_response *response)
+{
+    for (size_t i = 0; i < response->result_count; i++) {
+        if (response->results[i].records_bytes > 0)
+            return true;
+    }
+    return false;
+}
+
+/* An incremental response leaves out idle partitions, so the client must first send a full request. */
+static void send_away(struct kafka_call *kafka)
+{
+    const struct stele_fetch_plan *plan = kafka->state;
+    struct kafka_fetch_response *response = &kafka->response.fetch;
+    if (plan->is_incremental) {
+        response->error_code = STELE_FETCH_SESSION_ID_NOT_FOUND;
+        response->session_id = 0;
+        response->responses_count = 0;
+        return;
+    }
+    const struct stele_fetch_result *result = stele_subcall_next(kafka->call, NULL)->response.body.fetch.results;
+    for (size_t i = 0; i < response->responses_count; i++) {
+        for (size_t k = 0; k < response->responses[i].partitions_count; k++, result++) {
+            struct kafka_fetch_response_partitions *out = &response->responses[i].partitions[k];
+            if (out->error_code == 0 &&
+                stele_kafka_misses_isr_member(kafka->call->shard, &result->topic_id, result->partition)) {
+                out->error_code = STELE_NOT_LEADER_OR_FOLLOWER;
+                out->high_watermark = out->last_stable_offset = out->log_start_offset = -1;
+                out->current_leader = (struct kafka_fetch_response_current_leader){-1, -1};
+            }
+        }
+    }
+}
+
 static void respond(struct kafka_call *kafka)
 {
-    stele_kafka_respond(kafka, fill_response(kafka, stele_subcall_next(kafka->call, NULL)));
+    const struct stele_server_call *native = stele_subcall_next(kafka->call, NULL);
+    const struct stele_fetch_plan *plan = kafka->state;
+    const bool has_memory = fill_response(kafka, native);
+    if (has_memory && stele_kafka_should_send_consumer_away(
+                          kafka->call->session, has_records(&native->response.body.fetch), plan->is_incremental))
+        send_away(kafka);
+    stele_kafka_respond(kafka, has_memory);
 }
 
 static void fetched(struct stele_server_call *call)

@@ -10,9 +10,12 @@ enum { KAFKA_SENT_FETCHES = 256, KAFKA_MISDIRECTED = 32 };
 struct kafka_history {
     uint32_t sent_fetches[KAFKA_SENT_FETCHES]; /* node/kafka/kafka_refetch.h */
     struct kafka_misdirected {
-        uint32_t hash;              /* of the partition and its leader epoch; 0: unused */
-        uint32_t first_ms, last_ms; /* the low bits of the monotonic time */
+        uint32_t hash;                /* of the partition and its leader epoch; 0: unused */
+        uint32_t first_ms, last_ms;   /* the low bits of the monotonic time */
     } misdirected[KAFKA_MISDIRECTED]; /* node/kafka/kafka_misdirected.h */
+    /* node/kafka/kafka_deposed.h */
+    bool has_fetched_in_contact; /* while this node was not isolated */
+    bool was_fetch_empty;        /* the last one, while it was */
 };
 
 /** NULL: nothing was noted yet. */

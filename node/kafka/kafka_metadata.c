@@ -34,9 +34,11 @@ int32_t stele_kafka_cluster_operations(const struct kafka_call *kafka)
 }
 
 static bool fill_partition(struct kafka_call *kafka, const struct stele_metadata_response *native,
-const struct stele_uuid *topic_id, const struct stele_metadata_partition *in, struct kafka_metadata_response_partitions *out)
+                           const struct stele_uuid *topic_id, const struct stele_metadata_partition *in,
+                           struct kafka_metadata_response_partitions *out)
 {
-    bool has_leader = stele_kafka_is_listed(native, in->leader_id) && !stele_kafka_take_misdirected(kafka->call->session, topic_id, in);
+    bool has_leader = stele_kafka_is_listed(native, in->leader_id) &&
+                      !stele_kafka_take_misdirected(kafka->call->session, topic_id, in);
     int32_t *offline = NULL;
     *out = (struct kafka_metadata_response_partitions){.error_code = has_leader ? 0 : STELE_LEADER_NOT_AVAILABLE,
                                                        .partition_index = in->partition,
