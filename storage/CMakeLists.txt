@@ -145,7 +145,7 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
         log/log_doubt.c log/log_extent.c log/log_read.c log/log_trim.c log/log_txn_check.c log/swap.c recovery/recover.c
         recovery/recover_compaction.c recovery/recover_epochs.c recovery/recover_missing.c recovery/recover_scan.c
         recovery/set_aside.c cleaner/clean_reader.c dirs/log_dirs_identity.c files/identity_files.c
-        dirs/log_dirs_manifest.c dirs/log_dirs_open.c files/manifest.c
+        dirs/log_dirs_manifest.c dirs/log_dirs_open.c files/log_state.c files/manifest.c
         files/manifest_files.c log/log_scrub.c)
     target_compile_definitions(stele_storage_guarded PUBLIC STELE_MUTATIONS)
     target_link_libraries(stele_storage_guarded PRIVATE stele_flags stele::storage)

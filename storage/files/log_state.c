@@ -2,6 +2,7 @@
 
 #include "base/crc32c.h"
 #include "base/cursor.h"
+#include "base/guard.h"
 #include "storage/files/resync.h"
 #include "storage/files/text_scan.h"
 
@@ -136,7 +137,7 @@ static enum stele_err leave_mark(struct stele_vfs *vfs, const char *dir, struct 
     return err == STELE_OK ? STELE_NO_SPACE : err;
 }
 
-enum stele_err stele_log_state_write(struct stele_vfs *vfs, const char *dir, struct stele_log_state *state, bool syncs)
+static enum stele_err write_slot(struct stele_vfs *vfs, const char *dir, struct stele_log_state *state, bool syncs)
 {
     struct stele_file *file = NULL;
     uint8_t bytes[2 * SLOT_BYTES];
@@ -158,7 +159,8 @@ enum stele_err stele_log_state_write(struct stele_vfs *vfs, const char *dir, str
                  : stele_file_write(file, bytes, SLOT_BYTES, state->generation % 2 * SLOT_BYTES);
     if (err == STELE_OK && syncs)
         err = vfs->ops->sync(file);
-    state->generation -= err != STELE_OK; /* the other slot is the valid one */
+    /* The other slot is the durable one, so the next write must spare it too. */
+    state->generation -= err != STELE_OK || (!syncs && !is_new && STELE_GUARD(821));
     vfs->ops->close(file);
     if (err == STELE_NO_SPACE)
         return leave_mark(vfs, dir, state);
@@ -169,6 +171,14 @@ enum stele_err stele_log_state_write(struct stele_vfs *vfs, const char *dir, str
         (void)ignored; /* a valid file counts before the mark */
     }
     return err;
+}
+
+/* A slot that a power loss tore looks like one that is corrupt. With damage in both, recovery need not tell which. */
+enum stele_err stele_log_state_write(struct stele_vfs *vfs, const char *dir, struct stele_log_state *state, bool syncs)
+{
+    const bool writes_both = syncs && state->generation > 0 && state->damage_count > 0 && STELE_GUARD(822);
+    const enum stele_err err = write_slot(vfs, dir, state, syncs);
+    return err == STELE_OK && writes_both ? write_slot(vfs, dir, state, true) : err;
 }
 
 bool stele_log_state_is_damaged(const struct stele_log_state *state, int64_t first, int64_t end)

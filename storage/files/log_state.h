@@ -1,6 +1,6 @@
 /* What recovery must know of a log and cannot see in its segments: the file "stele-log-state" in the partition's
  * directory. Kafka and older releases ignore the name. A log gets the file at its first roll at the latest. It is then
- * overwritten in place. Writes alternate between two slots, and the newer one counts. If a full disk refuses even that,
+ * overwritten in place. Synced writes alternate between two slots; the newer counts. If a full disk refuses even that,
  * the file is replaced by the mark, an empty file "stele-log-state.first=FIRST_BASE".
  *
  * Format of a slot of 512 bytes, big-endian:

@@ -22,7 +22,7 @@ struct stele_recovery {
     int64_t skipped_base, skipped_pos; /* the first invalid batch that a replay of producers has met; pos -1: none */
     int32_t last_epoch;                /* of the last batch read, -1 */
     struct stele_log_state known;      /* of earlier runs; log->state collects what this open finds */
-    bool may_lack_damage;              /* `known` is lost or old */
+    bool may_lack_damage;              /* `known` is lost */
     int64_t recorded_end;              /* open->layout holds below it */
     int64_t durable_end;               /* the same for what no power loss can have taken; at most recorded_end */
     int64_t imported_below;            /* Kafka may have compacted the log below it, so any gap there is legal */

@@ -24,7 +24,9 @@ static enum stele_err load_state(struct stele_recovery *rec)
         if (rec->open->is_replicated)
             rec->point = stele_max_i64(rec->point, rec->open->expected.high_watermark);
     }
-    rec->may_lack_damage = rec->known.may_be_old || (rec->known.generation == 0 && files->count > 1);
+    /* Either slot has all known damage, and a mere power loss can tear one. */
+    rec->may_lack_damage = rec->known.generation == 0 ? rec->known.may_be_old || files->count > 1
+                                                      : rec->known.may_be_old && !STELE_GUARD(820);
     return err == STELE_OK ? err
                            : stele_recovery_fail(rec, err, NULL, "the file " STELE_LOG_STATE_FILE " cannot be read");
 }

@@ -422,6 +422,57 @@ static void test_corrupt_state_loses_nothing(void **state)
     world_check_damaged(w, 16, 16);
 }
 
+/* A power loss tears a slot of the state file and a batch that was committed, but not synced. */
+static void test_torn_state_makes_no_damage_of_a_torn_tail(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    stele_log_set_high_watermark(w->log, END);
+    world_flip(w, world_file(21, ".log"), world_pos(w, 22, 21) + 70);
+    world_flip(w, world_path(STELE_LOG_STATE_FILE), 20);
+    w->open.recovery_point = w->open.high_watermark = 0;
+    w->has_manifest = true;
+    world_restart(w, false);
+    check_short(w, 0, 22);
+}
+
+/* Otherwise one power loss could tear both slots. */
+static void test_unsynced_writes_spare_the_synced_state(void **state)
+{
+    struct log_world *w = *state;
+    const struct path path = world_path(STELE_LOG_STATE_FILE);
+    uint8_t before[2][STELE_LOG_STATE_SLOT_BYTES], after[2][STELE_LOG_STATE_SLOT_BYTES];
+    struct stele_log_state stored;
+    fill(w);
+    world_drop(w);
+    assert_ok(stele_log_state_read(world_vfs(w), WORLD_DIR, &stored));
+    const int64_t synced = stored.generation % 2;
+    assert_int_equal(sim_disk_peek(w->disk, path.text, before, sizeof(before), 0), sizeof(before));
+    for (int i = 1; i <= 3; i++) {
+        struct stele_log_state found;
+        stored.cleaned_to = i;
+        assert_ok(stele_log_state_write(world_vfs(w), WORLD_DIR, &stored, i == 3));
+        assert_ok(stele_log_state_read(world_vfs(w), WORLD_DIR, &found));
+        assert_int_equal(found.cleaned_to, i);
+        assert_int_equal(sim_disk_peek(w->disk, path.text, after, sizeof(after), 0), sizeof(after));
+        assert_memory_equal(after[synced], before[synced], sizeof(before[0]));
+    }
+}
+
+static void test_either_slot_has_the_damage(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    corrupt(w, 16);
+    for (int slot = 0; slot < 2; slot++) {
+        struct stele_log_state found;
+        world_flip(w, world_path(STELE_LOG_STATE_FILE), slot * STELE_LOG_STATE_SLOT_BYTES + 20);
+        assert_ok(stele_log_state_read(world_vfs(w), WORLD_DIR, &found));
+        assert_true(found.may_be_old && stele_log_state_is_damaged(&found, 16, 17));
+        world_flip(w, world_path(STELE_LOG_STATE_FILE), slot * STELE_LOG_STATE_SLOT_BYTES + 20);
+    }
+}
+
 static void test_restored_segment_across_the_first_offset_stays(void **state)
 {
     struct log_world *w = *state;
@@ -579,6 +630,9 @@ int main(int argc, char **argv)
         TEST(test_single_replica_tells_a_loss_from_retention),
         TEST(test_state_that_is_removed_under_an_open_log_returns),
         TEST(test_corrupt_state_loses_nothing),
+        TEST(test_torn_state_makes_no_damage_of_a_torn_tail),
+        TEST(test_unsynced_writes_spare_the_synced_state),
+        TEST(test_either_slot_has_the_damage),
         TEST(test_state_is_stale_after_a_rollback),
         TEST(test_first_offset_is_recorded_on_a_full_disk),
         TEST(test_corrupt_state_does_not_hide_a_lost_first_segment),
