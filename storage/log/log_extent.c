@@ -1,6 +1,7 @@
 /* Compares an open log with what was recorded of it, and with its files. */
 #include "base/guard.h"
 #include "storage/log/log_struct.h"
+#include "storage/segment/aside_name.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -113,8 +114,18 @@ bool stele_log_has_lost_files(const struct stele_log *log)
 
 struct foreign_search {
     const struct stele_log *log;
-    char name[STELE_SEGMENT_NAME_BYTES];
+    char name[96];
 };
+
+/* A backup that was taken during a refetch has set-aside segments. Nothing would delete them while the log is open, and
+ * the next start would distrust its checkpoints for them. */
+static bool is_unknown_aside(const struct stele_log *log, const char *name)
+{
+    int64_t base_offset = 0, copy = 0, end_offset = 0;
+    bool is_kept = false;
+    return log->aside.count == 0 && stele_aside_name_split(name, &base_offset, &copy, &end_offset, &is_kept) &&
+           !is_kept && STELE_GUARD(823);
+}
 
 /* EXISTS ends the search. A file below the first segment holds deleted records, and the next open removes it. */
 static enum stele_err find_foreign(void *arg, const char *name)
@@ -122,6 +133,10 @@ static enum stele_err find_foreign(void *arg, const char *name)
     struct foreign_search *search = arg;
     const char *suffix = NULL;
     int64_t base_offset = 0;
+    if (is_unknown_aside(search->log, name)) {
+        (void)snprintf(search->name, sizeof(search->name), "%s", name);
+        return STELE_EXISTS;
+    }
     if (!stele_segment_name_parse(name, &base_offset, &suffix) ||
         search->log->segments[stele_log__floor(search->log, base_offset)]->base_offset >= base_offset)
         return STELE_OK;
@@ -133,7 +148,7 @@ enum stele_err stele_log__check_names(struct stele_log *log)
 {
     struct stele_vfs *vfs = log->env->vfs;
     struct foreign_search search = {.log = log};
-    char what[STELE_SEGMENT_NAME_BYTES + 64];
+    char what[sizeof(search.name) + 64];
     if (!log->is_replicated || !STELE_GUARD(156) ||
         vfs->ops->list(vfs, log->dir, find_foreign, &search) != STELE_EXISTS)
         return STELE_OK;

@@ -6,30 +6,17 @@
 
 #include "base/guard.h"
 #include "storage/files/checkpoint.h"
-#include "storage/files/text_scan.h"
 #include "storage/recovery/recover.h"
+#include "storage/segment/aside_name.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define SEGMENT_SUFFIX ".log.aside-"
-#define KEPT_SUFFIX ".kept"
 #define COMPACTION_PREFIX STELE_COMPACTION_FILE ".aside-"
 
 bool stele_aside_name_parse(const char *name, struct stele_aside_name *out)
 {
-    const char *copy = NULL;
-    if (!stele_segment_name_parse(name, &out->base_offset, &copy) ||
-        strncmp(copy, SEGMENT_SUFFIX, strlen(SEGMENT_SUFFIX)) != 0)
-        return false;
-    copy += strlen(SEGMENT_SUFFIX);
-    const char *dash = strchr(copy, '-');
-    const char *end = copy + strcspn(copy, ".");
-    out->is_kept = strcmp(end, KEPT_SUFFIX) == 0;
-    return dash != NULL && dash < end && (out->is_kept || *end == 0) &&
-           stele_text_number(copy, (size_t)(dash - copy), &out->copy) &&
-           stele_text_number(dash + 1, (size_t)(end - dash - 1), &out->end_offset) && out->copy > 0 &&
-           out->copy < INT32_MAX && out->end_offset >= out->base_offset;
+    return stele_aside_name_split(name, &out->base_offset, &out->copy, &out->end_offset, &out->is_kept);
 }
 
 struct stele_set_aside stele_set_aside_plan(const struct stele_log *log, bool wants_all)
@@ -64,7 +51,7 @@ static enum stele_err see_name(void *arg, const char *text)
     struct stele_log_aside *left = &listing->left;
     struct stele_aside_name name;
     struct stele_stat stat;
-    char path[STELE_PATH_BYTES], kept[STELE_PATH_BYTES + sizeof(KEPT_SUFFIX)];
+    char path[STELE_PATH_BYTES], kept[STELE_PATH_BYTES + sizeof(STELE_ASIDE_KEPT_SUFFIX)];
     const bool is_segment = stele_aside_name_parse(text, &name);
     const bool is_kept = is_segment && (name.is_kept || listing->retires);
     if (!is_segment && (listing->last_copy > 0 || strncmp(text, COMPACTION_PREFIX, strlen(COMPACTION_PREFIX)) != 0))
@@ -82,7 +69,7 @@ static enum stele_err see_name(void *arg, const char *text)
     left->bytes += stat.bytes;
     listing->last_copy = stele_max_i64(listing->last_copy, name.copy);
     if (is_kept) {
-        (void)snprintf(kept, sizeof(kept), "%s" KEPT_SUFFIX, path);
+        (void)snprintf(kept, sizeof(kept), "%s" STELE_ASIDE_KEPT_SUFFIX, path);
         return name.is_kept ? STELE_OK : listing->vfs->ops->rename(listing->vfs, path, kept);
     }
     if (left->count++ == 0) {
@@ -136,7 +123,7 @@ static enum stele_err move_segment(const struct stele_found_files *files, const 
     struct stele_file *file = NULL;
     char live[STELE_SEGMENT_NAME_BYTES], aside[96], from[STELE_PATH_BYTES], to[STELE_PATH_BYTES];
     stele_segment_name(name->base_offset, ".log", live);
-    (void)snprintf(aside, sizeof(aside), "%020lld" SEGMENT_SUFFIX "%lld-%lld", (long long)name->base_offset,
+    (void)snprintf(aside, sizeof(aside), "%020lld" STELE_ASIDE_SUFFIX "%lld-%lld", (long long)name->base_offset,
                    (long long)name->copy, (long long)stele_max_i64(name->end_offset, name->base_offset));
     enum stele_err err = stele_path_join(from, files->dir, live);
     if (err == STELE_OK)

@@ -109,6 +109,28 @@ static void test_segment_files_of_another_copy(void **state)
     }
 }
 
+/* A backup that was taken during a refetch is copied into the directory of an open log. */
+static void test_set_aside_segment_of_another_copy(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_log_aside left;
+    w->open.is_replicated = true;
+    world_fill(w, RECORDS);
+    world_write(w, world_file(0, ".log.aside-1-7.kept"), "x", 1, 0);
+    world_write(w, world_file(0, ".log.aside-1-7.saved"), "x", 1, 0);
+    assert_ok(scrub_first_batch(w));
+    world_write(w, world_file(7, ".log.aside-2-14"), "x", 1, 0);
+    assert_int_equal(scrub_first_batch(w), STELE_OFFLINE);
+    assert_true(stele_log_has_lost_files(w->log));
+    world_reopen(w, RECORDS, RECORDS);
+    assert_int_equal(stele_log_aside(w->log)->count, 1);
+    assert_ok(scrub_first_batch(w));
+    assert_ok(stele_set_aside_release(&w->test.env, WORLD_DIR, INT64_MAX, &left));
+    stele_set_aside_released(w->log, &left);
+    assert_ok(scrub_first_batch(w));
+    world_check_readable(w, 0, RECORDS);
+}
+
 static void fill_one_segment(struct log_world *w)
 {
     w->open.config.segment_bytes = 4000;
@@ -1408,6 +1430,7 @@ int main(int argc, char **argv)
         CASE(test_a_read_error_that_hid_real_damage),
         CASE(test_mixed_copies_damage_the_whole_log),
         CASE(test_segment_files_of_another_copy),
+        CASE(test_set_aside_segment_of_another_copy),
         CASE(test_restored_segment_that_fits),
         CASE(test_restored_segment_that_fits_with_its_epochs),
         CASE(test_first_segment_lost_with_the_state_file),
