@@ -134,7 +134,7 @@ struct cluster_frame {
     int64_t lasts_us; /* 0: as long as any run */
     int topic_count, partition_count, dir_count, client_count, spare_count;
     int sends_percent;
-    int level; /* the feature level that the cluster is formed with; 0: the newest */
+    int level;       /* the feature level that the cluster is formed with; 0: the newest */
     uint32_t stalls; /* bits of cluster_stall_name */
     bool forces_nothing, has_racks, is_strict, lingers;
     bool has_kafka;   /* clients of cluster_kafka_clients.h */
