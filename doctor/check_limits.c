@@ -111,12 +111,14 @@ static void check_budget(struct stele_survey *survey, const struct stele_doctor_
                   budget = budget_metric(survey, node, "bytes", kind);
     const char *name = stele_budget_name(kind), *clients = budget_clients(survey, node, kind);
     const bool is_stored = stele_budget_role_of(kind) >= STELE_BUDGET_STORED;
-    if (clients[0] == 0 && !(is_stored && fill_percent(survey, node, kind, used, budget) >= BUDGET_NEAR_PERCENT))
+    const bool is_near = fill_percent(survey, node, kind, used, budget) >= BUDGET_NEAR_PERCENT;
+    if (clients[0] == 0 && !(is_stored && is_near))
         return;
-    struct stele_finding *finding =
-        stele_rule_finding(survey, STELE_CHECK_LIMITS, "memory_budget", STELE_SEVERITY_WARNING, node->id,
-                           "Node %d is short of memory for %s: it uses %s of %s", (int)node->id, name,
-                           stele_rule_size(survey, used), stele_rule_size(survey, budget));
+    const bool is_over = !is_near && !reaches(used, budget, BUDGET_NEAR_PERCENT);
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_LIMITS, "memory_budget", STELE_SEVERITY_WARNING, node->id,
+        "Node %d %s short of memory for %s: it %s %s of %s", (int)node->id, is_over ? "was recently" : "is", name,
+        is_over ? "now uses" : "uses", stele_rule_size(survey, used), stele_rule_size(survey, budget));
     stele_rule_cause(survey, finding, "%s the budget, %s.%s%s%s",
                      stele_budget_role_of(kind) == STELE_BUDGET_LEDGER ? "Near" : "At", stele_budget_effect(kind),
                      clients[0] != 0 ? " In the last five minutes this concerned " : "", clients,

@@ -400,6 +400,10 @@ static void test_memory_budgets(void **state)
     expect("w:limits.memory_budget@1 w:limits.memory_budget@2");
     assert_fix(0, 0, "stele -b n1:7835 config set --node memory.budget.offsets=2000");
     assert_non_null(strstr(report.findings[1]->cause, "concerned job\\x1b (7 times)."));
+    assert_non_null(strstr(report.findings[1]->summary, "is short of memory for producers: it uses 500"));
+    sample_set_metric(&sample.of[1], "stele_memory_budget_used_bytes{kind=\"producers\"}", 5);
+    expect("w:limits.memory_budget@1 w:limits.memory_budget@2");
+    assert_non_null(strstr(report.findings[1]->summary, "was recently short of memory for producers: it now uses 5"));
 }
 
 static void test_the_memory_pool(void **state)

@@ -363,7 +363,10 @@ static const char *describe_client(const struct stele_session *session, const ch
     const char *peer = session->conn != NULL ? session->shard->net->ops->peer(session->conn) : "";
     const char *colon = strrchr(peer, ':');
     const size_t host_bytes = colon != NULL ? (size_t)(colon - peer) : strlen(peer);
-    (void)snprintf(out, STELE_BUDGET_CLIENT_BYTES, "client '%.32s' of %.36s at %.*s", client_id,
+    char name[42] = "a new or unnamed client"; /* the id is unknown until a request has been read */
+    if (client_id[0] != 0)
+        (void)snprintf(name, sizeof(name), "client '%.32s'", client_id);
+    (void)snprintf(out, STELE_BUDGET_CLIENT_BYTES, "%s of %.36s at %.*s", name,
                    session->identity != NULL ? session->identity->principal : STELE_PRINCIPAL_ANONYMOUS,
                    (int)stele_min_size(host_bytes, 41), peer);
     return out;
