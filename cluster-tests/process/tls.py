@@ -3,8 +3,10 @@
 import contextlib
 import json
 import random
+import select
 import socket
 import ssl
+import struct
 import subprocess
 import urllib.request
 from collections.abc import Mapping
@@ -301,6 +303,48 @@ def unfinished_handshakes(cluster: Cluster) -> None:
         node.stop()
 
 
+def slow_handshakes(cluster: Cluster) -> None:
+    """More clients than places send a hello, and go on only when all of them have an answer."""
+    node = cluster[1]
+    node.settings["num.network.threads"] = 1
+    address = start_listeners(cluster, {"patient": {"ssl.handshake.timeout.ms": 600000}})["patient"]
+    context = python_context(cluster)
+
+    def crowd(stack: contextlib.ExitStack, count: int) -> list[ssl.SSLSocket]:
+        clients = []
+        for _ in range(count):
+            raw = stack.enter_context(connect(address))
+            raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)  # no answer can come before do_handshake returns
+            client = context.wrap_socket(raw, server_hostname="127.0.0.1", do_handshake_on_connect=False)
+            clients.append(stack.enter_context(client))
+            client.setblocking(False)
+            with contextlib.suppress(ssl.SSLWantReadError):
+                client.do_handshake()
+            client.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
+        for client in clients:
+            assert select.select([client], [], [], 60)[0]
+        return clients
+
+    def is_served(client: ssl.SSLSocket) -> bool:
+        client.settimeout(60)
+        with contextlib.suppress(OSError):
+            client.do_handshake()
+            client.sendall(struct.pack(">ihhih", 10, 18, 0, 1, -1))  # ApiVersions
+            return client.recv(1) != b""
+        return False
+
+    with contextlib.ExitStack() as stack:
+        assert all(map(is_served, crowd(stack, 150)))
+
+    node.stop()
+    node.settings["memory.budget.connections"] = "8MiB"
+    node.start()
+    with contextlib.ExitStack() as stack:
+        clients = crowd(stack, 150)
+        logs(node, "slow to finish the handshake while others were waiting")
+        assert is_served(clients[0]) and is_served(clients[-1])
+
+
 def rolling_move_to_tls(cluster: Cluster) -> None:
     """The procedure of docs/tls.md. A plaintext producer and then a TLS producer write all the time."""
     cluster.create_topic("t", 3)
@@ -345,7 +389,7 @@ def rolling_move_to_tls(cluster: Cluster) -> None:
 
 
 run_test(cluster_over_mutual_tls, features=[Feature.TLS], settings={"num.network.threads": 3, "offsets.topic.num.partitions": 1})
-run_test(rejections, files, unfinished_handshakes, size=1, start=False)
+run_test(rejections, files, unfinished_handshakes, slow_handshakes, size=1, start=False)
 run_test(each_node_trusts_only_the_other, size=2, start=False)
 run_test(reloading, size=1, features=[Feature.TLS], start=False)
 run_test(a_running_consumer_names_the_rejected_certificate, size=1, features=[Feature.TLS])

@@ -2,8 +2,8 @@
  * connections therefore queue for their steps, and each listening socket gets TURN_US in an iteration of its loop. The
  * other connections of that loop, and the other listeners, are served in between.
  *
- * A connection has no session, and so takes little memory, until it has sent something and fewer than ACTIVE_MAX
- * handshakes of its socket are under way. Outgoing connections do not queue, and their deadline is their owner's. */
+ * A connection has no session, and so takes little memory, until it has sent something and make_place lets it
+ * start. Outgoing connections do not queue, and their deadline is their owner's. */
 #include "host/net/tcp_tls.h"
 
 #include "host/system/clock.h"
@@ -17,7 +17,8 @@ enum {
     TURN_US = 2000,
     ACTIVE_MAX = 128,
     ACTIVE_MAX_WHEN_SHORT = 4, /* of memory; not 0, because other nodes must get in */
-    SLOW_US = 2000000,         /* a handshake that has taken so long gives its place to a waiting one */
+    SLOW_US = 2000000,         /* a handshake that has taken so long does not keep others waiting */
+    SPARE_PARTS = 4,           /* slow handshakes leave one such part of the connections' budget free */
     FULL_RETRY_US = 50000,
     SUBJECT_BYTES_MAX = 1024,       /* with attribute names and text */
     KAFKA_SUBJECT_BYTES_MAX = 8192, /* the same with OIDs and hexadecimal DER */
@@ -191,18 +192,29 @@ static struct stele_tls_handshake *handshake_of(struct stele_list *link)
     return STELE_CONTAINER_OF(link, struct stele_tls_handshake, link);
 }
 
-/* Whether another handshake may start, if need be in place of a slow one. */
+static bool is_hello_answered(const struct stele_conn *conn)
+{
+    const OSSL_HANDSHAKE_STATE state = SSL_get_state(conn->tls->ssl);
+    return state != TLS_ST_BEFORE && state != TLS_ST_SR_CLNT_HELLO;
+}
+
+/* Whether another handshake may start: beside a slow one while there is memory to spare, or else in its place. The
+ * older half is never replaced, or a crowd of slow clients would replace each other for ever. */
 static bool make_place(struct stele_tls_queue *queue, int64_t now_us)
 {
     const struct stele_mem *mem = queue->tcp->mem;
     const bool is_short = !stele_budget_has_room(mem, STELE_BUDGET_CONNECTIONS, 0);
     if (queue->active_count < (is_short ? ACTIVE_MAX_WHEN_SHORT : ACTIVE_MAX))
         return true;
+    const bool has_spare = stele_budget_has_room(mem, STELE_BUDGET_CONNECTIONS,
+                                                 stele_budget_limit(mem, STELE_BUDGET_CONNECTIONS) / SPARE_PARTS);
+    int kept = queue->active_count / 2;
     for (struct stele_list *at = queue->pending.next; at != &queue->pending; at = at->next) {
-        if (now_us - handshake_of(at)->active_us < SLOW_US)
+        if (kept-- > 0 || now_us - handshake_of(at)->active_us < SLOW_US)
             continue;
-        stele_tcp__tls_refuse(handshake_of(at)->conn, STELE_REQUEST_TIMED_OUT,
-                              "the client was slow to finish the handshake while others were waiting");
+        if (!has_spare || !is_hello_answered(handshake_of(at)->conn))
+            stele_tcp__tls_refuse(handshake_of(at)->conn, STELE_REQUEST_TIMED_OUT,
+                                  "the client was slow to finish the handshake while others were waiting");
         return true;
     }
     return false;

@@ -62,6 +62,15 @@ static void deadline_fired(struct stele_timer *timer)
     drop(STELE_CONTAINER_OF(timer, struct stele_login, timer), "connection.authentication.timeout.ms has passed");
 }
 
+/* A crowd of slow clients would replace each other for ever if the older half could not finish. */
+static struct stele_login *oldest_of_younger_half(const struct stele_login_pool *pool)
+{
+    struct stele_list *at = pool->logins.next;
+    for (int kept = (pool->count - 1) / 2; kept > 0 && STELE_GUARD(850); kept--)
+        at = at->next;
+    return STELE_CONTAINER_OF(at, struct stele_login, link);
+}
+
 /* Young connections are not replaced, so that a crowd of honest clients gets through, unless they may be guessing. */
 static bool make_room(struct stele_shard *shard, struct stele_login_pool *pool, struct stele_conn *conn, int64_t now_ms)
 {
@@ -73,7 +82,7 @@ static bool make_room(struct stele_shard *shard, struct stele_login_pool *pool, 
         drop(suspect->login, why);
         return true;
     }
-    struct stele_login *oldest = STELE_CONTAINER_OF(pool->logins.next, struct stele_login, link);
+    struct stele_login *oldest = oldest_of_younger_half(pool);
     if (now_ms - oldest->began_ms >= EVICTION_AGE_MS) {
         drop(oldest, why);
         return true;
@@ -275,6 +284,10 @@ bool stele_login_choose(struct stele_server_call *call, const char *name, stele_
     for (size_t i = 0; i < count; i++) {
         if (strcmp(name, offered[i]) == 0) {
             login->mechanism = stele_sasl_mechanism_of(name);
+            /* TLS may have used up the time, and KafkaJS does not retry if the connection closes from here on. */
+            if (STELE_GUARD(851))
+                stele_shard_arm(call->shard, &login->timer,
+                                stele_env_mono_ms(call->shard->env) + call->shard->node->login.timeout_ms);
             return true;
         }
         (void)snprintf(text + strlen(text), sizeof(text) - strlen(text), " %s", offered[i]);

@@ -37,8 +37,8 @@ struct stele_login {
 };
 
 /** stele_session_new for a connection that was just accepted. On a SASL listener whose pool is full, it replaces the
- * login that stele_password_check_suspect names, or else the oldest one if that has had a second. Errors: NO_MEMORY,
- * CLOSED (also when there is no room). */
+ * login that stele_password_check_suspect names, or else the oldest of the younger half if that has had a second.
+ * Errors: NO_MEMORY, CLOSED (also when there is no room). */
 STELE_MUST_CHECK enum stele_err stele_login_accept(struct stele_shard *shard, struct stele_service *service,
                                                    const struct stele_listener *listener, struct stele_conn *conn,
                                                    const struct stele_conn_handler **out_handler, void **out_arg);

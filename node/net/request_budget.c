@@ -13,6 +13,7 @@ enum {
     FIRST_BYTES = 16 << 10,      /* of a growing frame; how soon they arrive shows whether its client is slow */
     SMALL_FIRST_BYTES = 1 << 10, /* the same for a small frame */
     CALL_BYTES = 8 << 10,        /* what any call takes beside its held_bytes */
+    ARENA_BLOCK_BYTES = 4032,    /* of base/arena.c */
     SLOW_MS = 1000,              /* memory that a client has kept for so long does not count as draining */
     LARGE_SLOW_MS = 5000,        /* the same for a large frame while another one waits */
     STARVED_MS = 100,            /* a fast client that has waited for so long makes the node close slow ones */
@@ -107,6 +108,15 @@ struct kept {
     struct stele_server_call *poll;
 };
 
+/* What a pending call takes beside its held_bytes. Too little would leave such calls the whole budget, and too much
+ * would close a large group's members. The blocks of an arena can be half empty, but most calls need only one. */
+static size_t pending_overhead(const struct stele_server_call *call)
+{
+    if (call->charged_bytes <= ARENA_BLOCK_BYTES && STELE_GUARD(852))
+        return sizeof(*call) + ARENA_BLOCK_BYTES - call->charged_bytes;
+    return call->charged_bytes + CALL_BYTES;
+}
+
 static struct kept kept_by(const struct stele_session *session, int64_t now_ms, int64_t age_ms)
 {
     struct kept kept = {.poll = NULL};
@@ -128,8 +138,7 @@ static struct kept kept_by(const struct stele_session *session, int64_t now_ms, 
             kept.poll = call;
             sum = &kept.polling;
         }
-        /* The blocks of an arena can be half empty, and pending requests are left too much to ignore that. */
-        *sum += (int64_t)(call->held_bytes + (sum == &kept.pending ? call->charged_bytes : 0)) + CALL_BYTES;
+        *sum += (int64_t)(call->held_bytes + (sum == &kept.pending ? pending_overhead(call) : CALL_BYTES));
     }
     return kept;
 }

@@ -279,6 +279,20 @@ static void test_members_that_wait_for_a_rebalance_are_not_closed(void **state)
         assert_true(!greedy[i]->is_closed && greedy[i]->out_count == 0);
 }
 
+static void test_many_small_members_are_not_closed(void **state)
+{
+    enum { MEMBERS = 70, STUCK_BYTES = 100 * KIB };
+    (void)state;
+    stele_budget_set(mem, STELE_BUDGET_REQUESTS, 1280 * KIB, 0);
+    send_joins(MEMBERS, 500);
+    for (int i = MEMBERS; i < GREEDY; i++)
+        node_conn_bytes(announce(STELE_SHARD_DATA + i % 2, STUCK_BYTES), zeros, STUCK_BYTES - 100);
+    node_world_pass(world, 10000);
+    assert_true(actions(STELE_BUDGET_REQUESTS, STELE_BUDGET_EVICTED) > 0);
+    for (int i = 0; i < MEMBERS; i++)
+        assert_false(greedy[i]->is_closed);
+}
+
 static void test_members_that_hold_most_of_the_budget_give_way(void **state)
 {
     (void)state;
@@ -392,6 +406,7 @@ int main(int argc, char **argv)
         TEST(test_metadata_changes_while_no_memory_is_free),
         TEST(test_long_polls_that_hold_much_end_early),
         TEST(test_members_that_wait_for_a_rebalance_are_not_closed),
+        TEST(test_many_small_members_are_not_closed),
         TEST(test_members_that_hold_most_of_the_budget_give_way),
         TEST(test_requests_that_end_at_the_same_moment_do_not_fill_the_limit),
         TEST(test_clients_that_do_not_read_are_paused_or_closed),

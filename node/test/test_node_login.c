@@ -531,6 +531,39 @@ static void test_a_guesser_does_not_keep_others_out(void **state)
     }
 }
 
+static void test_slow_clients_do_not_replace_each_other_for_ever(void **state)
+{
+    enum { POOL = 5, KEPT = 2 };
+    struct node_conn *first[POOL];
+    (void)state;
+    begin("max.unauthenticated.connections", "10");
+    for (int i = 0; i < POOL; i++)
+        first[i] = connect_to(SASL_SSL);
+    for (int round = 0; round < 2; round++) {
+        node_world_pass(world, 1000);
+        for (int i = KEPT; i < POOL; i++)
+            assert_non_null(connect_to(SASL_SSL));
+    }
+    for (int i = 0; i < POOL; i++)
+        assert_int_equal(first[i]->is_up, i < KEPT);
+    assert_ok(LOG_IN(first[0], NATIVE, SHA_256, "a", "b"));
+    node_world_free(world);
+}
+
+static void test_the_time_starts_again_with_the_mechanism(void **state)
+{
+    (void)state;
+    begin(NULL, NULL);
+    struct node_conn *slow = connect_to(SASL_SSL);
+    node_world_pass(world, TIMEOUT_MS - 1);
+    assert_non_null(ask_kafka(slow, KAFKA_SASL_HANDSHAKE, 1, (union kafka_request){.sasl_handshake = {"PLAIN"}}));
+    node_world_pass(world, TIMEOUT_MS - 1);
+    assert_true(slow->is_up);
+    node_world_pass(world, 2);
+    assert_false(slow->is_up);
+    node_world_free(world);
+}
+
 static void test_limits_before_authentication(void **state)
 {
     static const uint8_t large[][8] = {{0, 0, 0x40, 1, 0, 0, 0x3f, 0xfd}, {0, 0, 0x40, 1, 0, 18, 0, 0}};
@@ -742,6 +775,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_remembered_password_ends_with_its_credential),
         cmocka_unit_test(test_a_closed_connection_costs_no_derivation),
         cmocka_unit_test(test_a_guesser_does_not_keep_others_out),
+        cmocka_unit_test(test_slow_clients_do_not_replace_each_other_for_ever),
+        cmocka_unit_test(test_the_time_starts_again_with_the_mechanism),
         cmocka_unit_test(test_limits_before_authentication),
         cmocka_unit_test(test_a_connection_ends_with_its_credential),
         cmocka_unit_test(test_the_principal_of_a_certificate),
