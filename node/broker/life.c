@@ -288,7 +288,7 @@ static void mark_done(struct stele_job *job)
         return;
     }
     life->marked_epoch = life->marking_epoch; /* in all that work */
-    broker->shard->is_changed = true;         /* the manifests get it with the next round */
+    broker->shard->is_changed = true;         /* a manifest that could not take it gets it with the next round */
     if (life->is_open)
         step(life, (struct stele_life_event){.kind = STELE_LIFE_EVENT_RECOVERED});
     else

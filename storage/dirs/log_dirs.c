@@ -314,13 +314,15 @@ enum stele_err stele_log_dirs_mark_served(struct stele_log_dirs *dirs, int64_t n
         if (dirs->dirs[dir].is_offline || dirs->dirs[dir].served_epoch == node_epoch)
             continue;
         enum stele_err err = stele_served_epoch_write(vfs_of(dirs), dirs->dirs[dir].path, node_epoch);
+        /* With an older epoch in the manifest, the loss of that file would make the directory look like a backup. */
+        if (err == STELE_OK)
+            err = stele_log_dirs__record_served(dirs, dir, node_epoch);
         if (err == STELE_OK) {
-            dirs->dirs[dir].served_epoch = node_epoch;
             forget_failed_sync(dirs, dir);
         } else if (err == STELE_NO_MEMORY || err == STELE_NO_SPACE) {
             result = err;
         } else {
-            stele_log_dirs_fail(dirs, dir, STELE_SERVED_EPOCH_FILE " could not be written");
+            stele_log_dirs_fail(dirs, dir, STELE_SERVED_EPOCH_FILE " or " STELE_MANIFEST_FILE " could not be written");
             result = result == STELE_OK ? err : result;
         }
     }

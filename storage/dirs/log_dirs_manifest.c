@@ -313,6 +313,29 @@ enum stele_err stele_log_dirs_checkpoint_replicas(struct stele_log_dirs *dirs, c
     return result == STELE_OK ? err : result;
 }
 
+enum stele_err stele_log_dirs__record_served(struct stele_log_dirs *dirs, int at, int64_t node_epoch)
+{
+    struct stele_log_dir *dir = &dirs->dirs[at];
+    struct stele_manifest manifest = {.mem = dirs->env->mem};
+    struct stele_manifest_files files;
+    const int64_t before = dir->served_epoch;
+    dir->served_epoch = node_epoch;
+    if (dir->generation == 0 || !STELE_GUARD(838))
+        return STELE_OK;
+    enum stele_err err = stele_manifest_read(&manifest, dirs->env->vfs, dir->path, &files);
+    /* Copies that are lost, unreadable or rolled back are left to the next round. */
+    if (err == STELE_IO)
+        err = STELE_OK;
+    else if (err == STELE_OK && manifest.generation > 0 &&
+             (manifest.generation >= dir->generation || !STELE_GUARD(839)))
+        err = store(dirs, at, &manifest);
+    stele_manifest_clear(&manifest);
+    if (err == STELE_OK || err == STELE_NO_SPACE)
+        return STELE_OK;
+    dir->served_epoch = before;
+    return err;
+}
+
 enum stele_err stele_log_dirs__forget_entries(struct stele_log_dirs *dirs, int at, const char *topic,
                                               const struct stele_log_dirs_gone *gone)
 {

@@ -93,6 +93,8 @@ void stele_log_dirs__bound_import(const struct stele_log_dirs *dirs, struct stel
 void stele_log_dirs__keep_start_offsets(struct stele_log_dirs *dirs, bool was_clean);
 /** Puts the manifests' extents into dirs->replicas. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs__merge_extents(struct stele_log_dirs *dirs);
+/** Sets `served_epoch`, also in a current manifest unless the disk is full. Errors: IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_log_dirs__record_served(struct stele_log_dirs *dirs, int at, int64_t node_epoch);
 /** The manifest's part of stele_log_dirs__forget_in. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs__forget_entries(struct stele_log_dirs *dirs, int at, const char *topic,
                                                                const struct stele_log_dirs_gone *gone);

@@ -663,6 +663,37 @@ static void test_served_epoch_does_not_fall(void **state)
     stele_log_dirs_close(dirs);
 }
 
+static void test_served_epoch_is_recorded_without_a_round(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_log_dirs *dirs = create_dirs(w);
+    assert_ok(stele_log_dirs_mark_served(dirs, 7));
+    assert_ok(record(w, dirs, 5, 1));
+    assert_ok(stele_log_dirs_mark_served(dirs, 9));
+    stele_log_dirs_close(dirs);
+    sim_disk_crash(w->disk, SIM_DISK_ADVERSARIAL);
+    assert_ok(world_vfs(w)->ops->unlink(world_vfs(w), "/a/" STELE_SERVED_EPOCH_FILE));
+    dirs = open_dirs(w);
+    assert_int_equal(stele_log_dirs_served_epoch(dirs, 0), 9);
+    stele_log_dirs_close(dirs);
+    expect(w, 5, true);
+}
+
+static void test_served_epoch_does_not_renew_old_copies(void **state)
+{
+    struct log_world *w = *state;
+    uint8_t old[FILE_BYTES];
+    struct stele_log_dirs *dirs = create_dirs(w);
+    assert_ok(record(w, dirs, 100, 1));
+    const size_t count = disk_read(w->disk, FIRST, old, sizeof(old));
+    assert_ok(record(w, dirs, 200, 1));
+    disk_put(w->disk, FIRST, old, count);
+    disk_put(w->disk, COPY, old, count);
+    assert_ok(stele_log_dirs_mark_served(dirs, 9));
+    stele_log_dirs_close(dirs);
+    expect(w, 200, false);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, world_set_up, world_tear_down)
 
 /* An argument switches that guard off (base/guard.h). */
@@ -688,6 +719,8 @@ int main(int argc, char **argv)
         TEST(test_identity_outlasts_an_outdated_manifest),
         TEST(test_identity_is_restored_when_there_is_room),
         TEST(test_served_epoch_does_not_fall),
+        TEST(test_served_epoch_is_recorded_without_a_round),
+        TEST(test_served_epoch_does_not_renew_old_copies),
         TEST(test_unreadable_partition_does_not_stop_the_start),
         TEST(test_unreadable_file_without_a_checksum_does_not_stop_the_start),
         TEST(test_entry_is_not_of_a_later_replica),
