@@ -52,16 +52,55 @@ static void count_identities(struct cluster_node *node, char dir, int *out_valid
     }
 }
 
-/* A node refuses a log directory that has lost both meta.properties and its manifest (docs/corruption.md). So either is
- * damaged only while the other is intact. A lone copy of a manifest may not be synced yet. */
+/* The served epoch in a copy of the manifest; 0: it is not valid. */
+static int64_t recorded_epoch(struct cluster_node *node, struct sim_disk *disk, char dir, int copy)
+{
+    struct stele_manifest manifest = {.mem = &node->run->mem};
+    size_t count = 0;
+    uint8_t *bytes = peek_whole(disk, dir, stele_manifest_name(copy), &count);
+    const int64_t epoch = stele_manifest_parse(&manifest, bytes, count) == STELE_OK ? manifest.served_epoch : 0;
+    stele_manifest_clear(&manifest);
+    free(bytes);
+    return epoch;
+}
+
+/* Negative if stele-served-epoch is behind the manifest; positive if it is ahead of one that may have been rolled back
+ * to the backup. A manifest that lags for another reason is the node's fault. */
+static int compare_served_epochs(struct cluster_node *node, char dir)
+{
+    static const char key[] = "node_epoch: ";
+    struct sim_disk *disk = node->server.disk;
+    size_t count = 0;
+    char *text = (char *)peek_whole(disk, dir, STELE_SERVED_EPOCH_FILE, &count);
+    text[count] = 0;
+    const char *value = strstr(text, key);
+    const int64_t epoch = value == NULL ? 0 : strtoll(value + strlen(key), NULL, 10);
+    free(text);
+    int order = 0;
+    for (int i = 0; i < 2; i++) {
+        const int64_t recorded = recorded_epoch(node, disk, dir, i);
+        if (epoch < recorded)
+            return -1;
+        order += epoch > recorded && node->backup != NULL && recorded == recorded_epoch(node, node->backup, dir, i);
+    }
+    return order;
+}
+
+/* A node refuses a log directory that has lost both meta.properties and its manifest (docs/corruption.md). One with an
+ * older stele-served-epoch and no later manifest looks like a backup. So each of them is damaged only while the other
+ * is intact. A lone copy of a manifest may not be synced yet. */
 static bool takes_last_identity(struct cluster_node *node, const char *path)
 {
     int valid = 0, agreeing = 0;
     const bool is_properties = strcmp(path + 1, "/" STELE_META_PROPERTIES_FILE) == 0;
-    if (!is_properties && !sim_pattern_fits("*/" STELE_MANIFEST_FILE "*", path))
+    const bool is_epoch = strcmp(path + 1, "/" STELE_SERVED_EPOCH_FILE) == 0;
+    if (!is_properties && !is_epoch && !sim_pattern_fits("*/" STELE_MANIFEST_FILE "*", path))
         return false;
     count_identities(node, path[0], &valid, &agreeing);
-    return is_properties ? agreeing < 2 : valid > 0 && agreeing == 0;
+    if (is_properties)
+        return agreeing < 2;
+    const int order = compare_served_epochs(node, path[0]);
+    return is_epoch ? valid < 2 || order > 0 : (valid > 0 && agreeing == 0) || order < 0;
 }
 
 /* False: the file is missing or spared, or the damage would not change it. */
