@@ -249,7 +249,8 @@ static void test_corrupt_topic_id_counts_as_missing(void **state)
         for (int bit = 0; bit < 43 * 8; bit += 3) {
             struct log_world copy;
             world_init(&copy, sim_disk_copy(w->disk));
-            assert_ok(sim_disk_flip(copy.disk, "/a/t-0/" STELE_PARTITION_METADATA_FILE, bit / 8, 1 << bit % 8));
+            assert_ok(
+                sim_disk_flip(copy.disk, "/a/t-0/" STELE_PARTITION_METADATA_FILE, bit / 8, (uint8_t)(1 << bit % 8)));
             const struct stele_found_log found = find(&copy);
             assert_true(stele_uuid_is_zero(&found.topic_id) || stele_uuid_equal(&found.topic_id, &topic_id));
             assert_int_equal(found.log_start_offset, 100);
