@@ -86,8 +86,13 @@ enum stele_err stele_log_dirs__settle_identity(struct stele_log_dirs *dirs, int 
         err = stele_served_epoch_read(env->vfs, env->mem, dir->path, &dir->served_epoch);
     if (err != STELE_OK && (err != STELE_IO || dir->manifest.generation == 0))
         return stele_log_dirs__file_error(dir, STELE_SERVED_EPOCH_FILE, err, error);
-    if (STELE_GUARD(644))
-        dir->served_epoch = stele_max_i64(dir->served_epoch, dir->manifest.served_epoch);
+    if (dir->served_epoch < dir->manifest.served_epoch && STELE_GUARD(644)) {
+        dir->served_epoch = dir->manifest.served_epoch;
+        /* The manifest may be lost before the node serves again. */
+        err = STELE_GUARD(825) ? stele_served_epoch_write(env->vfs, dir->path, dir->served_epoch) : STELE_OK;
+        if (err != STELE_OK && err != STELE_NO_SPACE)
+            return stele_log_dirs__file_error(dir, STELE_SERVED_EPOCH_FILE, err, error);
+    }
     if (!dir->has_bad_properties)
         return STELE_OK;
     stele_trace(env, STELE_TRACE_CHECKPOINT_BAD, STELE_META_PROPERTIES_FILE,

@@ -662,6 +662,10 @@ static void test_served_epoch_does_not_fall(void **state)
     dirs = open_dirs(w);
     assert_int_equal(stele_log_dirs_served_epoch(dirs, 0), 7);
     stele_log_dirs_close(dirs);
+    assert_ok(stele_manifest_remove(world_vfs(w), "/a"));
+    dirs = open_dirs(w);
+    assert_int_equal(stele_log_dirs_served_epoch(dirs, 0), 7);
+    stele_log_dirs_close(dirs);
 }
 
 static void test_served_epoch_is_recorded_without_a_round(void **state)
