@@ -396,6 +396,8 @@ static void test_follower_keeps_an_epoch_that_the_leader_lost(void **unused)
     (void)snprintf(path, sizeof(path), "%s/leader-epoch-checkpoint", victim_dir);
     assert_ok(vfs->ops->unlink(vfs, path));
     assert_ok(vfs->ops->unlink(vfs, "a/" STELE_CLEAN_SHUTDOWN_FILE));
+    assert_ok(vfs->ops->unlink(vfs, "a/" STELE_MANIFEST_FILE)); /* it has the epochs too */
+    assert_ok(vfs->ops->unlink(vfs, "a/" STELE_MANIFEST_COPY_FILE));
     server(victim)->mounts++;
 
     cluster_nodes_start(&cluster);
