@@ -403,6 +403,11 @@ static void play_deposed(struct mirror_run *run)
     mirror_create(run, 0);
     await_copied(run, 3);
     struct mirror_writer writer;
+    /* Like a Kafka broker, the leader must not notice the cut. */
+    struct stele_error error = {.text = ""};
+    if (stele_settings_set(leader->server.life_settings, "broker.session.timeout.ms", "120000", "run", &error) !=
+        STELE_OK)
+        sim_world_fail(&run->world, "%s", error.text);
     mirror_faults_isolate_for(leader, 20 * MIRROR_SECOND_US);
     pass(run, 5, 6);
     mirror_writer_open(&writer, run, &run->operator, 0, NULL);
