@@ -2,6 +2,7 @@
 #include "cluster-tests/sim/mirror/mirror_run.h"
 
 #include "base/check.h"
+#include "node/node_struct.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -404,9 +405,9 @@ static void play_deposed(struct mirror_run *run)
     await_copied(run, 3);
     struct mirror_writer writer;
     /* Like a Kafka broker, the leader must not notice the cut. */
+    struct stele_settings *settings = leader->server.node->context.settings;
     struct stele_error error = {.text = ""};
-    if (stele_settings_set(leader->server.life_settings, "broker.session.timeout.ms", "120000", "run", &error) !=
-        STELE_OK)
+    if (stele_settings_set(settings, "broker.session.timeout.ms", "120000", "run", &error) != STELE_OK)
         sim_world_fail(&run->world, "%s", error.text);
     mirror_faults_isolate_for(leader, 20 * MIRROR_SECOND_US);
     pass(run, 5, 6);
