@@ -6,6 +6,7 @@
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/history.h"
+#include "storage/files/manifest.h"
 #include "storage/segment/scan.h"
 #include "storage/segment/segment.h"
 
@@ -21,6 +22,7 @@ struct pick {
     struct stele_prng *prng;
     struct stele_scan scan;
     struct stele_checkpoint points;
+    struct stele_manifest manifest;
     const char *root;
     struct run_life *life; /* of the directory that is looked at */
     int partition;
@@ -148,6 +150,11 @@ static enum stele_err see_dir(void *arg, const char *name)
     if (stele_partition_metadata_read(pick->vfs, &pick->run->mem, pick->dir, &id) != STELE_OK ||
         !stele_checkpoint_get(&pick->points, pick->run->topics[topic].name, pick->partition, &pick->point))
         return STELE_OK;
+    if (pick->manifest.generation > 0) { /* it decides, and a crash can leave it one round behind Kafka's file */
+        const struct stele_manifest_entry *entry =
+            stele_manifest_find(&pick->manifest, pick->run->topics[topic].name, pick->partition);
+        pick->point = entry != NULL ? stele_min_i64(pick->point, entry->recovery_point) : 0;
+    }
     pick->life = model_known_life(pick->run, &id);
     return pick->life == NULL ? STELE_OK : pick->vfs->ops->list(pick->vfs, pick->dir, see_file, pick);
 }
@@ -187,8 +194,12 @@ void rot_log(struct run *run, struct stele_prng *prng)
         char root[2] = {(char)('a' + i), 0};
         pick.root = root;
         stele_checkpoint_init(&pick.points, &run->mem);
-        if (stele_checkpoint_read(&pick.points, pick.vfs, root, STELE_RECOVERY_POINT_FILE, NULL) == STELE_OK)
+        struct stele_manifest_files files;
+        pick.manifest = (struct stele_manifest){.mem = &run->mem};
+        if (stele_checkpoint_read(&pick.points, pick.vfs, root, STELE_RECOVERY_POINT_FILE, NULL) == STELE_OK &&
+            stele_manifest_read(&pick.manifest, pick.vfs, root, &files) == STELE_OK)
             (void)pick.vfs->ops->list(pick.vfs, root, see_dir, &pick);
+        stele_manifest_clear(&pick.manifest);
         stele_checkpoint_deinit(&pick.points);
     }
     stele_scan_deinit(&pick.scan);
