@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Ten thousand idle connections: their memory is bounded, clients at work beside them are served, and all of them are closed when their time is
 # over. So is one that sends byte by byte, and one that never reads harms nobody (idle.py).     test_connections.sh [DIRECTORY OF THE PROGRAMS]
+# Runs alone: it must open all connections within their idle time.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 bin=${1:-$root/build/bin}
