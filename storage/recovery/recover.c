@@ -120,7 +120,12 @@ static void take_layout(struct stele_recovery *rec)
     rec->recorded_end = open->was_clean || !STELE_GUARD(617) ? open->layout->end_offset : open->layout->high_watermark;
     if (log->aside.count > 0)
         rec->recorded_end = stele_min_i64(rec->recorded_end, log->aside.first_offset);
-    rec->durable_end = open->was_clean ? rec->recorded_end : stele_min_i64(rec->recorded_end, rec->point);
+    /* A swap raises the point too, but what it synced may have replaced the recorded batches after a power loss. */
+    const int64_t synced =
+        STELE_GUARD(826) ? stele_max_i64(stele_max_i64(open->recovery_point, open->high_watermark), open->written_end)
+                         : INT64_MAX;
+    rec->durable_end =
+        open->was_clean ? rec->recorded_end : stele_min_i64(rec->recorded_end, stele_min_i64(rec->point, synced));
     /* A replica that can refetch then takes no committed batch for torn. */
     if (rec->may_lack_damage && open->is_replicated && STELE_GUARD(620))
         rec->point = stele_max_i64(rec->point, rec->recorded_end);

@@ -452,6 +452,26 @@ static void test_swap_of_the_same_size_is_no_damage(void **state)
     assert_int_equal(stele_log_damage_offset(w->log), -1);
 }
 
+/* A power loss took the recorded batches. The only replica has reused their offsets and compacted them. */
+static void test_swap_does_not_confirm_recorded_epochs(void **state)
+{
+    struct log_world *w = *state;
+    w->has_manifest = true;
+    world_fill(w, END);
+    stele_log_set_high_watermark(w->log, END);
+    keep_layout(w);
+    w->open.expected.high_watermark = END;
+    assert_ok(stele_log_truncate(w->log, 7));
+    world_append(w, END - 7, 2);
+    stele_log_set_high_watermark(w->log, END);
+    assert_ok(stele_log_flush(w->log));
+    world_clean(w, 14, 21, 0);
+    world_reopen(w, 7, 7);
+    assert_int_equal(stele_epoch_cache_epoch_at(stele_log_epochs(w->log), 7), 2);
+    assert_int_equal(stele_log_damage_offset(w->log), -1);
+    world_check_readable(w, 0, 14);
+}
+
 static void test_truncation_above_the_high_watermark_is_no_damage(void **state)
 {
     struct log_world *w = *state;
@@ -735,6 +755,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(test_cleaner_finds_a_base_offset_in_a_gap, clean_set_up, clean_tear_down),
         TEST(test_verify_compares_with_it),
         TEST(test_swap_of_the_same_size_is_no_damage),
+        TEST(test_swap_does_not_confirm_recorded_epochs),
         TEST(test_truncation_above_the_high_watermark_is_no_damage),
         TEST(test_salvaged_log_is_imported),
         TEST(test_segment_of_another_size_is_scanned),
