@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "base/cursor.h"
 #include "base/test/support.h"
+#include "storage/log/evicted.h"
 #include "storage/log/producer_state.h"
 
 #include <string.h>
@@ -20,6 +21,18 @@ static void check_entry(void *arg, const struct stele_producer_entry *entry)
     *last = entry->producer_id;
 }
 
+/* The other entries are spans of evicted producers. */
+static int producer_entries(const uint8_t *bytes, size_t count, int entries)
+{
+    int producers = 0;
+    for (int i = 0; i < entries; i++) {
+        struct stele_producer_entry entry;
+        STELE_ASSERT(stele_snapshot_entry(bytes, count, i, &entry) == STELE_OK);
+        producers += !stele_evicted_is_entry(&entry);
+    }
+    return producers;
+}
+
 static void check_again(struct stele_mem *mem, const struct stele_producers *producers)
 {
     uint8_t *first = NULL, *second = NULL;
@@ -31,7 +44,7 @@ static void check_again(struct stele_mem *mem, const struct stele_producers *pro
     stele_producers_each(producers, check_entry, &last);
     STELE_ASSERT(stele_producers_snapshot(producers, &first, &first_bytes) == STELE_OK);
     STELE_ASSERT(stele_snapshot_check(first, first_bytes, &entries) == STELE_OK);
-    STELE_ASSERT(entries == stele_producers_count(producers));
+    STELE_ASSERT(producer_entries(first, first_bytes, entries) == stele_producers_count(producers));
     STELE_ASSERT(stele_producers_load(again, first, first_bytes, OFFSET) == STELE_OK);
     STELE_ASSERT(stele_producers_first_unstable(again) == stele_producers_first_unstable(producers));
     STELE_ASSERT(stele_producers_snapshot(again, &second, &second_bytes) == STELE_OK);
@@ -65,7 +78,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     STELE_ASSERT(err == STELE_OK || err == STELE_CORRUPT);
     STELE_ASSERT(err != STELE_OK || is_sound);
     STELE_ASSERT(stele_producers_map_end(producers) == OFFSET);
-    STELE_ASSERT(stele_producers_count(producers) == (err == STELE_OK ? entries : 0));
+    STELE_ASSERT(stele_producers_count(producers) == (err == STELE_OK ? producer_entries(copy, count, entries) : 0));
     check_again(&memory.mem, producers);
     (void)stele_producers_expire(producers, 1700000000000);
     check_again(&memory.mem, producers);
