@@ -16,14 +16,6 @@ static struct stele_vfs *vfs_of(const struct stele_log_dirs *dirs)
     return dirs->env->vfs;
 }
 
-enum stele_err stele_log_dirs__file_error(const struct stele_log_dir *dir, const char *name, enum stele_err err,
-                                          struct stele_error *error)
-{
-    return stele_error_set(error, err, "%.300s/%s: %s%s", dir->path, name, stele_err_text(err),
-                           err == STELE_IO ? "; check the disk, and that the node's user owns the directory's files"
-                                           : "");
-}
-
 int stele_log_dirs_found_count(const struct stele_log_dirs *dirs)
 {
     return dirs->found_count;

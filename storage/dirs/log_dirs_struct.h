@@ -70,8 +70,14 @@ STELE_MUST_CHECK enum stele_err stele_log_dirs__forget_in(struct stele_log_dirs 
                                                           const struct stele_log_dirs_gone *gone);
 
 /** Returns `err`, with an `error` that names the file of `dir` and the way out. */
-STELE_MUST_CHECK enum stele_err stele_log_dirs__file_error(const struct stele_log_dir *dir, const char *name,
-                                                           enum stele_err err, struct stele_error *error);
+static inline enum stele_err stele_log_dirs__file_error(const struct stele_log_dir *dir, const char *name,
+                                                        enum stele_err err, struct stele_error *error)
+{
+    return stele_error_set(error, err, "%.300s/%s: %s%s", dir->path, name, stele_err_text(err),
+                           err == STELE_IO ? "; check the disk, and that the node's user owns the directory's files"
+                                           : "");
+}
+
 /** Room for one more element of an array. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs__grow(struct stele_log_dirs *dirs, void **inout_array,
                                                      int *inout_capacity, int count, size_t bytes);
