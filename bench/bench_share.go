@@ -33,8 +33,9 @@ var (
 	servers = flag.String("servers", "", "HOST:PORT, comma separated")
 	topic   = flag.String("topic", "", "an existing topic with one partition")
 	workers = flag.Int("workers", 1, "each has its own client")
+	node    = flag.Int("coordinator", -1, "the node that has to coordinate the group; -1: any but the leader")
 	ctx     = context.Background()
-	epoch   = time.Now() // a value begins with the nanoseconds from here until it was due
+	epoch   = time.Now() // a paced value begins with the nanoseconds from here until it was due, and was sent
 )
 
 type result map[string]float64
@@ -45,8 +46,10 @@ var (
 	progress   struct {
 		sync.Mutex
 		isFinished []bool // by offset
-		latencies  []time.Duration
-		last       time.Time // of a confirmed accept
+		records    int
+		sinceSent  []time.Duration
+		sinceDue   []time.Duration // Go's timers are up to 1 ms late
+		last       time.Time       // of a confirmed accept
 		longestGap time.Duration
 	}
 )
@@ -83,7 +86,7 @@ func findCoordinator(client *kgo.Client, kind int8, key string) int32 {
 }
 
 // Chooses a group whose state is stored on another node than the leader. Kafka has a share coordinator for that
-// state, and Stele uses the group's coordinator.
+// state, and Stele uses the group's coordinator, so one node gets both roles.
 func chooseGroup(client *kgo.Client) (group string, leader, coordinator int32) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{{Topic: topic}}
@@ -93,10 +96,11 @@ func chooseGroup(client *kgo.Client) (group string, leader, coordinator int32) {
 	id := base64.RawURLEncoding.EncodeToString(metadata.Topics[0].TopicID[:])
 	for i := 0; ; i++ {
 		group = fmt.Sprint(*topic, "-", i)
-		if coordinator = findCoordinator(client, 2, group+":"+id+":0"); coordinator < 0 {
-			coordinator = findCoordinator(client, 0, group)
+		coordinator = findCoordinator(client, 0, group)
+		if coordinator == leader || (*node >= 0 && int(coordinator) != *node) {
+			continue
 		}
-		if coordinator != leader {
+		if store := findCoordinator(client, 2, group+":"+id+":0"); store < 0 || store == coordinator {
 			return
 		}
 	}
@@ -125,8 +129,13 @@ func finish(records []*kgo.Record, delivered time.Duration) {
 			log.Fatalf("offset %d was accepted twice", record.Offset)
 		}
 		progress.isFinished[record.Offset] = true
-		progress.latencies = append(progress.latencies, delivered-time.Duration(binary.BigEndian.Uint64(record.Value)))
+		if due := time.Duration(binary.BigEndian.Uint64(record.Value)); due > 0 {
+			sent := time.Duration(binary.BigEndian.Uint64(record.Value[8:]))
+			progress.sinceSent = append(progress.sinceSent, delivered-sent)
+			progress.sinceDue = append(progress.sinceDue, delivered-due)
+		}
 	}
+	progress.records += len(records)
 	unfinished.Add(-len(records))
 }
 
@@ -158,9 +167,13 @@ func work(group string, hasRecord chan<- struct{}) {
 	}
 }
 
+// With `due` 0, the record has no latency.
 func send(client *kgo.Client, due time.Duration) {
 	value := make([]byte, 100)
-	binary.BigEndian.PutUint64(value, uint64(due))
+	if due > 0 {
+		binary.BigEndian.PutUint64(value, uint64(due))
+		binary.BigEndian.PutUint64(value[8:], uint64(time.Since(epoch)))
+	}
 	unfinished.Add(1)
 	client.Produce(ctx, &kgo.Record{Topic: *topic, Value: value}, func(_ *kgo.Record, err error) { check(err) })
 }
@@ -171,17 +184,26 @@ func cpuSeconds() float64 {
 	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e9
 }
 
+func percentileMs(latencies []time.Duration, percent int) float64 {
+	if len(latencies) == 0 {
+		return 0
+	}
+	slices.Sort(latencies)
+	return latencies[len(latencies)*percent/100].Seconds() * 1000
+}
+
 func measure(action func()) result {
 	start, startCPU := time.Now(), cpuSeconds()
 	progress.Lock()
-	progress.latencies, progress.last, progress.longestGap = progress.latencies[:0], start, 0
+	progress.records, progress.sinceSent, progress.sinceDue = 0, nil, nil
+	progress.last, progress.longestGap = start, 0
 	progress.Unlock()
 	action()
 	unfinished.Wait()
-	seconds, cpu, all := time.Since(start).Seconds(), cpuSeconds()-startCPU, progress.latencies
-	slices.Sort(all)
-	return result{"records": float64(len(all)), "seconds": seconds, "gap_ms": progress.longestGap.Seconds() * 1000,
-		"p50_ms": all[len(all)/2].Seconds() * 1000, "p99_ms": all[len(all)*99/100].Seconds() * 1000, "client_cpu": cpu}
+	seconds, cpu := time.Since(start).Seconds(), cpuSeconds()-startCPU
+	return result{"records": float64(progress.records), "seconds": seconds, "client_cpu": cpu,
+		"gap_ms": progress.longestGap.Seconds() * 1000, "p99_due_ms": percentileMs(progress.sinceDue, 99),
+		"p50_ms": percentileMs(progress.sinceSent, 50), "p99_ms": percentileMs(progress.sinceSent, 99)}
 }
 
 func obey(producer *kgo.Client, line string) result {

@@ -10,7 +10,6 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections import defaultdict
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
@@ -21,10 +20,12 @@ sys.dont_write_bytecode = True
 import franz  # noqa: E402
 import security  # noqa: E402
 from clusters import PORTS_PER_CLUSTER, Cluster, Kafka, SteleWithLibrdkafka, free_port_base  # noqa: E402
-from harness import BIN, ROOT, TIMEOUT_S, BenchError, Result, cell, log, number, without_pause  # noqa: E402
+from harness import BIN, ROOT, TIMEOUT_S, BenchError, Result, cell, log, number, run, without_pause  # noqa: E402
 from workloads import JIT_SHARE, Rows, jit_share  # noqa: E402
 
 CLIENT = ROOT / "build/bench-go/bench_share"
+BACKLOG_SECONDS = 1.5
+LEADER_TRIES = 30
 BACKLOG: Rows = {
     "accepted records/s": lambda r: r["records"] / r["seconds"],
     "server CPU, µs per record": lambda r: 1e6 * r["server_cpu"] / r["records"],
@@ -33,6 +34,7 @@ BACKLOG: Rows = {
 PACED: Rows = {
     "p50 from send to delivery, ms": lambda r: r["p50_ms"],
     "p99 from send to delivery, ms": lambda r: r["p99_ms"],
+    "p99 from the scheduled send time, ms": lambda r: r["p99_due_ms"],
     "server CPU at that rate, % of a core": lambda r: 100 * r["server_cpu"] / r["seconds"],
 }
 
@@ -57,7 +59,7 @@ class Group:
     def measure(self, command: str, rows: Rows) -> Result:
         result = self.cluster.with_cpu(lambda: self.request(command))
         figures = "; ".join(f"{label} {number(value(result))}" for label, value in rows.items())
-        log(f"{self.cluster.name}: {figures}; JIT {jit_share([result]):.0%}")
+        log(f"{self.cluster.name}: {figures}; {result['seconds']:.1f} s; JIT {jit_share([result]):.0%}")
         return result
 
     def drain(self, records: int) -> Result:
@@ -69,31 +71,60 @@ class Group:
 
 
 @contextmanager
-def new_group(cluster: Cluster, workers: int) -> Iterator[Group]:
-    with cluster.temporary_topic("jobs", 1) as topic:
-        cluster.leader_with_full_isr(topic)
+def new_topic(cluster: Cluster, leader: float | None) -> Iterator[str]:
+    for _ in range(LEADER_TRIES):
+        with cluster.temporary_topic("jobs", 1) as topic:
+            if cluster.leader_with_full_isr(topic) == leader or leader is None:
+                yield topic
+                return
+    raise BenchError(f"node {leader} of {cluster.name} leads none of {LEADER_TRIES} new topics")
+
+
+@contextmanager
+def new_group(cluster: Cluster, workers: int, nodes: Result) -> Iterator[Group]:
+    """`nodes` has the node for each role, or is empty."""
+    with new_topic(cluster, nodes.get("leader")) as topic:
         command = ["timeout", str(20 * TIMEOUT_S), str(CLIENT), f"-servers={cluster.servers}", f"-topic={topic}"]
-        with subprocess.Popen(
-            [*command, f"-workers={workers}"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
-        ) as client:
+        command += [f"-workers={workers}", f"-coordinator={nodes.get('coordinator', -1)}"]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
             try:
                 yield Group(cluster, client)
             finally:
                 client.terminate()
 
 
-def warm_up(cluster: Cluster, options: argparse.Namespace) -> None:
-    """Ten times the measured rate gives the JIT compiler its calls sooner."""
-    deadline = time.monotonic() + options.warm_up
-    with new_group(cluster, 16) as group:
-        while True:
-            share = jit_share([group.drain(options.records), group.pace(10 * options.rate, options.seconds)])
-            if share < JIT_SHARE or time.monotonic() > deadline:
-                return
+def warm_up(group: Group, limit_s: float, options: argparse.Namespace) -> Result:
+    """Returns the last round with a backlog. Ten times the measured rate gives the JIT compiler its calls sooner."""
+    deadline = time.monotonic() + limit_s
+    while True:
+        drained = group.drain(options.records)
+        paced = group.pace(10 * options.rate, options.seconds if group.cluster.has_jit else 1)
+        if max(jit_share([drained]), jit_share([paced])) < JIT_SHARE or time.monotonic() > deadline:
+            run("sync", "-f", group.cluster.dir)
+            return drained
+
+
+def measure_workers(cluster: Cluster, options: argparse.Namespace) -> dict[int, tuple[list[Result], list[Result]]]:
+    """Returns the rounds with a backlog and the paced ones, by the size of the group."""
+    results = {}
+    nodes: Result = {}
+    for index, workers in enumerate(options.workers):
+        with new_group(cluster, workers, nodes) as group:
+            if cluster.has_jit:  # a JVM is warm only in the role that it has had
+                nodes = group.nodes
+            log(f"{workers} workers: warm-up")
+            drained = [warm_up(group, options.warm_up / (5 if index else 1), options)]
+            log(f"{workers} workers: measured rounds")
+            paced = [without_pause(partial(group.pace, options.rate, options.seconds)) for _ in range(options.rounds)]
+            for _ in range(options.rounds):
+                rate = drained[-1]["records"] / drained[-1]["seconds"]
+                drained.append(group.drain(max(options.records, int(rate * BACKLOG_SECONDS))))
+            results[workers] = drained[1:], paced
+    return results
 
 
 def gap_after_kill(cluster: Cluster, role: str, rate: int) -> float:
-    with new_group(cluster, 16) as group:
+    with new_group(cluster, 16, {}) as group:
         node = int(group.nodes[role])
         cluster.kill(node)
         gap = group.request(f"pace {rate} 1")["gap_ms"]
@@ -102,44 +133,50 @@ def gap_after_kill(cluster: Cluster, role: str, rate: int) -> float:
     return gap
 
 
-def print_row(title: str, columns: list[list[float]]) -> None:
+def print_row(title: str, columns: list[list[float]], marks: list[str]) -> None:
     ratio = statistics.median(columns[-1]) / statistics.median(columns[0])
-    print(f"| {title} | {' | '.join(map(cell, columns))} | {ratio:.2f} |", flush=True)
+    cells = [cell(column) + mark for column, mark in zip(columns, marks, strict=True)]
+    print(f"| {title} | {' | '.join(cells)} | {ratio:.2f} |", flush=True)
+
+
+def start(cluster: Cluster) -> None:
+    cluster.start()
+    cluster.create("started", 1)
 
 
 def compare_workers(clusters: list[Cluster], options: argparse.Namespace) -> None:
-    results: dict[tuple[int, Cluster], list[tuple[Result, Result]]] = defaultdict(list)
-    for workers in options.workers:
-        with ExitStack() as stack:
-            groups = [stack.enter_context(new_group(cluster, workers)) for cluster in clusters]
-            log(f"{workers} workers")
-            for index in range(options.rounds):
-                for group in groups[:: -1 if index % 2 else 1]:
-                    paced = without_pause(partial(group.pace, options.rate, options.seconds))
-                    results[workers, group.cluster].append((group.drain(options.records), paced))
+    """Kafka starts after Stele's rounds, because its JIT compiler and its waiting workers would take CPU from them."""
+    results = {}
+    for cluster in reversed(clusters):
+        start(cluster)
+        results[cluster] = measure_workers(cluster, options)
     for at, rows in enumerate((BACKLOG, PACED)):
-        share = jit_share([pair[at] for workers in options.workers for pair in results[workers, clusters[0]]])
-        log(f"JIT share of {clusters[0].name} in the measured rounds of {next(iter(rows))}: {share:.1%}")
         for label, value in rows.items():
-            for workers in options.workers:
-                columns = [[value(pair[at]) for pair in results[workers, cluster]] for cluster in clusters]
-                print_row(f"{workers} worker{'s' * (workers > 1)}: {label}", columns)
+            for workers in sorted(options.workers):
+                rounds = [results[cluster][workers][at] for cluster in clusters]
+                columns = [[value(result) for result in one] for one in rounds]
+                marks = [f" † {share:.0%}" if share > JIT_SHARE else "" for share in map(jit_share, rounds)]
+                print_row(f"{workers} worker{'s' * (workers > 1)}: {label}", columns, marks)
 
 
 def compare_failovers(clusters: list[Cluster], options: argparse.Namespace) -> None:
     """Comes last, because a restarted JVM is cold."""
     roles = "leader", "coordinator"
-    gaps = {
-        (role, cluster): [gap_after_kill(cluster, role, options.rate) for _ in range(1 if cluster.has_jit else 5)]
-        for cluster in reversed(clusters)
-        for role in roles
-    }
+    gaps = {}
+    for cluster in clusters:
+        for role in roles:
+            kills = 1 if cluster.has_jit else 5
+            gaps[role, cluster] = [gap_after_kill(cluster, role, options.rate) for _ in range(kills)]
+        cluster.kill_all()
     for role in roles:
-        print_row(f"Accepts resume after SIGKILL of the {role}, ms", [gaps[role, cluster] for cluster in clusters])
+        columns = [gaps[role, cluster] for cluster in clusters]
+        print_row(f"Accepts resume after SIGKILL of the {role}, ms", columns, [""] * len(clusters))
 
 
 def compare_plain_consumers(clusters: list[Cluster], options: argparse.Namespace) -> None:
     """The clusters work at the same time, since the machine's speed changes by more than the difference."""
+    for cluster in clusters:
+        start(cluster)
     for rate in (5 * options.rate, 200 * options.rate):
         rounds: list[list[float]] = []
         for index in range(options.rounds):
@@ -166,15 +203,11 @@ def compare(options: argparse.Namespace) -> None:
         clusters = [system(work, port + index * PORTS_PER_CLUSTER, options) for index, system in enumerate(systems)]
         for cluster in clusters:
             cleanup.callback(cluster.kill_all)
-            cluster.start()
-            cluster.create("started", 1)
         print(f"| Median (range) | {' | '.join(cluster.name for cluster in clusters)} | Ratio |")
         print("|---|" + "---:|" * (len(clusters) + 1))
         if options.before:
             compare_plain_consumers(clusters, options)
             return
-        for cluster in clusters:
-            warm_up(cluster, options)
         compare_workers(clusters, options)
         compare_failovers(clusters, options)
 
@@ -184,12 +217,12 @@ def main() -> None:
     add = parser.add_argument
     add("--before", type=Path, metavar="STELED", help="instead, compare plain consumers with this older program")
     add("--without-kafka", action="store_true", help="measure Stele alone")
-    add("--workers", type=int, nargs="+", default=[1, 16, 200], help="sizes of the group")
+    add("--workers", type=int, nargs="+", default=[16, 1, 200], help="sizes of the group, in the order of the runs")
     add("--rounds", type=int, default=3, help="measured rounds of each workload")
-    add("--records", type=int, default=200_000, help="of a backlog")
+    add("--records", type=int, default=200_000, help="the smallest backlog")
     add("--rate", type=int, default=100, help="records per second while the latency is measured")
-    add("--seconds", type=float, default=3, help="length of a round at that rate")
-    add("--warm-up", type=int, default=300, metavar="SECONDS", help="limit for Kafka's warm-up")
+    add("--seconds", type=float, default=4, help="length of a round at that rate")
+    add("--warm-up", type=int, default=150, metavar="SECONDS", help="limit for Kafka's first warm-up")
     add("--dir", type=Path, default=ROOT / "build", help="a directory on the file system to measure")
     parser.set_defaults(nodes=3, topic_config=[])
     options = parser.parse_args()
