@@ -4,6 +4,10 @@
 /* A window is also full for a moment whenever its members are the bottleneck. */
 enum { BLOCKED_MS = 10000 };
 
+#define LETTER_TOPIC_NEEDS                                                                                             \
+    "The topic that this names must exist, have errors.deadletterqueue.group.enable=true and cleanup.policy=delete, "  \
+    "have room in max.message.bytes, and not be one that the group reads."
+
 static const struct stele_share_progress *window_of(const struct stele_group_offset *offset)
 {
     return offset->share_count > 0 ? &offset->shares[0] : NULL;
@@ -83,8 +87,7 @@ static void check_abandoned_letters(struct stele_survey *survey, const struct st
                      "Its last member left before they could be written. They are tried again when a member runs.");
     stele_rule_subjects(survey, finding, &subjects);
     stele_rule_fix(survey, finding, STELE_FIX_STELE,
-                   "Check that the topic that this names exists and has errors.deadletterqueue.group.enable=true. "
-                   "Then start a member.",
+                   LETTER_TOPIC_NEEDS " Then start a member, and the doctor names the cause if there still is one.",
                    "config describe --group=%s errors.deadletterqueue.topic.name", stele_rule_quote(survey, group->id));
 }
 
@@ -104,10 +107,8 @@ static void check_letters(struct stele_survey *survey, const struct stele_doctor
         "%s. No record is finished before its letter is committed, so the group stops when a window is full.",
         worst->shares->message);
     stele_rule_subjects(survey, finding, &subjects);
-    stele_rule_fix(
-        survey, finding, STELE_FIX_STELE,
-        "The topic that this names must exist, be writable, and have errors.deadletterqueue.group.enable=true.",
-        "config describe --group=%s errors.deadletterqueue.topic.name", stele_rule_quote(survey, group->id));
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, LETTER_TOPIC_NEEDS,
+                   "config describe --group=%s errors.deadletterqueue.topic.name", stele_rule_quote(survey, group->id));
 }
 
 void stele_check_share_group(struct stele_survey *survey, const struct stele_doctor_group *group)

@@ -596,6 +596,7 @@ static void test_share_groups_that_are_stuck(void **state)
     sample.description.member_count = 0;
     expect("w:groups.dead_letters_failing");
     assert_contains(report.findings[0]->summary, "not written");
+    assert_contains(report.findings[0]->fixes[0].text, "not be one that the group reads");
     window.archiving_records = 0;
     sample.offsets[1].offset = 400;
     expect("w:groups.records_deleted");
