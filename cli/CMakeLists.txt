@@ -40,6 +40,7 @@ stele_module(cli
         cluster/replica_plan.c
         commands.c
         common/connection.c
+        common/dead_letters.c
         common/document.c
         common/format.c
         common/option_hints.c

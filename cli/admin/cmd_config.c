@@ -2,6 +2,7 @@
 #include "cli/admin/rates.h"
 #include "cli/admin/setting_risks.h"
 #include "cli/admin/shadows.h"
+#include "cli/common/dead_letters.h"
 #include "cli/common/document.h"
 #include "cli/common/format.h"
 #include "cli/common/options.h"
@@ -305,6 +306,14 @@ static void warn_of_values(struct stele_client *client, int kind, const struct s
     }
 }
 
+static void warn_of_group(struct stele_client *client, const char *group_id, const struct stele_setting *settings)
+{
+    while (settings->name != NULL && strcmp(settings->name, STELE_DEAD_LETTER_TOPIC_CONFIG) != 0)
+        settings++;
+    if (settings->name != NULL)
+        stele_dead_letters_warn(client, group_id, (const char *const[]){NULL});
+}
+
 static int alter(const struct stele_cli *cli, const struct config *config, const struct stele_setting *settings,
                  bool is_set)
 {
@@ -342,7 +351,9 @@ static int alter(const struct stele_cli *cli, const struct config *config, const
     stele_config_shadows_free(shadows);
     if (config->is_check || config->topic != NULL)
         stele_setting_risks_warn(settings, config->topic != NULL);
-    else if (is_set && config->group == NULL)
+    else if (is_set && config->group != NULL)
+        warn_of_group(client, config->group, settings);
+    else if (is_set)
         warn_of_values(client, kind, settings);
     stele_client_free(client);
     (void)stele_document_print(&document, cli, &status);

@@ -3,11 +3,13 @@
 #include "base/err.h"
 #include "base/types.h"
 #include "cli/common/connection.h"
+#include "cli/common/dead_letters.h"
 #include "cli/common/options.h"
 #include "cli/common/places.h"
 #include "cli/records/consume.h"
 #include "cli/records/output.h"
 #include "cli/records/program.h"
+#include "client/share/share_untried.h"
 #include "host/system/clock.h"
 
 #include <errno.h>
@@ -15,7 +17,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 enum {
     WAIT_MS = 100,
@@ -42,6 +46,7 @@ struct worker {
     int64_t unconfirmed;     /* acknowledgements that failed */
     int64_t backoff_ms;      /* the last pause; 0: the last run succeeded */
     int64_t dropped;         /* records that failed for good without a dead letter */
+    int64_t maybe_dropped;   /* the same, but their release was not confirmed */
     bool are_configs_hidden; /* ACLs refuse to describe the group's configs */
 };
 
@@ -182,7 +187,7 @@ enum fate { FATE_RELEASED, FATE_DEAD_LETTER, FATE_DROPPED };
 /* No response says that a delivery was the last, so the group's configs must. FATE_RELEASED if they are unknown. */
 static enum fate find_fate(struct worker *worker, int32_t delivery_count)
 {
-    static const char *const names[] = {"share.delivery.count.limit", "errors.deadletterqueue.topic.name", NULL};
+    static const char *const names[] = {"share.delivery.count.limit", STELE_DEAD_LETTER_TOPIC_CONFIG, NULL};
     const struct stele_consume *consume = worker->consume;
     struct stele_config *config = NULL;
     bool is_last = false, has_letters = false;
@@ -207,19 +212,21 @@ static enum fate find_fate(struct worker *worker, int32_t delivery_count)
 /* `status` is that of the program, as from waitpid. */
 static void release(struct worker *worker, const struct stele_share_record *record, int status)
 {
-    static const char *const texts[] = {[FATE_RELEASED] = "is released",
-                                        [FATE_DEAD_LETTER] = "goes to the dead letter topic",
-                                        [FATE_DROPPED] = "has failed for good"};
+    /* A lock that has expired counts as a release, but one that a new leader has forgotten does not. */
+    static const char *const texts[][2] = {
+        [FATE_RELEASED] = {"is released", "is released"},
+        [FATE_DEAD_LETTER] = {"may go to the dead letter topic", "goes to the dead letter topic"},
+        [FATE_DROPPED] = {"may have failed for good", "has failed for good"}};
     const struct stele_record_view *view = &record->view;
     const int64_t unconfirmed_before = worker->unconfirmed;
     acknowledge(worker, record->topic, view->partition, view->offset, STELE_ACK_RELEASE);
-    const bool is_confirmed = stele_share_consumer_commit(worker->consumer, -1).code != STELE_REQUEST_TIMED_OUT &&
-                              worker->unconfirmed == unconfirmed_before;
-    const enum fate fate = is_confirmed ? find_fate(worker, record->delivery_count) : FATE_RELEASED;
-    worker->dropped += fate == FATE_DROPPED;
+    const bool has_ended = stele_share_consumer_commit(worker->consumer, -1).code != STELE_REQUEST_TIMED_OUT;
+    const bool is_confirmed = has_ended && worker->unconfirmed == unconfirmed_before;
+    const enum fate fate = has_ended ? find_fate(worker, record->delivery_count) : FATE_RELEASED;
+    *(is_confirmed ? &worker->dropped : &worker->maybe_dropped) += fate == FATE_DROPPED;
     stele_consume_say(worker->consume, "offset %lld of %s/%d %s after delivery %d: %s %s %d", (long long)view->offset,
-                      record->topic, view->partition, texts[fate], record->delivery_count, worker->program.words[0],
-                      WIFEXITED(status) ? "exited with" : "was killed by signal",
+                      record->topic, view->partition, texts[fate][is_confirmed], record->delivery_count,
+                      worker->program.words[0], WIFEXITED(status) ? "exited with" : "was killed by signal",
                       WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
 }
 
@@ -234,11 +241,33 @@ static void back_off(struct worker *worker)
         (void)stele_client_poll(worker->consume->client, (int)stele_min_i64(left_ms, WAIT_MS));
 }
 
+static bool has_lost_reader(int fd)
+{
+    struct stat file;
+    struct pollfd polled = {.fd = fd, .events = POLLOUT};
+    return fstat(fd, &file) == 0 && (S_ISFIFO(file.st_mode) || S_ISSOCK(file.st_mode)) && poll(&polled, 1, 0) == 1 &&
+           (polled.revents & (POLLERR | POLLHUP)) != 0;
+}
+
+/* The program writes to the worker's own output. Once nothing reads that, it may fail for every record. */
+static bool check_output(struct worker *worker)
+{
+    const char *name = has_lost_reader(STDOUT_FILENO) ? "output" : has_lost_reader(STDERR_FILENO) ? "error" : NULL;
+    if (name == NULL)
+        return true;
+    worker->failure.code = STELE_IO;
+    (void)snprintf(worker->failure.text, sizeof(worker->failure.text),
+                   "%.300s has failed, and nothing reads its standard %s any more; its record stays in the queue",
+                   worker->program.words[0], name);
+    return false;
+}
+
 static void run_program(struct worker *worker, const struct stele_share_record *record)
 {
     const struct stele_record_view *view = &record->view;
     const char *name = worker->program.words[0];
     int status = 0;
+    bool has_named_wait = false;
     const int failure = stele_program_start(&worker->program, record);
     if (failure != 0) {
         worker->failure.code = STELE_IO;
@@ -249,12 +278,17 @@ static void run_program(struct worker *worker, const struct stele_share_record *
     while (!stele_program_has_ended(&worker->program, &status)) {
         if (is_renewal_due(worker))
             acknowledge(worker, record->topic, view->partition, view->offset, STELE_ACK_RENEW);
+        const bool was_interrupted = stele_consume_is_interrupted();
+        if (was_interrupted && !has_named_wait)
+            stele_consume_say(worker->consume, "waiting for %s (process %d) to finish offset %lld of %s/%d", name,
+                              (int)worker->program.pid, (long long)view->offset, record->topic, view->partition);
+        has_named_wait = was_interrupted;
         wait_for_program(worker);
     }
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
         acknowledge(worker, record->topic, view->partition, view->offset, STELE_ACK_ACCEPT);
         worker->backoff_ms = 0;
-    } else {
+    } else if (check_output(worker)) {
         release(worker, record, status);
         back_off(worker);
     }
@@ -288,6 +322,8 @@ static void work(struct worker *worker)
         else if (worker->failure.code == 0)
             note_idle(worker);
     }
+    /* What is still held could not be written or run. A worker that is restarted must not use up its deliveries. */
+    stele_share__forget_held(worker->consumer);
     /* Earlier failures were warned of, and their records have come again. */
     const struct stele_result closed =
         stele_share_consumer_close(worker->consumer, worker->failure.code == 0 ? -1 : DRAIN_MS);
@@ -333,6 +369,8 @@ static bool join(struct worker *worker)
     if (worker->failure.code != 0)
         return false;
     note_new_group(consume);
+    if (consume->exec != NULL)
+        stele_dead_letters_warn(consume->client, consume->share_group, consume->topics);
     const int64_t printed =
         consume->limit > 0 ? stele_min_i64(consume->limit, PRINTED_RECORDS_MAX) : PRINTED_RECORDS_MAX;
     (void)snprintf(records, sizeof(records), "%d", consume->exec != NULL ? 1 : (int)printed);
@@ -363,6 +401,17 @@ static int check_program(struct worker *worker)
     return STELE_CLI_DONE;
 }
 
+static int report_dropped(const struct worker *worker)
+{
+    char more[64] = "";
+    if (worker->maybe_dropped > 0)
+        (void)snprintf(more, sizeof(more), ", and maybe %lld more", (long long)worker->maybe_dropped);
+    return stele_cli_fail(worker->consume->cli, STELE_CLI_FAILED,
+                          "records that failed for good: %lld%s; to keep such records, give the group a dead letter "
+                          "topic with " STELE_DEAD_LETTER_TOPIC_CONFIG,
+                          (long long)worker->dropped, more);
+}
+
 int stele_consume_in_share_group(struct stele_consume *consume)
 {
     struct worker worker = {.consume = consume};
@@ -375,11 +424,8 @@ int stele_consume_in_share_group(struct stele_consume *consume)
         stele_output_deinit(&worker.output);
         status = stele_consume_end(consume, &worker.failure, false);
     }
-    if (status == STELE_CLI_DONE && worker.dropped > 0 && !stele_consume_is_interrupted())
-        status = stele_cli_fail(consume->cli, STELE_CLI_FAILED,
-                                "records that failed for good: %lld; to keep such records, give the group a dead "
-                                "letter topic with errors.deadletterqueue.topic.name",
-                                (long long)worker.dropped);
+    if (status == STELE_CLI_DONE && worker.dropped + worker.maybe_dropped > 0 && !stele_consume_is_interrupted())
+        status = report_dropped(&worker);
     stele_program_deinit(&worker.program);
     return status;
 }

@@ -2,6 +2,7 @@
 #include "client/share/share_internal.h"
 
 #include "base/guard.h"
+#include "client/share/share_untried.h"
 
 #include <string.h>
 
@@ -333,6 +334,17 @@ void stele_share__release_held(struct stele_share_consumer *consumer)
         for (size_t i = 0; delivery->held_count > 0 && i < delivery->slot_count; i++) {
             if (delivery->slots[i].state == SLOT_HELD)
                 queue(delivery, &delivery->slots[i], STELE_SHARE_RELEASE, false);
+        }
+    }
+}
+
+void stele_share__forget_held(struct stele_share_consumer *consumer)
+{
+    SHARE_EACH_DELIVERY(delivery, consumer)
+    {
+        for (size_t i = 0; delivery->held_count > 0 && i < delivery->slot_count; i++) {
+            if (delivery->slots[i].state == SLOT_HELD)
+                finish(delivery, &delivery->slots[i]);
         }
     }
 }

@@ -1,6 +1,8 @@
 """See test_share_groups.sh."""
 
 import json
+import os
+import signal
 import subprocess
 import time
 
@@ -68,6 +70,61 @@ def unwritten_letters(cluster):
     wait_for("the note on the letter", lambda: line in run(cluster, "group", "describe", "stuck").stdout)
 
 
+def unusable_letter_topics(cluster):
+    def warning():
+        return run(cluster, "config", "set", "--group", "warned", "errors.deadletterqueue.topic.name=dlq.w").stderr
+
+    assert b"dlq.w does not exist" in warning()
+    run(cluster, "topic", "create", "dlq.w", "-c", "cleanup.policy=compact")
+    assert b"dlq.w takes no dead letters" in warning()
+    run(cluster, "config", "set", "--topic", "dlq.w", "errors.deadletterqueue.group.enable=true")
+    assert b"dlq.w is compacted" in warning()
+    run(cluster, "config", "set", "--topic", "dlq.w", "cleanup.policy=delete")
+    assert warning() == b""
+    run(cluster, "produce", "dlq.w", stdin=b"a\n")
+    run(cluster, "config", "set", "--group", "warned", "share.auto.offset.reset=earliest")
+    done = run(cluster, "consume", "dlq.w", "--share-group", "warned", "--exec", "true", "-n", 1)
+    assert b"dlq.w is read by the same group" in done.stderr, done.stderr
+
+
+def unwritable_output(cluster):
+    """Each record has one delivery, which a worker must not use up when the fault is its own."""
+    run(cluster, "config", "set", "--group", "mute", "share.auto.offset.reset=earliest", "share.delivery.count.limit=1")
+    command = ["consume", "jobs", "--share-group", "mute", "-n", 3, "--idle-timeout", 10000]
+    reader, writer = os.pipe()
+    os.close(reader)
+    with open(writer, "wb") as unread, open("/dev/full", "wb") as full:
+        for options, output, text in (([], full, b"No space left"), (["--exec", "cat"], unread, b"nothing reads")):
+            line = cluster.command(*command, *options)
+            done = subprocess.run(line, stdout=output, stderr=subprocess.PIPE, timeout=120, check=False)
+            assert done.returncode == FAILED and text in done.stderr, done
+    assert run(cluster, *command).stdout == b"a\nbad\nc\n"
+
+
+def failure_without_the_lock(cluster):
+    """The program fails once the lock of the record's last delivery has expired."""
+    configs = ["share.delivery.count.limit=1", "share.record.lock.duration.ms=1s", "share.renew.acknowledge.enable=false"]
+    run(cluster, "config", "set", "--group", "expired", "share.auto.offset.reset=earliest", *configs)
+    job = "sh -c 'echo $$ $STELE_RECORD_OFFSET; exec sleep 100'"
+    command = cluster.command("consume", "jobs", "--share-group", "expired", "--exec", job, "-n", 1)
+    worker = cluster.spawn(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    program, offset = map(int, worker.stdout.readline().split())
+    wait_for("the lock to expire", lambda: described(cluster, "expired")["lag_records"] == 2 - offset)
+    os.kill(program, signal.SIGTERM)
+    errors = worker.communicate(timeout=60)[1]
+    assert b"of jobs/0 may have failed for good" in errors and worker.returncode == FAILED, errors
+
+
+def stopping_in_a_job(cluster):
+    run(cluster, "config", "set", "--group", "stopped", "share.auto.offset.reset=earliest")
+    command = cluster.command("consume", "jobs", "--share-group", "stopped", "--exec", "sh -c 'kill $PPID; exec sleep 100'")
+    worker = cluster.spawn(command, stderr=subprocess.PIPE)
+    line = worker.stderr.readline()
+    assert b"waiting for sh (process " in line, line
+    os.kill(int(line.split(b"(process ")[1].split(b")")[0]), signal.SIGTERM)
+    assert b"offset 0 of jobs/0 is released" in worker.communicate(timeout=60)[1] and worker.returncode == 0
+
+
 def long_and_killed_jobs(cluster):
     """The first program outlasts its lock. The second kills its worker, whose record the next worker gets."""
     run(cluster, "config", "set", "--group", "slow", "share.auto.offset.reset=earliest", "share.record.lock.duration.ms=2s")
@@ -107,7 +164,8 @@ def one_node(cluster):
     cluster.create_topic("jobs")
     run(cluster, "produce", "jobs", stdin=b"a\nbad\nc\n")
     for part in (
-        printing, dead_letters, failing_jobs, unwritten_letters, long_and_killed_jobs, fetching_ahead, at_the_budget, mistakes
+        printing, dead_letters, failing_jobs, unwritten_letters, unusable_letter_topics, unwritable_output,
+        failure_without_the_lock, stopping_in_a_job, long_and_killed_jobs, fetching_ahead, at_the_budget, mistakes,
     ):  # fmt: skip
         part(cluster)
 

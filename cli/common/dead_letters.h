@@ -1,0 +1,13 @@
+/* Warnings about a dead letter topic that cannot take a share group's letters. */
+#ifndef STELE_CLI_DEAD_LETTERS_H
+#define STELE_CLI_DEAD_LETTERS_H
+
+#include "client/stele.h"
+
+#define STELE_DEAD_LETTER_TOPIC_CONFIG "errors.deadletterqueue.topic.name"
+
+/** Prints a warning to standard error if the group has such a topic. `sources` ends with NULL: topics that the group is
+ * known to read. Polls. It prints nothing about configs that it cannot describe. */
+void stele_dead_letters_warn(struct stele_client *client, const char *group_id, const char *const *sources);
+
+#endif
