@@ -26,6 +26,7 @@ from workloads import JIT_SHARE, Rows, jit_share  # noqa: E402
 CLIENT = ROOT / "build/bench-go/bench_share"
 BACKLOG_SECONDS = 1.5
 LEADER_TRIES = 30
+Rounds = tuple[list[Result], list[Result]]  # with a backlog, and paced
 BACKLOG: Rows = {
     "accepted records/s": lambda r: r["records"] / r["seconds"],
     "server CPU, µs per record": lambda r: 1e6 * r["server_cpu"] / r["records"],
@@ -104,23 +105,18 @@ def warm_up(group: Group, limit_s: float, options: argparse.Namespace) -> Result
             return drained
 
 
-def measure_workers(cluster: Cluster, options: argparse.Namespace) -> dict[int, tuple[list[Result], list[Result]]]:
-    """Returns the rounds with a backlog and the paced ones, by the size of the group."""
-    results = {}
-    nodes: Result = {}
-    for index, workers in enumerate(options.workers):
-        with new_group(cluster, workers, nodes) as group:
-            if cluster.has_jit:  # a JVM is warm only in the role that it has had
-                nodes = group.nodes
-            log(f"{workers} workers: warm-up")
-            drained = [warm_up(group, options.warm_up / (5 if index else 1), options)]
-            log(f"{workers} workers: measured rounds")
-            paced = [without_pause(partial(group.pace, options.rate, options.seconds)) for _ in range(options.rounds)]
-            for _ in range(options.rounds):
-                rate = drained[-1]["records"] / drained[-1]["seconds"]
-                drained.append(group.drain(max(options.records, int(rate * BACKLOG_SECONDS))))
-            results[workers] = drained[1:], paced
-    return results
+def measure_groups(groups: list[Group], warm_up_s: float, options: argparse.Namespace) -> list[Rounds]:
+    """The groups take turns, and the one that goes first changes every round."""
+    drained = {group: [warm_up(group, warm_up_s, options)] for group in groups}
+    paced: dict[Group, list[Result]] = {group: [] for group in groups}
+    turns = [group for index in range(options.rounds) for group in groups[:: -1 if index % 2 else 1]]
+    log("measured rounds")
+    for group in turns:
+        paced[group].append(without_pause(partial(group.pace, options.rate, options.seconds)))
+    for group in turns:
+        rate = drained[group][-1]["records"] / drained[group][-1]["seconds"]
+        drained[group].append(group.drain(max(options.records, int(rate * BACKLOG_SECONDS))))
+    return [(drained[group][1:], paced[group]) for group in groups]
 
 
 def gap_after_kill(cluster: Cluster, role: str, rate: int) -> float:
@@ -139,21 +135,19 @@ def print_row(title: str, columns: list[list[float]], marks: list[str]) -> None:
     print(f"| {title} | {' | '.join(cells)} | {ratio:.2f} |", flush=True)
 
 
-def start(cluster: Cluster) -> None:
-    cluster.start()
-    cluster.create("started", 1)
-
-
 def compare_workers(clusters: list[Cluster], options: argparse.Namespace) -> None:
-    """Kafka starts after Stele's rounds, because its JIT compiler and its waiting workers would take CPU from them."""
-    results = {}
-    for cluster in reversed(clusters):
-        start(cluster)
-        results[cluster] = measure_workers(cluster, options)
+    results: dict[int, list[Rounds]] = {}
+    nodes: dict[Cluster, Result] = {}  # a JVM is warm only in the role that it has had
+    for index, workers in enumerate(options.workers):
+        with ExitStack() as stack:
+            groups = [stack.enter_context(new_group(one, workers, nodes.get(one, {}))) for one in clusters]
+            nodes = {group.cluster: group.nodes for group in groups if group.cluster.has_jit}
+            log(f"{workers} workers: warm-up")
+            results[workers] = measure_groups(groups, options.warm_up / (5 if index else 1), options)
     for at, rows in enumerate((BACKLOG, PACED)):
         for label, value in rows.items():
             for workers in sorted(options.workers):
-                rounds = [results[cluster][workers][at] for cluster in clusters]
+                rounds = [of_cluster[at] for of_cluster in results[workers]]
                 columns = [[value(result) for result in one] for one in rounds]
                 marks = [f" † {share:.0%}" if share > JIT_SHARE else "" for share in map(jit_share, rounds)]
                 print_row(f"{workers} worker{'s' * (workers > 1)}: {label}", columns, marks)
@@ -175,8 +169,6 @@ def compare_failovers(clusters: list[Cluster], options: argparse.Namespace) -> N
 
 def compare_plain_consumers(clusters: list[Cluster], options: argparse.Namespace) -> None:
     """The clusters work at the same time, since the machine's speed changes by more than the difference."""
-    for cluster in clusters:
-        start(cluster)
     for rate in (5 * options.rate, 200 * options.rate):
         rounds: list[list[float]] = []
         for index in range(options.rounds):
@@ -203,6 +195,8 @@ def compare(options: argparse.Namespace) -> None:
         clusters = [system(work, port + index * PORTS_PER_CLUSTER, options) for index, system in enumerate(systems)]
         for cluster in clusters:
             cleanup.callback(cluster.kill_all)
+            cluster.start()
+            cluster.create("started", 1)
         print(f"| Median (range) | {' | '.join(cluster.name for cluster in clusters)} | Ratio |")
         print("|---|" + "---:|" * (len(clusters) + 1))
         if options.before:
