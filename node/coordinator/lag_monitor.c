@@ -90,6 +90,24 @@ static void add_lag(struct stele_group_lag *group, const struct stele_group_offs
     group->dead_letters = add_capped(group->dead_letters, offset->shares->dead_letters);
 }
 
+/* Without memory the record is not named. */
+static void note_blocking(struct stele_lag_report *report, struct stele_group_lag *group,
+                          const struct stele_group_offset *offsets)
+{
+    const struct stele_group_offset *worst = NULL;
+    for (const struct stele_group_offset *at = offsets; at < offsets + group->offset_count; at++) {
+        if (at->share_count > 0 && at->shares->is_full &&
+            (worst == NULL || at->shares->start_age_ms > worst->shares->start_age_ms))
+            worst = at;
+    }
+    if (worst == NULL)
+        return;
+    group->blocking_topic = stele_arena_string(&report->arena, worst->topic, strlen(worst->topic));
+    group->blocking_partition = worst->partition;
+    group->blocking_offset = worst->shares->start_offset;
+    group->blocking_ms = stele_min_i64(stele_max_i64(worst->shares->start_age_ms, 0), INT64_MAX / 1000);
+}
+
 static void init_arena(const struct stele_lag_monitor *monitor, struct stele_arena *arena)
 {
     stele_arena_init(arena, monitor->coordinators->shard->env->mem, STELE_MEM_COORDINATOR, 0);
@@ -100,6 +118,7 @@ static void measured(struct stele_lag_query *query)
     struct stele_lag_monitor *monitor = STELE_CONTAINER_OF(query, struct stele_lag_monitor, query);
     const struct stele_group_offset *offset = query->offsets;
     for (size_t i = 0; i < monitor->next.count; i++) {
+        note_blocking(&monitor->next, &monitor->next.groups[i], offset);
         for (size_t k = 0; k < monitor->next.groups[i].offset_count; k++)
             add_lag(&monitor->next.groups[i], offset++);
     }

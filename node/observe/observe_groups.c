@@ -3,6 +3,7 @@
 #include "node/coordinator/txn_service.h"
 #include "node/observe/observe.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static void take_lag(void *arg, const struct stele_group_lag *lag)
@@ -11,8 +12,10 @@ static void take_lag(void *arg, const struct stele_group_lag *lag)
     size_t bytes = strlen(lag->group_id) + 1;
     if (observation->group_count >= observation->groups_max)
         return;
+    const bool is_blocked = lag->blocking_topic != NULL;
+    const size_t partition_bytes = is_blocked ? strlen(lag->blocking_topic) + sizeof("-2147483647") : 0;
     struct stele_group_view *group =
-        stele_mem_alloc(observation->home->node->mem, STELE_MEM_NODE, sizeof(*group) + bytes);
+        stele_mem_alloc(observation->home->node->mem, STELE_MEM_NODE, sizeof(*group) + bytes + partition_bytes);
     if (group == NULL) {
         observation->err = STELE_NO_MEMORY;
         return;
@@ -25,6 +28,12 @@ static void take_lag(void *arg, const struct stele_group_lag *lag)
     group->archiving = lag->is_share ? lag->archiving : -1;
     group->failed = lag->is_share ? lag->failed : -1;
     group->dead_letters = lag->is_share ? lag->dead_letters : -1;
+    group->blocking_us = lag->is_share ? lag->blocking_ms * 1000 : -1;
+    group->blocking_offset = is_blocked ? lag->blocking_offset : -1;
+    group->blocking_partition = is_blocked ? group->name + bytes : "";
+    if (is_blocked)
+        (void)snprintf(group->name + bytes, partition_bytes, "%s-%d", lag->blocking_topic,
+                       (int)lag->blocking_partition);
     group->next = observation->groups;
     observation->groups = group;
     observation->group_count++;

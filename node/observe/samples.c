@@ -82,6 +82,7 @@ enum source {
     FROM_DIRECTORIES,
     FROM_PEERS,
     FROM_GROUPS,
+    FROM_WINDOWS,
     FROM_BLOCKED,
     FROM_MIRRORS
 };
@@ -119,6 +120,8 @@ static const struct labelled all_labelled[] = {
     {"stele_share_group_archiving_records", FROM_GROUPS, offsetof(struct stele_group_view, archiving)},
     {"stele_share_group_failed_total", FROM_GROUPS, offsetof(struct stele_group_view, failed)},
     {"stele_share_group_dead_letters_total", FROM_GROUPS, offsetof(struct stele_group_view, dead_letters)},
+    {"stele_share_group_blocking_seconds", FROM_GROUPS, offsetof(struct stele_group_view, blocking_us)},
+    {"stele_share_group_blocking_offset", FROM_WINDOWS, 0},
     {"stele_transaction_blocking_seconds", FROM_BLOCKED, 0},
     {"stele_mirror_partitions", MIRROR(partitions)},
     {"stele_mirror_stopped_partitions", MIRROR(stopped)},
@@ -211,6 +214,13 @@ static void put_labelled(struct walk *walk, const struct labelled *labelled)
     case FROM_GROUPS:
         for (const struct stele_group_view *group = observation->groups; group != NULL; group = group->next)
             put_known(walk, group->name, member_of(group, labelled->member));
+        return;
+    case FROM_WINDOWS:
+        walk->sample.second_label = "partition";
+        for (const struct stele_group_view *group = observation->groups; group != NULL; group = group->next) {
+            walk->sample.second_value = group->blocking_partition;
+            put_known(walk, group->name, group->blocking_offset);
+        }
         return;
     case FROM_BLOCKED:
         for (int i = 0; i < observation->blocked_count; i++)
