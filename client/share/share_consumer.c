@@ -251,9 +251,12 @@ struct stele_result stele_share_consumer_status(const struct stele_share_consume
                                          topic->failure);
         for (int32_t i = 0; i < topic->route_count; i++) {
             const enum stele_err err = obstacle_of(topic, i, now_ms);
-            if (err != STELE_OK)
-                return stele_client__failure(err, "%.200s-%d: %.290s", topic->name, i,
-                                             STELE_CLIENT_ERR_TEXT(err, "Read"));
+            if (err == STELE_OK)
+                continue;
+            const struct share_session *session = topic->routes[i].session;
+            const bool has_text = session != NULL && session->err == err && session->failure[0] != 0;
+            return stele_client__failure(err, "%.200s-%d: %.290s", topic->name, i,
+                                         has_text ? session->failure : STELE_CLIENT_ERR_TEXT(err, "Read"));
         }
     }
     return stele_client__result(STELE_OK, "");

@@ -52,6 +52,7 @@ struct share_session {
     int64_t ack_due_ms; /* INT64_MAX: no acknowledgement is queued */
     struct stele_backoff backoff;
     enum stele_err err;                 /* why the last session ended; OK after a response */
+    char failure[256];                  /* the message for that; "": none */
     size_t route_count, addition_count; /* partitions that it is to fetch; those of them that are not added yet */
     struct stele_forgotten_partition *forgotten; /* for the next fetch */
     size_t forgotten_count, forgotten_capacity;

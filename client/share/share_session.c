@@ -14,6 +14,7 @@ void stele_share__end_session(struct share_session *session, enum stele_err err,
         return;
     session->must_drop = true;
     session->err = err;
+    (void)snprintf(session->failure, sizeof(session->failure), "%s", text);
     session->epoch = STELE_SHARE_SESSION_OPEN;
     session->ack_due_ms = INT64_MAX;
     stele_client__wait_before_retry(consumer->client, &session->backoff);

@@ -145,12 +145,13 @@ def fetching_ahead(cluster):
 def at_the_budget(cluster):
     """A worker names the budget that keeps its group from starting, and goes on once there is room."""
     run(cluster, "config", "set", "--group", "late", "share.auto.offset.reset=earliest")
-    run(cluster, "config", "set", "--cluster", "memory.budget.offsets=1")
-    command = cluster.command("consume", "jobs", "--share-group", "late", "-n", 1, "--idle-timeout", 30000)
-    worker = cluster.spawn(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-    assert any(b"memory.budget.offsets" in line for line in worker.stderr)
-    run(cluster, "config", "unset", "--cluster", "memory.budget.offsets")
-    assert worker.communicate(timeout=60)[0] == b"a\n" and worker.returncode == 0
+    for budget, record in ("memory.budget.offsets", b"a\n"), ("memory.budget.shares", b"bad\n"):
+        run(cluster, "config", "set", "--cluster", f"{budget}=1")
+        command = cluster.command("consume", "jobs", "--share-group", "late", "-n", 1, "--idle-timeout", 30000)
+        worker = cluster.spawn(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        assert any(budget.encode() in line for line in worker.stderr)
+        run(cluster, "config", "unset", "--cluster", budget)
+        assert worker.communicate(timeout=60)[0] == record and worker.returncode == 0
 
 
 def mistakes(cluster):
