@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-enum { FIRST_CAPACITY = 128, FORMAT = 0, COUNT_BITS = 5, HEAD_BYTES_MAX = 1 + 4 + 10 + 10 };
+enum { FORMAT = 0, COUNT_BITS = 5, HEAD_BYTES_MAX = 1 + 4 + 10 + 10 };
 
 static int32_t size_of(const struct stele_share_window *window)
 {
@@ -30,14 +30,8 @@ static void set_state(struct stele_share_window *window, struct stele_share_cell
     cell->state = (uint8_t)state;
 }
 
-static int32_t grown_capacity(const struct stele_share_window *window)
+static bool resize(struct stele_share_window *window, int32_t capacity)
 {
-    return window->capacity == 0 ? FIRST_CAPACITY : 2 * window->capacity;
-}
-
-static bool grow(struct stele_share_window *window)
-{
-    const int32_t capacity = grown_capacity(window);
     struct stele_share_cell *cells = stele_mem_raw(window->mem, STELE_MEM_SHARES, (size_t)capacity * sizeof *cells);
     if (cells == NULL)
         return false;
@@ -49,18 +43,34 @@ static bool grow(struct stele_share_window *window)
     return true;
 }
 
+void stele_share_window_shrink(struct stele_share_window *window)
+{
+    int32_t capacity = window->capacity;
+    while (capacity > STELE_SHARE_FIRST_CAPACITY && size_of(window) <= capacity / 4)
+        capacity /= 2;
+    if (capacity < window->capacity && STELE_GUARD(1405))
+        (void)resize(window, capacity);
+}
+
+/* A quarter of the budget is left for new sessions, since a small window is only slower. */
+static bool may_grow(const struct stele_share_window *window)
+{
+    const int64_t spare_bytes = STELE_GUARD(1406) ? stele_budget_limit(window->mem, STELE_BUDGET_SHARES) / 4 : 0;
+    return stele_budget_has_room(window->mem, STELE_BUDGET_SHARES,
+                                 window->capacity * (int64_t)sizeof(struct stele_share_cell) + spare_bytes);
+}
+
 static bool has_room(const struct stele_share_window *window)
 {
     return size_of(window) < window->rules.locks_max &&
-           (size_of(window) < window->capacity || window->capacity == 0 ||
-            stele_budget_has_room(window->mem, STELE_BUDGET_SHARES,
-                                  window->capacity * (int64_t)sizeof(struct stele_share_cell)));
+           (size_of(window) < window->capacity || window->capacity == 0 || may_grow(window));
 }
 
 /** Adds an available offset at the end. NULL: no memory. */
 static struct stele_share_cell *append(struct stele_share_window *window)
 {
-    if (size_of(window) == window->capacity && !grow(window))
+    if (size_of(window) == window->capacity &&
+        !resize(window, window->capacity == 0 ? STELE_SHARE_FIRST_CAPACITY : 2 * window->capacity))
         return NULL;
     struct stele_share_cell *cell = cell_at(window, window->end_offset++);
     *cell = (struct stele_share_cell){.state = STELE_SHARE_AVAILABLE};

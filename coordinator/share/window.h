@@ -23,6 +23,8 @@
 #include "proto/api.h"
 
 enum { STELE_SHARE_LOCKS_MAX = 10000, STELE_SHARE_DELIVERIES_MAX = 31 };
+/** The offsets that a window may hold whatever the budget. */
+enum { STELE_SHARE_FIRST_CAPACITY = 128 };
 
 /** The numbers are stored. */
 enum stele_share_state {
@@ -72,6 +74,8 @@ STELE_MUST_CHECK enum stele_err stele_share_window_load(struct stele_share_windo
                                                         const uint8_t *bytes, size_t count);
 /** Frees the cells, and leaves an empty window at offset 0. */
 void stele_share_window_clear(struct stele_share_window *window);
+/** Gives back the memory of a window that has become much smaller. */
+void stele_share_window_shrink(struct stele_share_window *window);
 /** At least what stele_share_window_store writes. */
 size_t stele_share_window_bytes_max(const struct stele_share_window *window);
 /** Returns how many bytes it wrote. */

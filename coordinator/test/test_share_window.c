@@ -201,12 +201,12 @@ static void test_the_window_grows_only_within_its_budget(void **state)
     (void)state;
     window.rules.locks_max = STELE_SHARE_LOCKS_MAX;
     stele_budget_set(&memory.mem, STELE_BUDGET_SHARES, 10000, 0);
-    assert_int_equal(acquire(A, 5000, 0, 4999), 512);
+    assert_int_equal(acquire(A, 5000, 0, 4999), 256); /* 512 would leave too little for sessions */
     assert_int_equal(stele_share_window_next(&window), -1);
     stele_budget_set(&memory.mem, STELE_BUDGET_SHARES, 0, 0);
     stele_test_mem_fail(&memory, 1, false);
     assert_int_equal(acquire(B, 5000, 0, 4999), 0);
-    assert_int_equal(acquire(B, 5000, 0, 4999), 5000 - 512);
+    assert_int_equal(acquire(B, 5000, 0, 4999), 5000 - 256);
 }
 
 /* The model. Every seventh batch has no records. */

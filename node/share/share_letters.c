@@ -18,7 +18,6 @@ enum {
     CHOSEN_MAX = 256,
     OWN_HEADERS = 7,
     BATCH_BYTES = 256 << 10, /* after which a batch takes no further letter */
-    UNPACKED_BYTES_MAX = 32 << 20,
     TIMEOUT_MS = 10000,
     FIRST_RETRY_MS = 50,
     RETRY_DOUBLINGS_MAX = 6,
@@ -266,7 +265,7 @@ static enum stele_err add_copies(struct share_letters *letters, struct stele_bat
     if (bytes > source->count || stele_batch_check(source->bytes, bytes, &header) != STELE_OK ||
         (header.attributes & STELE_BATCH_CONTROL) != 0)
         return STELE_OK;
-    enum stele_err err = stele_record_walker_init(&walker, source->mem, source->bytes, bytes, UNPACKED_BYTES_MAX);
+    enum stele_err err = stele_record_walker_init(&walker, source->mem, source->bytes, bytes, SHARE_UNPACKED_BYTES_MAX);
     if (err != STELE_OK)
         return err == STELE_NO_MEMORY ? err : STELE_OK;
     for (struct stele_record record;

@@ -15,6 +15,8 @@
 #undef uthash_malloc
 #define uthash_malloc(bytes) stele_mem_raw(uthash_mem, STELE_MEM_SHARES, (bytes))
 
+enum { SHARE_UNPACKED_BYTES_MAX = 32 << 20 }; /* of a batch whose records the node looks at */
+
 enum share_state {
     SHARE_UNLOADED,
     SHARE_LOADING,

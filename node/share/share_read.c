@@ -91,6 +91,53 @@ static bool has_no_records(const struct stele_read_op *read, const struct stele_
     return false;
 }
 
+/* Acquires from a batch in which compaction has left gaps. These are finished here, because a worker that fails would
+ * turn them into failed records. Returns the first offset that is left to the caller, which is after `last` if the
+ * batch is done, and adds to `inout_acquired`. */
+static int64_t acquire_between_gaps(struct walk *walk, const struct stele_batch_header *header,
+                                    struct stele_record_walker *walker, int64_t first, int32_t *inout_acquired)
+{
+    struct stele_share_window *window = &walk->partition->window;
+    const int64_t last = stele_batch_last_offset(header);
+    const int32_t epoch = header->partition_leader_epoch;
+    struct stele_record record;
+    enum stele_err err = stele_record_next(walker, &record);
+    while (!walk->take.is_over && first <= stele_min_i64(last, window->end_offset)) {
+        while (err == STELE_OK && record.offset < first)
+            err = stele_record_next(walker, &record);
+        if (err != STELE_OK && err != STELE_END)
+            return first;
+        int64_t end = err == STELE_OK ? stele_min_i64(record.offset, last + 1) : last + 1;
+        if (end > first) {
+            stele_share_window_skip(window, first, end, epoch);
+        } else {
+            for (; err == STELE_OK && record.offset == end && end <= last; end++)
+                err = stele_record_next(walker, &record);
+            *inout_acquired += stele_share_window_acquire(window, &walk->take, first, end - 1, epoch);
+        }
+        first = end;
+    }
+    return last + 1;
+}
+
+/* Returns how many. Where the records cannot be decoded here, the worker gets all offsets and reports the gaps. */
+static int32_t acquire(struct walk *walk, const struct stele_batch_header *header, const uint8_t *batch, size_t bytes,
+                       int64_t first)
+{
+    const int64_t last = stele_batch_last_offset(header);
+    struct stele_record_walker walker;
+    int32_t acquired = 0;
+    if (header->record_count <= last - header->base_offset && STELE_GUARD(1408) &&
+        stele_record_walker_init(&walker, walk->buf->mem, batch, bytes, SHARE_UNPACKED_BYTES_MAX) == STELE_OK) {
+        first = acquire_between_gaps(walk, header, &walker, first, &acquired);
+        stele_record_walker_deinit(&walker);
+    }
+    if (first <= last)
+        acquired += stele_share_window_acquire(&walk->partition->window, &walk->take, first, last,
+                                               header->partition_leader_epoch);
+    return acquired;
+}
+
 /* False: the walk ends. */
 static bool pass_batch(struct walk *walk, const struct stele_batch_header *header, size_t pos, size_t bytes)
 {
@@ -106,7 +153,7 @@ static bool pass_batch(struct walk *walk, const struct stele_batch_header *heade
         stele_share_window_skip(window, first, last + 1, header->partition_leader_epoch);
     } else if (walk->take.is_over || (walk->has_records && (int64_t)bytes > walk->bytes_left)) {
         return false;
-    } else if (stele_share_window_acquire(window, &walk->take, first, last, header->partition_leader_epoch) > 0) {
+    } else if (acquire(walk, header, walk->buf->bytes + pos, bytes, first) > 0) {
         memmove(walk->buf->bytes + walk->kept_bytes, walk->buf->bytes + pos, bytes);
         walk->kept_bytes += bytes;
         walk->kept_offsets += last - header->base_offset + 1;

@@ -32,6 +32,22 @@ static void fail(struct share_partition *partition, enum stele_err err, const ch
     stele_share_reset(partition, err == STELE_GROUP_ID_NOT_FOUND ? err : STELE_NOT_LEADER_OR_FOLLOWER, text);
 }
 
+/* A few stored bytes can stand for a large window. The last one that is admitted may exceed the budget, so that any
+ * budget lets the windows be worked off one after another. False: the load has failed. */
+static bool admit_loaded(struct share_partition *partition, const struct stele_share_state_response *loaded)
+{
+    struct stele_env *env = partition->shard->env;
+    struct stele_share_progress stored;
+    char text[STELE_BUDGET_ERROR_BYTES];
+    if (stele_budget_has_room(env->mem, STELE_BUDGET_SHARES, 0) || !STELE_GUARD(1407) ||
+        !stele_share_stored_progress(loaded->start_offset, loaded->window, loaded->window_bytes, &stored) ||
+        stored.end_offset - stored.start_offset <= STELE_SHARE_FIRST_CAPACITY)
+        return true;
+    stele_budget_note(env, STELE_BUDGET_SHARES, STELE_BUDGET_REFUSED, 1, partition->group_id);
+    fail(partition, STELE_NO_MEMORY, stele_budget_error(env->mem, STELE_BUDGET_SHARES, text));
+    return false;
+}
+
 static enum stele_err take_loaded(struct share_partition *partition, const struct stele_share_state_response *loaded)
 {
     const enum stele_err err =
@@ -54,6 +70,8 @@ static void written(struct stele_routed_call *call, const struct stele_answer *a
         stele_share_start(partition);
         return;
     }
+    if (has_loaded && !admit_loaded(partition, response))
+        return;
     if (has_loaded)
         err = take_loaded(partition, response);
     if (response == NULL || err != STELE_OK) {

@@ -145,6 +145,8 @@ static void work(struct share_partition *partition)
         serve_takers(partition);
     due_ms = stele_min_i64(due_ms, stele_share_letters_advance(partition));
     count_events(partition);
+    if (!partition->is_reading) /* a read is likely to fill it again */
+        stele_share_window_shrink(&partition->window);
     if (is_loaded(partition) && partition->is_dirty && partition->store_calls.count == 0) {
         if (partition->state == SHARE_ACTIVE)
             stele_share_letters_choose(partition);

@@ -3,6 +3,7 @@
 #include "node/node_struct.h"
 #include "node/test/access_world.h"
 #include "node/test/node_world_kafka.h"
+#include "proto/record_batch.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -297,10 +298,18 @@ static void keep_text(void *arg, struct stele_buf *text)
     stele_buf_unref(text);
 }
 
+static const char *measure(void)
+{
+    char *text = NULL;
+    node_world_pass(world, 11000);
+    assert_ok(stele_node_metrics(world->node, keep_text, &text));
+    node_world_run(world);
+    return text;
+}
+
 static void test_a_group_has_metrics(void **state)
 {
     struct worker a = worker_of("a");
-    char *text = NULL;
     (void)state;
     configure(STELE_SUBJECT_GROUP, "g", "share.record.lock.duration.ms", "60000");
     put(0, 10);
@@ -308,14 +317,81 @@ static void test_a_group_has_metrics(void **state)
     assert_ok(ack(&a, 1, 2, STELE_SHARE_RELEASE));
     assert_ok(ack(&a, 3, 3, STELE_SHARE_REJECT));
     assert_ok(ack(&a, 4, 4, STELE_SHARE_ACCEPT));
-    node_world_pass(world, 11000);
-    assert_ok(stele_node_metrics(world->node, keep_text, &text));
-    node_world_run(world);
+    const char *text = measure();
     assert_non_null(strstr(text, "stele_group_lag_records{group=\"g\"} 8\n"));
     assert_non_null(strstr(text, "stele_share_group_acquired_records{group=\"g\"} 4\n"));
     assert_non_null(strstr(text, "stele_share_group_retry_records{group=\"g\"} 2\n"));
     assert_non_null(strstr(text, "stele_share_group_failed_total{group=\"g\"} 1\n"));
     assert_non_null(strstr(text, "stele_share_group_dead_letters_total{group=\"g\"} 0\n"));
+    assert_non_null(strstr(text, "stele_share_group_blocking_seconds{group=\"g\"} 0.000000\n"));
+    assert_null(strstr(text, "stele_share_group_blocking_offset{"));
+}
+
+static void test_the_metrics_name_the_record_that_blocks_a_window(void **state)
+{
+    static const char age[] = "stele_share_group_blocking_seconds{group=\"g\"} ";
+    struct worker a = worker_of("a");
+    (void)state;
+    configure(STELE_SUBJECT_GROUP, "g", "share.record.lock.duration.ms", "60000");
+    configure(STELE_SUBJECT_GROUP, "g", "share.partition.max.record.locks", "100");
+    put(0, 200);
+    assert_acquired(fetch(&a, 7), 0, 6, 1);
+    assert_ok(ack(&a, 0, 6, STELE_SHARE_ACCEPT));
+    assert_acquired(fetch(&a, 200), 7, 106, 1);
+    assert_ok(ack(&a, 8, 106, STELE_SHARE_ACCEPT));
+    const char *text = measure();
+    assert_non_null(strstr(text, "stele_share_group_blocking_offset{group=\"g\",partition=\"t-0\"} 7\n"));
+    assert_non_null(strstr(text, age));
+    assert_in_range(strtol(strstr(text, age) + strlen(age), NULL, 10), 1, 11);
+}
+
+/* One batch, with a record for each letter. */
+static void put_keys(const char *keys)
+{
+    const struct stele_batch_options options = {.codec = STELE_CODEC_LZ4,
+                                                .codec_level = STELE_CODEC_LEVEL_DEFAULT,
+                                                .partition_leader_epoch = -1,
+                                                .producer_id = STELE_NO_PRODUCER_ID,
+                                                .producer_epoch = -1,
+                                                .base_sequence = STELE_NO_SEQUENCE};
+    struct stele_batch_builder *builder = stele_batch_builder_new(&world->own.mem, &options);
+    struct stele_buf *batch = NULL;
+    struct stele_response response;
+    for (const char *key = keys; *key != 0; key++)
+        assert_ok(stele_batch_builder_add(builder, &(struct stele_record_in){world->wall_ms, key, key, 1, 1, NULL, 0}));
+    assert_ok(stele_batch_builder_finish(builder, &batch));
+    const struct stele_produce_partition partition = {topic_id, 0, (uint32_t)batch->count};
+    const struct stele_request request = {
+        .header.api = STELE_API_PRODUCE,
+        .body.produce = {.acks = -1, .timeout_ms = 1000, .partitions = &partition, .partition_count = 1}};
+    assert_true(access_try(admin, request, batch, &response));
+    assert_ok(response.body.produce.results->err);
+    stele_buf_unref(batch);
+    stele_batch_builder_free(builder);
+}
+
+static void test_offsets_that_compaction_took_from_a_batch_are_not_acquired(void **state)
+{
+    struct worker a = worker_of("a"), b = worker_of("b");
+    (void)state;
+    configure(STELE_SUBJECT_TOPIC, "t", "cleanup.policy", "compact");
+    configure(STELE_SUBJECT_TOPIC, "t", "segment.ms", "500");
+    configure(STELE_SUBJECT_TOPIC, "t", "min.cleanable.dirty.ratio", "0");
+    configure(STELE_SUBJECT_GROUP, "g", "share.delivery.count.limit", "1");
+    put_keys("xaxxbcxyy"); /* the offsets 1, 4, 5, 6 and 9 stay */
+    put_keys("y");
+    node_world_pass(world, 40000);
+    assert_acquired(fetch(&a, 1), 1, 1, 1);
+    assert_acquired(fetch(&b, 2), 4, 5, 1);
+    const struct stele_share_result *result = fetch(&a, 100);
+    assert_int_equal(result->acquired_count, 2);
+    assert_true(result->acquired[0].first_offset == 6 && result->acquired[0].last_offset == 6);
+    assert_true(result->acquired[1].first_offset == 9 && result->acquired[1].last_offset == 9);
+    node_conn_drop(a.conn);
+    node_conn_drop(b.conn);
+    node_world_run(world);
+    assert_int_equal(describe().offset, 10);
+    assert_int_equal(describe().shares->failed_records, 5);
 }
 
 static void test_the_window_follows_both_ends_of_the_log(void **state)
@@ -419,6 +495,44 @@ static void test_sessions_have_epochs_and_a_budget(void **state)
     assert_ok(ack(&a, 0, 0, STELE_SHARE_RELEASE));
     assert_int_equal(describe().shares->retry_records, 1);
     assert_int_equal(stele_budget_used(&world->mem.mem, STELE_BUDGET_SHARES), 0);
+}
+
+static void test_a_window_that_is_worked_off_gives_its_memory_back(void **state)
+{
+    struct worker a = worker_of("a");
+    (void)state;
+    put(0, 2001);
+    assert_acquired(fetch(&a, 1), 0, 0, 1);
+    assert_ok(ack(&a, 0, 0, STELE_SHARE_ACCEPT));
+    const int64_t small_bytes = stele_budget_used(&world->mem.mem, STELE_BUDGET_SHARES);
+    assert_acquired(fetch(&a, 2000), 1, 2000, 1);
+    assert_ok(ack(&a, 1, 1990, STELE_SHARE_ACCEPT));
+    assert_int_equal(stele_budget_used(&world->mem.mem, STELE_BUDGET_SHARES), small_bytes);
+    assert_ok(ack(&a, 1991, 2000, STELE_SHARE_ACCEPT));
+}
+
+static void test_stored_windows_are_loaded_only_within_the_budget(void **state)
+{
+    /* Offset 0 is available, and the 1,999 after it are finished. */
+    static const uint8_t window[] = {0, 0, 0, 0, 0, 0, 0, 2, 0x00, 0x9e, 0x1f, 0x20};
+    struct worker a = worker_of("a"), b = worker_of("b");
+    (void)state;
+    for (int32_t i = 0; i < 2; i++) {
+        put(i, 2000);
+        const int64_t version = ASK(admin, SHARE_STATE, share_state, "g", topic_id, .partition = i).version;
+        assert_ok(ASK(admin, SHARE_STATE, share_state, "g", topic_id, i, 0, version, 1, 0, window, sizeof(window)).err);
+    }
+    configure(STELE_SUBJECT_NODE, "", "memory.budget.shares", "20000");
+    /* Both sessions are admitted before a window is loaded. */
+    b.partition_count = 2;
+    send_fetch(&b, 0, 0);
+    (void)take_fetch(&b);
+    assert_acquired(fetch(&a, 1), 0, 0, 1);
+    const struct stele_share_result *result = &fetch(&b, 1)[1];
+    assert_int_equal(result->err, STELE_NOT_LEADER_OR_FOLLOWER);
+    assert_non_null(strstr(result->message, "memory.budget.shares"));
+    assert_ok(ack(&a, 0, 0, STELE_SHARE_ACCEPT));
+    assert_acquired(&fetch(&b, 1)[1], 0, 0, 1);
 }
 
 static void assert_retriable_at_the_budget(enum stele_err err, const char *message)
@@ -745,10 +859,14 @@ int main(int argc, char **argv)
         TEST(test_records_that_a_closed_session_still_held_keep_their_deliveries),
         TEST(test_waiting_workers_cause_no_write),
         TEST(test_a_group_has_metrics),
+        TEST(test_the_metrics_name_the_record_that_blocks_a_window),
+        TEST(test_offsets_that_compaction_took_from_a_batch_are_not_acquired),
         TEST(test_the_window_follows_both_ends_of_the_log),
         TEST(test_markers_and_aborted_records_are_finished_without_a_delivery),
         TEST(test_no_partition_is_starved),
         TEST(test_sessions_have_epochs_and_a_budget),
+        TEST(test_a_window_that_is_worked_off_gives_its_memory_back),
+        TEST(test_stored_windows_are_loaded_only_within_the_budget),
         cmocka_unit_test_teardown(test_workers_go_on_after_a_refusal_at_the_budget_for_offsets, end),
         TEST(test_an_offset_commit_of_any_version_finds_no_consumer_group),
         TEST(test_a_deleted_topic_ends_the_wait_but_does_not_make_its_worker_spin),
