@@ -13,11 +13,13 @@ struct stele_json_field {
 };
 
 /** `text` is PATH or PATH=VALUE, of at most 255 bytes. PATH is the names from the top-level object down, joined by
- * dots. VALUE may be a JSON string with its quotes. Spaces around either are ignored. */
+ * dots. It may start with "$." or ".", and have the subscripts [N], [*] and []. VALUE may be a JSON string with its
+ * quotes. Spaces around either are ignored. */
 void stele_json_field_init(struct stele_json_field *field, const char *text);
 
 /** Whether the bytes are a JSON object or array that has the field, possibly after a schema registry's framing.
- * An array matches if any element does. Names and strings are compared folded, and other values as they are written.
+ * Unless a subscript names one, any element of an array may match. Names and strings are compared folded, and other
+ * values as they are written, except for zeros at the end of a fraction.
  * What is nested deeper than STELE_JSON_FIELD_DEPTH_MAX never matches. The JSON is not validated. */
 bool stele_json_field_matches(const struct stele_json_field *field, const void *bytes, size_t count);
 

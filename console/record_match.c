@@ -4,6 +4,7 @@
 #include "base/utf8.h"
 #include "client/admin/admin_select.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 static bool is_utf8(const char *text)
@@ -47,9 +48,23 @@ void stele_console_matcher_init(struct stele_console_matcher *matcher, const str
     stele_json_field_init(&matcher->field, query->field);
 }
 
+bool stele_console_is_integer(const void *bytes, size_t count, const char *text)
+{
+    const uint8_t *digits = bytes;
+    if ((count != 4 && count != 8) || (digits[0] != 0 && digits[0] != 0xff))
+        return false;
+    uint64_t number = digits[0] == 0 ? 0 : UINT64_MAX;
+    for (size_t i = 0; i < count; i++)
+        number = number << 8 | digits[i];
+    char *end;
+    const long long wanted = strtoll(text, &end, 10); /* the limits that an overflow gives start with other bytes */
+    return end != text && *end == 0 && (uint64_t)wanted == number;
+}
+
 static bool equals(const void *bytes, size_t count, const char *text)
 {
-    return bytes != NULL && strlen(text) == count && memcmp(bytes, text, count) == 0;
+    return bytes != NULL &&
+           ((strlen(text) == count && memcmp(bytes, text, count) == 0) || stele_console_is_integer(bytes, count, text));
 }
 
 /* A name may itself contain '='. */
@@ -60,11 +75,10 @@ static bool is_header(const char *text, const char *name, size_t name_bytes, con
     return text[name_bytes] == 0 || (text[name_bytes] == '=' && equals(value, value_bytes, text + name_bytes + 1));
 }
 
-static bool has_text(const struct stele_console_text *text, const void *key, size_t key_bytes, const void *value,
-                     size_t value_bytes)
+static bool has_text(const struct stele_console_matcher *matcher, const void *bytes, size_t count)
 {
-    return (key != NULL && stele_console_contains(key, key_bytes, text)) ||
-           (value != NULL && stele_console_contains(value, value_bytes, text));
+    return bytes != NULL && (stele_console_contains(bytes, count, &matcher->text) ||
+                             stele_console_is_integer(bytes, count, matcher->query->text));
 }
 
 bool stele_console_record_matches(const struct stele_console_matcher *matcher, const struct stele_record_view *record)
@@ -77,15 +91,15 @@ bool stele_console_record_matches(const struct stele_console_matcher *matcher, c
          (record->value == NULL || !stele_json_field_matches(&matcher->field, record->value, record->value_bytes))))
         return false;
     bool needs_header = query->header[0] != 0;
-    bool needs_text = query->text[0] != 0 &&
-                      !has_text(&matcher->text, record->key, record->key_bytes, record->value, record->value_bytes);
+    bool needs_text = query->text[0] != 0 && !has_text(matcher, record->key, record->key_bytes) &&
+                      !has_text(matcher, record->value, record->value_bytes);
     const char *name;
     const void *value;
     size_t position = 0, name_bytes, value_bytes;
     while ((needs_header || needs_text) &&
            stele_client__next_header(record, &position, &name, &name_bytes, &value, &value_bytes)) {
         needs_header = needs_header && !is_header(query->header, name, name_bytes, value, value_bytes);
-        needs_text = needs_text && !has_text(&matcher->text, name, name_bytes, value, value_bytes);
+        needs_text = needs_text && !has_text(matcher, name, name_bytes) && !has_text(matcher, value, value_bytes);
     }
     return !needs_header && !needs_text;
 }

@@ -19,6 +19,9 @@ void stele_console_text_init(struct stele_console_text *wanted, const char *text
  * `":`, white space around JSON's punctuation is ignored. A text that is not UTF-8 is compared as bytes, except for the
  * case of ASCII letters. `bytes` may be NULL if `count` is 0. */
 bool stele_console_contains(const void *bytes, size_t count, const struct stele_console_text *wanted);
+/** Whether the bytes are the decimal number `text` as Kafka's IntegerSerializer or LongSerializer writes it. Their
+ * first byte must be 0 or 0xff, which no text starts with. */
+bool stele_console_is_integer(const void *bytes, size_t count, const char *text);
 
 /** The conditions of a query, prepared for many records. */
 struct stele_console_matcher {
@@ -33,7 +36,8 @@ void stele_console_matcher_init(struct stele_console_matcher *matcher, const str
  *  text         is contained in the key, the value, or a header's name or value.
  *  field        is a field of the value (json_field.h).
  *  header       equals a header's NAME, or its NAME=VALUE.
- *  time, until  are the earliest and the latest timestamp. */
+ *  time, until  are the earliest and the latest timestamp.
+ * A key, a text or a header's VALUE also matches the integer that it spells. */
 bool stele_console_record_matches(const struct stele_console_matcher *matcher, const struct stele_record_view *record);
 
 #endif

@@ -1,7 +1,9 @@
 """A topic's newest records, searches, binary values and downloads in headless Chromium, on three nodes."""
 
 import json
+import struct
 import subprocess
+import time
 from urllib.parse import quote
 
 from browser import Browser, browser
@@ -70,6 +72,20 @@ def newest_behind_gaps(cluster: Cluster, page: Browser) -> None:
     page.until("the old keys", lambda: [row[VALUE] for row in page.rows(NEWEST)][-4:] == ["roll", "c", "b", "a"])
 
 
+def newest_whatever_the_timestamps(cluster: Cluster, page: Browser) -> None:
+    cluster.create_topic("ticks", 2)
+    produce(cluster, "ticks", [{"partition": n % 2, "value": str(n), "timestamp": 1000} for n in range(120)])
+    page.open(cluster[1], "topics/ticks")
+    page.column(NEWEST, VALUE, [str(n) for n in range(119, 69, -1)])
+    produce(cluster, "ticks", [
+        {"value": "future", "timestamp": int(time.time() + 1800) * 1000}, {"value": "then", "timestamp": 2000},
+        {"partition": 1, "value": "recent", "timestamp": 3000}, {"partition": 1, "value": "replayed", "timestamp": 5},
+    ])  # fmt: skip
+    page.open(cluster[1], "topics/ticks")
+    values = [row[VALUE] for row in page.until("the records", lambda: page.rows(NEWEST))]
+    assert values[:4] == ["future", "replayed", "recent", "then"], values
+
+
 def search_shares_its_limit(cluster: Cluster, page: Browser) -> None:
     cluster.create_topic("orders", 5)
     produce(cluster, "orders", [
@@ -110,6 +126,20 @@ def binary_values(cluster: Cluster, page: Browser) -> None:
     assert page.run("return window.ran") is None
 
 
+def integers(cluster: Cluster, page: Browser) -> None:
+    cluster.create_topic("counts")
+    produce(cluster, "counts", [
+        {"key": struct.pack(">i", key), "value": struct.pack(">q", n), "headers": {"try": struct.pack(">i", key + 1)}}
+        for key, n in [(42, 300), (-7, 1 << 40)]
+    ])  # fmt: skip
+    page.open(cluster[1], "topics/counts")
+    page.column(NEWEST, VALUE - 1, ["int32 -7", "int32 42"])
+    page.see("int64 1099511627776 or schema 65536")
+    for condition in ["key=42", "text=300", "header=try%3D43"]:
+        page.open(cluster[1], f"topics/counts/search?{condition}")
+        page.column("Matches", VALUE, ["int64 300"])
+
+
 def a_node_is_down(cluster: Cluster, page: Browser) -> None:
     down = cluster.leader("wide", 99)
     lost = [number for (topic, number), state in cluster.partitions().items() if topic == "wide" and state["leader"] == down.id]
@@ -119,6 +149,12 @@ def a_node_is_down(cluster: Cluster, page: Browser) -> None:
     page.see("99 could not be read", ".notice.warning")
     rows = page.rows(NEWEST)
     assert len(rows) == 50 and not {int(row[0]) for row in rows} & set(lost), rows
+    tail = page.driver.current_window_handle
+    page.driver.switch_to.new_window()
+    page.open(cluster.others(down)[0], "topics/wide/search?text=absent")
+    page.see(f"100% of the offsets in {100 - len(lost)} of 100 partitions", ".progress")
+    page.driver.close()
+    page.driver.switch_to.window(tail)
     down.start()
     page.see("Read 100 partitions")
     page.column(NEWEST, VALUE, AFTER_TRIM)
@@ -136,8 +172,8 @@ def hidden_records(cluster: Cluster, page: Browser) -> None:
 def records(cluster: Cluster) -> None:
     with browser(cluster) as page:
         for part in [
-            newest_across_partitions, newest_behind_gaps, search_shares_its_limit, binary_values, a_node_is_down,
-            hidden_records,
+            newest_across_partitions, newest_behind_gaps, newest_whatever_the_timestamps, search_shares_its_limit,
+            binary_values, integers, a_node_is_down, hidden_records,
         ]:  # fmt: skip
             part(cluster, page)
 

@@ -4,11 +4,14 @@
 // all of those records are among the newest, or if there were none, as after compaction or an aborted transaction.
 
 import { polling } from './api.js';
-import { Reader, byTime, sleep } from './reader.js';
+import { Reader, sleep } from './reader.js';
 
 /** @import {Range, Skipped} from './reader.js' */
 /** @import {LogRecord, Responses} from './types.js' */
-/** @typedef {LogRecord & {arrival: number}} Row `arrival` is the refresh that found it, or 0 if it was there before */
+/**
+ * `arrival` is the refresh that found it, or 0 if it was there before. `written` estimates when it was appended.
+ * @typedef {LogRecord & {arrival: number, written: number}} Row
+ */
 /**
  * The end of a partition that a refresh reads: from `low` at first, and back to `floor` if needed.
  * @typedef {Range & {floor: number, low: number, count: number, arrival: number}} Tail
@@ -20,6 +23,34 @@ const FOLLOW_MS = 1000;
 const SPAN_MIN = 4; // offsets
 const STEP_RECORDS = 200;
 const LATE = `a refresh ends after ${REFRESH_SECONDS} seconds; Live tail goes on to read the rest`;
+
+/**
+ * Sorts rows, the newest first. A record was appended after those before it in its partition, whatever its timestamp,
+ * unless theirs lie in the future. Partitions take turns among records of the same time.
+ * @param {Row[]} rows
+ */
+function newestFirst(rows) {
+  const now = Date.now();
+  const ranked = [...new Set(rows.map((row) => row.partition))].flatMap((partition) => {
+    const log = rows.filter((row) => row.partition === partition);
+    let latest = -Infinity;
+    return log
+      .sort((a, b) => a.offset - b.offset)
+      .map((row, index) => {
+        const written = Math.max(row.written, latest);
+        if (written <= now) latest = written;
+        return { row: { ...row, written }, later: log.length - index };
+      });
+  });
+  ranked.sort(
+    (a, b) =>
+      b.row.arrival - a.row.arrival ||
+      b.row.written - a.row.written ||
+      a.later - b.later ||
+      b.row.partition - a.row.partition,
+  );
+  return ranked.map(({ row }) => row);
+}
 
 export class Feed extends Reader {
   /** @type {Row[] | undefined} the newest first; nothing until a refresh has succeeded */
@@ -96,9 +127,9 @@ export class Feed extends Reader {
       if (!tail || record.offset < tail.floor) continue;
       tail.count++;
       if (!refresh.rows.some(({ partition, offset }) => partition === record.partition && offset === record.offset))
-        rows.push({ ...record, arrival: tail.arrival });
+        rows.push({ ...record, arrival: tail.arrival, written: record.timestamp });
     }
-    refresh.rows = rows.sort((a, b) => b.arrival - a.arrival || byTime(b, a)).slice(0, this.size);
+    refresh.rows = newestFirst(rows).slice(0, this.size);
   }
 
   /**

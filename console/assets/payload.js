@@ -69,6 +69,16 @@ export function hexDump(bytes) {
 }
 
 /**
+ * The number, if the bytes can come from Kafka's IntegerSerializer or LongSerializer.
+ * @param {Uint8Array} bytes
+ */
+export function integer(bytes) {
+  const view = new DataView(bytes.buffer, bytes.byteOffset);
+  if (bytes.length === 4) return String(view.getInt32(0));
+  return bytes.length === 8 ? String(view.getBigInt64(0)) : undefined;
+}
+
+/**
  * @param {Uint8Array} bytes
  * @param {ReturnType<typeof fields>} message
  * @returns {Payload}

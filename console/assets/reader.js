@@ -5,7 +5,7 @@ import { polling, request } from './api.js';
 import { hrefWith, queryString } from './route.js';
 
 /** @import {Parameters} from './route.js' */
-/** @import {LogRecord, Responses} from './types.js' */
+/** @import {Responses} from './types.js' */
 /** @typedef {{partition: number, next: number, end: number, stalls: number}} Range */
 /** @typedef {{partition: number, reason: string}} Skipped */
 
@@ -16,14 +16,6 @@ const BUSY_MS = 500;
 /** @param {number} ms */
 export function sleep(ms) {
   return new Promise((resolve) => setTimeout(resolve, ms));
-}
-
-/**
- * @param {LogRecord} a
- * @param {LogRecord} b
- */
-export function byTime(a, b) {
-  return a.timestamp - b.timestamp || a.partition - b.partition || a.offset - b.offset;
 }
 
 export class Reader {

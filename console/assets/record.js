@@ -3,7 +3,7 @@
 import { watch } from './api.js';
 import { h } from './dom.js';
 import * as format from './format.js';
-import { decode, hexDump, indented, unescaped } from './payload.js';
+import { decode, hexDump, indented, integer, unescaped } from './payload.js';
 import { hex } from './protobuf.js';
 import { href, hrefWith, queryString, route } from './route.js';
 import { badge, button, card, empty, loaded, table } from './widgets.js';
@@ -28,9 +28,14 @@ function badges({ kind, schemaId }) {
 function preview(pair, name) {
   if (pair[name] === null || pair[name] === '') return h('em.muted', {}, pair[name] === null ? 'null' : 'empty');
   const payload = decode(pair, name);
-  const { kind, text, bytes } = payload;
+  const { kind, text, bytes, schemaId } = payload;
+  // A search finds the same integers. One of 8 bytes can also be read as a schema id and 3 bytes.
+  const number = bytes && (bytes[0] === 0 || bytes[0] === 0xff) && integer(bytes);
+  const asInteger = number && [badge(`int${8 * bytes.length}`), ' ', number];
+  if (asInteger && !schemaId) return asInteger;
   const line = kind === 'text' ? unescaped(text) : text.replace(/\n */g, kind === 'binary' ? ' · ' : ' ');
-  return [badges(payload), line.slice(0, PREVIEW_CHARACTERS) || (bytes && hex(bytes.subarray(0, 100)))];
+  const shown = line.slice(0, PREVIEW_CHARACTERS) || (bytes && hex(bytes.subarray(0, 100)));
+  return [asInteger && [asInteger, ' or '], badges(payload), shown];
 }
 
 /**
@@ -46,7 +51,7 @@ function content(pair, name) {
   return [
     bytes && h('p.muted', {}, badges(payload), explanation),
     shown && h('pre', { tabindex: 0 }, shown),
-    bytes?.length === 8 && h('p.muted', {}, `As a 64-bit integer: ${new DataView(bytes.buffer).getBigInt64(0)}`),
+    bytes && integer(bytes) && h('p.muted', {}, `As a ${8 * bytes.length}-bit integer: ${integer(bytes)}`),
     bytes && h('pre.hex', { tabindex: 0 }, hexDump(bytes)),
     size && h('p.muted', {}, `Truncated: the ${name} has ${format.bytes(size)}.`),
   ];

@@ -1,7 +1,7 @@
 // Runs one search.
 
 import { polling } from './api.js';
-import { Reader, byTime } from './reader.js';
+import { Reader } from './reader.js';
 
 /** @import {Range, Skipped} from './reader.js' */
 /** @import {LogRecord} from './types.js' */
@@ -11,6 +11,14 @@ export const RUN_MATCHES = 100;
 export const RUN_BYTES = 2 ** 30;
 export const RUN_RECORDS = 10_000_000;
 export const MATCHES_MAX = 1000;
+
+/**
+ * @param {LogRecord} a
+ * @param {LogRecord} b
+ */
+function byTime(a, b) {
+  return a.timestamp - b.timestamp || a.partition - b.partition || a.offset - b.offset;
+}
 
 export class Scan extends Reader {
   /** @type {'running' | 'limited' | 'cancelled' | 'failed' | 'complete'} */

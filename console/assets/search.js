@@ -55,6 +55,7 @@ function outcome(scan) {
 /** @param {Scan} scan */
 function progress(scan) {
   const share = scan.progress;
+  const unknown = scan.skipped.filter(({ partition }) => !scan.ranges.some((range) => range.partition === partition));
   const canContinue = scan.state !== 'complete' && scan.matches.length < MATCHES_MAX;
   const [action, label] = scan.state === 'running' ? ['cancel', 'Cancel'] : ['continue', 'Continue'];
   return h(
@@ -67,6 +68,7 @@ function progress(scan) {
       {},
       `${format.count(scan.matches.length)} found in ${format.plural(scan.records, 'record')} · `,
       `${format.bytes(scan.bytes)} · ${Math.floor(100 * share)}% of the offsets`,
+      unknown.length > 0 && ` in ${scan.ranges.length} of ${scan.ranges.length + unknown.length} partitions`,
     ),
     canContinue && h('button.end', { 'data-search': action }, label),
   );

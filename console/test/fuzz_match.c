@@ -41,6 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     stele_console_text_init(&wanted, text);
     check(stele_console_contains(bytes, count, &wanted));
     (void)stele_console_contains(value, value_bytes, &wanted);
+    (void)stele_console_is_integer(value, value_bytes, text);
     check_windows(text, value, value_bytes);
 
     /* A field that has the wanted value exists. */

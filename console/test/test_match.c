@@ -132,6 +132,32 @@ static void test_a_field_is_found_by_its_path(void **state)
         {"tags=t", order, true},
         {"e=", order, true},
         {"status=", order, false},
+        {"$.to.city=Zürich", order, true},
+        {" .status=NEW", order, true},
+        {"$schema", "{\"$schema\":1}", true},
+        {"\".a\"=1", "{\".a\":1}", true},
+        {"items[0].sku=x", order, true},
+        {"items[1].sku=x", order, false},
+        {"items[1].sku=y=z", order, true},
+        {"$.items[*].sku=y=z", order, true},
+        {".items[].sku=x", order, true},
+        {"items[1]", order, true},
+        {"items[2]", order, false},
+        {"items[18446744073709551616]", order, false},
+        {"items[0", order, false},
+        {"to[0]", order, false},
+        {"tags[0][0]=1", order, true},
+        {"tags[1]=t", order, true},
+        {"tags[0]=t", order, false},
+        {"a[0]", "{\"a\":[]}", false},
+        {"a[0]=1", "{\"a[0]\":1}", true},
+        {"$[1].a=1", "[{\"a\":2,\"b\":3},{\"a\":1}]", true},
+        {"a=10", "{\"a\":10.0}", true},
+        {"a=1.50", "{\"a\":1.5}", true},
+        {"a=1", "{\"a\":10}", false},
+        {"a=1", "{\"a\":10.0}", false},
+        {"a=1.5e1", "{\"a\":1.5e10}", false},
+        {"a=1.1", "{\"a\":\"1.10\"}", false},
         {"a=1", " [{\"a\":2},{\"a\":1}]", true},
         {"a=1", "\xef\xbb\xbf{\"a\":1}", true},
         {"größe=1", "{\"Gr\\u00f6\\u00dfe\":1}", true},
@@ -159,11 +185,24 @@ static void test_a_field_is_found_after_deep_nesting(void **state)
     assert_false(has_field(text, strlen(text), "a=1"));
 }
 
+static void test_an_integer_is_found_by_its_number(void **state)
+{
+    (void)state;
+    assert_true(stele_console_is_integer("\0\0\1\x2c", 4, "300"));
+    assert_true(stele_console_is_integer("\0\x20\0\0\0\0\0\1", 8, "9007199254740993"));
+    assert_true(stele_console_is_integer("\xff\xff\xff\xfe", 4, "-2"));
+    assert_false(stele_console_is_integer("\0\0\1\x2c", 4, "300x"));
+    assert_false(stele_console_is_integer("\0\0\0\0", 4, ""));
+    assert_false(stele_console_is_integer("\0\0\1", 3, "1"));
+    assert_false(stele_console_is_integer("abcd", 4, "1633837924"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_text_is_found_as_a_person_reads_it),
                                        cmocka_unit_test(test_text_is_found_at_every_position),
                                        cmocka_unit_test(test_the_longest_condition_fits),
+                                       cmocka_unit_test(test_an_integer_is_found_by_its_number),
                                        cmocka_unit_test(test_a_field_is_found_by_its_path),
                                        cmocka_unit_test(test_a_field_is_found_after_deep_nesting)};
     return cmocka_run_group_tests(tests, NULL, NULL);
