@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs a pinned client or suite from its registry into build/compat/NAME, unless it is there.
 #   install.sh franz-go|franz-secure|go|go-oauth|go-readers|go-transactions|librdkafka|kafkajs|kafka-python|python|
-#              java-VERSION|tools-VERSION|broker-VERSION|rsyslog|streams|flink|oidc-provider|keycloak|seaweedfs
+#              java-VERSION|tools-VERSION|broker-VERSION|rsyslog|streams|flink|oidc-provider|keycloak|apicurio|
+#              seaweedfs
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 name=${1:?usage: install.sh NAME}
@@ -96,12 +97,14 @@ install_flink() { # CONNECTOR_FLINK
     maven "$flink-connector-kafka:${1%_*} $flink-clients:${1#*_} $flink-connector-base:${1#*_}
         org.slf4j:slf4j-simple:1.7.36"
 }
-install_keycloak() {
-    mvn -q -B dependency:copy "-Dartifact=org.keycloak:keycloak-quarkus-dist:$1:tar.gz" -DoutputDirectory=.
+maven_archive() { # ARTIFACT TAR_OPTION...
+    mvn -q -B dependency:copy "-Dartifact=$1" -DoutputDirectory=.
     mkdir dist
-    tar xzf ./*.tar.gz --strip-components 1 -C dist
+    tar xzf ./*.tar.gz -C dist "${@:2}"
     rm ./*.tar.gz
 }
+install_keycloak() { maven_archive "org.keycloak:keycloak-quarkus-dist:$1:tar.gz" --strip-components 1; }
+install_apicurio() { maven_archive "io.apicurio:apicurio-registry-app:$1:tar.gz:all"; }
 
 case $name in
 franz-go) version=$FRANZ_GO ;;
@@ -110,6 +113,7 @@ librdkafka) version=1.10.1 ;;
 kafkajs) version=2.2.4 ;;
 oidc-provider) version=9.16.1 ;;
 keycloak) version=26.7.3 ;;
+apicurio) version=3.0.9 ;; # 3.3 needs Java 21
 seaweedfs) version=4.18 ;;
 streams) version=4.4.0 ;;
 flink) version=5.0.0-2.2_2.2.1 ;;
