@@ -92,7 +92,7 @@ enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir, stru
                                                   stele_log_state_parse(bytes + SLOT_BYTES, &slots[1]);
     const int newer = slots[1].generation > slots[0].generation;
     *out_state = slots[newer];
-    /* After a kill it may be in the page cache alone, so the next write must still spare the other slot. */
+    /* Even after a clean stop it may be in the page cache alone, so the next write must still spare the other slot. */
     if (valid_count == 2 && slots[newer].generation - slots[1 - newer].generation == UNSYNCED_LEAD && STELE_GUARD(1355))
         out_state->generation -= UNSYNCED_LEAD;
     if (valid_count < 2) {
@@ -108,6 +108,17 @@ enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir, stru
         out_state->may_be_old = 1;
     }
     return err;
+}
+
+enum stele_err stele_log_state_sync(struct stele_vfs *vfs, const char *dir)
+{
+    struct stele_file *file = NULL;
+    enum stele_err err = open_file(vfs, dir, STELE_OPEN_WRITE, &file);
+    if (err == STELE_OK) {
+        err = vfs->ops->sync(file);
+        vfs->ops->close(file);
+    }
+    return err == STELE_NO_SPACE ? STELE_OK : err;
 }
 
 static enum stele_err create_empty(struct stele_vfs *vfs, const char *path)

@@ -31,6 +31,20 @@ static enum stele_err load_state(struct stele_recovery *rec)
                            : stele_recovery_fail(rec, err, NULL, "the file " STELE_LOG_STATE_FILE " cannot be read");
 }
 
+/* A kill may have come between a write of the state file and its sync, or between a rename of the compaction file and
+ * the sync of the directory. This run relies on what it has read, and its next write goes to the state's other slot. */
+static enum stele_err sync_after_kill(struct stele_recovery *rec)
+{
+    if (rec->open->was_clean)
+        return STELE_OK;
+    if ((rec->files.has_state || rec->files.has_compaction) && STELE_GUARD(1381))
+        rec->is_changed = true;
+    const enum stele_err err =
+        rec->known.generation > 0 && STELE_GUARD(1380) ? stele_log_state_sync(rec->env->vfs, rec->open->dir) : STELE_OK;
+    return err == STELE_OK ? err
+                           : stele_recovery_fail(rec, err, NULL, "the file " STELE_LOG_STATE_FILE " cannot be synced");
+}
+
 /* What was read may be in the page cache alone, and must be durable before recovery acts on it. */
 static enum stele_err sync_known(struct stele_recovery *rec)
 {
@@ -176,6 +190,8 @@ enum stele_err stele_recovery_settle_front(struct stele_recovery *rec)
 {
     const struct stele_log_extent *expected = &rec->open->expected;
     enum stele_err err = load_state(rec);
+    if (err == STELE_OK)
+        err = sync_after_kill(rec);
     if (err == STELE_OK && rec->known.aside_copy > 0 && STELE_GUARD(126)) {
         err = sync_known(rec);
         if (err == STELE_OK)

@@ -487,6 +487,45 @@ static void test_a_restart_spares_the_synced_state(void **state)
     }
 }
 
+/* The kill comes between the write of a state and its sync. That state is the one that the open would write. */
+static void test_an_unclean_open_syncs_the_state(void **state)
+{
+    struct log_world *w = *state;
+    const struct path path = world_path(STELE_LOG_STATE_FILE);
+    struct stele_log_state stored;
+    fill(w);
+    world_drop(w);
+    assert_ok(stele_log_state_read(world_vfs(w), WORLD_DIR, &stored));
+    stored.deleted_tail = (struct stele_offset_span){1, 2};
+    sim_disk_arm(w->disk, 1, &(struct sim_disk_fault){.ops = SIM_DISK_BIT(SIM_DISK_SYNC), .is_crash = true});
+    assert_int_equal(stele_log_state_write(world_vfs(w), WORLD_DIR, &stored, true), STELE_IO);
+    sim_disk_crash(w->disk, SIM_DISK_KILL);
+    assert_false(sim_disk_is_durable(w->disk, path.text, 0, world_size(w, path)));
+    world_restart(w, false);
+    assert_true(sim_disk_is_durable(w->disk, path.text, 0, world_size(w, path)));
+}
+
+/* The kill comes between the rename of a synced file and the sync of the directory. */
+static void test_an_unclean_open_syncs_the_names(void **state)
+{
+    static const char *const names[] = {STELE_LOG_STATE_FILE, STELE_COMPACTION_FILE};
+    struct log_world *w = *state;
+    struct stele_vfs *vfs = world_vfs(w);
+    fill(w);
+    world_allow_gaps(w, 7);
+    assert_ok(vfs->ops->sync_dir(vfs, "/"));
+    for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
+        const struct path path = world_path(names[i]), temporary = world_path("temporary");
+        world_drop(w);
+        assert_ok(vfs->ops->rename(vfs, path.text, temporary.text));
+        world_sync(w);
+        assert_ok(vfs->ops->rename(vfs, temporary.text, path.text));
+        assert_false(sim_disk_is_durable(w->disk, path.text, 0, world_size(w, path)));
+        world_restart(w, false);
+        assert_true(sim_disk_is_durable(w->disk, path.text, 0, world_size(w, path)));
+    }
+}
+
 static void test_either_slot_has_the_damage(void **state)
 {
     struct log_world *w = *state;
@@ -661,6 +700,8 @@ int main(int argc, char **argv)
         TEST(test_torn_state_makes_no_damage_of_a_torn_tail),
         TEST(test_unsynced_writes_spare_the_synced_state),
         TEST(test_a_restart_spares_the_synced_state),
+        TEST(test_an_unclean_open_syncs_the_state),
+        TEST(test_an_unclean_open_syncs_the_names),
         TEST(test_either_slot_has_the_damage),
         TEST(test_state_is_stale_after_a_rollback),
         TEST(test_first_offset_is_recorded_on_a_full_disk),
