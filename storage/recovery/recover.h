@@ -83,8 +83,8 @@ STELE_MUST_CHECK enum stele_err stele_recovery_load_epochs(struct stele_recovery
 /** Without a layout: raises epochs_end to `end` if the file agrees with the batches. Reads two headers an epoch. */
 STELE_MUST_CHECK enum stele_err stele_recovery_import_epochs(struct stele_recovery *rec, int64_t end);
 bool stele_recovery_has_wrong_epoch(const struct stele_recovery *rec, const struct stele_batch_header *header);
-/** In the import of a replicated log, compares a batch of segment `at` with leader-epoch-checkpoint. Errors: CORRUPT
- * (this batch alone contradicts the file, which decides from then on), NO_MEMORY. */
+/** In an import, and in the damage that one has found, compares a batch of segment `at` with leader-epoch-checkpoint.
+ * Errors: CORRUPT (this batch alone contradicts the file, and is damage), NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_recovery_confirm_epoch(struct stele_recovery *rec, int at,
                                                              const struct stele_scanned *batch);
 /** For each valid batch of the main scan. `is_first`: of the log. Errors: NO_MEMORY. */

@@ -134,18 +134,70 @@ static bool contradicts_file(const struct stele_recovery *rec, const struct stel
            stele_epoch_cache_contradicts(&rec->epoch_file, header->base_offset, header->partition_leader_epoch);
 }
 
+/* Below the point, the scan itself finds epochs that are out of order. Above it, it would truncate at `next`. */
+static bool will_scan_find(const struct stele_recovery *rec, const struct stele_batch_header *header,
+                           const struct stele_batch_header *next)
+{
+    return next->partition_leader_epoch < header->partition_leader_epoch &&
+           (next->base_offset < rec->point || !STELE_GUARD(1384));
+}
+
+/* Kafka writes the file of epochs before the first batch of an epoch. Stele leaves its own files at a roll. */
+static bool is_of_kafka(const struct stele_recovery *rec)
+{
+    return rec->files.count > 1 && !rec->files.has_history && !rec->files.has_state && !rec->open->expected.is_known;
+}
+
+/* Above the recovery point, Stele's file of epochs may lack the newest ones or predate a truncation. But an epoch has
+ * one history, so a batch that agrees with the file confirms it for the batch before. */
+static bool has_corrupt_epoch_in_tail(struct stele_recovery *rec, int at, const struct stele_scanned *batch)
+{
+    const struct stele_epoch_cache *file = &rec->epoch_file;
+    const int64_t offset = batch->header.base_offset;
+    const int32_t epoch = batch->header.partition_leader_epoch;
+    const bool is_known = stele_log_state_is_damaged(&rec->known, offset, offset + 1);
+    struct stele_batch_header next;
+    if ((rec->open->layout != NULL && !is_known) || offset < stele_max_i64(rec->epochs_end, rec->start) ||
+        stele_batch_last_offset(&batch->header) < epoch_file_end(rec) ||
+        !stele_epoch_cache_contradicts(file, offset, epoch) ||
+        stele_epoch_cache_epoch_at(file, offset) < rec->last_epoch)
+        return false;
+    const bool is_file_current = is_known || is_of_kafka(rec);
+    if (!stele_log__header_after(rec->log, at, batch->pos + batch->bytes, &next))
+        return rec->open->is_replicated && is_file_current;
+    rec->is_epoch_file_refuted = next.partition_leader_epoch != stele_epoch_cache_epoch_at(file, next.base_offset);
+    if (rec->is_epoch_file_refuted)
+        return false;
+    if (rec->open->is_replicated)
+        return is_known || !will_scan_find(rec, &batch->header, &next);
+    /* The only replica cannot refetch. It gives up this batch only to keep the later ones. */
+    return next.partition_leader_epoch < epoch && (is_known || (is_file_current && next.base_offset >= rec->point));
+}
+
+/* No crash changes an epoch and leaves the rest of the batch valid, so this is damage and not a torn tail. */
+static enum stele_err reject_in_tail(struct stele_recovery *rec, int at, const struct stele_scanned *batch)
+{
+    struct stele_batch_header header = batch->header;
+    header.partition_leader_epoch = stele_epoch_cache_epoch_at(&rec->epoch_file, header.base_offset);
+    rec->point = stele_max_i64(rec->point, stele_batch_last_offset(&header) + 1);
+    const enum stele_err err = stele_recovery_take_epoch(rec, &header, at == 0 && batch->pos == 0);
+    return err == STELE_OK ? STELE_CORRUPT : err;
+}
+
 /* A corrupt epoch hits one batch, so it takes two in a row to refute the file. If the file is wrong after all, the
  * replica refetches needlessly. If a corrupt epoch were adopted, the replicas would differ for good. */
 enum stele_err stele_recovery_confirm_epoch(struct stele_recovery *rec, int at, const struct stele_scanned *batch)
 {
     struct stele_batch_header next;
+    if (!rec->is_epoch_file_refuted && STELE_GUARD(1383) && has_corrupt_epoch_in_tail(rec, at, batch))
+        return reject_in_tail(rec, at, batch);
     if (rec->open->layout != NULL || !rec->open->is_replicated || rec->is_epoch_file_refuted ||
         !contradicts_file(rec, &batch->header) || !STELE_GUARD(1345))
         return STELE_OK;
     if (stele_log__header_after(rec->log, at, batch->pos + batch->bytes, &next)) {
         rec->is_epoch_file_refuted = contradicts_file(rec, &next);
-        if (rec->is_epoch_file_refuted || next.partition_leader_epoch < batch->header.partition_leader_epoch)
-            return STELE_OK; /* the scan itself finds epochs that are out of order */
+        if (rec->is_epoch_file_refuted || will_scan_find(rec, &batch->header, &next))
+            return STELE_OK;
     }
     const enum stele_err err = trust(rec, &rec->epoch_file, epoch_file_end(rec));
     return err == STELE_OK ? STELE_CORRUPT : err;

@@ -852,6 +852,69 @@ static void test_import_doubts_a_single_epoch(void **state)
     }
 }
 
+enum { TAIL_POINT = 5 };
+
+/* Imports a copy of a killed log, with one flipped epoch and the recovery point and high watermark at TAIL_POINT. */
+static void import_tail(struct log_world *copy, struct log_world *w, int64_t pos, int64_t bad, uint8_t mask)
+{
+    begin_copy(copy, w);
+    copy->open.is_replicated = w->open.is_replicated;
+    world_lose_manifest(copy);
+    assert_ok(sim_disk_flip(copy->disk, world_file(bad / 7 * 7, ".log").text, pos + 15, mask));
+    world_reopen(copy, TAIL_POINT, TAIL_POINT);
+}
+
+static void check_only_damage(struct log_world *w, int64_t bad)
+{
+    assert_int_equal(stele_log_end_offset(w->log), RECORDS);
+    assert_int_equal(stele_log_damage_offset(w->log), bad);
+    assert_int_equal(stele_log_damage_end(w->log, bad), bad + 1);
+    assert_int_equal(stele_log_epochs(w->log)->count, 2);
+    assert_int_equal(stele_log_epochs(w->log)->entries[1].start_offset, 10);
+    assert_int_equal(stele_epoch_cache_latest(stele_log_epochs(w->log)), 6);
+}
+
+/* The flipped epoch is in order or too high. The first batch is the last one below the recovery point. */
+static void test_import_doubts_an_epoch_above_the_recovery_point(void **state)
+{
+    static const struct {
+        int64_t offset;
+        uint8_t mask;
+    } cases[] = {{TAIL_POINT - 1, 8}, {TAIL_POINT, 8}, {9, 1}, {9, 4}, {10, 4}, {10, 2}, {13, 1}, {RECORDS - 2, 8}};
+    struct log_world *w = *state, copy;
+    w->open.is_replicated = true;
+    world_open(w);
+    world_append(w, 10, 2);
+    world_append(w, RECORDS - 10, 6);
+    const int64_t bytes = world_pos(w, 1, 0);
+    assert_ok(stele_log_flush(w->log));
+    world_drop(w);
+    world_delete(w, world_path(STELE_LOG_STATE_FILE));
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        const int64_t bad = cases[i].offset;
+        import_tail(&copy, w, bad % 7 * bytes, bad, cases[i].mask);
+        check_only_damage(&copy, bad);
+        world_reopen(&copy, TAIL_POINT, TAIL_POINT);
+        check_only_damage(&copy, bad);
+        world_deinit(&copy);
+    }
+    /* Stele's file may lack the epoch of the last batch. */
+    import_tail(&copy, w, (RECORDS - 1) % 7 * bytes, RECORDS - 1, 1);
+    assert_int_equal(stele_log_damage_offset(copy.log), -1);
+    assert_int_equal(stele_epoch_cache_latest(stele_log_epochs(copy.log)), 7);
+    world_deinit(&copy);
+    /* Kafka's does not. The only replica keeps the batches behind a corrupt epoch. */
+    world_delete(w, world_path(STELE_HISTORY_FILE));
+    for (int64_t bad = RECORDS - 1; bad >= RECORDS - 2; bad--) {
+        w->open.is_replicated = bad == RECORDS - 1;
+        import_tail(&copy, w, bad % 7 * bytes, bad, 1);
+        check_only_damage(&copy, bad);
+        world_reopen(&copy, TAIL_POINT, TAIL_POINT);
+        check_only_damage(&copy, bad);
+        world_deinit(&copy);
+    }
+}
+
 /* The flipped epoch is in order, so only the manifest shows it. */
 static void test_scan_compares_epochs_with_the_manifest(void **state)
 {
@@ -1451,6 +1514,7 @@ int main(int argc, char **argv)
         CASE(test_checkpoint_from_before_an_unclean_election),
         CASE(test_corrupt_epoch_is_not_adopted),
         CASE(test_import_doubts_a_single_epoch),
+        CASE(test_import_doubts_an_epoch_above_the_recovery_point),
         CASE(test_scan_compares_epochs_with_the_manifest),
         CASE(test_outdated_epochs_are_no_damage),
         CASE(test_restored_epochs_are_no_damage),
