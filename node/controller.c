@@ -2,6 +2,7 @@
 #include "node/controller.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/kafka/kafka_call.h"
 #include "node/net/gate.h"
 
@@ -112,7 +113,8 @@ void stele_controller_deinit(struct stele_controller *control)
     if (control->shard == NULL)
         return;
     /* A cancelled call fails the others on its connection. A failed heartbeat must not go on with a stop. */
-    control->broker.life.is_begun = false;
+    if (STELE_GUARD(1385))
+        control->broker.life.is_begun = false;
     stele_visit_deinit(&control->stop_visit);
     stele_broker_deinit(&control->broker);
     stele_growth_end(&control->growth);

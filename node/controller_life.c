@@ -649,6 +649,7 @@ void stele_controller_stop(struct stele_controller *control)
 void stele_controller_left(struct stele_broker *broker)
 {
     struct stele_controller *control = STELE_CONTAINER_OF(broker, struct stele_controller, broker);
+    STELE_ASSERT(!control->node->is_freeing);
     control->node->phase = STELE_PHASE_STOPPING;
     stele_timer_cancel(control->shard->wheel, &control->broker.checkpoint_timer);
     stele_timer_cancel(control->shard->wheel, &control->broker.pause_timer);

@@ -152,6 +152,47 @@ static void test_an_idle_cluster_replaces_no_connection(void **state)
     end();
 }
 
+static struct stele_broker *first_other_broker(void)
+{
+    return &cluster.nodes[others[0] - 1].node->control.broker;
+}
+
+static bool awaits_isr_change(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return first_other_broker()->wishes.is_asking && first_other_broker()->wishes.call.is_sent;
+}
+
+static bool awaits_leave(struct cluster_nodes *nodes)
+{
+    const struct stele_node_life *life = &first_other_broker()->life.machine;
+    (void)nodes;
+    return life->state == STELE_LIFE_LEAVING && life->request_id != 0;
+}
+
+/* An AlterPartition and a heartbeat wait on one connection, and the node's time to leave is over. Freeing the node
+ * cancels the first request, which fails the second. */
+static void test_a_node_that_is_freed_does_not_go_on_with_its_stop(void **state)
+{
+    (void)state;
+    begin(1, LED_BY_OTHER, 3, NULL);
+    struct sim_server *server = &cluster.nodes[others[0] - 1];
+    assert_ok(put(-1, 1));
+    sim_net_delay(&cluster.world, cluster.nodes[controller - 1].nets[0].host, server->nets[0].host, SECOND_US / 10);
+    cut(others[0], others[1], true);
+    cluster_nodes_until(&cluster, awaits_isr_change, "it asks for a smaller ISR");
+    sim_server_stop(server);
+    cluster_nodes_until(&cluster, awaits_leave, "it asks to leave");
+    sim_process_pause(&server->process, (int64_t)4 * SECOND_US);
+    run_seconds(3);
+    assert_true(awaits_isr_change(&cluster) && awaits_leave(&cluster));
+    kill_node(others[0], SIM_DEATH_FAILED); /* which always frees the node */
+    assert_int_equal(server->state, SIM_SERVER_DOWN);
+    cut(others[0], others[1], false);
+    cluster_nodes_start(&cluster);
+    end();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +203,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_node_that_hears_nothing_is_fenced_despite_its_heartbeat),
         cmocka_unit_test(test_a_distant_follower_is_not_silent),
         cmocka_unit_test(test_an_idle_cluster_replaces_no_connection),
+        cmocka_unit_test(test_a_node_that_is_freed_does_not_go_on_with_its_stop),
     };
 #ifdef STELE_MUTATIONS
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
