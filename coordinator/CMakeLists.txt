@@ -83,8 +83,8 @@ stele_fuzz(test/fuzz_share_window.c DEPS stele::coordinator stele_test_support C
 add_library(stele_group_guards OBJECT
     classic/classic_join.c classic/classic_members.c classic/classic_rebalance.c classic/classic_requests.c
     classic/classic_store.c common/ledger.c consumer/heartbeat.c consumer/migration.c consumer/mixed_requests.c
-    consumer/share_heartbeat.c groups/describe.c members/members.c members/ownership.c offsets/markers.c
-    offsets/offsets.c offsets/pending.c offsets/share_state.c share/window.c)
+    consumer/share_heartbeat.c groups/describe.c groups/groups.c members/members.c members/ownership.c
+    offsets/markers.c offsets/offsets.c offsets/pending.c offsets/share_state.c share/window.c)
 target_compile_definitions(stele_group_guards PUBLIC STELE_MUTATIONS)
 target_link_libraries(stele_group_guards PRIVATE stele_flags stele::proto)
 stele_test(test/test_budgets.c DEPS stele_group_guards stele_group_machine)

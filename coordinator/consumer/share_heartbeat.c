@@ -102,6 +102,9 @@ static void update_member(struct heartbeat *heartbeat)
         cause = member->subscription == NULL ? "member joined" : "subscription changed";
         stele_coord_member_subscribe(groups, member, heartbeat->subscription);
         heartbeat->subscription = NULL;
+        /* Topics that the machine has only now begun to use are not new to the group. */
+        if (member->group->seen_seq >= groups->changed_seq)
+            member->group->seen_seq = groups->seq;
     }
     if (has_changed || cause != NULL)
         stele_coord_member_emit(groups, member, STELE_GROUP_RECORD_MEMBER);

@@ -1,4 +1,5 @@
 /* The machine: adding and deleting its groups, and its periodic work. */
+#include "base/guard.h"
 #include "coordinator/offsets/pending.h"
 #include "coordinator/state/admission.h"
 
@@ -44,6 +45,30 @@ struct stele_groups_counts stele_groups_count(const struct stele_groups *groups)
 {
     return (struct stele_groups_counts){HASH_COUNT(groups->groups), groups->member_count, groups->offset_count,
                                         HASH_COUNT(groups->producers)};
+}
+
+void stele_coord_follow_topics(struct stele_groups *groups, struct coord_group *group)
+{
+    if (group->seen_seq >= groups->changed_seq || !stele_coord_may_follow(groups, group))
+        return;
+    const uint64_t seen_seq = group->seen_seq;
+    group->seen_seq = groups->seq;
+    const struct coord_topic *changed = NULL;
+    for (struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
+        struct coord_subscription *subscription = member->subscription;
+        if (member->topics_hash != subscription->hash)
+            changed = subscription->last_changed;
+        group->topics_hash += subscription->hash - member->topics_hash;
+        member->topics_hash = subscription->hash;
+        groups->step_work++;
+    }
+    if (group->members == NULL || group->topics_hash == group->recorded_hash)
+        return;
+    /* Before the epoch record: the next coordinator finds those offsets, or else finds that the topics have changed. */
+    if (group->is_share && STELE_GUARD(1370))
+        stele_coord_start_new_partitions(groups, group, seen_seq);
+    stele_coord_rebalance(groups, group, changed != NULL ? changed->change : "topics changed",
+                          changed != NULL ? changed->name : "");
 }
 
 static void on_assignment_due(struct stele_groups *groups, struct coord_timer *timer)
@@ -118,6 +143,10 @@ void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *g
         stele_coord_offsets_delete(groups, group, group->offsets->topic, (int32_t)group->offsets->key.partition);
     while (group->unstable != NULL)
         stele_coord_offsets_delete(groups, group, group->unstable->topic, (int32_t)group->unstable->key.partition);
+    /* When Kafka loads an offset, it creates a classic group for it, which only this tombstone removes. */
+    if (group->records == 0 && group->classic == NULL && group->needs_tombstone && STELE_GUARD(1372))
+        stele_coord_emit(groups, group,
+                         &(struct stele_group_record){.type = STELE_GROUP_RECORD_CLASSIC, .is_tombstone = true});
     group->type->erase(groups, group);
     groups->removal_end_offset = groups->end_offset;
     stele_coord_group_free(groups, group);

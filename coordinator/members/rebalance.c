@@ -62,25 +62,6 @@ void stele_coord_rebalance(struct stele_groups *groups, struct coord_group *grou
         stele_coord_timer_set(&group->assignment_timer, stele_max_i64(group->next_assignment_ms, step->now_ms));
 }
 
-void stele_coord_follow_topics(struct stele_groups *groups, struct coord_group *group)
-{
-    if (group->seen_seq >= groups->changed_seq || !stele_coord_may_follow(groups, group))
-        return;
-    group->seen_seq = groups->seq;
-    const struct coord_topic *changed = NULL;
-    for (struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
-        struct coord_subscription *subscription = member->subscription;
-        if (member->topics_hash != subscription->hash)
-            changed = subscription->last_changed;
-        group->topics_hash += subscription->hash - member->topics_hash;
-        member->topics_hash = subscription->hash;
-        groups->step_work++;
-    }
-    if (group->members != NULL && group->topics_hash != group->recorded_hash)
-        stele_coord_rebalance(groups, group, changed != NULL ? changed->change : "topics changed",
-                              changed != NULL ? changed->name : "");
-}
-
 /** One run of the assignor. All of it is in the scratch arena. */
 struct assignment {
     struct stele_assignment_problem problem;

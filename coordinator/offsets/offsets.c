@@ -137,6 +137,7 @@ void stele_coord_offsets_delete(struct stele_groups *groups, struct coord_group 
         groups, group,
         &(struct stele_group_record){
             .type = STELE_GROUP_RECORD_OFFSET, .topic = topic->name, .partition = partition, .is_tombstone = true});
+    group->needs_tombstone = true;
     stele_coord_offsets_free(groups, group, topic, partition);
 }
 
@@ -333,6 +334,52 @@ int64_t stele_coord_first_partitions(const struct stele_groups *groups, const st
             return offset->value.first_partitions;
     }
     return (int64_t)topic->partition_count;
+}
+
+static bool has_started(struct stele_groups *groups, const struct coord_group *group, const struct coord_topic *topic)
+{
+    for (size_t i = 0; i < topic->partition_count; i++, groups->step_work++) {
+        const struct coord_offset *offset = find_offset(group, topic, (int32_t)i);
+        if (offset != NULL && !stele_coord_offset_is_orphan(groups, offset))
+            return true;
+    }
+    return false;
+}
+
+/** The budget is not asked: a refusal could not be repeated later, and the group would skip records. */
+static void start_from(struct stele_groups *groups, struct coord_group *group, const struct coord_topic *topic,
+                       int32_t partition)
+{
+    const struct stele_group_topics *topics = &groups->step->topics;
+    struct stele_group_record record = {.type = STELE_GROUP_RECORD_OFFSET,
+                                        .topic = topic->name,
+                                        .partition = partition,
+                                        .offset = {.commit_time_ms = groups->step->wall_ms,
+                                                   .leader_epoch = -1,
+                                                   .metadata = "",
+                                                   .topic_id = topic->id,
+                                                   .topics_version = groups->topics_version,
+                                                   .first_partitions = stele_max_i64(partition, 1),
+                                                   .is_time_untrusted = !groups->step->is_wall_trusted}};
+    if (topics->mirroring != NULL)
+        record.offset.mirror_period = topics->mirroring(topics->arg, &topic->id, partition).period;
+    stele_coord_offset_put(groups, group, topic->name, partition, &record.offset);
+    stele_coord_emit(groups, group, &record);
+}
+
+void stele_coord_start_new_partitions(struct stele_groups *groups, struct coord_group *group, uint64_t seen_seq)
+{
+    const uint64_t stamp = ++groups->stamp;
+    for (const struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
+        for (size_t i = 0; i < member->subscription->topic_count && !coord_has_failed(groups); i++) {
+            struct coord_topic *topic = member->subscription->topics[i];
+            if (!topic->exists || topic->stamp == stamp || (topic->changed_seq <= seen_seq && STELE_GUARD(1371)))
+                continue;
+            topic->stamp = stamp;
+            if (!has_started(groups, group, topic) && HASH_COUNT(group->offsets) < STELE_GROUP_OFFSETS_MAX)
+                start_from(groups, group, topic, topic->created_seq > seen_seq ? 0 : topic->first_added);
+        }
+    }
 }
 
 static void store(struct stele_groups *groups, struct coord_group *group, const struct stele_group_admission *admission,

@@ -253,9 +253,11 @@ void stele_coord_pending_end(struct stele_groups *groups, struct coord_producer 
         free_pending(groups, pending);
         if (stele_list_is_empty(&unstable->pending))
             stele_coord_unstable_free(groups, unstable);
-        if (!groups->is_loaded)
+        if (!groups->is_loaded) {
             stele_coord_group_free_if_unstored(groups, group);
-        else if (group->records == 0 && !coord_has_offsets(group) && !group->type->is_in_use(group))
+        } else if (group->records == 0 && !coord_has_offsets(group) && !group->type->is_in_use(group)) {
+            group->needs_tombstone = false; /* no record follows a marker in its step */
             stele_coord_group_delete(groups, group);
+        }
     }
 }

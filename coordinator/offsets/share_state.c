@@ -6,7 +6,8 @@
  *     once a new leader has loaded the window, an earlier one confirms nothing any more.
  *  2. Whoever else sets or deletes the offset removes the window and its version.
  *  3. A load with the start offset -1 gives no offset to a group that has none. Its response has -1 too.
- *  4. A partition that was added after the group's first offset for its topic starts at 0, as in Kafka. */
+ *  4. A partition that was added after the group's first offset for its topic starts at 0, as in Kafka.
+ *     So does one that appears while a member subscribes to its topic (stele_coord_start_new_partitions). */
 #include "base/cursor.h"
 #include "base/guard.h"
 #include "coordinator/share/window.h"
@@ -165,8 +166,10 @@ enum stele_err stele_groups_share_state(struct stele_groups *groups, struct stel
         return stele_coord_end(groups, 0);
     struct stele_error error = {0};
     struct coord_group *group = stele_coord_group_require(groups, request->group_id, &error);
-    if (group != NULL && stele_coord_check_share(group, true, &error) == STELE_OK)
+    if (group != NULL && stele_coord_check_share(group, true, &error) == STELE_OK) {
+        stele_coord_follow_topics(groups, group);
         serve(groups, group, request, out_response, &error);
+    }
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
     return stele_coord_end(groups, stele_coord_group_end(groups, group));
 }

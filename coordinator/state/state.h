@@ -41,6 +41,7 @@ struct coord_topic {
     int64_t refs;
     bool exists, is_internal;
     struct stele_uuid id;
+    int32_t first_added; /* the first of the partitions that were added last */
     size_t partition_count;
     uint64_t created_seq, changed_seq;
     const char *change; /* the latest, as the cause of a rebalance */
@@ -212,7 +213,8 @@ struct coord_group {
     int64_t end_offset, membership_end_offset; /* after its last record; after the last that is no offset */
     struct stele_list sweep_link;
     bool needs_offset_sweep;
-    bool is_reserved; /* coordinator/state/admission.h explains these */
+    bool needs_tombstone; /* an offset was deleted; see stele_coord_group_delete */
+    bool is_reserved;     /* coordinator/state/admission.h explains these */
     struct stele_account reservation, offsets_account;
     struct coord_timer reservation_timer;
     struct coord_extent extent;
@@ -430,6 +432,8 @@ void stele_coord_group_free(struct stele_groups *groups, struct coord_group *gro
 void stele_coord_group_free_if_unstored(struct stele_groups *groups, struct coord_group *group);
 /** Emits the tombstones of a group without members, and frees it. */
 void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *group);
+/** Starts a rebalance if the topics that the members subscribe to have changed. */
+void stele_coord_follow_topics(struct stele_groups *groups, struct coord_group *group);
 
 /* members.c */
 
@@ -512,8 +516,6 @@ void stele_coord_emit_assignment_epoch(struct stele_groups *groups, struct coord
 /** Raises the group epoch and schedules the assignor. */
 void stele_coord_rebalance(struct stele_groups *groups, struct coord_group *group, const char *cause,
                            const char *detail);
-/** Starts a rebalance if the topics that the members subscribe to have changed. */
-void stele_coord_follow_topics(struct stele_groups *groups, struct coord_group *group);
 /** Runs the assignor if the target assignment is out of date, or schedules it if it ran too recently. */
 void stele_coord_assign(struct stele_groups *groups, struct coord_group *group);
 
@@ -540,6 +542,9 @@ enum stele_err stele_coord_check_new_offset(struct stele_groups *groups, struct 
 /** How many partitions the topic had when the share group got its first offset for it, or else how many it has. */
 int64_t stele_coord_first_partitions(const struct stele_groups *groups, const struct coord_group *group,
                                      const struct stele_metadata_topic *topic);
+/** Makes a share group start at 0 in the partitions that its members' topics have got after `seen_seq`, with one offset
+ * for each topic in which it has none. After a load, every topic counts as created after `seen_seq`. */
+void stele_coord_start_new_partitions(struct stele_groups *groups, struct coord_group *group, uint64_t seen_seq);
 /** Whether its topic is known to have been deleted. */
 bool stele_coord_value_is_orphan(const struct stele_groups *groups, const struct coord_topic *topic,
                                  const struct stele_offset_value *value);

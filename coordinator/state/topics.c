@@ -48,6 +48,7 @@ static bool refresh(struct stele_groups *groups, struct coord_topic *topic)
         stele_list_push(&groups->topics_by_age, &topic->link);
     } else if (topic->partition_count != now->partition_count) {
         topic->change = "partitions added";
+        topic->first_added = (int32_t)topic->partition_count;
         topic->changed_seq = ++groups->seq;
     }
     topic->partition_count = now->partition_count;

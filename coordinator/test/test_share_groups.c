@@ -241,6 +241,89 @@ static void test_only_an_added_partition_starts_at_its_beginning(void **state)
     assert_int_equal(probe(machine, 3), -1);
 }
 
+static void test_a_topic_that_appears_under_a_member_starts_at_its_beginning(void **state)
+{
+    struct machine *machine = *state;
+    assert_ok(beat(machine, "a", 0).err);
+    machine_set_topic(machine, "t", 2);
+    assert_int_equal(probe(machine, 1), 0);
+    assert_ok(store(machine, load(machine, 3).version, 1, 20));
+
+    /* It is created again, and the member leaves before it has fetched. */
+    machine_delete_topic(machine, "t");
+    machine_set_topic(machine, "t", 3);
+    assert_ok(beat(machine, "a", STELE_EPOCH_LEAVE).err);
+    machine_advance(machine, 2 * CHECK_MS);
+    machine_reload(machine, NULL);
+    assert_ok(beat(machine, "b", 0).err);
+    assert_int_equal(probe(machine, 2), 0);
+    assert_int_equal(load(machine, 0).start_offset, 0);
+
+    /* It is created again while the group has no coordinator. */
+    machine_delete_topic(machine, "t");
+    machine_advance(machine, 0);
+    machine_set_topic(machine, "t", 2);
+    assert_ok(machine_load(machine));
+    assert_int_equal(probe(machine, 1), 0);
+    assert_ok(store(machine, load(machine, 3).version, 1, 20));
+    machine_set_topic(machine, "t", 3);
+    assert_ok(machine_load(machine));
+    assert_int_equal(load(machine, 3).start_offset, 20);
+}
+
+static void test_partitions_from_before_the_subscription_are_not_new(void **state)
+{
+    static const char *const topics[] = {"t", "u"};
+    const struct stele_group_heartbeat_request both = {.group_id = "g",
+                                                       .member_id = "b",
+                                                       .is_share = true,
+                                                       .has_subscription = true,
+                                                       .topics = topics,
+                                                       .topic_count = 2};
+    struct machine *machine = *state;
+    struct stele_group_heartbeat_response response;
+    machine_set_topic(machine, "t", 2);
+    machine_set_topic(machine, "u", 1);
+    assert_ok(beat(machine, "a", 0).err);
+    assert_ok(machine_load(machine));
+    assert_int_equal(probe(machine, 0), -1);
+    struct stele_group_step *step = machine_step(machine);
+    step->session_timeout_ms = SESSION_MS;
+    step->members_max = 8;
+    assert_ok(stele_groups_share_heartbeat(machine->groups, step, &both, &response));
+    assert_ok(response.err);
+    machine_set_topic(machine, "t", 4); /* before the first fetch */
+    assert_int_equal(probe(machine, 3), 0);
+    assert_int_equal(probe(machine, 2), 0);
+    assert_int_equal(probe(machine, 1), -1);
+    assert_int_equal(stele_groups_count(machine->groups).offsets, 2);
+}
+
+/* Kafka needs that record after the disks are given back. */
+static void assert_ends_with_group_tombstone(const struct machine *machine)
+{
+    const struct stored_record *last = &machine->log[machine->log_count - 1];
+    assert_int_equal(stele_groups_count(machine->groups).groups, 0);
+    assert_int_equal(last->key_bytes, 5);
+    assert_memory_equal(last->key, "\0\2\0\1g", 5);
+    assert_null(last->value);
+}
+
+static void test_a_group_with_only_offsets_ends_with_a_tombstone(void **state)
+{
+    struct machine *machine = *state;
+    struct stele_delete_group_response deleted;
+    machine_set_topic(machine, "t", 1);
+    assert_ok(set_offset(machine, 2, false));
+    assert_ok(stele_groups_delete(machine->groups, machine_step(machine), &(struct stele_delete_group_request){"g"},
+                                  &deleted));
+    assert_ends_with_group_tombstone(machine);
+    assert_ok(machine_load(machine));
+    assert_ok(set_offset(machine, 2, false));
+    machine_advance(machine, 2 * RETENTION_MS);
+    assert_ends_with_group_tombstone(machine);
+}
+
 static void test_a_window_grows_only_within_the_budget(void **state)
 {
     static struct stele_group_ledgers ledgers;
@@ -274,6 +357,9 @@ int main(int argc, char **argv)
         TEST(test_offsets_are_set_and_deleted_only_without_members),
         TEST(test_offsets_go_with_their_topic_but_do_not_expire),
         TEST(test_only_an_added_partition_starts_at_its_beginning),
+        TEST(test_a_topic_that_appears_under_a_member_starts_at_its_beginning),
+        TEST(test_partitions_from_before_the_subscription_are_not_new),
+        TEST(test_a_group_with_only_offsets_ends_with_a_tombstone),
         TEST(test_a_window_grows_only_within_the_budget),
     };
     return cmocka_run_group_tests_name("share_groups", tests, NULL, NULL);
