@@ -332,6 +332,39 @@ static void test_a_healthy_mirror_names_what_it_leaves_out(void **unused)
     world_pair_free(test.pair);
 }
 
+static void set_group_config(struct pair_side *side, const char *group_id, const char *name, const char *value)
+{
+    const struct stele_altered_setting setting = {.name = name, .value = value};
+    const struct stele_alter_settings_request body = {STELE_SUBJECT_GROUP, group_id, &setting, 1, false};
+    assert_ok(
+        pair_side_ask(side, (struct stele_request){.header.api = STELE_API_ALTER_SETTINGS, .body.alter_settings = body})
+            .body.alter_settings.err);
+}
+
+static void test_group_configs_must_be_set_here(void **unused)
+{
+    const struct test test = start(true);
+    (void)unused;
+    set_group_config(test.source, "private", "consumer.session.timeout.ms", "50000");
+    set_group_config(test.source, "g", "consumer.session.timeout.ms", "50000");
+    expect(ACT(&test, PROMOTE), STELE_POLICY_VIOLATION, "group-config:g",
+           "stele config set --group g consumer.session.timeout.ms=50000");
+    set_group_config(test.copy, "g", "consumer.session.timeout.ms", "50001");
+    expect(COMPARE(&test, .wait_ms = 0), STELE_OK, "group-config:g", "=50000");
+    set_group_config(test.copy, "g", "consumer.session.timeout.ms", "50000");
+    expect(COMPARE(&test, .wait_ms = 0), STELE_OK, "", "");
+
+    /* Accepting the loss of a share group's position does not accept that of its configs. */
+    set_offset(test.source, "a b", true, 1, "");
+    set_group_config(test.source, "a b", "share.isolation.level", "read_committed");
+    const struct stele_alter_mirror_response response = ACT(&test, PROMOTE, ACCEPT("group:a b"));
+    expect(response, STELE_POLICY_VIOLATION, "group:a b group-config:a b", "share group");
+    assert_non_null(strstr(response.differences[1].text, "--group GROUP share.isolation.level=read_committed"));
+    set_group_config(test.copy, "a b", "share.isolation.level", "read_committed");
+    expect(ACT(&test, PROMOTE, ACCEPT("group:a b")), STELE_OK, "group:a b", "share group");
+    world_pair_free(test.pair);
+}
+
 static int64_t start_of(const struct pair_side *side)
 {
     return stele_log_start_offset(log_of(side));
@@ -539,6 +572,34 @@ static void test_what_cannot_be_read_is_a_difference(void **unused)
     world_pair_free(test.pair);
 }
 
+static void test_group_configs_that_cannot_be_read(void **unused)
+{
+    const struct test test = start(true);
+    (void)unused;
+    set_offset(test.source, "gs", true, 1, "");
+    struct stele_acl_binding acl = {
+        STELE_RESOURCE_GROUP, "*", STELE_PATTERN_LITERAL, "User:*", "*", STELE_OPERATION_ALL, STELE_PERMISSION_ALLOW};
+    create_acl(test.source, acl);
+    acl.operation = STELE_OPERATION_DESCRIBE_CONFIGS;
+    acl.permission = STELE_PERMISSION_DENY;
+    assert_ok(
+        ACT(&test, ALTER, .definition.copies_acls = false, .changed = NAMES("copies_acls"), .changed_count = 1).err);
+    create_acl(test.source, (struct stele_acl_binding){STELE_RESOURCE_TOPIC, "*", STELE_PATTERN_LITERAL, "User:*", "*",
+                                                       STELE_OPERATION_ALL, STELE_PERMISSION_ALLOW});
+    deny(test.source, acl);
+    expect(COMPARE(&test), STELE_OK, "group:gs unchecked:group-configs", "share group");
+    assert_ok(
+        ACT(&test, ALTER, .definition.excluded_groups = "gs", .changed = NAMES("excluded_groups"), .changed_count = 1)
+            .err);
+    const struct stele_alter_mirror_response response = COMPARE(&test, .wait_ms = 5000);
+    expect(response, STELE_OK, "", "");
+    bool is_said = false;
+    for (size_t i = 0; i < response.omission_count; i++)
+        is_said |= strstr(response.omissions[i].text, "--operation DescribeConfigs --group") != NULL;
+    assert_true(is_said);
+    world_pair_free(test.pair);
+}
+
 static void records_written(struct stele_metadata_change *change, enum stele_err err)
 {
     (void)change;
@@ -636,6 +697,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_change_is_found),
         cmocka_unit_test(test_a_healthy_mirror_names_what_it_leaves_out),
+        cmocka_unit_test(test_group_configs_must_be_set_here),
         cmocka_unit_test(test_retention_runs_at_the_source_until_the_promotion),
         cmocka_unit_test(test_a_promotion_of_some_topics),
         cmocka_unit_test(test_after_a_promotion_only_the_source_must_stand_still),
@@ -648,6 +710,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_failover_says_what_it_could_not_compare),
         cmocka_unit_test(test_hidden_names_stay_hidden),
         cmocka_unit_test(test_what_cannot_be_read_is_a_difference),
+        cmocka_unit_test(test_group_configs_that_cannot_be_read),
         cmocka_unit_test(test_groups_without_a_coordinator),
         cmocka_unit_test(test_an_item_that_matches_nothing),
         cmocka_unit_test(test_a_fetch_reports_the_throttle_time),

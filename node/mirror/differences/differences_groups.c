@@ -1,4 +1,5 @@
 #include "base/guard.h"
+#include "node/core/group_configs.h"
 #include "node/mirror/differences/differences.h"
 
 #include <stdio.h>
@@ -134,8 +135,8 @@ static void compare_group(const struct stele_compared_sides *sides, struct stele
     }
     if (group.before != NULL && group.before->is_share) {
         stele_findings_differ(sides->findings, group.place,
-                              "the position and the configs of a share group are not copied; set them here with stele "
-                              "group reset-offsets --create --share, and accept this difference");
+                              "the position of a share group is not copied; set it here with stele group "
+                              "reset-offsets --create --share, and accept this difference");
         return;
     }
     for (size_t i = 0; group.before != NULL && i < group.before->count; i++)
@@ -148,6 +149,66 @@ static void compare_group(const struct stele_compared_sides *sides, struct stele
     else if (group.count > 1)
         stele_findings_differ(sides->findings, group.place, "%s (%lld of its offsets differ)", group.text,
                               (long long)group.count);
+}
+
+/* The id, if a shell takes it as one word. */
+static const char *group_word(const char *id)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+    return id[0] != 0 && id[strspn(id, plain)] == 0 ? id : "GROUP";
+}
+
+/* A mirror copies none, so the operator sets each one here. */
+static void compare_config(const struct stele_compared_sides *sides, struct stele_arena *arena,
+                           const struct stele_inventory_group_config *config)
+{
+    const struct stele_finding_place place = {
+        .kind = "group-config", .subject = config->group_id, .group_id = config->group_id};
+    const struct stele_image_settings *settings =
+        stele_image_settings_of(stele_mirror_task_image(sides->task), STELE_SUBJECT_GROUP, config->group_id);
+    const struct stele_image_change *here = settings != NULL ? stele_image_setting(settings, config->name) : NULL;
+    const char *value = config->value;
+    char name[100], shown[STELE_ERROR_TEXT_BYTES];
+    struct stele_error error;
+    (void)stele_source_printable(config->name, name, sizeof(name));
+    if (stele_group_config_find(config->name, NULL) == NULL) {
+        stele_findings_omit(sides->findings, place, "Stele has no group config %s", name);
+    } else if (stele_group_config_to_store(arena, sides->task->active->node->settings, config->name, &value, &error) !=
+               STELE_OK) {
+        stele_findings_differ(sides->findings, place, "the source's %s cannot be set here: %s", name,
+                              stele_source_printable(error.text, shown, sizeof(shown)));
+    } else if ((here == NULL || here->value == NULL || strcmp(here->value, value) != 0) && STELE_GUARD(1373)) {
+        stele_findings_differ(sides->findings, place,
+                              "a mirror does not copy group configs; run stele config set --group %s %s=%s",
+                              group_word(config->group_id), name, stele_source_printable(value, shown, sizeof(shown)));
+    }
+}
+
+static bool has_share_group(const struct stele_offset_inventory *source, struct stele_mirror_selection *selection)
+{
+    for (size_t i = 0; i < source->group_count; i++) {
+        if (source->groups[i].is_share && stele_compared_is_selected(selection, source->groups[i].id))
+            return true;
+    }
+    return false;
+}
+
+/* A mirror of consumer groups does not need the right to read them. Those of a share group decide what it delivers. */
+static void compare_configs(const struct stele_compared_sides *sides, struct stele_mirror_selection *selection)
+{
+    const struct stele_error *error = &sides->now->group_configs_error;
+    const struct stele_finding_place place = {.kind = "unchecked", .subject = "group-configs"};
+    struct stele_arena arena;
+    stele_arena_init(&arena, sides->task->shard->env->mem, STELE_MEM_MIRRORS, 0);
+    for (const struct stele_inventory_group_config *at = sides->now->group_configs; at != NULL; at = at->next) {
+        if (stele_compared_is_selected(selection, at->group_id))
+            compare_config(sides, &arena, at);
+    }
+    stele_arena_deinit(&arena);
+    if (error->err == STELE_GROUP_AUTHORIZATION_FAILED && !has_share_group(&sides->now->groups, selection))
+        stele_findings_omit(sides->findings, place, "not all group configs are compared: %s", error->text);
+    else if (error->err != STELE_OK)
+        stele_findings_differ(sides->findings, place, "not all group configs are compared: %s", error->text);
 }
 
 /* False: it is incomplete, which is reported. */
@@ -179,6 +240,7 @@ static void compare_groups(const struct stele_compared_sides *sides, struct stel
         if (local->groups[i].count > 0 && (other == NULL || (other->count == 0 && !other->is_share)))
             compare_group(sides, selection, local->groups[i].id);
     }
+    compare_configs(sides, selection);
 }
 
 void stele_differences_of_groups(const struct stele_compared_sides *sides)

@@ -8,6 +8,7 @@
 
 enum { ARENA_BYTES_MAX = 128 << 20, BATCH_GROUPS = 128, BATCH_TOPICS = 200 };
 enum { KAFKA_RESOURCE_TOPIC = 2, KAFKA_DYNAMIC_TOPIC_CONFIG = 1 };
+enum { KAFKA_RESOURCE_GROUP = 32, KAFKA_DYNAMIC_GROUP_CONFIG = 8 };
 
 static void go_on(struct stele_source_inventory *inventory);
 
@@ -150,6 +151,73 @@ static void describe_configs(struct stele_source_inventory *inventory)
                  (struct stele_source_call){.api = STELE_SOURCE_DESCRIBE_CONFIGS,
                                             .broker_id = STELE_SOURCE_ANY_BROKER,
                                             .done = configs_described},
+                 &(union kafka_request){.describe_configs = {.resources = resources, .resources_count = count}});
+}
+
+/* The configs of groups. */
+
+static void take_group_configs(struct stele_source_inventory *inventory,
+                               const struct kafka_describe_configs_response_results *result)
+{
+    for (size_t i = 0; i < result->configs_count && inventory->error.err == STELE_OK; i++) {
+        const struct kafka_describe_configs_response_configs *config = &result->configs[i];
+        if (config->config_source != KAFKA_DYNAMIC_GROUP_CONFIG || config->value == NULL)
+            continue;
+        struct stele_inventory_group_config *kept = stele_arena_array(&inventory->arena, 1, sizeof(*kept));
+        if (kept == NULL) {
+            note_no_memory(inventory);
+            return;
+        }
+        *kept = (struct stele_inventory_group_config){.next = inventory->group_configs,
+                                                      .group_id = keep_text(inventory, result->resource_name),
+                                                      .name = keep_text(inventory, config->name),
+                                                      .value = keep_text(inventory, config->value)};
+        inventory->group_configs = kept;
+    }
+}
+
+static void group_configs_described(struct stele_source_call *call, const struct stele_error *error,
+                                    const struct stele_source_reply *reply)
+{
+    struct stele_source_inventory *inventory = inventory_of(call);
+    if (error != NULL)
+        inventory->error = *error;
+    for (size_t i = 0; error == NULL && i < reply->response->describe_configs.results_count; i++) {
+        const struct kafka_describe_configs_response_results *result = &reply->response->describe_configs.results[i];
+        if (result->error_code == 0)
+            take_group_configs(inventory, result);
+        else if (result->error_code == STELE_INVALID_REQUEST) /* Kafka 3 has no group configs; no empty id has any */
+            continue;
+        else if (inventory->group_configs_error.err == STELE_OK)
+            (void)stele_source_explain(inventory->task->source, call->api, result->error_code, "",
+                                       &inventory->group_configs_error);
+    }
+    go_on(inventory);
+}
+
+/* Moves on to the next group whose configs are read. False: there is none. */
+static bool seek_group_configs(struct stele_source_inventory *inventory)
+{
+    for (; inventory->next_group_config < inventory->groups.group_count; inventory->next_group_config++) {
+        const struct stele_inventory_group *group = &inventory->groups.groups[inventory->next_group_config];
+        if (group->count > 0 || group->is_share)
+            return true;
+    }
+    return false;
+}
+
+static void describe_group_configs(struct stele_source_inventory *inventory)
+{
+    struct kafka_describe_configs_request_resources resources[BATCH_GROUPS];
+    size_t count = 0;
+    while (count < BATCH_GROUPS && seek_group_configs(inventory))
+        resources[count++] = (struct kafka_describe_configs_request_resources){
+            .resource_type = KAFKA_RESOURCE_GROUP,
+            .resource_name = inventory->groups.groups[inventory->next_group_config++].id};
+    send_request(inventory,
+                 (struct stele_source_call){.api = STELE_SOURCE_DESCRIBE_CONFIGS,
+                                            .broker_id = STELE_SOURCE_ANY_BROKER,
+                                            .done = group_configs_described},
                  &(union kafka_request){.describe_configs = {.resources = resources, .resources_count = count}});
 }
 
@@ -334,6 +402,8 @@ static void go_on(struct stele_source_inventory *inventory)
         list_offsets(inventory);
     } else if (inventory->reads_configs && inventory->next_config < inventory->bound->count) {
         describe_configs(inventory);
+    } else if (inventory->reads_configs && reads_groups && seek_group_configs(inventory)) {
+        describe_group_configs(inventory);
     } else if (inventory->reads_acls && !inventory->has_asked_for_acls) {
         describe_acls(inventory);
     } else {

@@ -15,6 +15,12 @@ struct stele_inventory_topic {
     const char *problem;                       /* why configs or offsets are missing; may be NULL */
 };
 
+/** A config that is set on a group. */
+struct stele_inventory_group_config {
+    const struct stele_inventory_group_config *next;
+    const char *group_id, *name, *value;
+};
+
 /** -1: not known. */
 struct stele_inventory_log {
     int64_t start_offset, end_offset;
@@ -33,6 +39,9 @@ struct stele_source_inventory {
     struct stele_inventory_topic *topics; /* one for each bound topic */
     struct stele_inventory_log *logs;     /* from each bound topic's `first`; read after the groups */
     struct stele_offset_inventory groups;
+    /* Of share groups, and groups with offsets in the compared topics. The error is the first, and names no group. */
+    const struct stele_inventory_group_config *group_configs;
+    struct stele_error group_configs_error;
     uint64_t coordinators_digest; /* changes when groups change their coordinator, if the source shows that */
     struct stele_error acls_error;
     struct kafka_describe_acls_response acls;
@@ -41,7 +50,7 @@ struct stele_source_inventory {
     struct stele_source_call call;
     struct stele_arena arena, list_arena, request_arena;
     struct kafka_list_groups_response listed;
-    size_t next_broker, next_group, requested_groups, next_listing, next_config;
+    size_t next_broker, next_group, requested_groups, next_listing, next_config, next_group_config;
     bool has_asked_for_acls;
 };
 
