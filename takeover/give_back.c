@@ -267,6 +267,8 @@ static void convert(struct returning *work, const struct takeover_dir *dir)
         const struct stele_internal_kind *internal = to_downgrade(work, replica.topic);
         if (internal != NULL && replica.kind == STELE_DIR_LIVE)
             stele_takeover_downgrade_internal(run, internal->id, path.text);
+        else if (strcmp(replica.topic, STELE_OFFSETS_TOPIC_NAME) == 0 && replica.kind == STELE_DIR_LIVE)
+            stele_takeover_remove_replaced_groups(run, path.text);
         remove_stele_files(run, path.text);
     }
     write_checkpoints(run, dir->path);

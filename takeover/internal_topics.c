@@ -23,6 +23,11 @@ static int key_type(const struct stele_record *record)
     return record->key_bytes >= 2 ? stele_get_i16(record->key) : -1;
 }
 
+static bool is_skipped_type(int type)
+{
+    return type >= KEY_SHARE_FIRST && type <= KEY_STREAMS_LAST && type != KEY_PATTERN;
+}
+
 /* Checking. */
 
 struct checking {
@@ -43,7 +48,7 @@ static enum stele_err check_group_record(struct checking *work, const struct ste
         type == KEY_PATTERN)
         return err;
     work->skipped += record->value != NULL;
-    return type >= KEY_SHARE_FIRST && type <= KEY_STREAMS_LAST ? STELE_OK : STELE_CORRUPT;
+    return is_skipped_type(type) ? STELE_OK : STELE_CORRUPT;
 }
 
 static void check_record(void *arg, const struct stele_record *record)
@@ -124,80 +129,129 @@ void stele_takeover_check_running_internal(struct stele_takeover *run, const cha
     }
 }
 
-/* Share groups, on the way back. */
+/* Share groups, on the way back.
+ *
+ * Stele skips the records of Kafka's share groups and streams groups, and so lets another group take such an id. Kafka
+ * loads no group of a partition in which a consumer group's record follows them, so they are removed. */
 
-struct share_group {
-    struct share_group *next;
+struct noted_group {
+    struct noted_group *next;
     const char *id;
-    bool exists;
+    bool is_share;       /* it exists as a share group of Stele */
+    bool has_skipped;    /* it has records that Stele skips */
+    int64_t replaced_at; /* the last record of a classic or consumer group that follows one of those; 0: none */
 };
 
-struct share_search {
+struct group_search {
     struct stele_takeover *run;
     struct stele_arena arena;
-    struct share_group *groups; /* in the run's arena */
+    struct noted_group *groups; /* in the run's arena */
+    bool has_replaced, is_malformed;
 };
 
-static void note_share_group(struct share_search *work, const char *id, bool exists)
+/* The group id that follows the key's type. It has no zero byte at its end. */
+static struct stele_takeover_bytes group_of(const struct stele_record *record)
 {
-    struct share_group *group = work->groups;
-    while (group != NULL && strcmp(group->id, id) != 0)
-        group = group->next;
-    if (group == NULL && exists && (group = stele_takeover_alloc(work->run, 1, sizeof(*group))) != NULL) {
-        *group = (struct share_group){.next = work->groups, .id = stele_takeover_text(work->run, "%s", id)};
-        work->groups = group;
-    }
-    if (group != NULL)
-        group->exists = exists;
+    const int32_t count = record->key_bytes >= 4 ? stele_get_i16(record->key + 2) : -1;
+    return count >= 0 && count <= record->key_bytes - 4 ? (struct stele_takeover_bytes){record->key + 4, (size_t)count}
+                                                        : (struct stele_takeover_bytes){record->key, 0};
 }
 
-static void search_record(void *arg, const struct stele_record *record)
+static struct noted_group *find_group(struct noted_group *group, const struct stele_record *record)
 {
-    struct share_search *work = arg;
+    const struct stele_takeover_bytes id = group_of(record);
+    while (group != NULL && (strlen(group->id) != id.count || memcmp(group->id, id.bytes, id.count) != 0))
+        group = group->next;
+    return group;
+}
+
+static bool is_share_epoch(struct group_search *work, const struct stele_record *record)
+{
     struct stele_group_record group;
-    if (key_type(record) != STELE_GROUP_RECORD_EPOCH)
-        return;
     const enum stele_err err = stele_group_record_read(&work->arena, record->key, (size_t)record->key_bytes,
                                                        record->value, (size_t)record->value_bytes, &group);
     if (err == STELE_NO_MEMORY)
         (void)stele_takeover_check(work->run, err, "allocate", "memory");
-    else if (err == STELE_OK && group.type == STELE_GROUP_RECORD_EPOCH)
-        note_share_group(work, group.group_id, !group.is_tombstone && group.epoch.is_share);
     stele_arena_reset(&work->arena);
+    return err == STELE_OK && group.type == STELE_GROUP_RECORD_EPOCH && !group.is_tombstone && group.epoch.is_share;
+}
+
+static void search_record(void *arg, const struct stele_record *record)
+{
+    struct group_search *work = arg;
+    const int type = key_type(record);
+    if (type != KEY_CLASSIC_GROUP && type != STELE_GROUP_RECORD_EPOCH && !is_skipped_type(type))
+        return;
+    const bool is_share = type == STELE_GROUP_RECORD_EPOCH && is_share_epoch(work, record);
+    struct noted_group *group = find_group(work->groups, record);
+    if (group == NULL && (is_share || is_skipped_type(type)) &&
+        (group = stele_takeover_alloc(work->run, 1, sizeof(*group))) != NULL) {
+        const struct stele_takeover_bytes id = group_of(record);
+        group->id = stele_takeover_text(work->run, "%.*s", (int)id.count, (const char *)id.bytes);
+        group->next = work->groups;
+        work->groups = group;
+    }
+    if (group == NULL)
+        return;
+    if (type == STELE_GROUP_RECORD_EPOCH)
+        group->is_share = is_share;
+    if (is_skipped_type(type)) {
+        group->has_skipped = true;
+    } else if (group->has_skipped && STELE_GUARD(1374)) {
+        group->replaced_at = record->offset;
+        work->has_replaced = true;
+    }
 }
 
 static void search_batch(void *arg, const struct takeover_batch *batch)
 {
-    struct share_search *work = arg;
-    if ((batch->header.attributes & STELE_BATCH_CONTROL) == 0)
-        (void)stele_takeover_each_record(work->run, batch, search_record, work);
+    struct group_search *work = arg;
+    if ((batch->header.attributes & STELE_BATCH_CONTROL) == 0 &&
+        !stele_takeover_each_record(work->run, batch, search_record, work))
+        work->is_malformed = true;
+}
+
+static void search_groups(struct group_search *work, const char *dir)
+{
+    struct stele_takeover *run = work->run;
+    const struct takeover_names names = stele_takeover_list(run, dir);
+    stele_arena_init(&work->arena, run->env->mem, STELE_MEM_METADATA, 0);
+    for (size_t i = 0; i < names.count; i++) {
+        if (stele_takeover_ends_with(names.items[i], ".log") &&
+            !stele_takeover_scan(run, stele_takeover_path(run, dir, names.items[i]).text, 0, search_batch, work)
+                 .is_whole)
+            work->is_malformed = true;
+    }
+    stele_arena_deinit(&work->arena);
 }
 
 void stele_takeover_check_share_groups(struct stele_takeover *run, const char *dir)
 {
-    struct share_search work = {.run = run};
-    const struct takeover_names names = stele_takeover_list(run, dir);
-    stele_arena_init(&work.arena, run->env->mem, STELE_MEM_METADATA, 0);
-    for (size_t i = 0; i < names.count; i++) {
-        if (stele_takeover_ends_with(names.items[i], ".log"))
-            (void)stele_takeover_scan(run, stele_takeover_path(run, dir, names.items[i]).text, 0, search_batch, &work);
-    }
-    stele_arena_deinit(&work.arena);
-    for (const struct share_group *group = work.groups; group != NULL; group = group->next) {
-        if (group->exists)
+    struct group_search work = {.run = run};
+    search_groups(&work, dir);
+    if (work.has_replaced && work.is_malformed)
+        takeover_refuse(run, "%s has a corrupt record: start the cluster, and run stele doctor", dir);
+    for (const struct noted_group *group = work.groups; group != NULL; group = group->next) {
+        if (group->is_share)
             takeover_refuse(run,
                             "Kafka cannot hold the position of the share group %s: start Stele, note its offsets with "
                             "stele group describe, delete it, and make a new plan",
                             group->id);
+        else if (group->replaced_at > 0)
+            stele_takeover_report(run, STELE_TAKEOVER_NOTE,
+                                  "Kafka's earlier share or streams group %s does not return, because its id was used "
+                                  "again",
+                                  group->id);
     }
 }
 
-/* Downgrading. */
+/* Rewriting. */
 
-struct downgrading {
+struct rewriting {
     struct stele_takeover *run;
     enum stele_internal_id id;
-    struct stele_file *file; /* NULL: nothing is written */
+    struct noted_group *groups; /* NULL: a downgrade; otherwise only the records of replaced groups are removed */
+    struct stele_file *file;    /* NULL: nothing is written */
     int64_t pos;
     struct stele_batch_header header; /* of the batch that is being written */
     struct takeover_buffer batch;     /* reused */
@@ -250,7 +304,7 @@ static void downgrade_transaction(struct stele_reader *in, struct stele_writer *
     copy_bytes(in, out, 8 + 8); /* the times of the change and of the start */
 }
 
-static void append_varint(struct downgrading *work, int64_t number)
+static void append_varint(struct rewriting *work, int64_t number)
 {
     uint8_t bytes[10];
     struct stele_writer out = stele_writer_of(bytes, sizeof(bytes));
@@ -259,7 +313,7 @@ static void append_varint(struct downgrading *work, int64_t number)
 }
 
 /* The batch builder cannot skip offsets. These records have no headers. */
-static void append_record(struct downgrading *work, const struct stele_record *record)
+static void append_record(struct rewriting *work, const struct stele_record *record)
 {
     const int64_t time_delta = (int64_t)((uint64_t)record->timestamp - (uint64_t)work->header.base_timestamp);
     const int64_t offset_delta = record->offset - work->header.base_offset;
@@ -278,9 +332,17 @@ static void append_record(struct downgrading *work, const struct stele_record *r
     work->header.record_count++;
 }
 
+static void keep_unless_replaced(void *arg, const struct stele_record *record)
+{
+    struct rewriting *work = arg;
+    const struct noted_group *group = is_skipped_type(key_type(record)) ? find_group(work->groups, record) : NULL;
+    if (group == NULL || record->offset >= group->replaced_at)
+        append_record(work, record);
+}
+
 static void downgrade_record(void *arg, const struct stele_record *record)
 {
-    struct downgrading *work = arg;
+    struct rewriting *work = arg;
     const bool is_group = work->id == STELE_INTERNAL_OFFSETS;
     struct stele_reader in =
         stele_reader_of(record->value != NULL ? record->value : record->key, (size_t)record->value_bytes);
@@ -306,15 +368,16 @@ static void downgrade_record(void *arg, const struct stele_record *record)
     stele_mem_free(work->run->env->mem, bytes);
 }
 
-static void downgrade_batch(void *arg, const struct takeover_batch *batch)
+static void rewrite_batch(void *arg, const struct takeover_batch *batch)
 {
-    struct downgrading *work = arg;
+    struct rewriting *work = arg;
     const bool is_control = (batch->header.attributes & STELE_BATCH_CONTROL) != 0;
     work->batch.count = 0;
     stele_takeover_append(work->run, &work->batch, batch->bytes, is_control ? batch->count : STELE_BATCH_HEADER_BYTES);
     work->header = batch->header;
     work->header.record_count = 0;
-    if (!is_control && !stele_takeover_each_record(work->run, batch, downgrade_record, work))
+    if (!is_control && !stele_takeover_each_record(
+                           work->run, batch, work->groups != NULL ? keep_unless_replaced : downgrade_record, work))
         work->is_malformed = true;
     if (stele_takeover_has_failed(work->run) || work->file == NULL)
         return;
@@ -331,7 +394,7 @@ static void downgrade_batch(void *arg, const struct takeover_batch *batch)
     work->pos += (int64_t)work->batch.count;
 }
 
-static void downgrade_segment(struct downgrading *work, const char *dir, const char *name)
+static void rewrite_segment(struct rewriting *work, const char *dir, const char *name)
 {
     struct stele_takeover *run = work->run;
     struct stele_vfs *vfs = run->env->vfs;
@@ -342,7 +405,7 @@ static void downgrade_segment(struct downgrading *work, const char *dir, const c
         !stele_takeover_check(run, vfs->ops->open(vfs, next.text, flags, &work->file), "create", next.text))
         return;
     work->pos = 0;
-    const bool is_whole = stele_takeover_scan(run, path.text, 0, downgrade_batch, work).is_whole;
+    const bool is_whole = stele_takeover_scan(run, path.text, 0, rewrite_batch, work).is_whole;
     if (stele_takeover_check(run, is_whole && !work->is_malformed ? STELE_OK : STELE_CORRUPT, "convert", path.text) &&
         stele_takeover_check(run, vfs->ops->sync(work->file), "sync", next.text))
         (void)stele_takeover_check(run, vfs->ops->rename(vfs, next.text, path.text), "replace", path.text);
@@ -351,11 +414,11 @@ static void downgrade_segment(struct downgrading *work, const char *dir, const c
 
 void stele_takeover_check_downgrade(struct stele_takeover *run, enum stele_internal_id id, const char *dir)
 {
-    struct downgrading work = {.run = run, .id = id};
+    struct rewriting work = {.run = run, .id = id};
     const struct takeover_names names = stele_takeover_list(run, dir);
     for (size_t i = 0; i < names.count && !work.is_malformed; i++) {
         if (stele_takeover_ends_with(names.items[i], ".log") &&
-            !stele_takeover_scan(run, stele_takeover_path(run, dir, names.items[i]).text, 0, downgrade_batch, &work)
+            !stele_takeover_scan(run, stele_takeover_path(run, dir, names.items[i]).text, 0, rewrite_batch, &work)
                  .is_whole)
             work.is_malformed = true;
     }
@@ -364,9 +427,9 @@ void stele_takeover_check_downgrade(struct stele_takeover *run, enum stele_inter
                         dir);
 }
 
-void stele_takeover_downgrade_internal(struct stele_takeover *run, enum stele_internal_id id, const char *dir)
+static void rewrite_replica(struct rewriting work, const char *dir)
 {
-    struct downgrading work = {.run = run, .id = id};
+    struct stele_takeover *run = work.run;
     const struct takeover_names names = stele_takeover_list(run, dir);
     for (size_t i = 0; i < names.count; i++) {
         if (stele_takeover_ends_with(names.items[i], ".index") ||
@@ -375,6 +438,19 @@ void stele_takeover_downgrade_internal(struct stele_takeover *run, enum stele_in
     }
     for (size_t i = 0; i < names.count; i++) {
         if (stele_takeover_ends_with(names.items[i], ".log"))
-            downgrade_segment(&work, dir, names.items[i]);
+            rewrite_segment(&work, dir, names.items[i]);
     }
+}
+
+void stele_takeover_downgrade_internal(struct stele_takeover *run, enum stele_internal_id id, const char *dir)
+{
+    rewrite_replica((struct rewriting){.run = run, .id = id}, dir);
+}
+
+void stele_takeover_remove_replaced_groups(struct stele_takeover *run, const char *dir)
+{
+    struct group_search search = {.run = run};
+    search_groups(&search, dir);
+    if (search.has_replaced)
+        rewrite_replica((struct rewriting){.run = run, .id = STELE_INTERNAL_OFFSETS, .groups = search.groups}, dir);
 }

@@ -13,6 +13,9 @@ void stele_takeover_check_internal(struct stele_takeover *run, enum stele_intern
 void stele_takeover_check_running_internal(struct stele_takeover *run, const char *log_dir);
 /** Refuses a replica of __consumer_offsets with a share group of Stele, which Kafka would load as a consumer group. */
 void stele_takeover_check_share_groups(struct stele_takeover *run, const char *dir);
+/** Removes the records of Kafka's share groups and streams groups whose id a later group has taken. If there are any,
+ * it rewrites the segments as stele_takeover_downgrade_internal does. */
+void stele_takeover_remove_replaced_groups(struct stele_takeover *run, const char *dir);
 /** Refuses a replica that stele_takeover_downgrade_internal would fail on. */
 void stele_takeover_check_downgrade(struct stele_takeover *run, enum stele_internal_id id, const char *dir);
 /** Rewrites the segments in `dir` for a Kafka before 3.5, which knows no flexible values and skips no record. Offsets

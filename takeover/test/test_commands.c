@@ -491,6 +491,39 @@ static void test_only_kafkas_group_configs_and_no_share_group_go_back(void **sta
     refused(world, PLAN, "config unset --group g share.delivery.count.limit");
 }
 
+static bool contains(const uint8_t *bytes, size_t count, const char *text)
+{
+    for (size_t i = 0; i + strlen(text) <= count; i++) {
+        if (memcmp(bytes + i, text, strlen(text)) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Kafka had the share groups g and h. Stele has had a share group g too, and has deleted it. */
+static void test_a_deleted_share_group_does_not_go_back(void **state)
+{
+    (void)state;
+    const char *offsets = "/b/__consumer_offsets-0/00000000000000000001.log";
+    struct world *world = taken_over(KRAFT_4_4);
+    uint8_t bytes[1024];
+    world_append(world, offsets, 1, "000b000167", "00006f6c642d67"); /* the values end in old-g and old-h */
+    world_append(world, offsets, 2, "000b000168", "00006f6c642d68");
+    world_append(world, offsets, 3, "0003000167", "000000000001019b4e080000000000000001");
+    world_append(world, offsets, 4, "0003000167", NULL);
+    world_append(world, offsets, 5, "000b000167", "00006e65772d67"); /* new-g, as after an earlier give-back */
+    run_ok(world, PLAN);
+    run_ok(world, GIVE_BACK);
+    assert_non_null(strstr(world->findings, "N Kafka's earlier share or streams group g does not return"));
+    const size_t count = disk_read(world->disk, offsets, bytes, sizeof(bytes));
+    assert_false(contains(bytes, count, "old-g"));
+    assert_true(contains(bytes, count, "old-h") && contains(bytes, count, "new-g"));
+    disk_put_text(world->disk, METADATA "/quorum-state", ONE_VOTER);
+    run_ok(world, PLAN);
+    run_ok(world, APPLY); /* which reads every record */
+    world_free(world);
+}
+
 static void test_give_back(void **state)
 {
     (void)state;
@@ -705,6 +738,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_return_needs_kafkas_controllers),
         cmocka_unit_test(test_give_back_refuses),
         cmocka_unit_test(test_give_back),
+        cmocka_unit_test(test_a_deleted_share_group_does_not_go_back),
         cmocka_unit_test(test_only_kafkas_group_configs_and_no_share_group_go_back),
         cmocka_unit_test(test_foreign_files_are_refused),
         cmocka_unit_test(test_every_directory_must_be_named),

@@ -199,8 +199,9 @@ void world_append(struct world *world, const char *path, int64_t offset, const c
     append(world, path, offset,
            &(struct stele_record_in){.key = key_hex != NULL ? key : NULL,
                                      .key_bytes = key_hex != NULL ? (int32_t)stele_test_hex(key_hex, key, 256) : 0,
-                                     .value = value,
-                                     .value_bytes = (int32_t)stele_test_hex(value_hex, value, sizeof(value))});
+                                     .value = value_hex != NULL ? value : NULL,
+                                     .value_bytes =
+                                         value_hex != NULL ? (int32_t)stele_test_hex(value_hex, value, 256) : 0});
 }
 
 void world_add_hex(struct world *world, const char *hex)

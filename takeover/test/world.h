@@ -38,7 +38,7 @@ void world_assert_refused(struct world *world, enum command command, const char 
 /** Of all names and contents below a directory, without the locks. */
 uint32_t world_digest(struct world *world, const char *dir);
 
-/** Appends a batch with one record to a file. */
+/** Appends a batch with one record to a file. The key and the value may be NULL. */
 void world_append(struct world *world, const char *path, int64_t offset, const char *key_hex, const char *value_hex);
 /** Appends a record to the metadata of node 1. */
 void world_add_hex(struct world *world, const char *hex);
