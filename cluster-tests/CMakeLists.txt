@@ -302,6 +302,7 @@ foreach(name backup restore tier_chains tier_reads)
 endforeach()
 if(TARGET stele_guarded)
     target_sources(tier_reads_guarded PRIVATE ${PROJECT_SOURCE_DIR}/storage/log/evicted.c
+                                              ${PROJECT_SOURCE_DIR}/storage/log/log_tiered.c
                                               ${PROJECT_SOURCE_DIR}/storage/log/producer_state.c)
 endif()
 stele_test(test/test_cluster_request_time.c DEPS stele_one_partition)

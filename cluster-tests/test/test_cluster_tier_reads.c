@@ -395,6 +395,18 @@ static int64_t upload_producers(int64_t now_ms)
     return RECORDS + LOCAL_RECORDS;
 }
 
+static void move_replica(void)
+{
+    const int32_t target = partition()->leader_id % CLUSTER_NODES + 1;
+    const struct stele_reassigned_partition moved = {.topic = "t", .replicas = &target, .replica_count = 1};
+    assert_ok(ask(&(struct stele_request){.header.api = STELE_API_REASSIGN,
+                                          .body.reassign = {.partitions = &moved, .partition_count = 1}})
+                  ->body.reassign.results[0]
+                  .err);
+    cluster_nodes_run(&cluster, 10 * SECOND_US);
+    assert_int_equal(partition()->leader_id, target);
+}
+
 /* The new replica copies only the local part. The retries have other timestamps than the first attempts. */
 static void test_a_retry_is_found_in_the_bucket(void **state)
 {
@@ -404,14 +416,7 @@ static void test_a_retry_is_found_in_the_bucket(void **state)
     const int64_t first = upload_producers(now_ms);
     bucket.faults.refused_ops = SIM_BUCKET_ALL_OPS;
     assert_ok(send_batch(STRADDLER, 1, now_ms).err);
-    const int32_t target = partition()->leader_id % CLUSTER_NODES + 1;
-    const struct stele_reassigned_partition moved = {.topic = "t", .replicas = &target, .replica_count = 1};
-    assert_ok(ask(&(struct stele_request){.header.api = STELE_API_REASSIGN,
-                                          .body.reassign = {.partitions = &moved, .partition_count = 1}})
-                  ->body.reassign.results[0]
-                  .err);
-    cluster_nodes_run(&cluster, 10 * SECOND_US);
-    assert_int_equal(partition()->leader_id, target);
+    move_replica();
     assert_int_equal(send_batch(ONE_SHOT, 0, later_ms).err, STELE_NOT_ENOUGH_REPLICAS);
     assert_int_equal(send_batch(STRADDLER, 0, later_ms).err, STELE_NOT_ENOUGH_REPLICAS);
     assert_ok(send_batch(STRADDLER, 2, now_ms).err);
@@ -432,6 +437,31 @@ static void test_a_retry_is_found_in_the_bucket(void **state)
     assert_int_equal(retry_batch(STRADDLER, 0, later_ms).base_offset, first + 4);
     assert_int_equal(retry_batch(PRODUCER, 4, later_ms).err, STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
     assert_int_equal(retry_batch(PRODUCER, 3, later_ms).base_offset, end);
+}
+
+static void restart_with_default(const char *value)
+{
+    cluster_nodes_set(&cluster, "log.remote.storage.enable", value);
+    restart_nodes();
+}
+
+/* The topic stays tiered. The new replica restarts before it can read the bucket. */
+static void test_a_retry_is_found_after_the_default_is_turned_off(void **state)
+{
+    (void)state;
+    begin_tiered(1);
+    restart_with_default("true");
+    set_topic("remote.storage.enable", NULL);
+    const int64_t now_ms = stele_env_wall_ms(&cluster.env.env), first = upload_producers(now_ms);
+    restart_with_default("false");
+    bucket.faults.refused_ops = SIM_BUCKET_ALL_OPS;
+    move_replica();
+    assert_ok(send_batch(-1, -1, now_ms).err);
+    restart_nodes();
+    assert_int_equal(send_batch(ONE_SHOT, 0, now_ms).err, STELE_NOT_ENOUGH_REPLICAS);
+    bucket.faults.refused_ops = 0;
+    cluster_nodes_run(&cluster, 10 * SECOND_US);
+    assert_int_equal(retry_batch(ONE_SHOT, 0, now_ms).base_offset, first + 3);
 }
 
 static void test_a_restarted_node_takes_new_producers_without_the_bucket(void **state)
@@ -493,6 +523,7 @@ int main(int argc, char **argv)
         TEST(test_an_epoch_of_the_bucket_is_no_divergence),
         TEST(test_offsets_of_both_tiers),
         TEST(test_a_retry_is_found_in_the_bucket),
+        TEST(test_a_retry_is_found_after_the_default_is_turned_off),
         TEST(test_a_restarted_node_takes_new_producers_without_the_bucket),
         TEST(test_the_lag_of_an_offset_in_the_bucket),
     };

@@ -97,8 +97,10 @@ void stele_replica__take_state(struct stele_partition *partition)
     struct stele_replica *replica = &partition->replica;
     const struct stele_partition_state *state = &replica->state;
     if (!replica->has_state || partition->state != STELE_PARTITION_OPEN || replica->cut != STELE_CUT_NONE ||
-        stele_partition__is_held(partition) || awaits_truncation(partition, state) || awaits_tier(partition, state) ||
-        awaits_marks(partition, state))
+        stele_partition__is_held(partition))
+        return;
+    stele_partition__hold_tier(partition); /* before the log can restart */
+    if (awaits_truncation(partition, state) || awaits_tier(partition, state) || awaits_marks(partition, state))
         return;
     replica->has_state = false;
     if (is_old(replica, state))

@@ -225,6 +225,7 @@ void stele_evicted_load(struct stele_evicted *evicted, struct stele_mem *mem, co
                         struct stele_evicted_span *partial)
 {
     if (entry->producer_id == unseen_entry_id) {
+        evicted->is_tiered = true; /* the log is opened before its tier record is known */
         evicted->unseen_below = STELE_GUARD(1301) ? entry->last_offset : 0;
     } else if ((entry->producer_id - first_entry_id) % STELE_EVICTED_SPAN_ENTRIES == 0) {
         partial->first_id = ~entry->timestamp;

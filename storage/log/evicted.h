@@ -45,7 +45,7 @@ struct stele_evicted {
     struct stele_evicted_span *many; /* NULL until there are two spans, or if there was no memory */
     struct stele_evicted_span one;
     int count;
-    bool is_tiered;                      /* survives a clear */
+    bool is_tiered;                      /* the log is or was tiered; survives a clear */
     int64_t unseen_below;                /* the producer state began there, without a snapshot */
     int64_t window_offset;               /* the batches below it are older than the window */
     int64_t next_offset, next_ms;        /* what window_offset becomes at that monotonic time */

@@ -523,7 +523,8 @@ void stele_log_set_config(struct stele_log *log, const struct stele_log_config *
 {
     log->config = *config;
     stele_producers_set_expiration(log->producers, config->producer_id_expiration_ms);
-    stele_producers_evicted(log->producers)->is_tiered = config->remote_storage;
+    if (config->remote_storage) /* the tier record may follow later; see also stele_log_set_tiered */
+        stele_producers_evicted(log->producers)->is_tiered = true;
 }
 
 bool stele_log_is_failed(const struct stele_log *log)

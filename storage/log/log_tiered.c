@@ -1,11 +1,15 @@
 #include "storage/log/log_tiered.h"
 
+#include "base/guard.h"
+#include "storage/log/evicted.h"
 #include "storage/log/log_struct.h"
 
 void stele_log_set_tiered(struct stele_log *log, bool is_tiered, int64_t tiered_end)
 {
     log->is_tiered = is_tiered;
     log->tiered_end = tiered_end;
+    if (is_tiered && STELE_GUARD(1360))
+        stele_log_evicted(log)->is_tiered = true;
 }
 
 struct stele_evicted *stele_log_evicted(struct stele_log *log)

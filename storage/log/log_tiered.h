@@ -4,7 +4,8 @@
 
 #include "storage/log/log.h"
 
-/** In a tiered log, retention applies the local limits, and deletes nothing from `tiered_end` on. Not stored. */
+/** In a tiered log, retention applies the local limits, and deletes nothing from `tiered_end` on. The log also
+ * notes from then on which producers only the bucket knows, whatever its config says (evicted.h). Not stored. */
 void stele_log_set_tiered(struct stele_log *log, bool is_tiered, int64_t tiered_end);
 
 /** What the log knows of the producers that its table lacks (storage/log/evicted.h). */
