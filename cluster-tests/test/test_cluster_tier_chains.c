@@ -336,6 +336,22 @@ static void test_chunks_do_not_block_the_footers_that_lead_to_them(void **state)
     assert_in_range(cluster.world.now_us - began_us, 0, SECOND_US / 2);
 }
 
+/* Each reader takes one batch of a chunk and leaves. The budget holds no two chunks. */
+static void test_an_idle_chunk_makes_room_soon(void **state)
+{
+    (void)state;
+    stele_budget_set(shard()->env->mem, STELE_BUDGET_REMOTE, 100, 0);
+    for (int32_t i = 0; i < 5; i++) {
+        const int64_t began_us = cluster.world.now_us;
+        write_chain(i, 1);
+        while (!try_read(0))
+            await_change();
+        assert_in_range(cluster.world.now_us - began_us, 0, SECOND_US / 5);
+    }
+    cluster_nodes_run(&cluster, SECOND_US / 10); /* other shards could wait for that memory */
+    assert_int_equal(stele_budget_used(shard()->env->mem, STELE_BUDGET_REMOTE), 0);
+}
+
 /* No reader gives its buffer back, as if its connection had stalled. */
 static void test_stalled_readers_do_not_stop_others(void **state)
 {
@@ -368,6 +384,7 @@ int main(int argc, char **argv)
         TEST(test_lookups_agree_with_a_scan),
         TEST(test_more_readers_than_the_budget_holds_all_advance),
         TEST(test_chunks_do_not_block_the_footers_that_lead_to_them),
+        TEST(test_an_idle_chunk_makes_room_soon),
         TEST(test_stalled_readers_do_not_stop_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

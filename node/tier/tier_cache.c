@@ -26,8 +26,9 @@ enum {
     STALE_UNDER_PRESSURE_MS = 1000,
     UNREAD_MS = 50, /* a fetch that waits for a footer is back much sooner */
     TICK_MS = 500,
-    BLOCKED_TICK_MS = 5, /* nobody reports memory that other shards or connections free */
-    QUIET_FAILURES = 1,  /* these are retried at once, and no reader hears of them */
+    OVERDRAWN_TICK_MS = 25, /* other shards may wait for what this one holds */
+    BLOCKED_TICK_MS = 5,    /* nobody reports memory that other shards or connections free */
+    QUIET_FAILURES = 1,     /* these are retried at once, and no reader hears of them */
     RETRY_MS = 250,
     RETRY_DOUBLINGS_MAX = 4,
 };
@@ -42,7 +43,7 @@ struct item {
     int64_t bytes;                /* to load; of a ready footer, its memory */
     int64_t used_ms, retry_ms;    /* monotonic */
     int failure_count;            /* in a row */
-    bool is_awaited;              /* by a reader, not only by read-ahead */
+    bool is_awaited;              /* by a reader, not only by read-ahead; a chunk until it is read */
     bool is_urgent;               /* it was requested in its partition's turn */
     bool is_unread;               /* a footer whose reader has not come back for it yet */
 };
@@ -219,6 +220,12 @@ static int64_t used_of(const struct stele_tier_cache *cache)
     return stele_budget_used(cache->shard->env->mem, STELE_BUDGET_REMOTE);
 }
 
+/* Only then can a shard that holds nothing find no room. */
+static bool is_overdrawn(const struct stele_tier_cache *cache)
+{
+    return used_of(cache) > budget_of(cache) && cache->footer_bytes + cache->chunk_bytes > 0;
+}
+
 static bool fits(const struct stele_tier_cache *cache, int64_t bytes, int64_t limit)
 {
     const struct stele_mem *mem = cache->shard->env->mem;
@@ -317,8 +324,9 @@ static void start_queued(struct stele_tier_cache *cache)
     }
     if (cache->pieces != NULL) {
         const int64_t now_ms = stele_env_mono_ms(cache->shard->env);
+        const int64_t tick_ms = is_overdrawn(cache) && STELE_GUARD(1364) ? OVERDRAWN_TICK_MS : TICK_MS;
         stele_shard_arm(cache->shard, &cache->timer,
-                        is_blocked ? now_ms + BLOCKED_TICK_MS : now_ms - now_ms % TICK_MS + TICK_MS);
+                        is_blocked ? now_ms + BLOCKED_TICK_MS : now_ms - now_ms % tick_ms + tick_ms);
     }
 }
 
@@ -507,7 +515,10 @@ enum stele_tier_outcome stele_tier_cache_chunk(struct stele_tier_cache *cache, s
         *out_chunk = &chunk->shown;
         if (chunk->shown.buf != NULL && !is_ahead)
             end_turn(cache, find_turn(cache, &piece->key.owner));
-        return use(cache, &chunk->item, is_ahead);
+        const enum stele_tier_outcome outcome = use(cache, &chunk->item, is_ahead);
+        if (outcome == STELE_TIER_READY && !is_ahead)
+            chunk->item.is_awaited = false;
+        return outcome;
     }
     if (!is_ahead && !has_spare_room(cache, bytes))
         bytes = 0;
@@ -571,6 +582,20 @@ static void give_up_on_readers(struct stele_tier_cache *cache, int64_t before_ms
     }
 }
 
+/* A chunk stays until the reader that it was loaded for has come back, so every load lets a reader advance. */
+static void drop_idle_chunks(struct stele_tier_cache *cache, int64_t before_ms)
+{
+    struct stele_list *list = &cache->lists[KEPT];
+    for (struct stele_list *at = list->next; at != list;) {
+        struct item *item = STELE_CONTAINER_OF(at, struct item, link);
+        at = at->next;
+        if (item->used_ms >= before_ms)
+            return;
+        if (!is_footer(item) && !item->is_awaited)
+            drop(cache, item);
+    }
+}
+
 static void tick(struct stele_timer *timer)
 {
     struct stele_tier_cache *cache = STELE_CONTAINER_OF(timer, struct stele_tier_cache, timer);
@@ -581,6 +606,11 @@ static void tick(struct stele_timer *timer)
     drop_unused(cache, KEPT, now_ms - (has_pressure ? STALE_UNDER_PRESSURE_MS : STALE_MS));
     if (is_blocked)
         give_up_on_readers(cache, now_ms - UNREAD_MS);
+    if ((is_blocked || is_overdrawn(cache)) && cache->counts[LOADING] == 0 && STELE_GUARD(1363)) {
+        drop_idle_chunks(cache, now_ms - UNREAD_MS);
+        if (!is_blocked && is_overdrawn(cache))
+            evict_footers(cache);
+    }
     if (now_ms >= cache->sweep_ms) {
         cache->sweep_ms = now_ms + TICK_MS;
         drop_unused(cache, QUEUED, now_ms - STALE_MS);

@@ -4,7 +4,8 @@
  * The budget `remote` bounds the caches of all shards, with the chunks that connections are still sending.
  *  1. Read-ahead starts only below two thirds of the budget, and only while no reader's load waits.
  *  2. A reader's load that finds no room waits in a queue. It evicts only what has been read or is stale, so many
- * readers slow each other down but do not discard each other's work.
+ *     readers slow each other down but do not discard each other's work. When nothing is loading, it also evicts idle
+ *     chunks that no reader waits for. So does every shard while the budget is exceeded.
  *  3. A shard that holds little may exceed the budget, so that other shards cannot starve it. So may the footer of
  *     a head that leads to cached chunks, when nothing else is loading. All shards together stay below one and a half
  *     times the budget, unless a single block or footer is larger.
