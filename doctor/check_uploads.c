@@ -1,5 +1,5 @@
-/* Tiered and backed-up partitions whose calls to the bucket fail, by cause, uploads that lag without a failure, and a
- * controller that cannot back the metadata up. */
+/* Tiered and backed-up partitions whose calls to the bucket fail, by cause, uploads that lag without a failure,
+ * superseded backups, and a controller that cannot back the metadata up. */
 #include "base/bucket.h"
 #include "doctor/rules.h"
 
@@ -25,7 +25,7 @@ static const struct {
                              "Allow s3:PutObject, s3:GetObject, s3:DeleteObject and s3:ListBucket for the prefix."},
     [STELE_BUCKET_NO_BUCKET] = {"missing", "finds no bucket at remote.storage.url",
                                 "Create or mount it, or correct remote.storage.url. If the right bucket has lost the "
-                                "object CLUSTER_ID/bucket, create that with one byte or more."},
+                                "object that the cause names, create that with one byte or more."},
     [STELE_BUCKET_NO_OBJECT] = {"object_missing", "misses an object that someone has deleted",
                                 "Put it back, and remove any lifecycle rule that deletes objects under the prefix."},
     [STELE_BUCKET_SETUP] = {"setup", "is not set up for the bucket", "Correct what the cause names."},
@@ -115,9 +115,27 @@ static void report_lag(struct stele_survey *survey, int32_t node_id, const struc
         "Unless the backlog shrinks, give the node more bandwidth, or spread the writes over more partitions.");
 }
 
+static void report_superseded(struct stele_survey *survey, int32_t node_id, const struct affected *affected)
+{
+    const struct stele_replica_health *first = affected->first;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_BUCKET, "backup_superseded", STELE_SEVERITY_WARNING, node_id,
+                           "Records that were backed up are lost in %s that node %d leads",
+                           stele_rule_count(survey, affected->subjects.count, "partition"), (int)node_id);
+    stele_rule_cause(survey, finding,
+                     "A leader lacked them, as after an unclean election, and its log has replaced the backup. The log "
+                     "of %s/%d ended at offset %lld, and its backup at offset %lld.",
+                     stele_rule_prose(survey, first->topic), (int)first->partition,
+                     (long long)first->tiers->superseded_offset, (long long)first->tiers->superseded_end_offset);
+    stele_rule_subjects(survey, finding, &affected->subjects);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                   "If you need the records, read the old objects with stele dump. This shows how long they are kept.",
+                   "backup status");
+}
+
 static void check_node(struct stele_survey *survey, int32_t node_id)
 {
-    struct affected failing[CAUSE_COUNT] = {{.first = NULL}}, lagging = {.first = NULL};
+    struct affected failing[CAUSE_COUNT] = {{.first = NULL}}, lagging = {.first = NULL}, superseded = {.first = NULL};
     for (size_t i = 0; i < survey->replica_count; i++) {
         const struct stele_replica_health *replica = survey->replicas[i].health;
         if (survey->replicas[i].node->id != node_id || replica->tier_count == 0)
@@ -129,6 +147,8 @@ static void check_node(struct stele_survey *survey, int32_t node_id)
                 replica);
         else if (lags(replica->tiers))
             add(survey, &lagging, replica);
+        if (replica->tiers->superseded_end_offset > 0 && replica->tiers->local_start_offset >= 0) /* of the leader */
+            add(survey, &superseded, replica);
     }
     for (int cause = 0; cause < CAUSE_COUNT; cause++) {
         if (failing[cause].first != NULL)
@@ -136,6 +156,8 @@ static void check_node(struct stele_survey *survey, int32_t node_id)
     }
     if (lagging.first != NULL)
         report_lag(survey, node_id, &lagging);
+    if (superseded.first != NULL)
+        report_superseded(survey, node_id, &superseded);
 }
 
 static void report_first_write(struct stele_survey *survey, int32_t node_id, int cause, const char *failure)

@@ -7,6 +7,7 @@ struct command {
     struct stele_client *client;
     struct stele_backup_description *backup;
     struct stele_document document;
+    cJSON *superseded;
     int64_t lost_offsets, unknown_count; /* the latter counts partitions */
     int64_t failing_count;               /* partitions whose leader reports a failure */
     char failure[800];                   /* of the first of them */
@@ -20,8 +21,19 @@ static int64_t offset_of(const struct stele_offsets *offsets, size_t number)
     return is_known ? offsets->partitions[number]->offset : -1;
 }
 
+static void add_superseded(struct command *command, const struct stele_log_description *log, const char *topic)
+{
+    struct stele_document *document = &command->document;
+    cJSON *row = stele_document_row(document, command->superseded);
+    stele_document_text(document, row, "topic", topic);
+    stele_document_number(document, row, "partition", log->partition);
+    stele_document_number(document, row, "log_end_offset", log->tier->superseded_offset);
+    stele_document_number(document, row, "backup_end_offset", log->tier->superseded_end_offset);
+    stele_document_number(document, row, "kept_until_ms", log->tier->superseded_until_ms);
+}
+
 /* The controller knows only of its own requests to the bucket. Returns how many partitions fail; -1: not known. */
-static int64_t count_failures(struct command *command, const char *topic)
+static int64_t ask_leaders(struct command *command, const char *topic)
 {
     struct stele_log_descriptions *logs = NULL;
     int64_t count = 0;
@@ -29,6 +41,8 @@ static int64_t count_failures(struct command *command, const char *topic)
         return -1;
     for (size_t i = 0; i < logs->log_count; i++) {
         const struct stele_log_description *log = logs->logs[i];
+        if (log->tier != NULL && log->tier->superseded_end_offset > 0)
+            add_superseded(command, log, topic);
         if (log->tier == NULL || log->tier->failure[0] == 0)
             continue;
         count++;
@@ -47,7 +61,7 @@ static void add_topic(struct command *command, cJSON *list, const struct stele_b
     int64_t saved = 0, lost = 0, unknown_count = 0;
     if (stele_topic_offsets(command->client, topic->name, STELE_OFFSET_EARLIEST, &starts).code == 0)
         (void)stele_topic_offsets(command->client, topic->name, STELE_OFFSET_LATEST, &ends);
-    const int64_t failing_count = ends != NULL ? count_failures(command, topic->name) : -1;
+    const int64_t failing_count = ends != NULL ? ask_leaders(command, topic->name) : -1;
     cJSON *row = stele_document_row(document, list);
     stele_document_text(document, row, "topic", topic->name);
     cJSON *ranges = stele_document_list(document, row, "ranges");
@@ -93,10 +107,25 @@ static void add_backup(struct command *command)
     stele_document_text(document, document->root, "cause", backup->failure[0] != 0 ? backup->cause : NULL);
     stele_document_text(document, document->root, "failure", backup->failure[0] != 0 ? backup->failure : NULL);
     cJSON *list = stele_document_list(document, document->root, "topics");
+    command->superseded = stele_document_list(document, document->root, "superseded");
     for (size_t i = 0; i < backup->topic_count; i++)
         add_topic(command, list, backup->topics[i]);
     stele_document_known(document, document->root, "lost_offsets",
                          command->unknown_count == 0 && backup->hidden_count == 0 ? command->lost_offsets : -1);
+}
+
+static void view_superseded(const struct stele_cli *cli, const cJSON *list)
+{
+    static const struct stele_view_column columns[] = {{"topic", "TOPIC", STELE_VIEW_TEXT},
+                                                       {"partition", "PARTITION", STELE_VIEW_TEXT},
+                                                       {"log_end_offset", "LOG ENDED AT", STELE_VIEW_TEXT},
+                                                       {"backup_end_offset", "BACKUP ENDED AT", STELE_VIEW_TEXT},
+                                                       {"kept_until_ms", "OBJECTS KEPT UNTIL", STELE_VIEW_TIME},
+                                                       {NULL, NULL, STELE_VIEW_TEXT}};
+    if (cJSON_GetArraySize(list) == 0)
+        return;
+    (void)puts("\nThese logs have lost records that only the objects of a superseded backup still hold:");
+    stele_view_table(stdout, list, columns, cli->is_exact);
 }
 
 static void view(const struct stele_cli *cli, const cJSON *root)
@@ -116,6 +145,7 @@ static void view(const struct stele_cli *cli, const cJSON *root)
     stele_view_fields(stdout, root, fields, cli->is_exact);
     (void)puts("");
     stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "topics"), columns, cli->is_exact);
+    view_superseded(cli, cJSON_GetObjectItemCaseSensitive(root, "superseded"));
 }
 
 static int judge(const struct stele_cli *cli, const struct command *command)

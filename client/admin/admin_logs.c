@@ -201,7 +201,10 @@ static const struct stele_tier_description *make_tier(struct stele_answer_memory
                                               .local_start_offset = from->local_start_offset,
                                               .waiting_offsets = from->waiting_offsets,
                                               .waiting_bytes = from->waiting_bytes,
-                                              .failure = stele_answer_text(memory, from->message)};
+                                              .failure = stele_answer_text(memory, from->message),
+                                              .superseded_offset = from->superseded_offset,
+                                              .superseded_end_offset = from->superseded_end_offset,
+                                              .superseded_until_ms = from->superseded_until_ms};
     return to;
 }
 

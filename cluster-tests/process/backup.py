@@ -202,6 +202,7 @@ def a_leader_without_the_bucket(cluster: Cluster) -> None:
     cluster.create_topic("orders")
     produce(cluster, "orders", range(10))
     wait_for_backup(cluster)
+    assert cluster.json("backup", "status")["superseded"] == []
     (directory,) = bucket.glob("*/*/0")
     directory.rename(cluster.work / "aside")
     directory.touch()

@@ -985,20 +985,53 @@ static void keep_warning(struct sim_server *server, const struct stele_trace_eve
         (void)snprintf(warning, sizeof(warning), "%s", event->text);
 }
 
-static void test_a_leader_that_lacks_backed_up_records_warns(void **state)
+/* Returns the record of the backup, which ends at offset 10. The new leader's log ends at 4. */
+static struct stele_tier_record supersede_backup(const char *retention_ms)
 {
-    (void)state;
     begin_with_bucket(2);
+    set_topic("retention.ms", retention_ms);
     set_cluster("remote.backup.enable", "true");
     put_batches(2);
     take_out(others[1]);
     put_batches(3);
     await_uploads();
+    const struct stele_tier_record old = *tier();
     cluster.nodes[others[1] - 1].traced = keep_warning;
     fail_over_to(others[1]);
+    return old;
+}
+
+static void test_a_leader_that_lacks_backed_up_records_warns(void **state)
+{
+    (void)state;
+    (void)supersede_backup("-1");
     assert_non_null(
         strstr(warning, "the log, which ends at offset 4, lacks records of its backup, which ends at offset 10"));
     end_with_bucket();
+}
+
+/* The objects go when their offsets are deleted, or when their time is over. */
+static void test_a_superseded_backup_is_kept(void **state)
+{
+    (void)state;
+    for (int expires = 0; expires < 2; expires++) {
+        const struct stele_tier_record old = supersede_backup(expires ? "30000" : "-1");
+        put_batches(expires ? 1 : 4);
+        await_uploads();
+        cluster_nodes_start(&cluster);
+        cluster_nodes_until(&cluster, is_whole, "the old leader follows");
+        kill_node(partition()->leader_id, SIM_DEATH_KILL);
+        run_ms(12 * DELETE_DELAY_MS);
+        assert_true(status().superseded_offset == 4 && status().superseded_end_offset == 10);
+        assert_true(tier()->first.nonce != old.first.nonce && chain_of(&old).record_count == 10);
+        if (expires)
+            run_ms(20000);
+        else
+            assert_ok(trim(10).err);
+        expect_no_garbage();
+        assert_int_equal(status().superseded_end_offset, 0);
+        end_with_bucket();
+    }
 }
 
 /* Defaults. */
@@ -1107,6 +1140,41 @@ static void test_nothing_is_uploaded_to_another_bucket(void **state)
         assert_true(first == 0 || tier()->first.nonce == first);
     }
     assert_int_equal(chain_of(tier()).record_count, 4);
+    end_with_bucket();
+}
+
+/* The first controller has a bucket of its own, and is cut off while it writes the marker. */
+static void test_a_deposed_controller_marks_no_bucket(void **state)
+{
+    (void)state;
+    static const int places[] = {0};
+    begin_nodes(1, "remote.upload.interval.ms", "200");
+    sim_bucket_init(&bucket, &cluster.world);
+    sim_bucket_init(&aside, &cluster.world);
+    aside.faults.held_ops = PUTS;
+    for (int i = 0; i < CLUSTER_NODES; i++)
+        cluster.nodes[i].bucket = &aside;
+    begin_topic(places, 1, "1");
+    for (int i = 0; i < 2; i++) {
+        kill_node(others[i], SIM_DEATH_KILL);
+        cluster.nodes[others[i] - 1].bucket = &bucket;
+    }
+    aside.faults.held_ops = 0;
+    run_ms(100);
+    assert_int_equal(aside.count, 1);
+    kill_node(controller, SIM_DEATH_KILL);
+    for (int i = 0; i < 2; i++)
+        sim_server_start(&cluster.nodes[others[i] - 1]);
+    run_ms(10000);
+    assert_int_equal(bucket.count, 1);
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_whole, "the first controller leads the partition");
+    set_topic("remote.storage.enable", "true");
+    put_batches(1);
+    run_ms(2000);
+    assert_true(aside.count == 1 && tier()->end_offset == 0 && status().cause == STELE_BUCKET_NO_BUCKET);
+    cluster_nodes_stop(&cluster);
+    sim_bucket_deinit(&aside);
     end_with_bucket();
 }
 
@@ -1230,10 +1298,12 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_backup_advances_while_it_is_replaced),
         cmocka_unit_test(test_a_replacement_keeps_its_progress_through_outages),
         cmocka_unit_test(test_a_leader_that_lacks_backed_up_records_warns),
+        cmocka_unit_test(test_a_superseded_backup_is_kept),
         cmocka_unit_test(test_no_default_turns_tiering_off),
         cmocka_unit_test(test_no_file_deletes_the_records_in_the_bucket),
         cmocka_unit_test(test_a_tiered_log_is_never_compacted),
         cmocka_unit_test(test_nothing_is_uploaded_to_another_bucket),
+        cmocka_unit_test(test_a_deposed_controller_marks_no_bucket),
         cmocka_unit_test(test_a_late_first_marker_is_no_failure_at_first),
         cmocka_unit_test(test_an_upload_that_went_astray_is_not_committed),
         cmocka_unit_test(test_an_emptied_bucket_is_used_again_with_a_new_marker),

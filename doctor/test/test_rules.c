@@ -97,6 +97,12 @@ static void test_uploads(void **state)
     leader->tiers = &tier;
     leader->tier_count = 1;
     expect("");
+    tier.superseded_offset = 4;
+    tier.superseded_end_offset = 10;
+    expect("w:bucket.backup_superseded@1");
+    assert_contains(report.findings[0]->cause, "orders/0 ended at offset 4, and its backup at offset 10");
+    assert_fix(0, 0, "stele backup status");
+    tier.superseded_offset = tier.superseded_end_offset = 0;
     tier.waiting_ms++;
     expect("w:bucket.upload_lags@1");
     assert_fix(0, 0, "stele log explain orders/0");

@@ -20,6 +20,7 @@ struct stele_backup_round {
     struct stele_snapshot_uploader *uploader;
     struct stele_pending pending; /* listed while the bucket has the call */
     bool is_calling;
+    int64_t marker_id;
     uint8_t marker;
     struct stele_bucket_call call;
     struct stele_active_turn turn;
@@ -182,11 +183,14 @@ static void committed(struct stele_active_turn *turn, enum stele_err err)
 static void commit(struct stele_active_turn *turn)
 {
     struct stele_backup_round *round = STELE_CONTAINER_OF(turn, struct stele_backup_round, turn);
-    const struct stele_backup_record marked = {.snapshot_offset = STELE_MARKER_ONLY_OFFSET};
+    const struct stele_backup_record *last = &turn->active->mlog->image.backup;
+    const struct stele_backup_record marked = {.snapshot_offset = STELE_MARKER_ONLY_OFFSET,
+                                               .marker_id = round->marker_id};
     const struct stele_metadata_record record = {.kind = STELE_METADATA_BACKUP,
                                                  .u.backup = round->ends != NULL ? round->ends->snapshot : marked};
-    /* This node may have lost the quorum and won it again since the snapshot. */
-    const bool is_stale = record.u.backup.snapshot_offset < turn->active->mlog->image.backup.snapshot_offset;
+    /* This node may have lost the quorum and won it again since the upload. */
+    const bool is_stale = record.u.backup.snapshot_offset < last->snapshot_offset ||
+                          (last->snapshot_offset > 0 && record.u.backup.marker_id != last->marker_id);
     const enum stele_err err = is_stale ? STELE_NOT_CONTROLLER : stele_active_add(turn, &record);
     if (err == STELE_OK) {
         stele_active_write(turn);
@@ -233,8 +237,9 @@ static enum stele_err take_snapshot(struct stele_backup_round *round)
     const enum stele_err err = stele_metadata_snapshot_make(env, &mlog->image, &at, &round->snapshot);
     if (err != STELE_OK)
         return err;
-    round->ends =
-        stele_backup_ends_new(&mlog->image, &(struct stele_backup_record){at.end_offset, stele_env_wall_ms(env)});
+    const struct stele_backup_record record = {
+        .snapshot_offset = at.end_offset, .snapshot_ms = stele_env_wall_ms(env), .marker_id = round->marker_id};
+    round->ends = stele_backup_ends_new(&mlog->image, &record);
     round->parts = stele_mem_array(env->mem, STELE_MEM_METADATA, (size_t)round->snapshot.count, sizeof(*round->parts));
     if (round->ends == NULL || round->parts == NULL)
         return STELE_NO_MEMORY;
@@ -257,6 +262,16 @@ static void put_snapshot(struct stele_backup_round *round)
                                               .put = {.parts = round->parts, .part_count = round->snapshot.count}});
 }
 
+/* The id is the time of this controller's first attempt. A single node could repeat its epoch after a restart. */
+static void put_marker(struct stele_backup_round *round)
+{
+    struct stele_snapshot_uploader *uploader = round->uploader;
+    if (uploader->marker_id == 0)
+        uploader->marker_id = stele_max_i64(stele_env_wall_ms(env_of(uploader)), 1);
+    round->marker_id = uploader->marker_id;
+    call_marker(round, stele_bucket_marker_write(uploader->active->node, round->marker_id));
+}
+
 static void begin_round(struct stele_timer *timer)
 {
     struct stele_snapshot_uploader *uploader = STELE_CONTAINER_OF(timer, struct stele_snapshot_uploader, timer);
@@ -273,10 +288,11 @@ static void begin_round(struct stele_timer *timer)
         return;
     }
     round->uploader = uploader;
+    round->marker_id = uploader->active->mlog->image.backup.marker_id;
     if (needs_marker(uploader->active))
-        call_marker(round, stele_bucket_marker_write(uploader->active->node));
+        put_marker(round);
     else if (STELE_GUARD(1280))
-        call_marker(round, stele_bucket_marker_read(uploader->active->node, &round->marker));
+        call_marker(round, stele_bucket_marker_read(uploader->active->node, round->marker_id, &round->marker));
     else
         put_snapshot(round);
 }
@@ -288,7 +304,7 @@ static void forget(struct stele_snapshot_uploader *uploader)
     stele_timer_cancel(uploader->active->shard->wheel, &uploader->timer);
     stele_mem_free(env_of(uploader)->mem, uploader->uploaded);
     uploader->uploaded = NULL;
-    uploader->backoff_ms = 0;
+    uploader->backoff_ms = uploader->marker_id = 0;
     uploader->cause = STELE_BUCKET_OK;
     uploader->failure[0] = '\0';
 }

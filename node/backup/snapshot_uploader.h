@@ -22,6 +22,7 @@ struct stele_snapshot_uploader {
     int64_t covered_offset;             /* the metadata below it needs no further snapshot */
     int64_t began_ms;                   /* of the last round, monotonic */
     int64_t backoff_ms;                 /* 0: its snapshot was committed */
+    int64_t marker_id;                  /* which this controller tries to write; 0: none yet */
     enum stele_bucket_cause cause;      /* why it failed */
     char failure[STELE_BUCKET_TEXT_BYTES];
 };

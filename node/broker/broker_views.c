@@ -114,6 +114,7 @@ void stele_broker_publish_view(struct stele_broker *broker)
     int32_t controller_id = node->is_clustered ? mlog->quorum.election.leader_id : node->node_id;
     struct stele_metadata_view *view = stele_shard_view(broker->shard);
     node->feature_level = mlog->image.level;
+    node->marker_id = mlog->image.backup.marker_id;
     node->backup_offset = mlog->image.backup.snapshot_offset;
     if (view != NULL && view->offset == mlog->applied_offset && view->controller_id == controller_id) {
         node->is_view_stale = false;

@@ -183,6 +183,7 @@ struct stele_node_context {
     _Atomic int32_t feature_level; /* the cluster's, as far as this node has applied the metadata; 0: not known yet */
     _Atomic bool is_view_stale;    /* there was no memory to publish the latest metadata */
     _Atomic int64_t backup_offset; /* the newest metadata snapshot in the bucket has the records below it */
+    _Atomic int64_t marker_id;     /* node/core/bucket_marker.h; 0: none is committed */
 
     /* The voters' time, published by the clock monitor. The base is written first and read last. */
     _Atomic enum stele_clock_basis clock_basis;

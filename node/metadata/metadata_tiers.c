@@ -68,6 +68,9 @@ struct stele_tier_status stele_tier_status_of(const struct stele_tier_record *ti
                                       .local_start_offset = -1,
                                       .local_retention_ms = -1,
                                       .local_retention_bytes = -1,
+                                      .superseded_offset = tier->superseded_offset,
+                                      .superseded_end_offset = tier->superseded_end_offset,
+                                      .superseded_until_ms = tier->superseded_until_ms,
                                       .message = ""};
 }
 

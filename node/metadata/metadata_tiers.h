@@ -26,6 +26,13 @@ static inline bool stele_tier_has_pieces(const struct stele_tier_record *tier)
     return tier->head.footer_bytes > 0;
 }
 
+/** Whether the record keeps this object of its partition for a superseded backup, whatever its chain names. */
+static inline bool stele_tier_keeps_superseded(const struct stele_tier_record *tier,
+                                               const struct stele_piece_ref *object)
+{
+    return tier->superseded_version > 0 && object->nonce >> 32 <= (uint64_t)tier->superseded_version;
+}
+
 /** Whether the fields of a partition's record agree with each other. */
 bool stele_tier_is_valid(const struct stele_tier_record *tier);
 /** The data bytes of the pieces that are still needed. */

@@ -10,6 +10,7 @@
 #include <string.h>
 
 enum { READ_FAILURE_MS = 300000 }; /* for so long, the status reports a read that has failed */
+enum { SUPERSEDED_KEPT_MS_MAX = 7 * 24 * 3600 * 1000 };
 
 const char stele_upload_service_kind = 0;
 
@@ -31,8 +32,10 @@ int64_t stele_partition__start_offset(const struct stele_partition *partition)
 
 void stele_partition__take_tier(struct stele_partition *partition, const struct stele_tier_record *record)
 {
-    if (record != partition->tier.record && record != NULL && (record->is_outdated || !stele_tier_has_pieces(record)))
+    if (record != partition->tier.record && record != NULL && (record->is_outdated || !stele_tier_has_pieces(record))) {
         partition->tier.lead.has_diverged = false;
+        partition->tier.lead.superseded_until_ms = 0;
+    }
     if (stele_tier_or_none(record)->end_offset < stele_partition__tier(partition)->end_offset)
         stele_partition__forget_hints(partition);
     stele_tier_unref(partition->tier.record);
@@ -136,10 +139,16 @@ void stele_partition__outdate_backup(struct stele_partition *partition)
     partition->tier.lead.has_diverged = true;
     if (!is_news)
         return;
+    const struct stele_log_config *config = &partition->config;
+    const bool expires = config->cleanup_delete && config->retention_ms >= 0;
+    partition->tier.lead.superseded_offset = stele_log_end_offset(partition->log);
+    partition->tier.lead.superseded_until_ms =
+        stele_max_i64(stele_partition__clock(partition).timestamp_ms, 1) +
+        stele_min_i64(expires ? config->retention_ms : INT64_MAX, SUPERSEDED_KEPT_MS_MAX);
     stele_piece_prefix(&tier->head.cluster_id, &(struct stele_piece_owner){tier->topic_id, tier->partition}, prefix);
     (void)snprintf(text, sizeof(text),
                    "the log, which ends at offset %lld, lacks records of its backup, which ends at offset %lld and is "
-                   "now replaced; to keep them, copy the objects below %s within remote.delete.delay.ms",
+                   "now replaced; its objects stay below %s for the time that stele backup status shows",
                    (long long)stele_log_end_offset(partition->log), (long long)tier->end_offset, prefix);
     stele_trace(partition->shard->env, STELE_TRACE_TIER_FAILED, partition->name, text, 0, 0, 0);
 }

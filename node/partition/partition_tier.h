@@ -22,6 +22,8 @@ struct stele_tier_lead {
     int64_t wanted_start;                     /* the records below it are to be deleted from both tiers */
     int64_t waiting_ms;                       /* monotonic, since when an upload has been pending; 0: none is */
     int64_t tombstones_held_ms;               /* see stele_uploaded_hold_tombstones */
+    int64_t superseded_offset;                /* with the next, for the record that outdates the backup */
+    int64_t superseded_until_ms;              /* 0: its objects need not be kept */
     int32_t cause;                            /* of the uploader's last failure; 0: none */
     char *failure;                            /* NULL: none, or there was no memory */
 };
@@ -52,7 +54,7 @@ bool stele_partition__is_backed_up(const struct stele_partition *partition);
 bool stele_partition__is_proposing(const struct stele_partition *partition);
 /** Whether a deletion of records must be committed in a tier record first. */
 bool stele_partition__is_tiered(const struct stele_partition *partition);
-/** Tells the log what retention may delete. */
+/** Tells the log whether it is tiered, and what retention may delete. */
 void stele_partition__hold_tier(struct stele_partition *partition);
 /** Of a leader: deletes the records below `offset`, which is at most the high watermark. A tiered partition does that
  * later. Errors: those of stele_log_set_start_offset. */
@@ -63,7 +65,7 @@ int64_t stele_partition__deleted_offset(const struct stele_partition *partition)
 /** Whether the log lacks records that the bucket has, or has others there. `state` is the one to lead with. */
 bool stele_partition__diverges_from_tier(const struct stele_partition *partition,
                                          const struct stele_partition_state *state);
-/** Of a backup that diverges: has it replaced, and warns. */
+/** Of a backup that diverges: has it replaced and its objects kept, and warns. */
 void stele_partition__outdate_backup(struct stele_partition *partition);
 /** In a mirror's TRUNCATING state: the offset from which the bucket must give up its records too. */
 int64_t stele_partition__truncated_tier_end(const struct stele_partition *partition);

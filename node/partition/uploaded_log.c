@@ -65,6 +65,8 @@ struct stele_uploaded_log stele_uploaded_log_of(struct stele_partition *partitio
         .is_proposing = partition->tier.is_reporting || stele_partition__is_proposing(partition),
         .is_backed_up = stele_partition__is_backed_up(partition),
         .has_diverged = partition->tier.lead.has_diverged,
+        .superseded_offset = partition->tier.lead.superseded_offset,
+        .superseded_until_ms = partition->tier.lead.superseded_until_ms,
         .is_copy = stele_mirror_part_copies(&partition->mirror),
         .start_offset = stele_log_start_offset(log),
         .stable_offset = stable_offset,

@@ -24,6 +24,8 @@ struct stele_uploaded_log {
     bool has_diverged;  /* the backup has records that the log has lost */
     bool is_copy;       /* a mirror copies it, so the source decides retention */
 
+    int64_t superseded_offset, superseded_until_ms; /* for the record of a divergence; 0: no objects are to be kept */
+
     int64_t start_offset, stable_offset, high_watermark; /* of the local log */
     int64_t bytes, waiting_bytes; /* of the local log; of its part from tier->end_offset to stable_offset */
     int64_t gaps_below, tombstone_horizon;

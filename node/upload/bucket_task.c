@@ -72,6 +72,10 @@ static void called(struct stele_bucket_call *call)
 {
     struct stele_bucket_task *task = STELE_CONTAINER_OF(call, struct stele_bucket_task, call);
     task->is_calling = false;
+    if (call->get.into == &task->marker && task->marker_id != task->shard->node->marker_id && !task->is_cancelled) {
+        stele_bucket_task_check(task, task->next); /* the marker was committed during the call */
+        return;
+    }
     if (call->get.into == &task->marker)
         stele_bucket_marker_explain(task->shard->node, call);
     if (task->is_cancelled)
@@ -97,7 +101,8 @@ void stele_bucket_task_call(struct stele_bucket_task *task, stele_bucket_step *n
 
 void stele_bucket_task_check(struct stele_bucket_task *task, stele_bucket_step *next)
 {
-    task->call = stele_bucket_marker_read(task->shard->node, &task->marker);
+    task->marker_id = task->shard->node->marker_id;
+    task->call = stele_bucket_marker_read(task->shard->node, task->marker_id, &task->marker);
     stele_bucket_task_call(task, next);
 }
 

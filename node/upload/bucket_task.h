@@ -28,6 +28,7 @@ struct stele_bucket_task {
     struct stele_piece_footer *leaf;
     struct stele_piece_ref loading;
     uint8_t *loaded;
+    int64_t marker_id;
     uint8_t marker;
     bool is_calling;
     stele_bucket_step *next, *after_load;

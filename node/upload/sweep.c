@@ -31,16 +31,22 @@ static void deleted(struct stele_bucket_task *task)
     go_on(task);
 }
 
-static void delete_entry(struct sweep *sweep)
+/* True: the object is kept. Otherwise a call is under way. */
+static bool discard_entry(struct sweep *sweep)
 {
+    if (stele_tier_keeps_superseded(&sweep->order.tier, &sweep->object) && STELE_GUARD(1361)) {
+        sweep->at++;
+        return true;
+    }
     sweep->task.call = (struct stele_bucket_call){.op = STELE_BUCKET_DELETE};
     memcpy(sweep->task.call.key, sweep->entries[sweep->at++].key, STELE_BUCKET_KEY_BYTES);
     stele_bucket_task_call(&sweep->task, deleted);
+    return false;
 }
 
 static void look_up_again(struct stele_bucket_task *task);
 
-/* True: the chain names the object. Otherwise a call is under way. */
+/* True: the object stays. Otherwise a call is under way. */
 static bool look_up(struct sweep *sweep)
 {
     struct stele_piece_entry entry;
@@ -52,9 +58,7 @@ static bool look_up(struct sweep *sweep)
         sweep->at++;
         return true;
     }
-    if (step != STELE_PIECE_DEEPER)
-        delete_entry(sweep);
-    return false;
+    return step != STELE_PIECE_DEEPER && discard_entry(sweep);
 }
 
 static void look_up_again(struct stele_bucket_task *task)
@@ -97,7 +101,8 @@ static void go_on(struct stele_bucket_task *task)
                                                 ? STELE_OBJECT_GARBAGE
                                                 : stele_upload_fate(&order->tier, order->leader_epoch, &sweep->object);
         if (fate == STELE_OBJECT_GARBAGE) {
-            delete_entry(sweep);
+            if (discard_entry(sweep))
+                continue;
             return;
         }
         if (fate == STELE_OBJECT_OPEN || !order->is_audit) {

@@ -83,6 +83,30 @@ static bool changes_start(const struct stele_uploaded_log *log, struct stele_tie
     return start > tier->start_offset;
 }
 
+static bool releases_superseded(const struct stele_uploaded_log *log)
+{
+    const struct stele_tier_record *tier = log->tier;
+    return tier->superseded_version > 0 &&
+           (log->expiry_ms >= tier->superseded_until_ms || tier->start_offset >= tier->superseded_end_offset);
+}
+
+void stele_upload_keep_superseded(const struct stele_uploaded_log *log, struct stele_tier_record *next)
+{
+    const struct stele_tier_record *tier = log->tier,
+                                   *kept = releases_superseded(log) ? stele_tier_or_none(NULL) : tier;
+    next->superseded_offset = kept->superseded_offset;
+    next->superseded_end_offset = kept->superseded_end_offset;
+    next->superseded_until_ms = kept->superseded_until_ms;
+    next->superseded_version = kept->superseded_version;
+    if (!next->is_outdated || tier->is_outdated || log->superseded_until_ms == 0)
+        return;
+    next->superseded_offset =
+        stele_min_i64(log->superseded_offset, kept->superseded_version > 0 ? kept->superseded_offset : INT64_MAX);
+    next->superseded_end_offset = stele_max_i64(tier->end_offset, kept->superseded_end_offset);
+    next->superseded_until_ms = stele_max_i64(log->superseded_until_ms, kept->superseded_until_ms);
+    next->superseded_version = tier->version;
+}
+
 static bool plan_commit(const struct stele_uploaded_log *log, const struct stele_upload_memory *memory,
                         struct stele_tier_record *out_next)
 {
@@ -100,7 +124,8 @@ static bool plan_commit(const struct stele_uploaded_log *log, const struct stele
     if (changes_mode(log, memory, out_next) || (tier->version > 0 && changes_start(log, out_next)))
         return true;
     *out_next = *tier;
-    return memory->has_lost_draft && STELE_GUARD(1286); /* a new version makes its pieces garbage */
+    return releases_superseded(log) ||
+           (memory->has_lost_draft && STELE_GUARD(1286)); /* a new version makes its pieces garbage */
 }
 
 static void plan_seek(const struct stele_uploaded_log *log, struct stele_upload_plan *plan)

@@ -8,7 +8,8 @@
  *     a draft, which only this leader knows, until it has passed both the old one and the compacted range. So every
  *     committed chain restores a past state. Meanwhile the old chain grows too, if the log still continues it.
  *  5. What needs no request to the bucket is committed first, so that it also works during an outage.
- *  6. A divergence is in the leader's first record, because no later leader looks behind that record's epoch. */
+ *  6. A divergence is in the leader's first record, because no later leader looks behind that record's epoch.
+ *  7. From that record on, the superseded objects are kept, until their time is over or their offsets are deleted. */
 #ifndef STELE_NODE_UPLOAD_UPLOAD_PLAN_H
 #define STELE_NODE_UPLOAD_UPLOAD_PLAN_H
 
@@ -65,6 +66,9 @@ void stele_upload_add(const struct stele_uploaded_log *log, const struct stele_p
                       struct stele_tier_record *next);
 /** Whether `next` may replace the log's record. */
 bool stele_upload_is_complete(const struct stele_uploaded_log *log, const struct stele_tier_record *next);
+
+/** Sets what `next` says of superseded objects. Every record passes through this before it is proposed. */
+void stele_upload_keep_superseded(const struct stele_uploaded_log *log, struct stele_tier_record *next);
 
 /** The nonce of a piece that is uploaded on top of the record of `version`. `serial` must rise with each piece. */
 uint64_t stele_upload_nonce(int32_t version, uint32_t serial);

@@ -17,13 +17,15 @@ enum {
 /* Commits. */
 
 static void propose(struct stele_upload_entry *entry, struct stele_partition *partition,
-                    const struct stele_tier_record *tier, struct stele_tier_record next)
+                    const struct stele_uploaded_log *log, struct stele_tier_record next)
 {
+    const struct stele_tier_record *tier = log->tier;
+    stele_upload_keep_superseded(log, &next);
     if (stele_tier_has_pieces(&next) && (next.end_offset != tier->end_offset || next.head.nonce != tier->head.nonce))
         next.last_epoch = stele_uploaded_epoch_before(partition, next.end_offset);
     entry->proposed_version = tier->version + 1;
     entry->propose_ms = stele_upload__now(entry) + REFUSED_MS;
-    if (stele_uploaded_propose(partition, &next) != STELE_OK)
+    if (stele_uploaded_propose(partition, &next) != STELE_OK || next.superseded_version < tier->superseded_version)
         entry->garbage.orphan_version = entry->proposed_version;
 }
 
@@ -68,7 +70,7 @@ static void changed(struct stele_bucket_task *task)
         is_proposed = log.leader_epoch == change->leader_epoch && log.tier->version == change->base_version &&
                       !log.is_proposing && finishes(entry, partition, &log, change);
         if (is_proposed)
-            propose(entry, partition, log.tier, change->next);
+            propose(entry, partition, &log, change->next);
         if (is_proposed && task->head != NULL)
             stele_uploaded_note_head(partition, task->head);
     }
@@ -169,7 +171,7 @@ static int64_t commit(struct stele_upload_entry *entry, struct stele_partition *
                       const struct stele_uploaded_log *log, const struct stele_tier_record *next)
 {
     if (entry->proposed_version <= log->tier->version || stele_upload__now(entry) >= entry->propose_ms)
-        propose(entry, partition, log->tier, *next);
+        propose(entry, partition, log, *next);
     return entry->propose_ms;
 }
 
