@@ -174,6 +174,8 @@ static const char *find_leak(struct sim_bucket *bucket, const struct stele_image
             continue;
         const struct stele_image_topic *topic = stele_image_topic_of(image, &owner.topic_id);
         const struct stele_tier_record *tier = topic == NULL ? NULL : topic->partitions[owner.partition].tier;
+        if (tier != NULL && stele_tier_keeps_superseded(tier, &ref))
+            continue;
         if (tier == NULL || (tier == before && ref.base_offset < end_offset))
             return object->key;
         before = tier;
@@ -192,7 +194,8 @@ static bool has_chain(struct sim_bucket *bucket, const struct stele_tier_record 
         struct stele_piece_owner owner;
         struct stele_piece_ref ref;
         if (stele_piece_key_parse(bucket->objects[i].key, &owner, &ref) && owner.partition == tier->partition &&
-            stele_uuid_equal(&owner.topic_id, &tier->topic_id) && ref.base_offset <= offset)
+            stele_uuid_equal(&owner.topic_id, &tier->topic_id) && ref.base_offset <= offset &&
+            (tier->is_outdated || !stele_tier_keeps_superseded(tier, &ref)))
             offset = stele_max_i64(offset, tier_piece_end(bucket, &bucket->objects[i]));
     }
     return offset >= tier->end_offset;
