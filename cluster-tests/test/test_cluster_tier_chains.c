@@ -17,6 +17,7 @@ static struct stele_tier_chain chain;
 static struct stele_piece_footer *head;
 static int64_t timestamps[OFFSETS_MAX]; /* -1: no record */
 static int64_t changes;
+static bool has_first_block; /* of some piece */
 static int fanout;
 
 static void changed(struct stele_shard *shard, const struct stele_piece_owner *owner,
@@ -24,7 +25,7 @@ static void changed(struct stele_shard *shard, const struct stele_piece_owner *o
 {
     (void)shard;
     (void)owner;
-    (void)call;
+    has_first_block = has_first_block || (call != NULL && call->get.pos == 0);
     changes++;
 }
 
@@ -319,7 +320,7 @@ static bool try_read(int64_t offset)
     return true;
 }
 
-/* The budget does not hold the head's footer beside a chunk, and an unused chunk is evicted only after a second. */
+/* The budget does not hold the head's footer beside a chunk. */
 static void test_chunks_do_not_block_the_footers_that_lead_to_them(void **state)
 {
     (void)state;
@@ -330,6 +331,22 @@ static void test_chunks_do_not_block_the_footers_that_lead_to_them(void **state)
         await_change();
     assert_false(try_read(40)); /* evicts the head */
     assert_true(try_read(0));
+    const int64_t began_us = cluster.world.now_us;
+    while (!try_read(80))
+        await_change();
+    assert_in_range(cluster.world.now_us - began_us, 0, SECOND_US / 2);
+}
+
+/* A chunk whose reader has not come back is evicted only after a second. */
+static void test_an_unread_chunk_does_not_block_the_head(void **state)
+{
+    (void)state;
+    fanout = STELE_PIECE_FANOUT;
+    write_chain(0, PIECES);
+    stele_budget_set(shard()->env->mem, STELE_BUDGET_REMOTE, (int64_t)head->memory_bytes / 5 * 4, 0);
+    for (has_first_block = false; !has_first_block; await_change())
+        assert_false(try_read(0));
+    assert_false(try_read(40)); /* evicts the head */
     const int64_t began_us = cluster.world.now_us;
     while (!try_read(80))
         await_change();
@@ -350,6 +367,21 @@ static void test_an_idle_chunk_makes_room_soon(void **state)
     }
     cluster_nodes_run(&cluster, SECOND_US / 10); /* other shards could wait for that memory */
     assert_int_equal(stele_budget_used(shard()->env->mem, STELE_BUDGET_REMOTE), 0);
+}
+
+static void test_a_budget_below_one_footer_stops_no_read(void **state)
+{
+    (void)state;
+    write_chain(0, PIECES);
+    stele_budget_set(shard()->env->mem, STELE_BUDGET_REMOTE, 100, 0);
+    for (int64_t offset = 0; offset >= 0;) {
+        const int64_t began_us = cluster.world.now_us;
+        while (next_record(offset) >= 0 && !try_read(offset)) {
+            await_change();
+            assert_in_range(cluster.world.now_us - began_us, 0, SECOND_US / 2);
+        }
+        offset = next_record(offset) >= 0 ? offset + 37 : -1;
+    }
 }
 
 /* No reader gives its buffer back, as if its connection had stalled. */
@@ -384,7 +416,9 @@ int main(int argc, char **argv)
         TEST(test_lookups_agree_with_a_scan),
         TEST(test_more_readers_than_the_budget_holds_all_advance),
         TEST(test_chunks_do_not_block_the_footers_that_lead_to_them),
+        TEST(test_an_unread_chunk_does_not_block_the_head),
         TEST(test_an_idle_chunk_makes_room_soon),
+        TEST(test_a_budget_below_one_footer_stops_no_read),
         TEST(test_stalled_readers_do_not_stop_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

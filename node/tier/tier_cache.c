@@ -275,6 +275,14 @@ static bool is_head_of_a_chunk(struct stele_tier_cache *cache, const struct item
     return false;
 }
 
+/* A budget that is too small for one block, or for the footers that lead to it, must not stop all reads. */
+static int64_t oversize_of(const struct stele_tier_cache *cache, const struct item *item)
+{
+    const int64_t budget = budget_of(cache);
+    const bool has_large_footer = item->piece->item.bytes > budget / 4 && STELE_GUARD(1365);
+    return has_large_footer ? cache->footer_bytes + item->bytes : item->bytes > budget / 2 ? item->bytes : 0;
+}
+
 static bool make_room(struct stele_tier_cache *cache, const struct item *item)
 {
     const int64_t budget = budget_of(cache), bytes = item->bytes;
@@ -283,7 +291,7 @@ static bool make_room(struct stele_tier_cache *cache, const struct item *item)
     evict_footers(cache);
     const bool is_idle = cache->counts[LOADING] == 0 && (cache->chunk_bytes == 0 || is_head_of_a_chunk(cache, item));
     if (is_idle || cache->chunk_bytes + cache->footer_bytes + bytes <= share_of(cache) / 4)
-        return fits(cache, bytes, budget / 2 * 3 + (is_idle && bytes > budget / 2 ? bytes : 0));
+        return fits(cache, bytes, budget / 2 * 3 + (is_idle ? oversize_of(cache, item) : 0));
     return fits(cache, bytes, budget);
 }
 

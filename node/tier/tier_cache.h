@@ -8,7 +8,7 @@
  *     chunks that no reader waits for. So does every shard while the budget is exceeded.
  *  3. A shard that holds little may exceed the budget, so that other shards cannot starve it. So may the footer of
  *     a head that leads to cached chunks, when nothing else is loading. All shards together stay below one and a half
- *     times the budget, unless a single block or footer is larger.
+ *     times the budget, unless it is too small for one block and its footers.
  *  4. No load starts that would leave less than an eighth of memory.limit for other requests.
  *
  * A piece or chunk is valid until the shard's loop runs again, or until the next call that is not a read-ahead. */
