@@ -132,8 +132,8 @@ static void write_done(struct stele_job *job)
     formation->file = formation->next;
     if (formation->file.stage != STELE_FORM_EMPTY)
         stele_uuid_text(&formation->file.cluster_id, id);
-    stele_trace(formation->shard->env, STELE_TRACE_CLUSTER_FORMED, id, stage_text(formation), formation->file.node_id,
-                0, 0);
+    stele_trace(formation->shard->env, STELE_TRACE_CLUSTER_FORMATION, id, stage_text(formation),
+                formation->file.node_id, 0, 0);
     if (formation->is_ended)
         stele_node_check_stopped(formation->shard->node);
     else
