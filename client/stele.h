@@ -1564,7 +1564,7 @@ STELE_EXPORT void stele_mirror_descriptions_free(struct stele_mirror_description
 
 struct stele_mirror_difference {
     /* "records", "behind" (the copy has not reached the source's end), "log-start", "topic", "config", "group", "acl",
-     * "item" (of a list, which matches nothing), or "unchecked" (a side could not be read). */
+     * "group-config", "item" (of a list, which matches nothing), or "unchecked" (a side could not be read). */
     const char *kind;
     const char *topic;
     int32_t partition;
