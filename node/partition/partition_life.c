@@ -301,7 +301,6 @@ void stele_partition_free(struct stele_partition *partition)
     stele_checkpoint_ask_drop(&partition->names.record);
     stele_checkpoint_ask_drop(&partition->truncation.lowering);
     stele_checkpoint_ask_drop(&partition->refetch.checkpoint);
-    stele_checkpoint_ask_drop(&partition->retention.checkpoint);
     stele_checkpoint_ask_drop(&partition->replica.start_sync.ask);
     if (partition->log != NULL)
         stele_log_on_failure(partition->log, NULL, NULL); /* nothing would settle the event */

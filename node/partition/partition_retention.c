@@ -45,23 +45,6 @@ static void unlink_done(struct stele_job *job)
     stele_partition__job_done(partition);
 }
 
-/* After a failed round too: a full disk needs the space. */
-static void run_unlink(struct stele_partition *partition, enum stele_err round_err)
-{
-    (void)round_err;
-    partition->retention.unlink_job = (struct stele_job){.work = unlink_work, .done = unlink_done};
-    stele_partition__run(partition, &partition->retention.unlink_job);
-}
-
-/* Until the manifest has a deletion, only the log's state file and the *.deleted files tell it from a loss. With a long
- * file.delete.delay.ms, a periodic round has recorded it. */
-static bool is_ahead_of_manifest(const struct stele_partition *partition)
-{
-    const int64_t round_ms = partition->shard->node->limits.checkpoint_ms;
-    return partition->retention.has_deleted && STELE_GUARD(1382) &&
-           (is_low_on_space(partition) || partition->config.file_delete_delay_ms / 2 < round_ms);
-}
-
 static void unlink_fired(struct stele_timer *timer)
 {
     struct stele_partition *partition = STELE_CONTAINER_OF(timer, struct stele_partition, retention.unlink_timer);
@@ -82,12 +65,8 @@ static void unlink_fired(struct stele_timer *timer)
         stele_partition__arm_unlink(partition);
         return;
     }
-    const bool waits = is_ahead_of_manifest(partition);
-    partition->retention.has_deleted = false;
-    if (waits)
-        stele_checkpoint_ask(&partition->retention.checkpoint, partition, run_unlink);
-    else
-        run_unlink(partition, STELE_OK);
+    partition->retention.unlink_job = (struct stele_job){.work = unlink_work, .done = unlink_done};
+    stele_partition__run(partition, &partition->retention.unlink_job);
 }
 
 void stele_partition__arm_unlink(struct stele_partition *partition)
@@ -181,7 +160,6 @@ void stele_partition_retain(struct stele_partition *partition)
     /* A full disk or no memory: the next round tries again. */
     (void)err;
     const bool has_deleted = deleted > 0 || stele_log_start_offset(partition->log) > start_offset;
-    partition->retention.has_deleted = partition->retention.has_deleted || deleted > 0;
     if (has_deleted || has_rolled)
         partition->shard->is_changed = true;
     if (has_deleted)

@@ -3,17 +3,14 @@
 #define STELE_NODE_PARTITION_PARTITION_RETENTION_H
 
 #include "node/core/context.h"
-#include "node/partition/partition_checkpoint.h"
 #include "storage/log/retention.h"
 
 struct stele_retention {
     bool is_due;              /* a check came during a flush or a compaction pass, and is repeated after it */
     struct stele_timer timer; /* a check ahead of the shard's next one */
     struct stele_timer unlink_timer;
-    bool has_deleted;                       /* since the last unlink began */
-    struct stele_checkpoint_ask checkpoint; /* that the unlink waits for */
     struct stele_job unlink_job;
-    int64_t *unlink_bases; /* NULL: no unlink is under way */
+    int64_t *unlink_bases; /* NULL: the job does not run */
     int unlink_count;
     enum stele_err unlink_err;
 };

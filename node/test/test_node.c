@@ -344,34 +344,6 @@ static void test_stop_closes_logs_in_parallel(void **state)
     }
 }
 
-/* The node is killed as soon as the files of a deleted segment are gone, and the log's state file is lost too. */
-static void test_the_manifest_has_a_deletion_before_its_files_go(void **state)
-{
-    struct node_world *world = node_world_new(1, 1);
-    struct stele_uuid topic_id;
-    struct stele_vfs *vfs = sim_disk_vfs(world->disk);
-    (void)state;
-    node_world_set(world, "log.dirs", "a");
-    node_world_start(world);
-    struct node_conn *conn = node_world_greet(world, 1);
-    assert_ok(node_conn_create_topic(conn, "t", 1, &topic_id));
-    assert_int_equal(produce_err(conn, &topic_id, 0), STELE_OK);
-    assert_ok(node_world_stop(world));
-    node_world_set(world, "log.retention.bytes", "0");
-    node_world_set(world, "log.retention.check.interval.ms", "1000");
-    node_world_set(world, "log.segment.delete.delay.ms", "0");
-    node_world_start(world);
-    node_world_pass(world, 1500);
-    assert_false(exists(world, "a/t-0/00000000000000000000.log"));
-    assert_false(exists(world, "a/t-0/00000000000000000000.log.deleted"));
-    node_world_crash(world, SIM_DISK_KILL);
-    assert_ok(vfs->ops->unlink(vfs, "a/t-0/stele-log-state"));
-    node_world_start(world);
-    assert_false(exists(world, "a/t-0/00000000000000000000.log")); /* recovery creates one for a lost segment */
-    assert_int_equal(node_conn_produce(node_world_greet(world, 1), &topic_id, 0)->offset, 1);
-    node_world_free(world);
-}
-
 int main(int argc, char **argv)
 {
 #ifdef STELE_MUTATIONS
@@ -390,7 +362,6 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_stop_does_not_sync_unwritten_logs),
         cmocka_unit_test(test_stop_syncs_six_times_per_written_log),
         cmocka_unit_test(test_stop_closes_logs_in_parallel),
-        cmocka_unit_test(test_the_manifest_has_a_deletion_before_its_files_go),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
