@@ -118,7 +118,7 @@ enum stele_err stele_log_state_sync(struct stele_vfs *vfs, const char *dir)
         err = vfs->ops->sync(file);
         vfs->ops->close(file);
     }
-    return err == STELE_NO_SPACE ? STELE_OK : err;
+    return err;
 }
 
 static enum stele_err create_empty(struct stele_vfs *vfs, const char *path)

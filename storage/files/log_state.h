@@ -58,7 +58,7 @@ void stele_log_state_encode(const struct stele_log_state *state, uint8_t out_slo
  * NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir,
                                                      struct stele_log_state *out_state);
-/** Syncs the file, but not its name. A full disk is no error. Errors: IO, NOT_FOUND, NO_MEMORY. */
+/** Syncs the file, but not its name. Errors: IO, NO_SPACE, NOT_FOUND, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_state_sync(struct stele_vfs *vfs, const char *dir);
 /** Writes the next generation, and with `syncs` makes it and its name durable. If a write finds no space, the file
  * becomes the mark and `generation` is 0, so that the caller may go on without leaving an outdated state. Errors: IO,

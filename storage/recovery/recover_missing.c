@@ -37,12 +37,15 @@ static enum stele_err sync_after_kill(struct stele_recovery *rec)
 {
     if (rec->open->was_clean)
         return STELE_OK;
-    if ((rec->files.has_state || rec->files.has_compaction) && STELE_GUARD(1381))
-        rec->is_changed = true;
-    const enum stele_err err =
-        rec->known.generation > 0 && STELE_GUARD(1380) ? stele_log_state_sync(rec->env->vfs, rec->open->dir) : STELE_OK;
-    return err == STELE_OK ? err
-                           : stele_recovery_fail(rec, err, NULL, "the file " STELE_LOG_STATE_FILE " cannot be synced");
+    struct stele_vfs *vfs = rec->env->vfs;
+    enum stele_err err = STELE_OK;
+    if (rec->known.generation > 0 && STELE_GUARD(1380))
+        err = stele_log_state_sync(vfs, rec->open->dir);
+    if (err == STELE_OK && (rec->files.has_state || rec->files.has_compaction) && STELE_GUARD(1381))
+        err = vfs->ops->sync_dir(vfs, rec->open->dir);
+    if (err == STELE_OK || err == STELE_NO_SPACE) /* a full disk must not keep the log closed */
+        return STELE_OK;
+    return stele_recovery_fail(rec, err, NULL, "the file " STELE_LOG_STATE_FILE " cannot be synced");
 }
 
 /* What was read may be in the page cache alone, and must be durable before recovery acts on it. */

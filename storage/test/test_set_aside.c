@@ -526,6 +526,18 @@ static void test_an_unclean_open_syncs_the_names(void **state)
     }
 }
 
+static void test_an_unclean_open_needs_no_space_for_its_syncs(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_restart(w, false);
+    world_drop(w);
+    sim_disk_break(w->disk, "*", SIM_DISK_BIT(SIM_DISK_SYNC_DIR), STELE_NO_SPACE, 0);
+    world_open(w);
+    assert_int_equal(stele_log_end_offset(w->log), END);
+    sim_disk_heal(w->disk);
+}
+
 static void test_either_slot_has_the_damage(void **state)
 {
     struct log_world *w = *state;
@@ -702,6 +714,7 @@ int main(int argc, char **argv)
         TEST(test_a_restart_spares_the_synced_state),
         TEST(test_an_unclean_open_syncs_the_state),
         TEST(test_an_unclean_open_syncs_the_names),
+        TEST(test_an_unclean_open_needs_no_space_for_its_syncs),
         TEST(test_either_slot_has_the_damage),
         TEST(test_state_is_stale_after_a_rollback),
         TEST(test_first_offset_is_recorded_on_a_full_disk),
