@@ -365,6 +365,40 @@ static void test_group_configs_must_be_set_here(void **unused)
     world_pair_free(test.pair);
 }
 
+static bool has_omission(struct stele_alter_mirror_response response, const char *text)
+{
+    for (size_t i = 0; i < response.omission_count; i++) {
+        if (strstr(response.omissions[i].text, text) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static void test_group_configs_may_change_after_a_promotion(void **unused)
+{
+    const struct test test = start(true);
+    (void)unused;
+    create_topic(test.source, "t2");
+    set_offset(test.source, "gs", true, 1, "");
+    for (struct pair_side *side = test.pair->sides; side < test.pair->sides + PAIR_SIDES; side++) {
+        set_group_config(side, "g", "consumer.session.timeout.ms", "50000");
+        set_group_config(side, "gs", "share.isolation.level", "read_committed");
+    }
+    world_pair_pass(test.pair, POLL_MS);
+    expect(ACT(&test, PROMOTE, ONLY("t"), ACCEPT("group:gs")), STELE_OK, "group:gs", "");
+    set_group_config(test.copy, "g", "consumer.session.timeout.ms", "50001");
+    set_group_config(test.copy, "gs", "share.isolation.level", "read_uncommitted");
+    /* The share group may read t2 as well. */
+    expect(COMPARE(&test), STELE_OK, "group:gs group-config:gs", "");
+    expect(ACT(&test, PROMOTE, .accepted = NAMES("group:gs", "group-config:gs"), .accepted_count = 2), STELE_OK,
+           "group:gs group-config:gs", "");
+    const struct stele_alter_mirror_response response = COMPARE(&test);
+    expect(response, STELE_OK, "group:gs", "");
+    assert_true(has_omission(response, "consumer.session.timeout.ms is 50000 at the source"));
+    assert_true(has_omission(response, "share.isolation.level is read_committed at the source"));
+    world_pair_free(test.pair);
+}
+
 static int64_t start_of(const struct pair_side *side)
 {
     return stele_log_start_offset(log_of(side));
@@ -572,14 +606,15 @@ static void test_what_cannot_be_read_is_a_difference(void **unused)
     world_pair_free(test.pair);
 }
 
-static void test_group_configs_that_cannot_be_read(void **unused)
+/* The source also has the share group gs, and does not show the configs of the groups `denied`. */
+static struct test start_with_denied_configs(const char *denied)
 {
     const struct test test = start(true);
-    (void)unused;
     set_offset(test.source, "gs", true, 1, "");
     struct stele_acl_binding acl = {
         STELE_RESOURCE_GROUP, "*", STELE_PATTERN_LITERAL, "User:*", "*", STELE_OPERATION_ALL, STELE_PERMISSION_ALLOW};
     create_acl(test.source, acl);
+    acl.name = denied;
     acl.operation = STELE_OPERATION_DESCRIBE_CONFIGS;
     acl.permission = STELE_PERMISSION_DENY;
     assert_ok(
@@ -587,16 +622,41 @@ static void test_group_configs_that_cannot_be_read(void **unused)
     create_acl(test.source, (struct stele_acl_binding){STELE_RESOURCE_TOPIC, "*", STELE_PATTERN_LITERAL, "User:*", "*",
                                                        STELE_OPERATION_ALL, STELE_PERMISSION_ALLOW});
     deny(test.source, acl);
+    return test;
+}
+
+static void test_group_configs_that_cannot_be_read(void **unused)
+{
+    const struct test test = start_with_denied_configs("*");
+    (void)unused;
     expect(COMPARE(&test), STELE_OK, "group:gs unchecked:group-configs", "share group");
     assert_ok(
         ACT(&test, ALTER, .definition.excluded_groups = "gs", .changed = NAMES("excluded_groups"), .changed_count = 1)
             .err);
     const struct stele_alter_mirror_response response = COMPARE(&test, .wait_ms = 5000);
     expect(response, STELE_OK, "", "");
-    bool is_said = false;
-    for (size_t i = 0; i < response.omission_count; i++)
-        is_said |= strstr(response.omissions[i].text, "--operation DescribeConfigs --group") != NULL;
-    assert_true(is_said);
+    assert_true(has_omission(response, "--operation DescribeConfigs --group"));
+    world_pair_free(test.pair);
+}
+
+static void test_unread_configs_of_an_excluded_group_do_not_count(void **unused)
+{
+    const struct test test = start_with_denied_configs("private");
+    (void)unused;
+    expect(ACT(&test, PROMOTE, ACCEPT("group:gs")), STELE_OK, "group:gs", "");
+    world_pair_free(test.pair);
+}
+
+static void test_unread_group_configs_count_until_the_promotion(void **unused)
+{
+    const struct test test = start_with_denied_configs("gs");
+    (void)unused;
+    const struct stele_alter_mirror_response response = ACT(&test, PROMOTE, ACCEPT("group:gs"));
+    expect(response, STELE_POLICY_VIOLATION, "group:gs unchecked:group-configs", "");
+    assert_non_null(strstr(response.differences[1].text, "--group 'gs'"));
+    assert_string_equal(response.differences[1].group_id, "gs");
+    assert_ok(ACT(&test, PROMOTE, .accepted = NAMES("group:gs", "unchecked:group-configs"), .accepted_count = 2).err);
+    expect(COMPARE(&test), STELE_OK, "group:gs", "");
     world_pair_free(test.pair);
 }
 
@@ -698,6 +758,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_each_change_is_found),
         cmocka_unit_test(test_a_healthy_mirror_names_what_it_leaves_out),
         cmocka_unit_test(test_group_configs_must_be_set_here),
+        cmocka_unit_test(test_group_configs_may_change_after_a_promotion),
         cmocka_unit_test(test_retention_runs_at_the_source_until_the_promotion),
         cmocka_unit_test(test_a_promotion_of_some_topics),
         cmocka_unit_test(test_after_a_promotion_only_the_source_must_stand_still),
@@ -711,6 +772,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_hidden_names_stay_hidden),
         cmocka_unit_test(test_what_cannot_be_read_is_a_difference),
         cmocka_unit_test(test_group_configs_that_cannot_be_read),
+        cmocka_unit_test(test_unread_configs_of_an_excluded_group_do_not_count),
+        cmocka_unit_test(test_unread_group_configs_count_until_the_promotion),
         cmocka_unit_test(test_groups_without_a_coordinator),
         cmocka_unit_test(test_an_item_that_matches_nothing),
         cmocka_unit_test(test_a_fetch_reports_the_throttle_time),

@@ -158,9 +158,30 @@ static const char *group_word(const char *id)
     return id[0] != 0 && id[strspn(id, plain)] == 0 ? id : "GROUP";
 }
 
-/* A mirror copies none, so the operator sets each one here. */
+static bool are_all_promoted(const struct stele_compared_sides *sides)
+{
+    for (size_t i = 0; i < sides->topics->count; i++) {
+        if (!stele_compared_is_promoted(&sides->topics->items[i]))
+            return false;
+    }
+    return sides->topics->count > 0 || sides->task->mirror->is_promoted;
+}
+
+/* True: it has offsets at the source, and only in promoted topics. The topics of a share group are not known. */
+static bool reads_only_promoted(const struct stele_compared_sides *sides, const char *id)
+{
+    const struct stele_offset_inventory *source = &sides->now->groups;
+    const struct stele_inventory_group *group = stele_offset_inventory_group(source, id);
+    for (size_t i = 0; group != NULL && i < group->count; i++) {
+        if (!stele_compared_is_promoted(&sides->topics->items[source->offsets[group->first + i].topic]))
+            return false;
+    }
+    return group != NULL && group->count > 0;
+}
+
+/* A mirror copies none, so the operator sets each one here. After the promotion they are this cluster's own. */
 static void compare_config(const struct stele_compared_sides *sides, struct stele_arena *arena,
-                           const struct stele_inventory_group_config *config)
+                           const struct stele_inventory_group_config *config, bool is_promoted)
 {
     const struct stele_finding_place place = {
         .kind = "group-config", .subject = config->group_id, .group_id = config->group_id};
@@ -173,11 +194,20 @@ static void compare_config(const struct stele_compared_sides *sides, struct stel
     (void)stele_source_printable(config->name, name, sizeof(name));
     if (stele_group_config_find(config->name, NULL) == NULL) {
         stele_findings_omit(sides->findings, place, "Stele has no group config %s", name);
-    } else if (stele_group_config_to_store(arena, sides->task->active->node->settings, config->name, &value, &error) !=
-               STELE_OK) {
+        return;
+    }
+    const bool is_valid = stele_group_config_to_store(arena, sides->task->active->node->settings, config->name, &value,
+                                                      &error) == STELE_OK;
+    if (is_valid && here != NULL && here->value != NULL && strcmp(here->value, value) == 0)
+        return;
+    if (is_promoted) {
+        stele_findings_omit(sides->findings, place,
+                            "%s is %s at the source and not here, where its topics are promoted", name,
+                            stele_source_printable(config->value, shown, sizeof(shown)));
+    } else if (!is_valid) {
         stele_findings_differ(sides->findings, place, "the source's %s cannot be set here: %s", name,
                               stele_source_printable(error.text, shown, sizeof(shown)));
-    } else if ((here == NULL || here->value == NULL || strcmp(here->value, value) != 0) && STELE_GUARD(1373)) {
+    } else if (STELE_GUARD(1373)) {
         stele_findings_differ(sides->findings, place,
                               "a mirror does not copy group configs; run stele config set --group %s %s=%s",
                               group_word(config->group_id), name, stele_source_printable(value, shown, sizeof(shown)));
@@ -193,22 +223,46 @@ static bool has_share_group(const struct stele_offset_inventory *source, struct 
     return false;
 }
 
-/* A mirror of consumer groups does not need the right to read them. Those of a share group decide what it delivers. */
+/* Names one selected group, and prefers one that makes a difference. A mirror of consumer groups does not need the
+ * right to read their configs. Those of a share group decide what it delivers. */
+static void report_unread_configs(const struct stele_compared_sides *sides, struct stele_mirror_selection *selection,
+                                  bool is_all_promoted)
+{
+    const bool needs_right = has_share_group(&sides->now->groups, selection);
+    const struct stele_inventory_unread_group *named = NULL;
+    bool is_difference = false;
+    struct stele_error error;
+    for (const struct stele_inventory_unread_group *at = sides->now->unread_groups; at != NULL && !is_difference;
+         at = at->next) {
+        if (!stele_compared_is_selected(selection, at->group_id))
+            continue;
+        named = at;
+        is_difference = (needs_right || at->error_code != STELE_GROUP_AUTHORIZATION_FAILED) && !is_all_promoted &&
+                        !reads_only_promoted(sides, at->group_id);
+    }
+    if (named == NULL)
+        return;
+    const struct stele_finding_place place = {
+        .kind = "unchecked", .subject = "group-configs", .group_id = named->group_id};
+    (void)stele_source_explain(sides->task->source, STELE_SOURCE_DESCRIBE_CONFIGS, named->error_code, named->group_id,
+                               &error);
+    if (is_difference)
+        stele_findings_differ(sides->findings, place, "not all group configs are compared: %s", error.text);
+    else
+        stele_findings_omit(sides->findings, place, "not all group configs are compared: %s", error.text);
+}
+
 static void compare_configs(const struct stele_compared_sides *sides, struct stele_mirror_selection *selection)
 {
-    const struct stele_error *error = &sides->now->group_configs_error;
-    const struct stele_finding_place place = {.kind = "unchecked", .subject = "group-configs"};
+    const bool is_all_promoted = are_all_promoted(sides);
     struct stele_arena arena;
     stele_arena_init(&arena, sides->task->shard->env->mem, STELE_MEM_MIRRORS, 0);
     for (const struct stele_inventory_group_config *at = sides->now->group_configs; at != NULL; at = at->next) {
         if (stele_compared_is_selected(selection, at->group_id))
-            compare_config(sides, &arena, at);
+            compare_config(sides, &arena, at, is_all_promoted || reads_only_promoted(sides, at->group_id));
     }
     stele_arena_deinit(&arena);
-    if (error->err == STELE_GROUP_AUTHORIZATION_FAILED && !has_share_group(&sides->now->groups, selection))
-        stele_findings_omit(sides->findings, place, "not all group configs are compared: %s", error->text);
-    else if (error->err != STELE_OK)
-        stele_findings_differ(sides->findings, place, "not all group configs are compared: %s", error->text);
+    report_unread_configs(sides, selection, is_all_promoted);
 }
 
 /* False: it is incomplete, which is reported. */

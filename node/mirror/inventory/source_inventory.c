@@ -176,6 +176,20 @@ static void take_group_configs(struct stele_source_inventory *inventory,
     }
 }
 
+static void note_unread_group(struct stele_source_inventory *inventory,
+                              const struct kafka_describe_configs_response_results *result)
+{
+    struct stele_inventory_unread_group *kept = stele_arena_array(&inventory->arena, 1, sizeof(*kept));
+    if (kept == NULL) {
+        note_no_memory(inventory);
+        return;
+    }
+    *kept = (struct stele_inventory_unread_group){.next = inventory->unread_groups,
+                                                  .group_id = keep_text(inventory, result->resource_name),
+                                                  .error_code = result->error_code};
+    inventory->unread_groups = kept;
+}
+
 static void group_configs_described(struct stele_source_call *call, const struct stele_error *error,
                                     const struct stele_source_reply *reply)
 {
@@ -186,11 +200,8 @@ static void group_configs_described(struct stele_source_call *call, const struct
         const struct kafka_describe_configs_response_results *result = &reply->response->describe_configs.results[i];
         if (result->error_code == 0)
             take_group_configs(inventory, result);
-        else if (result->error_code == STELE_INVALID_REQUEST) /* Kafka 3 has no group configs; no empty id has any */
-            continue;
-        else if (inventory->group_configs_error.err == STELE_OK)
-            (void)stele_source_explain(inventory->task->source, call->api, result->error_code, "",
-                                       &inventory->group_configs_error);
+        else if (result->error_code != STELE_INVALID_REQUEST) /* Kafka 3 has no group configs; no empty id has any */
+            note_unread_group(inventory, result);
     }
     go_on(inventory);
 }

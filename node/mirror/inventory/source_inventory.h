@@ -21,6 +21,13 @@ struct stele_inventory_group_config {
     const char *group_id, *name, *value;
 };
 
+/** A group whose configs the source does not show. */
+struct stele_inventory_unread_group {
+    const struct stele_inventory_unread_group *next;
+    const char *group_id;
+    int16_t error_code; /* of DescribeConfigs */
+};
+
 /** -1: not known. */
 struct stele_inventory_log {
     int64_t start_offset, end_offset;
@@ -39,9 +46,9 @@ struct stele_source_inventory {
     struct stele_inventory_topic *topics; /* one for each bound topic */
     struct stele_inventory_log *logs;     /* from each bound topic's `first`; read after the groups */
     struct stele_offset_inventory groups;
-    /* Of share groups, and groups with offsets in the compared topics. The error is the first, and names no group. */
+    /* Of share groups, and groups with offsets in the compared topics. */
     const struct stele_inventory_group_config *group_configs;
-    struct stele_error group_configs_error;
+    const struct stele_inventory_unread_group *unread_groups;
     uint64_t coordinators_digest; /* changes when groups change their coordinator, if the source shows that */
     struct stele_error acls_error;
     struct kafka_describe_acls_response acls;
