@@ -73,7 +73,8 @@ struct stele_result stele_consumer_status(const struct stele_consumer *consumer)
                                      first->partition, more,
                                      node->node_id >= 0 ? node->address : consumer->client->bootstrap);
     }
-    return stele_client__failure(first_err, "cannot read %.200s-%d%s: %s%s", consumer->topic, first->partition, more,
-                                 stele_err_text(first_err),
-                                 first_err == STELE_KAFKA_STORAGE_ERROR ? "; stele doctor names the cause" : "");
+    return stele_client__failure(first_err, "cannot read %.200s-%d%s: %s", consumer->topic, first->partition, more,
+                                 first_err == STELE_KAFKA_STORAGE_ERROR
+                                     ? "the node's disk or the bucket failed; stele doctor names the cause"
+                                     : stele_err_text(first_err));
 }
