@@ -367,6 +367,14 @@ static void start_from(struct stele_groups *groups, struct coord_group *group, c
     stele_coord_emit(groups, group, &record);
 }
 
+/** The first partition that the topic has got after `seen_seq`, or an earlier one if it has grown more than once. */
+static int32_t first_unseen(const struct coord_topic *topic, uint64_t seen_seq)
+{
+    if (topic->created_seq > seen_seq)
+        return 0;
+    return topic->earlier_seq > seen_seq && STELE_GUARD(1412) ? topic->first_count : topic->first_added;
+}
+
 void stele_coord_start_new_partitions(struct stele_groups *groups, struct coord_group *group, uint64_t seen_seq)
 {
     const uint64_t stamp = ++groups->stamp;
@@ -377,7 +385,7 @@ void stele_coord_start_new_partitions(struct stele_groups *groups, struct coord_
                 continue;
             topic->stamp = stamp;
             if (!has_started(groups, group, topic) && HASH_COUNT(group->offsets) < STELE_GROUP_OFFSETS_MAX)
-                start_from(groups, group, topic, topic->created_seq > seen_seq ? 0 : topic->first_added);
+                start_from(groups, group, topic, first_unseen(topic, seen_seq));
         }
     }
 }

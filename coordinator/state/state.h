@@ -41,7 +41,9 @@ struct coord_topic {
     int64_t refs;
     bool exists, is_internal;
     struct stele_uuid id;
-    int32_t first_added; /* the first of the partitions that were added last */
+    int32_t first_added;  /* the first of the partitions that were added last */
+    int32_t first_count;  /* of partitions, at `created_seq` */
+    uint64_t earlier_seq; /* `changed_seq` before partitions were added last */
     size_t partition_count;
     uint64_t created_seq, changed_seq;
     const char *change; /* the latest, as the cause of a rebalance */

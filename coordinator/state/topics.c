@@ -43,12 +43,14 @@ static bool refresh(struct stele_groups *groups, struct coord_topic *topic)
         HASH_ADD(id_hh, groups->topics_by_id, id, sizeof topic->id, topic);
         topic->exists = topic->id_hh.tbl != NULL;
         topic->change = is_gone ? "topic re-created" : "topic created";
+        topic->first_count = (int32_t)now->partition_count;
         topic->created_seq = topic->changed_seq = ++groups->seq;
         stele_list_remove(&topic->link);
         stele_list_push(&groups->topics_by_age, &topic->link);
     } else if (topic->partition_count != now->partition_count) {
         topic->change = "partitions added";
         topic->first_added = (int32_t)topic->partition_count;
+        topic->earlier_seq = topic->changed_seq;
         topic->changed_seq = ++groups->seq;
     }
     topic->partition_count = now->partition_count;

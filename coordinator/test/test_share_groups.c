@@ -299,6 +299,22 @@ static void test_partitions_from_before_the_subscription_are_not_new(void **stat
     assert_int_equal(stele_groups_count(machine->groups).offsets, 2);
 }
 
+static void test_a_topic_grows_twice_before_the_group_follows(void **state)
+{
+    struct machine *machine = *state;
+    struct stele_delete_group_response other;
+    machine_set_topic(machine, "t", 2);
+    assert_ok(beat(machine, "a", 0).err);
+    for (size_t count = 3; count <= 4; count++) {
+        machine_set_topic(machine, "t", count);
+        assert_ok(stele_groups_delete(machine->groups, machine_step(machine),
+                                      &(struct stele_delete_group_request){"other"}, &other));
+    }
+    assert_int_equal(probe(machine, 3), 0);
+    assert_int_equal(probe(machine, 2), 0);
+    assert_int_equal(probe(machine, 1), -1);
+}
+
 /* Kafka needs that record after the disks are given back. */
 static void assert_ends_with_group_tombstone(const struct machine *machine)
 {
@@ -359,6 +375,7 @@ int main(int argc, char **argv)
         TEST(test_only_an_added_partition_starts_at_its_beginning),
         TEST(test_a_topic_that_appears_under_a_member_starts_at_its_beginning),
         TEST(test_partitions_from_before_the_subscription_are_not_new),
+        TEST(test_a_topic_grows_twice_before_the_group_follows),
         TEST(test_a_group_with_only_offsets_ends_with_a_tombstone),
         TEST(test_a_window_grows_only_within_the_budget),
     };

@@ -15,7 +15,17 @@
 #undef uthash_malloc
 #define uthash_malloc(bytes) stele_mem_raw(uthash_mem, STELE_MEM_SHARES, (bytes))
 
-enum { SHARE_UNPACKED_BYTES_MAX = 32 << 20 }; /* of a batch whose records the node looks at */
+enum { SHARE_UNPACKED_BYTES_MAX = 32 << 20 }; /* of a batch from which dead letters are copied */
+enum { SHARE_MAP_OFFSETS = 2048 };
+
+/** Which offsets of one compacted batch have records, so that small fetches do not each unpack it. */
+struct share_record_map {
+    bool is_set;
+    uint32_t crc; /* with `base_offset`, identifies the batch */
+    int64_t base_offset;
+    int64_t first, start; /* there is no record from `first` up to `start`, where the bits begin */
+    uint8_t bits[SHARE_MAP_OFFSETS / 8];
+};
 
 enum share_state {
     SHARE_UNLOADED,
@@ -71,6 +81,7 @@ struct share_partition {
     int64_t poll_ms;        /* when to try there again all the same; INT64_MAX: never */
     int64_t record_bytes;   /* the average in the last delivery; 0: unknown */
     int64_t doubted_offset; /* of a corrupt batch, for the next read to report; -1: none */
+    struct share_record_map map;
 
     struct share_letters *letters; /* NULL: none are being written */
 
@@ -98,6 +109,11 @@ void stele_share_refuse(struct stele_share_op *op, enum stele_err err, const cha
 void stele_share_reset(struct share_partition *partition, enum stele_err err, const char *message);
 /** False: the node does not lead, or leads in another epoch than the window's, which has been reset. */
 bool stele_share_check_leader(struct share_partition *partition);
+
+/* share_turn.c */
+
+/** Whether a window on the shard has more than its first capacity. Visits the shard's share partitions. */
+bool stele_share_has_large_window(const struct stele_shard *shard);
 
 /* share_store.c */
 

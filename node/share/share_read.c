@@ -16,7 +16,8 @@ enum {
     READ_BYTES_MIN = 16 << 10,
     READ_BYTES_MAX = 4 << 20,
     RANGES_MAX = 256,
-    POLL_MS = 20, /* while committed records cannot be read yet, for which no watch fires */
+    UNPACKED_BYTES_MAX = 1 << 20, /* of one batch; a walk that has unpacked as much in all unpacks no more */
+    POLL_MS = 20,                 /* while committed records cannot be read yet, for which no watch fires */
 };
 
 struct walk {
@@ -26,6 +27,7 @@ struct walk {
     size_t kept_bytes; /* the batches to send, moved to the front */
     int64_t kept_offsets;
     int64_t bytes_left;
+    size_t unpacked_bytes;
     bool has_records; /* the fetch has some */
     int64_t offset;   /* all before it have been passed */
 };
@@ -91,50 +93,97 @@ static bool has_no_records(const struct stele_read_op *read, const struct stele_
     return false;
 }
 
-/* Acquires from a batch in which compaction has left gaps. These are finished here, because a worker that fails would
- * turn them into failed records. Returns the first offset that is left to the caller, which is after `last` if the
- * batch is done, and adds to `inout_acquired`. */
-static int64_t acquire_between_gaps(struct walk *walk, const struct stele_batch_header *header,
-                                    struct stele_record_walker *walker, int64_t first, int32_t *inout_acquired)
+/* Marks the records from the map's `first` on. False: they cannot be decoded. */
+static bool mark_records(struct share_record_map *map, struct stele_record_walker *walker)
 {
-    struct stele_share_window *window = &walk->partition->window;
-    const int64_t last = stele_batch_last_offset(header);
-    const int32_t epoch = header->partition_leader_epoch;
     struct stele_record record;
     enum stele_err err = stele_record_next(walker, &record);
-    while (!walk->take.is_over && first <= stele_min_i64(last, window->end_offset)) {
-        while (err == STELE_OK && record.offset < first)
-            err = stele_record_next(walker, &record);
-        if (err != STELE_OK && err != STELE_END)
-            return first;
-        int64_t end = err == STELE_OK ? stele_min_i64(record.offset, last + 1) : last + 1;
-        if (end > first) {
-            stele_share_window_skip(window, first, end, epoch);
-        } else {
-            for (; err == STELE_OK && record.offset == end && end <= last; end++)
-                err = stele_record_next(walker, &record);
-            *inout_acquired += stele_share_window_acquire(window, &walk->take, first, end - 1, epoch);
-        }
-        first = end;
+    while (err == STELE_OK && record.offset < map->first)
+        err = stele_record_next(walker, &record);
+    map->start = err == STELE_OK ? record.offset : stele_batch_last_offset(&walker->header) + 1;
+    for (; err == STELE_OK; err = stele_record_next(walker, &record)) {
+        if (record.offset < map->start)
+            return false;
+        const int64_t bit = record.offset - map->start;
+        if (bit >= SHARE_MAP_OFFSETS)
+            return true;
+        map->bits[bit / 8] |= (uint8_t)(1 << bit % 8);
     }
-    return last + 1;
+    return err == STELE_END;
 }
 
-/* Returns how many. Where the records cannot be decoded here, the worker gets all offsets and reports the gaps. */
+/* Makes the partition's map cover `first`. Where the records cannot be decoded here, all offsets count as records, and
+ * the worker reports the gaps. False: this turn has unpacked enough. */
+static bool map_records(struct walk *walk, const struct stele_batch_header *header, const uint8_t *batch, size_t bytes,
+                        int64_t first)
+{
+    struct share_record_map *map = &walk->partition->map;
+    if (map->is_set && map->base_offset == header->base_offset && map->crc == header->crc && first >= map->first &&
+        first - map->start < SHARE_MAP_OFFSETS && STELE_GUARD(1409))
+        return true;
+    if (walk->unpacked_bytes >= UNPACKED_BYTES_MAX && STELE_GUARD(1410))
+        return false;
+    *map = (struct share_record_map){
+        .is_set = true, .crc = header->crc, .base_offset = header->base_offset, .first = first};
+    struct stele_record_walker walker;
+    bool is_decoded = false;
+    if (stele_record_walker_init(&walker, walk->buf->mem, batch, bytes, UNPACKED_BYTES_MAX) == STELE_OK) {
+        walk->unpacked_bytes += stele_reader_left(&walker.reader);
+        is_decoded = mark_records(map, &walker);
+        stele_record_walker_deinit(&walker);
+    }
+    if (!is_decoded) {
+        walk->unpacked_bytes += UNPACKED_BYTES_MAX;
+        map->start = first;
+        memset(map->bits, 0xff, sizeof(map->bits));
+    }
+    return true;
+}
+
+static bool is_record(const struct share_record_map *map, int64_t offset)
+{
+    const int64_t bit = offset - map->start;
+    return bit >= 0 && (map->bits[bit / 8] >> bit % 8 & 1) != 0;
+}
+
+/* The first offset from `offset` on that is available or beyond the window; at most `end`, unless the window is. */
+static int64_t next_open(const struct stele_share_window *window, int64_t offset, int64_t end)
+{
+    offset = stele_max_i64(offset, window->start_offset);
+    while (offset < stele_min_i64(end, window->end_offset) &&
+           stele_share_window_cell(window, offset)->state != STELE_SHARE_AVAILABLE)
+        offset++;
+    return offset;
+}
+
+/* Returns how many. The gaps that compaction has left in the batch are finished here, because a worker that fails would
+ * turn them into failed records. */
 static int32_t acquire(struct walk *walk, const struct stele_batch_header *header, const uint8_t *batch, size_t bytes,
                        int64_t first)
 {
+    struct stele_share_window *window = &walk->partition->window;
+    const struct share_record_map *map = &walk->partition->map;
     const int64_t last = stele_batch_last_offset(header);
-    struct stele_record_walker walker;
+    const int32_t epoch = header->partition_leader_epoch;
+    if (header->record_count > last - header->base_offset || !STELE_GUARD(1408))
+        return stele_share_window_acquire(window, &walk->take, first, last, epoch);
     int32_t acquired = 0;
-    if (header->record_count <= last - header->base_offset && STELE_GUARD(1408) &&
-        stele_record_walker_init(&walker, walk->buf->mem, batch, bytes, SHARE_UNPACKED_BYTES_MAX) == STELE_OK) {
-        first = acquire_between_gaps(walk, header, &walker, first, &acquired);
-        stele_record_walker_deinit(&walker);
+    while (!walk->take.is_over &&
+           (first = next_open(window, first, last + 1)) <= stele_min_i64(last, window->end_offset)) {
+        if (!map_records(walk, header, batch, bytes, first)) {
+            walk->take.is_over = true;
+            break;
+        }
+        const bool has_records = is_record(map, first);
+        int64_t end = stele_min_i64(stele_max_i64(first + 1, map->start), last + 1);
+        while (end <= last && end - map->start < SHARE_MAP_OFFSETS && is_record(map, end) == has_records)
+            end++;
+        if (has_records)
+            acquired += stele_share_window_acquire(window, &walk->take, first, end - 1, epoch);
+        else
+            stele_share_window_skip(window, first, end, epoch);
+        first = end;
     }
-    if (first <= last)
-        acquired += stele_share_window_acquire(&walk->partition->window, &walk->take, first, last,
-                                               header->partition_leader_epoch);
     return acquired;
 }
 

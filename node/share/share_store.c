@@ -32,8 +32,8 @@ static void fail(struct share_partition *partition, enum stele_err err, const ch
     stele_share_reset(partition, err == STELE_GROUP_ID_NOT_FOUND ? err : STELE_NOT_LEADER_OR_FOLLOWER, text);
 }
 
-/* A few stored bytes can stand for a large window. The last one that is admitted may exceed the budget, so that any
- * budget lets the windows be worked off one after another. False: the load has failed. */
+/* A few stored bytes can stand for a large window. Each shard may have one whatever the budget, which sessions alone
+ * can use up, so that the windows are worked off one after another. False: the load has failed. */
 static bool admit_loaded(struct share_partition *partition, const struct stele_share_state_response *loaded)
 {
     struct stele_env *env = partition->shard->env;
@@ -41,7 +41,8 @@ static bool admit_loaded(struct share_partition *partition, const struct stele_s
     char text[STELE_BUDGET_ERROR_BYTES];
     if (stele_budget_has_room(env->mem, STELE_BUDGET_SHARES, 0) || !STELE_GUARD(1407) ||
         !stele_share_stored_progress(loaded->start_offset, loaded->window, loaded->window_bytes, &stored) ||
-        stored.end_offset - stored.start_offset <= STELE_SHARE_FIRST_CAPACITY)
+        stored.end_offset - stored.start_offset <= STELE_SHARE_FIRST_CAPACITY ||
+        (!stele_share_has_large_window(partition->shard) && STELE_GUARD(1411)))
         return true;
     stele_budget_note(env, STELE_BUDGET_SHARES, STELE_BUDGET_REFUSED, 1, partition->group_id);
     fail(partition, STELE_NO_MEMORY, stele_budget_error(env->mem, STELE_BUDGET_SHARES, text));

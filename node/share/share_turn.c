@@ -66,6 +66,14 @@ static struct share_partition *find(const struct stele_shard *shard, const char 
     return partition;
 }
 
+bool stele_share_has_large_window(const struct stele_shard *shard)
+{
+    for (const struct share_partition *at = service_on(shard)->table; at != NULL; at = at->hh.next)
+        if (at->window.capacity > STELE_SHARE_FIRST_CAPACITY)
+            return true;
+    return false;
+}
+
 static void destroy(struct stele_pending *pending)
 {
     struct share_partition *partition = STELE_CONTAINER_OF(pending, struct share_partition, pending);

@@ -15,6 +15,7 @@ struct worker {
     struct node_conn *conn;
     const char *id;
     int32_t epoch, partition_count;
+    const char *group_id;
 };
 
 static struct node_world *world;
@@ -95,14 +96,14 @@ static void configure(enum stele_subject_kind kind, const char *subject, const c
 
 static struct worker worker_of(const char *id)
 {
-    return (struct worker){node_world_greet(world, STELE_SHARD_DATA + id[0] % 2), id, 0, 1};
+    return (struct worker){node_world_greet(world, STELE_SHARD_DATA + id[0] % 2), id, 0, 1, "g"};
 }
 
 static void send_fetch(struct worker *worker, int32_t max_records, int32_t max_wait_ms)
 {
     const struct stele_share_partition partitions[] = {{.topic_id = topic_id}, {.topic_id = topic_id, .partition = 1}};
     struct stele_request request = {.header.api = STELE_API_SHARE_FETCH,
-                                    .body.share_fetch = {.group_id = "g",
+                                    .body.share_fetch = {.group_id = worker->group_id,
                                                          .member_id = worker->id,
                                                          .session_epoch = worker->epoch++,
                                                          .max_wait_ms = max_wait_ms,
@@ -130,8 +131,9 @@ static const struct stele_share_result *fetch(struct worker *worker, int32_t max
 static void send_ack(struct worker *worker, int64_t first, int64_t last, uint8_t type)
 {
     const struct stele_share_partition partition = {topic_id, 0, &(struct stele_share_ack){first, last, &type, 1}, 1};
-    struct stele_request request = {.header.api = STELE_API_SHARE_ACKNOWLEDGE,
-                                    .body.share_acknowledge = {"g", worker->id, worker->epoch++, &partition, 1}};
+    struct stele_request request = {
+        .header.api = STELE_API_SHARE_ACKNOWLEDGE,
+        .body.share_acknowledge = {worker->group_id, worker->id, worker->epoch++, &partition, 1}};
     (void)node_conn_send(worker->conn, &request, NULL, 0);
 }
 
@@ -346,8 +348,9 @@ static void test_the_metrics_name_the_record_that_blocks_a_window(void **state)
 }
 
 /* One batch, with a record for each letter. */
-static void put_keys(const char *keys)
+static void put_keys(const char *keys, int32_t value_bytes)
 {
+    static uint8_t value[300000];
     const struct stele_batch_options options = {.codec = STELE_CODEC_LZ4,
                                                 .codec_level = STELE_CODEC_LEVEL_DEFAULT,
                                                 .partition_leader_epoch = -1,
@@ -358,7 +361,8 @@ static void put_keys(const char *keys)
     struct stele_buf *batch = NULL;
     struct stele_response response;
     for (const char *key = keys; *key != 0; key++)
-        assert_ok(stele_batch_builder_add(builder, &(struct stele_record_in){world->wall_ms, key, key, 1, 1, NULL, 0}));
+        assert_ok(stele_batch_builder_add(
+            builder, &(struct stele_record_in){world->wall_ms, key, value, 1, value_bytes, NULL, 0}));
     assert_ok(stele_batch_builder_finish(builder, &batch));
     const struct stele_produce_partition partition = {topic_id, 0, (uint32_t)batch->count};
     const struct stele_request request = {
@@ -370,16 +374,21 @@ static void put_keys(const char *keys)
     stele_batch_builder_free(builder);
 }
 
+static void enable_compaction(void)
+{
+    configure(STELE_SUBJECT_TOPIC, "t", "cleanup.policy", "compact");
+    configure(STELE_SUBJECT_TOPIC, "t", "segment.ms", "500");
+    configure(STELE_SUBJECT_TOPIC, "t", "min.cleanable.dirty.ratio", "0");
+}
+
 static void test_offsets_that_compaction_took_from_a_batch_are_not_acquired(void **state)
 {
     struct worker a = worker_of("a"), b = worker_of("b");
     (void)state;
-    configure(STELE_SUBJECT_TOPIC, "t", "cleanup.policy", "compact");
-    configure(STELE_SUBJECT_TOPIC, "t", "segment.ms", "500");
-    configure(STELE_SUBJECT_TOPIC, "t", "min.cleanable.dirty.ratio", "0");
+    enable_compaction();
     configure(STELE_SUBJECT_GROUP, "g", "share.delivery.count.limit", "1");
-    put_keys("xaxxbcxyy"); /* the offsets 1, 4, 5, 6 and 9 stay */
-    put_keys("y");
+    put_keys("xaxxbcxyy", 1); /* the offsets 1, 4, 5, 6 and 9 stay */
+    put_keys("y", 1);
     node_world_pass(world, 40000);
     assert_acquired(fetch(&a, 1), 1, 1, 1);
     assert_acquired(fetch(&b, 2), 4, 5, 1);
@@ -392,6 +401,67 @@ static void test_offsets_that_compaction_took_from_a_batch_are_not_acquired(void
     node_world_run(world);
     assert_int_equal(describe().offset, 10);
     assert_int_equal(describe().shares->failed_records, 5);
+}
+
+static struct stele_mem_source real_source;
+static int large_allocations;
+
+static void *count_large(void *ctx, void *block, size_t bytes)
+{
+    large_allocations += bytes >= 400000;
+    return real_source.resize(ctx, block, bytes);
+}
+
+static void test_small_fetches_unpack_a_compacted_batch_once(void **state)
+{
+    struct worker a = worker_of("a");
+    (void)state;
+    enable_compaction();
+    put_keys("xaxxbcx", 200000);
+    put_keys("y", 1);
+    node_world_pass(world, 40000);
+    real_source = world->mem.mem.source;
+    world->mem.mem.source.resize = count_large;
+    assert_acquired(fetch(&a, 1), 1, 1, 1);
+    assert_true(large_allocations > 0);
+    large_allocations = 0;
+    for (int64_t offset = 4; offset <= 6; offset++)
+        assert_acquired(fetch(&a, 1), offset, offset, 1);
+    assert_int_equal(large_allocations, 0);
+}
+
+static void test_a_turn_unpacks_little(void **state)
+{
+    static const char *const batches[] = {"aab", "ccd", "eef", "gghij"}; /* each loses its first offset */
+    struct worker a = worker_of("a");
+    (void)state;
+    enable_compaction();
+    for (size_t i = 0; i < STELE_ARRAY_LEN(batches); i++)
+        put_keys(batches[i], 300000);
+    node_world_pass(world, 40000);
+    const struct stele_share_result *result = fetch(&a, 100);
+    assert_int_equal(result->acquired_count, 2);
+    assert_true(result->acquired[1].first_offset == 4 && result->acquired[1].last_offset == 5);
+    assert_acquired(fetch(&a, 100), 7, 13, 1); /* with 9, the gap of a batch that is too large */
+}
+
+static void test_a_compacted_batch_may_have_more_offsets_than_its_map(void **state)
+{
+    static char keys[5002];
+    struct worker a = worker_of("a");
+    (void)state;
+    enable_compaction();
+    memset(keys, 'x', sizeof(keys) - 1);
+    keys[2047] = 'b';
+    keys[2048] = 'c';
+    keys[0] = 'a';
+    put_keys(keys, 1);
+    node_world_pass(world, 40000);
+    assert_acquired(fetch(&a, 100), 0, 0, 1);
+    assert_ok(ack(&a, 0, 0, STELE_SHARE_ACCEPT));
+    assert_acquired(fetch(&a, 100), 2047, 2048, 1);
+    assert_ok(ack(&a, 2047, 2048, STELE_SHARE_ACCEPT));
+    assert_acquired(fetch(&a, 100), 5000, 5000, 1);
 }
 
 static void test_the_window_follows_both_ends_of_the_log(void **state)
@@ -517,22 +587,27 @@ static void test_stored_windows_are_loaded_only_within_the_budget(void **state)
     static const uint8_t window[] = {0, 0, 0, 0, 0, 0, 0, 2, 0x00, 0x9e, 0x1f, 0x20};
     struct worker a = worker_of("a"), b = worker_of("b");
     (void)state;
-    for (int32_t i = 0; i < 2; i++) {
-        put(i, 2000);
-        const int64_t version = ASK(admin, SHARE_STATE, share_state, "g", topic_id, .partition = i).version;
-        assert_ok(ASK(admin, SHARE_STATE, share_state, "g", topic_id, i, 0, version, 1, 0, window, sizeof(window)).err);
+    b.group_id = "h";
+    put(0, 2000);
+    assert_ok(ASK(admin, OFFSET_COMMIT, offset_commit, .group_id = "h", .member_epoch = -1, .is_share = true,
+                  ONE(partitions, partition_count, commit_partition, .topic = "t"))
+                  .err);
+    for (int i = 0; i < 2; i++) {
+        struct worker *worker = i == 0 ? &a : &b;
+        const char *group = worker->group_id;
+        const int64_t version = ASK(admin, SHARE_STATE, share_state, group, topic_id, .partition = 0).version;
+        assert_ok(
+            ASK(admin, SHARE_STATE, share_state, group, topic_id, 0, 0, version, 1, 0, window, sizeof(window)).err);
+        (void)fetch(worker, 0);
     }
-    configure(STELE_SUBJECT_NODE, "", "memory.budget.shares", "20000");
-    /* Both sessions are admitted before a window is loaded. */
-    b.partition_count = 2;
-    send_fetch(&b, 0, 0);
-    (void)take_fetch(&b);
+    /* The sessions alone exceed the budget. */
+    configure(STELE_SUBJECT_NODE, "", "memory.budget.shares", "1");
     assert_acquired(fetch(&a, 1), 0, 0, 1);
-    const struct stele_share_result *result = &fetch(&b, 1)[1];
+    const struct stele_share_result *result = fetch(&b, 1);
     assert_int_equal(result->err, STELE_NOT_LEADER_OR_FOLLOWER);
     assert_non_null(strstr(result->message, "memory.budget.shares"));
     assert_ok(ack(&a, 0, 0, STELE_SHARE_ACCEPT));
-    assert_acquired(&fetch(&b, 1)[1], 0, 0, 1);
+    assert_acquired(fetch(&b, 1), 0, 0, 1);
 }
 
 static void assert_retriable_at_the_budget(enum stele_err err, const char *message)
@@ -861,6 +936,9 @@ int main(int argc, char **argv)
         TEST(test_a_group_has_metrics),
         TEST(test_the_metrics_name_the_record_that_blocks_a_window),
         TEST(test_offsets_that_compaction_took_from_a_batch_are_not_acquired),
+        TEST(test_small_fetches_unpack_a_compacted_batch_once),
+        TEST(test_a_turn_unpacks_little),
+        TEST(test_a_compacted_batch_may_have_more_offsets_than_its_map),
         TEST(test_the_window_follows_both_ends_of_the_log),
         TEST(test_markers_and_aborted_records_are_finished_without_a_delivery),
         TEST(test_no_partition_is_starved),
