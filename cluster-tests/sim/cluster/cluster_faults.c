@@ -131,12 +131,17 @@ bool cluster_node_has_full_dir(const struct cluster_node *node)
     return node->dirs_full[0] + node->dirs_full[1] + node->dirs_full[2] > 0;
 }
 
+/* Only a new mount drops the pages of a failed sync here, and a node can tell a new mount (host/disk/cache_id.h).
+ * Without such pages, the directory comes back under its old mount. */
 void cluster_node_mount(struct cluster_node *node)
 {
+    const int64_t evicted = sim_disk_stats(node->server.disk)->pages_evicted;
     node->wants_mount = false;
     node->is_amnesiac = true;
     cluster_note_data_loss(node);
     sim_disk_evict(node->server.disk);
+    if (sim_disk_stats(node->server.disk)->pages_evicted > evicted)
+        node->server.mounts++;
 }
 
 /* Patterns of their own, so that one is mended without the other. */
