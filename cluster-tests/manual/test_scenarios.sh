@@ -9,8 +9,9 @@ table = open("docs/dev/scenarios.md").read()
 cmake = "".join(open(name).read() for name in glob.glob("*/CMakeLists.txt"))
 checks = open("tools/test.sh").read() + open("tools/test-long.sh").read() + cmake
 sources = {}
-for name in glob.glob("*/**/*.c", recursive=True) + glob.glob("*/**/*.sh", recursive=True):
-    sources.setdefault(os.path.basename(name), []).append(name)
+for folder in set(glob.glob("*/")) - {"build/"}:  # Docker's layers there hold copies of the tree
+    for name in glob.glob(f"{folder}**/*.c", recursive=True) + glob.glob(f"{folder}**/*.sh", recursive=True):
+        sources.setdefault(os.path.basename(name), []).append(name)
 wrong = []
 
 
