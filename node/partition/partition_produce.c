@@ -41,6 +41,13 @@ static void set_message(struct stele_produce_op *produce, const char *text)
         produce->message = stele_mem_string(produce->op.shard->env->mem, STELE_MEM_REQUEST, text);
 }
 
+/* Every refusal ends here, so that no batch overtakes the refused one. */
+static void finish_refused(struct stele_produce_op *produce, enum stele_err err)
+{
+    stele_producer_note_refusal(produce, err);
+    stele_op__finish(&produce->op, err);
+}
+
 static void refuse_full(struct stele_produce_op *produce)
 {
     struct stele_error error;
@@ -51,7 +58,7 @@ static void refuse_full(struct stele_produce_op *produce)
                           (int)node->node_id, node->dir_paths[produce->op.partition->dir],
                           (long long)stele_log_dirs_reserve(node->log_dirs), produce->op.partition->name);
     set_message(produce, error.text);
-    stele_op__finish(&produce->op, STELE_NO_SPACE);
+    finish_refused(produce, STELE_NO_SPACE);
 }
 
 /* NO_SPACE: full followers keep an acks=all write from being committed. */
@@ -78,7 +85,7 @@ static void validate_work(struct stele_job *job)
                                            produce->timestamp_ms, &produce->validated, &produce->error);
 }
 
-/* With the log's error. A retriable refusal of a producer that is not known holds back the batches behind it. */
+/* With the log's error. */
 static void refuse_append(struct stele_partition *partition, struct stele_produce_op *produce, enum stele_err err,
                           size_t count)
 {
@@ -86,15 +93,12 @@ static void refuse_append(struct stele_partition *partition, struct stele_produc
     if (err == STELE_RECORD_LIST_TOO_LARGE)
         (void)stele_error_set(&error, err, "the batch of %zu bytes is larger than segment.bytes (%lld)", count,
                               (long long)stele_log_config(partition->log)->segment_bytes);
-    if (err == STELE_OPERATION_NOT_ATTEMPTED) {
+    if (err == STELE_OPERATION_NOT_ATTEMPTED)
         err = stele_error_set(&error, STELE_NOT_ENOUGH_REPLICAS,
                               "%s is still searching its log%s for an earlier attempt of this batch; retry",
                               partition->name, stele_partition__tier(partition)->is_tiered ? " and the bucket" : "");
-        if (produce->is_new_producer)
-            stele_producer_note_refusal(partition, produce, false);
-    }
     set_message(produce, error.text);
-    stele_op__finish(&produce->op, err);
+    finish_refused(produce, err);
     stele_partition__check_log(partition);
 }
 
@@ -172,7 +176,7 @@ static void refuse(struct stele_produce_op *produce, enum stele_err err)
     stele_buf_unref(produce->validated.rebuilt);
     produce->validated.rebuilt = NULL;
     set_message(produce, produce->error.text);
-    stele_op__finish(&produce->op, err);
+    finish_refused(produce, err);
 }
 
 /* Every client retries NOT_ENOUGH_REPLICAS, and knows from it that the batch was not stored. */
@@ -296,7 +300,7 @@ static void produce_now(struct stele_op *op)
     if (err != STELE_OK) {
         stele_buf_unref(produce->validated.rebuilt);
         produce->validated.rebuilt = NULL;
-        stele_op__finish(&produce->op, err);
+        finish_refused(produce, err);
         return;
     }
     if (!produce->is_admitted)
@@ -370,7 +374,7 @@ void stele_partition_produce(struct stele_op *op)
         produce->acks = -1;
     enum stele_err err = stele_produce__check(produce);
     if (err != STELE_OK) {
-        stele_op__finish(op, err);
+        finish_refused(produce, err);
         return;
     }
     op->now = produce_now;

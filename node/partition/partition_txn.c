@@ -154,7 +154,8 @@ static bool is_outdated(const struct waiting *waiting)
 /* The batches of the same epoch share the refusal, so that none overtakes the first. */
 static void refuse_batches(struct waiting *waiting)
 {
-    stele_producer_note_refusal(waiting->partition, batch_at(waiting->batches.next), false);
+    const struct stele_produce_op *first = batch_at(waiting->batches.next);
+    stele_producer_hold_behind(first, &first->validated.header);
     for (struct stele_list *at = waiting->batches.next; at != &waiting->batches; at = at->next) {
         struct stele_produce_op *produce = batch_at(at);
         if (produce->validated.header.producer_epoch != waiting->admission.producer_epoch)

@@ -149,17 +149,44 @@ static struct stele_refused_batch *refusal_of(struct stele_partition *partition,
     return oldest;
 }
 
-void stele_producer_note_refusal(struct stele_partition *partition, const struct stele_produce_op *produce,
-                                 bool is_over_budget)
+static bool is_behind(const struct stele_refused_batch *refusal, const struct stele_produce_op *produce,
+                      const struct stele_batch_header *header)
+{
+    return refusal->origin == produce->op.origin && refusal->producer_id == header->producer_id &&
+           header->base_sequence > refusal->sequence && stele_env_mono_ms(produce->op.shard->env) < refusal->until_ms;
+}
+
+/* Clients split a batch that is too large, and send its parts. */
+static bool is_sent_again(const struct stele_batch_header *header, enum stele_err err)
+{
+    if (err == STELE_MESSAGE_TOO_LARGE || err == STELE_RECORD_LIST_TOO_LARGE)
+        return header->record_count > 1;
+    return stele_err_class(err) == STELE_CLASS_RETRIABLE;
+}
+
+void stele_producer_hold_behind(const struct stele_produce_op *produce, const struct stele_batch_header *header)
 {
     enum { REFUSAL_MS = 30000 };
-    const struct stele_batch_header *header = &produce->validated.header;
-    *refusal_of(partition, produce->op.origin) =
+    *refusal_of(produce->op.partition, produce->op.origin) =
         (struct stele_refused_batch){.origin = produce->op.origin,
                                      .producer_id = header->producer_id,
-                                     .until_ms = stele_env_mono_ms(partition->shard->env) + REFUSAL_MS,
+                                     .until_ms = stele_env_mono_ms(produce->op.shard->env) + REFUSAL_MS,
                                      .sequence = header->base_sequence,
-                                     .is_over_budget = is_over_budget};
+                                     .is_over_budget = produce->is_over_budget};
+}
+
+void stele_producer_note_refusal(const struct stele_produce_op *produce, enum stele_err err)
+{
+    struct stele_partition *partition = produce->op.partition;
+    struct stele_batch_header header;
+    if (produce->is_internal || !stele_replica__leads(partition) || produce->count < STELE_BATCH_HEADER_BYTES ||
+        stele_batch_header_read(produce->bytes, produce->count, &header) != STELE_OK)
+        return;
+    if (header.producer_id == STELE_NO_PRODUCER_ID || !is_sent_again(&header, err) ||
+        stele_producers_has(stele_log_producers(partition->log), header.producer_id))
+        return;
+    if (!is_behind(refusal_of(partition, produce->op.origin), produce, &header) && STELE_GUARD(1420))
+        stele_producer_hold_behind(produce, &header);
 }
 
 /* The refused batch may have come back on another connection, and a later one may get the address of the first. */
@@ -176,15 +203,11 @@ void stele_producer_note_accepted(struct stele_partition *partition, const struc
 
 bool stele_producer_budget_admits(struct stele_partition *partition, struct stele_produce_op *produce)
 {
-    const struct stele_batch_header *header = &produce->validated.header;
     const struct stele_refused_batch *refusal = refusal_of(partition, produce->op.origin);
-    if (refusal->origin == produce->op.origin && refusal->producer_id == header->producer_id &&
-        header->base_sequence > refusal->sequence && stele_env_mono_ms(partition->shard->env) < refusal->until_ms) {
+    if (is_behind(refusal, produce, &produce->validated.header)) {
         produce->is_over_budget = refusal->is_over_budget;
         return false;
     }
     produce->is_over_budget = !has_room(partition);
-    if (produce->is_over_budget)
-        stele_producer_note_refusal(partition, produce, true);
     return !produce->is_over_budget;
 }

@@ -11,6 +11,7 @@
 
 #include "node/core/context.h"
 
+struct stele_batch_header;
 struct stele_produce_op;
 
 /** The first batch of a new producer that a partition refused. */
@@ -32,8 +33,10 @@ void stele_producer_budget_replayed(struct stele_partition *partition);
  * `produce->is_over_budget`. */
 bool stele_producer_budget_admits(struct stele_partition *partition, struct stele_produce_op *produce);
 /** Remembers a refused batch for that. */
-void stele_producer_note_refusal(struct stele_partition *partition, const struct stele_produce_op *produce,
-                                 bool is_over_budget);
+void stele_producer_hold_behind(const struct stele_produce_op *produce, const struct stele_batch_header *header);
+/** Due for every refused batch, validated or not. A leader remembers it if the producer is not known and will send the
+ * batch again after `err`. */
+void stele_producer_note_refusal(const struct stele_produce_op *produce, enum stele_err err);
 /** Forgets it when the producer's batch has been accepted. */
 void stele_producer_note_accepted(struct stele_partition *partition, const struct stele_produce_op *produce);
 /** Whether a leader may open another transaction in the partition. */

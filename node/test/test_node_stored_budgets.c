@@ -277,6 +277,46 @@ static void a_batch_waits_for_the_search_for_its_first_attempt(void **state)
     node_world_free(f.world);
 }
 
+/* While `is_on`, partition 0 refuses a compressed batch with `err`. */
+static void switch_refusal(struct fixture *f, enum stele_err err, bool is_on)
+{
+    struct stele_mem *mem = &f->world->mem.mem;
+    if (err == STELE_MESSAGE_TOO_LARGE) {
+        assert_ok(set(f, "t", "max.message.bytes", is_on ? "61" : "1000000"));
+    } else if (err == STELE_THROTTLING_QUOTA_EXCEEDED) { /* no memory to decompress it */
+        mem->limit_bytes = is_on ? mem->total_bytes + (32 << 10) : 0;
+    } else if (is_on) {
+        sim_disk_break(f->world->disk, "*t-0/*.log", SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
+    } else {
+        sim_disk_heal(f->world->disk);
+        node_world_pass(f->world, 10000);
+    }
+}
+
+/* The log has no batch of the producer, as after an eviction and retention, so it would take any sequence. */
+static void no_batch_of_an_unknown_producer_overtakes_a_refused_one(void **state)
+{
+    static const enum stele_err errs[] = {STELE_THROTTLING_QUOTA_EXCEEDED, STELE_MESSAGE_TOO_LARGE,
+                                          STELE_KAFKA_STORAGE_ERROR};
+    const struct node_shape first = {
+        .count = 2, .value_bytes = 20000, .codec = STELE_CODEC_ZSTD, .producer_id = 7, .sequence = 3, .acks = -1};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(errs); i++) {
+        struct fixture f = begin("memory.budget.producers", PRODUCER_BUDGET);
+        switch_refusal(&f, errs[i], true);
+        const struct node_entry *refused = node_conn_put(f.conn, &f.topic_id, 0, &first);
+        node_world_run(f.world);
+        node_world_drain(f.world);
+        assert_int_equal(refused->err, errs[i]);
+        switch_refusal(&f, errs[i], false);
+        assert_refused(&f, 7, 6, "must be sent first");
+        assert_refused(&f, 7, 5, "must be sent first");
+        for (int32_t sequence = 3; sequence <= 6; sequence++)
+            assert_int_equal(produce(&f, 0, 7, sequence), sequence - 3);
+        node_world_free(f.world);
+    }
+}
+
 static void a_flood_of_producers_gives_way_to_topics(void **state)
 {
     struct fixture f = begin("memory.limit", 0);
@@ -519,6 +559,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(uncommitted_producers_stay_and_new_ones_are_refused),
         cmocka_unit_test(stored_producers_shrink_to_a_lower_budget),
         cmocka_unit_test(a_batch_waits_for_the_search_for_its_first_attempt),
+        cmocka_unit_test(no_batch_of_an_unknown_producer_overtakes_a_refused_one),
         cmocka_unit_test(a_flood_of_producers_gives_way_to_topics),
         cmocka_unit_test(the_estimate_is_close_to_what_topics_take),
         cmocka_unit_test(a_full_budget_refuses_only_additions),
