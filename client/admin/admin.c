@@ -101,7 +101,8 @@ static enum stele_err tell_doubt(struct stele_waited *waited, const char *which)
     (void)snprintf(text, sizeof(text), "%s", waited->error->text);
     return stele_error_set(
         waited->error, waited->err,
-        "the outcome is unknown, because %s attempt timed out or lost its connection; another attempt failed: %.400s",
+        "the outcome is unknown, because %s attempt timed out or lost its connection or controller; another attempt "
+        "failed: %.380s",
         which, text);
 }
 
@@ -112,6 +113,12 @@ struct tries {
     bool is_later_open;      /* one after it */
 };
 
+/* A controller may be deposed after it has appended a change. Only the message tells that from a plain refusal. */
+static bool was_deposed(enum stele_err err, const char *text)
+{
+    return err == STELE_NOT_CONTROLLER && strstr(text, "controller has changed") != NULL;
+}
+
 static void note_try(struct tries *tries, const struct stele_waited *waited, enum stele_err err)
 {
     bool is_lost = err == STELE_CLOSED || err == STELE_REQUEST_TIMED_OUT;
@@ -120,18 +127,16 @@ static void note_try(struct tries *tries, const struct stele_waited *waited, enu
         return;
     }
     /* A node may say itself that it could not wait for it. */
-    bool was_in_doubt = tries->told.err == STELE_REQUEST_TIMED_OUT;
+    bool was_in_doubt = tries->told.err == STELE_REQUEST_TIMED_OUT || was_deposed(tries->told.err, tries->told.text);
     tries->is_earlier_open = tries->is_earlier_open || tries->is_later_open || was_in_doubt;
     tries->is_later_open = false;
     tries->told = *waited->error;
 }
 
-/* A controller may be deposed after it has appended a change. Only the message tells that from a plain refusal. */
 static bool may_have_taken_effect(const struct stele_waited *waited, enum stele_err err)
 {
-    if (err == STELE_NOT_CONTROLLER)
-        return strstr(waited->error->text, "controller has changed") != NULL;
-    return waited->call.is_sent && (err == STELE_CLOSED || err == STELE_REQUEST_TIMED_OUT);
+    return was_deposed(err, waited->error->text) ||
+           (waited->call.is_sent && (err == STELE_CLOSED || err == STELE_REQUEST_TIMED_OUT));
 }
 
 /* The node took longer to refuse a change than the time that is left. A retry would time out and turn a clear refusal

@@ -555,6 +555,15 @@ static void test_repeated_deletions(void **state)
             assert_int_equal(refusals.count, 2);
         }
     }
+    /* Any other refusal of the retry does not show that nothing was deleted. */
+    for (size_t k = 0; k < STELE_ARRAY_LEN(firsts); k++) {
+        struct refusals refusals = firsts[k];
+        refusals.err = STELE_POLICY_VIOLATION;
+        peer->admin_arg = &refusals;
+        const struct stele_result result = stele_topic_delete(client, "t");
+        assert_int_equal(result.code, STELE_POLICY_VIOLATION);
+        assert_int_equal(strstr(result.text, "the outcome is unknown") != NULL, k >= 2);
+    }
     stele_client_free(client);
 }
 

@@ -179,6 +179,27 @@ static void test_leader_dies(void **state)
     assert_true(outcomes.unknown > 0);
 }
 
+/* The controller loses its majority after it has appended a change. The next one may commit it, so this is no plain
+ * refusal. */
+static void test_leader_is_deposed(void **state)
+{
+    (void)state;
+    begin(1);
+    const int32_t leader = cluster_nodes_leader(&nodes);
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+        if (id != leader)
+            sim_server_die(&nodes.nodes[id - 1], SIM_DEATH_KILL);
+    }
+    const struct stele_request request = alter("500000");
+    const struct stele_response *response = cluster_nodes_ask(&nodes, leader, &request);
+    assert_int_equal(response->body.alter_settings.err, STELE_NOT_CONTROLLER);
+    assert_non_null(strstr(response->body.alter_settings.message, "controller has changed"));
+    sim_server_start(&nodes.nodes[other_than(leader) - 1]); /* only the longer log can win */
+    cluster_nodes_run(&nodes, 10 * SECOND_US);
+    assert_int_equal(bytes_of(leader), 500000);
+    cluster_nodes_deinit(&nodes);
+}
+
 /* A node may lead before it serves: it says that it did nothing, so that the other tries until it does. */
 static void test_leader_starts(void **state)
 {
@@ -345,11 +366,17 @@ static void test_an_acl_range_is_not_forwarded_below_its_level(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_own_writes),     cmocka_unit_test(test_node_setting),
-        cmocka_unit_test(test_no_leader),      cmocka_unit_test(test_leader_dies),
-        cmocka_unit_test(test_leader_starts),  cmocka_unit_test(test_asked_dies),
-        cmocka_unit_test(test_no_memory),      cmocka_unit_test(test_producer_ids),
-        cmocka_unit_test(test_leader_freezes), cmocka_unit_test(test_an_acl_range_is_not_forwarded_below_its_level),
+        cmocka_unit_test(test_own_writes),
+        cmocka_unit_test(test_node_setting),
+        cmocka_unit_test(test_no_leader),
+        cmocka_unit_test(test_leader_dies),
+        cmocka_unit_test(test_leader_is_deposed),
+        cmocka_unit_test(test_leader_starts),
+        cmocka_unit_test(test_asked_dies),
+        cmocka_unit_test(test_no_memory),
+        cmocka_unit_test(test_producer_ids),
+        cmocka_unit_test(test_leader_freezes),
+        cmocka_unit_test(test_an_acl_range_is_not_forwarded_below_its_level),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -636,7 +636,7 @@ static void turn_done(struct stele_active_turn *turn, enum stele_err err)
     const struct stele_alter_settings_request *request = &settings->call->request.body.alter_settings;
     struct stele_error error = {.text = ""};
     if (err != STELE_OK) {
-        stele_active_explain(services->active, err, &error);
+        stele_active_explain(services->active, turn, err, &error);
         answer_alter(settings, err, error.text);
         return;
     }

@@ -234,7 +234,7 @@ static void done(struct stele_active_turn *turn, enum stele_err err)
     const struct stele_services *services = turn_call->services;
     struct stele_error error = {.text = ""};
     if (err != STELE_OK)
-        stele_active_explain(services->active, err, &error);
+        stele_active_explain(services->active, turn, err, &error);
     else
         log_change(services, &turn_call->call->request.body.alter_user);
     respond(turn_call, err, error.text);

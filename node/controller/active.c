@@ -165,6 +165,7 @@ void stele_active_take(struct stele_active *active, struct stele_active_turn *tu
     STELE_ASSERT(turn->active == NULL);
     turn->active = active;
     turn->elections = turn->unclean_elections = 0;
+    turn->change.count = 0;
     stele_list_init(&turn->change.link);
     stele_arena_init(&turn->arena, active->shard->env->mem, STELE_MEM_METADATA, ARENA_BYTES_MAX);
     stele_list_push(&active->turns, &turn->link);
@@ -295,10 +296,12 @@ void stele_active_drop(struct stele_active_turn *turn)
     turn->active = NULL;
 }
 
-void stele_active_explain(const struct stele_active *active, enum stele_err err, struct stele_error *out_error)
+void stele_active_explain(const struct stele_active *active, const struct stele_active_turn *turn, enum stele_err err,
+                          struct stele_error *out_error)
 {
     const struct stele_quorum *quorum = &log_of(active)->quorum;
-    if (err == STELE_NOT_CONTROLLER && quorum->role != STELE_QUORUM_LEADER &&
+    const bool may_be_appended = turn->change.count > 0;
+    if (err == STELE_NOT_CONTROLLER && !may_be_appended && quorum->role != STELE_QUORUM_LEADER &&
         quorum->election.leader_id != STELE_NO_NODE)
         (void)stele_error_set(out_error, err, "this node is not the active controller; node %d is",
                               (int)quorum->election.leader_id);

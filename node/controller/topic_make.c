@@ -20,7 +20,7 @@ static void turn_done(struct stele_active_turn *turn, enum stele_err err)
 {
     struct stele_topic_make *make = STELE_CONTAINER_OF(turn, struct stele_topic_make, own_turn);
     if (err != STELE_OK)
-        stele_active_explain(make->active, err, &make->error);
+        stele_active_explain(make->active, turn, err, &make->error);
     make->done(make);
 }
 

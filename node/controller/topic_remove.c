@@ -11,7 +11,7 @@ static void turn_done(struct stele_active_turn *turn, enum stele_err err)
 {
     struct stele_topic_remove *remove = STELE_CONTAINER_OF(turn, struct stele_topic_remove, turn);
     if (err != STELE_OK)
-        stele_active_explain(remove->active, err, &remove->error);
+        stele_active_explain(remove->active, turn, err, &remove->error);
     remove->done(remove);
 }
 

@@ -335,7 +335,7 @@ static void turn_done(struct stele_active_turn *turn, enum stele_err err)
     struct stele_mirror_task *task = STELE_CONTAINER_OF(turn, struct stele_mirror_task, turn);
     task->holds--;
     if (task->error.err == STELE_OK && err != STELE_OK)
-        stele_active_explain(task->active, err, &task->error);
+        stele_active_explain(task->active, turn, err, &task->error);
     if (task->error.err == STELE_OK && task->has_changed_mirror)
         take_mirror(task);
     resume(task);
