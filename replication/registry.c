@@ -200,6 +200,16 @@ void stele_registry_shutdown_written(struct stele_registry *registry, int32_t no
     }
 }
 
+bool stele_registry_all_have_applied(const struct stele_registry *registry, int64_t offset)
+{
+    for (int32_t i = 0; i < registry->count; i++) {
+        if (registry->entries[i].metadata_offset < offset) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* 4.3.6: everybody who serves clients knows who leads instead. */
 static bool is_known_everywhere(const struct stele_registry *registry, int64_t offset)
 {

@@ -187,6 +187,9 @@ STELE_MUST_CHECK enum stele_err stele_registry_heartbeat(struct stele_registry *
  * another controller): then with the last offset of the log. */
 void stele_registry_shutdown_written(struct stele_registry *registry, int32_t node_id, int64_t offset);
 
+/** Whether every registered node, fenced or not, has told this controller that it applied the record at `offset`. */
+bool stele_registry_all_have_applied(const struct stele_registry *registry, int64_t offset);
+
 /** A connection to that life of the node closed. */
 void stele_registry_suspect(struct stele_registry *registry, int32_t node_id, int64_t node_epoch, int64_t now_ms);
 

@@ -751,6 +751,12 @@ static bool is_purged(struct cluster_nodes *nodes)
     return node_id > 0 && cluster_nodes_control(nodes, node_id)->mlog.image.purges == NULL;
 }
 
+static bool has_no_pieces(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return piece_count() == 0;
+}
+
 static void test_the_objects_of_a_removed_topic_are_deleted(void **state)
 {
     (void)state;
@@ -765,7 +771,31 @@ static void test_the_objects_of_a_removed_topic_are_deleted(void **state)
     assert_true(piece_count() > 0 && !is_purged(&cluster));
     kill_node(controller, SIM_DEATH_KILL);
     refuse(0, STELE_BUCKET_OK);
-    cluster_nodes_until(&cluster, is_purged, "the next controller has deleted the objects");
+    cluster_nodes_until(&cluster, has_no_pieces, "the next controller has deleted the objects");
+    sim_server_start(&cluster.nodes[controller - 1]);
+    cluster_nodes_until(&cluster, is_purged, "the topic has left the metadata");
+    end_with_bucket();
+}
+
+static void test_a_late_upload_to_a_removed_topic_is_deleted(void **state)
+{
+    (void)state;
+    begin_tiered(1);
+    refuse(PUTS, STELE_BUCKET_BUSY);
+    put_batches(1);
+    cut(others[0], others[1], true);
+    cut(others[0], controller, true);
+    assert_ok(ask(&(struct stele_request){.header.api = STELE_API_DELETE_TOPIC,
+                                          .body.delete_topic = {.name = "t", .timeout_ms = 5000}})
+                  ->body.delete_topic.err);
+    run_ms(5 * DELETE_DELAY_MS);
+    refuse(0, STELE_BUCKET_OK);
+    for (int i = 0; i < 3000 && piece_count() == 0; i++)
+        run_ms(10);
+    assert_int_equal(piece_count(), 1);
+    cut(others[0], others[1], false);
+    cut(others[0], controller, false);
+    cluster_nodes_until(&cluster, is_purged, "the topic has left the metadata");
     assert_int_equal(piece_count(), 0);
     end_with_bucket();
 }
@@ -1289,6 +1319,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_deleted_head_is_replaced_or_reported),
         cmocka_unit_test(test_tiering_is_turned_off_as_in_kafka),
         cmocka_unit_test(test_the_objects_of_a_removed_topic_are_deleted),
+        cmocka_unit_test(test_a_late_upload_to_a_removed_topic_is_deleted),
         cmocka_unit_test(test_a_backup_never_holds_the_local_log),
         cmocka_unit_test(test_a_diverged_backup_is_replaced),
         cmocka_unit_test(test_a_backup_brings_back_no_deleted_key),

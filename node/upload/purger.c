@@ -1,5 +1,6 @@
 #include "node/upload/purger.h"
 
+#include "base/guard.h"
 #include "node/upload/sweep.h"
 
 enum { RETRY_MS_MIN = 1000, RETRY_MS_MAX = 60000 };
@@ -14,10 +15,14 @@ static int64_t delay_of(const struct stele_purger *purger)
     return stele_settings_int(purger->active->node->settings, "remote.delete.delay.ms");
 }
 
-static void look_later(struct stele_purger *purger, bool has_failed)
+static int64_t pause_of(const struct stele_purger *purger)
 {
-    const int64_t pause_ms = stele_max_i64(stele_min_i64(delay_of(purger), RETRY_MS_MAX), RETRY_MS_MIN);
-    purger->retry_ms = now_of(purger) + (has_failed ? pause_ms : 0);
+    return stele_max_i64(stele_min_i64(delay_of(purger), RETRY_MS_MAX), RETRY_MS_MIN);
+}
+
+static void look_later(struct stele_purger *purger, bool pauses)
+{
+    purger->retry_ms = now_of(purger) + (pauses ? pause_of(purger) : 0);
     stele_shard_arm(purger->active->shard, &purger->timer, purger->retry_ms);
 }
 
@@ -57,6 +62,11 @@ static void swept(struct stele_bucket_task *task)
         look_later(purger, true);
         return;
     }
+    if (!purger->is_last_sweep) {
+        purger->held_count++;
+        look_later(purger, false);
+        return;
+    }
     purger->is_writing = true;
     purger->turn = (struct stele_active_turn){.begin = turn_begins, .done = turn_done};
     stele_active_take(purger->active, &purger->turn);
@@ -74,23 +84,47 @@ static void ripen(struct stele_purger *purger, const struct stele_image_purge *o
     purger->ripe_ms = now_of(purger) + delay_of(purger);
 }
 
+/* The removed topic whose turn it is. NULL: none, and the timer is armed. */
+static const struct stele_image_purge *choose(struct stele_purger *purger, const struct stele_image_purge *oldest)
+{
+    purger->is_last_sweep =
+        stele_registry_all_have_applied(&purger->active->registry, oldest->record.metadata_offset) ||
+        !STELE_GUARD(1421);
+    if (purger->is_last_sweep && purger->held_count > 0) {
+        purger->held_count = 0;
+        look_later(purger, true); /* an upload that the last node has just cancelled may still arrive */
+        return NULL;
+    }
+    const struct stele_image_purge *next = oldest;
+    for (int i = 0; i < purger->held_count && next != NULL; i++)
+        next = next->next;
+    if (next == NULL) /* heartbeats do not change the image */
+        stele_shard_arm(purger->active->shard, &purger->timer, now_of(purger) + pause_of(purger));
+    return next;
+}
+
 void stele_purger_look(struct stele_purger *purger)
 {
     const struct stele_active *active = purger->active;
     const struct stele_node_context *node = active->node;
     const struct stele_image_purge *oldest = active->mlog->image.purges;
+    if (!active->is_active)
+        purger->held_count = 0;
     if (oldest == NULL || purger->sweep != NULL || purger->is_writing || !active->is_active ||
         node->phase != STELE_PHASE_SERVING || node->options.bucket == NULL || now_of(purger) < purger->retry_ms)
         return;
-    ripen(purger, oldest);
-    if (oldest->record.metadata_offset > purger->ripe_offset) {
+    const struct stele_image_purge *next = choose(purger, oldest);
+    if (next == NULL)
+        return;
+    ripen(purger, next);
+    if (next->record.metadata_offset > purger->ripe_offset) {
         stele_shard_arm(active->shard, &purger->timer, purger->ripe_ms);
         return;
     }
-    if (!stele_sweep_is_allowed(node, stele_settings_bool(node->settings, "remote.backup.enable"), &oldest->record))
+    if (!stele_sweep_is_allowed(node, stele_settings_bool(node->settings, "remote.backup.enable"), &next->record))
         return; /* the next backup changes the image */
-    purger->topic_id = oldest->record.topic_id;
-    purger->sweep = stele_sweep_new(active->shard, &(struct stele_sweep_order){.tier = oldest->record});
+    purger->topic_id = next->record.topic_id;
+    purger->sweep = stele_sweep_new(active->shard, &(struct stele_sweep_order){.tier = next->record});
     if (purger->sweep == NULL) {
         look_later(purger, true);
         return;
