@@ -3,12 +3,14 @@
 #include "storage/segment/file_cache.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { STREAM_LIMIT = 880, STREAM_BUDGETS /* plus the number of the node */ };
 enum {
     LIMIT_BYTES_MIN = 3 << 20, /* below it, the cleaner's buffers may never fit */
     LIMIT_BYTES_MAX = 8 << 20,
     STORED_BYTES = 2 << 20,
+    SHARE_PARTITION_BYTES = 8 << 10, /* a small window, and its place in the session of each worker */
     LITTLE_ROOM_BYTES = 64 << 10
 };
 
@@ -23,6 +25,15 @@ void cluster_limits_draw_memory(struct cluster_plan *plan)
             "memory.limit", LIMIT_BYTES_MIN + sim_draw_log(&prng, LIMIT_BYTES_MAX - LIMIT_BYTES_MIN));
 }
 
+/* One node may come to lead all partitions, and a share session that does not fit is refused for as long as the others
+ * stay. Returns the budget that this needs, or 0 if the default has room: 4 % of half of such a small limit. */
+static int64_t raised_share_budget(const struct cluster *run)
+{
+    const int64_t limit = strtoll(cluster_frame_node_setting(&run->plan.frame, "memory.limit"), NULL, 10);
+    const int64_t needed = (int64_t)CLUSTER_TOPICS_MAX * CLUSTER_PARTITIONS_MAX * SHARE_PARTITION_BYTES;
+    return limit >= LIMIT_BYTES_MIN && limit / 2 / 100 * 4 < needed ? needed : 0;
+}
+
 /* At the budget for a stored kind, docs/memory.md allows final refusals, so those have room for the workload.
  * Consumers also work without sessions, and producers without their state. */
 int cluster_limits_draw_node(const struct cluster *run, int number, struct cluster_setting *out_settings)
@@ -35,6 +46,9 @@ int cluster_limits_draw_node(const struct cluster *run, int number, struct clust
         return 0;
     for (size_t i = 0; i < STELE_ARRAY_LEN(stored); i++)
         out_settings[count++] = cluster_setting_of(stored[i], STORED_BYTES);
+    const int64_t share_bytes = raised_share_budget(run);
+    if (share_bytes > 0)
+        out_settings[count++] = cluster_setting_of("memory.budget.shares", share_bytes);
     stele_prng_init(&prng, run->plan.seed, STREAM_BUDGETS + (uint64_t)number);
     if (sim_chance(&prng, 1, 2))
         out_settings[count++] = cluster_setting_of("memory.budget.sessions", stele_prng_range(&prng, 1, 8000));
