@@ -157,16 +157,31 @@ static enum stele_err list_imported_gaps(struct stele_recovery *rec)
     return STELE_OK;
 }
 
-/* The cleaner may have read records that a crash has taken since. The offset must not come back when the log regrows.
+/* A tombstone horizon above the end vouches for records that a follower has copied into an empty log. If the log state
+ * records a swap that the compaction state does not know, the segments are from a backup that was restored under the
+ * running node. They may hold values whose tombstones the leader has removed. */
+static bool is_horizon_of_another_log(const struct stele_recovery *rec)
+{
+    const struct stele_compaction_file *file = &rec->log->compaction;
+    const int64_t start = stele_max_i64(rec->start, stele_log_first_base(rec->log));
+    const bool knows_no_swap = file->count == 0 && file->state.cleaned_offset == 0 && file->lost_below == 0;
+    return file->state.tombstone_horizon > rec->end && knows_no_swap && rec->known.cleaned_to > start &&
+           rec->known.cleaned_to <= rec->end && STELE_GUARD(1422);
+}
+
+/* The cleaner may have read records that a crash has taken since. Neither offset must come back when the log regrows.
  */
-static enum stele_err lower_cleaned_offset(struct stele_recovery *rec)
+static enum stele_err lower_offsets(struct stele_recovery *rec)
 {
     struct stele_compaction_file *file = &rec->log->compaction;
     bool is_replaced = false;
-    if (file->state.cleaned_offset <= rec->end)
+    if (is_horizon_of_another_log(rec))
+        file->state.tombstone_horizon = rec->end;
+    else if (file->state.cleaned_offset > rec->end)
+        file->state.cleaned_offset = rec->end;
+    else
         return STELE_OK;
     file->generation++;
-    file->state.cleaned_offset = rec->end;
     file->state.tombstones_due_ms = 0;
     const enum stele_err err = stele_compaction_file_write(rec->env, rec->open->dir, file, &is_replaced);
     return err == STELE_OK
@@ -205,5 +220,5 @@ enum stele_err stele_recovery_check_compaction(struct stele_recovery *rec)
      * a torn tail. A log on a full disk still opens. */
     if (err == STELE_OK && rec->has_lost_state && file->lost_below > rec->start)
         (void)store(rec);
-    return err == STELE_OK ? lower_cleaned_offset(rec) : err;
+    return err == STELE_OK ? lower_offsets(rec) : err;
 }

@@ -495,6 +495,37 @@ static void test_every_trace_of_a_swap_is_lost(void **state)
     }
 }
 
+/* What a follower with an empty log stores before it copies a compacted range. */
+static void store_horizon(struct log_world *w, int64_t offset)
+{
+    struct stele_compaction_file file = {.generation = 2, .state = STELE_COMPACTION_NONE};
+    bool is_replaced = false;
+    file.state.gaps_below = file.state.tombstone_horizon = offset;
+    assert_ok(stele_compaction_file_write(stele_log_segment(w->log, 0)->env, WORLD_DIR, &file, &is_replaced));
+    world_drop(w);
+}
+
+static void test_restored_segments_do_not_inherit_a_horizon(void **state)
+{
+    struct log_world *w = *state;
+    w->open.config.cleanup_compact = w->open.is_replicated = true;
+    fill(w);
+    store_horizon(w, 40);
+    world_reopen(w, 0, 0);
+    assert_int_equal(stele_log_compaction(w->log)->tombstone_horizon, 40); /* a copy that a crash interrupted */
+    world_checkpoint(w);
+    world_clean(w, 0, 14, BIT(0) | BIT(13));
+    store_horizon(w, 40);
+    for (int round = 0; round < 2; round++) {
+        world_reopen(w, 0, 0);
+        assert_int_equal(stele_log_end_offset(w->log), 30 + 20 * round);
+        assert_int_equal(stele_log_compaction(w->log)->tombstone_horizon, 30);
+        world_append(w, 20, 0);
+        assert_ok(stele_log_flush(w->log));
+        world_drop(w);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_set_up, world_tear_down)
 
 /* An argument switches that guard off (base/guard.h). */
@@ -507,14 +538,23 @@ int main(int argc, char **argv)
     (void)argv;
 #endif
     const struct CMUnitTest tests[] = {
-        TEST(test_replaces_a_run_of_segments),      TEST(test_an_empty_segment_keeps_the_log_start),
-        TEST(test_a_slice_keeps_its_old_file),      TEST(test_jobs_notice_a_swap),
-        TEST(test_a_flush_across_a_swap),           TEST(test_refuses_what_it_cannot_replace),
-        TEST(test_sources_stay_while_it_is_open),   TEST(test_giving_up_at_every_step),
-        TEST(test_source_lost_before_the_commit),   TEST(test_source_lost_during_the_commit),
-        cmocka_unit_test(test_crash_at_every_call), cmocka_unit_test(test_every_call_and_allocation_fails),
-        TEST(test_an_old_repair_is_completed),      TEST(test_aborted_transactions),
-        TEST(test_explain_shows_past_cleans),       TEST(test_every_trace_of_a_swap_is_lost),
+        TEST(test_replaces_a_run_of_segments),
+        TEST(test_an_empty_segment_keeps_the_log_start),
+        TEST(test_a_slice_keeps_its_old_file),
+        TEST(test_jobs_notice_a_swap),
+        TEST(test_a_flush_across_a_swap),
+        TEST(test_refuses_what_it_cannot_replace),
+        TEST(test_sources_stay_while_it_is_open),
+        TEST(test_giving_up_at_every_step),
+        TEST(test_source_lost_before_the_commit),
+        TEST(test_source_lost_during_the_commit),
+        cmocka_unit_test(test_crash_at_every_call),
+        cmocka_unit_test(test_every_call_and_allocation_fails),
+        TEST(test_an_old_repair_is_completed),
+        TEST(test_aborted_transactions),
+        TEST(test_explain_shows_past_cleans),
+        TEST(test_every_trace_of_a_swap_is_lost),
+        TEST(test_restored_segments_do_not_inherit_a_horizon),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
