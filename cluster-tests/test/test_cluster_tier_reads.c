@@ -439,6 +439,36 @@ static void test_a_retry_is_found_in_the_bucket(void **state)
     assert_int_equal(retry_batch(PRODUCER, 3, later_ms).base_offset, end);
 }
 
+static struct stele_produce_result await_batch(int64_t producer_id, int64_t timestamp)
+{
+    struct stele_produce_result result = {.err = STELE_NOT_ENOUGH_REPLICAS};
+    for (int i = 0; i < 10 && result.err == STELE_NOT_ENOUGH_REPLICAS; i++)
+        result = retry_batch(producer_id, 0, timestamp);
+    assert_ok(result.err);
+    return result;
+}
+
+/* More than 64 MiB follow the first attempt. An hour later, a new replica no longer needs the pieces before those. */
+static void test_a_retry_is_found_behind_many_pieces(void **state)
+{
+    (void)state;
+    begin_tiered(1);
+    const int64_t now_ms = stele_env_wall_ms(&cluster.env.env), first = upload_producers(now_ms);
+    for (int i = 0; i < 71; i++)
+        assert_ok(put_sized(-1, 16, VALUE_BYTES));
+    cluster_nodes_run(&cluster, 10 * SECOND_US);
+    assert_int_equal(stele_log_start_offset(leader()->log), stele_log_end_offset(leader()->log));
+    move_replica();
+    assert_int_equal(await_batch(ONE_SHOT, now_ms).base_offset, first + 3);
+
+    for (int i = 0; i < CLUSTER_NODES; i++)
+        cluster.nodes[i].wall_skew_ms = cluster.nodes[i].process.wall_skew_ms = HOUR_MS;
+    sim_bucket_remove(&bucket, first_piece()->key);
+    cluster_nodes_run(&cluster, 5 * SECOND_US);
+    move_replica();
+    (void)await_batch(NEW_PRODUCER, now_ms);
+}
+
 static void restart_with_default(const char *value)
 {
     cluster_nodes_set(&cluster, "log.remote.storage.enable", value);
@@ -523,6 +553,7 @@ int main(int argc, char **argv)
         TEST(test_an_epoch_of_the_bucket_is_no_divergence),
         TEST(test_offsets_of_both_tiers),
         TEST(test_a_retry_is_found_in_the_bucket),
+        TEST(test_a_retry_is_found_behind_many_pieces),
         TEST(test_a_retry_is_found_after_the_default_is_turned_off),
         TEST(test_a_restarted_node_takes_new_producers_without_the_bucket),
         TEST(test_the_lag_of_an_offset_in_the_bucket),

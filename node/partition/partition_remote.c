@@ -2,13 +2,14 @@
 
 #include "base/guard.h"
 #include "node/partition/partition_struct.h"
+#include "node/tier/tier_age.h"
 #include "node/tier/tier_hints.h"
 #include "storage/log/evicted.h"
 #include "storage/log/log_tiered.h"
 
 #include <string.h>
 
-enum { LOOKUP_WAIT_US = 5000000, LOOKUP_TICK_MS = 250, LOG_PAUSE_MS = 60000, RETRIED_BYTES_MAX = 64 << 20 };
+enum { LOOKUP_WAIT_US = 5000000, LOOKUP_TICK_MS = 250, LOG_PAUSE_MS = 60000, RETRIED_BYTES_MIN = 64 << 20 };
 
 static void timer_fired(struct stele_timer *timer)
 {
@@ -165,7 +166,7 @@ enum stele_err stele_partition__read_remote(struct stele_partition *partition, s
     return STELE_OK;
 }
 
-/* Retries. Only the last RETRIED_BYTES_MAX of the chain are searched. */
+/* Retries. */
 
 const struct stele_piece_footer *stele_partition__head_footer(struct stele_partition *partition)
 {
@@ -185,8 +186,27 @@ static bool may_have_retried(const struct stele_partition *partition, int64_t be
     const struct stele_log *log = partition->log;
     return tier->is_tiered && stele_tier_has_pieces(tier) &&
            stele_min_i64(below, stele_log_start_offset(log)) > tier->start_offset &&
-           (tier->last_epoch < 0 || partition->replica.leader_epoch - tier->last_epoch < STELE_PROMOTION_EPOCH_GAP) &&
-           stele_log_bytes_from(log, below) - stele_log_bytes_from(log, tier->end_offset) < RETRIED_BYTES_MAX;
+           (tier->last_epoch < 0 || partition->replica.leader_epoch - tier->last_epoch < STELE_PROMOTION_EPOCH_GAP);
+}
+
+/* NONE: the piece with `offset` was uploaded before the retry window, and so were all earlier ones. In case the
+ * uploader's clock was wrong, the records' timestamps must agree, and the end of the chain always counts as recent. */
+static enum stele_tier_outcome find_recent(struct stele_partition *partition, struct stele_tier_cache *cache,
+                                           const struct stele_tier_chain *chain, int64_t offset)
+{
+    const int64_t since_ms =
+        stele_partition__clock(partition).expiry_ms - STELE_RETRY_WINDOW_MS - STELE_CLOCK_TOLERANCE_MS;
+    struct stele_piece_target target = {.offset = offset};
+    struct stele_piece_entry entry;
+    struct stele_cached_piece *piece = NULL;
+    enum stele_tier_outcome outcome = stele_tier_locate(cache, chain, &target, 0, &entry);
+    if (outcome != STELE_TIER_READY || entry.max_timestamp >= since_ms ||
+        entry.end_position >= stele_partition__tier(partition)->head.end_position - RETRIED_BYTES_MIN)
+        return outcome;
+    outcome = stele_tier_cache_piece(cache, &chain->owner, &entry.ref, 0, &piece);
+    if (outcome != STELE_TIER_READY)
+        return outcome;
+    return stele_cached_piece_upload_ms(piece) >= since_ms && STELE_GUARD(1450) ? STELE_TIER_READY : STELE_TIER_NONE;
 }
 
 enum stele_err stele_partition__walk_older(void *ctx, int64_t below,
@@ -195,21 +215,14 @@ enum stele_err stele_partition__walk_older(void *ctx, int64_t below,
 {
     struct stele_partition *partition = ctx;
     const struct stele_tier_chain chain = chain_of(partition);
-    struct stele_piece_target target = {
-        .offset = chain.start_offset,
-        .position = stele_max_i64(stele_partition__tier(partition)->head.end_position - RETRIED_BYTES_MAX, 0)};
-    struct stele_piece_entry first;
     below = stele_min_i64(below, chain.end_offset);
     if (!may_have_retried(partition, below))
         return STELE_END;
     struct stele_tier_cache *cache = stele_tier_cache_of(partition->shard, loaded);
     enum stele_tier_outcome outcome =
-        cache != NULL ? stele_tier_locate(cache, &chain, &target, 0, &first) : STELE_TIER_FAILED;
-    if (outcome == STELE_TIER_READY) {
-        const int64_t floor = stele_max_i64(first.ref.base_offset, chain.start_offset);
-        outcome =
-            below > floor ? stele_tier_walk_back(cache, &chain, floor, below, see, arg, out_from) : STELE_TIER_NONE;
-    }
+        cache != NULL ? find_recent(partition, cache, &chain, below - 1) : STELE_TIER_FAILED;
+    if (outcome == STELE_TIER_READY)
+        outcome = stele_tier_walk_back(cache, &chain, chain.start_offset, below, see, arg, out_from);
     return outcome == STELE_TIER_READY  ? STELE_OK
            : outcome == STELE_TIER_NONE ? STELE_END
                                         : STELE_OPERATION_NOT_ATTEMPTED;

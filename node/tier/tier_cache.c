@@ -11,7 +11,9 @@
 #include "base/guard.h"
 #include "node/core/context.h"
 #include "node/core/table.h"
+#include "node/tier/tier_age.h"
 #include "node/tier/tier_load.h"
+#include "proto/record_batch.h"
 
 #include <string.h>
 
@@ -63,6 +65,7 @@ struct stele_cached_piece {
     struct piece_key key;
     struct stele_piece_ref ref;
     struct stele_piece_footer *footer;
+    int64_t upload_ms; /* with the footer */
     struct stele_list chunks;
     int64_t window_bytes;
     struct stele_list by_age; /* once it has its footer */
@@ -338,6 +341,13 @@ static void start_queued(struct stele_tier_cache *cache)
     }
 }
 
+static int64_t upload_ms_of(const struct stele_buf *footer)
+{
+    struct stele_batch_header header;
+    return stele_batch_header_read(footer->bytes, footer->count, &header) == STELE_OK ? header.max_timestamp
+                                                                                      : INT64_MAX;
+}
+
 static void take_result(struct stele_tier_cache *cache, struct item *item, struct stele_tier_load *load)
 {
     const int64_t now_ms = stele_env_mono_ms(cache->shard->env);
@@ -355,6 +365,7 @@ static void take_result(struct stele_tier_cache *cache, struct item *item, struc
         begin_turn(cache, &load->owner);
     if (is_footer(item)) {
         item->piece->footer = load->footer;
+        item->piece->upload_ms = upload_ms_of(load->buf);
         item->bytes = (int64_t)load->footer->memory_bytes;
         load->footer = NULL;
         stele_list_push(&cache->footers, &item->piece->by_age);
@@ -551,6 +562,11 @@ enum stele_tier_outcome stele_tier_cache_chunk(struct stele_tier_cache *cache, s
 const struct stele_piece_footer *stele_cached_piece_footer(const struct stele_cached_piece *piece)
 {
     return piece->footer;
+}
+
+int64_t stele_cached_piece_upload_ms(const struct stele_cached_piece *piece)
+{
+    return piece->upload_ms;
 }
 
 void stele_tier_cache_spend(struct stele_tier_cache *cache, struct stele_tier_chunk *chunk)
