@@ -1015,8 +1015,14 @@ static void keep_warning(struct sim_server *server, const struct stele_trace_eve
         (void)snprintf(warning, sizeof(warning), "%s", event->text);
 }
 
+static void set_clocks(int64_t skew_ms)
+{
+    for (int i = 0; i < CLUSTER_NODES; i++)
+        cluster.nodes[i].wall_skew_ms = cluster.nodes[i].process.wall_skew_ms = skew_ms;
+}
+
 /* Returns the record of the backup, which ends at offset 10. The new leader's log ends at 4. */
-static struct stele_tier_record supersede_backup(const char *retention_ms)
+static struct stele_tier_record supersede_backup(const char *retention_ms, int64_t skew_ms)
 {
     begin_with_bucket(2);
     set_topic("retention.ms", retention_ms);
@@ -1027,6 +1033,7 @@ static struct stele_tier_record supersede_backup(const char *retention_ms)
     await_uploads();
     const struct stele_tier_record old = *tier();
     cluster.nodes[others[1] - 1].traced = keep_warning;
+    set_clocks(skew_ms);
     fail_over_to(others[1]);
     return old;
 }
@@ -1034,7 +1041,7 @@ static struct stele_tier_record supersede_backup(const char *retention_ms)
 static void test_a_leader_that_lacks_backed_up_records_warns(void **state)
 {
     (void)state;
-    (void)supersede_backup("-1");
+    (void)supersede_backup("-1", 0);
     assert_non_null(
         strstr(warning, "the log, which ends at offset 4, lacks records of its backup, which ends at offset 10"));
     end_with_bucket();
@@ -1045,7 +1052,7 @@ static void test_a_superseded_backup_is_kept(void **state)
 {
     (void)state;
     for (int expires = 0; expires < 2; expires++) {
-        const struct stele_tier_record old = supersede_backup(expires ? "30000" : "-1");
+        const struct stele_tier_record old = supersede_backup(expires ? "30000" : "-1", 0);
         put_batches(expires ? 1 : 4);
         await_uploads();
         cluster_nodes_start(&cluster);
@@ -1062,6 +1069,19 @@ static void test_a_superseded_backup_is_kept(void **state)
         assert_int_equal(status().superseded_end_offset, 0);
         end_with_bucket();
     }
+}
+
+static void test_clocks_that_are_behind_shorten_no_keeping(void **state)
+{
+    (void)state;
+    const int64_t day_ms = INT64_C(24) * 3600 * 1000;
+    const struct stele_tier_record old = supersede_backup("-1", -10 * day_ms);
+    await_uploads();
+    set_clocks(0);
+    run_ms(12 * DELETE_DELAY_MS);
+    assert_in_range(status().superseded_until_ms - old.head.timestamp, 7 * day_ms, 8 * day_ms);
+    assert_int_equal(chain_of(&old).record_count, 10);
+    end_with_bucket();
 }
 
 /* Defaults. */
@@ -1330,6 +1350,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_replacement_keeps_its_progress_through_outages),
         cmocka_unit_test(test_a_leader_that_lacks_backed_up_records_warns),
         cmocka_unit_test(test_a_superseded_backup_is_kept),
+        cmocka_unit_test(test_clocks_that_are_behind_shorten_no_keeping),
         cmocka_unit_test(test_no_default_turns_tiering_off),
         cmocka_unit_test(test_no_file_deletes_the_records_in_the_bucket),
         cmocka_unit_test(test_a_tiered_log_is_never_compacted),

@@ -10,7 +10,6 @@
 #include <string.h>
 
 enum { READ_FAILURE_MS = 300000 }; /* for so long, the status reports a read that has failed */
-enum { SUPERSEDED_KEPT_MS_MAX = 7 * 24 * 3600 * 1000 };
 
 const char stele_upload_service_kind = 0;
 
@@ -139,12 +138,8 @@ void stele_partition__outdate_backup(struct stele_partition *partition)
     partition->tier.lead.has_diverged = true;
     if (!is_news)
         return;
-    const struct stele_log_config *config = &partition->config;
-    const bool expires = config->cleanup_delete && config->retention_ms >= 0;
     partition->tier.lead.superseded_offset = stele_log_end_offset(partition->log);
-    partition->tier.lead.superseded_until_ms =
-        stele_max_i64(stele_partition__clock(partition).timestamp_ms, 1) +
-        stele_min_i64(expires ? config->retention_ms : INT64_MAX, SUPERSEDED_KEPT_MS_MAX);
+    partition->tier.lead.superseded_until_ms = STELE_SUPERSEDED_UNDATED;
     stele_piece_prefix(&tier->head.cluster_id, &(struct stele_piece_owner){tier->topic_id, tier->partition}, prefix);
     (void)snprintf(text, sizeof(text),
                    "the log, which ends at offset %lld, lacks records of its backup, which ends at offset %lld and is "

@@ -80,6 +80,7 @@ struct stele_uploaded_log stele_uploaded_log_of(struct stele_partition *partitio
             partition->mirror.state == STELE_MIRROR_TRUNCATING ? stele_partition__truncated_tier_end(partition) : -1,
         .wanted_start = partition->tier.lead.wanted_start,
         .expiry_ms = clock.is_trusted ? clock.expiry_ms : -1,
+        .is_clock_ahead = clock.skew_ms > STELE_CLOCK_TOLERANCE_MS && clock.timestamp_ms > clock.expiry_ms,
         .lagged_offset = INT64_MAX};
     if (tier->is_tiered && !view.is_busy)
         judge_segments(partition, &view);

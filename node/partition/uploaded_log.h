@@ -10,6 +10,9 @@
 /** Identifies the uploader among a shard's services. */
 extern const char stele_upload_service_kind;
 
+/** As superseded_until_ms: the objects are kept, and a leader with a trusted clock has yet to say for how long. */
+#define STELE_SUPERSEDED_UNDATED INT64_MAX
+
 /** The pointers are borrowed for this turn of the loop. */
 struct stele_uploaded_log {
     const char *name;
@@ -33,6 +36,7 @@ struct stele_uploaded_log {
     int64_t truncated_end; /* a mirror's truncation gives up the records from here on; -1: there is none */
     int64_t wanted_start;  /* DeleteRecords or a mirror's source has deleted the records below it */
     int64_t expiry_ms;     /* the wall time for retention.ms; -1: the clock is not trusted */
+    bool is_clock_ahead;   /* of the reference time, and no majority of the voters says which of the two is right */
 
     /* Only for a tiered log. Below each of these, whole segments ... */
     int64_t expired_offset; /* ... have passed the retention of both tiers; only while the bucket has no piece */

@@ -117,6 +117,41 @@ static void test_a_divergence_is_committed_first(void **state)
     assert_true(plan.commits && plan.next.is_outdated);
 }
 
+/* Commits the next record if the plan has one, and returns until when it keeps superseded objects. */
+static int64_t kept_until_at(int64_t expiry_ms)
+{
+    local.expiry_ms = expiry_ms;
+    struct stele_upload_plan plan = stele_upload_plan(&local, &overdue);
+    if (plan.commits) {
+        stele_upload_keep_superseded(&local, &plan.next);
+        tier = plan.next;
+    }
+    assert_false(stele_upload_plan(&local, &overdue).commits);
+    return tier.superseded_until_ms;
+}
+
+static void test_only_a_trusted_clock_dates_a_superseded_backup(void **state)
+{
+    (void)state;
+    config.remote_storage = tier.is_tiered = false;
+    config.retention_ms = 500;
+    local.start_offset = tier.start_offset;
+    local.is_backed_up = local.has_diverged = true;
+    local.superseded_until_ms = STELE_SUPERSEDED_UNDATED;
+    assert_int_equal(kept_until_at(-1), STELE_SUPERSEDED_UNDATED);
+    local.has_diverged = false; /* as in the next leader */
+    local.superseded_until_ms = 0;
+    assert_int_equal(kept_until_at(5000), 5500);
+    assert_int_equal(kept_until_at(-1), 5500);
+    local.is_clock_ahead = true;
+    assert_int_equal(kept_until_at(-1), STELE_SUPERSEDED_UNDATED);
+    local.is_clock_ahead = false;
+    tier.head.timestamp = 9000;
+    assert_int_equal(kept_until_at(6000), 9500);
+    assert_int_equal(kept_until_at(9499), 9500);
+    assert_int_equal(kept_until_at(9500), 0);
+}
+
 static void test_a_lost_draft_becomes_garbage_before_the_next_begins(void **state)
 {
     (void)state;
@@ -184,6 +219,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup(test_retention_needs_a_trusted_clock_and_own_records, set_up),
         cmocka_unit_test_setup(test_a_changed_default_deletes_nothing, set_up),
         cmocka_unit_test_setup(test_a_divergence_is_committed_first, set_up),
+        cmocka_unit_test_setup(test_only_a_trusted_clock_dates_a_superseded_backup, set_up),
         cmocka_unit_test_setup(test_a_lost_draft_becomes_garbage_before_the_next_begins, set_up),
         cmocka_unit_test_setup(test_only_what_can_never_be_committed_is_garbage, set_up),
         cmocka_unit_test_setup(test_a_deletion_waits_for_the_next_metadata_backup, set_up),

@@ -4,6 +4,8 @@
 #include "base/guard.h"
 #include "node/core/tier_settings.h"
 
+enum { SUPERSEDED_KEPT_MS_MAX = 7 * 24 * 3600 * 1000 };
+
 static struct stele_tier_record empty_at(const struct stele_tier_record *tier, int64_t offset)
 {
     return (struct stele_tier_record){.is_tiered = tier->is_tiered,
@@ -90,20 +92,40 @@ static bool releases_superseded(const struct stele_uploaded_log *log)
            (log->expiry_ms >= tier->superseded_until_ms || tier->start_offset >= tier->superseded_end_offset);
 }
 
+/* A single voter trusts the clock that it starts with, however far behind. So the time counts from the newest record if
+ * that is later, and begins anew after the clock has jumped ahead. */
+static int64_t kept_until(const struct stele_uploaded_log *log, int64_t until_ms)
+{
+    const struct stele_log_config *config = log->config;
+    const int64_t newest_ms = STELE_GUARD(1452) ? stele_min_i64(log->tier->head.timestamp, INT64_C(1) << 52) : 0;
+    const int64_t retention_ms = config->cleanup_delete && config->retention_ms >= 0 ? config->retention_ms : INT64_MAX;
+    if (log->is_clock_ahead && STELE_GUARD(1453))
+        return STELE_SUPERSEDED_UNDATED;
+    if (until_ms != STELE_SUPERSEDED_UNDATED || (log->expiry_ms < 0 && STELE_GUARD(1451)))
+        return until_ms;
+    return stele_max_i64(log->expiry_ms, newest_ms) + stele_min_i64(retention_ms, SUPERSEDED_KEPT_MS_MAX);
+}
+
+static bool changes_superseded(const struct stele_uploaded_log *log)
+{
+    const int64_t until_ms = log->tier->superseded_until_ms;
+    return releases_superseded(log) || (log->tier->superseded_version > 0 && kept_until(log, until_ms) != until_ms);
+}
+
 void stele_upload_keep_superseded(const struct stele_uploaded_log *log, struct stele_tier_record *next)
 {
     const struct stele_tier_record *tier = log->tier,
                                    *kept = releases_superseded(log) ? stele_tier_or_none(NULL) : tier;
     next->superseded_offset = kept->superseded_offset;
     next->superseded_end_offset = kept->superseded_end_offset;
-    next->superseded_until_ms = kept->superseded_until_ms;
+    next->superseded_until_ms = kept->superseded_version > 0 ? kept_until(log, kept->superseded_until_ms) : 0;
     next->superseded_version = kept->superseded_version;
     if (!next->is_outdated || tier->is_outdated || log->superseded_until_ms == 0)
         return;
     next->superseded_offset =
         stele_min_i64(log->superseded_offset, kept->superseded_version > 0 ? kept->superseded_offset : INT64_MAX);
     next->superseded_end_offset = stele_max_i64(tier->end_offset, kept->superseded_end_offset);
-    next->superseded_until_ms = stele_max_i64(log->superseded_until_ms, kept->superseded_until_ms);
+    next->superseded_until_ms = stele_max_i64(kept_until(log, log->superseded_until_ms), next->superseded_until_ms);
     next->superseded_version = tier->version;
 }
 
@@ -124,7 +146,7 @@ static bool plan_commit(const struct stele_uploaded_log *log, const struct stele
     if (changes_mode(log, memory, out_next) || (tier->version > 0 && changes_start(log, out_next)))
         return true;
     *out_next = *tier;
-    return releases_superseded(log) ||
+    return changes_superseded(log) ||
            (memory->has_lost_draft && STELE_GUARD(1286)); /* a new version makes its pieces garbage */
 }
 

@@ -9,7 +9,8 @@
  *     committed chain restores a past state. Meanwhile the old chain grows too, if the log still continues it.
  *  5. What needs no request to the bucket is committed first, so that it also works during an outage.
  *  6. A divergence is in the leader's first record, because no later leader looks behind that record's epoch.
- *  7. From that record on, the superseded objects are kept, until their time is over or their offsets are deleted. */
+ *  7. From that record on, the superseded objects are kept, until their time is over or their offsets are deleted.
+ *     Only a trusted clock starts that time. */
 #ifndef STELE_NODE_UPLOAD_UPLOAD_PLAN_H
 #define STELE_NODE_UPLOAD_UPLOAD_PLAN_H
 
