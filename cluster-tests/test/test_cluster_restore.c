@@ -615,6 +615,26 @@ static void test_a_restored_cluster_keeps_the_backup(void **state)
     assert_log("t", "...1C");
 }
 
+/* Topic u was tiered after its backup had been superseded. */
+static void test_a_superseded_backup_is_not_inherited(void **state)
+{
+    (void)state;
+    for (int is_tiered = 0; is_tiered < 2; is_tiered++) {
+        struct stele_metadata_record record = upload_topic(is_tiered ? "u" : "t", "..|..");
+        record.u.tier.is_tiered = is_tiered;
+        record.u.tier.superseded_offset = record.u.tier.superseded_version = 1;
+        record.u.tier.superseded_end_offset = record.u.tier.superseded_until_ms = 9;
+        apply(record);
+    }
+    restore();
+    for (int is_tiered = 0; is_tiered < 2; is_tiered++) {
+        const struct stele_tier_record *tier =
+            stele_image_topic_named(&world.backup.source.image, is_tiered ? "u" : "t")->partitions[0].tier;
+        assert_true(tier->end_offset == 4 && tier->superseded_version == 0 && tier->superseded_offset == 0);
+        assert_true(tier->superseded_end_offset == 0 && tier->superseded_until_ms == 0);
+    }
+}
+
 static void test_outages(void **state)
 {
     (void)state;
@@ -704,6 +724,7 @@ int main(int argc, char **argv)
         TEST(test_a_lost_piece_brings_back_no_deleted_key),
         TEST(test_which_snapshot_is_taken),
         TEST(test_a_restored_cluster_keeps_the_backup),
+        TEST(test_a_superseded_backup_is_not_inherited),
         TEST(test_outages),
         TEST(test_a_crash_leaves_all_or_nothing),
         TEST(test_memory_runs_out),

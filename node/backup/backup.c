@@ -158,14 +158,19 @@ static bool take_partition(struct stele_backup_lane *lane)
 }
 
 /* The first batch of a downloaded log may begin below its start, which the partition's state therefore keeps. Its chain
- * stays in the metadata until the new cluster has uploaded its own, so that every snapshot of that cluster is whole. */
+ * stays in the metadata until the new cluster has uploaded its own, so that every snapshot of that cluster is whole.
+ * A superseded backup is below the old cluster's id, so the new one neither keeps nor reports it. */
 static enum stele_err hand_over(struct stele_image *image, struct stele_image_topic *topic, int32_t number)
 {
     struct stele_image_partition *partition = &topic->partitions[number];
     struct stele_metadata_record record = {.kind = STELE_METADATA_TIER, .u.tier = *stele_tier_or_none(partition->tier)};
     partition->state.start_offset = record.u.tier.is_tiered ? 0 : stele_backup_range_of(partition).start_offset;
+    if (STELE_GUARD(1454)) {
+        record.u.tier.superseded_offset = record.u.tier.superseded_end_offset = record.u.tier.superseded_until_ms = 0;
+        record.u.tier.superseded_version = 0;
+    }
     if (record.u.tier.is_tiered)
-        return STELE_OK;
+        return stele_image_apply(image, &record, 0);
     record.u.tier.is_outdated = true;
     if (stele_tier_has_pieces(&record.u.tier) && STELE_GUARD(1180))
         return stele_image_apply(image, &record, 0);
