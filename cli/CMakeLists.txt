@@ -20,6 +20,7 @@ stele_module(cli
         backup/cmd_backup_restore.c
         backup/cmd_backup_status.c
         backup/cmd_backup_verify.c
+        backup/superseded.c
         cluster/cluster_layout.c
         cluster/cmd_cluster.c
         cluster/cmd_drained.c

@@ -129,7 +129,8 @@ static void report_superseded(struct stele_survey *survey, int32_t node_id, cons
                      (long long)first->tiers->superseded_offset, (long long)first->tiers->superseded_end_offset);
     stele_rule_subjects(survey, finding, &affected->subjects);
     stele_rule_fix(survey, finding, STELE_FIX_STELE,
-                   "If you need the records, read the old objects with stele dump. This shows how long they are kept.",
+                   "If you need the records, read the old objects with stele dump. This shows how long they are kept; "
+                   "the warning ends then.",
                    "backup status");
 }
 

@@ -1,5 +1,6 @@
 #include "cli/backup/backup_session.h"
 
+#include "cli/backup/superseded.h"
 #include "cli/common/format.h"
 #include "cli/common/options.h"
 #include "cli/common/progress.h"
@@ -87,6 +88,22 @@ static void add_topic(struct stele_document *document, cJSON *list, const struct
     stele_document_known(document, row, "newest_record_ms", newest_ms);
 }
 
+/* A snapshot from before the new chain was complete still names the old one, and restores it. */
+static void add_superseded(struct stele_document *document, cJSON *list, const struct stele_image_topic *topic)
+{
+    for (int32_t number = 0; number < topic->partition_count; number++) {
+        const struct stele_tier_record *tier = stele_tier_or_none(topic->partitions[number].tier);
+        const struct stele_piece_ref head = stele_tier_piece_ref(&tier->head);
+        const struct stele_superseded loss = {.topic = topic->name,
+                                              .partition = number,
+                                              .log_end_offset = tier->superseded_offset,
+                                              .backup_end_offset = tier->superseded_end_offset,
+                                              .kept_until_ms = tier->superseded_until_ms};
+        if (tier->superseded_version > 0 && !(stele_tier_has_pieces(tier) && stele_tier_keeps_superseded(tier, &head)))
+            (void)stele_superseded_add(document, list, &loss);
+    }
+}
+
 static void add_snapshot(struct stele_backup_session *session)
 {
     const struct stele_backup_source *source = &session->backup->source;
@@ -98,9 +115,11 @@ static void add_snapshot(struct stele_backup_session *session)
     stele_document_number(document, document->root, "snapshot_ms", source->snapshot_ms);
     stele_document_number(document, document->root, "corrupt_snapshots", source->corrupt_count);
     cJSON *list = stele_document_list(document, document->root, "topics");
+    cJSON *superseded = stele_document_list(document, document->root, "superseded");
     for (const struct stele_image_topic *topic = source->image.by_name; topic != NULL; topic = topic->by_name.next) {
         if (!topic->is_internal || strcmp(topic->name, STELE_TXN_TOPIC_NAME) != 0)
             add_topic(document, list, topic);
+        add_superseded(document, superseded, topic);
     }
 }
 
@@ -121,6 +140,7 @@ void stele_backup_view_snapshot(const struct stele_cli *cli, const cJSON *root)
     stele_view_fields(stdout, root, fields, cli->is_exact);
     (void)puts("");
     stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "topics"), columns, cli->is_exact);
+    stele_superseded_view(cli, root);
     if (stele_document_get(root, "other_clusters", 0) > 0)
         (void)puts("\nThe bucket also has the backup of a predecessor or a rehearsal of this cluster; see --cluster.");
     if (stele_document_get(root, "corrupt_snapshots", 0) > 0)

@@ -1,13 +1,20 @@
 /* backup status: compares the newest snapshot in the bucket with the high watermarks. */
-#include "cli/common/document.h"
+#include "cli/backup/superseded.h"
 #include "cli/common/options.h"
 #include "host/system/clock.h"
+
+struct line {
+    struct stele_cli_words words;
+    const char *accepted_path;
+};
 
 struct command {
     struct stele_client *client;
     struct stele_backup_description *backup;
     struct stele_document document;
     cJSON *superseded;
+    const cJSON *accepted;               /* the list of --accept-loss; NULL: none */
+    int64_t unaccepted_count;            /* superseded backups that it lacks */
     int64_t lost_offsets, unknown_count; /* the latter counts partitions */
     int64_t failing_count;               /* partitions whose leader reports a failure */
     char failure[800];                   /* of the first of them */
@@ -23,13 +30,15 @@ static int64_t offset_of(const struct stele_offsets *offsets, size_t number)
 
 static void add_superseded(struct command *command, const struct stele_log_description *log, const char *topic)
 {
-    struct stele_document *document = &command->document;
-    cJSON *row = stele_document_row(document, command->superseded);
-    stele_document_text(document, row, "topic", topic);
-    stele_document_number(document, row, "partition", log->partition);
-    stele_document_number(document, row, "log_end_offset", log->tier->superseded_offset);
-    stele_document_number(document, row, "backup_end_offset", log->tier->superseded_end_offset);
-    stele_document_number(document, row, "kept_until_ms", log->tier->superseded_until_ms);
+    const struct stele_superseded loss = {.topic = topic,
+                                          .partition = log->partition,
+                                          .log_end_offset = log->tier->superseded_offset,
+                                          .backup_end_offset = log->tier->superseded_end_offset,
+                                          .kept_until_ms = log->tier->superseded_until_ms};
+    const bool is_accepted = stele_superseded_is_listed(command->accepted, &loss);
+    cJSON *row = stele_superseded_add(&command->document, command->superseded, &loss);
+    stele_document_flag(&command->document, row, "accepted", is_accepted);
+    command->unaccepted_count += !is_accepted;
 }
 
 /* The controller knows only of its own requests to the bucket. Returns how many partitions fail; -1: not known. */
@@ -114,20 +123,6 @@ static void add_backup(struct command *command)
                          command->unknown_count == 0 && backup->hidden_count == 0 ? command->lost_offsets : -1);
 }
 
-static void view_superseded(const struct stele_cli *cli, const cJSON *list)
-{
-    static const struct stele_view_column columns[] = {{"topic", "TOPIC", STELE_VIEW_TEXT},
-                                                       {"partition", "PARTITION", STELE_VIEW_TEXT},
-                                                       {"log_end_offset", "LOG ENDED AT", STELE_VIEW_TEXT},
-                                                       {"backup_end_offset", "BACKUP ENDED AT", STELE_VIEW_TEXT},
-                                                       {"kept_until_ms", "OBJECTS KEPT UNTIL", STELE_VIEW_TIME},
-                                                       {NULL, NULL, STELE_VIEW_TEXT}};
-    if (cJSON_GetArraySize(list) == 0)
-        return;
-    (void)puts("\nThese logs have lost records that only the objects of a superseded backup still hold:");
-    stele_view_table(stdout, list, columns, cli->is_exact);
-}
-
 static void view(const struct stele_cli *cli, const cJSON *root)
 {
     static const struct stele_view_column fields[] = {{"url", "bucket", STELE_VIEW_TEXT},
@@ -145,7 +140,7 @@ static void view(const struct stele_cli *cli, const cJSON *root)
     stele_view_fields(stdout, root, fields, cli->is_exact);
     (void)puts("");
     stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "topics"), columns, cli->is_exact);
-    view_superseded(cli, cJSON_GetObjectItemCaseSensitive(root, "superseded"));
+    stele_superseded_view(cli, root);
 }
 
 static int judge(const struct stele_cli *cli, const struct command *command)
@@ -168,14 +163,18 @@ static int judge(const struct stele_cli *cli, const struct command *command)
     if (backup->hidden_count > 0)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "%d topics that you may not describe are left out",
                               (int)backup->hidden_count);
+    if (command->unaccepted_count > 0)
+        return stele_cli_fail(cli, STELE_CLI_FAILED,
+                              "backed-up records are lost in %lld of the partitions: read those that you need with "
+                              "stele dump, then save this command's JSON output and pass it with --accept-loss",
+                              (long long)command->unaccepted_count);
     return STELE_CLI_DONE;
 }
 
-static int run(const struct stele_cli *cli, void *line)
+static int show(const struct stele_cli *cli, const cJSON *accepted)
 {
     int status = STELE_CLI_DONE;
-    struct command command = {.client = stele_cli_client(cli, &status)};
-    (void)line;
+    struct command command = {.client = stele_cli_client(cli, &status), .accepted = accepted};
     if (command.client == NULL)
         return status;
     const struct stele_result result = stele_backup_describe(command.client, &command.backup);
@@ -192,13 +191,33 @@ static int run(const struct stele_cli *cli, void *line)
     return status;
 }
 
+static int run(const struct stele_cli *cli, void *parsed)
+{
+    const struct line *line = parsed;
+    cJSON *accepted = line->accepted_path != NULL ? stele_superseded_read(cli, line->accepted_path) : NULL;
+    const int status = line->accepted_path != NULL && accepted == NULL ? STELE_CLI_FAILED : show(cli, accepted);
+    cJSON_Delete(accepted);
+    return status;
+}
+
+static const struct stele_cli_option options[] = {
+    {.name = "--accept-loss",
+     .value = "FILE",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct line, accepted_path),
+     .help = "do not fail for the superseded backups that this earlier JSON output lists"},
+    {.name = NULL},
+};
+
 const struct stele_cli_command stele_cmd_backup_status = {
     .name = "backup status",
     .arguments = "",
     .summary = "show what a restore would lose now, by topic",
     .details = "It compares the controller's last upload with the high watermarks, and counts offsets. A topic that is "
-               "'missing' is newer than that upload. It exits with 1 if the backup is off or failing, or if a loss is "
-               "not known. It does not read the bucket; 'stele backup verify' does.",
-    .line_bytes = sizeof(struct stele_cli_words),
+               "'missing' is newer than that upload. It exits with 1 if the backup is off or failing, if a loss is "
+               "not known, or if a log that lacked backed-up records has superseded its backup. It does not read the "
+               "bucket; 'stele backup verify' does.",
+    .options = options,
+    .line_bytes = sizeof(struct line),
     .run = run,
 };

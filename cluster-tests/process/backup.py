@@ -1,6 +1,7 @@
 """stele backup status, verify and restore, with a directory as the bucket."""
 
 import json
+import os
 import shlex
 import shutil
 import subprocess
@@ -210,6 +211,46 @@ def a_leader_without_the_bucket(cluster: Cluster) -> None:
     wait_for("the failure", lambda: "such as orders-0: " in cluster.stele("backup", "status", check=False).stderr)
 
 
+def a_log_that_lacks_backed_up_records(cluster: Cluster) -> None:
+    _, url = start_with_bucket(cluster)
+    accepted = cluster.work / "accepted.json"
+
+    def status(*words: object) -> subprocess.CompletedProcess[str]:
+        return cluster.stele("backup", "status", "-o", "json", *words, check=False)
+
+    def lose_records() -> None:
+        """As in a power failure."""
+        produce(cluster, "orders", range(4, 10))
+        wait_for("the upload", lambda: json.loads(status().stdout)["topics"][0]["saved_offsets"] == 10)
+        cluster[1].kill()
+        os.truncate(segment, size)
+        cluster.start()
+        wait_for("the loss", lambda: "are lost in 1 of" in status("--accept-loss", accepted).stderr)
+        wait_for("the new backup", lambda: cluster.json("backup", "verify", url)["topics"][0]["offsets"] == 4)
+        wait_for("the date", lambda: cluster.json("backup", "verify", url)["superseded"][0]["kept_until_ms"])
+
+    cluster.create_topic("orders")
+    produce(cluster, "orders", range(4))
+    segment = cluster[1].data / "orders-0" / f"{0:020}.log"
+    size = segment.stat().st_size
+    done = status("--accept-loss", accepted)
+    assert done.returncode == 1 and "cannot open" in done.stderr, done
+    accepted.write_text("[1]")
+    done = status("--accept-loss", accepted)
+    assert done.returncode == 1 and "is not the output" in done.stderr, done
+    accepted.write_text(status().stdout)
+    for _ in "the first loss", "another at the same offsets":
+        lose_records()
+        done = status()
+        assert done.returncode == 1 and "--accept-loss" in done.stderr, done
+        accepted.write_text(done.stdout)
+        (loss,) = cluster.json("backup", "status", "--accept-loss", accepted)["superseded"]
+        assert (loss["log_end_offset"], loss["backup_end_offset"], loss.pop("accepted")) == (4, 10, True), loss
+    assert cluster.json("backup", "verify", url)["superseded"] == [loss]
+    assert "superseded backup" in cluster.stele("backup", "restore", url, "--dry-run").stdout
+
+
+run_test(a_log_that_lacks_backed_up_records, size=1, settings=SETTINGS, start=False)
 run_test(a_leader_without_the_bucket, size=1, settings=SETTINGS, start=False)
 run_test(lose_all_disks_under_a_copier, settings=SETTINGS, start=False)
 run_test(refusals_and_damage, size=1, settings=SETTINGS, start=False)
