@@ -280,19 +280,11 @@ static void test_lookups_agree_with_a_scan(void **state)
     }
 }
 
-/* The footers alone take many times the budget, and all readers ask again and again. */
-static void test_more_readers_than_the_budget_holds_all_advance(void **state)
+static void read_all(const struct stele_tier_chain *chains, int64_t budget)
 {
-    (void)state;
-    enum { BUDGET = 200000 };
-    static struct stele_tier_chain chains[PARTITIONS_MAX];
     bool has_read[PARTITIONS_MAX] = {false};
     int read_count = 0;
-    for (int32_t i = 0; i < PARTITIONS_MAX; i++) {
-        write_chain(i, 12);
-        chains[i] = chain;
-    }
-    stele_budget_set(shard()->env->mem, STELE_BUDGET_REMOTE, BUDGET, 0);
+    stele_budget_set(shard()->env->mem, STELE_BUDGET_REMOTE, budget, 0);
     for (const int64_t until_us = cluster.world.now_us + 5 * SECOND_US; read_count < PARTITIONS_MAX;) {
         for (int i = 0; i < PARTITIONS_MAX; i++) {
             const struct stele_tier_read read = {.max_bytes = PIECE_BYTES_MAX};
@@ -303,9 +295,24 @@ static void test_more_readers_than_the_budget_holds_all_advance(void **state)
             read_count += !has_read[i];
             has_read[i] = true;
         }
-        assert_in_range(stele_budget_used(shard()->env->mem, STELE_BUDGET_REMOTE), 0, BUDGET * 2);
+        assert_in_range(stele_budget_used(shard()->env->mem, STELE_BUDGET_REMOTE), 0, budget * 2);
         assert_true(cluster.world.now_us < until_us);
         cluster_nodes_run(&cluster, 10000);
+    }
+}
+
+/* The footers alone take many times the budget, and all readers ask again and again. */
+static void test_more_readers_than_the_budget_holds_all_advance(void **state)
+{
+    (void)state;
+    static struct stele_tier_chain chains[PARTITIONS_MAX];
+    for (int32_t i = 0; i < PARTITIONS_MAX; i++) {
+        write_chain(i, 12);
+        chains[i] = chain;
+    }
+    for (int64_t budget = 200000; budget >= 100000; budget -= 20000) {
+        read_all(chains, budget);
+        cluster_nodes_run(&cluster, 25 * SECOND_US); /* the cache forgets */
     }
 }
 

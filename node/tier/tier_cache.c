@@ -361,7 +361,8 @@ static void take_result(struct stele_tier_cache *cache, struct item *item, struc
         return;
     }
     item->failure_count = 0;
-    if (item->is_awaited)
+    /* A load that outlives its turn begins no other, or a busy reader would always stay ahead of the queue. */
+    if (item->is_awaited && (!item->is_urgent || find_turn(cache, &load->owner) >= 0 || !STELE_GUARD(1455)))
         begin_turn(cache, &load->owner);
     if (is_footer(item)) {
         item->piece->footer = load->footer;
