@@ -97,6 +97,8 @@ stranger() { # TEXT BYTES
 }
 stranger "an HTTP request" 'GET / HTTP/1.1\r\nHost: x\r\n\r\n'
 stranger "a Kafka request of an API or version that is not served" '\x00\x00\x00\x0d\x00\x63\x00\x00\x00\x00\x00\x01\x00\x03cli'
+stranger "a Kafka request .*(API key 0, version 2), .* serves versions 3 to [0-9]*, so upgrade the client" '\x00\x00\x00\x0d\x00\x00\x00\x02\x00\x00\x00\x01\x00\x03old'
+stranger "a Kafka request .*(API key 3, version 99), .* so lower the Kafka version" '\x00\x00\x00\x0e\x00\x03\x00\x63\x00\x00\x00\x01\x00\x03new\x00'
 stranger "an SSH hello" 'SSH-2.0-OpenSSH_9.2\r\n'
 stranger "bytes that are no frame of this protocol" '\x00\x00\x00\x08\x7f\xff\xff\xff\x00\x00\x00\x00'
 stranger "a frame larger than socket.request.max.bytes" '\xff\xff\xff\xff\xff\xff\xff\xff'

@@ -13,6 +13,16 @@ static const int16_t served_keys[] = {
 #undef KAFKA_HANDLER
 };
 
+/* NULL: the API has no handler. */
+static const struct kafka_api *served_api(int16_t key)
+{
+    for (size_t i = 0; i < STELE_ARRAY_LEN(served_keys); i++) {
+        if (served_keys[i] == key)
+            return stele_kafka_api(key);
+    }
+    return NULL;
+}
+
 /* Of Kafka's own features only transaction.version is listed, which selects the second transaction protocol: clients
  * would infer a Kafka release from the others. A client takes the features of the highest epoch that it has seen. Below
  * level 6 they change only with the level, and older nodes use that as the epoch. */
@@ -134,7 +144,7 @@ static void handle(struct kafka_call *kafka)
 #include "node/kafka/kafka_handlers.def"
 #undef KAFKA_HANDLER
     default:
-        stele_kafka_refuse(kafka, "a Kafka request of an API or version that is not served");
+        stele_kafka_refuse_unserved(kafka, NULL);
     }
 }
 
@@ -158,7 +168,7 @@ void stele_kafka_dispatch(struct stele_server_call *call)
     else if (err == STELE_UNSUPPORTED_VERSION && kafka->header.api_key == KAFKA_API_VERSIONS)
         refuse_api_versions(kafka);
     else if (err == STELE_UNSUPPORTED_VERSION)
-        stele_kafka_refuse(kafka, "a Kafka request of an API or version that is not served");
+        stele_kafka_refuse_unserved(kafka, served_api(kafka->header.api_key));
     else
         stele_kafka_refuse(kafka, err == STELE_NO_MEMORY ? "a Kafka request needs more memory than there is for one"
                                                          : "a Kafka request that does not decode");

@@ -25,14 +25,32 @@ void stele_kafka_respond(struct kafka_call *kafka, bool has_memory)
     stele_server_call_done(call);
 }
 
-void stele_kafka_refuse(struct kafka_call *kafka, const char *why)
+enum { ADVICE_BYTES = 160 };
+
+static void refuse(struct kafka_call *kafka, const char *why, const char *advice)
 {
     struct stele_server_call *call = kafka->call;
-    char client[STELE_BUDGET_CLIENT_BYTES], text[160 + STELE_BUDGET_CLIENT_BYTES];
-    (void)snprintf(text, sizeof(text), "%s (API key %d, version %d), from %s", why, kafka->header.api_key,
-                   kafka->header.version, stele_server_call_client(call, client));
+    char client[STELE_BUDGET_CLIENT_BYTES], text[160 + STELE_BUDGET_CLIENT_BYTES + ADVICE_BYTES];
+    (void)snprintf(text, sizeof(text), "%s (API key %d, version %d), from %s%s", why, kafka->header.api_key,
+                   kafka->header.version, stele_server_call_client(call, client), advice);
     stele_session_note_refusal(call->session, text);
     stele_server_call_fail(call, why);
+}
+
+void stele_kafka_refuse(struct kafka_call *kafka, const char *why)
+{
+    refuse(kafka, why, "");
+}
+
+void stele_kafka_refuse_unserved(struct kafka_call *kafka, const struct kafka_api *served)
+{
+    char advice[ADVICE_BYTES] = "";
+    if (served != NULL)
+        (void)snprintf(advice, sizeof(advice),
+                       "; the node serves versions %d to %d, so %s the Kafka version that the client is configured for",
+                       served->version_min, served->version_max,
+                       kafka->header.version < served->version_min ? "upgrade the client or raise" : "lower");
+    refuse(kafka, "a Kafka request of an API or version that is not served", advice);
 }
 
 bool stele_kafka_check_count(struct kafka_call *kafka, size_t count)
