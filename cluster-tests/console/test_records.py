@@ -11,7 +11,7 @@ from harness import Cluster, run_test
 from records import framed, produce
 
 NEWEST = "Newest records"
-VALUE = 4  # the column
+TIME, VALUE = 2, 4  # the columns
 AFTER_TRIM = ["burst 299", "burst 298", *[str(n) for n in range(559, 511, -1)]]
 
 
@@ -84,6 +84,17 @@ def newest_whatever_the_timestamps(cluster: Cluster, page: Browser) -> None:
     page.open(cluster[1], "topics/ticks")
     values = [row[VALUE] for row in page.until("the records", lambda: page.rows(NEWEST))]
     assert values[:4] == ["future", "replayed", "recent", "then"], values
+
+    cluster.create_topic("odd", 1, {"retention.ms": -1, "message.timestamp.after.max.ms": 2**63 - 1})
+    nanoseconds = 1_798_500_000_000_000_001
+    value = json.dumps({"timestamp": nanoseconds}, separators=(",", ":"))
+    produce(cluster, "odd", [{"value": value, "timestamp": timestamp} for timestamp in (-1, nanoseconds)])
+    page.open(cluster[1], "topics/odd?record=0/1")
+    page.column(NEWEST, TIME, [str(nanoseconds), "–"])
+    page.column(NEWEST, VALUE, [value, value])
+    page.see(f"Not a date ({nanoseconds})")
+    page.click("0")
+    page.see("No timestamp (-1)")
 
 
 def search_shares_its_limit(cluster: Cluster, page: Browser) -> None:

@@ -24,6 +24,15 @@ const polls = new Map();
 export const polling = { isPaused: false, onResponse() {} };
 
 /**
+ * A number would round a timestamp above 2^53, such as one in nanoseconds, so the record gets its digits too. The
+ * pattern cannot match inside a string, whose quotes are escaped.
+ * @param {string} json
+ */
+function parse(json) {
+  return JSON.parse(json.replace(/"timestamp":(-?\d{16,})/g, '$&,"timestamp_digits":"$1"'));
+}
+
+/**
  * One request, without polling.
  * @param {string} url
  * @param {AbortSignal} abort
@@ -34,7 +43,8 @@ export async function request(url, abort) {
     const signal = AbortSignal.any([abort, AbortSignal.timeout(TIMEOUT_MS)]);
     const response = await fetch(url, { signal });
     const isJson = response.headers.get('Content-Type') === 'application/json';
-    const body = isJson ? await response.json() : (await response.text()).trim();
+    const text = await response.text();
+    const body = isJson ? parse(text) : text.trim();
     return response.ok ? { value: body } : { error: isJson ? body.error : body, status: response.status };
   } catch {
     return { error: `no response from ${location.host}`, status: 0 };

@@ -67,13 +67,20 @@ export function seconds(value) {
 }
 
 /**
- * A time in UTC, as in the logs. A producer can set a timestamp that no calendar has.
+ * A producer can set a timestamp that is negative, or that no calendar has.
+ * @param {number} ms
+ */
+export function isDate(ms) {
+  return ms >= 0 && !Number.isNaN(new Date(ms).getTime());
+}
+
+/**
+ * A time in UTC, as in the logs.
  * @param {number | null} ms
  */
 export function time(ms) {
   if (ms === null || ms < 0) return UNKNOWN;
-  const date = new Date(ms);
-  return Number.isNaN(date.getTime()) ? String(ms) : date.toISOString().replace('T', ' ').slice(0, -1);
+  return isDate(ms) ? new Date(ms).toISOString().replace('T', ' ').slice(0, -1) : String(ms);
 }
 
 /**

@@ -85,6 +85,21 @@ function downloads(topic, record) {
 }
 
 /**
+ * A record's time in a list. A timestamp that is no date is shown as its number, except -1, which means none.
+ * @param {LogRecord} record
+ */
+function timeCell({ timestamp, timestamp_digits: digits }) {
+  return timestamp === -1 || format.isDate(timestamp) ? format.time(timestamp) : (digits ?? String(timestamp));
+}
+
+/** @param {LogRecord} record */
+function timeView({ timestamp, timestamp_digits: digits }) {
+  const other = timestamp === -1 ? 'No timestamp' : 'Not a date';
+  const time = format.isDate(timestamp) ? `${format.time(timestamp)} UTC` : other;
+  return [`${time} `, h('span.muted', {}, `(${digits ?? timestamp})`)];
+}
+
+/**
  * @param {string} topic
  * @param {LogRecord} record
  */
@@ -94,7 +109,7 @@ function recordView(topic, record) {
     'dl.record',
     {},
     h('dt', {}, 'Time'),
-    h('dd', {}, `${format.time(record.timestamp)} UTC `, h('span.muted', {}, `(${record.timestamp})`)),
+    h('dd', {}, timeView(record)),
     h('dt', {}, 'Download'),
     h('dd.downloads', {}, downloads(topic, record)),
     h('dt', {}, 'Key'),
@@ -151,7 +166,7 @@ export function recordTable(records, none, isOnePartition = false) {
   /** @type {Column<LogRecord>[]} */
   const columns = [
     ['Offset', (record) => h('a', opener(record), record.offset), 'number'],
-    ['Time (UTC)', (record) => format.time(record.timestamp), 'nowrap.time'],
+    ['Time (UTC)', timeCell, 'nowrap.time'],
     ['Key', (record) => h('div.clip', {}, preview(record, 'key')), 'mono.key'],
     ['Value', (record) => h('a.clip', { ...opener(record), tabindex: -1 }, preview(record, 'value')), 'mono.value'],
   ];

@@ -249,6 +249,7 @@ export interface LogRecord extends Pair {
   partition: number;
   offset: number;
   timestamp: number;
+  timestamp_digits?: string; // added by the page where the number may be rounded
   headers: Pair[];
   header_count?: number;
 }
