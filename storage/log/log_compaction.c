@@ -24,11 +24,6 @@ const struct stele_compaction *stele_log_compaction(const struct stele_log *log)
     return &log->compaction.state;
 }
 
-bool stele_log__has_compaction_file(const struct stele_log *log)
-{
-    return log->compaction.generation > 0 || log->compaction.lost_below > 0;
-}
-
 enum stele_err stele_log__compaction_copy(const struct stele_log *log, int more, struct stele_compaction_file *out_file)
 {
     const struct stele_compaction_file *current = &log->compaction;
@@ -73,6 +68,11 @@ static enum stele_err write_now(struct stele_log *log, struct stele_compaction_f
 {
     bool is_replaced = false;
     STELE_ASSERT(!log->is_writing_compaction);
+    const enum stele_err err = stele_log__check_before_marks(log, file);
+    if (err != STELE_OK) {
+        stele_mem_free(log->env->mem, file->segments);
+        return err;
+    }
     stele_log__touch(log);
     return settle_write(log, file, stele_compaction_file_write(log->env, log->dir, file, &is_replaced));
 }
@@ -102,6 +102,12 @@ enum stele_err stele_log_compaction_begin(struct stele_log *log, const struct st
     next->cleaned_offset = stele_min_i64(stele_max_i64(state->cleaned_offset, 0), log->log_end_offset);
     if (next->cleaned_offset < state->cleaned_offset)
         next->tombstones_due_ms = 0;
+    err = stele_log__check_before_marks(log, &update->file);
+    if (err != STELE_OK) {
+        stele_mem_free(log->env->mem, update->file.segments);
+        stele_mem_free(log->env->mem, update);
+        return err;
+    }
     update->env = log->env;
     update->dir = log->dir;
     update->err = STELE_CLOSED;

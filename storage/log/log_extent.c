@@ -168,3 +168,40 @@ enum stele_err stele_log__check_names(struct stele_log *log)
     (void)snprintf(what, sizeof(what), "finding %s, which the node did not create", search.name);
     return stele_log__fail(log, STELE_NOT_FOUND, what);
 }
+
+/* The size alone does not tell, because the file may be preallocated. */
+static bool has_data_beyond_the_end(const struct stele_log *log)
+{
+    const struct stele_segment *seg = stele_log__active(log);
+    const uint8_t zeros[STELE_BATCH_HEADER_BYTES] = {0};
+    uint8_t bytes[STELE_BATCH_HEADER_BYTES];
+    struct stele_vfs *vfs = log->env->vfs;
+    struct stele_file *file = NULL;
+    size_t count = 0;
+    if (vfs->ops->open(vfs, stele_cached_file_path(seg->file), STELE_OPEN_READ, &file) != STELE_OK)
+        return false;
+    const enum stele_err err = vfs->ops->pread(file, bytes, sizeof(bytes), seg->bytes, &count);
+    vfs->ops->close(file);
+    return err == STELE_OK && memcmp(bytes, zeros, count) != 0;
+}
+
+/* Both offsets say that superseded records are gone, which is not so in an older copy. Recovery tells such a copy by a
+ * segment that a swap wrote, but a follower that has fetched a compacted range has none. */
+static bool has_unverifiable_marks(const struct stele_log *log, const struct stele_compaction_file *file)
+{
+    for (int i = 0; i < file->count; i++) {
+        if (file->segments[i].bytes >= 0 && file->segments[i].next_offset > log->log_start_offset)
+            return false;
+    }
+    return file->state.gaps_below > log->log_start_offset &&
+           (file->state.tombstone_horizon > 0 || file->state.cleaned_offset > 0);
+}
+
+enum stele_err stele_log__check_before_marks(struct stele_log *log, const struct stele_compaction_file *file)
+{
+    if (!log->is_replicated || !has_unverifiable_marks(log, file) || !STELE_GUARD(1440))
+        return STELE_OK;
+    if (stele_log_has_lost_files(log) || (STELE_GUARD(1441) && has_data_beyond_the_end(log)))
+        return stele_log__fail(log, STELE_NOT_FOUND, "a segment was removed, shortened or replaced");
+    return stele_log__check_names(log);
+}

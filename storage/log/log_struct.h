@@ -182,6 +182,11 @@ STELE_MUST_CHECK enum stele_err stele_log__roll_over_gap(struct stele_log *log, 
  * its own. Blocks for one listing, and ignores an error of that. Errors: OFFLINE (the log is FAILED, with lost files).
  */
 STELE_MUST_CHECK enum stele_err stele_log__check_names(struct stele_log *log);
+/** Call it before `file` is stored. Fails a replicated log whose segments were replaced by those of another copy, if
+ * the next open would not notice that. Blocks for one listing, and one stat for each segment. Errors: OFFLINE (the log
+ * is FAILED, with lost files). */
+STELE_MUST_CHECK enum stele_err stele_log__check_before_marks(struct stele_log *log,
+                                                              const struct stele_compaction_file *file);
 
 /* log_sums.c */
 
@@ -204,7 +209,10 @@ int64_t stele_log__stable_at(const struct stele_log *log, int64_t end_offset);
 /* log_compaction.c */
 
 /** Whether the log has a state file, or should have one. */
-bool stele_log__has_compaction_file(const struct stele_log *log);
+static inline bool stele_log__has_compaction_file(const struct stele_log *log)
+{
+    return log->compaction.generation > 0 || log->compaction.lost_below > 0;
+}
 /** The next generation of the state, without the deleted segments and with room for `more` entries. The caller frees
  * its entries unless the log adopts it. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log__compaction_copy(const struct stele_log *log, int more,

@@ -173,6 +173,8 @@ static enum stele_err prepare_commit(struct stele_swap *swap)
     enum stele_err err = stele_log__usable(log);
     if (err == STELE_OK && STELE_GUARD(151) && has_lost_source(swap))
         err = stele_log__fail(log, STELE_NOT_FOUND, "a segment was removed, shortened or replaced");
+    if (err == STELE_OK)
+        err = stele_log__check_before_marks(log, &log->compaction);
     if (err == STELE_OK && has_damage(log, range))
         err = STELE_DAMAGED_RANGE;
     if (err == STELE_OK && log->compaction.generation == 0)

@@ -169,18 +169,25 @@ static bool is_horizon_of_another_log(const struct stele_recovery *rec)
            rec->known.cleaned_to <= rec->end && STELE_GUARD(1422);
 }
 
+/* Without a crash, the node knows where the log ended. A copy that was never compacted shows only by its other end. */
+static bool is_horizon_of_another_end(const struct stele_recovery *rec)
+{
+    const struct stele_log_open *open = rec->open;
+    return rec->log->compaction.state.tombstone_horizon > rec->end && (open->was_clean || open->was_open) &&
+           open->expected.is_known && open->expected.end_offset != rec->end && STELE_GUARD(1442);
+}
+
 /* The cleaner may have read records that a crash has taken since. Neither offset must come back when the log regrows.
  */
 static enum stele_err lower_offsets(struct stele_recovery *rec)
 {
     struct stele_compaction_file *file = &rec->log->compaction;
     bool is_replaced = false;
-    if (is_horizon_of_another_log(rec))
+    if (is_horizon_of_another_log(rec) || is_horizon_of_another_end(rec))
         file->state.tombstone_horizon = rec->end;
-    else if (file->state.cleaned_offset > rec->end)
-        file->state.cleaned_offset = rec->end;
-    else
+    else if (file->state.cleaned_offset <= rec->end)
         return STELE_OK;
+    file->state.cleaned_offset = stele_min_i64(file->state.cleaned_offset, rec->end);
     file->generation++;
     file->state.tombstones_due_ms = 0;
     const enum stele_err err = stele_compaction_file_write(rec->env, rec->open->dir, file, &is_replaced);

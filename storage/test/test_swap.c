@@ -1,4 +1,5 @@
 /* Replacing segments. Seven batches fill a segment, so 30 make segments at 0, 7, 14, 21 and 28. */
+#include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "storage/inspect/explain.h"
 #include "storage/test/compacted_world.h"
 
@@ -526,6 +527,91 @@ static void test_restored_segments_do_not_inherit_a_horizon(void **state)
     }
 }
 
+static enum stele_err set_marks(struct log_world *w, int64_t horizon, int64_t cleaned_offset)
+{
+    struct stele_compaction state = *stele_log_compaction(w->log);
+    state.gaps_below = state.tombstone_horizon = horizon;
+    state.cleaned_offset = cleaned_offset;
+    return stele_log_compaction_set(w->log, &state);
+}
+
+/* A follower has `count` records that were never compacted, and discards them. Returns its disk from before that. */
+static struct sim_disk *back_up_and_discard(struct log_world *w, int count)
+{
+    w->open.config.cleanup_compact = w->open.is_replicated = true;
+    sim_disk_allow_unwritten_read(w->disk, "*.log"); /* preallocated */
+    world_fill(w, count);
+    struct sim_disk *backup = sim_disk_copy(w->disk);
+    assert_ok(stele_log_restart_at(w->log, 0));
+    world_checkpoint(w);
+    return backup;
+}
+
+enum marks_write { FIRST_MARKS, GAP, TRUNCATION, CLEANED_OFFSET, MARKS_WRITES };
+
+static enum stele_err write_marks(struct log_world *w, enum marks_write write)
+{
+    return write == GAP          ? stele_log_skip_to(w->log, 35)
+           : write == TRUNCATION ? stele_log_truncate(w->log, 1)
+                                 : set_marks(w, 40, write == CLEANED_OFFSET ? 3 : 0);
+}
+
+/* The node crashes right after the write. With its marks, it would keep values whose tombstones are gone. */
+static void replace_and_write(struct log_world *w, int count, enum marks_write write)
+{
+    struct sim_disk *backup = back_up_and_discard(w, count);
+    if (write != FIRST_MARKS) {
+        assert_ok(set_marks(w, 40, 0));
+        assert_ok(world_replicate(w, 2, 0));
+    }
+    sim_replace_files(w->disk, WORLD_DIR, backup, WORLD_DIR);
+    sim_disk_free(backup);
+    const enum stele_err err = write_marks(w, write);
+    const bool has_lost_files = stele_log_has_lost_files(w->log);
+    world_reopen(w, 0, 0);
+    assert_int_equal(stele_log_compaction(w->log)->tombstone_horizon, 0);
+    assert_int_equal(stele_log_compaction(w->log)->cleaned_offset, 0);
+    assert_int_equal(stele_log_end_offset(w->log), count);
+    assert_int_equal(err, STELE_OFFLINE);
+    assert_true(has_lost_files);
+}
+
+static void test_marks_are_not_stored_in_a_replaced_directory(void **unused)
+{
+    (void)unused;
+    for (int i = 0; i < 4 * MARKS_WRITES; i++) {
+        void *state = NULL;
+        assert_int_equal(world_set_up(&state), 0);
+        struct log_world *w = state;
+        w->open.config.preallocate = i % 4 >= 2;
+        replace_and_write(w, i % 2 == 0 ? 5 : 30, (enum marks_write)(i / 4));
+        assert_int_equal(world_tear_down(&state), 0);
+    }
+}
+
+/* The copy has no compaction state, so the follower's own one stays. */
+static void test_segments_that_are_copied_in_do_not_inherit_a_horizon(void **unused)
+{
+    (void)unused;
+    for (int is_stopped = 0; is_stopped <= 1; is_stopped++) {
+        void *state = NULL;
+        assert_int_equal(world_set_up(&state), 0);
+        struct log_world *w = state;
+        struct sim_disk *backup = back_up_and_discard(w, 5);
+        assert_ok(set_marks(w, 40, 0));
+        w->open.was_open = !is_stopped;
+        world_restart(w, is_stopped);
+        assert_int_equal(stele_log_compaction(w->log)->tombstone_horizon, 40);
+        world_drop(w);
+        sim_restore_file(w->disk, world_file(0, ".log").text, backup);
+        sim_disk_free(backup);
+        world_restart(w, is_stopped);
+        assert_int_equal(stele_log_end_offset(w->log), 5);
+        assert_int_equal(stele_log_compaction(w->log)->tombstone_horizon, 5);
+        assert_int_equal(world_tear_down(&state), 0);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_set_up, world_tear_down)
 
 /* An argument switches that guard off (base/guard.h). */
@@ -555,6 +641,8 @@ int main(int argc, char **argv)
         TEST(test_explain_shows_past_cleans),
         TEST(test_every_trace_of_a_swap_is_lost),
         TEST(test_restored_segments_do_not_inherit_a_horizon),
+        cmocka_unit_test(test_marks_are_not_stored_in_a_replaced_directory),
+        cmocka_unit_test(test_segments_that_are_copied_in_do_not_inherit_a_horizon),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
