@@ -18,6 +18,7 @@ stele_module(storage
         dirs/log_dirs_space.c
         files/checkpoint.c
         files/compaction_file.c
+        files/deletion_mark.c
         files/election_file.c
         files/history.c
         files/identity_files.c

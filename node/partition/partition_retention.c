@@ -3,6 +3,7 @@
 #include "node/partition/partition_struct.h"
 #include "replication/guard.h"
 #include "storage/dirs/log_dirs.h"
+#include "storage/files/deletion_mark.h"
 
 enum { FEATURE_TRUSTED_START = 6 };
 enum { RETRY_MS = 100, RETAIN_SOON_MS = 500 };
@@ -19,9 +20,31 @@ static bool has_full_follower(const struct stele_partition *partition)
 
 /* Unlinking of files that retention renamed. */
 
+/* Until the manifest has a deletion, only the log's state file and the *.deleted files tell it from a loss. An unlink
+ * must not wait for a checkpoint round, which a hung disk delays for all log directories. */
+static int64_t mark_for_unlink(const struct stele_partition *partition)
+{
+    const int64_t first_base = stele_log_first_base(partition->log);
+    const bool is_early = is_low_on_space(partition) ||
+                          partition->config.file_delete_delay_ms / 2 < partition->shard->node->limits.checkpoint_ms;
+    for (int i = 0; i < partition->retention.unlink_count && is_early && STELE_GUARD(1443); i++) {
+        if (partition->retention.unlink_bases[i] < first_base)
+            return first_base;
+    }
+    return 0;
+}
+
+/* False if that failed, which does not keep the files: a full disk needs the space. */
+static bool leave_mark(const struct stele_partition *partition, struct stele_vfs *vfs)
+{
+    const int64_t mark = partition->retention.unlink_mark;
+    return mark == 0 || stele_deletion_mark_write(vfs, partition->path, mark) == STELE_OK;
+}
+
 static void unlink_work(struct stele_job *job)
 {
     struct stele_partition *partition = STELE_CONTAINER_OF(job, struct stele_partition, retention.unlink_job);
+    const bool is_marked = leave_mark(partition, job->env->vfs);
     partition->retention.unlink_err = STELE_OK;
     for (int i = 0; i < partition->retention.unlink_count; i++) {
         enum stele_err err =
@@ -29,6 +52,8 @@ static void unlink_work(struct stele_job *job)
         if (err != STELE_OK)
             partition->retention.unlink_err = err;
     }
+    if (!is_marked) /* an inode may be free now */
+        (void)leave_mark(partition, job->env->vfs);
 }
 
 static void unlink_done(struct stele_job *job)
@@ -65,6 +90,7 @@ static void unlink_fired(struct stele_timer *timer)
         stele_partition__arm_unlink(partition);
         return;
     }
+    partition->retention.unlink_mark = mark_for_unlink(partition);
     partition->retention.unlink_job = (struct stele_job){.work = unlink_work, .done = unlink_done};
     stele_partition__run(partition, &partition->retention.unlink_job);
 }

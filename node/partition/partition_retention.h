@@ -12,6 +12,7 @@ struct stele_retention {
     struct stele_job unlink_job;
     int64_t *unlink_bases; /* NULL: the job does not run */
     int unlink_count;
+    int64_t unlink_mark; /* the deletion mark that the job leaves first; 0: none */
     enum stele_err unlink_err;
 };
 

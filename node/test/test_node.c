@@ -344,6 +344,48 @@ static void test_stop_closes_logs_in_parallel(void **state)
     }
 }
 
+/* Retention deletes and unlinks the only segment, and the node is killed before a checkpoint round. The log's state
+ * file is lost too. The second round renames the deletion mark. */
+static void lose_state_after_an_unlink(bool is_full)
+{
+    static const char *const paths[][2] = {
+        {"a/t-0/00000000000000000000.log", "a/t-0/00000000000000000000.log.deleted"},
+        {"a/t-0/00000000000000000001.log", "a/t-0/00000000000000000001.log.deleted"}};
+    struct node_world *world = node_world_new(1, 1);
+    struct stele_vfs *vfs = sim_disk_vfs(world->disk);
+    struct stele_uuid topic_id;
+    node_world_set(world, "log.dirs", "a");
+    node_world_set(world, "log.retention.check.interval.ms", "1000");
+    node_world_set(world, "log.dir.reserve.bytes", "500000");
+    node_world_set(world, "log.segment.delete.delay.ms", is_full ? "60000" : "0");
+    node_world_start(world);
+    assert_ok(node_conn_create_topic(node_world_greet(world, 1), "t", 1, &topic_id));
+    for (int round = 0; round < 2; round++) {
+        assert_int_equal(node_conn_produce(node_world_greet(world, 1), &topic_id, 0)->offset, round);
+        assert_ok(node_world_stop(world));
+        node_world_set(world, "log.retention.bytes", "0");
+        sim_disk_set_quota(world->disk, is_full ? sim_disk_used_bytes(world->disk) + 400000 : -1);
+        node_world_start(world);
+        node_world_pass(world, 1500);
+        assert_false(exists(world, paths[round][0]) || exists(world, paths[round][1]));
+        node_world_crash(world, SIM_DISK_KILL);
+        sim_disk_set_quota(world->disk, -1);
+        assert_ok(vfs->ops->unlink(vfs, "a/t-0/stele-log-state"));
+        node_world_set(world, "log.retention.bytes", "-1");
+        node_world_start(world);
+        assert_false(exists(world, paths[round][0])); /* recovery creates one for a lost segment */
+    }
+    assert_false(exists(world, "a/t-0/stele-deleted-below=1"));
+    node_world_free(world);
+}
+
+static void test_an_early_unlink_is_no_damage_without_the_state_file(void **state)
+{
+    (void)state;
+    lose_state_after_an_unlink(true);
+    lose_state_after_an_unlink(false);
+}
+
 int main(int argc, char **argv)
 {
 #ifdef STELE_MUTATIONS
@@ -362,6 +404,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_stop_does_not_sync_unwritten_logs),
         cmocka_unit_test(test_stop_syncs_six_times_per_written_log),
         cmocka_unit_test(test_stop_closes_logs_in_parallel),
+        cmocka_unit_test(test_an_early_unlink_is_no_damage_without_the_state_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/guard.h"
 #include "storage/files/checkpoint.h"
+#include "storage/files/deletion_mark.h"
 #include "storage/files/resync.h"
 #include "storage/log/log_struct.h"
 #include "storage/log/log_tiered.h"
@@ -218,9 +219,18 @@ static enum stele_err sync_state(struct stele_log *log)
     return err == STELE_NO_SPACE && log->state.generation == 0 ? STELE_OK : err;
 }
 
+/* After a restart: every snapshot, and a deletion mark above the new first segment. */
+static enum stele_err remove_outdated(void *arg, const char *name)
+{
+    struct stele_log *log = arg;
+    const int64_t deleted_below = stele_deletion_mark_parse(name);
+    if (deleted_below > log->segments[0]->base_offset && STELE_GUARD(1445))
+        return stele_deletion_mark_remove(log->env->vfs, log->dir, deleted_below);
+    return see_name(&(struct snapshot_search){.log = log, .target = -1, .best = -1}, name);
+}
+
 enum stele_err stele_log_restart_at(struct stele_log *log, int64_t offset)
 {
-    struct snapshot_search search = {.log = log, .target = -1, .best = -1};
     enum stele_err err = stele_log__usable(log);
     if (err != STELE_OK)
         return err;
@@ -237,7 +247,7 @@ enum stele_err stele_log_restart_at(struct stele_log *log, int64_t offset)
     if (err == STELE_OK)
         err = replace_all(log, offset);
     if (err == STELE_OK)
-        err = log->env->vfs->ops->list(log->env->vfs, log->dir, see_name, &search);
+        err = log->env->vfs->ops->list(log->env->vfs, log->dir, remove_outdated, log);
     /* The recovery point is to be the new start: nothing from below it may come back. */
     if (err == STELE_OK)
         err = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);

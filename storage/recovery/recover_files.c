@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "storage/files/checkpoint.h"
+#include "storage/files/deletion_mark.h"
 #include "storage/files/history.h"
 #include "storage/files/log_state.h"
 #include "storage/files/resync.h"
@@ -163,6 +164,7 @@ static enum stele_err note_name(void *arg, const char *text)
         files->has_failed_sync = true;
     if (strcmp(text, STELE_RESCAN_FILE) == 0)
         files->needs_rescan = true;
+    files->deleted_below = stele_max_i64(files->deleted_below, stele_deletion_mark_parse(text));
     if (!name_parse(text, &name))
         return is_temporary(text) ? note_leftover(files, text) : STELE_OK;
     if (name.state != STATE_LIVE) {
@@ -184,6 +186,7 @@ static enum stele_err list(struct stele_found_files *files)
     files->has_compaction = false;
     files->has_failed_sync = false;
     files->needs_rescan = false;
+    files->deleted_below = 0;
     return files->env->vfs->ops->list(files->env->vfs, files->dir, note_name, files);
 }
 

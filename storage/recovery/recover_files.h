@@ -24,6 +24,7 @@ struct stele_found_files {
     int snapshot_count, snapshot_capacity;
     bool has_history, has_state, has_epochs, has_compaction, has_aside;
     struct stele_compaction_file compaction; /* generation 0: the file is missing or corrupt */
+    int64_t deleted_below;                   /* of the deletion mark; 0: there is none */
     bool needs_rescan;                       /* STELE_RESCAN_FILE exists */
     bool has_failed_sync;                    /* the mark of resync.h */
     char (*leftovers)[64];                   /* names to be unlinked or renamed */

@@ -4,6 +4,7 @@
 #include "storage/recovery/recover.h"
 
 #include "base/guard.h"
+#include "storage/files/deletion_mark.h"
 #include "storage/files/resync.h"
 #include "storage/recovery/set_aside.h"
 
@@ -101,8 +102,8 @@ static enum stele_err distrust_checkpoints(struct stele_recovery *rec)
     return STELE_OK;
 }
 
-/* Where the first segment should begin. A deletion records that in the state file, and the manifest follows later. */
-static int64_t expected_first_base(const struct stele_recovery *rec, int64_t found)
+/* A deletion records the new first base in the state file, and the manifest follows later. */
+static int64_t recorded_first_base(const struct stele_recovery *rec, int64_t found)
 {
     const struct stele_log_open *open = rec->open;
     const struct stele_log_extent *expected = &open->expected;
@@ -114,6 +115,13 @@ static int64_t expected_first_base(const struct stele_recovery *rec, int64_t fou
     const bool is_copied_in =
         !open->is_replicated && found > expected->end_offset && expected->end_offset == expected->start_offset;
     return !expected->is_known || is_changing || is_copied_in || !STELE_GUARD(137) ? found : expected->first_base;
+}
+
+/* Where the first segment should begin. The state file may be lost or older than the deletion mark. */
+static int64_t expected_first_base(const struct stele_recovery *rec, int64_t found)
+{
+    const int64_t marked = rec->files.deleted_below <= found ? rec->files.deleted_below : 0;
+    return stele_max_i64(recorded_first_base(rec, found), marked);
 }
 
 static bool lacks_first_segments(const struct stele_recovery *rec)
@@ -225,6 +233,15 @@ enum stele_err stele_recovery_settle_front(struct stele_recovery *rec)
     return STELE_OK;
 }
 
+/* The log begins below the mark after a set-aside, or after an older release has run. It would hide a later loss. */
+static enum stele_err remove_stale_mark(struct stele_recovery *rec)
+{
+    if (rec->files.deleted_below <= rec->log->segments[0]->base_offset || !STELE_GUARD(1444))
+        return STELE_OK;
+    rec->is_changed = true;
+    return stele_deletion_mark_remove(rec->env->vfs, rec->open->dir, rec->files.deleted_below);
+}
+
 /* A log on a full disk still opens. */
 enum stele_err stele_recovery_store_state(struct stele_recovery *rec)
 {
@@ -234,11 +251,11 @@ enum stele_err stele_recovery_store_state(struct stele_recovery *rec)
     const bool has_file = rec->files.has_state, is_damaged = state->damage_count > 0;
     const bool is_needed = has_file || is_damaged || log->segment_count > 1 || state->first_base > 0;
     state->may_be_old = 0;
-    if (!is_needed || (state->generation > 0 && memcmp(state, &rec->known, sizeof(*state)) == 0))
-        return STELE_OK;
+    enum stele_err err = remove_stale_mark(rec);
+    if (err != STELE_OK || !is_needed || (state->generation > 0 && memcmp(state, &rec->known, sizeof(*state)) == 0))
+        return err;
     /* The first start after an upgrade from release 0.4 creates thousands of these, and need not sync them. */
-    const enum stele_err err =
-        stele_log__write_state(log, has_file || is_damaged || !(rec->files.has_history || rec->open->is_new));
+    err = stele_log__write_state(log, has_file || is_damaged || !(rec->files.has_history || rec->open->is_new));
     return err == STELE_NO_SPACE && state->generation == 0 ? STELE_OK : err;
 }
 

@@ -1,6 +1,7 @@
 /* The manifest of a log directory: its two files, when it is current, and what a log is compared with. */
 #include "proto/metadata_record.h"
 #include "storage/dirs/log_dirs.h"
+#include "storage/files/deletion_mark.h"
 #include "storage/inspect/verify.h"
 #include "storage/log/log_scrub.h"
 #include "storage/test/clean_world.h"
@@ -518,6 +519,74 @@ static void test_deletion_that_only_a_lost_state_file_knew(void **state)
     }
 }
 
+/* Deletes the segments at 0 and 7 as a node with a full disk does. */
+static void delete_and_unlink(struct log_world *w)
+{
+    int deleted = 0;
+    sim_disk_set_quota(w->disk, 0);
+    assert_ok(stele_log_set_start_offset(w->log, 14));
+    assert_ok(stele_log_retain(w->log, &deleted));
+    assert_ok(stele_deletion_mark_write(world_vfs(w), WORLD_DIR, 14));
+    for (int64_t base_offset = 0; base_offset < 14; base_offset += 7)
+        assert_ok(stele_segment_unlink_deleted(world_vfs(w), WORLD_DIR, base_offset));
+    sim_disk_heal(w->disk);
+}
+
+static void test_deletion_mark_tells_a_deletion_from_a_loss(void **state)
+{
+    struct log_world *w = *state;
+    const struct path path = world_path(STELE_LOG_STATE_FILE), backup = {"backup"};
+    fill(w);
+    keep_layout(w);
+    world_copy(w, path, backup, 0);
+    delete_and_unlink(w);
+    for (int is_rolled_back = 0; is_rolled_back < 2; is_rolled_back++) {
+        world_drop(w);
+        if (is_rolled_back)
+            world_restore(w, backup, path);
+        else
+            world_delete(w, path);
+        world_restart(w, false);
+        assert_int_equal(stele_log_damage_offset(w->log), -1);
+        world_check_readable(w, 14, END);
+    }
+    world_drop(w);
+    world_delete(w, path);
+    world_delete(w, world_file(14, ".log"));
+    world_open(w);
+    world_check_damaged(w, 14, 20);
+}
+
+static void lose_first_segments(struct log_world *w)
+{
+    world_drop(w);
+    world_delete(w, world_file(0, ".log"));
+    world_delete(w, world_file(7, ".log"));
+    world_open(w);
+    world_check_damaged(w, 0, 13);
+}
+
+static void test_restart_below_the_deletion_mark_removes_it(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    delete_and_unlink(w);
+    assert_ok(stele_log_restart_at(w->log, 0));
+    world_append(w, END, 0);
+    world_checkpoint(w);
+    lose_first_segments(w);
+}
+
+static void test_stale_deletion_mark_deletes_and_hides_nothing(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    assert_ok(stele_deletion_mark_write(world_vfs(w), WORLD_DIR, 14));
+    world_restart(w, false);
+    world_check_readable(w, 0, END);
+    lose_first_segments(w);
+}
+
 static void test_swap_of_the_same_size_is_no_damage(void **state)
 {
     struct log_world *w = *state;
@@ -835,6 +904,9 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(test_cleaner_finds_a_base_offset_in_a_gap, clean_set_up, clean_tear_down),
         TEST(test_verify_compares_with_it),
         TEST(test_deletion_that_only_a_lost_state_file_knew),
+        TEST(test_deletion_mark_tells_a_deletion_from_a_loss),
+        TEST(test_restart_below_the_deletion_mark_removes_it),
+        TEST(test_stale_deletion_mark_deletes_and_hides_nothing),
         TEST(test_swap_of_the_same_size_is_no_damage),
         TEST(test_swap_does_not_confirm_recorded_epochs),
         TEST(test_truncation_above_the_high_watermark_is_no_damage),
