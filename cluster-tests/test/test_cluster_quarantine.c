@@ -616,6 +616,24 @@ static void test_id_corrupted_under_an_open_log_is_restored(void **unused)
     end();
 }
 
+static void test_slow_read_of_the_id_delays_no_produce(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    corrupt_id(leader);
+    sim_disk_break(server(leader)->disk, "*/t-0/partition.metadata", SIM_DISK_BIT(SIM_DISK_READ), STELE_OK,
+                   2 * SECOND_US);
+    for (int i = 0; i < 40; i++) {
+        const int64_t began_us = cluster.world.now_us;
+        assert_ok(put(1, 1));
+        assert_true(cluster.world.now_us - began_us < SECOND_US);
+        cluster_nodes_run(&cluster, SECOND_US / 2);
+    }
+    sim_disk_mend(server(leader)->disk, "*/t-0/partition.metadata");
+    expect_id();
+    end();
+}
+
 static void lose_records_of_the_id(int32_t node_id)
 {
     kill_node(node_id, SIM_DEATH_KILL);
@@ -851,6 +869,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_crash_does_not_sync_recorded_names_again),
         cmocka_unit_test(test_manifest_does_not_vouch_for_unsynced_names),
         cmocka_unit_test(test_id_corrupted_under_an_open_log_is_restored),
+        cmocka_unit_test(test_slow_read_of_the_id_delays_no_produce),
         cmocka_unit_test(test_corrupt_id_without_a_manifest_is_recognised),
         cmocka_unit_test(test_last_copy_without_an_id_is_kept),
         cmocka_unit_test(test_directory_of_an_unknown_topic_makes_room),

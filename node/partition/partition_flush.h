@@ -38,6 +38,7 @@ struct stele_names {
     bool are_synced;
     bool are_syncing, is_urgent; /* it is queued or in the job; in the queue of those that somebody waits for */
     bool is_id_written;          /* this life wrote partition.metadata, which need only be synced */
+    bool is_only_checked;        /* the job reads that file first, and does nothing more unless it is corrupt */
     uint8_t checks;              /* counts the periodic checks of that file */
     struct stele_list link;
     enum stele_err err;
@@ -51,6 +52,8 @@ void stele_partition__init_names(struct stele_partition *partition);
 void stele_partition__name(struct stele_partition *partition);
 /** Writes partition.metadata again, which was removed or is corrupt. */
 void stele_partition__name_again(struct stele_partition *partition);
+/** Reads partition.metadata in a job, and writes it again if it is missing or corrupt. */
+void stele_partition__check_name(struct stele_partition *partition);
 /** No log of the shard is being opened any more. */
 void stele_partition__name_others(struct stele_shard *shard);
 /** Takes it out of the queue for that. */

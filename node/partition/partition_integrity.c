@@ -130,30 +130,19 @@ enum stele_err stele_integrity_restore_directory(struct stele_partition *partiti
     return err == STELE_OK || err == STELE_EXISTS ? stele_partition__sync_names(env->vfs, partition) : err;
 }
 
-/* The id of another topic stays: that directory is not this replica's. */
-static bool has_corrupt_id(const struct stele_partition *partition)
-{
-    struct stele_env *env = partition->shard->env;
-    struct stele_uuid topic_id;
-    const enum stele_err err = stele_partition_metadata_read(env->vfs, env->mem, partition->path, &topic_id);
-    return err == STELE_OK ? stele_topic_id_is_corrupt(&topic_id, &partition->key.topic_id)
-                           : err == STELE_NOT_FOUND || err == STELE_CORRUPT;
-}
-
-static bool has_lost_id(struct stele_partition *partition)
+static void check_id(struct stele_partition *partition)
 {
     struct stele_vfs *vfs = partition->shard->env->vfs;
     struct stele_stat stat;
     char path[STELE_PATH_BYTES];
     if (!partition->names.are_synced ||
         stele_path_join(path, partition->path, STELE_PARTITION_METADATA_FILE) != STELE_OK)
-        return false;
-    /* On a hung disk, the read would block a shard that can still send clients to other nodes. */
-    if (++partition->names.checks % CHECKS_PER_ID_READ == 0 && STELE_GUARD(865) &&
-        !stele_node_is_control_blocked(partition->shard->node))
-        return has_corrupt_id(partition);
+        return;
     const enum stele_err err = vfs->ops->stat(vfs, path, &stat);
-    return err == STELE_NOT_FOUND || (err == STELE_OK && stat.bytes == 0);
+    if (err == STELE_NOT_FOUND || (err == STELE_OK && stat.bytes == 0))
+        stele_partition__name_again(partition);
+    else if (++partition->names.checks % CHECKS_PER_ID_READ == 0 && STELE_GUARD(865))
+        stele_partition__check_name(partition);
 }
 
 void stele_integrity_check_files(struct stele_timer *timer)
@@ -174,8 +163,8 @@ void stele_integrity_check_files(struct stele_timer *timer)
         }
         if (stele_log_has_lost_segment(partition->log, shard->file_check_segment++))
             stele_partition__files_lost(partition);
-        else if (shard->file_check_segment == 1 && has_lost_id(partition))
-            stele_partition__name_again(partition);
+        else if (shard->file_check_segment == 1)
+            check_id(partition);
         checks = stele_env_mono_us(shard->env) < deadline_us ? checks + 1 : FILE_CHECKS_MAX;
     }
     shard->file_check_key = partition != NULL ? partition->key : (struct stele_partition_key){.number = -1};

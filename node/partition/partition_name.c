@@ -47,16 +47,31 @@ enum stele_err stele_partition__sync_names(struct stele_vfs *vfs, const struct s
     return err == STELE_OK ? sync_parent(vfs, partition) : err;
 }
 
+/* The id of another topic stays: that directory is not this replica's. */
+static bool has_corrupt_id(struct stele_env *env, const struct stele_partition *partition)
+{
+    struct stele_uuid topic_id;
+    const enum stele_err err = stele_partition_metadata_read(env->vfs, env->mem, partition->path, &topic_id);
+    return err == STELE_OK ? stele_topic_id_is_corrupt(&topic_id, &partition->key.topic_id)
+                           : err == STELE_NOT_FOUND || err == STELE_CORRUPT;
+}
+
+/* In the job: whether the next step applies to it. */
+static bool is_being_named(const struct stele_partition *partition)
+{
+    return partition->names.err == STELE_OK && !partition->names.is_only_checked;
+}
+
 /* The directory that several lie in is synced once. */
 static void sync_parents(struct stele_naming *naming, struct stele_vfs *vfs)
 {
     for (int i = 0; i < naming->count; i++) {
         struct stele_partition *partition = naming->partitions[i];
         int before = 0;
-        if (partition->names.err != STELE_OK)
+        if (!is_being_named(partition))
             continue;
         while (before < i &&
-               (naming->partitions[before]->dir != partition->dir || naming->partitions[before]->names.err != STELE_OK))
+               (naming->partitions[before]->dir != partition->dir || !is_being_named(naming->partitions[before])))
             before++;
         if (before == i)
             partition->names.err = sync_parent(vfs, partition);
@@ -76,13 +91,16 @@ static void name_work(struct stele_job *job)
                  {STELE_METADATA_SYNC_OLD, false, true},
                  {STELE_METADATA_SYNC_DIR, true, true}};
     struct stele_naming *naming = STELE_CONTAINER_OF(job, struct stele_naming, job);
-    for (int i = 0; i < naming->count; i++)
-        naming->partitions[i]->names.err = STELE_OK;
+    for (int i = 0; i < naming->count; i++) {
+        struct stele_names *names = &naming->partitions[i]->names;
+        names->err = STELE_OK;
+        names->is_only_checked = names->is_only_checked && !has_corrupt_id(job->env, naming->partitions[i]);
+    }
     for (size_t k = 0; k < STELE_ARRAY_LEN(steps); k++) {
         for (int i = 0; i < naming->count; i++) {
             struct stele_partition *partition = naming->partitions[i];
             bool is_due = partition->names.is_id_written ? steps[k].is_for_own : steps[k].is_for_old;
-            if (is_due && partition->names.err == STELE_OK)
+            if (is_due && is_being_named(partition))
                 partition->names.err = stele_partition_metadata_step(job->env->vfs, partition->path,
                                                                      &partition->key.topic_id, steps[k].step);
         }
@@ -96,7 +114,7 @@ static void record_soon(struct stele_shard *shard, struct stele_partition *const
 {
     for (int i = 0; i < count && shard->naming.count == 0 && !shard->is_stopping; i++) {
         struct stele_partition *partition = partitions[i];
-        if (partition->open.is_replicated && !partition->open.expected.is_known &&
+        if (!partition->names.is_only_checked && partition->open.is_replicated && !partition->open.expected.is_known &&
             partition->names.record.partition == NULL) {
             stele_checkpoint_ask(&partition->names.record, partition, NULL);
             return;
@@ -107,6 +125,8 @@ static void record_soon(struct stele_shard *shard, struct stele_partition *const
 static void named(struct stele_partition *partition)
 {
     partition->names.are_syncing = false;
+    if (partition->names.is_only_checked)
+        return;
     if (partition->names.err == STELE_OK) {
         partition->shard->is_changed = partition->names.are_synced = true;
         if (partition->log != NULL)
@@ -165,22 +185,33 @@ void stele_partition__name_others(struct stele_shard *shard)
     shard->env->ops->job(shard->env, &naming->job);
 }
 
-static void enqueue(struct stele_partition *partition)
+static void enqueue(struct stele_partition *partition, bool is_only_checked)
 {
     if (partition->names.are_syncing)
         return;
+    partition->names.is_only_checked = is_only_checked;
     partition->names.are_syncing = true;
     stele_partition__job_begin(partition);
     stele_list_push(&partition->shard->unnamed, &partition->names.link);
 }
 
-void stele_partition__name_again(struct stele_partition *partition)
+static void rewrite_id(struct stele_partition *partition, bool only_if_corrupt)
 {
     if (partition->names.are_syncing)
         return;
     partition->names.is_id_written = false;
-    enqueue(partition);
+    enqueue(partition, only_if_corrupt);
     stele_partition__name_others(partition->shard);
+}
+
+void stele_partition__name_again(struct stele_partition *partition)
+{
+    rewrite_id(partition, false);
+}
+
+void stele_partition__check_name(struct stele_partition *partition)
+{
+    rewrite_id(partition, true);
 }
 
 void stele_partition__name(struct stele_partition *partition)
@@ -188,7 +219,7 @@ void stele_partition__name(struct stele_partition *partition)
     struct stele_shard *shard = partition->shard;
     if (partition->names.are_synced || partition->state != STELE_PARTITION_OPEN)
         return;
-    enqueue(partition);
+    enqueue(partition, false);
     bool is_waiting = !stele_list_is_empty(&partition->names.link),
          is_waited_for = partition->replica.awaits_flush || !stele_list_is_empty(&partition->waiters.acks) ||
                          !stele_list_is_empty(&partition->waiters.written_acks);
