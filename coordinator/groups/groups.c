@@ -152,12 +152,47 @@ void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *g
     stele_coord_group_free(groups, group);
 }
 
+static struct coord_timer *timer_at(struct stele_list *link)
+{
+    return STELE_CONTAINER_OF(link, struct coord_timer, due_link);
+}
+
+void stele_coord_expire_members(struct stele_groups *groups, const char *group_id)
+{
+    const struct coord_group *group = stele_coord_group_find(groups, group_id);
+    if (group == NULL || stele_coord_member_count(group) == 0 || groups->wheel == NULL ||
+        stele_groups_deadline(groups) > groups->now_ms || !STELE_GUARD(1460))
+        return;
+    stele_timing_wheel_advance(groups->wheel, groups->now_ms);
+    struct stele_list own;
+    stele_list_init(&own);
+    for (struct stele_list *at = groups->due.next; at != &groups->due;) {
+        struct coord_timer *timer = timer_at(at);
+        at = at->next;
+        if (timer->group == group && timer != &group->assignment_timer && timer != &group->reservation_timer) {
+            stele_list_remove(&timer->due_link);
+            stele_list_push(&own, &timer->due_link);
+        }
+    }
+    while (!stele_list_is_empty(&own)) {
+        struct coord_timer *timer = timer_at(own.next);
+        stele_list_remove(&timer->due_link);
+        if (!coord_has_failed(groups) && groups->step_work < TICK_WORK_MAX)
+            timer->expire(groups, timer);
+        else
+            stele_list_push(&groups->due, &timer->due_link);
+    }
+}
+
 enum stele_err stele_groups_delete(struct stele_groups *groups, struct stele_group_step *step,
                                    const struct stele_delete_group_request *request,
                                    struct stele_delete_group_response *out_response)
 {
     *out_response = (struct stele_delete_group_response){.message = ""};
     if (!stele_coord_begin(groups, step))
+        return stele_coord_end(groups, 0);
+    stele_coord_expire_members(groups, request->group_id);
+    if (coord_has_failed(groups))
         return stele_coord_end(groups, 0);
     struct stele_error error = {0};
     struct coord_group *group = stele_coord_group_require(groups, request->group_id, &error);
@@ -211,7 +246,7 @@ enum stele_err stele_groups_tick(struct stele_groups *groups, struct stele_group
         if (stele_list_is_empty(&groups->due) && groups->wheel != NULL)
             stele_timing_wheel_advance(groups->wheel, step->now_ms);
         if (!stele_list_is_empty(&groups->due)) {
-            struct coord_timer *timer = STELE_CONTAINER_OF(groups->due.next, struct coord_timer, due_link);
+            struct coord_timer *timer = timer_at(groups->due.next);
             stele_list_remove(&timer->due_link);
             groups->ticked = timer->group;
             timer->expire(groups, timer);

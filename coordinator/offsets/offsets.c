@@ -613,6 +613,10 @@ enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_gro
         return stele_coord_end(groups, 0);
     if (request->is_mirrored == STELE_COMMIT_LOWERS)
         return stele_coord_end(groups, lower_offsets(groups, request, out_response));
+    if ((request->member_epoch < 0 || request->is_share) && !request->is_mirrored) /* it needs an empty group */
+        stele_coord_expire_members(groups, request->group_id);
+    if (coord_has_failed(groups))
+        return stele_coord_end(groups, 0);
     return stele_coord_end(groups, stele_coord_commit(groups, request, NULL, out_response));
 }
 
@@ -684,6 +688,9 @@ enum stele_err stele_groups_delete_offsets(struct stele_groups *groups, struct s
 {
     *out_response = (struct stele_offset_delete_response){.message = ""};
     if (!stele_coord_begin(groups, step))
+        return stele_coord_end(groups, 0);
+    stele_coord_expire_members(groups, request->group_id);
+    if (coord_has_failed(groups))
         return stele_coord_end(groups, 0);
     struct stele_error error = {0};
     struct coord_group *group = stele_coord_group_require(groups, request->group_id, &error);

@@ -434,6 +434,9 @@ void stele_coord_group_free(struct stele_groups *groups, struct coord_group *gro
 void stele_coord_group_free_if_unstored(struct stele_groups *groups, struct coord_group *group);
 /** Emits the tombstones of a group without members, and frees it. */
 void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *group);
+/** Removes the members whose time is up, as the next tick would and within the same limit of work. A step that refuses
+ * a group with members calls it before it looks the group up, so that a late tick does not decide its response. */
+void stele_coord_expire_members(struct stele_groups *groups, const char *group_id);
 /** Starts a rebalance if the topics that the members subscribe to have changed. */
 void stele_coord_follow_topics(struct stele_groups *groups, struct coord_group *group);
 

@@ -347,6 +347,99 @@ static void test_deleting_offsets_and_groups(void **state)
     assert_int_equal(machine->log_count, 0);
 }
 
+enum member_kind { CONSUMER, STATIC_CLASSIC, SHARE, MEMBER_KINDS };
+enum admin_request { DELETE_GROUP, DELETE_OFFSETS, RESET_OFFSETS, ADMIN_REQUESTS };
+
+/** The member subscribes to "t", and has a session of SESSION_MS. */
+static void add_member(struct machine *machine, enum member_kind kind, const char *group_id, const char *id)
+{
+    if (kind == STATIC_CLASSIC) {
+        struct classic_consumer consumer;
+        classic_consumer_init(machine, &consumer, "t", false);
+        consumer.base.group_id = group_id;
+        consumer.base.instance_id = id;
+        for (int i = 0; i < 10 && consumer.phase != CLASSIC_RUNNING; i++)
+            assert_ok(classic_consumer_poll(machine, &consumer));
+        assert_int_equal(consumer.phase, CLASSIC_RUNNING);
+        classic_consumer_deinit(&consumer);
+    } else if (kind == CONSUMER) {
+        struct consumer consumer = consumer_of(id, "t");
+        consumer.group_id = group_id;
+        assert_ok(consumer_heartbeat(machine, &consumer).err);
+    } else {
+        const struct stele_group_heartbeat_request request = {.group_id = group_id,
+                                                              .member_id = id,
+                                                              .has_subscription = true,
+                                                              .topics = (const char *const[]){"t"},
+                                                              .topic_count = 1,
+                                                              .is_share = true};
+        struct stele_group_heartbeat_response response;
+        struct stele_group_step *step = machine_step(machine);
+        step->session_timeout_ms = SESSION_MS;
+        step->heartbeat_interval_ms = 1000;
+        step->members_max = 8;
+        assert_ok(stele_groups_share_heartbeat(machine->groups, step, &request, &response));
+        assert_ok(response.err);
+    }
+}
+
+static enum stele_err administer(struct machine *machine, enum admin_request which, bool is_share)
+{
+    if (which == DELETE_GROUP)
+        return delete_group(machine, "g").err;
+    if (which == DELETE_OFFSETS) {
+        const struct stele_offset_delete_request request = {"g", &(struct stele_group_partition){"t", 0}, 1, is_share};
+        struct stele_offset_delete_response response;
+        assert_ok(stele_groups_delete_offsets(machine->groups, machine_step(machine), &request, &response));
+        return response.err != STELE_OK ? response.err : response.results[0].err;
+    }
+    const struct stele_commit_partition partition = at("t", 0, 5);
+    const struct stele_offset_commit_request request = {
+        .group_id = "g", .member_epoch = -1, .partitions = &partition, .partition_count = 1, .is_share = is_share};
+    struct stele_offset_commit_response response;
+    assert_ok(stele_groups_commit(machine->groups, machine_step(machine), &request, &response));
+    return response.err != STELE_OK ? response.err : response.results[0].err;
+}
+
+static void test_an_expired_member_blocks_nothing_before_the_tick(void **state)
+{
+    (void)state;
+    for (enum member_kind kind = 0; kind < MEMBER_KINDS; kind++) {
+        for (enum admin_request which = 0; which < ADMIN_REQUESTS; which++) {
+            struct machine *machine = machine_new();
+            machine_set_topic(machine, "t", 1);
+            add_member(machine, kind, "g", "a");
+            add_member(machine, CONSUMER, "other", "b");
+            machine->now_ms += SESSION_MS - 1;
+            assert_int_not_equal(administer(machine, which, kind == SHARE), STELE_OK);
+            machine->now_ms++;
+            assert_ok(administer(machine, which, kind == SHARE));
+            assert_int_equal(machine->step.wait_offset, machine->end_offset);
+            assert_int_equal(stele_groups_count(machine->groups).members, 1);
+            assert_true(stele_groups_deadline(machine->groups) <= machine->now_ms);
+            machine_advance(machine, 0);
+            assert_int_equal(stele_groups_count(machine->groups).members, 0);
+            machine_reload(machine, NULL);
+            machine_free(machine);
+        }
+    }
+}
+
+static void test_a_deletion_expires_only_members_whose_time_is_up(void **state)
+{
+    struct machine *machine = *state;
+    machine_set_topic(machine, "t", 1);
+    add_member(machine, CONSUMER, "g", "a");
+    add_member(machine, CONSUMER, "g", "b");
+    machine->now_ms++;
+    add_member(machine, CONSUMER, "g", "c");
+    machine->now_ms += SESSION_MS - 1;
+    const struct stele_delete_group_response deleted = delete_group(machine, "g");
+    expect_error(deleted.err, deleted.message, STELE_NON_EMPTY_GROUP, "has members (1)");
+    assert_int_equal(machine->step.wait_offset, machine->end_offset);
+    machine_reload(machine, NULL);
+}
+
 static void test_the_largest_group_fits_in_one_batch(void **state)
 {
     struct machine *machine = *state;
@@ -751,6 +844,8 @@ int main(int argc, char **argv)
         TEST(test_offsets_expire_only_after_the_group_has_been_empty),
         TEST(test_a_wrong_clock_expires_nothing),
         TEST(test_deleting_offsets_and_groups),
+        cmocka_unit_test(test_an_expired_member_blocks_nothing_before_the_tick),
+        TEST(test_a_deletion_expires_only_members_whose_time_is_up),
         TEST(test_the_largest_group_fits_in_one_batch),
         TEST(test_many_groups_expire_in_bounded_steps),
         TEST(test_an_error_of_the_sink_fails_the_step),
