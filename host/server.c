@@ -746,10 +746,12 @@ static bool plan_descriptors(struct server *server)
         return false;
     }
     struct stele_fd_budget budget = stele_fd_budget(needs, limit);
+    const bool is_one = needs->data_shards == 1;
     (void)snprintf(text, sizeof(text),
-                   "file descriptor limit %lld: %d client connections, %d peer connections, %d log files on each of %d "
-                   "data shards",
-                   (long long)limit, budget.clients, budget.peers, budget.shard_files, needs->data_shards);
+                   "file descriptor limit %lld: %d client connections, %d peer connections, %d log files on %s%d "
+                   "data shard%s",
+                   (long long)limit, budget.clients, budget.peers, budget.shard_files, is_one ? "" : "each of ",
+                   needs->data_shards, is_one ? "" : "s");
     say(server, STELE_LEVEL_INFO, text);
     return true;
 }

@@ -74,9 +74,9 @@ bool stele_node_is_serving(const struct stele_node *node, char out_why[STELE_ERR
         break;
     case STELE_PHASE_STARTING:
         if (control->broker.reconcile.opening_count > 0) {
-            (void)snprintf(out_why, STELE_ERROR_TEXT_BYTES,
-                           "the node is starting: %d partitions are still being opened",
-                           control->broker.reconcile.opening_count);
+            (void)snprintf(out_why, STELE_ERROR_TEXT_BYTES, "the node is starting: %d %s still being opened",
+                           control->broker.reconcile.opening_count,
+                           control->broker.reconcile.opening_count == 1 ? "partition is" : "partitions are");
             return false;
         }
         if (stele_quorum_awaited_text(&node->context.quorum_loss, out_why))

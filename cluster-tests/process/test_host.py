@@ -30,7 +30,7 @@ def shards_follow_the_affinity(cluster: Cluster) -> None:
     node.prefix = ["taskset", "-c", str(min(os.sched_getaffinity(0)))]
     node.settings["num.network.threads"] = 0
     cluster.start()
-    assert "each of 1 data shards" in node.log_text()
+    assert "log files on 1 data shard\n" in node.log_text()
 
 
 def the_service_manager_is_told_when_the_node_serves(cluster: Cluster) -> None:
