@@ -41,7 +41,11 @@ static bool next(struct reader *reader, int64_t end, struct stele_record_view *o
         struct stele_result result = stele_consumer_next(reader->consumer, WAIT_MS, out_record);
         if (result.code == 0)
             return out_record->offset < end;
-        if (result.code != STELE_REQUEST_TIMED_OUT)
+        const struct assigned *failed = reader->consumer->failed;
+        if (result.code == STELE_TOO_LARGE && failed != NULL && failed->too_large_end > 0)
+            reader->result = stele_client__failure(STELE_TOO_LARGE, "%s, or continue at offset %lld", result.text,
+                                                   (long long)failed->too_large_end);
+        else if (result.code != STELE_REQUEST_TIMED_OUT)
             reader->result = result;
     }
     return false;

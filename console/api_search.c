@@ -63,6 +63,7 @@ struct step {
     int64_t next[STELE_CONSOLE_RANGES_MAX];                 /* for each range of the query; it never decreases */
     struct stele_result failures[STELE_CONSOLE_RANGES_MAX]; /* likewise; code 0: none */
     int64_t found[STELE_CONSOLE_RANGES_MAX];                /* likewise, the number of matches */
+    int64_t resume[STELE_CONSOLE_RANGES_MAX];               /* likewise, after a batch that is too large; 0: none */
     size_t open_count;                                      /* ranges that the consumer still reads */
     int64_t records, bytes;                                 /* scanned; the bytes of keys and values */
     bool has_advanced;
@@ -119,6 +120,7 @@ static bool fail_range(struct step *step, const struct stele_result *failure)
     if (step->next[index] == range->end) /* what cannot be read lies after the range */
         return true;
     step->failures[index] = *failure;
+    step->resume[index] = stele_min_i64(failed->too_large_end, range->end);
     step->has_advanced = true;
     close_range(step, index);
     return true;
@@ -171,6 +173,9 @@ static void add_progress(const struct step *step)
     list = stele_document_list(document, document->root, "errors");
     for (size_t i = 0; i < step->call->query->range_count; i++)
         stele_document_text(document, list, NULL, step->failures[i].code != 0 ? step->failures[i].text : NULL);
+    list = stele_document_list(document, document->root, "resume_offsets");
+    for (size_t i = 0; i < step->call->query->range_count; i++)
+        stele_document_known(document, list, NULL, step->resume[i] > 0 ? step->resume[i] : -1);
     stele_document_number(document, document->root, "scanned_records", step->records);
     stele_document_number(document, document->root, "scanned_bytes", step->bytes);
     stele_document_text(document, document->root, "stalled",

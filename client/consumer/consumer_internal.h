@@ -63,7 +63,8 @@ struct assigned {
     int64_t log_start, log_end; /* of the partition then */
     int64_t diverging_end;      /* where the leader's log ceases to be the one that was read; -1: it does not */
     int32_t diverging_epoch;
-    int64_t start_time; /* while `position` is -1: the time, or STELE_TIME_, whose offset is being looked up */
+    int64_t start_time;    /* while `position` is -1: the time, or STELE_TIME_, whose offset is being looked up */
+    int64_t too_large_end; /* after the batch that exceeds unpacked_bytes_max; 0: none */
 };
 
 /* What is damaged stays so on one node. In a cluster another one is to lead that has it whole. */

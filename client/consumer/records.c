@@ -84,6 +84,8 @@ static enum stele_err look_at_batch(struct stele_consumer *consumer, struct read
         return STELE_OK;
     }
     err = begin_walk(consumer, &consumer->walker, ready->at, bytes);
+    if (err == STELE_TOO_LARGE)
+        assigned->too_large_end = stele_batch_last_offset(&header) + 1;
     if (err != STELE_OK)
         return err;
     consumer->is_walking = true;

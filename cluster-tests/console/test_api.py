@@ -235,7 +235,10 @@ def names_partitions_that_it_cannot_read(cluster: Cluster) -> None:
     assert search(node, "orders", "", errors=errors) == [(0, 0), (2, 0), (3, 0)]
     assert errors.keys() == {1, 2, 3} and "orders-1 at offset 0" in errors[1], errors
     assert all("at offset 1: the batch is too large for the console" in errors[number] for number in (2, 3)), errors
-    assert "too large for the console" in api(node, "records?topic=orders&partition=2&offset=1", 503)["error"]
+    error = api(node, "records?topic=orders&partition=2&offset=1", 503)["error"]
+    assert "too large for the console" in error and error.endswith("continue at offset 2"), error
+    for number, resume in [(0, None), (2, 2)]:
+        assert api(node, f"search?topic=orders&ranges={number}:0-{resume or 1}")["resume_offsets"] == [resume]
 
 
 def checks_the_host_and_hides_records(cluster: Cluster) -> None:

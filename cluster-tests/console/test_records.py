@@ -115,6 +115,46 @@ def search_shares_its_limit(cluster: Cluster, page: Browser) -> None:
     page.column("Matches", VALUE, ['{"n": 123, "to": {"city": "Zürich"}}'])
 
 
+def large_batches(cluster: Cluster, page: Browser) -> None:
+    cluster.create_topic("bulk")
+    compressed = {"compression.type": "zstd", "message.max.bytes": 32 << 20, "batch.num.messages": 1}
+    large = {"value": bytes(17 << 20)}
+    produce(cluster, "bulk", [{"value": "before"}, large, {"value": "after"}], compressed)
+    page.open(cluster[1], "topics/bulk/search?run=1")
+    page.see("Incomplete.2 found in 2 records", ".progress")
+    page.see("66% of the offsets", ".progress")
+    page.see("Not searched: offset 1 of partition 0.", ".notice.warning")
+    page.column("Matches", VALUE, ["before", "after"])
+    page.open(cluster[1], "topics/bulk?tail=1")
+    page.column(NEWEST, VALUE, ["after", "before"])
+    produce(cluster, "bulk", [large, large, {"value": "last"}], compressed)
+    page.column(NEWEST, VALUE, ["last", "after", "before"])
+    page.see("Not shown: offset 1 of partition 0, offsets 3-4 of partition 0.", ".notice.warning")
+
+
+def white_space(cluster: Cluster, page: Browser) -> None:
+    def shown(selector: str) -> list[str]:
+        """The text as the browser lays it out, with the marked white space in brackets."""
+        script = """
+            const mark = (node) => (node.offsetWidth > 0 ? `[${node.innerText}]` : '');
+            const text = (node) => (node.classList?.contains('space') ? mark(node) : node.textContent);
+            return [...document.querySelectorAll(arguments[0])].map((e) => [...e.childNodes].map(text).join(''));
+        """
+        return page.run(script, selector)
+
+    cluster.create_topic("spaced")
+    produce(cluster, "spaced", [{"key": " ", "value": " a b   c\td\ne "}])
+    page.open(cluster[1], "topics/spaced")
+    page.column(NEWEST, VALUE, [" a b   c\td\ne "])
+    for width in [390, 1280]:
+        page.resize(width)
+        assert shown("td .clip") == ["[ ]", "[ ]a b[   ]c[\t]d[]e[ ]"], shown("td .clip")
+    cluster.stele("consume", "spaced", "--group", " a  b ", "--to", "end")
+    for address, selector in [("groups", "td.name a"), (f"groups/{quote(' a  b ')}", "h1")]:
+        page.open(cluster[1], address)
+        page.until("the name", lambda selector=selector: shown(selector) == ["[ ]a[  ]b[ ]"])
+
+
 def binary_values(cluster: Cluster, page: Browser) -> None:
     markup = b"<script>window.ran=1</script>"
     values = [
@@ -184,9 +224,17 @@ def records(cluster: Cluster) -> None:
     with browser(cluster) as page:
         for part in [
             newest_across_partitions, newest_behind_gaps, newest_whatever_the_timestamps, search_shares_its_limit,
-            binary_values, integers, a_node_is_down, hidden_records,
+            large_batches, white_space, binary_values, integers, a_node_is_down, hidden_records,
         ]:  # fmt: skip
             part(cluster, page)
 
 
-run_test(records, settings={"transaction.state.log.num.partitions": 1, "log.cleaner.backoff.ms": 100, "log.retention.ms": -1})
+run_test(
+    records,
+    settings={
+        "offsets.topic.num.partitions": 1,
+        "transaction.state.log.num.partitions": 1,
+        "log.cleaner.backoff.ms": 100,
+        "log.retention.ms": -1,
+    },
+)

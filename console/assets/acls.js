@@ -1,6 +1,7 @@
 // The cluster's ACLs.
 
 import { watch } from './api.js';
+import { exact } from './dom.js';
 import { route } from './route.js';
 import { badge, card, filter, heading, loaded, pager, table } from './widgets.js';
 
@@ -23,7 +24,7 @@ export function aclsPage() {
             acls,
             [
               ['Resource', (acl) => acl.resource_type],
-              ['Name', (acl) => [acl.name, acl.pattern_type === 'prefixed' && [' ', badge('prefix')]], 'name'],
+              ['Name', (acl) => [exact(acl.name), acl.pattern_type === 'prefixed' && [' ', badge('prefix')]], 'name'],
               ['Principal', (acl) => acl.principal, 'name'],
               [
                 'Permission',

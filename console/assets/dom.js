@@ -7,6 +7,8 @@
 const SVG_TAGS = new Set(['svg', 'g', 'rect', 'line', 'path', 'text', 'title']);
 // Control characters are invisible, and the bidirectional ones reorder the text around them.
 const HIDDEN = /(?![\n\t])[\p{Cc}\p{Bidi_Control}]/gu;
+// A browser collapses this white space, or shows nothing for it.
+const SPACES = /( {2,}|^ | $|\t|\n)/;
 
 /** @param {string} text */
 function visible(text) {
@@ -41,6 +43,20 @@ export function h(selector, attributes = {}, ...children) {
   }
   append(element, children);
   return element;
+}
+
+/**
+ * Marks the leading, trailing and repeated spaces, the tabs and the line breaks of a name or a value. The characters
+ * stay as they are. Anything but a string is returned unchanged.
+ * @param {Child} text
+ * @returns {Child}
+ */
+export function exact(text) {
+  if (typeof text !== 'string') return text;
+  return text.split(SPACES).map((part, index) => {
+    if (index % 2 === 0) return part;
+    return h(`span.space.${{ '\t': 'tab', '\n': 'newline' }[part] ?? ''}`, {}, part);
+  });
 }
 
 /**

@@ -92,6 +92,10 @@ export class Feed extends Reader {
    */
   plan(ranges) {
     if (this.hasLostRows(ranges)) this.positions.clear();
+    // Without positions, the refresh finds the gaps again.
+    this.gaps = this.gaps.filter(
+      ({ partition, end }) => this.positions.size > 0 && end > (ranges[partition]?.start ?? 0),
+    );
     /** @type {Refresh} */
     const refresh = {
       rows: this.positions.size > 0 ? (this.rows ?? []) : [],

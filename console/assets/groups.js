@@ -1,7 +1,7 @@
 // The list of groups, and one group with its lag, members and rebalances.
 
 import { watch } from './api.js';
-import { h } from './dom.js';
+import { exact, h } from './dom.js';
 import * as format from './format.js';
 import { route } from './route.js';
 import {
@@ -94,7 +94,7 @@ function partitionTable({ partitions }) {
       ['High watermark', (row) => format.count(row.high_watermark), 'number'],
       ['Lag (records)', lagCell(partitions), 'number'],
       ['Lag (time)', (row) => format.seconds(row.lag_seconds), 'number'],
-      ['Owner', (row) => row.owner && [row.client_id, ' ', h('span.muted.mono', {}, row.owner)], 'name'],
+      ['Owner', (row) => row.owner && [exact(row.client_id), ' ', h('span.muted.mono', {}, exact(row.owner))], 'name'],
     ],
     text || first || state ? 'No partition matches.' : 'The group has no offsets.',
     (row) => `${row.topic}-${row.partition}`,
@@ -111,7 +111,8 @@ function obstacleCell(row) {
         {},
         link(`Offset ${format.count(offset)}`, ['topics', row.topic, row.partition, 'records'], { offset }),
         `: delivery ${row.blocking_deliveries}, unfinished for ${format.duration(row.blocking_ms ?? null)}, `,
-        `held by ${row.blocking_member ?? 'no member'}`,
+        'held by ',
+        exact(row.blocking_member ?? 'no member'),
       ),
     row.dead_letter_error && h('div', {}, `Cannot write dead letters: ${row.dead_letter_error}`),
   ];
@@ -169,7 +170,11 @@ function memberTable({ members }) {
     table(
       members.slice(first, first + PAGE_ROWS),
       [
-        ['Client', (member) => [member.client_id, member.instance_id && [' ', badge(member.instance_id)]], 'name'],
+        [
+          'Client',
+          (member) => [exact(member.client_id), member.instance_id && [' ', badge(member.instance_id)]],
+          'name',
+        ],
         ['Member', (member) => member.member_id, 'mono.name'],
         ['Host', (member) => member.host, 'mono'],
         ['State', (member) => stateBadge(member.state)],

@@ -9,7 +9,7 @@ import { hrefWith, route } from './route.js';
 import { topicHeading } from './topic.js';
 import { partitionsCard } from './topics.js';
 import { blockedNote } from './transactions.js';
-import { PAGE_ROWS, card, choice, loaded, skippedNotice } from './widgets.js';
+import { PAGE_ROWS, card, choice, gapsNotice, loaded, skippedNotice } from './widgets.js';
 
 /** @import {LogRecord} from './types.js' */
 
@@ -19,13 +19,14 @@ const ROWS_MAX = 200;
  * @param {Feed} feed
  * @param {LogRecord[]} rows
  */
-function feedView({ skipped, blocked, partitions }, rows) {
+function feedView({ skipped, gaps, blocked, partitions }, rows) {
   const read = skipped.length > 0 ? `${format.count(partitions - skipped.length)} of ` : '';
   const none =
     skipped.length > 0 ? 'The partitions that were read have no records.' : 'The topic has no committed records.';
   return [
     skippedNotice(skipped, 'could not be read'),
-    recordTable(rows, none),
+    gapsNotice(gaps, 'Not shown'),
+    recordTable(rows, gaps.length > 0 ? 'No record could be read.' : none),
     h(
       'p.pager',
       {},

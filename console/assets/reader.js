@@ -8,6 +8,7 @@ import { hrefWith, queryString } from './route.js';
 /** @import {Responses} from './types.js' */
 /** @typedef {{partition: number, next: number, end: number, stalls: number}} Range */
 /** @typedef {{partition: number, reason: string}} Skipped */
+/** @typedef {{partition: number, start: number, end: number}} Gap */
 
 const STEP_RANGES = 32;
 const STALLS_MAX = 2;
@@ -22,6 +23,8 @@ export class Reader {
   /** @type {{error?: string, status?: number}} of the last request; status 429: it waits for its turn */
   failure = {};
   abort = new AbortController();
+  /** @type {Gap[]} the offsets of batches that are too large to read, sorted; no two touch */
+  gaps = [];
 
   /** @param {string} topic */
   constructor(topic) {
@@ -54,8 +57,21 @@ export class Reader {
     return undefined;
   }
 
+  /** @param {Gap} gap */
+  addGap(gap) {
+    const { partition } = gap;
+    /** @param {Gap} other */
+    const touches = (other) => other.partition === partition && other.start <= gap.end && gap.start <= other.end;
+    const joined = [gap, ...this.gaps.filter(touches)];
+    const start = Math.min(...joined.map((one) => one.start));
+    const end = Math.max(...joined.map((one) => one.end));
+    this.gaps = [...this.gaps.filter((other) => !touches(other)), { partition, start, end }];
+    this.gaps.sort((a, b) => a.partition - b.partition || a.start - b.start);
+  }
+
   /**
    * Scans the first ranges of `left`. Those that have not ended move to its end, and those that fail to `skipped`.
+   * A range continues after a batch that is too large.
    * @param {Range[]} left
    * @param {Skipped[]} skipped
    * @param {Parameters} parameters
@@ -68,10 +84,12 @@ export class Reader {
     if (!response) return undefined;
     left.splice(0, window.length);
     window.forEach((range, index) => {
-      range.next = response.next_offsets[index];
+      const [next, resume] = [response.next_offsets[index], response.resume_offsets?.[index]];
+      if (resume) this.addGap({ partition: range.partition, start: next, end: resume });
+      range.next = resume ?? next;
       range.stalls = response.stalled ? range.stalls + 1 : 0;
       const reason = response.errors[index] ?? (range.stalls === STALLS_MAX ? response.stalled : null);
-      if (reason !== null) skipped.push({ partition: range.partition, reason });
+      if (reason !== null && !resume) skipped.push({ partition: range.partition, reason });
       else if (range.next < range.end) left.push(range);
     });
     return response;

@@ -1,7 +1,7 @@
 // How a record is shown: in a row of a list, and in full with its downloads.
 
 import { watch } from './api.js';
-import { h } from './dom.js';
+import { exact, h } from './dom.js';
 import * as format from './format.js';
 import { decode, hexDump, indented, integer, unescaped } from './payload.js';
 import { hex } from './protobuf.js';
@@ -35,7 +35,7 @@ function preview(pair, name) {
   if (asInteger && !schemaId) return asInteger;
   const line = kind === 'text' ? unescaped(text) : text.replace(/\n */g, kind === 'binary' ? ' · ' : ' ');
   const shown = line.slice(0, PREVIEW_CHARACTERS) || (bytes && hex(bytes.subarray(0, 100)));
-  return [asInteger && [asInteger, ' or '], badges(payload), shown];
+  return [asInteger && [asInteger, ' or '], badges(payload), exact(shown)];
 }
 
 /**

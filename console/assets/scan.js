@@ -47,7 +47,8 @@ export class Scan extends Reader {
   get progress() {
     const total = this.ranges.reduce((sum, { start, end }) => sum + end - start, 0);
     const done = this.ranges.reduce((sum, { start, next }) => sum + next - start, 0);
-    return total > 0 ? done / total : Number(this.state === 'complete');
+    const unread = this.gaps.reduce((sum, { start, end }) => sum + end - start, 0);
+    return total > 0 ? (done - unread) / total : Number(this.state === 'complete');
   }
 
   cancel() {

@@ -7,7 +7,7 @@ import { recordCard, recordTable } from './record.js';
 import { href, route } from './route.js';
 import { MATCHES_MAX, RUN_BYTES, RUN_MATCHES, RUN_RECORDS, Scan } from './scan.js';
 import { topicHeading } from './topic.js';
-import { card, empty, notice, sentence, skippedNotice } from './widgets.js';
+import { card, empty, gapsNotice, notice, sentence, skippedNotice } from './widgets.js';
 
 /** @import {Attributes} from './dom.js' */
 
@@ -47,7 +47,7 @@ function outcome(scan) {
     return scan.failure.status === 429 ? 'Waiting for other searches on this node…' : 'Searching…';
   if (scan.state === 'cancelled') return 'Cancelled.';
   if (scan.state === 'failed') return 'Failed.';
-  if (scan.state === 'complete') return scan.skipped.length > 0 ? 'Incomplete.' : 'Complete.';
+  if (scan.state === 'complete') return scan.skipped.length + scan.gaps.length > 0 ? 'Incomplete.' : 'Complete.';
   if (scan.matches.length >= MATCHES_MAX) return `Stopped at ${format.count(MATCHES_MAX)} matches; narrow the search.`;
   return `Paused at the limit of ${RUN_MATCHES} matches, ${format.amount(RUN_RECORDS)} records or ${format.bytes(RUN_BYTES)}.`;
 }
@@ -96,11 +96,12 @@ function coverage({ state, ranges }) {
 
 /** @param {Scan} scan */
 function results(scan) {
-  const { state, failure, skipped, matches } = scan;
+  const { state, failure, skipped, gaps, matches } = scan;
   return [
     progress(scan),
     state === 'failed' && notice(failure.status === 403 ? 'info' : 'critical', sentence(failure.error ?? '')),
     skippedNotice(skipped, 'could not be searched'),
+    gapsNotice(gaps, 'Not searched'),
     coverage(scan),
     (matches.length > 0 || state === 'complete') && recordTable(matches, 'No record matches.'),
   ];

@@ -332,6 +332,7 @@ export interface Responses {
     records: LogRecord[];
     next_offsets: number[];
     errors: (string | null)[];
+    resume_offsets?: (number | null)[]; // a load balancer may reach an older node
     scanned_records: number;
     scanned_bytes: number;
     stalled: string | null;

@@ -1,6 +1,6 @@
 // The parts that pages are made of.
 
-import { h } from './dom.js';
+import { exact, h } from './dom.js';
 import * as format from './format.js';
 import { href, hrefWith, route } from './route.js';
 
@@ -16,13 +16,14 @@ import { href, hrefWith, route } from './route.js';
 
 export const PAGE_ROWS = 50;
 const REASONS_MAX = 3;
+const GAPS_MAX = 200;
 
 /**
  * @param {Child} text
  * @param {Tone} tone
  */
 export function badge(text, tone = '') {
-  return h(`span.badge.${tone}`, {}, text);
+  return h(`span.badge.${tone}`, {}, exact(text));
 }
 
 /**
@@ -30,7 +31,7 @@ export function badge(text, tone = '') {
  * @param {Parameters<typeof href>} target
  */
 export function link(text, ...target) {
-  return h('a', { href: href(...target) }, text);
+  return h('a', { href: href(...target) }, exact(text));
 }
 
 /**
@@ -39,7 +40,13 @@ export function link(text, ...target) {
  * @param {Children} extras
  */
 export function heading(title, path = null, ...extras) {
-  return h('div.heading', {}, path && h('nav.path', { 'aria-label': 'Breadcrumb' }, path), h('h1', {}, title), extras);
+  return h(
+    'div.heading',
+    {},
+    path && h('nav.path', { 'aria-label': 'Breadcrumb' }, path),
+    h('h1', {}, exact(title)),
+    extras,
+  );
 }
 
 /**
@@ -99,6 +106,26 @@ export function skippedNotice(skipped, outcome) {
 }
 
 /**
+ * Names the offsets of batches that are too large for the console.
+ * @param {import('./reader.js').Gap[]} gaps
+ * @param {string} label such as "Not searched"
+ */
+export function gapsNotice(gaps, label) {
+  if (gaps.length === 0) return null;
+  const named = gaps.slice(0, GAPS_MAX).map(({ partition, start, end }) => {
+    const offsets = end - start === 1 ? `offset ${start}` : `offsets ${start}-${end - 1}`;
+    return `${offsets} of partition ${partition}`;
+  });
+  if (gaps.length > GAPS_MAX) named.push(`and ${format.plural(gaps.length - GAPS_MAX, 'more range')}`);
+  return notice(
+    'warning',
+    `${label}: ${named.join(', ')}. The console skips a batch above 16 MiB after decompression; read it with `,
+    h('code', {}, 'stele consume'),
+    '.',
+  );
+}
+
+/**
  * Shows a response, or that it has not come yet, or why it failed.
  * @template T
  * @param {Source<T>} source
@@ -128,7 +155,7 @@ export function table(rows, columns, none, key) {
     h(
       'tr',
       { 'data-key': key?.(row) },
-      columns.map(([, cell, kind = ''], index) => h(`td.${kind}`, { 'data-label': labels[index] }, cell(row))),
+      columns.map(([, cell, kind = ''], index) => h(`td.${kind}`, { 'data-label': labels[index] }, exact(cell(row)))),
     ),
   );
   return h('div.scroll', {}, h('table', {}, h('thead', {}, h('tr', {}, head)), h('tbody', {}, body)));
