@@ -13,12 +13,21 @@ struct pick {
     int64_t offset, base, next;
 };
 
+/* The base offset of a segment's log file, or -1 for any other name. */
+static int64_t base_of(const char *name)
+{
+    if (strlen(name) <= NAME_DIGITS || strcmp(name + NAME_DIGITS, ".log") != 0)
+        return -1;
+    char *end = NULL;
+    int64_t base = strtoll(name, &end, 10);
+    return end - name == NAME_DIGITS ? base : -1;
+}
+
 static void look_at_name(void *arg, const char *name)
 {
     struct pick *pick = arg;
-    char *end = NULL;
-    int64_t base = strtoll(name, &end, 10);
-    if (end - name != NAME_DIGITS || strcmp(end, ".log") != 0)
+    int64_t base = base_of(name);
+    if (base < 0)
         return;
     if (base <= pick->offset && base > pick->base)
         pick->base = base;
@@ -194,20 +203,39 @@ static uint8_t *read_whole(struct sim_disk *disk, const char *path, size_t *out_
     return bytes;
 }
 
+struct bases {
+    int64_t *items, count, capacity;
+};
+
+static void add_base(void *arg, const char *name)
+{
+    struct bases *bases = arg;
+    int64_t base = base_of(name);
+    if (base < 0)
+        return;
+    bases->items = sim_grow(bases->items, &bases->capacity, bases->count + 1, sizeof(*bases->items));
+    bases->items[bases->count++] = base;
+}
+
+static int compare_bases(const void *a, const void *b)
+{
+    int64_t first = *(const int64_t *)a, second = *(const int64_t *)b;
+    return (first > second) - (first < second);
+}
+
 void cluster_log_each(struct sim_disk *disk, const char *dir,
                       void (*each)(void *arg, const struct stele_batch_header *header, const uint8_t *bytes,
                                    size_t count),
                       void *arg)
 {
-    for (int64_t base = -1;;) {
-        struct pick pick = {.offset = base, .base = -1, .next = INT64_MAX};
+    struct bases bases = {0};
+    sim_disk_peek_names(disk, dir, add_base, &bases);
+    if (bases.count > 0)
+        qsort(bases.items, (size_t)bases.count, sizeof(*bases.items), compare_bases);
+    for (int64_t i = 0; i < bases.count; i++) {
         char path[STELE_PATH_BYTES];
         size_t count = 0;
-        sim_disk_peek_names(disk, dir, look_at_name, &pick);
-        if (pick.next == INT64_MAX)
-            return;
-        base = pick.next;
-        path_of(dir, base, path);
+        path_of(dir, bases.items[i], path);
         uint8_t *bytes = read_whole(disk, path, &count);
         for (size_t pos = 0; pos < count;) {
             struct stele_batch_header header;
@@ -220,4 +248,5 @@ void cluster_log_each(struct sim_disk *disk, const char *dir,
         }
         free(bytes);
     }
+    free(bases.items);
 }
