@@ -117,6 +117,9 @@ function(stele_test source)
     if(NOT arg_LABEL)
         set(arg_LABEL unit)
     endif()
+    if(STELE_DCHECKS) # optimizing a test's own file takes longer than it saves
+        set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS -O0)
+    endif()
     if(NOT arg_TIMEOUT)
         set(arg_TIMEOUT 120)
     endif()
@@ -174,6 +177,14 @@ add_subdirectory(deploy)
 if(STELE_BUILD_TESTS)
     add_subdirectory(cluster-tests)
     add_subdirectory(bench)
+
+    # Optimizing instrumented code more than doubles its build time, so the presets do not. These libraries repay it:
+    # tests spend about half of their instrumented time in them.
+    if(STELE_SANITIZE)
+        foreach(library base proto sim sim_world)
+            target_compile_options(stele_${library} PRIVATE -O1)
+        endforeach()
+    endif()
 
     # unit_programs: every program except the slow-to-build simulators (sim_*) and the mutation builds.
     add_custom_target(unit_programs)
