@@ -2,7 +2,6 @@
 
 #include "base/guard.h"
 #include "node/partition/partition_struct.h"
-#include "node/tier/tier_age.h"
 #include "node/tier/tier_hints.h"
 #include "storage/log/evicted.h"
 #include "storage/log/log_tiered.h"

@@ -11,7 +11,6 @@
 #include "base/guard.h"
 #include "node/core/context.h"
 #include "node/core/table.h"
-#include "node/tier/tier_age.h"
 #include "node/tier/tier_load.h"
 #include "proto/record_batch.h"
 

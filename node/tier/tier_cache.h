@@ -59,6 +59,8 @@ enum stele_tier_outcome stele_tier_cache_chunk(struct stele_tier_cache *cache, s
                                                size_t block, int64_t bytes, int64_t window_bytes,
                                                struct stele_tier_chunk **out_chunk);
 const struct stele_piece_footer *stele_cached_piece_footer(const struct stele_cached_piece *piece);
+/** Of a piece that is READY: the Unix time at which its footer was written. All its batches were committed by then. */
+int64_t stele_cached_piece_upload_ms(const struct stele_cached_piece *piece);
 
 /** Notes that a search from `head` led to `ref`, for as long as that piece is in the cache. */
 void stele_tier_cache_remember(struct stele_tier_cache *cache, const struct stele_piece_owner *owner,
