@@ -72,7 +72,7 @@ struct stele_share_op {
     struct stele_task task, tried_task, hurry_task;
     uint32_t holder;
     bool is_taking, has_tried;
-    int64_t finished_ms;              /* monotonic, when it last went home */
+    int64_t arrived_ms, finished_ms;  /* monotonic, when it last came here and when it last went home */
     int64_t fresh_offset;             /* the log end offset when it arrived */
     int64_t next_write;               /* the first that began after it arrived */
     int64_t ack_write, awaited_write; /* that has its acknowledgements, and that it waits for; 0: none */

@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+enum { BLOCKER_WAIT_MS = 2 }; /* the least time for which the fetch of a member that blocks the window waits */
+
 static const char service_kind = 0;
 
 struct share_service {
@@ -136,6 +138,36 @@ static void count_events(struct share_partition *partition)
     partition->noted_start = start;
 }
 
+/* NULL: the window has room, or the holder of its first record does not wait for records. */
+static struct stele_share_op *waiting_blocker(struct share_partition *partition)
+{
+    const struct stele_share_cell *start = stele_share_window_cell(&partition->window, partition->window.start_offset);
+    if (partition->is_reading || start == NULL || start->state != STELE_SHARE_ACQUIRED ||
+        stele_share_window_next(&partition->window) >= 0)
+        return NULL;
+    for (struct stele_list *at = partition->takers.next; at != &partition->takers; at = at->next)
+        if (share_op_at(at)->holder == start->holder)
+            return share_op_at(at);
+    return NULL;
+}
+
+/* A client may keep its acknowledgements until its fetch returns. If they are what a full window waits for, every
+ * member would wait for that fetch's timeout, so it ends early. It waits as long as the record had been the window's
+ * first when it arrived: the waits of a slow member double, and reach its own timeout after a few fetches.
+ * Returns when to call it again, monotonic; INT64_MAX: at the next turn. */
+static int64_t end_blocking_fetch(struct share_partition *partition)
+{
+    struct stele_share_op *op = STELE_GUARD(1430) ? waiting_blocker(partition) : NULL;
+    if (op == NULL)
+        return INT64_MAX;
+    const int64_t age_ms = STELE_GUARD(1431) ? op->arrived_ms - partition->start_moved_ms : 0;
+    const int64_t due_ms = op->arrived_ms + stele_max_i64(age_ms, BLOCKER_WAIT_MS);
+    if (stele_env_mono_ms(partition->shard->env) < due_ms)
+        return due_ms;
+    stele_share_end_take(op);
+    return INT64_MAX;
+}
+
 static bool is_loaded(const struct share_partition *partition)
 {
     return partition->state == SHARE_VERIFYING || partition->state == SHARE_ACTIVE;
@@ -153,6 +185,7 @@ static void work(struct share_partition *partition)
         serve_takers(partition);
     due_ms = stele_min_i64(due_ms, stele_share_letters_advance(partition));
     count_events(partition);
+    due_ms = stele_min_i64(due_ms, end_blocking_fetch(partition));
     if (!partition->is_reading) /* a read is likely to fill it again */
         stele_share_window_shrink(&partition->window);
     if (is_loaded(partition) && partition->is_dirty && partition->store_calls.count == 0) {
@@ -299,6 +332,7 @@ static void arrived(struct stele_task *task)
         stele_share_turn_soon(partition);
         partition->is_dirty |= may_have_been_reset(partition, op);
         op->next_write = partition->writes_sent + 1;
+        op->arrived_ms = stele_env_mono_ms(shard->env);
     }
     op->fresh_offset = leader.end_offset;
     if (leader.err != STELE_OK) {

@@ -294,6 +294,57 @@ static void test_waiting_workers_cause_no_write(void **state)
     assert_int_equal(describe().commit_time_ms, written_ms);
 }
 
+/* "a" holds the first half of a full window, and the rest is accepted. */
+static void block_window(struct worker *a, struct worker *b)
+{
+    configure(STELE_SUBJECT_GROUP, "g", "share.record.lock.duration.ms", "60000");
+    configure(STELE_SUBJECT_GROUP, "g", "share.partition.max.record.locks", "100");
+    put(0, 200);
+    assert_acquired(fetch(a, 50), 0, 49, 1);
+    assert_acquired(fetch(b, 50), 50, 99, 1);
+    assert_ok(ack(b, 50, 99, STELE_SHARE_ACCEPT));
+}
+
+static void test_a_fetch_that_holds_back_the_acknowledgements_of_a_full_window_ends_early(void **state)
+{
+    struct worker a = worker_of("a"), b = worker_of("b");
+    (void)state;
+    block_window(&a, &b);
+    send_fetch(&b, 50, 500);
+    send_fetch(&a, 50, 500);
+    assert_false(has_response(&a));
+    node_world_pass(world, 5);
+    assert_true(has_response(&a));
+    assert_false(has_response(&b));
+    assert_int_equal(take_fetch(&a)->acquired_count, 0);
+    assert_ok(ack(&a, 0, 49, STELE_SHARE_ACCEPT));
+    assert_acquired(take_fetch(&b), 100, 149, 1);
+
+    assert_acquired(fetch(&a, 50), 150, 199, 1);
+    assert_ok(ack(&b, 100, 149, STELE_SHARE_ACCEPT));
+    send_fetch(&a, 50, 500); /* it holds the first record again, but the window has room */
+    node_world_pass(world, 490);
+    assert_false(has_response(&a));
+}
+
+static void test_a_slow_worker_that_fetches_ahead_gets_few_early_responses(void **state)
+{
+    struct worker a = worker_of("a"), b = worker_of("b");
+    int early_count = 0;
+    (void)state;
+    block_window(&a, &b);
+    for (const int64_t end_us = world->mono_us + 2000000; world->mono_us < end_us;) {
+        const int64_t sent_us = world->mono_us;
+        send_fetch(&a, 50, 500);
+        while (!has_response(&a))
+            node_world_pass(world, 1);
+        assert_int_equal(take_fetch(&a)->acquired_count, 0);
+        early_count += world->mono_us - sent_us < 499000;
+        assert_true(early_count <= 10);
+    }
+    assert_true(early_count > 1);
+}
+
 static void keep_text(void *arg, struct stele_buf *text)
 {
     *(char **)arg = stele_arena_string(&world->arena, (const char *)text->bytes, text->count);
@@ -933,6 +984,8 @@ int main(int argc, char **argv)
         TEST(test_a_new_session_notices_that_the_offset_was_set),
         TEST(test_records_that_a_closed_session_still_held_keep_their_deliveries),
         TEST(test_waiting_workers_cause_no_write),
+        TEST(test_a_fetch_that_holds_back_the_acknowledgements_of_a_full_window_ends_early),
+        TEST(test_a_slow_worker_that_fetches_ahead_gets_few_early_responses),
         TEST(test_a_group_has_metrics),
         TEST(test_the_metrics_name_the_record_that_blocks_a_window),
         TEST(test_offsets_that_compaction_took_from_a_batch_are_not_acquired),
