@@ -2,7 +2,9 @@
  * finished. The node writes with its own rights, so only the topic's prefix and flag protect other topics.
  *
  * A letter has only headers unless the group copies records. It has only headers too if the record is gone, cannot be
- * decoded or is too large for the topic; one more header then says so. */
+ * decoded or is too large for the topic; one more header then says so.
+ *
+ * The shard builds a batch of letters unless that means compressing it, or unpacking a large batch. A job then does. */
 #include "base/guard.h"
 #include "node/metadata/share_config.h"
 #include "node/share/share_partition.h"
@@ -18,22 +20,37 @@ enum {
     CHOSEN_MAX = 256,
     OWN_HEADERS = 7,
     BATCH_BYTES = 256 << 10, /* after which a batch takes no further letter */
+    UNPACKED_BYTES_MAX = 32 << 20, /* of a batch from which a job copies letters */
     TIMEOUT_MS = 10000,
     FIRST_RETRY_MS = 50,
     RETRY_DOUBLINGS_MAX = 6,
 };
 
-/* What the next batch holds. It shrinks while the topic finds it too large. SIZE_ONE is compressed as its record was.
- */
+/* What the next batch holds. It shrinks while the topic finds it too large. SIZE_ONE is compressed as its record was,
+ * and so is whatever comes from a large batch. */
 enum letter_size { SIZE_MANY, SIZE_ONE, SIZE_HEADERS };
+
+/* The batch that is being built. It has copies of all that may change on the shard while a job builds it. */
+struct draft {
+    struct stele_job job;
+    struct stele_buf *source; /* begins with the batch of the first letter's record; NULL: none is copied */
+    bool is_one;              /* at most the first letter lacks its record */
+    bool is_in_job, copies_record;
+    int64_t timestamp_ms;
+    char topic[250];
+    enum stele_err err;
+    struct stele_buf *batch; /* the result, if `err` is OK */
+};
 
 struct share_letters {
     int64_t resets, write; /* of the partition; the write that stores the chosen records as archiving */
     int64_t offsets[CHOSEN_MAX];
+    uint8_t states[CHOSEN_MAX], delivery_counts[CHOSEN_MAX];
     size_t count, first, end; /* those before `first` are done, and those from there to `end` are being sent */
     enum letter_size size;
     bool is_reading;
     struct stele_read_op read;
+    struct draft draft;
     struct share_partition *partition;
     struct stele_partition_key target;
     struct stele_routed_calls calls;
@@ -47,12 +64,20 @@ struct delivery {
     struct stele_produce_partition partition;
 };
 
+static void clear_draft(struct draft *draft)
+{
+    stele_buf_unref(draft->source);
+    stele_buf_unref(draft->batch);
+    *draft = (struct draft){.source = NULL};
+}
+
 void stele_share_letters_free(struct share_partition *partition)
 {
     struct share_letters *letters = partition->letters;
     if (letters == NULL)
         return;
     stele_routed_calls_cancel(&letters->calls);
+    clear_draft(&letters->draft);
     stele_share_read_release(partition->shard->env->mem, &letters->read);
     stele_mem_free(partition->shard->env->mem, letters);
     partition->letters = NULL;
@@ -61,7 +86,7 @@ void stele_share_letters_free(struct share_partition *partition)
 bool stele_share_letters_are_busy(const struct share_partition *partition)
 {
     const struct share_letters *letters = partition->letters;
-    return letters != NULL && (letters->is_reading || letters->calls.count > 0);
+    return letters != NULL && (letters->is_reading || letters->draft.is_in_job || letters->calls.count > 0);
 }
 
 const char *stele_share_letters_failure(const struct share_partition *partition)
@@ -86,9 +111,22 @@ void stele_share_letters_choose(struct share_partition *partition)
     letters->partition = partition;
     letters->resets = partition->resets;
     letters->write = partition->writes_sent + 1;
-    for (int64_t offset = window->start_offset; offset < window->end_offset && letters->count < CHOSEN_MAX; offset++)
-        if (stele_share_is_archiving(stele_share_window_cell(window, offset)))
-            letters->offsets[letters->count++] = offset;
+    for (int64_t offset = window->start_offset; offset < window->end_offset && letters->count < CHOSEN_MAX; offset++) {
+        const struct stele_share_cell *cell = stele_share_window_cell(window, offset);
+        if (!stele_share_is_archiving(cell))
+            continue;
+        letters->states[letters->count] = cell->state;
+        letters->delivery_counts[letters->count] = cell->delivery_count;
+        letters->offsets[letters->count++] = offset;
+    }
+}
+
+/* False also if a truncation has taken one of the chosen records. */
+static bool has_work(const struct share_letters *letters)
+{
+    const struct share_partition *partition = letters->partition;
+    return letters->resets == partition->resets && letters->first < letters->count &&
+           stele_share_is_archiving(stele_share_window_cell(&partition->window, letters->offsets[letters->count - 1]));
 }
 
 static void back_off(struct share_letters *letters)
@@ -154,24 +192,18 @@ static void produced(struct stele_routed_call *call, const struct stele_answer *
         fail(letters, result->message[0] != 0 ? result->message : stele_err_text(result->err));
 }
 
-static enum stele_err send_batch(struct share_letters *letters, struct stele_batch_builder *builder)
+static enum stele_err send_batch(struct share_letters *letters, struct stele_buf *batch)
 {
-    struct stele_buf *batch = NULL;
-    const enum stele_err err = stele_batch_builder_finish(builder, &batch);
-    if (err != STELE_OK)
-        return err;
     struct stele_routed_call *call =
         stele_routed_call_new(letters->partition->shard, STELE_MEM_COORDINATOR, sizeof(struct delivery));
-    if (call == NULL) {
-        stele_buf_unref(batch);
+    if (call == NULL)
         return STELE_NO_MEMORY;
-    }
     struct delivery *delivery = stele_routed_call_data(call);
     *delivery = (struct delivery){letters, {letters->target.topic_id, letters->target.number, (uint32_t)batch->count}};
     call->request.header.api = STELE_API_PRODUCE;
     call->request.body.produce = (struct stele_produce_request){
         .acks = -1, .timeout_ms = TIMEOUT_MS, .partitions = &delivery->partition, .partition_count = 1};
-    call->records = batch;
+    call->records = stele_buf_ref(batch);
     call->target = (struct stele_target){.kind = STELE_TARGET_LEADER, .partition = letters->target};
     call->lane = STELE_LANE_LETTERS;
     call->timeout_ms = TIMEOUT_MS;
@@ -181,7 +213,7 @@ static enum stele_err send_batch(struct share_letters *letters, struct stele_bat
     return STELE_OK;
 }
 
-/* Building. */
+/* Building. Of the partition, this reads only what is constant. */
 
 static struct stele_header_in text_header(const char *key, const char *value)
 {
@@ -205,14 +237,9 @@ static int32_t copy_headers(const struct stele_record *record, struct stele_head
 static enum stele_err add_letter(struct share_letters *letters, struct stele_batch_builder *builder,
                                  const struct stele_record *record)
 {
-    struct share_partition *partition = letters->partition;
-    struct stele_shard *shard = partition->shard;
-    const int64_t offset = letters->offsets[letters->end++];
-    const struct stele_share_cell *cell = stele_share_window_cell(&partition->window, offset);
-    const struct stele_metadata_topic *topic =
-        stele_metadata_view_topic_of(stele_shard_view(shard), &partition->key.topic_id);
-    if (topic == NULL || cell == NULL)
-        return STELE_UNKNOWN_TOPIC_ID;
+    const struct share_partition *partition = letters->partition;
+    const struct stele_shard *shard = partition->shard;
+    const size_t at = letters->end++;
     const struct stele_record none = {.key = NULL};
     const struct stele_record *from = record != NULL ? record : &none;
     struct stele_header_in *headers =
@@ -221,23 +248,23 @@ static enum stele_err add_letter(struct share_letters *letters, struct stele_bat
         return STELE_NO_MEMORY;
     char number_text[12], offset_text[21], count_text[4];
     (void)snprintf(number_text, sizeof(number_text), "%" PRId32, partition->key.number);
-    (void)snprintf(offset_text, sizeof(offset_text), "%" PRId64, offset);
-    (void)snprintf(count_text, sizeof(count_text), "%d", cell->delivery_count);
+    (void)snprintf(offset_text, sizeof(offset_text), "%" PRId64, letters->offsets[at]);
+    (void)snprintf(count_text, sizeof(count_text), "%d", letters->delivery_counts[at]);
     int32_t count = record != NULL ? copy_headers(record, headers) : 0;
-    headers[count++] = text_header(HEADER_PREFIX "topic", topic->name);
+    headers[count++] = text_header(HEADER_PREFIX "topic", letters->draft.topic);
     headers[count++] = text_header(HEADER_PREFIX "partition", number_text);
     headers[count++] = text_header(HEADER_PREFIX "offset", offset_text);
     headers[count++] = text_header(HEADER_PREFIX "group", partition->group_id);
     headers[count++] = text_header(HEADER_PREFIX "delivery.count", count_text);
-    headers[count++] = text_header(HEADER_PREFIX "message", cell->state == STELE_SHARE_REJECTED
+    headers[count++] = text_header(HEADER_PREFIX "message", letters->states[at] == STELE_SHARE_REJECTED
                                                                 ? "Offset rejected by client."
                                                                 : "Offset delivery count exceeded the threshold.");
-    if (record == NULL && partition->config.copies_record)
+    if (record == NULL && letters->draft.copies_record)
         headers[count++] = text_header(HEADER_PREFIX "copy.omitted",
                                        letters->size == SIZE_HEADERS
                                            ? "The record is too large for max.message.bytes of the dead letter topic."
                                            : "The record was deleted or cannot be decoded.");
-    const struct stele_record_in letter = {stele_node_clock(shard->node, shard->env).timestamp_ms,
+    const struct stele_record_in letter = {letters->draft.timestamp_ms,
                                            from->key,
                                            from->value,
                                            from->key_bytes,
@@ -255,7 +282,8 @@ static bool takes_more(const struct share_letters *letters, const struct stele_b
                                               stele_batch_builder_bytes(builder) < BATCH_BYTES);
 }
 
-/* Adds the letters whose records are in this batch of the log, as long as they follow each other. */
+/* Adds the letters whose records are in this batch of the log, as long as they follow each other.
+ * Errors: TOO_LARGE (it needs a job), NO_MEMORY. */
 static enum stele_err add_copies(struct share_letters *letters, struct stele_batch_builder *builder,
                                  const struct stele_buf *source)
 {
@@ -265,7 +293,11 @@ static enum stele_err add_copies(struct share_letters *letters, struct stele_bat
     if (bytes > source->count || stele_batch_check(source->bytes, bytes, &header) != STELE_OK ||
         (header.attributes & STELE_BATCH_CONTROL) != 0)
         return STELE_OK;
-    enum stele_err err = stele_record_walker_init(&walker, source->mem, source->bytes, bytes, SHARE_UNPACKED_BYTES_MAX);
+    const bool may_be_large = letters->draft.is_in_job || !STELE_GUARD(1433);
+    enum stele_err err = stele_record_walker_init(&walker, source->mem, source->bytes, bytes,
+                                                  may_be_large ? UNPACKED_BYTES_MAX : SHARE_SHARD_UNPACKED_BYTES);
+    if (err == STELE_INVALID_RECORD && !may_be_large)
+        return STELE_TOO_LARGE;
     if (err != STELE_OK)
         return err == STELE_NO_MEMORY ? err : STELE_OK;
     for (struct stele_record record;
@@ -276,37 +308,84 @@ static enum stele_err add_copies(struct share_letters *letters, struct stele_bat
     return err;
 }
 
-static enum stele_codec choose_codec(const struct share_letters *letters, const struct stele_buf *source)
+static enum stele_codec codec_of(const struct stele_buf *source)
 {
     struct stele_batch_header header;
-    if (letters->size != SIZE_ONE || source == NULL ||
-        stele_batch_header_read(source->bytes, source->count, &header) != STELE_OK)
+    if (source == NULL || stele_batch_header_read(source->bytes, source->count, &header) != STELE_OK)
         return STELE_CODEC_NONE;
     const int codec = header.attributes & STELE_BATCH_CODEC_MASK;
     return codec <= STELE_CODEC_ZSTD ? (enum stele_codec)codec : STELE_CODEC_NONE;
 }
 
-/* Sends the next letters, at least one. `source` begins with the batch of the first. NULL: none is copied. */
-static enum stele_err send_letters(struct share_letters *letters, const struct stele_buf *source, bool is_one)
+/* Builds the next letters, at least one. A job's memory has the tag CODEC, which leaves room for clients' requests. */
+static void build(struct stele_job *job)
 {
-    const struct stele_batch_options options = {.codec = choose_codec(letters, source),
+    struct share_letters *letters = STELE_CONTAINER_OF(job, struct share_letters, draft.job);
+    struct draft *draft = &letters->draft;
+    const struct stele_batch_options options = {.codec = draft->is_in_job ? codec_of(draft->source) : STELE_CODEC_NONE,
                                                 .codec_level = STELE_CODEC_LEVEL_DEFAULT,
                                                 .partition_leader_epoch = -1,
                                                 .producer_id = STELE_NO_PRODUCER_ID,
                                                 .producer_epoch = -1,
                                                 .base_sequence = STELE_NO_SEQUENCE};
-    struct stele_batch_builder *builder =
-        stele_batch_builder_new_tagged(letters->partition->shard->env->mem, STELE_MEM_REQUEST, &options);
-    if (builder == NULL)
-        return STELE_NO_MEMORY;
+    struct stele_batch_builder *builder = stele_batch_builder_new_tagged(
+        letters->partition->shard->env->mem, draft->is_in_job ? STELE_MEM_CODEC : STELE_MEM_REQUEST, &options);
+    enum stele_err err = builder != NULL ? STELE_OK : STELE_NO_MEMORY;
     letters->end = letters->first;
-    enum stele_err err = source != NULL ? add_copies(letters, builder, source) : STELE_OK;
-    while (err == STELE_OK && (is_one ? letters->end == letters->first : takes_more(letters, builder)))
+    if (err == STELE_OK && draft->source != NULL)
+        err = add_copies(letters, builder, draft->source);
+    while (err == STELE_OK && (draft->is_one ? letters->end == letters->first : takes_more(letters, builder)))
         err = add_letter(letters, builder, NULL);
-    if (err == STELE_OK)
-        err = send_batch(letters, builder);
+    draft->err = err == STELE_OK ? stele_batch_builder_finish(builder, &draft->batch) : err;
     stele_batch_builder_free(builder);
-    return err;
+}
+
+/* Attempts. */
+
+static void send_draft(struct share_letters *letters)
+{
+    const struct draft *draft = &letters->draft;
+    const enum stele_err err = draft->err == STELE_OK ? send_batch(letters, draft->batch) : draft->err;
+    if (err != STELE_OK)
+        fail(letters, stele_err_text(err));
+}
+
+static void built(struct stele_job *job)
+{
+    struct share_letters *letters = STELE_CONTAINER_OF(job, struct share_letters, draft.job);
+    if (has_work(letters))
+        send_draft(letters);
+    clear_draft(&letters->draft);
+    stele_share_turn_soon(letters->partition);
+}
+
+/* Takes over `source`. See struct draft for both arguments. */
+static void send_letters(struct share_letters *letters, struct stele_buf *source, bool is_one)
+{
+    struct share_partition *partition = letters->partition;
+    struct stele_shard *shard = partition->shard;
+    struct draft *draft = &letters->draft;
+    const struct stele_metadata_topic *topic =
+        stele_metadata_view_topic_of(stele_shard_view(shard), &partition->key.topic_id);
+    *draft = (struct draft){.job = {.work = build, .done = built},
+                            .source = source,
+                            .is_one = is_one,
+                            .copies_record = partition->config.copies_record,
+                            .timestamp_ms = stele_node_clock(shard->node, shard->env).timestamp_ms};
+    (void)snprintf(draft->topic, sizeof(draft->topic), "%s", topic != NULL ? topic->name : "");
+    if (topic == NULL)
+        draft->err = STELE_UNKNOWN_TOPIC_ID;
+    else if (letters->size == SIZE_ONE && codec_of(source) != STELE_CODEC_NONE)
+        draft->err = STELE_TOO_LARGE;
+    else
+        build(&draft->job);
+    if (draft->err == STELE_TOO_LARGE) {
+        draft->is_in_job = true;
+        stele_share_start_job(partition, &draft->job);
+        return;
+    }
+    send_draft(letters);
+    clear_draft(draft);
 }
 
 static void read_done(struct stele_op *op)
@@ -319,7 +398,7 @@ static void read_done(struct stele_op *op)
     struct stele_buf *source = NULL;
     enum stele_err err = is_gone ? STELE_OK : op->err;
     letters->is_reading = false;
-    if (letters->resets != partition->resets) {
+    if (!has_work(letters)) {
         err = STELE_OK;
     } else if (!is_gone && op->err == STELE_OK && letters->read.slice.bytes == 0) {
         back_off(letters); /* the bucket, for example, has not delivered it yet */
@@ -327,11 +406,10 @@ static void read_done(struct stele_op *op)
         if (!is_gone && op->err == STELE_OK)
             err = stele_share_read_copy(&letters->read, &source);
         if (err == STELE_OK)
-            err = send_letters(letters, source, true);
+            send_letters(letters, source, true);
     }
     if (err != STELE_OK)
         fail(letters, failure[0] != 0 ? failure : stele_err_text(err));
-    stele_buf_unref(source);
     stele_share_read_release(partition->shard->env->mem, &letters->read);
     stele_share_turn_soon(partition);
 }
@@ -366,7 +444,6 @@ static void attempt(struct share_letters *letters)
 {
     struct share_partition *partition = letters->partition;
     struct stele_error error;
-    enum stele_err err;
     if (!partition->window.rules.has_dead_letters) { /* the group has given them up */
         letters->end = letters->count;
         archive(letters, false);
@@ -377,17 +454,9 @@ static void attempt(struct share_letters *letters)
         letters->read = stele_share_read_op(partition, letters->offsets[letters->first], 1, read_done);
         letters->is_reading = true;
         stele_op_submit(&letters->read.op);
-    } else if ((err = send_letters(letters, NULL, false)) != STELE_OK) {
-        fail(letters, stele_err_text(err));
+    } else {
+        send_letters(letters, NULL, false);
     }
-}
-
-/* False also if a truncation has taken one of the chosen records. */
-static bool has_work(const struct share_letters *letters)
-{
-    const struct share_partition *partition = letters->partition;
-    return letters->resets == partition->resets && letters->first < letters->count &&
-           stele_share_is_archiving(stele_share_window_cell(&partition->window, letters->offsets[letters->count - 1]));
 }
 
 int64_t stele_share_letters_advance(struct share_partition *partition)

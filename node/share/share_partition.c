@@ -29,6 +29,12 @@ void stele_share_refresh_config(struct share_partition *partition)
         .has_dead_letters = config->dead_letter_topic[0] != 0};
 }
 
+void stele_share_start_job(struct share_partition *partition, struct stele_job *job)
+{
+    job->lane = &partition->shard->node->share_limits;
+    partition->shard->env->ops->job(partition->shard->env, job);
+}
+
 static void tried_home(struct stele_task *task)
 {
     struct stele_share_op *op = STELE_CONTAINER_OF(task, struct stele_share_op, tried_task);

@@ -15,7 +15,7 @@
 #undef uthash_malloc
 #define uthash_malloc(bytes) stele_mem_raw(uthash_mem, STELE_MEM_SHARES, (bytes))
 
-enum { SHARE_UNPACKED_BYTES_MAX = 32 << 20 }; /* of a batch from which dead letters are copied */
+enum { SHARE_SHARD_UNPACKED_BYTES = 1 << 20 }; /* of one batch on the shard; a job takes a larger one */
 enum { SHARE_MAP_OFFSETS = 2048 };
 
 /** Which offsets of one compacted batch have records, so that small fetches do not each unpack it. */
@@ -25,6 +25,14 @@ struct share_record_map {
     int64_t base_offset;
     int64_t first, start; /* there is no record from `first` up to `start`, where the bits begin */
     uint8_t bits[SHARE_MAP_OFFSETS / 8];
+};
+
+/** A shard's one job that fills a map. */
+struct share_mapper {
+    struct stele_job job;
+    struct share_partition *partition; /* NULL: no job runs. Otherwise the job owns that partition's map. */
+    struct stele_buf *buf;
+    const uint8_t *batch; /* in `buf` */
 };
 
 enum share_state {
@@ -82,6 +90,7 @@ struct share_partition {
     int64_t record_bytes;   /* the average in the last delivery; 0: unknown */
     int64_t doubted_offset; /* of a corrupt batch, for the next read to report; -1: none */
     struct share_record_map map;
+    struct share_mapper *mapper; /* the shard's */
 
     struct share_letters *letters; /* NULL: none are being written */
 
@@ -94,10 +103,17 @@ static inline struct stele_share_op *share_op_at(struct stele_list *link)
     return STELE_CONTAINER_OF(link, struct stele_share_op, link);
 }
 
+static inline bool share_is_mapping(const struct share_partition *partition)
+{
+    return partition->mapper->partition == partition;
+}
+
 /* share_partition.c */
 
 void stele_share_turn_soon(struct share_partition *partition);
 void stele_share_refresh_config(struct share_partition *partition);
+/** Starts a job that unpacks a batch. A node runs one at a time, which leaves memory and threads to other work. */
+void stele_share_start_job(struct share_partition *partition, struct stele_job *job);
 /** Sends the operation home, after it has left if it was to. */
 void stele_share_finish(struct stele_share_op *op);
 void stele_share_note_tried(struct stele_share_op *op);

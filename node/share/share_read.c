@@ -7,7 +7,7 @@
 #include "base/guard.h"
 #include "node/partition/fetch_watch.h"
 #include "node/share/share_partition.h"
-#include "proto/record_batch.h"
+#include "proto/record_stream.h"
 
 #include <string.h>
 
@@ -16,8 +16,7 @@ enum {
     READ_BYTES_MIN = 16 << 10,
     READ_BYTES_MAX = 4 << 20,
     RANGES_MAX = 256,
-    UNPACKED_BYTES_MAX = 1 << 20, /* of one batch; a walk that has unpacked as much in all unpacks no more */
-    POLL_MS = 20,                 /* while committed records cannot be read yet, for which no watch fires */
+    POLL_MS = 20, /* while committed records cannot be read yet or the mapper is busy, for which no watch fires */
 };
 
 struct walk {
@@ -27,9 +26,10 @@ struct walk {
     size_t kept_bytes; /* the batches to send, moved to the front */
     int64_t kept_offsets;
     int64_t bytes_left;
-    size_t unpacked_bytes;
-    bool has_records; /* the fetch has some */
-    int64_t offset;   /* all before it have been passed */
+    int64_t unpacked_bytes;
+    const uint8_t *unmapped; /* NULL, or the batch in `buf` at which it ended because only a job can map it */
+    bool has_records;        /* the fetch has some */
+    int64_t offset;          /* all before it have been passed */
 };
 
 struct stele_read_op stele_share_read_op(struct share_partition *partition, int64_t offset, size_t max_bytes,
@@ -93,15 +93,16 @@ static bool has_no_records(const struct stele_read_op *read, const struct stele_
     return false;
 }
 
-/* Marks the records from the map's `first` on. False: they cannot be decoded. */
-static bool mark_records(struct share_record_map *map, struct stele_record_walker *walker)
+/* Marks the records from the map's `first` on. False: they cannot be decoded within the stream's limits. */
+static bool mark_records(struct share_record_map *map, struct stele_record_stream *stream)
 {
-    struct stele_record record;
-    enum stele_err err = stele_record_next(walker, &record);
+    struct stele_record_head record;
+    enum stele_err err = stele_record_stream_next(stream, &record);
     while (err == STELE_OK && record.offset < map->first)
-        err = stele_record_next(walker, &record);
-    map->start = err == STELE_OK ? record.offset : stele_batch_last_offset(&walker->header) + 1;
-    for (; err == STELE_OK; err = stele_record_next(walker, &record)) {
+        err = stele_record_stream_next(stream, &record);
+    map->start = err == STELE_OK ? record.offset : stele_batch_last_offset(&stream->walker.header) + 1;
+    memset(map->bits, 0, sizeof(map->bits));
+    for (; err == STELE_OK; err = stele_record_stream_next(stream, &record)) {
         if (record.offset < map->start)
             return false;
         const int64_t bit = record.offset - map->start;
@@ -112,32 +113,66 @@ static bool mark_records(struct share_record_map *map, struct stele_record_walke
     return err == STELE_END;
 }
 
-/* Makes the partition's map cover `first`. Where the records cannot be decoded here, all offsets count as records, and
- * the worker reports the gaps. False: this turn has unpacked enough. */
-static bool map_records(struct walk *walk, const struct stele_batch_header *header, const uint8_t *batch, size_t bytes,
-                        int64_t first)
+/* Where the records cannot be decoded, all offsets count as records, and the worker reports the gaps. */
+static void map_work(struct stele_job *job)
+{
+    const struct share_mapper *mapper = STELE_CONTAINER_OF(job, struct share_mapper, job);
+    struct share_record_map *map = &mapper->partition->map;
+    struct stele_record_stream stream;
+    stele_record_stream_init(&stream, mapper->buf->mem, mapper->batch, STELE_STREAM_UNLIMITED);
+    if (!STELE_GUARD(1432) || !mark_records(map, &stream)) {
+        map->start = map->first;
+        memset(map->bits, 0xff, sizeof(map->bits));
+    }
+    map->is_set = true;
+    stele_record_stream_deinit(&stream);
+}
+
+static void map_done(struct stele_job *job)
+{
+    struct share_mapper *mapper = STELE_CONTAINER_OF(job, struct share_mapper, job);
+    stele_share_turn_soon(mapper->partition);
+    stele_buf_unref(mapper->buf);
+    mapper->buf = NULL;
+    mapper->partition = NULL;
+}
+
+/* The takers wait as for new records, and a later read finds the map. A partition that waits for the mapper holds no
+ * bytes. */
+static void map_later(const struct walk *walk)
+{
+    struct share_partition *partition = walk->partition;
+    struct share_mapper *mapper = partition->mapper;
+    if (mapper->partition != NULL) {
+        partition->dry_offset = partition->map.first;
+        partition->poll_ms = stele_env_mono_ms(partition->shard->env) + POLL_MS;
+        return;
+    }
+    *mapper = (struct share_mapper){.job = {.work = map_work, .done = map_done},
+                                    .partition = partition,
+                                    .buf = stele_buf_ref(walk->buf),
+                                    .batch = walk->unmapped};
+    stele_share_start_job(partition, &mapper->job);
+}
+
+/* Makes the partition's map cover `first`. False: this turn has unpacked enough, or the batch needs a job. */
+static bool map_records(struct walk *walk, const struct stele_batch_header *header, const uint8_t *batch, int64_t first)
 {
     struct share_record_map *map = &walk->partition->map;
+    struct stele_record_stream stream;
     if (map->is_set && map->base_offset == header->base_offset && map->crc == header->crc && first >= map->first &&
         first - map->start < SHARE_MAP_OFFSETS && STELE_GUARD(1409))
         return true;
-    if (walk->unpacked_bytes >= UNPACKED_BYTES_MAX && STELE_GUARD(1410))
+    if (walk->unpacked_bytes >= SHARE_SHARD_UNPACKED_BYTES && STELE_GUARD(1410))
         return false;
-    *map = (struct share_record_map){
-        .is_set = true, .crc = header->crc, .base_offset = header->base_offset, .first = first};
-    struct stele_record_walker walker;
-    bool is_decoded = false;
-    if (stele_record_walker_init(&walker, walk->buf->mem, batch, bytes, UNPACKED_BYTES_MAX) == STELE_OK) {
-        walk->unpacked_bytes += stele_reader_left(&walker.reader);
-        is_decoded = mark_records(map, &walker);
-        stele_record_walker_deinit(&walker);
-    }
-    if (!is_decoded) {
-        walk->unpacked_bytes += UNPACKED_BYTES_MAX;
-        map->start = first;
-        memset(map->bits, 0xff, sizeof(map->bits));
-    }
-    return true;
+    *map = (struct share_record_map){.crc = header->crc, .base_offset = header->base_offset, .first = first};
+    stele_record_stream_init(&stream, walk->buf->mem, batch,
+                             (struct stele_stream_limits){SHARE_SHARD_UNPACKED_BYTES, SHARE_SHARD_UNPACKED_BYTES});
+    map->is_set = mark_records(map, &stream);
+    walk->unpacked_bytes += stele_max_i64(stream.unpacked_bytes, stele_batch_size(batch) - STELE_BATCH_HEADER_BYTES);
+    walk->unmapped = map->is_set ? NULL : batch;
+    stele_record_stream_deinit(&stream);
+    return map->is_set;
 }
 
 static bool is_record(const struct share_record_map *map, int64_t offset)
@@ -158,8 +193,7 @@ static int64_t next_open(const struct stele_share_window *window, int64_t offset
 
 /* Returns how many. The gaps that compaction has left in the batch are finished here, because a worker that fails would
  * turn them into failed records. */
-static int32_t acquire(struct walk *walk, const struct stele_batch_header *header, const uint8_t *batch, size_t bytes,
-                       int64_t first)
+static int32_t acquire(struct walk *walk, const struct stele_batch_header *header, const uint8_t *batch, int64_t first)
 {
     struct stele_share_window *window = &walk->partition->window;
     const struct share_record_map *map = &walk->partition->map;
@@ -170,7 +204,7 @@ static int32_t acquire(struct walk *walk, const struct stele_batch_header *heade
     int32_t acquired = 0;
     while (!walk->take.is_over &&
            (first = next_open(window, first, last + 1)) <= stele_min_i64(last, window->end_offset)) {
-        if (!map_records(walk, header, batch, bytes, first)) {
+        if (!map_records(walk, header, batch, first)) {
             walk->take.is_over = true;
             break;
         }
@@ -202,7 +236,7 @@ static bool pass_batch(struct walk *walk, const struct stele_batch_header *heade
         stele_share_window_skip(window, first, last + 1, header->partition_leader_epoch);
     } else if (walk->take.is_over || (walk->has_records && (int64_t)bytes > walk->bytes_left)) {
         return false;
-    } else if (acquire(walk, header, walk->buf->bytes + pos, bytes, first) > 0) {
+    } else if (acquire(walk, header, walk->buf->bytes + pos, first) > 0) {
         memmove(walk->buf->bytes + walk->kept_bytes, walk->buf->bytes + pos, bytes);
         walk->kept_bytes += bytes;
         walk->kept_offsets += last - header->base_offset + 1;
@@ -289,10 +323,13 @@ static enum stele_err serve(struct share_partition *partition, struct stele_shar
     const bool has_acquired = walk.take.range_count > 0;
     if (has_acquired)
         hand_over(&walk, op);
+    else if (walk.unmapped != NULL)
+        map_later(&walk);
     allowance->records += (int32_t)stele_max_i64(walk.take.records_left, 0);
     stele_buf_unref(walk.buf);
     stele_mem_free(env->mem, walk.take.ranges);
-    if (has_acquired || (err == STELE_OK && stele_share_window_next(&partition->window) == partition->read_offset))
+    if (has_acquired || (err == STELE_OK && walk.unmapped == NULL &&
+                         stele_share_window_next(&partition->window) == partition->read_offset))
         stele_share_end_take(op);
     return has_acquired ? STELE_OK : err;
 }
@@ -367,8 +404,9 @@ static void read_done(struct stele_op *op)
 bool stele_share_may_read(const struct share_partition *partition)
 {
     const int64_t offset = stele_share_window_next(&partition->window);
-    return offset >= 0 && (!partition->is_watching || offset < partition->dry_offset ||
-                           stele_env_mono_ms(partition->shard->env) >= partition->poll_ms);
+    return offset >= 0 && !share_is_mapping(partition) &&
+           (!partition->is_watching || offset < partition->dry_offset ||
+            stele_env_mono_ms(partition->shard->env) >= partition->poll_ms);
 }
 
 static size_t wanted_bytes(const struct share_partition *partition, struct stele_share_allowance *allowance)

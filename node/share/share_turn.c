@@ -14,6 +14,7 @@ static const char service_kind = 0;
 struct share_service {
     struct stele_shard_service service;
     struct share_partition *table;
+    struct share_mapper mapper;
 };
 
 _Static_assert(offsetof(struct share_partition, group_id) ==
@@ -50,6 +51,7 @@ void stele_share_service_free(struct stele_shard *shard)
     if (service == NULL)
         return;
     STELE_ASSERT(service->table == NULL);
+    stele_buf_unref(service->mapper.buf);
     stele_shard_remove_service(shard, &service->service);
     stele_mem_free(shard->env->mem, service);
 }
@@ -212,7 +214,8 @@ static void take_turn(struct stele_task *task)
     stele_share_window_check(&partition->window);
 #endif
     if (stele_list_is_empty(&partition->holders) && !partition->is_turn_posted && !partition->is_reading &&
-        !partition->is_listing && partition->store_calls.count == 0 && !stele_share_letters_are_busy(partition))
+        !partition->is_listing && !share_is_mapping(partition) && partition->store_calls.count == 0 &&
+        !stele_share_letters_are_busy(partition))
         destroy(&partition->pending);
 }
 
@@ -263,6 +266,7 @@ static struct share_partition *create(struct stele_shard *shard, const struct st
     partition->watch->changed = log_changed;
     partition->watch->arg = partition;
     partition->turn.run = take_turn;
+    partition->mapper = &service_on(shard)->mapper;
     partition->config_offset = INT64_MIN;
     partition->doubted_offset = partition->latest_offset = -1;
     partition->poll_ms = INT64_MAX;

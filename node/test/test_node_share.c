@@ -401,7 +401,8 @@ static void test_the_metrics_name_the_record_that_blocks_a_window(void **state)
 /* One batch, with a record for each letter. */
 static void put_keys(const char *keys, int32_t value_bytes)
 {
-    static uint8_t value[300000];
+    uint8_t *value = calloc(1, (size_t)value_bytes);
+    assert_non_null(value);
     const struct stele_batch_options options = {.codec = STELE_CODEC_LZ4,
                                                 .codec_level = STELE_CODEC_LEVEL_DEFAULT,
                                                 .partition_leader_epoch = -1,
@@ -423,6 +424,7 @@ static void put_keys(const char *keys, int32_t value_bytes)
     assert_ok(response.body.produce.results->err);
     stele_buf_unref(batch);
     stele_batch_builder_free(builder);
+    free(value);
 }
 
 static void enable_compaction(void)
@@ -456,11 +458,22 @@ static void test_offsets_that_compaction_took_from_a_batch_are_not_acquired(void
 
 static struct stele_mem_source real_source;
 static int large_allocations;
+static size_t most_shard_bytes, most_job_bytes; /* of one allocation */
 
 static void *count_large(void *ctx, void *block, size_t bytes)
 {
-    large_allocations += bytes >= 400000;
+    size_t *most = world->poster < world->shard_count ? &most_shard_bytes : &most_job_bytes;
+    *most = bytes > *most ? bytes : *most;
+    large_allocations += bytes >= 250000;
     return real_source.resize(ctx, block, bytes);
+}
+
+static void watch_allocations(void)
+{
+    real_source = world->mem.mem.source;
+    world->mem.mem.source.resize = count_large;
+    most_shard_bytes = most_job_bytes = 0;
+    large_allocations = 0;
 }
 
 static void test_small_fetches_unpack_a_compacted_batch_once(void **state)
@@ -471,8 +484,7 @@ static void test_small_fetches_unpack_a_compacted_batch_once(void **state)
     put_keys("xaxxbcx", 200000);
     put_keys("y", 1);
     node_world_pass(world, 40000);
-    real_source = world->mem.mem.source;
-    world->mem.mem.source.resize = count_large;
+    watch_allocations();
     assert_acquired(fetch(&a, 1), 1, 1, 1);
     assert_true(large_allocations > 0);
     large_allocations = 0;
@@ -493,7 +505,92 @@ static void test_a_turn_unpacks_little(void **state)
     const struct stele_share_result *result = fetch(&a, 100);
     assert_int_equal(result->acquired_count, 2);
     assert_true(result->acquired[1].first_offset == 4 && result->acquired[1].last_offset == 5);
-    assert_acquired(fetch(&a, 100), 7, 13, 1); /* with 9, the gap of a batch that is too large */
+    assert_acquired(fetch(&a, 100), 7, 8, 1);
+}
+
+/* Its offsets 0, 2 and 8 are gaps, and the rest unpacks to 2.1 MB. */
+static void put_large_compacted_batch(void)
+{
+    enable_compaction();
+    put_keys("xaxbcdefxx", 300000);
+    node_world_pass(world, 40000);
+}
+
+static void assert_large_batch_has_no_gaps(struct worker *worker)
+{
+    const struct stele_share_result *result = take_fetch(worker);
+    assert_int_equal(result->acquired_count, 3);
+    assert_true(result->acquired[0].first_offset == 1 && result->acquired[0].last_offset == 1);
+    assert_true(result->acquired[1].first_offset == 3 && result->acquired[1].last_offset == 7);
+    assert_true(result->acquired[2].first_offset == 9 && result->acquired[2].last_offset == 9);
+}
+
+static void test_a_job_finds_the_gaps_of_a_large_batch(void **state)
+{
+    struct worker a = worker_of("a");
+    (void)state;
+    put_large_compacted_batch();
+    watch_allocations();
+    send_fetch(&a, 100, LONG_MS);
+    assert_large_batch_has_no_gaps(&a);
+    assert_in_range(most_job_bytes, 250000, 1 << 20);
+    assert_in_range(most_shard_bytes, 1, 1 << 20);
+}
+
+static void start_group(const char *group_id)
+{
+    assert_ok(ASK(admin, OFFSET_COMMIT, offset_commit, .group_id = group_id, .member_epoch = -1, .is_share = true,
+                  ONE(partitions, partition_count, commit_partition, .topic = "t"))
+                  .err);
+}
+
+/* Loads the worker's window, and leaves it at the batch. The job that follows does not run. */
+static void fetch_without_jobs(struct worker *worker, int32_t max_wait_ms)
+{
+    const int job_count = node_world_job_count(world);
+    watch_allocations();
+    send_fetch(worker, 100, max_wait_ms);
+    while (large_allocations == 0)
+        assert_true(node_world_step(world));
+    world->mem.mem.source = real_source;
+    world->holds_jobs = true;
+    assert_true(node_world_job_count(world) > job_count);
+}
+
+static void test_groups_take_turns_with_the_job_for_large_batches(void **state)
+{
+    struct worker a = worker_of("a"), b = worker_of("b");
+    (void)state;
+    b.group_id = "h";
+    start_group("h");
+    put_large_compacted_batch();
+    send_fetch(&a, 100, LONG_MS);
+    send_fetch(&b, 100, LONG_MS);
+    node_world_pass(world, 50);
+    assert_large_batch_has_no_gaps(&a);
+    assert_large_batch_has_no_gaps(&b);
+}
+
+static void test_a_fetch_a_session_and_a_node_may_end_before_that_job(void **state)
+{
+    (void)state;
+    put_large_compacted_batch();
+    for (int i = 0; i < 2; i++) {
+        struct worker a = worker_of("a");
+        fetch_without_jobs(&a, 100);
+        node_world_pass(world, 110);
+        assert_true(has_response(&a));
+        assert_int_equal(take_fetch(&a)->acquired_count, 0);
+        node_conn_drop(a.conn);
+        node_world_run(world);
+        if (i == 1)
+            node_world_crash(world, SIM_DISK_ADVERSARIAL);
+        world->holds_jobs = false;
+        if (i == 1)
+            start();
+        node_world_run(world);
+        assert_int_equal(stele_budget_used(&world->mem.mem, STELE_BUDGET_SHARES), 0);
+    }
 }
 
 static void test_a_compacted_batch_may_have_more_offsets_than_its_map(void **state)
@@ -640,9 +737,7 @@ static void test_stored_windows_are_loaded_only_within_the_budget(void **state)
     (void)state;
     b.group_id = "h";
     put(0, 2000);
-    assert_ok(ASK(admin, OFFSET_COMMIT, offset_commit, .group_id = "h", .member_epoch = -1, .is_share = true,
-                  ONE(partitions, partition_count, commit_partition, .topic = "t"))
-                  .err);
+    start_group("h");
     for (int i = 0; i < 2; i++) {
         struct worker *worker = i == 0 ? &a : &b;
         const char *group = worker->group_id;
@@ -870,6 +965,43 @@ static void test_a_large_letter_keeps_its_value_or_says_why_not(void **state)
     assert_large_letter(&letters_id, 2, NULL);
 }
 
+static void test_a_job_builds_the_letters_of_a_large_batch(void **state)
+{
+    enum { VALUE_BYTES = 10 << 20 };
+    struct worker a = worker_of("a");
+    struct stele_uuid letters_id;
+    struct stele_record_walker walker;
+    struct stele_record record;
+    (void)state;
+    assert_ok(node_conn_create_topic(admin, "dlq.t", 1, &letters_id));
+    configure(STELE_SUBJECT_NODE, "", "memory.limit", "134217728");
+    configure(STELE_SUBJECT_TOPIC, "dlq.t", "errors.deadletterqueue.group.enable", "true");
+    configure(STELE_SUBJECT_GROUP, "g", "errors.deadletterqueue.topic.name", "dlq.t");
+    configure(STELE_SUBJECT_GROUP, "g", "errors.deadletterqueue.copy.record.enable", "true");
+    put_keys("abc", VALUE_BYTES);
+    assert_acquired(fetch(&a, 3), 0, 2, 1);
+    watch_allocations();
+    assert_ok(ack(&a, 1, 1, STELE_SHARE_REJECT));
+    node_world_pass(world, 100);
+    assert_int_equal(describe().shares->dead_letters, 1);
+    assert_in_range(most_shard_bytes, 1, 2 << 20);
+    const struct stele_fetch_partition at = node_fetch_at(&letters_id, 0, 0);
+    node_conn_send_fetch(admin, &(struct stele_fetch_request){STELE_FETCH_OF_CONSUMER, .max_bytes = 1 << 20,
+                                                              .partitions = &at, .partition_count = 1});
+    node_conn_take(admin, &answer);
+    assert_ok(stele_record_walker_init(&walker, &world->own.mem, answer.records, answer.records_bytes, 16 << 20));
+    assert_ok(stele_record_next(&walker, &record));
+    assert_true(record.key[0] == 'b' && record.value_bytes == VALUE_BYTES);
+    stele_record_walker_deinit(&walker);
+
+    most_shard_bytes = 0; /* the node ends before the next job has run */
+    send_ack(&a, 2, 2, STELE_SHARE_REJECT);
+    while (most_shard_bytes < 1 << 20)
+        assert_true(node_world_step(world));
+    node_world_crash(world, SIM_DISK_ADVERSARIAL);
+    start();
+}
+
 static void fetch_and_accept_as_kafka(struct node_conn *conn, int version, int64_t offset)
 {
     struct kafka_share_fetch_request_topics topic = {topic_id,
@@ -991,6 +1123,9 @@ int main(int argc, char **argv)
         TEST(test_offsets_that_compaction_took_from_a_batch_are_not_acquired),
         TEST(test_small_fetches_unpack_a_compacted_batch_once),
         TEST(test_a_turn_unpacks_little),
+        TEST(test_a_job_finds_the_gaps_of_a_large_batch),
+        TEST(test_groups_take_turns_with_the_job_for_large_batches),
+        TEST(test_a_fetch_a_session_and_a_node_may_end_before_that_job),
         TEST(test_a_compacted_batch_may_have_more_offsets_than_its_map),
         TEST(test_the_window_follows_both_ends_of_the_log),
         TEST(test_markers_and_aborted_records_are_finished_without_a_delivery),
@@ -1005,6 +1140,7 @@ int main(int argc, char **argv)
         TEST(test_a_fetch_waits_for_its_quota),
         TEST(test_a_record_is_finished_only_after_its_dead_letter),
         TEST(test_a_large_letter_keeps_its_value_or_says_why_not),
+        TEST(test_a_job_builds_the_letters_of_a_large_batch),
         TEST(test_kafka_clients_and_tools),
         cmocka_unit_test(test_a_failed_allocation_a_close_a_crash_or_a_stop_at_any_step_leaks_nothing),
     };
