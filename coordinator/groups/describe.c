@@ -2,6 +2,7 @@
 #include "base/guard.h"
 #include "base/sort.h"
 #include "base/utf8.h"
+#include "coordinator/group_activity.h"
 #include "coordinator/offsets/pending.h"
 #include "coordinator/share/window.h"
 
@@ -406,6 +407,12 @@ enum stele_err stele_groups_list(struct stele_groups *groups, struct stele_group
             .is_share = group->is_share};
     }
     return stele_coord_end(groups, groups->end_offset);
+}
+
+bool stele_groups_has_members(const struct stele_groups *groups, const char *group_id)
+{
+    const struct coord_group *group = stele_coord_group_find(groups, group_id);
+    return group != NULL && stele_coord_member_count(group) > 0;
 }
 
 void stele_groups_visit_offsets(const struct stele_groups *groups,

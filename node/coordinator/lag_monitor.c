@@ -1,6 +1,7 @@
 #include "node/coordinator/lag_monitor.h"
 
-#include "coordinator/groups.h"
+#include "base/guard.h"
+#include "coordinator/group_activity.h"
 
 #include <string.h>
 
@@ -18,7 +19,7 @@ struct collector {
     const char *skipped; /* the id of the latest group whose offsets did not fit */
 };
 
-/* Without memory the window is left out. */
+/* The leaders are asked for their windows unless `group_id` is NULL. Without memory the window is left out. */
 static void take_window(struct stele_lag_query *query, const char *group_id, const struct stele_share_progress *stored)
 {
     struct stele_group_offset *offset = &query->offsets[query->count - 1];
@@ -65,8 +66,11 @@ static void take_offset(void *arg, const char *group_id, const struct stele_grou
                                                                  .lag_records = -1,
                                                                  .lag_ms = -1};
     report->groups[report->count - 1].offset_count++;
-    if (offset->share_count > 0)
-        take_window(query, report->groups[report->count - 1].group_id, offset->shares);
+    if (offset->share_count == 0)
+        return;
+    /* Asking for windows takes a request for each group and leader. The stored ones of an idle group are current. */
+    const bool is_idle = !stele_groups_has_members(collector->coordinator->machine, group_id) && STELE_GUARD(1434);
+    take_window(query, is_idle ? NULL : report->groups[report->count - 1].group_id, offset->shares);
 }
 
 static int64_t add_capped(int64_t sum, int64_t more)

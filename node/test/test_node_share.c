@@ -360,10 +360,19 @@ static const char *measure(void)
     return text;
 }
 
+static void join(const struct worker *worker)
+{
+    const char *topic = "t";
+    assert_ok(CALL(node_world_connect(world, STELE_SHARD_DATA), share_group_heartbeat, SHARE_GROUP_HEARTBEAT, 1,
+                   worker->group_id, worker->id, 0, NULL, &topic, 1)
+                  .error_code);
+}
+
 static void test_a_group_has_metrics(void **state)
 {
     struct worker a = worker_of("a");
     (void)state;
+    join(&a);
     configure(STELE_SUBJECT_GROUP, "g", "share.record.lock.duration.ms", "60000");
     put(0, 10);
     assert_acquired(fetch(&a, 8), 0, 7, 1);
@@ -385,6 +394,7 @@ static void test_the_metrics_name_the_record_that_blocks_a_window(void **state)
     static const char age[] = "stele_share_group_blocking_seconds{group=\"g\"} ";
     struct worker a = worker_of("a");
     (void)state;
+    join(&a);
     configure(STELE_SUBJECT_GROUP, "g", "share.record.lock.duration.ms", "60000");
     configure(STELE_SUBJECT_GROUP, "g", "share.partition.max.record.locks", "100");
     put(0, 200);
@@ -542,6 +552,30 @@ static void start_group(const char *group_id)
     assert_ok(ASK(admin, OFFSET_COMMIT, offset_commit, .group_id = group_id, .member_epoch = -1, .is_share = true,
                   ONE(partitions, partition_count, commit_partition, .topic = "t"))
                   .err);
+}
+
+/* In two measurements of the lag. */
+static int64_t count_idle_allocations(void)
+{
+    node_world_pass(world, 10000);
+    const int64_t before = world->mem.mem.calls;
+    node_world_pass(world, 20000);
+    return world->mem.mem.calls - before;
+}
+
+static void test_idle_groups_are_measured_together(void **state)
+{
+    enum { GROUPS = 100 };
+    char id[16];
+    (void)state;
+    put(0, 3);
+    const int64_t of_one = count_idle_allocations();
+    for (int i = 0; i < GROUPS; i++) {
+        (void)snprintf(id, sizeof(id), "idle%d", i);
+        start_group(id);
+    }
+    assert_true(count_idle_allocations() < of_one + GROUPS / 2);
+    assert_non_null(strstr(measure(), "stele_group_lag_records{group=\"idle99\"} 3\n"));
 }
 
 /* Loads the worker's window, and leaves it at the batch. The job that follows does not run. */
@@ -1119,6 +1153,7 @@ int main(int argc, char **argv)
         TEST(test_a_fetch_that_holds_back_the_acknowledgements_of_a_full_window_ends_early),
         TEST(test_a_slow_worker_that_fetches_ahead_gets_few_early_responses),
         TEST(test_a_group_has_metrics),
+        TEST(test_idle_groups_are_measured_together),
         TEST(test_the_metrics_name_the_record_that_blocks_a_window),
         TEST(test_offsets_that_compaction_took_from_a_batch_are_not_acquired),
         TEST(test_small_fetches_unpack_a_compacted_batch_once),
