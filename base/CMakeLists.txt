@@ -17,6 +17,7 @@ stele_module(base
         ratio.c
         settings.c
         settings_text.c
+        shell_word.c
         sort.c
         timing_wheel.c
         trace.c
@@ -47,6 +48,7 @@ stele_test(test/test_timing_wheel.c)
 stele_test(test/test_metrics.c)
 stele_test(test/test_properties.c)
 stele_test(test/test_settings.c)
+stele_test(test/test_shell_word.c)
 stele_test(test/test_sort.c)
 stele_test(test/test_trace.c)
 stele_test(test/test_utf8.c)

@@ -1,6 +1,7 @@
 #include "takeover/to_kafka.h"
 
 #include "base/guard.h"
+#include "base/shell_word.h"
 #include "node/core/fixed_configs.h"
 #include "node/core/settings.h"
 #include "proto/acl.h"
@@ -189,6 +190,7 @@ static void add_configs(struct conversion *work, int32_t resource_type, const ch
 /* Kafka's bounds for these differ from Stele's and between its releases, so only its own values go back. */
 static void add_group_configs(struct conversion *work, const struct stele_image_group *group)
 {
+    char word[STELE_SHELL_WORD_BYTES(255)];
     for (int i = 0; i < group->settings.count; i++) {
         struct kraft_record config = {.type = KRAFT_CONFIG,
                                       .number = KRAFT_RESOURCE_GROUP,
@@ -200,7 +202,7 @@ static void add_group_configs(struct conversion *work, const struct stele_image_
             takeover_refuse(work->run,
                             "a group's config that was set in Stele is not given back: run stele config unset --group "
                             "%s %s, and set it again in Kafka",
-                            config.subject, config.name);
+                            stele_shell_word(group->group_id, word, sizeof(word)) ? word : "GROUP", config.name);
         else
             add_value(work, NULL, before->record.raw);
         work->configs++;

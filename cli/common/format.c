@@ -1,5 +1,7 @@
 #include "cli/common/format.h"
 
+#include "base/shell_word.h"
+
 #include <stdarg.h>
 #include <string.h>
 #include <time.h>
@@ -32,29 +34,8 @@ void stele_format_line(FILE *out, const char *format, ...)
     fprintf(out, "%s\n", escaped);
 }
 
-/* Whether a terminal can show the text between single quotes. */
-static bool is_quotable(const char *text)
-{
-    char escaped[STELE_UTF8_ESCAPED_BYTES];
-    for (size_t bytes; *text != 0; text += bytes) {
-        bytes = stele_utf8_escape_next(text, STELE_BACKSLASHES_NONE, escaped);
-        if (*text == '\'' || strlen(escaped) != bytes)
-            return false;
-    }
-    return true;
-}
-
 void stele_format_shell_word(FILE *out, const char *text)
 {
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-+/:,=@";
-    if (text[0] != 0 && text[strspn(text, plain)] == 0) {
-        (void)fputs(text, out);
-    } else if (is_quotable(text)) {
-        (void)fprintf(out, "'%s'", text);
-    } else {
-        (void)fputs("$'", out);
-        for (; *text != 0; text++)
-            (void)(strchr(plain, *text) != NULL ? fputc(*text, out) : fprintf(out, "\\x%02x", (uint8_t)*text));
-        (void)fputc('\'', out);
-    }
+    char word[STELE_SHELL_WORD_BYTES(1 << 14)];
+    (void)fputs(stele_shell_word(text, word, sizeof(word)) ? word : "...", out);
 }

@@ -1,4 +1,5 @@
 /* The options of `stele consume`. */
+#include "base/shell_word.h"
 #include "cli/common/connection.h"
 #include "cli/common/options.h"
 #include "cli/common/time_mistakes.h"
@@ -134,15 +135,17 @@ static int check_share_options(const struct stele_consume *consume)
     if (consume->to.is_there)
         return stele_cli_fail(cli, STELE_CLI_USAGE,
                               "--to, -e and --last cannot be used with --share-group: use -n or --idle-timeout");
+    char word[STELE_SHELL_WORD_BYTES(255)];
+    const char *group = stele_shell_word(consume->share_group, word, sizeof(word)) ? word : "GROUP";
     if (consume->from.is_there || consume->is_from_beginning ||
         (stele_cli_property(cli, "auto.offset.reset") != NULL && !stele_cli_is_of_profile(cli, "auto.offset.reset")))
         return stele_cli_fail(cli, STELE_CLI_USAGE,
-                              "a share group starts where its config says: run stele config set --group GROUP "
-                              "share.auto.offset.reset=earliest first");
+                              "a share group starts where its config says: run stele config set --group %s "
+                              "share.auto.offset.reset=earliest first", group);
     if (isolation != NULL && strcmp(isolation, "read_uncommitted") != 0)
         return stele_cli_fail(cli, STELE_CLI_USAGE,
-                              "a share group's isolation level is its config: run stele config set --group GROUP "
-                              "share.isolation.level=read_committed");
+                              "a share group's isolation level is its config: run stele config set --group %s "
+                              "share.isolation.level=read_committed", group);
     if (consume->exec != NULL && has_format)
         return stele_cli_fail(cli, STELE_CLI_USAGE,
                               "--exec prints no records, so -f, -K, -D, -Z and -o json have no effect");

@@ -158,6 +158,8 @@ def mistakes(cluster):
     for options in (["--exec", "no-such-program"], ["--exec", "cat | wc"], ["--from", "earliest"], ["-e"], ["-Gg"]):
         run(cluster, "consume", "jobs", "--share-group", "g", *options, code=USAGE)
     run(cluster, "consume", "jobs", "--exec", "cat", code=USAGE)
+    said = run(cluster, "consume", "jobs", "--share-group", "grün 1", "--from", "earliest", code=USAGE).stderr
+    assert "config set --group 'grün 1' share.auto" in said.decode(), said
     run(cluster, "consume", "jobs", "--share-group", "g", "--retry-backoff", 5, code=USAGE)
 
 

@@ -488,7 +488,11 @@ static void test_only_kafkas_group_configs_and_no_share_group_go_back(void **sta
     world_change_stele(world, &(struct stele_metadata_record){
                                   .kind = STELE_METADATA_SETTING,
                                   .u.setting = {STELE_SUBJECT_GROUP, "g", "share.delivery.count.limit", "1"}});
-    refused(world, PLAN, "config unset --group g share.delivery.count.limit");
+    world_assert_refused(world, PLAN, "config unset --group g share.delivery.count.limit");
+    world_change_stele(world, &(struct stele_metadata_record){
+                                  .kind = STELE_METADATA_SETTING,
+                                  .u.setting = {STELE_SUBJECT_GROUP, "a;b", "share.delivery.count.limit", "1"}});
+    refused(world, PLAN, "config unset --group 'a;b' share.delivery.count.limit");
 }
 
 static bool contains(const uint8_t *bytes, size_t count, const char *text)

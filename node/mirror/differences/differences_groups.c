@@ -1,4 +1,5 @@
 #include "base/guard.h"
+#include "base/shell_word.h"
 #include "node/core/group_configs.h"
 #include "node/mirror/differences/differences.h"
 
@@ -151,13 +152,6 @@ static void compare_group(const struct stele_compared_sides *sides, struct stele
                               (long long)group.count);
 }
 
-/* The id, if a shell takes it as one word. */
-static const char *group_word(const char *id)
-{
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
-    return id[0] != 0 && id[strspn(id, plain)] == 0 ? id : "GROUP";
-}
-
 static bool are_all_promoted(const struct stele_compared_sides *sides)
 {
     for (size_t i = 0; i < sides->topics->count; i++) {
@@ -208,9 +202,11 @@ static void compare_config(const struct stele_compared_sides *sides, struct stel
         stele_findings_differ(sides->findings, place, "the source's %s cannot be set here: %s", name,
                               stele_source_printable(error.text, shown, sizeof(shown)));
     } else if (STELE_GUARD(1373)) {
+        char group[520], word[300]; /* so that a finding has room for the whole command */
         stele_findings_differ(sides->findings, place,
                               "a mirror does not copy group configs; run stele config set --group %s %s=%s",
-                              group_word(config->group_id), name, stele_source_printable(value, shown, sizeof(shown)));
+                              stele_shell_word(config->group_id, group, sizeof(group)) ? group : "GROUP", name,
+                              stele_shell_word(value, word, sizeof(word)) ? word : "VALUE");
     }
 }
 
