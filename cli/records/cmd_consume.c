@@ -141,11 +141,13 @@ static int check_share_options(const struct stele_consume *consume)
         (stele_cli_property(cli, "auto.offset.reset") != NULL && !stele_cli_is_of_profile(cli, "auto.offset.reset")))
         return stele_cli_fail(cli, STELE_CLI_USAGE,
                               "a share group starts where its config says: run stele config set --group %s "
-                              "share.auto.offset.reset=earliest first", group);
+                              "share.auto.offset.reset=earliest first",
+                              group);
     if (isolation != NULL && strcmp(isolation, "read_uncommitted") != 0)
         return stele_cli_fail(cli, STELE_CLI_USAGE,
                               "a share group's isolation level is its config: run stele config set --group %s "
-                              "share.isolation.level=read_committed", group);
+                              "share.isolation.level=read_committed",
+                              group);
     if (consume->exec != NULL && has_format)
         return stele_cli_fail(cli, STELE_CLI_USAGE,
                               "--exec prints no records, so -f, -K, -D, -Z and -o json have no effect");

@@ -19,7 +19,7 @@
 enum {
     CHOSEN_MAX = 256,
     OWN_HEADERS = 7,
-    BATCH_BYTES = 256 << 10, /* after which a batch takes no further letter */
+    BATCH_BYTES = 256 << 10,       /* after which a batch takes no further letter */
     UNPACKED_BYTES_MAX = 32 << 20, /* of a batch from which a job copies letters */
     TIMEOUT_MS = 10000,
     FIRST_RETRY_MS = 50,
@@ -264,13 +264,8 @@ static enum stele_err add_letter(struct share_letters *letters, struct stele_bat
                                        letters->size == SIZE_HEADERS
                                            ? "The record is too large for max.message.bytes of the dead letter topic."
                                            : "The record was deleted or cannot be decoded.");
-    const struct stele_record_in letter = {letters->draft.timestamp_ms,
-                                           from->key,
-                                           from->value,
-                                           from->key_bytes,
-                                           from->value_bytes,
-                                           headers,
-                                           count};
+    const struct stele_record_in letter = {letters->draft.timestamp_ms, from->key, from->value, from->key_bytes,
+                                           from->value_bytes,           headers,   count};
     const enum stele_err err = stele_batch_builder_add(builder, &letter);
     stele_mem_free(shard->env->mem, headers);
     return err;

@@ -354,18 +354,14 @@ static void test_group_configs_must_be_set_here(void **unused)
     set_group_config(test.copy, "g", "consumer.session.timeout.ms", "50000");
     expect(COMPARE(&test, .wait_ms = 0), STELE_OK, "", "");
 
-    set_group_config(test.source, "\xc3\xa4's\x1b", "consumer.session.timeout.ms", "50000");
-    expect(COMPARE(&test, .wait_ms = 0), STELE_OK, "group-config:\xc3\xa4's\x1b", "--group $'\xc3\xa4\\047s\\033' con");
-    set_group_config(test.source, "\xc3\xa4's\x1b", "consumer.session.timeout.ms", NULL);
-
     /* Accepting the loss of a share group's position does not accept that of its configs. */
-    set_offset(test.source, "a b", true, 1, "");
-    set_group_config(test.source, "a b", "share.isolation.level", "read_committed");
-    const struct stele_alter_mirror_response response = ACT(&test, PROMOTE, ACCEPT("group:a b"));
-    expect(response, STELE_POLICY_VIOLATION, "group:a b group-config:a b", "share group");
-    assert_non_null(strstr(response.differences[1].text, "--group 'a b' share.isolation.level=read_committed"));
-    set_group_config(test.copy, "a b", "share.isolation.level", "read_committed");
-    expect(ACT(&test, PROMOTE, ACCEPT("group:a b")), STELE_OK, "group:a b", "share group");
+    set_offset(test.source, "ä's b", true, 1, "");
+    set_group_config(test.source, "ä's b", "share.isolation.level", "read_committed");
+    const struct stele_alter_mirror_response response = ACT(&test, PROMOTE, ACCEPT("group:ä's b"));
+    expect(response, STELE_POLICY_VIOLATION, "group:ä's b group-config:ä's b", "share group");
+    assert_non_null(strstr(response.differences[1].text, "--group $'ä\\047s b' share.isolation.level=read_committed"));
+    set_group_config(test.copy, "ä's b", "share.isolation.level", "read_committed");
+    expect(ACT(&test, PROMOTE, ACCEPT("group:ä's b")), STELE_OK, "group:ä's b", "share group");
     world_pair_free(test.pair);
 }
 

@@ -467,14 +467,14 @@ static void test_offsets_that_compaction_took_from_a_batch_are_not_acquired(void
 }
 
 static struct stele_mem_source real_source;
-static int large_allocations;
+static int large_allocations;                   /* on a shard */
 static size_t most_shard_bytes, most_job_bytes; /* of one allocation */
 
 static void *count_large(void *ctx, void *block, size_t bytes)
 {
     size_t *most = world->poster < world->shard_count ? &most_shard_bytes : &most_job_bytes;
     *most = bytes > *most ? bytes : *most;
-    large_allocations += bytes >= 250000;
+    large_allocations += most == &most_shard_bytes && bytes >= 250000;
     return real_source.resize(ctx, block, bytes);
 }
 
@@ -578,7 +578,7 @@ static void test_idle_groups_are_measured_together(void **state)
     assert_non_null(strstr(measure(), "stele_group_lag_records{group=\"idle99\"} 3\n"));
 }
 
-/* Loads the worker's window, and leaves it at the batch. The job that follows does not run. */
+/* Runs a fetch until the shard has given up on the batch. The job that follows does not run. */
 static void fetch_without_jobs(struct worker *worker, int32_t max_wait_ms)
 {
     const int job_count = node_world_job_count(world);
