@@ -280,5 +280,7 @@ struct stele_groups_counts stele_groups_count(const struct stele_groups *groups)
 void stele_groups_visit_offsets(const struct stele_groups *groups,
                                 void (*visit)(void *arg, const char *group_id, const struct stele_group_offset *offset),
                                 void *arg);
+/** Takes constant time. False also if there is no such group. */
+bool stele_groups_has_members(const struct stele_groups *groups, const char *group_id);
 
 #endif

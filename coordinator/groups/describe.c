@@ -2,7 +2,6 @@
 #include "base/guard.h"
 #include "base/sort.h"
 #include "base/utf8.h"
-#include "coordinator/group_activity.h"
 #include "coordinator/offsets/pending.h"
 #include "coordinator/share/window.h"
 

@@ -1,7 +1,7 @@
 #include "node/coordinator/lag_monitor.h"
 
 #include "base/guard.h"
-#include "coordinator/group_activity.h"
+#include "coordinator/groups.h"
 
 #include <string.h>
 
