@@ -23,10 +23,11 @@ bool stele_shell_word(const char *text, char *out, size_t bytes)
     while (*end != 0 && literal_bytes(end) > 0)
         end += literal_bytes(end);
     size_t used = (size_t)snprintf(out, bytes, "%s'", *end != 0 ? "$" : "");
-    for (size_t count; *text != 0 && used<bytes; text += count> 0 ? count : 1) {
-        count = literal_bytes(text);
+    while (*text != 0 && used < bytes) {
+        const size_t count = literal_bytes(text);
         used += (size_t)(count > 0 ? snprintf(out + used, bytes - used, "%.*s", (int)count, text)
                                    : snprintf(out + used, bytes - used, "\\%03o", (uint8_t)*text));
+        text += count > 0 ? count : 1;
     }
     return used < bytes && (size_t)snprintf(out + used, bytes - used, "'") < bytes - used;
 }

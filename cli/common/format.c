@@ -3,6 +3,7 @@
 #include "base/shell_word.h"
 
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -36,6 +37,8 @@ void stele_format_line(FILE *out, const char *format, ...)
 
 void stele_format_shell_word(FILE *out, const char *text)
 {
-    char word[STELE_SHELL_WORD_BYTES(1 << 14)];
-    (void)fputs(stele_shell_word(text, word, sizeof(word)) ? word : "...", out);
+    const size_t bytes = STELE_SHELL_WORD_BYTES(strlen(text));
+    char *word = malloc(bytes);
+    (void)fputs(word != NULL && stele_shell_word(text, word, bytes) ? word : "...", out);
+    free(word);
 }
