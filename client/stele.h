@@ -351,7 +351,8 @@ struct stele_tier_description {
     int64_t waiting_offsets, waiting_bytes; /* committed but not uploaded; the bytes are an estimate */
     const char *failure;                    /* why an upload, a deletion or a recent read has failed; "": none has */
     /* A leader whose log ended at superseded_offset has lacked records of a backup that ended at superseded_end_offset.
-     * That backup's objects are kept until the Unix time superseded_until_ms. All are 0 if none are kept. */
+     * That backup's objects are kept until the Unix time superseded_until_ms, which is INT64_MAX while no confirmed
+     * clock has set it. All are 0 if none are kept. */
     int64_t superseded_offset, superseded_end_offset, superseded_until_ms;
 };
 

@@ -469,6 +469,35 @@ static void test_a_retry_is_found_behind_many_pieces(void **state)
     (void)await_batch(NEW_PRODUCER, now_ms);
 }
 
+/* A piece before the last 64 MiB is missing, so a leader that wanted to search it would take no new producer. */
+static void test_future_timestamps_make_no_piece_recent(void **state)
+{
+    enum { EARLY = 70, LATE = 1250 };
+    char key[STELE_BUCKET_KEY_BYTES] = "";
+    (void)state;
+    begin_tiered(1);
+    const int64_t now_ms = stele_env_wall_ms(&cluster.env.env), future_ms = now_ms + HOUR_MS * 9 / 10;
+    (void)upload_producers(now_ms);
+    for (int32_t sequence = 0; sequence < EARLY; sequence++)
+        assert_ok(send_batch(NEW_PRODUCER, sequence, future_ms).err);
+    cluster_nodes_run(&cluster, 10 * SECOND_US);
+    for (size_t i = 0; i < bucket.count; i++) {
+        if (strstr(bucket.objects[i].key, ".log") != NULL)
+            memcpy(key, bucket.objects[i].key, sizeof(key));
+    }
+    for (int32_t sequence = EARLY; sequence < EARLY + LATE; sequence++)
+        assert_ok(send_batch(NEW_PRODUCER, sequence, future_ms).err);
+    set_topic("local.retention.bytes", "0");
+    cluster_nodes_run(&cluster, 10 * SECOND_US);
+    assert_int_equal(stele_log_start_offset(leader()->log), stele_log_end_offset(leader()->log));
+    for (int i = 0; i < CLUSTER_NODES; i++)
+        cluster.nodes[i].wall_skew_ms = cluster.nodes[i].process.wall_skew_ms = HOUR_MS / 3;
+    sim_bucket_remove(&bucket, key);
+    cluster_nodes_run(&cluster, 5 * SECOND_US);
+    move_replica();
+    (void)await_batch(NEW_PRODUCER + 100, now_ms);
+}
+
 static void restart_with_default(const char *value)
 {
     cluster_nodes_set(&cluster, "log.remote.storage.enable", value);
@@ -554,6 +583,7 @@ int main(int argc, char **argv)
         TEST(test_offsets_of_both_tiers),
         TEST(test_a_retry_is_found_in_the_bucket),
         TEST(test_a_retry_is_found_behind_many_pieces),
+        TEST(test_future_timestamps_make_no_piece_recent),
         TEST(test_a_retry_is_found_after_the_default_is_turned_off),
         TEST(test_a_restarted_node_takes_new_producers_without_the_bucket),
         TEST(test_the_lag_of_an_offset_in_the_bucket),

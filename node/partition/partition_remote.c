@@ -189,17 +189,19 @@ static bool may_have_retried(const struct stele_partition *partition, int64_t be
 }
 
 /* NONE: the piece with `offset` was uploaded before the retry window, and so were all earlier ones. In case the
- * uploader's clock was wrong, the records' timestamps must agree, and the end of the chain always counts as recent. */
+ * uploader's clock was wrong, the records' timestamps must agree unless they are in the future, and the end of the
+ * chain always counts as recent. */
 static enum stele_tier_outcome find_recent(struct stele_partition *partition, struct stele_tier_cache *cache,
                                            const struct stele_tier_chain *chain, int64_t offset)
 {
-    const int64_t since_ms =
-        stele_partition__clock(partition).expiry_ms - STELE_RETRY_WINDOW_MS - STELE_CLOCK_TOLERANCE_MS;
+    const struct stele_clock_reading clock = stele_partition__clock(partition);
+    const int64_t since_ms = clock.expiry_ms - STELE_RETRY_WINDOW_MS - STELE_CLOCK_TOLERANCE_MS;
+    const int64_t until_ms = STELE_GUARD(1456) ? clock.timestamp_ms + STELE_CLOCK_TOLERANCE_MS : INT64_MAX;
     struct stele_piece_target target = {.offset = offset};
     struct stele_piece_entry entry;
     struct stele_cached_piece *piece = NULL;
     enum stele_tier_outcome outcome = stele_tier_locate(cache, chain, &target, 0, &entry);
-    if (outcome != STELE_TIER_READY || entry.max_timestamp >= since_ms ||
+    if (outcome != STELE_TIER_READY || (entry.max_timestamp >= since_ms && entry.max_timestamp <= until_ms) ||
         entry.end_position >= stele_partition__tier(partition)->head.end_position - RETRIED_BYTES_MIN)
         return outcome;
     outcome = stele_tier_cache_piece(cache, &chain->owner, &entry.ref, 0, &piece);

@@ -152,6 +152,18 @@ static void test_only_a_trusted_clock_dates_a_superseded_backup(void **state)
     assert_int_equal(kept_until_at(9500), 0);
 }
 
+static void test_a_timestamp_that_is_no_date_keeps_no_superseded_backup(void **state)
+{
+    (void)state;
+    config.remote_storage = tier.is_tiered = false;
+    config.retention_ms = 500;
+    local.start_offset = tier.start_offset;
+    local.is_backed_up = local.has_diverged = true;
+    local.superseded_until_ms = STELE_SUPERSEDED_UNDATED;
+    tier.head.timestamp = INT64_C(1800000000000000);
+    assert_int_equal(kept_until_at(5000), 5500);
+}
+
 static void test_a_lost_draft_becomes_garbage_before_the_next_begins(void **state)
 {
     (void)state;
@@ -220,6 +232,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup(test_a_changed_default_deletes_nothing, set_up),
         cmocka_unit_test_setup(test_a_divergence_is_committed_first, set_up),
         cmocka_unit_test_setup(test_only_a_trusted_clock_dates_a_superseded_backup, set_up),
+        cmocka_unit_test_setup(test_a_timestamp_that_is_no_date_keeps_no_superseded_backup, set_up),
         cmocka_unit_test_setup(test_a_lost_draft_becomes_garbage_before_the_next_begins, set_up),
         cmocka_unit_test_setup(test_only_what_can_never_be_committed_is_garbage, set_up),
         cmocka_unit_test_setup(test_a_deletion_waits_for_the_next_metadata_backup, set_up),

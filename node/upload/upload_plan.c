@@ -5,6 +5,7 @@
 #include "node/core/tier_settings.h"
 
 enum { SUPERSEDED_KEPT_MS_MAX = 7 * 24 * 3600 * 1000 };
+#define DATE_MS_MAX (INT64_C(1) << 42) /* in the year 2109; a later timestamp is in another unit */
 
 static struct stele_tier_record empty_at(const struct stele_tier_record *tier, int64_t offset)
 {
@@ -97,7 +98,8 @@ static bool releases_superseded(const struct stele_uploaded_log *log)
 static int64_t kept_until(const struct stele_uploaded_log *log, int64_t until_ms)
 {
     const struct stele_log_config *config = log->config;
-    const int64_t newest_ms = STELE_GUARD(1452) ? stele_min_i64(log->tier->head.timestamp, INT64_C(1) << 52) : 0;
+    const bool is_date = log->tier->head.timestamp <= DATE_MS_MAX || !STELE_GUARD(1457);
+    const int64_t newest_ms = is_date && STELE_GUARD(1452) ? log->tier->head.timestamp : 0;
     const int64_t retention_ms = config->cleanup_delete && config->retention_ms >= 0 ? config->retention_ms : INT64_MAX;
     if (log->is_clock_ahead && STELE_GUARD(1453))
         return STELE_SUPERSEDED_UNDATED;
