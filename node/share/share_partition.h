@@ -91,6 +91,7 @@ struct share_partition {
     int64_t doubted_offset; /* of a corrupt batch, for the next read to report; -1: none */
     struct share_record_map map;
     struct share_mapper *mapper; /* the shard's */
+    bool awaits_mapper;          /* the last read needed it, and it was busy */
 
     struct share_letters *letters; /* NULL: none are being written */
 
@@ -151,6 +152,8 @@ int64_t stele_share_start_advance(struct share_partition *partition);
 
 /** Whether a read might find records for a taker. */
 bool stele_share_may_read(const struct share_partition *partition);
+/** Moves `poll_ms` on if a read would only unpack the same batch again, and then find the mapper busy. */
+void stele_share_postpone_poll(struct share_partition *partition, int64_t now_ms);
 /** Verifies the window, or acquires for the first taker. */
 void stele_share_read(struct share_partition *partition);
 /** An ordinary read of the partition, in the window's leader epoch. The caller submits it. */

@@ -144,6 +144,7 @@ static void map_later(const struct walk *walk)
     struct share_partition *partition = walk->partition;
     struct share_mapper *mapper = partition->mapper;
     if (mapper->partition != NULL) {
+        partition->awaits_mapper = true;
         partition->dry_offset = partition->map.first;
         partition->poll_ms = stele_env_mono_ms(partition->shard->env) + POLL_MS;
         return;
@@ -401,6 +402,12 @@ static void read_done(struct stele_op *op)
     stele_share_turn_soon(partition);
 }
 
+void stele_share_postpone_poll(struct share_partition *partition, int64_t now_ms)
+{
+    if (partition->awaits_mapper && partition->mapper->partition != NULL && STELE_GUARD(1435))
+        partition->poll_ms = now_ms + POLL_MS;
+}
+
 bool stele_share_may_read(const struct share_partition *partition)
 {
     const int64_t offset = stele_share_window_next(&partition->window);
@@ -439,6 +446,7 @@ void stele_share_read(struct share_partition *partition)
     partition->doubted_offset = -1;
     partition->dry_offset = partition->poll_ms = INT64_MAX;
     partition->is_reading = partition->is_watching = true;
+    partition->awaits_mapper = false;
     partition->read_resets = partition->resets;
     stele_op_submit(&read->op);
 }

@@ -182,7 +182,9 @@ static void work(struct share_partition *partition)
     if (partition->state == SHARE_UNLOADED && !partition->is_listing && !stele_list_is_empty(&partition->takers))
         stele_share_load(partition, -1);
     int64_t due_ms = stele_share_start_advance(partition);
-    stele_share_window_expire(&partition->window, stele_env_mono_ms(partition->shard->env));
+    const int64_t now_ms = stele_env_mono_ms(partition->shard->env); /* no later than serve_takers reads the clock */
+    stele_share_window_expire(&partition->window, now_ms);
+    stele_share_postpone_poll(partition, now_ms);
     if (is_loaded(partition) || stele_share_start_is_slow(partition))
         serve_takers(partition);
     due_ms = stele_min_i64(due_ms, stele_share_letters_advance(partition));
@@ -196,7 +198,7 @@ static void work(struct share_partition *partition)
         stele_share_store(partition);
     }
     due_ms = stele_min_i64(due_ms, partition->window.deadline_ms);
-    if (!stele_list_is_empty(&partition->takers) && partition->poll_ms > stele_env_mono_ms(partition->shard->env))
+    if (!stele_list_is_empty(&partition->takers) && partition->poll_ms > now_ms)
         due_ms = stele_min_i64(due_ms, partition->poll_ms);
     if (due_ms == INT64_MAX)
         stele_timer_cancel(partition->shard->wheel, &partition->timer);

@@ -225,7 +225,8 @@ static bool may_run(const struct node_world *world, int at)
         if (world->jobs[i]->lane == world->jobs[at]->lane)
             return false;
     }
-    return !world->holds_jobs && (world->jobs[at]->lane != NULL || !world->holds_free_jobs);
+    const void *lane = world->jobs[at]->lane;
+    return !world->holds_jobs && (lane != NULL ? lane != world->held_lane : !world->holds_free_jobs);
 }
 
 static void run_job(struct node_world *world, int at)

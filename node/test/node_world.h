@@ -102,9 +102,10 @@ struct node_world {
     int poster; /* whose code runs now */
     struct stele_job **jobs;
     int job_count, job_capacity;
-    bool holds_control;   /* the control shard runs no task */
-    bool holds_jobs;      /* no job runs */
-    bool holds_free_jobs; /* none without a lane */
+    bool holds_control;    /* the control shard runs no task */
+    bool holds_jobs;       /* no job runs */
+    bool holds_free_jobs;  /* none without a lane */
+    const void *held_lane; /* none of this lane, unless it is NULL */
 
     bool is_ready, is_stopped, is_fatal;
     enum stele_err ready, stopped;

@@ -605,6 +605,29 @@ static void test_groups_take_turns_with_the_job_for_large_batches(void **state)
     assert_large_batch_has_no_gaps(&b);
 }
 
+static void test_a_group_that_waits_for_that_job_unpacks_nothing(void **state)
+{
+    struct worker a = worker_of("a"), b = worker_of("b");
+    (void)state;
+    b.group_id = "h";
+    start_group("h");
+    put_large_compacted_batch();
+    fetch_without_jobs(&a, LONG_MS);
+    world->held_lane = world->jobs[world->job_count - 1]->lane;
+    world->holds_jobs = false;
+    watch_allocations();
+    send_fetch(&b, 100, LONG_MS);
+    node_world_pass(world, 10);
+    assert_true(large_allocations > 0);
+    large_allocations = 0;
+    node_world_pass(world, 200);
+    assert_int_equal(large_allocations, 0);
+    world->held_lane = NULL;
+    node_world_pass(world, 50);
+    assert_large_batch_has_no_gaps(&a);
+    assert_large_batch_has_no_gaps(&b);
+}
+
 static void test_a_fetch_a_session_and_a_node_may_end_before_that_job(void **state)
 {
     (void)state;
@@ -1160,6 +1183,7 @@ int main(int argc, char **argv)
         TEST(test_a_turn_unpacks_little),
         TEST(test_a_job_finds_the_gaps_of_a_large_batch),
         TEST(test_groups_take_turns_with_the_job_for_large_batches),
+        TEST(test_a_group_that_waits_for_that_job_unpacks_nothing),
         TEST(test_a_fetch_a_session_and_a_node_may_end_before_that_job),
         TEST(test_a_compacted_batch_may_have_more_offsets_than_its_map),
         TEST(test_the_window_follows_both_ends_of_the_log),
