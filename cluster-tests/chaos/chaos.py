@@ -6,6 +6,7 @@ Exits with 0 if there is no anomaly, with 1 if there is one, and with 77 if ther
 import argparse
 import importlib.util
 import random
+import secrets
 import sys
 import time
 from collections import Counter
@@ -159,9 +160,9 @@ def main() -> int:
         find_library(options.programs.resolve())
         if "native" in options.copiers and not (options.programs / "copy_once").exists():
             raise Failure(f"there is no copy_once in {options.programs}; run make build, or pass --copiers kafka")
-        return run(
-            options, (options.out or ROOT / f"build/chaos/{time.strftime('%Y%m%d-%H%M%S')}-{options.seed}").resolve()
-        )
+        # The last part tells apart two runs that start in the same second.
+        name = f"{time.strftime('%Y%m%d-%H%M%S')}-{options.seed}-{secrets.token_hex(4)}"
+        return run(options, (options.out or ROOT / "build/chaos" / name).resolve())
     except Failure as failure:
         print(f"chaos: {failure}", file=sys.stderr)
         return 1
