@@ -159,6 +159,10 @@ if(STELE_BUILD_TESTS)
     else() # gold warns about the sanitizers of clang
         check_linker_flag(C -fuse-ld=lld STELE_HAS_LLD)
         add_link_options($<$<BOOL:${STELE_HAS_LLD}>:-fuse-ld=lld>)
+        if(STELE_HAS_LLD AND STELE_SANITIZE MATCHES address) # halves the time of several hundred links
+            set(is_program "$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>")
+            add_link_options("$<${is_program}:-no-pie;LINKER:--build-id=none,--threads=1>")
+        endif()
     endif()
     add_custom_target(header_probes)
     add_custom_target(fuzzers)

@@ -76,7 +76,10 @@ json.dump(list({entry["file"]: entry for entry in commands}.values()), sys.stdou
 each 100 clang-format --dry-run --Werror -- "${formatted[@]}"
 each 100 shellcheck --external-sources -- "${shell[@]}"
 each 100 "$venv/bin/ruff" check --no-cache --quiet -- "${python[@]}"
-each 1 "$venv/bin/mypy" --strict --no-error-summary --cache-dir=/dev/null -- "${typed[@]}"
+rm -rf "$state/mypy" # The files share a new cache, one at a time, because most of the work is the standard library's.
+for file in "${typed[@]}"; do
+    "$venv/bin/mypy" --strict --no-error-summary --cache-dir="$state/mypy" "$file" || status=1
+done
 each 100 "$node_tools/node_modules/.bin/prettier" --check --log-level warn -- "${web[@]}"
 each 100 env NODE_PATH="$node_tools/node_modules" "$node_tools/node_modules/.bin/eslint" --max-warnings 0 \
     --config tools/eslint.config.cjs -- "${javascript[@]}"
