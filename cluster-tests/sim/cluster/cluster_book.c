@@ -486,6 +486,7 @@ static bool is_expired(const struct cluster_topic *topic, const struct cluster_p
     return true;
 }
 
+/* NOLINTNEXTLINE(misc-no-recursion): one level, since the inner call has no stale offsets */
 void cluster_book_start(struct cluster *run, struct cluster_topic *topic, int partition,
                         const struct cluster_start *start)
 {
@@ -497,6 +498,13 @@ void cluster_book_start(struct cluster *run, struct cluster_topic *topic, int pa
     bool is_asked = start->offset <= it->start_asked;
     bool is_too_much = retains && topic->retention_bytes >= 0 && start->held_bytes >= topic->retention_bytes;
     bool is_too_old = retains && topic->retention_ms >= 0 && is_expired(topic, it, start);
+    if (!is_asked && !is_too_much && !is_too_old && start->stale_count > 0) {
+        /* The book has newer records at the stale offsets. Those are not deleted, so judge only the ones below. */
+        const struct cluster_start shared = {
+            .offset = start->offset - start->stale_count, .held_bytes = start->held_bytes, .wall_ms = start->wall_ms};
+        cluster_book_start(run, topic, partition, &shared);
+        return;
+    }
     if (!is_asked && !is_too_much && !is_too_old)
         sim_world_fail(&run->world, "D31: %s-%d begins at %lld, and nobody deleted more than up to %lld", topic->name,
                        partition, (long long)start->offset,

@@ -212,6 +212,7 @@ struct cluster_topic *cluster_book_last(struct cluster *run, int name);
 struct cluster_epoch *cluster_epoch_at(struct cluster_partition *partition, int32_t epoch);
 struct cluster_start {
     int64_t offset, held_bytes, wall_ms;
+    int64_t stale_count; /* offsets just below `offset` at which the replica had what a forced election lost */
 };
 /** A batch that is committed next, in the leader epoch `epoch`. */
 struct cluster_commit {

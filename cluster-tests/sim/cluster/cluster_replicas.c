@@ -460,6 +460,8 @@ static void check_start(struct look *look, int64_t start_offset)
     struct cluster_start start = {.offset = start_offset,
                                   .held_bytes = stele_log_bytes(look->of->log),
                                   .wall_ms = cluster_retention_time_ms(look->node)};
+    if (replica->stale_from >= 0)
+        start.stale_count = stele_max_i64(start_offset - replica->stale_from, 0);
     /* See begins_anew: a replica that follows may have the batch around its start before it begins there again. */
     bool is_leader = look->of->replica.role == STELE_REPLICA_LEADER;
     bool is_empty = start_offset == stele_log_high_watermark(look->of->log);
