@@ -226,9 +226,9 @@ static void test_only_a_new_group_needs_the_bucket_for_its_duration(void **state
     accept_all(RECORDS, RECORDS + 2);
 }
 
-static void test_a_dead_letter_waits_for_its_record_from_the_bucket(void **state)
+/* The worker holds record 0, which only the bucket has. Returns the id of the dead letter topic. */
+static struct stele_uuid begin_with_letters(void)
 {
-    (void)state;
     begin_tiered("earliest");
     const struct stele_assigned_partition assigned = {.replicas = &controller, .replica_count = 1};
     const struct stele_create_topic_response *created =
@@ -245,25 +245,57 @@ static void test_a_dead_letter_waits_for_its_record_from_the_bucket(void **state
                                        .assignment_count = 1}})
              ->body.create_topic;
     assert_ok(created->err);
-    const struct stele_fetch_partition part = {STELE_FETCH_PARTITION_OF_CONSUMER, .topic_id = created->topic_id,
-                                               .max_bytes = 1 << 20};
-    const struct stele_request read_letters = {.header.api = STELE_API_FETCH,
-                                               .body.fetch = {STELE_FETCH_OF_CONSUMER, .max_bytes = 1 << 20,
-                                                              .partitions = &part, .partition_count = 1,
-                                                              .cluster_id = "", .rack = ""}};
+    const struct stele_uuid letters_id = created->topic_id;
     configure("errors.deadletterqueue.topic.name", "dlq.t");
     configure("errors.deadletterqueue.copy.record.enable", "true");
     assert_delivers(fetch(1, WAIT_MS), 0);
     run_ms(25000); /* the cache forgets */
+    return letters_id;
+}
+
+static const struct stele_fetch_result *read_letters(struct stele_uuid letters_id)
+{
+    const struct stele_fetch_partition part = {STELE_FETCH_PARTITION_OF_CONSUMER, .topic_id = letters_id,
+                                               .max_bytes = 1 << 20};
+    const struct stele_request request = {.header.api = STELE_API_FETCH,
+                                          .body.fetch = {STELE_FETCH_OF_CONSUMER, .max_bytes = 1 << 20,
+                                                         .partitions = &part, .partition_count = 1, .cluster_id = "",
+                                                         .rack = ""}};
+    return ask(&request)->body.fetch.results;
+}
+
+static void assert_has_letter(struct stele_uuid letters_id)
+{
+    const struct stele_fetch_result *letters = read_letters(letters_id);
+    assert_int_equal(letters->high_watermark, 1);
+    assert_true(letters->records_bytes > VALUE_BYTES + 200); /* the value and the headers */
+}
+
+static void test_a_dead_letter_waits_for_its_record_from_the_bucket(void **state)
+{
+    (void)state;
+    const struct stele_uuid letters_id = begin_with_letters();
     refuse(1 << STELE_BUCKET_GET, STELE_BUCKET_DENIED);
     acknowledge(0, 0, STELE_SHARE_REJECT);
     run_ms(5000);
-    assert_int_equal(ask(&read_letters)->body.fetch.results->high_watermark, 0);
+    assert_int_equal(read_letters(letters_id)->high_watermark, 0);
     refuse(0, STELE_BUCKET_OK);
     run_ms(20000);
-    const struct stele_fetch_result *letters = ask(&read_letters)->body.fetch.results;
-    assert_int_equal(letters->high_watermark, 1);
-    assert_true(letters->records_bytes > VALUE_BYTES + 200); /* the value and the headers */
+    assert_has_letter(letters_id);
+}
+
+/* A cache that is short of memory keeps a load for only a second. */
+static void test_a_dead_letter_follows_a_slow_load_at_once(void **state)
+{
+    (void)state;
+    const struct stele_uuid letters_id = begin_with_letters();
+    bucket.faults.held_ops = 1 << STELE_BUCKET_GET;
+    acknowledge(0, 0, STELE_SHARE_REJECT);
+    run_ms(4000);
+    assert_int_equal(read_letters(letters_id)->high_watermark, 0);
+    bucket.faults.held_ops = 0;
+    run_ms(1000);
+    assert_has_letter(letters_id);
 }
 
 /* Metadata and elections. */
@@ -453,6 +485,7 @@ int main(int argc, char **argv)
         TEST(test_an_outage_of_the_bucket_skips_nothing),
         TEST(test_only_a_new_group_needs_the_bucket_for_its_duration),
         TEST(test_a_dead_letter_waits_for_its_record_from_the_bucket),
+        TEST(test_a_dead_letter_follows_a_slow_load_at_once),
         TEST(test_a_first_worker_sees_the_config_that_was_just_set),
         TEST(test_a_start_that_waits_for_the_controller_skips_no_new_record),
         TEST(test_a_group_that_just_became_read_committed_skips_no_open_transaction),

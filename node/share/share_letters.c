@@ -22,6 +22,7 @@ enum {
     BATCH_BYTES = 256 << 10,       /* after which a batch takes no further letter */
     UNPACKED_BYTES_MAX = 32 << 20, /* of a batch from which a job copies letters */
     TIMEOUT_MS = 10000,
+    LOAD_POLL_MS = 20, /* the bucket's cache soon evicts what a reader does not come back for */
     FIRST_RETRY_MS = 50,
     RETRY_DOUBLINGS_MAX = 6,
 };
@@ -396,7 +397,10 @@ static void read_done(struct stele_op *op)
     if (!has_work(letters)) {
         err = STELE_OK;
     } else if (!is_gone && op->err == STELE_OK && letters->read.slice.bytes == 0) {
-        back_off(letters); /* the bucket, for example, has not delivered it yet */
+        if (letters->read.remote_wait > 0 && STELE_GUARD(1485))
+            letters->retry_ms = stele_env_mono_ms(partition->shard->env) + LOAD_POLL_MS;
+        else
+            back_off(letters);
     } else {
         if (!is_gone && op->err == STELE_OK)
             err = stele_share_read_copy(&letters->read, &source);
@@ -466,7 +470,8 @@ int64_t stele_share_letters_advance(struct share_partition *partition)
     }
     if (letters->write > partition->writes_committed)
         return INT64_MAX;
-    if (stele_env_mono_ms(partition->shard->env) >= letters->retry_ms)
+    const int64_t now_ms = stele_env_mono_ms(partition->shard->env);
+    if (now_ms >= letters->retry_ms)
         attempt(letters);
-    return stele_share_letters_are_busy(partition) || letters->failures == 0 ? INT64_MAX : letters->retry_ms;
+    return stele_share_letters_are_busy(partition) || now_ms >= letters->retry_ms ? INT64_MAX : letters->retry_ms;
 }
