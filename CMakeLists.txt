@@ -182,11 +182,10 @@ if(STELE_BUILD_TESTS)
     add_subdirectory(cluster-tests)
     add_subdirectory(bench)
 
-    # Optimizing instrumented code more than doubles its build time, so the presets do not. These libraries repay it:
-    # tests spend about half of their instrumented time in them.
-    if(STELE_SANITIZE)
-        foreach(library base proto sim sim_world)
-            target_compile_options(stele_${library} PRIVATE -O1)
+    # Tests run these libraries too briefly to repay optimizing them. Long fuzzing does not.
+    if(STELE_DCHECKS AND NOT (STELE_FUZZ AND STELE_FUZZ_TRACING))
+        foreach(library cli console doctor takeover)
+            target_compile_options(stele_${library} PRIVATE -O0)
         endforeach()
     endif()
 
