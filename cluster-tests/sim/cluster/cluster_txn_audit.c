@@ -241,9 +241,12 @@ static void read_replicas(struct cluster_peer *peer, const struct cluster_topic 
             const int64_t from = offset = stele_max_i64(offset, partition->start_offset);
             if (offset >= end_offset)
                 break;
+            const int64_t sent_us = peer->run->world.now_us;
             if (!fetch(peer, node, life, number, FETCH_BYTES_MAX, &offset) || offset == from) {
                 cluster_peer_back_off(peer);
                 end_offset = await_stable(peer, life->first, number);
+            } else {
+                peer->run->txns->read_us += peer->run->world.now_us - sent_us;
             }
         }
     }

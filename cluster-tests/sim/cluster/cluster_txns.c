@@ -387,6 +387,11 @@ const char *cluster_txns_step(const struct cluster *run)
     return run->txns == NULL || run->txns->auditor.peer.sim.is_done ? NULL : run->txns->auditor.step;
 }
 
+int64_t cluster_txns_read_us(const struct cluster *run)
+{
+    return run->txns == NULL ? 0 : run->txns->read_us;
+}
+
 void cluster_txns_free(struct cluster *run)
 {
     if (run->txns == NULL)

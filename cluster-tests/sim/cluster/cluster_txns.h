@@ -89,6 +89,7 @@ struct cluster_txns {
     struct cluster_auditor auditor;
     int64_t loaded_us; /* when a transaction coordinator was last loaded */
     int32_t unclean_epochs[CLUSTER_TARGETS][CLUSTER_PARTITIONS_MAX]; /* of the internal topics */
+    int64_t read_us;                                                 /* see cluster_txns_read_us */
 };
 
 /* cluster_txns.c */

@@ -552,15 +552,16 @@ static void await_group(struct cluster *run)
     }
 }
 
-/* The time starts again with each step, since each may have to wait for a timeout or a repair. */
+/* The time starts again with each step, since each may have to wait for a timeout or a repair. The auditor's
+ * successful fetches do not count: their time grows with the number of pieces and the bucket's delay. */
 static void await_steps(struct cluster *run, const char *(*step_of)(const struct cluster *run), const char *what)
 {
     int64_t until_us = 0;
     for (const char *step, *before = NULL; (step = step_of(run)) != NULL; before = step) {
         if (step != before)
-            until_us = run->world.now_us + CLUSTER_MEND_US;
+            until_us = run->world.now_us + CLUSTER_MEND_US - cluster_txns_read_us(run);
         step_until(run, run->world.now_us + LOOK_US);
-        check_late(run, until_us, what, step);
+        check_late(run, until_us + cluster_txns_read_us(run), what, step);
     }
 }
 
