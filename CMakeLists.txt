@@ -182,7 +182,7 @@ if(STELE_BUILD_TESTS)
     add_subdirectory(cluster-tests)
     add_subdirectory(bench)
 
-    # Tests run these libraries too briefly to repay optimizing them. Long fuzzing does not.
+    # Tests run these libraries too briefly to repay optimizing them. The preset for long fuzzing optimizes all.
     if(STELE_DCHECKS AND NOT (STELE_FUZZ AND STELE_FUZZ_TRACING))
         foreach(library cli console doctor takeover)
             target_compile_options(stele_${library} PRIVATE -O0)
