@@ -60,12 +60,12 @@ def broken_references() -> Iterator[str]:
 
 
 def undefined_labels() -> Iterator[str]:
-    """A table row that starts with a label, or with a range such as B67-B72, defines it."""
-    defined: set[str] = set()
+    """A table row that starts with a label, or with a range such as B67-B72, defines it. So does a mutation's line."""
+    defined = set(re.findall(r"^M\d+\b", read("cluster-tests/sim/mutations.txt"), re.M))
     for page in PAGES:
         for kind, first, last in re.findall(r"^\| ([A-Z]+)(\d+)(?:-[A-Z]+(\d+))? \|", read(page), re.M):
             defined.update(f"{kind}{n:0{len(first)}}" for n in range(int(first), int(last or first) + 1))
-    files = ["*.c", "*.h", "*.def", "*.proto", "*.script", "*.sh", "*CMakeLists.txt"]
+    files = ["*.c", "*.h", "*.def", "*.proto", "*.script", "*.sh", "*CMakeLists.txt", "*.cmake"]
     for pattern in (LABEL, r"STELE_GUARD\([0-9]+\)"):
         for line in subprocess.check_output(["git", "grep", "-noP", pattern, *files], cwd=ROOT, text=True).splitlines():
             place, cited = line.rsplit(":", 1)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Links, source paths, invariant labels, the protocol tables and the table of guards in README.md and docs/ are current.
+# Links, source paths, invariant labels, the protocol tables and the list of mutations are current.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 ./check_pages.py
-../sim/mutations.py --check-table
+../sim/mutations.py --check-list

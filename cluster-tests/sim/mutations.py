@@ -15,8 +15,6 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 LIST = "cluster-tests/sim/mutations.txt"
-PAGE = "docs/dev/simulator.md"
-TABLE = re.compile(r"^\| Guard \| Bug when it is disabled \|.*\n(?:\|.*\n)*", re.M)
 ROW = re.compile(r" +(?P<program>[\w-]+)(?: (?P<test>[a-z]\w+))??(?: (?P<seeds>\d+))?(?P<long> long)?")
 
 # The kinds of runs of the cluster simulator, and their options.
@@ -56,23 +54,23 @@ class Row:
         return f"M{self.guard}: {self.program} {self.test}".rstrip()
 
 
-def read_list() -> tuple[dict[int, str], list[Row]]:
-    """Returns the bug of each guard, and the rows."""
-    bugs: dict[int, str] = {}
+def read_list() -> tuple[set[int], list[Row]]:
+    """Returns the guards and the rows."""
+    listed: set[int] = set()
     rows = []
     guard = 0
     for number, line in enumerate((ROOT / LIST).read_text(encoding="utf-8").splitlines(), 1):
         if not line or line.startswith("#"):
             continue
-        if (heading := re.fullmatch(r"M(\d+) (.+)", line)) and int(heading[1]) not in bugs:
+        if (heading := re.fullmatch(r"M(\d+) .+", line)) and int(heading[1]) not in listed:
             guard = int(heading[1])
-            bugs[guard] = heading[2]
+            listed.add(guard)
             continue
         row = ROW.fullmatch(line)
         if not guard or not row or not row["seeds" if row["program"] in SIMULATORS else "test"]:
             sys.exit(f"{LIST}:{number}: expected a new guard, a program and its test, or a simulator and its seeds")
         rows.append(Row(guard, row["program"], row["test"] or "", int(row["seeds"] or 0), bool(row["long"])))
-    return bugs, rows
+    return listed, rows
 
 
 def search_sources(pattern: str) -> set[str]:
@@ -80,26 +78,12 @@ def search_sources(pattern: str) -> set[str]:
     return set(subprocess.check_output(command, cwd=ROOT, text=True).split())
 
 
-def list_errors(bugs: dict[int, str], rows: list[Row]) -> Iterator[str]:
+def list_errors(listed: set[int], rows: list[Row]) -> Iterator[str]:
     guards = {int(guard) for guard in search_sources(r"STELE_GUARD\(\K\d+")}
     for guard in sorted(guards - {row.guard for row in rows}):
         yield f"M{guard} has no row in {LIST}"
-    for guard in sorted(bugs.keys() - guards):
+    for guard in sorted(listed - guards):
         yield f"M{guard} is in {LIST}, but no source has that guard"
-
-
-def page_with_table(bugs: dict[int, str], rows: list[Row]) -> str:
-    def describe(row: Row) -> str:
-        name = f"`{row.program} {row.test}`" if row.test else f"`{row.program}`"
-        return f"{name} ({row.seeds:,} seeds)" if row.seeds else name
-
-    table = "| Guard | Bug when it is disabled | Detected by |\n|---|---|---|\n"
-    for guard, bug in sorted(bugs.items()):
-        table += f"| M{guard} | {bug} | {', '.join(describe(row) for row in rows if row.guard == guard)} |\n"
-    page, count = TABLE.subn(lambda _: table, (ROOT / PAGE).read_text(encoding="utf-8"))
-    if count != 1:
-        sys.exit(f"{PAGE} must have one table of guards")
-    return page
 
 
 def run(programs: Path, program: str, *arguments: object, test: str = "", aborts: bool = True) -> tuple[int, str]:
@@ -183,18 +167,12 @@ def main() -> int:
     parser.add_argument("--quick", action="store_true", help="leave out the long rows")
     parser.add_argument("--only", type=int, metavar="GUARD", help="run the rows of one guard")
     parser.add_argument("--third", type=int, choices=range(3), help="run the guards whose number has this remainder")
-    parser.add_argument("--write-table", action="store_true", help=f"run nothing; write the table in {PAGE}")
-    parser.add_argument("--check-table", action="store_true", help="run nothing; compare sources, list and table")
+    parser.add_argument("--check-list", action="store_true", help="run nothing; compare the list with the sources")
     options = parser.parse_args()
 
-    bugs, rows = read_list()
-    errors = list(list_errors(bugs, rows))
-    if options.write_table:
-        (ROOT / PAGE).write_text(page_with_table(bugs, rows), encoding="utf-8")
-    elif options.check_table:
-        if page_with_table(bugs, rows) != (ROOT / PAGE).read_text(encoding="utf-8"):
-            errors.append(f"{PAGE} differs from {LIST}: run cluster-tests/sim/mutations.py --write-table")
-    else:
+    listed, rows = read_list()
+    errors = list(list_errors(listed, rows))
+    if not options.check_list:
         rows = [row for row in rows if options.only in (None, row.guard) and not (options.quick and row.is_long)]
         rows = [row for row in rows if options.third in (None, row.guard % 3)]
         if not rows:
