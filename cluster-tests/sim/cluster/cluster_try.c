@@ -1,17 +1,19 @@
 #include "cluster-tests/sim/cluster/cluster_try.h"
 
 #include "base/check.h"
+#include "cluster-tests/sim/cluster/fault_filter.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
 #include <ctype.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 void *cluster_shared(size_t bytes)
@@ -20,6 +22,15 @@ void *cluster_shared(size_t bytes)
     if (at == MAP_FAILED)
         abort();
     return at;
+}
+
+double cluster_cpu_seconds(void)
+{
+    struct rusage usage;
+    int failed = getrusage(RUSAGE_CHILDREN, &usage);
+    STELE_ASSERT(failed == 0);
+    return (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
+           (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
 }
 
 static void copy_plan(const struct cluster_plan *plan, struct cluster_plan *out_copy)
@@ -50,10 +61,13 @@ void cluster_try(const struct cluster_plan *plan, bool is_verbose, bool is_quiet
     int status = 0;
     memset(out_try, 0, sizeof(*out_try));
     (void)fflush(NULL);
+    const pid_t parent = getpid();
     pid_t pid = fork();
     STELE_ASSERT(pid >= 0);
     if (pid == 0) {
         struct cluster_plan copy;
+        if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() != parent) /* a run ends with its simulator */
+            _exit(1);
         copy_plan(plan, &copy);
         limit_time(plan);
         if (is_quiet) {
@@ -95,19 +109,82 @@ bool cluster_is_same_failure(const char *a, const char *b)
     return *a == *b;
 }
 
+/* The filter of numbered faults (fault_filter.h). */
+
+static const char *fault_list; /* NULL: every fault is injected */
+static int64_t fault_count;
+
+/* Reads "N", "N-M" or "N-" and the comma after it. Returns the rest of the list, or NULL if it is malformed. */
+static const char *read_range(const char *at, int64_t *out_first, int64_t *out_last)
+{
+    char *end = NULL;
+    if (!isdigit((unsigned char)*at))
+        return NULL;
+    *out_first = *out_last = strtoll(at, &end, 10);
+    if (*end == '-') {
+        end++;
+        *out_last = isdigit((unsigned char)*end) ? strtoll(end, &end, 10) : INT64_MAX;
+    }
+    if (*end == 0)
+        return end;
+    return *end == ',' && end[1] != 0 ? end + 1 : NULL;
+}
+
+bool fault_filter_set(const char *list)
+{
+    const char *at = list;
+    for (int64_t previous = 0; strcmp(list, "none") != 0 && (at == list || *at != 0);) {
+        int64_t first = 0, last = 0;
+        at = read_range(at, &first, &last);
+        if (at == NULL || first <= previous || last < first) {
+            (void)fprintf(stderr, "--faults %s: expected none, or ascending numbers from 1 such as 2,5-7,30-\n", list);
+            return false;
+        }
+        previous = last;
+    }
+    fault_list = list;
+    return true;
+}
+
+static bool is_listed(int64_t number)
+{
+    int64_t first = 0, last = 0;
+    for (const char *at = fault_list; (at = read_range(at, &first, &last)) != NULL;) {
+        if (number >= first && number <= last)
+            return true;
+    }
+    return false;
+}
+
+bool fault_filter_admits(const struct sim_world *world, const char *format, ...)
+{
+    va_list args;
+    if (fault_list == NULL)
+        return true;
+    if (!is_listed(++fault_count))
+        return false;
+    (void)printf("fault %lld at %.6f s: ", (long long)fault_count, (double)sim_world_now_us(world) / 1e6);
+    va_start(args, format);
+    (void)vprintf(format, args);
+    va_end(args);
+    (void)putchar('\n');
+    (void)fflush(stdout); /* the run may crash */
+    return true;
+}
+
 /* Shrinking. */
 
 struct shrinker {
     struct cluster_plan *plan;
     struct cluster_try *try;
     char failure[512];
-    time_t until;
+    double until; /* in CPU seconds, so that a busy machine gives the same result */
     int tries;
 };
 
 static bool is_over(const struct shrinker *shrinker)
 {
-    return time(NULL) > shrinker->until;
+    return cluster_cpu_seconds() > shrinker->until;
 }
 
 static bool still_fails(struct shrinker *shrinker, const struct cluster_plan *plan)
@@ -166,7 +243,7 @@ static void shorten(struct shrinker *shrinker)
 bool cluster_shrink(struct cluster_plan *plan, int seconds, char out_failure[512])
 {
     struct shrinker shrinker = {
-        .plan = plan, .try = cluster_shared(sizeof(struct cluster_try)), .until = time(NULL) + seconds};
+        .plan = plan, .try = cluster_shared(sizeof(struct cluster_try)), .until = cluster_cpu_seconds() + seconds};
     cluster_try(plan, false, true, shrinker.try);
     bool fails = !shrinker.try->is_fine;
     if (fails) {

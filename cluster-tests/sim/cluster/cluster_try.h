@@ -13,12 +13,14 @@ struct cluster_try {
 
 /** Memory that children share with their parent; NULL never. */
 void *cluster_shared(size_t bytes);
+/** The CPU time of all child processes that have ended. */
+double cluster_cpu_seconds(void);
 /** The plan stays the caller's. `*out_try` is shared memory. With is_quiet it says nothing. */
 void cluster_try(const struct cluster_plan *plan, bool is_verbose, bool is_quiet, struct cluster_try *out_try);
 /** The same failure: the same words, whatever the numbers. */
 bool cluster_is_same_failure(const char *a, const char *b);
 /** Lines that can be left out are (ddmin), what lasts is made shorter, while the plan fails as it does; takes at most
- * `seconds` or a little more. False when it does not fail at all. */
+ * `seconds` of CPU time or a little more. False when it does not fail at all. */
 bool cluster_shrink(struct cluster_plan *plan, int seconds, char out_failure[512]);
 
 #endif

@@ -1,40 +1,51 @@
-/* The simulator: a whole cluster on virtual time, under faults, from one seed (cluster_run.h).
+/* The command line of the simulator; USAGE below lists the options, and docs/dev/simulator.md explains them.
  *
- *   stele-sim [--seed S] [--seeds N] [--nodes N] [--jobs N] [--failures N] [--verbose] [--check-determinism]
- *             [--reach-all] [--acknowledged N] [--script-out FILE] [--config FILE] [--strict | --half-strict]
- *   stele-sim --script FILE [--seeds N] [--failures N] [--verbose]
- *   stele-sim --seed S | --script FILE  --shrink [--seconds N]
- *   stele-sim --mirror CASE ...         two clusters, see mirror_run.h
- *   stele-sim --tier CASE ...           the same world with a bucket, see tier_run.h
- *   stele-sim --one-node ...            a node alone, see sim_node.c
- *   stele-sim-mutations --mutation N ...  with a guard off (replication/guard.h), see test_mutations.sh
+ * A run is a cluster (cluster_run.h), two clusters with a mirror (--mirror, mirror_run.h), a cluster with a bucket
+ * (--tier, tier_run.h) or a single node (--one-node, sim_node.c). Each run of the first three has its own process.
  *
- * Without arguments it makes SEEDS runs, half of them strict, each in a process of its own, some of them twice to see
- * that they go the same way; prints what they reached, and fails when something was never reached (--reach-all) or when
- * half of them have fewer than ACKNOWLEDGED_MIN records acknowledged (--acknowledged). With --seed it replays one, with
- * --script the faults of a file, with --seeds in as many worlds, from its seed on; --shrink leaves out what a failure
- * does not need, and prints the rest as a script. --config: cluster_config.h. --strict: cluster_budget.h and
- * cluster_strict.h. With --half-strict, N runs take N / 2 seeds, each once without and once with --strict. */
+ * Without --seed and --seeds it makes SEEDS runs with --half-strict, --reach-all and --acknowledged ACKNOWLEDGED_MIN.
+ * Every AGAIN_EVERY-th seed of a series runs twice, and must give the same hash. With --half-strict, N runs take N / 2
+ * seeds, each once without and once with --strict.
+ *
+ * The exit code is 0 if all runs passed, 1 if one failed, and 2 for a bad option or file. tools/hunt_failures.py reads
+ * the exit code and the messages of a single run. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_config.h"
 #include "cluster-tests/sim/cluster/cluster_try.h"
+#include "cluster-tests/sim/cluster/fault_filter.h"
 #include "cluster-tests/sim/node/sim_node.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "replication/guard.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 enum { SEEDS = 500, JOBS_MAX = 64, AGAIN_EVERY = 20, FAILURES_MAX = 20, SHRINK_SECONDS = 600, ACKNOWLEDGED_MIN = 1000 };
 
+static const char USAGE[] =
+    "usage: stele-sim [--seed S] [--seeds N] [--nodes N] [--config FILE] [--strict | --half-strict] [SERIES] [RUN]\n"
+    "       stele-sim --seed S [--nodes N] [--config FILE] [--strict] [--script-out FILE] [--shrink [--seconds N]]\n"
+    "       stele-sim --script FILE [--seeds N] [--failures N] [--strict] [--shrink [--seconds N]] [RUN]\n"
+    "       stele-sim --mirror faults|unclean|collision|purged|deposed|crashes|cleaned\n"
+    "                 --seed S [--seeds N | --faults LIST] [SERIES] [RUN]\n"
+    "       stele-sim --tier faults|unclean|mirror|restore --seed S [--seeds N | --faults LIST] [SERIES] [RUN]\n"
+    "       stele-sim --one-node [--seed S] [--seeds N | --faults LIST] [--jobs N] [--verbose]\n"
+    "SERIES: [--jobs N] [--failures N] [--reach-all] [--acknowledged N]\n"
+    "RUN:    [--check-determinism], and with one seed or a script [--verbose]\n"
+    "LIST:   the numbered faults of one seed to inject, such as 2,5-7,30- or none\n"
+#ifdef STELE_MUTATIONS
+    "--mutation N, before all other options, switches guard N off (cluster-tests/sim/mutations.txt).\n";
+#else
+    "This build cannot switch guards off (--mutation N).\n";
+#endif
+
 struct wish {
     uint64_t first, seeds;
     int64_t jobs, failures_max;
     int seconds, node_count;
-    const char *script, *script_out, *config_path, *mirror;
+    const char *script, *script_out, *config_path, *mirror, *faults;
     struct cluster_config config;
     int64_t acknowledged_min; /* by half of the seeds; -1: it is not looked at */
     bool is_verbose, shrinks, checks_determinism, must_reach_all, is_strict, is_half_strict;
@@ -135,16 +146,6 @@ static int compare_i64(const void *a, const void *b)
     return left < right ? -1 : left > right;
 }
 
-/* Of all processes that ended. */
-static double cpu_seconds(void)
-{
-    struct rusage usage;
-    int failed = getrusage(RUSAGE_CHILDREN, &usage);
-    STELE_ASSERT(failed == 0);
-    return (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
-           (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
-}
-
 static void print_total(const struct cluster_result *total, bool is_strict)
 {
     static const char *const skips[CLUSTER_SKIP_COUNT] = {
@@ -172,7 +173,7 @@ static void print_total(const struct cluster_result *total, bool is_strict)
     (void)printf("\n");
 }
 
-static void print_excuses(const struct cluster_result *total)
+static void print_excuses(const struct cluster_result *total, bool is_strict)
 {
     static const char *const texts[CLUSTER_EXCUSE_COUNT] = {
 #define E(name, text) text,
@@ -180,22 +181,23 @@ static void print_excuses(const struct cluster_result *total)
 #undef E
     };
     for (int i = 0; i < CLUSTER_EXCUSE_COUNT && total->reached[CLUSTER_POINT_SEED] > 0; i++)
-        (void)printf("excuse: %s: %lld times in %lld seeds\n", texts[i], (long long)total->excused[i],
-                     (long long)total->excused_seeds[i]);
+        (void)printf("%sexcuse: %s: %lld times in %lld seeds\n", is_strict ? "strict " : "", texts[i],
+                     (long long)total->excused[i], (long long)total->excused_seeds[i]);
 }
 
 static void print_sum(const struct sum *sum)
 {
     const int64_t events = sum->total[false].events + sum->total[true].events;
     const double simulated = (double)(sum->total[false].simulated_us + sum->total[true].simulated_us) / 1e6;
-    const double cpu = cpu_seconds();
+    const double cpu = cluster_cpu_seconds();
     (void)printf("%lld seeds, %lld failed; %lld events, %.0f simulated seconds, %.0f of a core: %.0f events and %.0f "
                  "simulated seconds in each\n",
                  (long long)sum->ended, (long long)sum->failures, (long long)events, simulated, cpu,
                  (double)events / cpu, simulated / cpu);
     print_total(&sum->total[false], false);
-    print_excuses(&sum->total[false]);
+    print_excuses(&sum->total[false], false);
     print_total(&sum->total[true], true);
+    print_excuses(&sum->total[true], true);
 }
 
 static bool is_outside_budget(int point)
@@ -389,6 +391,8 @@ static bool read_arguments(int argc, char **argv, struct wish *out_wish)
             out_wish->script = argv[++i];
         else if (has_value && strcmp(argv[i], "--config") == 0)
             out_wish->config_path = argv[++i];
+        else if (has_value && strcmp(argv[i], "--faults") == 0)
+            out_wish->faults = argv[++i];
         else if (has_value && (strcmp(argv[i], "--mirror") == 0 || strcmp(argv[i], "--tier") == 0)) {
             out_wish->has_bucket = strcmp(argv[i], "--tier") == 0;
             out_wish->mirror = argv[++i];
@@ -397,6 +401,8 @@ static bool read_arguments(int argc, char **argv, struct wish *out_wish)
         else
             return false;
     }
+    if (out_wish->faults != NULL && (out_wish->mirror == NULL || out_wish->seeds != 1))
+        return false;
     if (out_wish->mirror != NULL) /* its faults are not a plan, and are always within the budget */
         return case_of(out_wish) != NULL && out_wish->seeds > 0 && out_wish->script == NULL &&
                out_wish->script_out == NULL && out_wish->config_path == NULL && out_wish->node_count == 0 &&
@@ -424,18 +430,11 @@ int main(int argc, char **argv)
     if (argc > 1 && strcmp(argv[1], "--one-node") == 0)
         return sim_node_main(argc - 1, argv + 1);
     if (!read_arguments(argc, argv, &wish)) {
-        (void)fprintf(
-            stderr,
-            "usage: stele-sim [--seed S] [--seeds N] [--nodes N] [--jobs N] [--failures N] [--verbose]\n"
-            "                 [--check-determinism] [--reach-all] [--acknowledged N] [--strict | --half-strict]\n"
-            "                 [--script-out FILE] [--config FILE] [--shrink [--seconds N]]\n"
-            "       stele-sim --script FILE [--seeds N] [--verbose] [--check-determinism] [--shrink] [--strict]\n"
-            "       stele-sim --mirror faults|unclean|collision|purged|deposed|crashes|cleaned --seed S [--seeds N] "
-            "[--verbose]\n"
-            "       stele-sim --tier faults|unclean|mirror|restore --seed S [--seeds N] [--verbose]\n"
-            "       stele-sim --one-node [--seed S] [--seeds N] [--jobs N] [--verbose]\n");
+        (void)fputs(USAGE, stderr);
         return 2;
     }
+    if (wish.faults != NULL && !fault_filter_set(wish.faults))
+        return 2;
     if (wish.config_path != NULL && !cluster_config_read(&wish.config, wish.config_path, &line)) {
         (void)fprintf(stderr, "%s makes no sense at line %d\n", wish.config_path, line);
         return 2;

@@ -2,6 +2,8 @@
  * log has flush.before.ack, so any combination is within the budget of cluster_budget.h. */
 #include "cluster-tests/sim/mirror/mirror_run.h"
 
+#include "cluster-tests/sim/cluster/fault_filter.h"
+
 enum { PAUSE_US_MAX = 3000000, LASTS_US_MAX = 6000000, CALLS_MAX = 40 };
 
 enum kind { KILL, KILL_ALL, STOP, CRASH, PAUSE, ISOLATE, SEPARATE, ONE_WAY, RESET, STALL, HALF_OPEN, KIND_COUNT };
@@ -139,6 +141,19 @@ static void strike(struct mirror_run *run, enum kind kind, struct mirror_node *n
     }
 }
 
+/* Makes the draws of strike(), so that the faults after one that is left out stay the same. */
+static void skip(struct mirror_run *run, enum kind kind)
+{
+    (void)draw(run, 0, MIRROR_NODES - 1);
+    (void)draw_death(run);
+    if (kind == CRASH) {
+        (void)draw(run, 1, CALLS_MAX);
+        (void)draw_death(run);
+    } else if (kind >= ONE_WAY) {
+        (void)draw(run, 0, kind == ONE_WAY ? 1 : 7);
+    }
+}
+
 static void run_fault(struct sim_event *event)
 {
     static const char *const names[KIND_COUNT] = {"kill",     "kill-all", "stop",  "crash", "pause",    "isolate",
@@ -150,10 +165,14 @@ static void run_fault(struct sim_event *event)
     const int64_t number = draw(run, 0, MIRROR_SIDES * MIRROR_NODES - 1);
     struct mirror_node *node = &run->nodes[number / MIRROR_NODES][number % MIRROR_NODES];
     const int64_t us = draw(run, 1000, LASTS_US_MAX);
-    sim_world_log(&run->world, "FAULT %s %s for %lld us", names[kind], node->server.address, (long long)us);
-    run->reached[MIRROR_POINT_FAULT]++;
-    if (!node->is_unused)
-        strike(run, kind, node, us);
+    if (fault_filter_admits(&run->world, "%s %s for %lld us", names[kind], node->server.address, (long long)us)) {
+        sim_world_log(&run->world, "FAULT %s %s for %lld us", names[kind], node->server.address, (long long)us);
+        run->reached[MIRROR_POINT_FAULT]++;
+        if (!node->is_unused)
+            strike(run, kind, node, us);
+    } else if (!node->is_unused) {
+        skip(run, kind);
+    }
     sim_event_after(&run->world, event, draw(run, 1, PAUSE_US_MAX));
 }
 

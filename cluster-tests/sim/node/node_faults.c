@@ -1,6 +1,7 @@
 /* What happens to a machine: deaths of every kind at any moment, restarts, a disk that errs, fills up and is slow; and
  * which of all that this run has. Each class is off in half of the runs; some runs have none. */
 #include "base/check.h"
+#include "cluster-tests/sim/cluster/fault_filter.h"
 #include "cluster-tests/sim/node/node_run.h"
 #include "storage/files/history.h"
 
@@ -200,6 +201,8 @@ static void arm_crash(struct run *run)
     struct stele_prng *prng = stream(run, SIM_STREAM_KILL);
     struct sim_disk_fault fault = {.err = STELE_IO, .is_crash = true};
     int64_t calls = 1 + sim_draw_log(prng, CALLS_MAX);
+    if (!fault_filter_admits(&run->world, "crash in disk call %lld from now", (long long)calls))
+        return;
     sim_world_log(&run->world, "faults: the machine stops at the disk's call %lld from now", (long long)calls);
     sim_disk_arm(run->server.disk, calls, &fault);
 }
@@ -214,12 +217,16 @@ static void run_death(struct sim_event *event)
     again(run, event, SIM_STREAM_KILL, faults->death_us);
     if (!is_up)
         return;
-    if (draw == 0 && faults->has_crashes_in_calls)
+    if (draw == 0 && faults->has_crashes_in_calls) {
         arm_crash(run);
-    else if (draw == 1 && faults->has_stops && run->server.state == SIM_SERVER_SERVING)
-        sim_server_stop(&run->server);
-    else if (faults->has_kills || faults->has_power_losses)
-        sim_server_die(&run->server, draw_death(run));
+    } else if (draw == 1 && faults->has_stops && run->server.state == SIM_SERVER_SERVING) {
+        if (fault_filter_admits(&run->world, "stop"))
+            sim_server_stop(&run->server);
+    } else if (faults->has_kills || faults->has_power_losses) {
+        enum sim_death death = draw_death(run);
+        if (fault_filter_admits(&run->world, "%s", death == SIM_DEATH_KILL ? "kill" : "power-loss"))
+            sim_server_die(&run->server, death);
+    }
 }
 
 static void before_death(struct sim_server *server)
@@ -258,7 +265,7 @@ static void rot(struct run *run)
     char path[STELE_PATH_BYTES];
     int64_t pos = 0;
     const char *kind = kinds[stele_prng_below(prng, STELE_ARRAY_LEN(kinds))];
-    if (!run->faults.has_rot || run->is_calm || !half(prng))
+    if (!run->faults.has_rot || run->is_calm || !half(prng) || !fault_filter_admits(&run->world, "rot"))
         return;
     if (half(prng)) {
         rot_log(run, prng);
@@ -298,6 +305,9 @@ static void run_clock(struct sim_event *event)
     int64_t by_ms = sim_draw_log(prng, half(prng) ? 3 : 100000) * (half(prng) ? -1 : 1);
     int who = (int)stele_prng_below(prng, 1 + RUN_CLIENTS);
     again(run, event, SIM_STREAM_CLOCK, 1000000);
+    if (!fault_filter_admits(&run->world, "clock of %s by %lld ms", who > 0 ? "a client" : "the node",
+                             (long long)by_ms))
+        return;
     run_reach(run, RUN_POINT_CLOCK_STEP);
     if (who > 0) {
         run->clients[who - 1].sim.process.wall_skew_ms += by_ms;
@@ -360,13 +370,15 @@ static void run_disk_fault(struct sim_event *event)
     again(run, event, SIM_STREAM_DISK_FAULT, faults->disk_us);
     if (run->disk_heal.slot != 0)
         return;
+    bool is_logs = !is_full && faults->has_errors && half(prng);
+    if (!fault_filter_admits(&run->world, "%s for %lld us", is_full ? "full-disk" : "disk-errors", (long long)for_us))
+        return;
     if (is_full) {
         sim_world_log(&run->world, "faults: the disk has %lld bytes left for %lld us", (long long)more,
                       (long long)for_us);
         run_reach(run, RUN_POINT_DISK_FULL);
         sim_disk_set_quota(run->server.disk, sim_disk_used_bytes(run->server.disk) + more);
     } else if (faults->has_errors) {
-        bool is_logs = half(prng);
         sim_world_log(&run->world, "faults: the disk errs in calls %#x of %s for %lld us", op, is_logs ? "*.log" : "*",
                       (long long)for_us);
         run_reach(run, RUN_POINT_DISK_EIO);
@@ -396,6 +408,28 @@ static void run_calm(struct sim_event *event)
     }
 }
 
+/* A fault that occurs at a rate has one number for the whole run. */
+static void filter_rates(struct run *run)
+{
+    const struct sim_world *world = &run->world;
+    struct sim_net_rates *net = &run->faults.net;
+    struct sim_disk_rates *disk = &run->faults.disk;
+    if (net->reset_us > 0 && !fault_filter_admits(world, "resets of connections"))
+        net->reset_us = 0;
+    if (net->stall_us > 0 && !fault_filter_admits(world, "stalls of connections"))
+        net->stall_us = 0;
+    if (net->silence_us > 0 && !fault_filter_admits(world, "half-open connections"))
+        net->silence_us = 0;
+    if (net->refused > 0 && !fault_filter_admits(world, "refused and unanswered connects"))
+        net->refused = net->blackholed = 0;
+    if (disk->short_read > 0 && !fault_filter_admits(world, "short reads and writes"))
+        disk->short_read = disk->short_write = 0;
+    if (disk->stall > 0 && !fault_filter_admits(world, "disk-stalls"))
+        disk->stall = 0;
+    if (run->faults.no_memory > 0 && !fault_filter_admits(world, "allocation-failures"))
+        run->faults.no_memory = 0;
+}
+
 void faults_begin(struct run *run)
 {
     struct run_faults *faults = &run->faults;
@@ -405,6 +439,7 @@ void faults_begin(struct run *run)
     run->server.ready = ready;
     run->server.traced = traced;
     run->server.sync_failed = synced_failed;
+    filter_rates(run);
     sim_net_set_rates(&run->world, &faults->net);
     sim_disk_set_rates(run->server.disk, &faults->disk);
     sim_event_init(&run->calm, "calm", NULL, run_calm);

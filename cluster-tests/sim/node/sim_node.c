@@ -2,14 +2,15 @@
  * silent, on a disk that loses what was not synced: random work and random faults from one seed, then a time without
  * faults in which all must be finished, judged by node_model.c.
  *
- *   stele-sim --one-node [--seed S] [--seeds N] [--jobs N] [--verbose]
+ *   stele-sim --one-node [--seed S] [--seeds N | --faults LIST] [--jobs N] [--verbose]
  *
  * Without arguments it runs seeds 1 to SEEDS, some of them twice to see that they go the same way, prints what they
  * reached, and fails when something was never reached. With --seed it replays one; --verbose writes what happens. Seeds
- * are shared by as many processes as there are cores, or as --jobs says. */
+ * are shared by as many processes as there are cores, or as --jobs says. --faults: fault_filter.h. */
 #include "cluster-tests/sim/node/sim_node.h"
 #include "base/arena.h"
 #include "base/check.h"
+#include "cluster-tests/sim/cluster/fault_filter.h"
 #include "cluster-tests/sim/node/node_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "proto/codec.h"
@@ -267,6 +268,7 @@ static void run_again(struct totals *totals, uint64_t seed, uint64_t hash)
 struct wish {
     uint64_t first, seeds;
     int64_t jobs;
+    const char *faults;
     bool is_verbose;
 };
 
@@ -278,7 +280,7 @@ static void run_share(const struct wish *wish, int64_t job, struct totals *total
         run_seed(totals, wish->first + i, wish->is_verbose, &hash);
         if (wish->seeds == 1)
             (void)printf("seed %llu: hash %016llx\n", (unsigned long long)wish->first, (unsigned long long)hash);
-        if (i % AGAIN_EVERY == 0 && !wish->is_verbose)
+        if (i % AGAIN_EVERY == 0 && !wish->is_verbose && wish->faults == NULL)
             run_again(totals, wish->first + i, hash);
     }
     totals->seed = 0;
@@ -337,11 +339,13 @@ static bool read_arguments(int argc, char **argv, struct wish *out_wish)
             out_wish->seeds = strtoull(argv[++i], NULL, 10);
         } else if (i + 1 < argc && strcmp(argv[i], "--jobs") == 0) {
             out_wish->jobs = strtoll(argv[++i], NULL, 10);
+        } else if (i + 1 < argc && strcmp(argv[i], "--faults") == 0) {
+            out_wish->faults = argv[++i];
         } else {
             return false;
         }
     }
-    return true;
+    return out_wish->faults == NULL || out_wish->seeds == 1;
 }
 
 int sim_node_main(int argc, char **argv)
@@ -349,9 +353,12 @@ int sim_node_main(int argc, char **argv)
     struct totals sum = {.seeds = 0};
     struct wish wish = {.first = 1, .jobs = sysconf(_SC_NPROCESSORS_ONLN)};
     if (!read_arguments(argc, argv, &wish)) {
-        (void)fprintf(stderr, "usage: stele-sim --one-node [--seed S] [--seeds N] [--jobs N] [--verbose]\n");
+        (void)fprintf(stderr,
+                      "usage: stele-sim --one-node [--seed S] [--seeds N | --faults LIST] [--jobs N] [--verbose]\n");
         return 2;
     }
+    if (wish.faults != NULL && !fault_filter_set(wish.faults))
+        return 2;
     bool must_reach_all = wish.seeds == 0;
     wish.seeds = wish.seeds == 0 ? SEEDS : wish.seeds;
     wish.jobs = stele_max_i64(stele_min_i64(wish.jobs, JOBS_MAX), 1);
