@@ -5,6 +5,7 @@ option(STELE_BUILD_PROGRAMS "Build and install steled, stele and their manuals b
 option(STELE_BUILD_TESTS "Define the tests, simulators and benchmarks; needs cmocka" OFF)
 option(STELE_WERROR "Warnings are errors" OFF)
 option(STELE_DCHECKS "Costly assertions" OFF)
+option(STELE_MUTATIONS "Safety guards can be switched off at run time; for tests only" OFF)
 option(STELE_FUZZ "Build the libFuzzer harnesses (clang)" OFF)
 option(STELE_FUZZ_TRACING "Trace comparisons for libFuzzer, which slows every other test of the build" ON)
 set(STELE_SANITIZE "" CACHE STRING "Sanitizers, for instance address,undefined")
@@ -54,7 +55,7 @@ target_compile_options(stele_flags INTERFACE
     -fno-strict-aliasing
     $<$<BOOL:${STELE_WERROR}>:-Werror>)
 target_compile_definitions(stele_flags INTERFACE _GNU_SOURCE $<$<BOOL:${STELE_DCHECKS}>:STELE_DCHECKS>
-    STELE_VERSION="${PROJECT_VERSION}")
+    $<$<BOOL:${STELE_MUTATIONS}>:STELE_MUTATIONS> STELE_VERSION="${PROJECT_VERSION}")
 target_include_directories(stele_flags INTERFACE ${PROJECT_SOURCE_DIR})
 if(STELE_SANITIZE)
     add_compile_options(-fsanitize=${STELE_SANITIZE} -fno-sanitize-recover=all -fno-omit-frame-pointer)
@@ -189,15 +190,14 @@ if(STELE_BUILD_TESTS)
         endforeach()
     endif()
 
-    # unit_programs: every program except the slow-to-build simulators (sim_*) and the mutation builds.
+    # unit_programs: every program except the slow-to-build simulators (sim_*).
     add_custom_target(unit_programs)
     get_directory_property(folders SUBDIRECTORIES)
     foreach(folder ${folders})
         get_directory_property(targets DIRECTORY ${folder} BUILDSYSTEM_TARGETS)
         foreach(target ${targets})
             get_target_property(type ${target} TYPE)
-            get_target_property(libraries ${target} LINK_LIBRARIES)
-            if(type STREQUAL "EXECUTABLE" AND NOT target MATCHES "^sim_" AND NOT "stele_guarded" IN_LIST libraries)
+            if(type STREQUAL "EXECUTABLE" AND NOT target MATCHES "^sim_")
                 add_dependencies(unit_programs ${target})
             endif()
         endforeach()

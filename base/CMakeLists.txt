@@ -27,6 +27,13 @@ stele_module(base
         vfs.c
     DEPS PkgConfig::ISAL)
 
+# The switch of the guards (guard.h) is a global, so it stays outside the core's archives.
+if(STELE_MUTATIONS)
+    add_library(stele_mutation STATIC test/mutation.c)
+    target_link_libraries(stele_mutation PRIVATE stele_flags)
+    target_link_libraries(stele_base PUBLIC stele_mutation)
+endif()
+
 if(NOT STELE_BUILD_TESTS)
     return()
 endif()
@@ -40,8 +47,6 @@ target_link_libraries(stele_test_support PRIVATE stele_flags PUBLIC stele::base 
 
 stele_test(test/test_address.c)
 stele_test(test/test_budget.c)
-target_sources(base_budget PRIVATE budget.c) # with the guards that can be off
-target_compile_definitions(base_budget PRIVATE STELE_MUTATIONS)
 stele_test(test/test_cursor.c)
 stele_test(test/test_err.c)
 stele_test(test/test_timing_wheel.c)

@@ -107,8 +107,6 @@ stele_test(test/test_format.c DEPS stele::cli)
 stele_test(test/test_input.c DEPS stele::cli)
 stele_test(test/test_line.c DEPS stele::cli)
 stele_test(test/test_move_check.c DEPS stele::cli)
-target_sources(cli_move_check PRIVATE cluster/move_check.c) # built anew, with the guards that can be off
-target_compile_definitions(cli_move_check PRIVATE STELE_MUTATIONS)
 stele_test(test/test_outcomes.c DEPS stele::cli)
 stele_test(test/test_output.c DEPS stele::cli)
 stele_test(test/test_plan_file.c DEPS stele::cli)

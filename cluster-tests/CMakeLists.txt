@@ -67,13 +67,8 @@ add_test(NAME sim_config_piped COMMAND bash -c [[exec "$0" --seeds 2 --jobs 1 --
 set_tests_properties(sim_config sim_config_piped sim_config_clients sim_config_partitions sim_config_strict
                      PROPERTIES LABELS sim TIMEOUT 600)
 
-# The same with guards that can be switched off (replication/guard.h), and what test_mutations.sh finds with each.
-if(TARGET stele_guarded)
-    add_executable(sim_mutations sim/cluster/sim_cluster.c ../client/core/coordinator_link.c
-        ../client/producer/transactor_steps.c)
-    target_compile_definitions(sim_mutations PRIVATE STELE_MUTATIONS)
-    target_link_libraries(sim_mutations PRIVATE stele_flags stele_guarded sim_cluster_objects)
-    set_target_properties(sim_mutations PROPERTIES OUTPUT_NAME stele-sim-mutations)
+# What the tests find with each guard switched off (base/guard.h).
+if(STELE_MUTATIONS)
     set(test_mutations ${CMAKE_CURRENT_SOURCE_DIR}/sim/test_mutations.sh)
     add_test(NAME sim_mutations COMMAND ${test_mutations} --quick ${CMAKE_BINARY_DIR}/bin)
     set_tests_properties(sim_mutations PROPERTIES LABELS sim TIMEOUT 1500 COST 1000 PROCESSORS 2) # long: start it first
@@ -81,83 +76,7 @@ if(TARGET stele_guarded)
     set_tests_properties(sim_mutations_long PROPERTIES LABELS long TIMEOUT 7200 PROCESSORS 2)
 endif()
 
-# What befell others (each says what and what is right), in a few worlds each; and what is said with the guard off that
-# stands against it (0: no single guard does), in one of a few worlds more.
-foreach(scenario
-    "s01-watermark 15 D5|G1:.*loses.committed"
-    "s02-power 36 D5"
-    "s03-two-elections 13 D11"
-    "s04-rewound 15 D2"
-    "s05-empty-joiner 10 it.is.so:.*B.in-sync"
-    "s06-last-in-sync 25 D13:.the.ELR"
-    "s07-cut-off-controller 27 nodes.do.not.stop"
-    "s08-slow-leader 0 -"
-    "s09-directory 0 -"
-    "s16-pause-and-kill 8 records->end_offset"
-    "s17-membership 18 K8|K16"
-    "s18-seen-and-cut 2 acknowledged"
-    "s19-empty-voter 0 -"
-    "s20-taken-out 0 -"
-    "s21-unreadable 0 -"
-    "s22-write-fails 0 -"
-    "s23-full 0 -"
-    "s24-rot 0 - 20"
-    "s25-metadata-rot 0 -"
-    "s26-rack 15 D5"
-    "s27-majority-without 21 K7"
-    "s28-too-early 21 K7"
-    "s29-forgotten 18 K8"
-    "s33-left-behind 0 -"
-    "s35-uncommitted 21 K7"
-    "s42-deaf 0 -"
-    "s43-replaced-voters 28 any.controls"
-    "s44-wrong-clock 30 D31"
-    "s45-lost-files 31 D5|D7|D21"
-    "s46-remount 36 D5"
-    "s47-away-past-tombstones 44 it.is.so:.*REPLICA_REFILLS"
-    "s48-fill-over-gaps 0 -"
-    "s49-one-after-the-other 31 D5|D7|D21"
-    "s50-back-first 36 D5"
-    "s51-hole-at-the-end 0 -"
-    "s52-backup-overlaps 0 -"
-    "s53-unreadable-sectors 0 -"
-    "s54-idle-segment 37 REPLICA_REPAIRED"
-    "s55-damaged-and-eligible 33 it.is.so:.*A.leads"
-    "s56-refetch-interrupted 0 -"
-    "s57-epoch-too-high 0 -"
-    "s58-base-offset-served 0 -"
-    "s59-none-intact 0 -"
-    "s60-lost-everywhere 0 -"
-    "s61-cleaned-and-forced 0 -"
-    "s62-late-marker 251 ST5|ST6 1"
-    "s63-late-admission 245 ST5|ST9 1"
-    "s64-lost-decision 60 ST5 1"
-    "s65-commits-without-power 540 ST11"
-    "s66-commit-after-metadata-failure 0 -"
-    "s70-stalls 0 -"
-    "s71-flapping 0 - 2"
-    "s72-cut-off-leader 0 -"
-    "s73-cut-transactions 570 L13 1"
-    "s74-stalled-transactions 0 - 2"
-    "b07-read-in-the-rack 0 -"
-    "b22-lost-answer 11 D2|D11")
-    string(REPLACE " " ";" scenario ${scenario})
-    list(GET scenario 0 name)
-    list(GET scenario 1 guard)
-    list(GET scenario 2 failure)
-    set(worlds 4)
-    list(LENGTH scenario words)
-    if(words GREATER 3)
-        list(GET scenario 3 worlds)
-    endif()
-    set(arguments --script ${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios/${name}.script)
-    add_test(NAME sim_scenario_${name} COMMAND sim_cluster ${arguments} --seeds ${worlds})
-    set_tests_properties(sim_scenario_${name} PROPERTIES LABELS sim TIMEOUT 600)
-    if(TARGET stele_guarded AND guard GREATER 0)
-        add_test(NAME sim_scenario_${name}_off COMMAND sim_mutations --mutation ${guard} ${arguments} --seeds 60 --failures 1)
-        set_tests_properties(sim_scenario_${name}_off PROPERTIES LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION ${failure})
-    endif()
-endforeach()
+include(sim/scenarios.cmake)
 
 add_test(NAME sim_migration COMMAND sim_cluster --config ${CMAKE_CURRENT_SOURCE_DIR}/sim/migration.conf --seeds 8)
 set_tests_properties(sim_migration PROPERTIES LABELS sim TIMEOUT 600)
@@ -195,116 +114,41 @@ target_link_libraries(sim_log_damage PRIVATE stele_flags stele_one_partition)
 add_test(NAME sim_log_damage COMMAND sim_log_damage --share 17)
 set_tests_properties(sim_log_damage PROPERTIES LABELS sim TIMEOUT 900)
 stele_test(test/test_cluster_file_loss.c DEPS stele_one_partition TIMEOUT 600)
-if(TARGET stele_guarded)
-    add_executable(file_loss_guarded test/test_cluster_file_loss.c)
-    target_compile_definitions(file_loss_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(file_loss_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-endif()
 stele_test(test/test_cluster_disks.c DEPS stele_one_partition)
-if(TARGET stele_guarded)
-    add_executable(disks_guarded test/test_cluster_disks.c)
-    target_compile_definitions(disks_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(disks_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-endif()
 stele_test(test/test_cluster_coordinator.c DEPS stele_one_partition)
 stele_test(test/test_cluster_transactions.c DEPS stele_one_partition stele_node_world)
-if(TARGET stele_guarded)
-    add_executable(txn_service_guarded test/test_cluster_transactions.c)
-    target_compile_definitions(txn_service_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(txn_service_guarded PRIVATE stele_flags stele_guarded stele_one_partition stele_node_world)
-endif()
 stele_test(test/test_cluster_routed_call.c DEPS stele_one_partition)
-if(TARGET stele_guarded)
-    add_executable(routed_call_guarded test/test_cluster_routed_call.c)
-    target_compile_definitions(routed_call_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(routed_call_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-endif()
 foreach(name backup restore tier_chains tier_reads)
     stele_test(test/test_cluster_${name}.c DEPS stele_one_partition)
-    if(TARGET stele_guarded)
-        add_executable(${name}_guarded test/test_cluster_${name}.c)
-        target_compile_definitions(${name}_guarded PRIVATE STELE_MUTATIONS)
-        target_link_libraries(${name}_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-    endif()
 endforeach()
-if(TARGET stele_guarded)
-    target_sources(tier_reads_guarded PRIVATE ${PROJECT_SOURCE_DIR}/storage/log/evicted.c
-                                              ${PROJECT_SOURCE_DIR}/storage/log/log_tiered.c
-                                              ${PROJECT_SOURCE_DIR}/storage/log/producer_state.c)
-endif()
 stele_test(test/test_cluster_request_time.c DEPS stele_one_partition)
 stele_test(test/test_cluster_compacted_repair.c DEPS stele_one_partition)
-if(TARGET stele_guarded)
-    add_executable(compacted_repair_guarded test/test_cluster_compacted_repair.c)
-    target_compile_definitions(compacted_repair_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(compacted_repair_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-endif()
 stele_test(test/test_cluster_compaction.c DEPS stele_one_partition)
 target_sources(cluster-tests_cluster_compaction PRIVATE ../node/test/keyed_log.c)
-if(TARGET stele_guarded)
-    add_executable(compaction_guarded test/test_cluster_compaction.c ../node/test/keyed_log.c)
-    target_compile_definitions(compaction_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(compaction_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-endif()
 stele_test(test/test_cluster_forward.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_group_client.c DEPS stele_one_partition)
 stele_test(test/test_cluster_membership.c DEPS stele_one_partition TIMEOUT 600)
-if(TARGET stele_guarded)
-    add_executable(membership_guarded test/test_cluster_membership.c)
-    target_compile_definitions(membership_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(membership_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-endif()
 stele_test(test/test_cluster_elections.c DEPS stele_one_partition)
-if(TARGET stele_guarded)
-    add_executable(elections_guarded test/test_cluster_elections.c)
-    target_compile_definitions(elections_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(elections_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-endif()
 stele_test(test/test_cluster_memory.c DEPS stele_one_partition)
 stele_test(test/test_cluster_metrics.c DEPS stele_one_partition)
 stele_test(test/test_cluster_failover_wait.c DEPS stele_one_partition)
 stele_test(test/test_cluster_links.c DEPS stele_one_partition)
-if(TARGET stele_guarded)
-    add_executable(links_guarded test/test_cluster_links.c)
-    target_compile_definitions(links_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(links_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-endif()
 stele_test(test/test_cluster_min_isr.c DEPS stele_one_partition)
 stele_test(test/test_cluster_cordon.c DEPS stele_one_partition)
 stele_test(test/test_cluster_topic_defaults.c DEPS stele_one_partition)
 stele_test(test/test_cluster_replicas.c DEPS stele_one_partition)
 stele_test(test/test_cluster_repair.c DEPS stele_one_partition)
 stele_test(test/test_cluster_quarantine.c DEPS stele_one_partition)
-if(TARGET stele_guarded)
-    add_executable(quarantine_guarded test/test_cluster_quarantine.c)
-    target_compile_definitions(quarantine_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(quarantine_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-endif()
 stele_test(test/test_cluster_sasl.c DEPS stele_one_partition)
 stele_test(test/test_cluster_scrub.c DEPS stele_one_partition)
 stele_test(test/test_cluster_retention.c DEPS stele_one_partition)
 stele_test(test/test_cluster_uploads.c DEPS stele_one_partition)
 target_sources(cluster-tests_cluster_uploads PRIVATE test/uploaded_partition.c ../node/test/keyed_log.c)
-if(TARGET stele_guarded)
-    add_executable(uploads_guarded test/test_cluster_uploads.c test/uploaded_partition.c ../node/test/keyed_log.c)
-    target_compile_definitions(uploads_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(uploads_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-endif()
 stele_test(test/test_cluster_share.c DEPS stele_one_partition)
 target_sources(cluster-tests_cluster_share PRIVATE test/uploaded_partition.c ../node/test/keyed_log.c)
-if(TARGET stele_guarded)
-    add_executable(share_guarded test/test_cluster_share.c test/uploaded_partition.c ../node/test/keyed_log.c)
-    target_compile_definitions(share_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(share_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-endif()
 stele_test(test/test_cluster_in_sync.c DEPS stele_one_partition)
 stele_test(test/test_cluster_throttle.c DEPS stele_one_partition)
 stele_test(test/test_cluster_fetch_limits.c DEPS stele_one_partition)
-if(TARGET stele_guarded)
-    add_executable(fetch_limits_guarded test/test_cluster_fetch_limits.c)
-    target_compile_definitions(fetch_limits_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(fetch_limits_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
-endif()
 stele_test(test/test_cluster_topics.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_voters.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_frozen.c DEPS stele_cluster_nodes stele_test_support)

@@ -79,29 +79,16 @@ stele_fuzz(test/fuzz_consumer_protocol.c DEPS stele_group_machine CORPUS test/co
 stele_fuzz(test/fuzz_replay.c DEPS stele_group_machine CORPUS test/corpus/replay)
 stele_fuzz(test/fuzz_share_window.c DEPS stele::coordinator stele_test_support CORPUS test/corpus/share_window)
 
-# These tests have their own copies of the files with guards, which their argument can switch off.
-add_library(stele_group_guards OBJECT
-    classic/classic_join.c classic/classic_members.c classic/classic_rebalance.c classic/classic_requests.c
-    classic/classic_store.c common/ledger.c consumer/heartbeat.c consumer/migration.c consumer/mixed_requests.c
-    consumer/share_heartbeat.c groups/describe.c groups/groups.c members/members.c members/ownership.c
-    offsets/markers.c offsets/offsets.c offsets/pending.c offsets/share_state.c share/window.c)
-target_compile_definitions(stele_group_guards PUBLIC STELE_MUTATIONS)
-target_link_libraries(stele_group_guards PRIVATE stele_flags stele::proto)
-stele_test(test/test_budgets.c DEPS stele_group_guards stele_group_machine)
-stele_test(test/test_classic.c DEPS stele_group_guards stele_group_machine)
-stele_test(test/test_membership.c DEPS stele_group_guards stele_group_machine)
-stele_test(test/test_migration.c DEPS stele_group_guards stele_group_machine)
-stele_test(test/test_model.c DEPS stele_group_guards stele_group_machine)
-stele_test(test/test_offsets.c DEPS stele_group_guards stele_group_machine)
-stele_test(test/test_share_groups.c DEPS stele_group_guards stele_group_machine)
-stele_test(test/test_share_window.c DEPS stele_group_guards stele_group_machine)
+stele_test(test/test_budgets.c DEPS stele_group_machine)
+stele_test(test/test_classic.c DEPS stele_group_machine)
+stele_test(test/test_membership.c DEPS stele_group_machine)
+stele_test(test/test_migration.c DEPS stele_group_machine)
+stele_test(test/test_model.c DEPS stele_group_machine)
+stele_test(test/test_offsets.c DEPS stele_group_machine)
+stele_test(test/test_share_groups.c DEPS stele_group_machine)
+stele_test(test/test_share_window.c DEPS stele_group_machine)
 
 add_library(stele_txn_rig STATIC test/txn_model.c test/txn_rig.c)
 target_link_libraries(stele_txn_rig PRIVATE stele_flags PUBLIC stele_test_support stele::coordinator)
 stele_fuzz(test/fuzz_txn_replay.c DEPS stele_txn_rig CORPUS test/corpus/txn_replay)
-add_library(stele_txn_guards OBJECT
-    transactions/txn_add.c transactions/txn_end.c transactions/txn_expiry.c transactions/txn_init.c
-    transactions/txn_lifecycle.c transactions/txn_step.c transactions/txn_store.c)
-target_compile_definitions(stele_txn_guards PUBLIC STELE_MUTATIONS)
-target_link_libraries(stele_txn_guards PRIVATE stele_flags stele::proto)
-stele_test(test/test_transactions.c DEPS stele_txn_guards stele_txn_rig)
+stele_test(test/test_transactions.c DEPS stele_txn_rig)

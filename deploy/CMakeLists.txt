@@ -24,15 +24,19 @@ add_library(stele::stele ALIAS stele_shared)
 # One object in which only the public names are left, so that a program's own names cannot meet ours.
 set(static ${PROJECT_BINARY_DIR}/lib/libstele.a)
 set(object ${CMAKE_CURRENT_BINARY_DIR}/libstele.o)
+if(STELE_MUTATIONS)
+    set(mutation $<TARGET_FILE:stele_mutation>)
+endif()
 add_custom_command(OUTPUT ${static}
     COMMAND ${CMAKE_COMMAND} -E make_directory ${PROJECT_BINARY_DIR}/lib
     COMMAND ${CMAKE_C_COMPILER} -r -nostdlib -o ${object} $<TARGET_OBJECTS:stele_client>
         $<TARGET_OBJECTS:stele_host_client> -Wl,--start-group $<TARGET_FILE:stele_proto>
-        $<TARGET_FILE:proto_messages> $<TARGET_FILE:stele_base> -Wl,--end-group
+        $<TARGET_FILE:proto_messages> $<TARGET_FILE:stele_base> ${mutation} -Wl,--end-group
     COMMAND ${CMAKE_OBJCOPY} --localize-hidden ${object}
     COMMAND ${CMAKE_COMMAND} -E rm -f ${static}
     COMMAND ${CMAKE_AR} rcs ${static} ${object}
     DEPENDS stele_client stele_host_client $<TARGET_OBJECTS:stele_host_client> stele_proto proto_messages stele_base
+        ${mutation}
     COMMAND_EXPAND_LISTS VERBATIM)
 add_custom_target(stele_static ALL DEPENDS ${static})
 add_library(stele_archive INTERFACE)

@@ -66,8 +66,6 @@ stele_test(test/test_codec.c DEPS stele::proto)
 stele_test(test/test_frame.c DEPS stele::proto)
 stele_test(test/test_kafka_codec.c DEPS stele::proto)
 stele_test(test/test_link_login.c DEPS stele::proto)
-target_sources(proto_link_login PRIVATE bearer_client.c link.c link_login.c) # with guards that can be off
-target_compile_definitions(proto_link_login PRIVATE STELE_MUTATIONS)
 stele_test(test/test_sasl.c DEPS stele::proto)
 add_test(NAME proto_lz4_symbols COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test/test_lz4_symbols.sh
     $<TARGET_FILE:stele_proto> ${CMAKE_C_COMPILER} ${LZ4_CFLAGS})

@@ -37,44 +37,26 @@ target_link_libraries(stele_replication_test PRIVATE stele_flags stele_test_supp
 stele_test(test/test_alter_partition.c DEPS stele_replication_test stele::replication)
 stele_test(test/test_clock_check.c DEPS stele::replication)
 stele_test(test/test_compaction.c DEPS stele::replication)
-target_sources(replication_compaction PRIVATE compaction.c follower.c leader.c) # with the guards that can be off
-target_compile_definitions(replication_compaction PRIVATE STELE_MUTATIONS)
 stele_test(test/test_election.c DEPS stele_replication_test stele::replication)
 stele_test(test/test_fetch_session.c DEPS stele::replication)
-target_sources(replication_fetch_session PRIVATE fetch_stream.c) # built anew, with the guards that can be off
-target_compile_definitions(replication_fetch_session PRIVATE STELE_MUTATIONS)
 stele_test(test/test_follower.c DEPS stele::replication)
 stele_test(test/test_election_scan.c DEPS stele_replication_test stele::replication)
 stele_test(test/test_log_choice.c DEPS stele_replication_test stele::replication)
-target_sources(replication_log_choice PRIVATE log_choice.c) # built anew, with the guards that can be off
-target_compile_definitions(replication_log_choice PRIVATE STELE_MUTATIONS)
 stele_test(test/test_membership_model.c DEPS stele::replication)
-target_sources(replication_membership_model PRIVATE node_life.c) # built anew, with the guards that can be off
-target_compile_definitions(replication_membership_model PRIVATE STELE_MUTATIONS)
 stele_test(test/test_mirror.c DEPS stele::replication)
-target_sources(replication_mirror PRIVATE mirror.c) # built anew, with the guards that can be off
-target_compile_definitions(replication_mirror PRIVATE STELE_MUTATIONS)
 stele_test(test/test_node_life.c DEPS stele::replication)
-target_sources(replication_node_life PRIVATE node_life.c) # built anew, with the guards that can be off
-target_compile_definitions(replication_node_life PRIVATE STELE_MUTATIONS)
 stele_test(test/test_leader.c DEPS stele::replication)
-target_sources(replication_leader PRIVATE leader.c leader_isr.c) # built anew, with the guards that can be off
-target_compile_definitions(replication_leader PRIVATE STELE_MUTATIONS)
 stele_test(test/test_placement.c DEPS stele::replication)
+stele_test(test/test_quorum.c DEPS stele::replication)
 stele_test(test/test_registry.c DEPS stele::replication)
 stele_test(test/test_types.c DEPS stele::replication)
 
-# The model world compiles the machines itself, with guards that can be switched off (guard.h).
+# The models of a partition and of the quorum switch guards off and read the marks of what was reached (guard.h).
+if(NOT STELE_MUTATIONS)
+    return()
+endif()
+
 add_library(partition_world OBJECT
-    alter_partition.c
-    compaction.c
-    election.c
-    fetch_stream.c
-    follower.c
-    leader.c
-    leader_isr.c
-    reassignment.c
-    types.c
     test/partition_check.c
     test/partition_clients.c
     test/partition_controller.c
@@ -83,11 +65,8 @@ add_library(partition_world OBJECT
     test/partition_node.c
     test/partition_rules.c
     test/partition_run.c)
-target_compile_definitions(partition_world PRIVATE STELE_MUTATIONS STELE_DCHECKS)
-target_compile_options(partition_world PRIVATE -O2)
-target_link_libraries(partition_world PRIVATE stele_flags PUBLIC stele_base)
+target_link_libraries(partition_world PRIVATE stele_flags PUBLIC stele::replication)
 add_executable(partition_sim test/partition_sim.c)
-target_compile_definitions(partition_sim PRIVATE STELE_MUTATIONS)
 target_link_libraries(partition_sim PRIVATE stele_flags partition_world)
 add_test(NAME sim_partition COMMAND partition_sim)
 add_test(NAME sim_partition_mutations COMMAND partition_sim --mutations)
@@ -96,23 +75,10 @@ add_test(NAME sim_partition_long COMMAND partition_sim --seeds 1000000 30000)
 set_tests_properties(sim_partition_long PROPERTIES LABELS long TIMEOUT 7200)
 stele_test(test/test_partition_scenarios.c DEPS partition_world)
 
-# The machine of the quorum in a model world, with guards that can be switched off and marks of what was reached.
-add_library(stele_quorum_world STATIC
-    quorum.c
-    quorum_follower.c
-    quorum_leader.c
-    quorum_role.c
-    quorum_vote.c
-    quorum_voters.c
-    test/quorum_world.c
-    test/quorum_world_check.c
-    test/quorum_world_log.c
-    types.c)
-target_compile_definitions(stele_quorum_world PUBLIC STELE_MUTATIONS)
-target_link_libraries(stele_quorum_world PRIVATE stele_flags PUBLIC stele::base)
+add_library(stele_quorum_world STATIC test/quorum_world.c test/quorum_world_check.c test/quorum_world_log.c)
+target_link_libraries(stele_quorum_world PRIVATE stele_flags PUBLIC stele::replication)
 add_executable(quorum_world test/quorum_world_run.c)
 target_link_libraries(quorum_world PRIVATE stele_flags stele_quorum_world)
-stele_test(test/test_quorum.c DEPS stele::replication)
 stele_test(test/test_quorum_scenarios.c DEPS stele_quorum_world)
 add_test(NAME replication_quorum_world COMMAND quorum_world --seeds 80)
 foreach(mutation 16 17 18 19 20 21 27)

@@ -118,12 +118,8 @@ stele_test(test/test_cleaner_failures.c DEPS stele_clean_world)
 stele_test(test/test_election_file.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_epoch_cache.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_evicted.c DEPS stele_clean_world)
-target_sources(storage_evicted PRIVATE cleaner/clean_producers.c log/log_retry.c log/producer_pool.c log/producer_state.c)
-target_compile_definitions(storage_evicted PRIVATE STELE_MUTATIONS) # their guards can be off
 stele_test(test/test_explain.c DEPS stele_log_world)
 stele_test(test/test_export.c DEPS stele_clean_world)
-target_sources(storage_export PRIVATE log/log_export.c log/log_trim.c log/retention.c)
-target_compile_definitions(storage_export PRIVATE STELE_MUTATIONS) # their guards can be off
 stele_test(test/test_file_cache.c DEPS stele_storage_test_support)
 stele_test(test/test_history.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_log_allocations.c DEPS stele::storage stele_disk_files)
@@ -140,8 +136,6 @@ stele_test(test/test_moved_file.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_offset_index.c DEPS stele_storage_test_support)
 stele_test(test/test_offset_map.c DEPS stele::storage)
 stele_test(test/test_piece.c DEPS stele::storage)
-target_sources(storage_piece PRIVATE piece/piece_footer.c piece/piece_search.c piece/piece_writer.c)
-target_compile_definitions(storage_piece PRIVATE STELE_MUTATIONS) # their guards can be off
 stele_test(test/test_producer_state.c DEPS stele::storage)
 stele_test(test/test_recent_growth.c DEPS stele_log_world)
 stele_test(test/test_recover.c DEPS stele_log_world)
@@ -152,26 +146,8 @@ stele_test(test/test_resync.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_retention.c DEPS stele::storage)
 stele_test(test/test_rot.c DEPS stele_log_world)
 stele_test(test/test_salvage.c DEPS stele_clean_world)
-target_sources(storage_salvage PRIVATE inspect/salvage_plan.c inspect/salvage_scan.c) # with the guards that can be off
-target_compile_definitions(storage_salvage PRIVATE STELE_MUTATIONS)
 stele_test(test/test_segment.c DEPS stele_storage_test_support)
 stele_test(test/test_set_aside.c DEPS stele_log_world)
-# Tests with the guards of storage that can be switched off (base/guard.h), for cluster-tests/sim/test_mutations.sh.
-if(STELE_DCHECKS AND NOT STELE_SANITIZE)
-    add_library(stele_storage_guarded OBJECT cleaner/clean_choose.c cleaner/clean_producers.c log/log.c log/log_aborted.c
-        log/log_doubt.c log/log_extent.c log/log_read.c log/log_trim.c log/log_txn_check.c log/swap.c recovery/recover.c
-        recovery/recover_compaction.c recovery/recover_epochs.c recovery/recover_missing.c recovery/recover_scan.c
-        recovery/set_aside.c cleaner/clean_reader.c dirs/log_dirs_identity.c files/identity_files.c
-        dirs/log_dirs_manifest.c dirs/log_dirs_open.c files/log_state.c files/manifest.c
-        files/manifest_files.c log/log_scrub.c log/log_sums.c)
-    target_compile_definitions(stele_storage_guarded PUBLIC STELE_MUTATIONS)
-    target_link_libraries(stele_storage_guarded PRIVATE stele_flags stele::storage)
-    foreach(name aborted log_sums manifest rot set_aside swap)
-        add_executable(${name}_guarded test/test_${name}.c)
-        target_link_libraries(${name}_guarded PRIVATE stele_flags stele_storage_guarded stele_clean_world
-            stele_disk_files)
-    endforeach()
-endif()
 stele_test(test/test_swap.c DEPS stele_log_world)
 stele_test(test/test_txn_index.c DEPS stele_storage_test_support)
 stele_test(test/test_validate.c DEPS stele::storage)

@@ -1,13 +1,10 @@
 /* Budgets, and how the limit treats stored memory. */
-#include "base/guard.h"
 #include "base/mem_cache.h"
 #include "base/test/support.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 static void test_the_limit_never_fails_stored_memory_and_leaves_some_to_the_rest(void **state)
 {
@@ -261,9 +258,8 @@ static void test_a_cache_is_bounded_and_takes_no_odd_block(void **state)
     stele_test_mem_check_empty(&test);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_limit_never_fails_stored_memory_and_leaves_some_to_the_rest),
         cmocka_unit_test(test_compression_leaves_room_for_requests),

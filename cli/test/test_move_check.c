@@ -1,12 +1,9 @@
 /* Which changes of the cluster outdate a planned reassignment. `cli_move_check N` runs it with guard N off. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "cli/cluster/move_check.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 static const int32_t from[] = {1, 2}, to[] = {1, 3}, moving[] = {1, 3, 2}, other[] = {2, 1, 4};
 static const struct stele_partition_wish wish = {.topic = "t", .replicas = to, .replica_count = 2};
@@ -131,7 +128,7 @@ static void test_a_move_that_is_never_seen(void **unused)
     assert_int_equal(follow(trace, STELE_MOVE_UNSEEN_US), STELE_MOVE_OVERRULED);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_changes_of_the_partition),
@@ -139,6 +136,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_move_that_was_seen),
         cmocka_unit_test(test_a_move_that_is_never_seen),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

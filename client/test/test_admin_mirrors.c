@@ -1,12 +1,9 @@
 /* The admin calls on mirrors, against the mirror "m" of the topic "t". test_mirror_compare.c covers the batches. */
-#include "base/guard.h"
 #include "client/test/peer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 static const struct stele_setting quick[] = {{"request.timeout.ms", "2000"}, {NULL, NULL}};
 
@@ -314,7 +311,7 @@ static void test_memory(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_changes, set_up, tear_down),
@@ -324,6 +321,5 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(test_verify_waits_for_a_quota, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_memory, set_up, tear_down),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,8 +3,7 @@
  * A log is written as batches with spaces between them, and each record takes the next offset:
  *   a      a record with the key "a"        A   a tombstone for that key        .   a record that compaction removed
  *   1:ab   a batch of producer 1's transaction     1+ and 1-   its COMMIT and ABORT markers     1.   a removed marker
- * A batch without records is left out. The optional argument is the number of a guard to switch off. */
-#include "base/guard.h"
+ * A batch without records is left out. */
 #include "base/test/support.h"
 #include "client/mirror/mirror_compare.h"
 
@@ -14,8 +13,6 @@
 #include <string.h>
 
 enum { LOG_BYTES = 1 << 15, BATCHES_MAX = 256, TEXT_BYTES = 1024 };
-
-int stele_mutation;
 
 struct log {
     uint8_t bytes[LOG_BYTES];
@@ -450,7 +447,7 @@ static void test_the_copy_gives_an_epoch_to_a_batch_without_one(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_copy_gives_an_epoch_to_a_batch_without_one),
@@ -466,7 +463,6 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_random_histories),
         cmocka_unit_test(test_each_allocation_may_fail),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     stele_test_mem_init(&mem);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,8 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-int stele_mutation;
-
 #define ONCE                                                                                                           \
     {                                                                                                                  \
         "enable.idempotence", "true"                                                                                   \
@@ -742,9 +740,8 @@ static void test_no_allocation_per_record(void **state)
     stele_client_free(client);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_once, producer_world_set_up, producer_world_tear_down),
 #define WORLD_TEST(test) cmocka_unit_test_setup_teardown(test, producer_world_set_up, producer_world_tear_down)

@@ -6,8 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-int stele_mutation;
-
 enum { LOCK_MS = 3000 };
 
 static struct peer peer;
@@ -220,7 +218,7 @@ static void test_the_end_of_a_session_fails_its_acknowledgements(void **state)
     assert_int_equal(stele_share_consumer_commit(consumer, 0).code, 0);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_only_acquired_records_are_returned_and_gaps_are_reported, begin, end),
@@ -231,6 +229,5 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(test_a_close_releases_only_the_records_that_were_returned, begin, end),
         cmocka_unit_test_setup_teardown(test_the_end_of_a_session_fails_its_acknowledgements, begin, end),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,9 @@
-/* Transactors and transaction administration, against a small model of a coordinator. An argument switches off a
- * guard. */
+/* Transactors and transaction administration, against a small model of a coordinator. */
 #include "client/test/peer_group.h"
-
-#include "base/guard.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 #define MANUAL GROUP_SETTINGS({"enable.auto.commit", "false"}, {"isolation.level", "read_committed"})
 
@@ -911,9 +906,8 @@ static void test_list_describe_and_abort(void **state)
     expect_log("init -1; node 2 aborts 500 4 6 at 70; ");
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_a_commit_needs_no_sleep_and_one_request),

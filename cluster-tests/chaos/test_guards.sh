@@ -4,13 +4,13 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 [ -f build/dev/build.ninja ] || cmake --preset dev >/dev/null
-cmake --build build/dev --target steled_guarded stele stele_shared
+cmake --build build/dev --target steled stele stele_shared
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 run() { # GUARD OPTION...: sets `status`
     status=0
-    STELE_MUTATION=$1 cluster-tests/chaos/run.sh --programs build/dev/bin --steled build/dev/bin/steled_guarded \
+    STELE_MUTATION=$1 cluster-tests/chaos/run.sh --programs build/dev/bin \
         --copiers --seed 1 --rate 30 "${@:2}" | tee "$work/output" || status=$?
     [ "$status" != 77 ] || exit 77
 }

@@ -6,7 +6,7 @@ python3 - <<'PYTHON'
 import glob, os, re, subprocess, sys
 
 table = open("docs/dev/scenarios.md").read()
-cmake = "".join(open(name).read() for name in glob.glob("*/CMakeLists.txt"))
+cmake = "".join(open(name).read() for name in glob.glob("*/CMakeLists.txt") + glob.glob("cluster-tests/sim/*.cmake"))
 checks = open("tools/test.sh").read() + open("tools/test-long.sh").read() + cmake
 sources = {}
 for folder in set(glob.glob("*/")) - {"build/"}:  # Docker's layers there hold copies of the tree

@@ -86,10 +86,12 @@ def list_errors(listed: set[int], rows: list[Row]) -> Iterator[str]:
         yield f"M{guard} is in {LIST}, but no source has that guard"
 
 
-def run(programs: Path, program: str, *arguments: object, test: str = "", aborts: bool = True) -> tuple[int, str]:
-    """Returns the exit status and the output. With `aborts`, cmocka aborts at the first failure."""
-    command = [str(programs / ("stele-sim-mutations" if program in CLUSTER_RUNS else program)), *map(str, arguments)]
-    environment = {**os.environ, "STELE_TEST": test, "CMOCKA_TEST_ABORT": str(int(aborts))}
+def run(
+    programs: Path, program: str, *arguments: object, test: str = "", guard: int = 0, aborts: bool = True
+) -> tuple[int, str]:
+    """Returns the exit status and the output. `guard` is off. With `aborts`, cmocka aborts at the first failure."""
+    command = [str(programs / ("stele-sim" if program in CLUSTER_RUNS else program)), *map(str, arguments)]
+    environment = {**os.environ, "STELE_TEST": test, "STELE_MUTATION": str(guard), "CMOCKA_TEST_ABORT": str(int(aborts))}
     result = subprocess.run(
         command, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
     )
@@ -105,7 +107,7 @@ def failing_seed(programs: Path, row: Row) -> int | None:
     if row.test:
         # The coordinator's model prints its seed after the test has returned.
         aborts = row.program != "coordinator_model"
-        status, output = run(programs, row.program, row.guard, test=row.test, aborts=aborts)
+        status, output = run(programs, row.program, test=row.test, guard=row.guard, aborts=aborts)
         has_failed = status == -signal.SIGABRT if aborts else status != 0
         if not has_failed or tests_marked("RUN", output) != [row.test] or tests_marked("OK", output):
             return None

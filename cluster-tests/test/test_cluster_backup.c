@@ -1,5 +1,4 @@
 /* The controller's uploads of metadata snapshots, on three whole nodes. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 
@@ -100,7 +99,7 @@ static void test_a_node_is_freed_during_an_upload(void **state)
     cluster_nodes_start(&cluster);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_snapshots_follow_the_uploads, set_up, tear_down),
@@ -108,11 +107,5 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(test_a_hanging_upload_does_not_delay_a_stop, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_node_is_freed_during_an_upload, set_up, tear_down),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

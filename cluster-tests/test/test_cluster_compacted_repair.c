@@ -1,10 +1,8 @@
-/* Repair and moves of compacted logs: every key keeps its latest value, and no deleted key returns.
- * In the build with guards that can be switched off, an argument names the guard. */
+/* Repair and moves of compacted logs: every key keeps its latest value, and no deleted key returns. */
 #include "base/test/support.h"
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/test/one_partition.h"
 #include "proto/record_batch.h"
-#include "replication/guard.h"
 #include "storage/log/log_compaction.h"
 
 #include <stdio.h>
@@ -630,7 +628,7 @@ static void test_stale_copy_is_not_resumed(void **unused)
     end();
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tombstones_are_gone),
@@ -649,11 +647,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_no_cleaning_during_a_move),
         cmocka_unit_test(test_stale_copy_is_not_resumed),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

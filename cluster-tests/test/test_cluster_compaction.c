@@ -1,10 +1,8 @@
-/* Replicas compact independently, and still agree on the latest value of every key.
- * In the build with guards that can be switched off, an argument names the guard. */
+/* Replicas compact independently, and still agree on the latest value of every key. */
 #include "base/test/support.h"
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/test/one_partition.h"
 #include "node/test/keyed_log.h"
-#include "replication/guard.h"
 #include "storage/log/log_compaction.h"
 
 #include <stdlib.h>
@@ -520,7 +518,7 @@ static void test_filling_replica_frees_its_full_disk(void **unused)
     end();
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_idle_replicas_remove_values_and_tombstones),
@@ -539,11 +537,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_filling_replica_frees_its_full_disk),
         cmocka_unit_test(test_corrupt_base_offset_is_not_copied_as_a_gap),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

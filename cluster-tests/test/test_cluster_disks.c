@@ -1,5 +1,4 @@
 /* Full and hung disks in a cluster of three nodes. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 #include "storage/dirs/log_dirs.h"
@@ -547,7 +546,7 @@ static void test_timeout_is_a_setting(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_full_leader_hands_over_and_returns),
@@ -568,11 +567,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_first_directory_fails_at_the_registration),
         cmocka_unit_test(test_timeout_is_a_setting),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,4 @@
 /* How long the cluster is without a controller when disks are slow or nodes stall. All times are simulated. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 
@@ -187,7 +186,7 @@ static void test_the_fetch_timeout_is_a_setting(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_all_disks_are_slow),
@@ -198,11 +197,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_writes_resume_after_a_silent_controller),
         cmocka_unit_test(test_the_fetch_timeout_is_a_setting),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

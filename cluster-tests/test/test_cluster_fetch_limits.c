@@ -1,6 +1,5 @@
 /* The limits of a replica fetch: batches that do not fit them, and the window of a stream; and the shard that serves a
- * consumer. With guards that can be switched off, the argument is the number of the one that is off. */
-#include "base/guard.h"
+ * consumer. */
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 
@@ -502,7 +501,7 @@ static void test_writes_share_responses_on_a_fast_network(void **unused)
     end();
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_batches_above_the_partition_limit),
@@ -520,11 +519,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_consumers_move_to_their_partition_while_shards_stay_balanced),
         cmocka_unit_test(test_an_idle_session_remains_a_reader_of_its_follower),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,8 @@
-/* One replica loses files or unsynced data, and no committed record is lost with it.
- * In the build with guards that can be switched off, an argument names the guard. */
+/* One replica loses files or unsynced data, and no committed record is lost with it. */
 #include "base/test/support.h"
 #include "cluster-tests/sim/runtime/cluster_log.h"
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/test/one_partition.h"
-#include "replication/guard.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -775,7 +773,7 @@ static void test_lost_manifest_is_written_at_once(void **unused)
     tear_down();
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_waits_for_the_complete_replica),
@@ -802,11 +800,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_only_replica),
         cmocka_unit_test(test_every_loss),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

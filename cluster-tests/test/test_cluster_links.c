@@ -1,6 +1,5 @@
 /* What nodes do and report when the links between them are cut. Time is virtual. The gaps in writes are measured by
  * cluster-tests/sim/cluster/cluster_stalls.h. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 
@@ -193,7 +192,7 @@ static void test_a_node_that_is_freed_does_not_go_on_with_its_stop(void **state)
     end();
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_idle_follower_leaves_and_returns),
@@ -205,11 +204,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_an_idle_cluster_replaces_no_connection),
         cmocka_unit_test(test_a_node_that_is_freed_does_not_go_on_with_its_stop),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,4 @@
-/* Nodes move to other addresses, join through one address, grow from a single node, and recover from one survivor.
- * In the build with guards that can be switched off, an argument names the guard. */
-#include "base/guard.h"
+/* Nodes move to other addresses, join through one address, grow from a single node, and recover from one survivor. */
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 #include "node/quorum/quorum_recovery.h"
@@ -696,7 +694,7 @@ static void test_internal_topics_get_three_replicas_while_a_voter_is_removed(voi
     end();
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_nodes_move),
@@ -719,11 +717,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_topics_are_created_while_a_node_is_stopped),
         cmocka_unit_test(test_internal_topics_get_three_replicas_while_a_voter_is_removed),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

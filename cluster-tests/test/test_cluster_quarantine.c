@@ -1,9 +1,8 @@
 /* A log with a hole never follows: it waits untouched for an intact leader, sets its segments aside, and gives each up
- * only for a synced replacement. In the build with guards that can be switched off, an argument names the guard. */
+ * only for a synced replacement. */
 #include "base/test/support.h"
 #include "cluster-tests/sim/runtime/cluster_log.h"
 #include "cluster-tests/test/one_partition.h"
-#include "replication/guard.h"
 #include "storage/files/checkpoint.h"
 
 #include <stdio.h>
@@ -847,7 +846,7 @@ static void test_operator_chooses_between_two_last_copies(void **unused)
     end();
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_refetches_from_the_damage_on),
@@ -877,16 +876,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_duplicate_is_offline_until_one_is_moved_away),
         cmocka_unit_test(test_unreadable_id_without_a_manifest_is_offline),
         cmocka_unit_test(test_operator_chooses_between_two_last_copies),
-#ifndef STELE_MUTATIONS
         cmocka_unit_test(test_crash_at_every_step),
-#endif
     };
-#ifdef STELE_MUTATIONS
-    (void)test_crash_at_every_step;
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

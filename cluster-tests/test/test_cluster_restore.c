@@ -3,7 +3,6 @@
  * A log is spelled with one character for each offset: . is a plain record, 1 and 2 are records in transactions of
  * those producers, C commits that of 1, A aborts that of 2, and _ has no record. | ends a piece. A digit from 3 on is
  * a commit of that offset in __consumer_offsets. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/sim/runtime/sim_bucket.h"
 #include "cluster-tests/sim/runtime/sim_disk.h"
@@ -706,7 +705,7 @@ static void test_memory_runs_out(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
@@ -729,11 +728,5 @@ int main(int argc, char **argv)
         TEST(test_a_crash_leaves_all_or_nothing),
         TEST(test_memory_runs_out),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

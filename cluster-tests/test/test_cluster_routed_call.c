@@ -1,5 +1,4 @@
 /* Routed calls, visits of the shards and pending work, on three nodes. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 #include "node/call/routed_call.h"
@@ -464,7 +463,7 @@ static void test_a_stop_tells_all_work_and_waits_for_the_awaited(void **state)
     end();
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_shard_reaches_every_node),
@@ -482,11 +481,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_visit_that_begins_again_comes_once_more),
         cmocka_unit_test(test_a_stop_tells_all_work_and_waits_for_the_awaited),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

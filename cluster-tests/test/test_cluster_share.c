@@ -1,6 +1,5 @@
 /* A share group on three nodes: records that only the bucket has, a leader whose metadata lags, and an unclean
  * election. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/uploaded_partition.h"
 #include "proto/record_batch.h"
@@ -472,13 +471,8 @@ static void test_an_unclean_election_truncates_the_window(void **state)
     assert_true(result->acquired[1].first_offset == 3 && result->acquired[1].last_offset == 6);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#endif
-    (void)argc;
-    (void)argv;
 #define TEST(name) cmocka_unit_test_teardown(name, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_a_group_reads_the_bucket_and_then_the_local_log),

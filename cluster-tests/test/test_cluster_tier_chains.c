@@ -1,6 +1,5 @@
 /* The reader of node/tier/ on chains that the test writes itself: deep catalogues, small blocks, gaps, batches without
  * records, and timestamps out of order. A list of all records is the model. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 #include "node/tier/tier_time.h"
@@ -410,13 +409,8 @@ static void test_stalled_readers_do_not_stop_others(void **state)
         stele_buf_unref(held[i]);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#endif
-    (void)argc;
-    (void)argv;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_reads_pass_gaps_and_list_aborts),

@@ -1,5 +1,4 @@
 /* Fetch and ListOffsets on a tiered partition whose records only the bucket has, 30 ms away. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 
@@ -564,13 +563,8 @@ static void test_the_lag_of_an_offset_in_the_bucket(void **state)
     bucket.faults.held_ops = 0;
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#endif
-    (void)argc;
-    (void)argv;
 #define TEST(name) cmocka_unit_test_teardown(name, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_a_consumer_sees_one_log),

@@ -1,5 +1,4 @@
 /* The transaction coordinator on three nodes and on one: admissions, markers, held requests and failover. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 #include "node/coordinator/txn_service.h"
@@ -1386,7 +1385,7 @@ static void test_a_client_cannot_use_up_the_reserve(void **state)
     end();
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_topic_is_not_deleted_by_older_metadata),
@@ -1422,11 +1421,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_transactions_end_on_full_disks),
         cmocka_unit_test(test_a_client_cannot_use_up_the_reserve),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

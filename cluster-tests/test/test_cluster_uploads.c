@@ -1,6 +1,5 @@
 /* The write path of tiered storage and backups on three nodes: uploads, commits, retention and the deletion of objects.
- * In the build with guards that can be switched off, an argument names the guard. */
-#include "base/guard.h"
+ */
 #include "base/test/support.h"
 #include "cluster-tests/test/uploaded_partition.h"
 #include "node/controller/active_tiers.h"
@@ -1313,7 +1312,7 @@ static void test_another_bucket_gets_no_snapshot_and_ends_no_purge(void **state)
     end_with_bucket();
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_local_segments_go_only_after_their_upload),
@@ -1361,11 +1360,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_an_emptied_bucket_is_used_again_with_a_new_marker),
         cmocka_unit_test(test_another_bucket_gets_no_snapshot_and_ends_no_purge),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,5 @@
 /* The memory budgets for groups and offsets: a greedy client is refused, and everyone else is served. */
 #include "base/cursor.h"
-#include "base/guard.h"
 #include "coordinator/test/classic_consumer.h"
 
 #include <stdio.h>
@@ -8,8 +7,6 @@
 #include <string.h>
 
 enum { BUDGET = 1 << 20, WIDE = 20000, ATTEMPTS_MAX = 20000, SESSION_MAX_MS = RETENTION_MS };
-
-int stele_mutation;
 
 static struct stele_group_ledgers ledgers;
 static char filler[1 << 20];
@@ -598,9 +595,8 @@ static void test_pending_offsets_count_and_their_markers_are_never_refused(void 
     assert_int_equal(pend(machine, 3, "steady", 0), STELE_INVALID_COMMIT_OFFSET_SIZE);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_greedy_client_of_each_kind_leaves_room_for_others),

@@ -1,6 +1,5 @@
-/* The classic protocol: examples, a seeded model, and failing allocations. The argument switches a guard off. */
+/* The classic protocol: examples, a seeded model, and failing allocations. */
 #include "base/cursor.h"
-#include "base/guard.h"
 #include "coordinator/classic.h"
 #include "coordinator/common/records.h"
 #include "coordinator/test/consumer.h"
@@ -8,8 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 enum { PARTITIONS = 6, CLIENTS = 5, REBALANCE_MS = 20000, SEEDS = 100, PAYLOAD_BYTES = 64 };
 
@@ -624,9 +621,8 @@ static void test_every_allocation_can_fail(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_a_rebalance_goes_through_its_phases),

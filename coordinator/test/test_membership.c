@@ -1,12 +1,9 @@
-/* Joining, leaving, handing over partitions, timeouts and waiters. The argument switches a guard off. */
-#include "base/guard.h"
+/* Joining, leaving, handing over partitions, timeouts and waiters. */
 #include "coordinator/test/consumer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 static void expect_cause(struct machine *machine, const char *cause, const char *detail)
 {
@@ -666,9 +663,8 @@ static void test_a_large_group_settles_with_few_records(void **state)
     test_free(all);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, machine_setup, machine_teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_a_partition_moves_only_after_its_owner_has_released_it),

@@ -1,13 +1,9 @@
-/* Changing a live group's protocol: examples and failing allocations. test_model.c has the seeded runs. The argument
- * switches a guard off. */
-#include "base/guard.h"
+/* Changing a live group's protocol: examples and failing allocations. test_model.c has the seeded runs. */
 #include "coordinator/test/classic_consumer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 enum { PARTITIONS = 6, APPS = 3 };
 
@@ -508,9 +504,8 @@ static void test_every_allocation_can_fail(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_an_upgrade_leaves_an_eager_member_its_partitions),

@@ -1,16 +1,13 @@
 /* Seeded runs of one group: consumers start, stop, crash, stall and commit, messages are lost and delayed, topics
  * change, and the coordinator reloads from a compacted log. In the later seeds, consumers also restart with the
  * classic protocol, so that the group is upgraded and downgraded.
- * A second model interleaves plain and transactional commits. With an argument, that guard is off. */
-#include "base/guard.h"
+ * A second model interleaves plain and transactional commits. */
 #include "coordinator/test/classic_consumer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 enum { NATIVE_SEEDS = 200, SEEDS = 500, STEPS = 600, CLIENTS = 5, DELAYED = 4, TOPICS = 3, PARTITIONS = 8 };
 
@@ -746,9 +743,8 @@ static void test_every_allocation_can_fail(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_seeds), cmocka_unit_test(test_transaction_seeds),
                                        cmocka_unit_test(test_every_allocation_can_fail)};
     int failures = cmocka_run_group_tests_name("model", tests, NULL, NULL);

@@ -1,12 +1,9 @@
-/* Committing, fetching, deleting and expiring offsets. With an argument, that guard is off. */
-#include "base/guard.h"
+/* Committing, fetching, deleting and expiring offsets. */
 #include "coordinator/test/classic_consumer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 static struct stele_commit_partition at(const char *topic, int32_t partition, int64_t offset)
 {
@@ -827,9 +824,8 @@ static void test_pending_offsets_have_limits(void **state)
     assert_int_equal(stele_groups_count(machine->groups).offsets, STELE_GROUP_OFFSETS_MAX);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, machine_setup, machine_teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_groups_are_routed_as_in_kafka),

@@ -1,13 +1,10 @@
 /* Share groups in the group machine: members, the assignment, and the stored windows. */
-#include "base/guard.h"
 #include "coordinator/share/window.h"
 #include "coordinator/test/consumer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 /* Offset 0 of the window waits for its second delivery, and offset 1 is finished. */
 static const uint8_t window[] = {0, 0, 0, 0, 0, 0, 0, 2, 0x01, 2, 0x20};
@@ -361,9 +358,8 @@ static void test_a_window_grows_only_within_the_budget(void **state)
     assert_ok(send_state(machine, request).err);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, machine_setup, machine_teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_every_partition_has_a_member_throughout),

@@ -1,12 +1,9 @@
 /* The window of a share group: each rule by an example, and the guarantee against a model under random events. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "coordinator/share/window.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 enum { A = 1, B = 2, LOCK_MS = 1000, RANGES = 64 };
 
@@ -315,9 +312,8 @@ static void test_no_record_is_skipped_or_delivered_after_its_end(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
     const struct CMUnitTest tests[] = {
         TEST(test_a_record_has_one_holder),

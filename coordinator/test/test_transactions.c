@@ -1,13 +1,10 @@
-/* The transaction machine. The argument, if any, is the guard to switch off. */
-#include "base/guard.h"
+/* The transaction machine. */
 #include "coordinator/groups.h"
 #include "coordinator/test/txn_rig.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 #define assert_err(expression, name) assert_int_equal((expression), STELE_##name)
 #define assert_pair(producer, expected_id, expected_epoch)                                                             \
@@ -777,9 +774,8 @@ static void test_every_allocation_can_fail(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_set_up, rig_tear_down)
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     const struct CMUnitTest tests[] = {
         TEST(test_every_request_in_every_state),
         TEST(test_unknown_ids_and_producers),

@@ -10,8 +10,6 @@
 #include <stdlib.h>
 #include <time.h>
 
-int stele_mutation;
-
 #define ETAG "ETag: \"1\"\r\n"
 #define ERROR(code) "<?xml version=\"1.0\"?>\n<Error><Code>" code "</Code><Message>hush</Message></Error>"
 #define PAGE(more, objects)                                                                                            \
@@ -485,7 +483,7 @@ static void test_renewal(void **state)
     stele_aws_credentials_deinit(&credentials);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_put, setup, teardown),
@@ -505,6 +503,5 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(test_an_unusable_profile_is_named, setup_without_keys, teardown),
         cmocka_unit_test_setup_teardown(test_renewal, setup_without_keys, teardown),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

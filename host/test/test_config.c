@@ -13,8 +13,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-int stele_mutation;
-
 static struct stele_test_mem memory;
 static struct stele_node_config config;
 static char reports[1 << 16], work[64];
@@ -892,7 +890,7 @@ static void test_client_properties_of_mirrors(void **state)
     stele_mirror_clients_deinit(&clients);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_all_errors_are_reported),
@@ -925,6 +923,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_quorums_of_kafka_image),
         cmocka_unit_test(test_replication_keeps_its_tls_settings),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, enter, leave);
 }

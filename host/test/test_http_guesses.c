@@ -4,8 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-int stele_mutation;
-
 static struct stele_http_guesses guesses;
 
 static struct stele_http_attempt attempt_of(const char *address, uint8_t password)
@@ -48,9 +46,8 @@ static void test_a_guesser_has_one_request_at_a_time(void **state)
     assert_true(request("proxy", OTHER, 200, 0));
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_guesser_has_one_request_at_a_time)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,8 +14,6 @@
 #define CLAIMS ISSUED "'exp':2000,'sub':'alice'"
 #define HEADER "{'alg':'EdDSA','kid':'k'}"
 
-int stele_mutation;
-
 static struct stele_test_mem memory;
 static struct stele_arena arena;
 static struct stele_token_keys *keys;
@@ -304,9 +302,8 @@ static void test_groups(void **state)
     assert_refused(with_claims(signer_format(CLAIMS ",'groups':'%s denied'", many)), "more than 256");
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {TEST(test_every_algorithm),
                                        TEST(test_a_published_signature),

@@ -7,8 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-int stele_mutation;
-
 static struct {
     struct stele_tokens tokens;
     int64_t now_ms, lifetime_ms;
@@ -121,9 +119,8 @@ static void test_each_login_reads_the_file(void **state)
     assert_non_null(strstr(w.error.text, "regular file"));
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_token_is_kept_for_most_of_its_lifetime, begin, end),
         cmocka_unit_test_setup_teardown(test_a_token_is_used_through_an_outage, begin, end),

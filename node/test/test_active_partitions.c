@@ -1,6 +1,5 @@
 /* What the active controller makes of partitions when leaders and people ask: ALTER_PARTITION, ELECT_LEADERS, REASSIGN,
  * and the look for preferred leaders. The nodes 2 to 5 are only registered; they never come. */
-#include "base/guard.h"
 #include "node/controller/active.h"
 #include "node/node_struct.h"
 #include "node/test/node_world.h"
@@ -691,14 +690,8 @@ static void test_drop(void **state)
     end(&test);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_alter),
         cmocka_unit_test(test_alter_refused),

@@ -1,7 +1,6 @@
 /* The authorizer and the security tables, without a node. */
 #include "node/metadata/authorizer.h"
 
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "proto/acl.h"
 
@@ -476,13 +475,8 @@ static void test_every_allocation_can_fail(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#endif
-    (void)argc;
-    (void)argv;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_bindings_of_a_legacy_principal_count, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_only_an_allow_implies_operations, set_up, tear_down),

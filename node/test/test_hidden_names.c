@@ -1,6 +1,5 @@
 /* No response reveals a hidden name. Two nodes differ only in the names that a user may not see. Every request of
  * node/test/access_cases.def must get the same bytes from both, and they must have none of those names. */
-#include "base/guard.h"
 #include "node/access/access.h"
 #include "node/test/access_table.h"
 #include "node/test/world_pair.h"
@@ -449,13 +448,8 @@ static void test_a_classic_member_keeps_its_visible_topics(void **state)
     world_pair_free(twin.pair);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#endif
-    (void)argc;
-    (void)argv;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_super_user_sees_the_hidden_names),
         cmocka_unit_test(test_patterns_and_slices_do_not_find_hidden_names),

@@ -1,5 +1,4 @@
 /* What a mirror selects, between two single nodes: any group id, exclusions, and items that match nothing. */
-#include "base/guard.h"
 #include "node/mirror/definition/selection.h"
 #include "node/node_struct.h"
 #include "node/test/world_pair.h"
@@ -295,14 +294,8 @@ static void test_a_dry_run_counts_the_budget_like_the_creation(void **state)
     assert_int_equal(count_accepted(ACT(CREATE, .definition.topics = ".*")), promised);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_every_group_id_is_copied),

@@ -1,6 +1,5 @@
 /* The node's life: what a failed directory or log, a loss of power or a stop leaves behind. */
 #include "node/test/node_world.h"
-#include "replication/guard.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -386,14 +385,8 @@ static void test_an_early_unlink_is_no_damage_without_the_state_file(void **stat
     lose_state_after_an_unlink(false);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_directory_down),
         cmocka_unit_test(test_log_down),

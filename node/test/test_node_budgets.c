@@ -1,6 +1,5 @@
 /* Greedy clients at ten times the budgets for requests, connections and fetch sessions, beside a normal client. */
 #include "base/cursor.h"
-#include "base/guard.h"
 #include "node/net/session.h"
 #include "node/test/node_world_kafka.h"
 
@@ -387,14 +386,8 @@ static void test_consumers_beyond_the_budget_fetch_without_a_session(void **stat
     assert_int_equal(actions(STELE_BUDGET_SESSIONS, STELE_BUDGET_EVICTED), 1);
 }
 
-/* The argument is the guard to switch off. */
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#endif
-    (void)argc;
-    (void)argv;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
     const struct CMUnitTest tests[] = {
         TEST(test_slow_senders_delay_nobody_and_are_not_closed),

@@ -1,6 +1,5 @@
 /* Fetches: waiting for more and what ends it, how much one answer holds, what a reader may see. */
 #include "base/budget.h"
-#include "base/guard.h"
 #include "node/node_struct.h"
 #include "node/test/access_world.h"
 
@@ -798,15 +797,8 @@ static void test_an_idle_partition_loses_a_revoked_right(void **state)
     node_world_free(access.world);
 }
 
-/* The argument is the guard to switch off. */
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_idle_partition_is_read_when_the_request_changes),
         cmocka_unit_test(test_an_idle_partition_loses_a_revoked_right),

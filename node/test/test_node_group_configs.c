@@ -12,8 +12,6 @@
 
 enum { SET, DELETE, APPEND, SOURCE_DEFAULT = 5, SOURCE_GROUP = 8 };
 
-int stele_mutation;
-
 static struct node_world *world;
 static struct node_conn *conn;
 
@@ -177,7 +175,7 @@ static void test_a_topic_allows_dead_letters(void **state)
     assert_false(takes_letters());
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_configs_take_effect_and_survive_a_restart, begin, end),
@@ -186,6 +184,5 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(test_a_group_without_configs_is_forgotten_with_its_history, begin, end),
         cmocka_unit_test_setup_teardown(test_a_topic_allows_dead_letters, begin, end),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

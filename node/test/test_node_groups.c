@@ -1,5 +1,4 @@
 /* The coordinator runtime and the group handlers on one node with two data shards. */
-#include "base/guard.h"
 #include "coordinator/groups.h"
 #include "node/coordinator/group_markers.h"
 #include "node/core/txn_admission.h"
@@ -1013,7 +1012,7 @@ static void test_a_waiting_record_does_not_hold_up_a_marker(void **state)
     end();
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_first_use_creates_a_protected_topic),
@@ -1042,11 +1041,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_every_allocation_may_fail),
         cmocka_unit_test(test_a_waiting_record_does_not_hold_up_a_marker),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

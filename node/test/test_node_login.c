@@ -1,6 +1,5 @@
 /* SASL and client certificates on a node: both protocols, the limits before authentication, and managing users. */
 #include "base/cursor.h"
-#include "base/guard.h"
 #include "base/test/secret_watch.h"
 #include "node/net/session.h"
 #include "node/test/node_world_kafka.h"
@@ -756,14 +755,8 @@ static void test_every_allocation_may_fail(void **state)
     }
 }
 
-/* The argument is the guard to switch off. */
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#endif
-    (void)argc;
-    (void)argv;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_mechanism_and_framing),
         cmocka_unit_test(test_a_failure_does_not_tell_whether_the_user_exists),

@@ -1,6 +1,5 @@
 /* The comparison of a mirror's two sides, between two single nodes: each change of either side that it must find, and
- * what a promotion and a failover do about it. The optional argument is the number of a guard to switch off. */
-#include "base/guard.h"
+ * what a promotion and a failover do about it. */
 #include "node/access/access.h"
 #include "node/node_struct.h"
 #include "node/partition/partition_struct.h"
@@ -746,14 +745,8 @@ static void test_a_comparison_ends_at_any_step(void **unused)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_change_is_found),
         cmocka_unit_test(test_a_healthy_mirror_names_what_it_leaves_out),

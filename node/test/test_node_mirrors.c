@@ -1,5 +1,4 @@
 /* What the controller does for mirrors, between two single nodes: definitions, polls, promotion and fail-back. */
-#include "base/guard.h"
 #include "node/controller/mirror_states.h"
 #include "node/mirror/definition/topic_configs.h"
 #include "node/node_struct.h"
@@ -1997,14 +1996,8 @@ static void test_the_source_has_a_quota(void **unused)
     world_pair_free(test.pair);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_reports_are_fenced),
         cmocka_unit_test(test_elections_keep_the_state),

@@ -1,5 +1,4 @@
 /* OAUTHBEARER on a node: the exchange in both protocols, key sets, re-authentication, and groups in ACLs. */
-#include "base/guard.h"
 #include "base/http.h"
 #include "base/settings_scope.h"
 #include "base/test/secret_watch.h"
@@ -719,13 +718,8 @@ static void test_every_allocation_may_fail(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#endif
-    (void)argc;
-    (void)argv;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {TEST(test_kafkas_exchange),
                                        TEST(test_a_refusal_after_handshake_version_0),

@@ -1,5 +1,4 @@
-/* The leader's side of transactions, with the test as their coordinator. An argument names a guard to disable. */
-#include "base/guard.h"
+/* The leader's side of transactions, with the test as their coordinator. */
 #include "node/core/txn_admission.h"
 #include "node/node_struct.h"
 #include "node/observe/observe.h"
@@ -1103,14 +1102,8 @@ static void test_the_only_replica_loses_a_marker(void **state)
     node_world_free(the.world);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_order),
         cmocka_unit_test(test_refusals),

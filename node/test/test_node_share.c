@@ -1,5 +1,4 @@
 /* Share groups on one node with two data shards: sessions, windows, their writes, and dead letters. */
-#include "base/guard.h"
 #include "node/node_struct.h"
 #include "node/test/access_world.h"
 #include "node/test/node_world_kafka.h"
@@ -1163,7 +1162,7 @@ static void test_a_failed_allocation_a_close_a_crash_or_a_stop_at_any_step_leaks
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
     const struct CMUnitTest tests[] = {
@@ -1203,11 +1202,5 @@ int main(int argc, char **argv)
         TEST(test_kafka_clients_and_tools),
         cmocka_unit_test(test_a_failed_allocation_a_close_a_crash_or_a_stop_at_any_step_leaks_nothing),
     };
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

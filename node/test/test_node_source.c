@@ -1,5 +1,4 @@
 /* The client of a mirror's source, against a scripted broker. */
-#include "base/guard.h"
 #include "node/core/context.h"
 #include "node/mirror/inventory/group_reader.h"
 #include "node/test/fake_source.h"
@@ -409,14 +408,8 @@ static void test_a_group_that_no_broker_lists_is_read_or_is_an_error(void **stat
     stele_source_release(source);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_brokers_are_found_through_any_bootstrap_address),

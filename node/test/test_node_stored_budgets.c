@@ -1,5 +1,4 @@
 /* The budgets for producer state and for metadata. */
-#include "base/guard.h"
 #include "node/node_struct.h"
 #include "node/partition/partition_struct.h"
 #include "node/test/node_world_kafka.h"
@@ -545,14 +544,8 @@ static void segments_and_indexes_slow_down_at_the_budget(void **state)
     assert_true(growth_with("index.interval.bytes", "0", "1GiB") > 64 << 10);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_flood_evicts_only_its_own_kind),
         cmocka_unit_test(the_longest_idle_producers_go_on_whichever_shard),

@@ -1,12 +1,9 @@
-/* The decisions of the uploader that its tests on a cluster do not reach. An argument names a guard to switch off. */
-#include "base/guard.h"
+/* The decisions of the uploader that its tests on a cluster do not reach. */
 #include "base/test/support.h"
 #include "node/upload/sweep.h"
 #include "node/upload/upload_plan.h"
 
 #include <stdlib.h>
-
-int stele_mutation;
 
 static struct stele_log_config config;
 static struct stele_tier_record tier;
@@ -223,7 +220,7 @@ static void test_a_backup_of_an_earlier_cluster_is_replaced(void **state)
     assert_true(plan.is_new_chain && plan.uploads && plan.from == tier.start_offset);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_an_open_transaction_is_not_uploaded, set_up),
@@ -238,6 +235,5 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup(test_a_deletion_waits_for_the_next_metadata_backup, set_up),
         cmocka_unit_test_setup(test_a_backup_of_an_earlier_cluster_is_replaced, set_up),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

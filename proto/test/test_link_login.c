@@ -1,5 +1,4 @@
 /* A link that authenticates, against a scripted node. */
-#include "base/guard.h"
 #include "base/test/secret_watch.h"
 #include "proto/bearer_client.h"
 #include "proto/frame.h"
@@ -11,8 +10,6 @@
 #include <stdlib.h>
 
 #define PASSWORD "correct.horse" /* also the right token */
-
-int stele_mutation;
 
 enum script { HONEST, WRONG_SIGNATURE, NO_CHALLENGE, STARTING };
 
@@ -464,9 +461,8 @@ static void test_every_allocation_may_fail(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_calls_wait_for_the_exchange),
         cmocka_unit_test(test_a_failed_call_may_cancel_another),

@@ -11,7 +11,6 @@
 #include "partition_world.h"
 #include "replication/guard.h"
 
-int stele_mutation = 0;
 static struct pw_world the_world;
 
 /* An assertion that fails ends the seed, not the program. */

@@ -6,8 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-int stele_mutation;
-
 void world_break(struct world *world, const char *invariant, const char *format, ...)
 {
     if (world->broken != NULL) {

@@ -4,9 +4,6 @@
 #ifndef STELE_REPLICATION_TEST_QUORUM_WORLD_H
 #define STELE_REPLICATION_TEST_QUORUM_WORLD_H
 
-#ifndef STELE_MUTATIONS
-#define STELE_MUTATIONS
-#endif
 #include "base/prng.h"
 #include "replication/quorum_internal.h"
 

@@ -1,14 +1,10 @@
-/* The rules of replication/compaction.h in the leader and follower machines. An argument names a guard to switch off.
- */
+/* The rules of replication/compaction.h in the leader and follower machines. */
 #include "base/test/support.h"
 #include "replication/fetch_session.h"
 #include "replication/follower.h"
-#include "replication/guard.h"
 #include "replication/leader.h"
 
 #include <stdlib.h>
-
-int stele_mutation;
 
 enum { A = 1, B = 2, C = 3, D = 4, EPOCH = 5, LEADER_END = 200 };
 
@@ -354,7 +350,7 @@ static void test_incremental_session_sends_a_new_minimum(void **state)
     assert_false(stele_fetch_session_settle(&entry, &answer, false));
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_gap_only_below_the_leaders_mark),
@@ -371,6 +367,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_every_assigned_replica_holds_tombstones),
         cmocka_unit_test(test_incremental_session_sends_a_new_minimum),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,9 @@
-/* Fetch sessions and their streams, both sides. The argument is the number of a guard that is off. */
-#include "base/guard.h"
+/* Fetch sessions and their streams, both sides. */
 #include "base/test/support.h"
 #include "replication/fetch_session.h"
 #include "replication/fetch_stream.h"
 
 #include <stdlib.h>
-
-int stele_mutation;
 
 enum { PARTITIONS = 6 };
 
@@ -545,7 +542,7 @@ static void test_reader_rewinds_unless_it_took_everything(void **state)
         continues_after((struct stele_fetch_answer){.err = STELE_DAMAGED_RANGE, .diverging = {-1, -1}}, 10, 10));
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_session_takes_only_the_next_request),
@@ -562,6 +559,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_reader_takes_results_for_its_own_fetch),
         cmocka_unit_test(test_reader_rewinds_unless_it_took_everything),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,8 @@
 /* The leader machine, rule by rule. B numbers are past bugs of Kafka's that must not come back. */
-#include "base/guard.h"
 #include "base/test/support.h"
 #include "replication/leader.h"
 
 #include <stdlib.h>
-
-int stele_mutation;
 
 enum { A = 1, B = 2, C = 3, D = 4 }; /* A leads */
 
@@ -1058,9 +1055,8 @@ static void test_unsteady_follower_joins_only_when_needed(void **state)
     assert_int_equal(fixture.leader.isr_state, STELE_ISR_EXPAND);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_follower_that_was_silent_must_fetch_again),
         cmocka_unit_test(test_watermark_does_not_wait_for_a_backlog),

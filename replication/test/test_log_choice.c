@@ -1,12 +1,9 @@
 /* Which log wins an election with an empty ISR, and what an unclean election loses. */
 #include "replication/forced_election.h"
-#include "replication/guard.h"
 #include "replication/test/partition_text.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 enum { NODES = 3, OFFSETS_MAX = 16 };
 
@@ -215,10 +212,9 @@ static void test_synced(void **unused)
     assert_true(stele_log_choose(&state, logs.items, logs.count, STELE_CONSENT_NONE).is_synced);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_choice), cmocka_unit_test(test_incomplete_logs),
                                        cmocka_unit_test(test_loss), cmocka_unit_test(test_synced)};
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,9 +3,7 @@
  *
  *   an epoch belongs to one incarnation; a life that thinks it is registered is the registered one or a fenced past
  *   L11 a dead node is not active longer than a session after its death or the controller's start
- *   L10 when the faults stop, every live node comes to run and is active; who was asked to leave has left
- *
- * An argument is the number of a guard that is off (replication/guard.h): that must be noticed. */
+ *   L10 when the faults stop, every live node comes to run and is active; who was asked to leave has left */
 #include "base/test/support.h"
 #include "replication/guard.h"
 #include "replication/node_life.h"
@@ -13,8 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 enum {
     NODES = 4,
@@ -379,7 +375,7 @@ static void test_membership(void **state)
     memset(w, 0, sizeof *w);
     stele_test_mem_init(&w->mem);
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
-        if (stele_mutation != 0) {
+        if (!STELE_GUARD(1)) { /* mutations.py reads the seed that fails */
             print_message("seed %llu\n", (unsigned long long)seed + 1);
         }
         run(w, seed);
@@ -396,9 +392,8 @@ static void test_membership(void **state)
     test_free(w);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_membership)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,8 @@
-/* The machine of replication/mirror.h. An argument names a guard to switch off. */
+/* The machine of replication/mirror.h. */
 #include "base/test/support.h"
-#include "replication/guard.h"
 #include "replication/mirror.h"
 
 #include <stdlib.h>
-
-int stele_mutation;
 
 enum { LOCAL_EPOCH = 50, HOUR_MS = 3600000 };
 
@@ -379,7 +376,7 @@ static void test_a_truncation_waits_for_the_isr(void **state)
     assert_true(stele_copy_has_isr_truncated(&leader));
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_batches_wait_for_a_higher_local_epoch),
@@ -400,6 +397,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_steady_lag_is_measured_by_marks),
         cmocka_unit_test(test_bad_batches_stop_the_copy_after_retries),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

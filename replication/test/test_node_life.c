@@ -7,8 +7,6 @@
 
 #include <string.h>
 
-int stele_mutation;
-
 enum { HEARTBEAT_MS = 2000, LEAVE_MS = 30000, CONTROLLER = 3 };
 
 struct fixture {
@@ -146,6 +144,7 @@ static void test_foreign_answers(void **state)
     assert_true(f->life.request_id != 0);
 }
 
+#ifdef STELE_MUTATIONS
 /* With the guard off, the epoch of an earlier life is taken. */
 static void test_mutation_1(void **state)
 {
@@ -159,6 +158,7 @@ static void test_mutation_1(void **state)
     stele_mutation = 0;
     assert_int_equal(f->life.node_epoch, 40);
 }
+#endif
 
 /* Refusals that waiting does not mend end it; others are tried again, ever later, with some spread (4.3.10). */
 static void test_refusals(void **state)
@@ -395,19 +395,15 @@ static void test_awaited(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_start, setup),
-        cmocka_unit_test_setup(test_foreign_answers, setup),
+        cmocka_unit_test_setup(test_start, setup),          cmocka_unit_test_setup(test_foreign_answers, setup),
+#ifdef STELE_MUTATIONS
         cmocka_unit_test_setup(test_mutation_1, setup),
-        cmocka_unit_test_setup(test_refusals, setup),
-        cmocka_unit_test_setup(test_fenced_and_forgotten, setup),
-        cmocka_unit_test_setup(test_new_controller, setup),
-        cmocka_unit_test_setup(test_offline, setup),
-        cmocka_unit_test_setup(test_leave, setup),
-        cmocka_unit_test_setup(test_leave_unknown, setup),
-        cmocka_unit_test_setup(test_leave_silence, setup),
-        cmocka_unit_test_setup(test_duplicate, setup),
-        cmocka_unit_test_setup(test_shaken, setup),
-        cmocka_unit_test_setup(test_awaited, setup),
+#endif
+        cmocka_unit_test_setup(test_refusals, setup),       cmocka_unit_test_setup(test_fenced_and_forgotten, setup),
+        cmocka_unit_test_setup(test_new_controller, setup), cmocka_unit_test_setup(test_offline, setup),
+        cmocka_unit_test_setup(test_leave, setup),          cmocka_unit_test_setup(test_leave_unknown, setup),
+        cmocka_unit_test_setup(test_leave_silence, setup),  cmocka_unit_test_setup(test_duplicate, setup),
+        cmocka_unit_test_setup(test_shaken, setup),         cmocka_unit_test_setup(test_awaited, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

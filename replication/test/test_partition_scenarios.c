@@ -3,9 +3,7 @@
 #include "base/check.h"
 #include "base/test/support.h"
 #include "partition_world.h"
-#include "replication/guard.h"
 
-int stele_mutation = 0;
 static struct pw_world world;
 
 enum { A = 0, B = 1, C = 2 };

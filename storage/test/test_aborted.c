@@ -1,15 +1,10 @@
 /* What read_committed readers are told when a transaction index, a marker or a snapshot is lost or corrupt. */
-#include "base/guard.h"
 #include "storage/log/log_aborted.h"
 #include "storage/log/log_scrub.h"
 #include "storage/test/clean_world.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-#ifdef STELE_MUTATIONS
-int stele_mutation;
-#endif
 
 /* Segments begin at 0, 4, 11 and 13. Transactions cross the first two borders. */
 #define SCRIPT "x 3:a 3+ 3:b | 4:c 3- 3:d 3+ 3:e 3- 4:f | y 4- | z"
@@ -622,14 +617,8 @@ static void a_reset_clears_the_producers_also_on_replay(void **state)
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, clean_set_up, clean_tear_down)
 
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         CASE(a_wrong_index_is_rebuilt_before_it_is_used),
         CASE(a_wrong_index_differs_from_the_manifest),

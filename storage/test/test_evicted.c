@@ -1,12 +1,9 @@
 /* A log tells a retry from a first attempt after the producer's state has been evicted. */
-#include "base/guard.h"
 #include "storage/log/evicted.h"
 #include "storage/log/producer_pool.h"
 #include "storage/test/clean_world.h"
 
 #include <stdlib.h>
-
-int stele_mutation;
 
 enum { FIRST_ATTEMPT = -1, LONG_GAP = 20000 };
 
@@ -238,9 +235,8 @@ static void spans_cover_every_producer_also_without_memory(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_set_up, world_tear_down)
     const struct CMUnitTest tests[] = {
         TEST(retries_are_found_however_the_log_came_by_its_state),

@@ -1,12 +1,9 @@
-/* What a log gives to an upload, and what retention keeps for it. An argument names a guard to switch off. */
-#include "base/guard.h"
+/* What a log gives to an upload, and what retention keeps for it. */
 #include "storage/log/log_export.h"
 #include "storage/log/log_tiered.h"
 #include "storage/test/clean_world.h"
 
 #include <stdlib.h>
-
-int stele_mutation;
 
 struct exported {
     int64_t bytes, end_offset;
@@ -134,13 +131,12 @@ static void retention_stops_at_the_tiered_end(void **state)
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, clean_set_up, clean_tear_down)
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(every_batch_is_exported_once),      CASE(an_export_passes_gaps),
         CASE(aborts_come_from_the_batches),      CASE(a_corrupt_batch_becomes_damage),
         CASE(retention_stops_at_the_tiered_end),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,10 +4,6 @@
 
 #include <stdlib.h>
 
-#ifdef STELE_MUTATIONS
-int stele_mutation;
-#endif
-
 #define FIRST world_file(0, ".log")
 #define BACKUP ((struct path){"backup"})
 #define KEPT (BIT(1) | BIT(5) | BIT(10))
@@ -221,15 +217,8 @@ static void test_partial_sums_after_a_truncation(void **state)
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, world_set_up, world_tear_down)
 
-/* An argument switches that guard off (base/guard.h). */
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_base_offset_in_a_gap),
         TEST(test_segment_that_the_manifest_lacks),

@@ -11,10 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#ifdef STELE_MUTATIONS
-int stele_mutation;
-#endif
-
 #define FIRST "/a/" STELE_MANIFEST_FILE
 #define COPY "/a/" STELE_MANIFEST_COPY_FILE
 #define REPLICAS "/a/" STELE_REPLICA_CHECKPOINT_FILE
@@ -868,15 +864,8 @@ static void test_served_epoch_does_not_renew_old_copies(void **state)
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, world_set_up, world_tear_down)
 
-/* An argument switches that guard off (base/guard.h). */
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         TEST(test_kafka_checkpoints_are_not_read),
         TEST(test_unrecovered_log_keeps_the_cache_id),

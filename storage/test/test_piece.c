@@ -5,8 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-int stele_mutation;
-
 enum { PIECES_MAX = 200, OBJECT_BYTES_MAX = 8192, NOW_MS = 5000000 };
 
 struct object {
@@ -302,9 +300,8 @@ static void survives_every_failing_allocation(void **state)
     assert_true(at > 4);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(keys_have_one_spelling),          TEST(a_footer_indexes_blocks_and_aborts),

@@ -9,10 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#ifdef STELE_MUTATIONS
-int stele_mutation;
-#endif
-
 enum { RECORDS = 30, MANY = 60 };
 
 static int set_up(void **state)
@@ -1494,15 +1490,8 @@ static void test_known_hole_at_the_end_keeps_its_size(void **state)
     world_check_damaged(w, 22, 25);
 }
 
-/* An argument switches that guard off (base/guard.h). */
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         CASE(test_every_bit_of_a_batch),
         CASE(test_doubt_of_every_bit),

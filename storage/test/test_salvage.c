@@ -1,5 +1,4 @@
 /* Salvage: copies of one log are taken at different times, damaged, and put together again. */
-#include "base/guard.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/log_state.h"
 #include "storage/inspect/salvage.h"
@@ -10,8 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 enum { COPIES = 3, BATCHES_MAX = 256, LOG_BYTES_MAX = 1 << 17, SEEDS = 100 };
 #define OUT "out"
@@ -707,7 +704,7 @@ static void test_random_damage_of_compacted_copies(void **state)
 
 #define WORLD_TEST(test) cmocka_unit_test_setup_teardown(test, clean_set_up, clean_tear_down)
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         WORLD_TEST(test_copies_that_are_damaged_in_different_places_give_the_whole_log),
@@ -736,6 +733,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_random_damage),
         cmocka_unit_test(test_random_damage_of_compacted_copies),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,10 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#ifdef STELE_MUTATIONS
-int stele_mutation;
-#endif
-
 enum { END = 24 };
 
 static void fill(struct log_world *w)
@@ -685,15 +681,8 @@ static void test_a_restart_at_the_end_never_shortens_the_log(void **state)
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, world_set_up, world_tear_down)
 
-/* An argument switches that guard off (base/guard.h). */
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         TEST(test_refetch_from_the_first_damage),
         TEST(test_second_set_aside_keeps_the_first_copy),

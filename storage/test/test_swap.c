@@ -5,10 +5,6 @@
 
 #include <stdlib.h>
 
-#ifdef STELE_MUTATIONS
-int stele_mutation;
-#endif
-
 #define THIN (BIT(2) | BIT(3) | BIT(9) | BIT(15) | BIT(18))
 
 static void fill(struct log_world *w)
@@ -614,15 +610,8 @@ static void test_segments_that_are_copied_in_do_not_inherit_a_horizon(void **unu
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_set_up, world_tear_down)
 
-/* An argument switches that guard off (base/guard.h). */
-int main(int argc, char **argv)
+int main(void)
 {
-#ifdef STELE_MUTATIONS
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-#else
-    (void)argc;
-    (void)argv;
-#endif
     const struct CMUnitTest tests[] = {
         TEST(test_replaces_a_run_of_segments),
         TEST(test_an_empty_segment_keeps_the_log_start),

@@ -1,5 +1,4 @@
 /* What the takeover commands keep, and what they refuse. */
-#include "base/guard.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/compaction_file.h"
 #include "storage/files/manifest.h"
@@ -8,8 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-int stele_mutation;
 
 #define CONFIG(type_, subject_, name_, value_)                                                                         \
     ((struct kraft_record){                                                                                            \
@@ -721,7 +718,7 @@ static void test_undo_and_finish_are_killed(void **state)
     kill_everywhere(taken_over(KRAFT_4_4), FINISH, FINISH);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_metadata_carries_over),
@@ -752,6 +749,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_give_back_is_killed),
         cmocka_unit_test(test_undo_and_finish_are_killed),
     };
-    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
