@@ -164,7 +164,7 @@ class Hunt:
         done = {failure.key for failure in self.kept if failure.shrunk is not None}
         failure = min(waiting, key=lambda f: (f.key in done, f.version != self.simulators.version))
         share = SHRINK_SHARE / 2 if failure.key in done else SHRINK_SHARE
-        if self.shrink_cpu > share * (self.shrink_cpu + sum(self.cpu.values())) and (has_seeds or failure.key in done):
+        if has_seeds and self.shrink_cpu > share * (self.shrink_cpu + sum(self.cpu.values())):
             return None
         return self.shrink(failure, seconds)
 

@@ -65,12 +65,13 @@ class Process:
             LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGTERM)
             if os.getppid() != parent:
                 os._exit(1)
-            os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
 
         # A replay command has no sanitizer options either.
         environment = {name: value for name, value in os.environ.items() if not name.endswith("SAN_OPTIONS")}
+        # Popen waits for the exec, so a change of priority in prepare() would block the hunt on a busy machine.
+        argv = ["chrt", "--idle", "0", *command.argv]
         try:
-            self.popen = subprocess.Popen(command.argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            self.popen = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                           stderr=subprocess.PIPE, env=environment, preexec_fn=prepare)
         except (OSError, subprocess.SubprocessError) as error:
             raise HuntError(f"cannot run {command.argv[0]} at idle priority: {error}") from error
@@ -169,11 +170,9 @@ class Pool:
         return results[0]
 
     def close(self) -> None:
-        """Ends all commands. SIGTERM lets a build end its compilers."""
+        """Ends all commands, and does not wait until they get a core. SIGTERM lets a build end its compilers."""
         for process in self.processes:
             process.send_signal(signal.SIGTERM)
             process.send_signal(signal.SIGCONT)
-        for process in self.processes:
-            process.wait()
         self.processes.clear()
         self.selector.close()

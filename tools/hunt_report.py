@@ -53,6 +53,8 @@ def print_report(state: State, *, shows_all: bool) -> int:
                             by_mode=shows_all or version in versions[-VERSIONS_SHOWN:])
         if len(versions) != 1:
             lines += totals(state, "All commits", None)
+        if unfinished := state.db.execute("SELECT mode, seed FROM claims ORDER BY seed").fetchall():
+            lines.append("Running or left for the next hunt: " + ", ".join(f"{m} {seed}" for m, seed in unfinished))
         modes: dict[str, Counter[str]] = {}
         commits: dict[str, Counter[str]] = {}
         for key, version, mode, failed in state.db.execute("SELECT * FROM counts ORDER BY rowid"):
