@@ -135,7 +135,7 @@ void cluster_book_delivered(struct cluster *run, const struct stele_delivery *de
     if (record->acks != -1)
         return;
     if (!is_committed(book, record->topic, delivery->partition, delivery->offset, (int64_t)delivery->tag) &&
-        !record->is_lost)
+        !cluster_excuse(run, CLUSTER_EXCUSE_LOST_RECORD, record->is_lost))
         sim_world_fail(&run->world,
                        "D6: record %llu is acknowledged at offset %lld of %s-%d, which is not committed (up to %lld)",
                        (unsigned long long)delivery->tag, (long long)delivery->offset, topic->name, delivery->partition,
@@ -159,7 +159,7 @@ void cluster_book_read(struct cluster *run, const struct cluster_topic *it, cons
         sim_world_fail(&run->world, "offset %lld of %s-%d reads as what nobody sent", (long long)record->offset,
                        it->name, record->partition);
     bool is_committed = record->offset < partition->end_offset && partition->tags[record->offset] == tag;
-    if (!is_committed && !book->records[tag].is_lost)
+    if (!is_committed && !cluster_excuse(run, CLUSTER_EXCUSE_LOST_RECORD, book->records[tag].is_lost))
         sim_world_fail(&run->world, "D20: record %lld is read at offset %lld of %s-%d, which holds %lld (up to %lld)",
                        (long long)tag, (long long)record->offset, it->name, record->partition,
                        record->offset < partition->end_offset ? (long long)partition->tags[record->offset] : -1LL,
@@ -433,6 +433,7 @@ void cluster_book_commit(struct cluster *run, const struct cluster_commit *commi
 
 void cluster_book_deposed(struct cluster *run, const struct cluster_commit *commit)
 {
+    (void)cluster_excuse(run, CLUSTER_EXCUSE_DEPOSED, true);
     take_records(run, commit, true);
     cluster_book_excuse_spans(run, &commit->topic->partitions[commit->partition], commit->header.base_offset,
                               INT64_MAX);
@@ -471,19 +472,29 @@ void cluster_book_asked(struct cluster *run)
 }
 
 /* Retention sees only the records that compaction has left. */
-static bool is_expired(const struct cluster_topic *topic, const struct cluster_partition *partition,
-                       const struct cluster_start *start)
+static bool is_expired(const struct cluster_topic *topic, const struct cluster_partition *partition, int64_t below,
+                       int64_t limit_ms)
 {
-    const int64_t limit_ms = start->wall_ms - topic->retention_ms;
-    const struct cluster_batch *last = cluster_book_batch(partition, start->offset - 1);
+    const struct cluster_batch *last = cluster_book_batch(partition, below - 1);
     if (topic->keys.count == 0)
         return last != NULL && last->max_timestamp < limit_ms;
-    for (int64_t offset = start->offset - 1; offset >= partition->start_offset; offset--) {
+    for (int64_t offset = below - 1; offset >= partition->start_offset; offset--) {
         const struct cluster_keyed *keyed = cluster_book_keyed(partition, offset);
         if (keyed != NULL && !keyed->is_superseded && !keyed->is_tombstone)
             return keyed->timestamp < limit_ms;
     }
     return true;
+}
+
+bool cluster_book_may_retain_from(struct cluster *run, const struct cluster_topic *topic, int partition,
+                                  const struct cluster_start *start, struct cluster_retention limits)
+{
+    const struct cluster_partition *it = &topic->partitions[partition];
+    if (limits.bytes >= 0 && start->held_bytes >= limits.bytes)
+        return true;
+    return limits.ms >= 0 && is_expired(topic, it, start->offset, start->wall_ms - limits.ms) &&
+           (is_expired(topic, it, start->offset, sim_wall_ms(&run->world, 0) - limits.ms) ||
+            cluster_excuse(run, CLUSTER_EXCUSE_EARLY_RETENTION, true));
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): one level, since the inner call has no stale offsets */
@@ -492,20 +503,20 @@ void cluster_book_start(struct cluster *run, struct cluster_topic *topic, int pa
 {
     struct cluster_partition *it = &topic->partitions[partition];
     bool is_of_lost = it->was_forced && start->offset > it->end_offset; /* it does not know yet that it lost them */
-    if (start->offset <= it->start_offset || is_of_lost)
+    if (start->offset <= it->start_offset || cluster_excuse(run, CLUSTER_EXCUSE_DIVERGED, is_of_lost))
         return;
     const bool retains = !run->book.topics[topic->first].keys.never_deletes;
     bool is_asked = start->offset <= it->start_asked;
-    bool is_too_much = retains && topic->retention_bytes >= 0 && start->held_bytes >= topic->retention_bytes;
-    bool is_too_old = retains && topic->retention_ms >= 0 && is_expired(topic, it, start);
-    if (!is_asked && !is_too_much && !is_too_old && start->stale_count > 0) {
+    const struct cluster_retention limits = {.ms = topic->retention_ms, .bytes = topic->retention_bytes};
+    const bool is_allowed = is_asked || (retains && cluster_book_may_retain_from(run, topic, partition, start, limits));
+    if (!is_allowed && cluster_excuse(run, CLUSTER_EXCUSE_DIVERGED, start->stale_count > 0)) {
         /* The book has newer records at the stale offsets. Those are not deleted, so judge only the ones below. */
         const struct cluster_start shared = {
             .offset = start->offset - start->stale_count, .held_bytes = start->held_bytes, .wall_ms = start->wall_ms};
         cluster_book_start(run, topic, partition, &shared);
         return;
     }
-    if (!is_asked && !is_too_much && !is_too_old)
+    if (!is_allowed)
         sim_world_fail(&run->world, "D31: %s-%d begins at %lld, and nobody deleted more than up to %lld", topic->name,
                        partition, (long long)start->offset,
                        (long long)stele_max_i64(it->start_asked, it->start_offset));
@@ -597,7 +608,8 @@ void cluster_book_end(struct cluster *run)
         const struct cluster_record *record = &book->records[tag];
         if (record->fate != CLUSTER_ACKNOWLEDGED || record->acks == 0)
             continue;
-        if (record->acks == -1 && record->places == 0 && !record->is_lost)
+        if (record->acks == -1 && record->places == 0 &&
+            !cluster_excuse(run, CLUSTER_EXCUSE_LOST_RECORD, record->is_lost))
             sim_world_fail(&run->world, "D4: record %lld was acknowledged, and is not there", (long long)tag);
         if (record->acks == 1 && record->places == 0)
             cluster_reach(run, CLUSTER_POINT_TAIL_LOST);

@@ -232,6 +232,13 @@ const struct cluster_batch *cluster_book_batch(const struct cluster_partition *p
 /** Somebody asks that records be deleted, of whichever topic the name means when it comes; and got an answer. */
 void cluster_book_ask(struct cluster *run, const struct cluster_deletion *deletion);
 void cluster_book_asked(struct cluster *run);
+/** Limits of retention; -1: none. */
+struct cluster_retention {
+    int64_t ms, bytes;
+};
+/** Whether retention with these limits may have deleted all records below start->offset. */
+bool cluster_book_may_retain_from(struct cluster *run, const struct cluster_topic *topic, int partition,
+                                  const struct cluster_start *start, struct cluster_retention limits);
 /** A replica begins there; it must be allowed to. `held_bytes` are left in it, and the time is wall_ms. */
 void cluster_book_start(struct cluster *run, struct cluster_topic *topic, int partition,
                         const struct cluster_start *start);

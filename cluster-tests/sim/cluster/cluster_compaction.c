@@ -125,15 +125,16 @@ static bool read_replica(struct audit *audit, struct cluster_node *node, const s
                             .may_be_damaged = cluster_past_of(node, known->topic, known->number)->rot.to > 0 ||
                                               sim_disk_stats(node->server.disk)->rotten > 0};
     cluster_log_each(node->server.disk, stele_log_dir(log), take_batch, audit);
-    return !audit->may_be_damaged || !audit->is_damaged;
+    return !cluster_excuse(node->run, CLUSTER_EXCUSE_ROTTEN, audit->may_be_damaged && audit->is_damaged);
 }
 
 /* C4. A stepped or drifting clock may go unnoticed; one that is wrong by days must not. */
-static bool may_have_expired(const struct cluster *run, const struct cluster_topic *topic,
+static bool may_have_expired(struct cluster *run, const struct cluster_topic *topic,
                              const struct cluster_keyed *tombstone)
 {
     const int64_t age_ms = (sim_world_now_us(&run->world) - tombstone->committed_us) / 1000 + 2;
-    return age_ms >= topic->keys.delete_retention_ms || run->faults[CLUSTER_CLASS_CLOCK] > 0;
+    return age_ms >= topic->keys.delete_retention_ms ||
+           cluster_excuse(run, CLUSTER_EXCUSE_EARLY_PURGE, run->faults[CLUSTER_CLASS_CLOCK] > 0);
 }
 
 static void check_removed_tombstone(struct audit *audit, int64_t offset, struct cluster_keyed *tombstone)
@@ -229,8 +230,9 @@ void cluster_compaction_check_skipped(struct cluster_reader *reader, int32_t num
         /* A consumer that is slower than delete.retention.ms may miss a tombstone, but not one that was gone before. */
         const int64_t read = reader->last_read[number][keyed->key] - 1;
         const struct cluster_keyed *value = cluster_book_keyed(partition, read);
-        if (value != NULL && value->is_linked && !value->is_tombstone && !cluster_book_was_lost(partition, read) &&
-            read < offset && keyed->removed_us > 0 && keyed->removed_us < reader->assigned_us[number])
+        if (value != NULL && value->is_linked && !value->is_tombstone && read < offset && keyed->removed_us > 0 &&
+            keyed->removed_us < reader->assigned_us[number] &&
+            !cluster_excuse(run, CLUSTER_EXCUSE_LOST_RECORD, cluster_book_was_lost(partition, read)))
             sim_world_fail(&run->world, "C3: %s read k%d at offset %lld of %s-%d, and not its tombstone at %lld",
                            reader->name, (int)keyed->key, (long long)read, topic->name, number, (long long)offset);
     }

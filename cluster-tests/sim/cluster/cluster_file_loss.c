@@ -275,8 +275,7 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
         const bool is_checked = run->strict != NULL || !run->plan.frame.forces_nothing;
         const bool is_hidden = is_checked && !leaves_evidence(node, topic, number, dir, loss);
         if (is_hidden && (run->strict == NULL || !cluster_budget_allows_hidden_loss(node))) {
-            if (cluster_excuse(run, CLUSTER_EXCUSE_NO_HIDDEN_LOSS,
-                               has_file(node->server.disk, dir, "partition.metadata")))
+            if (has_file(node->server.disk, dir, "partition.metadata"))
                 reason = CLUSTER_SKIP_HIDDEN_LOSS;
             continue;
         }

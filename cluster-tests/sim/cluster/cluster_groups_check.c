@@ -329,6 +329,7 @@ static void note_loss(struct cluster *run, int64_t offset, int64_t end_offset, b
     if (!is_known && losses < (cluster_plan_founders(&run->plan) < 3 ? 1 : 2) && !groups->was_overruled)
         sim_world_fail(&run->world, "G1: %s loses committed offset %lld, though only %d nodes lost data since",
                        STELE_OFFSETS_TOPIC_NAME, (long long)offset, losses);
+    (void)cluster_excuse(run, CLUSTER_EXCUSE_GROUP, true);
     groups->lost_to = is_known ? groups->lost_to : end_offset;
     groups->lost_from = is_known ? groups->lost_from : offset;
     if (!cluster_groups_are_confused(run))

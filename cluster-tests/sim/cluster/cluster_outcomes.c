@@ -30,7 +30,7 @@ struct txn {
 
 struct cluster_outcomes {
     struct sim_world *world;
-    int64_t *excused;
+    struct cluster_excuses *excuses;
     struct session *sessions;
     struct txn *txns;
     int64_t session_capacity, txn_capacity;
@@ -39,11 +39,11 @@ struct cluster_outcomes {
     bool has_losses;
 };
 
-struct cluster_outcomes *cluster_outcomes_new(struct sim_world *world, int64_t *excused)
+struct cluster_outcomes *cluster_outcomes_new(struct sim_world *world, struct cluster_excuses *excuses)
 {
     struct cluster_outcomes *outcomes = sim_alloc(sizeof(*outcomes));
     outcomes->world = world;
-    outcomes->excused = excused;
+    outcomes->excuses = excuses;
     return outcomes;
 }
 
@@ -63,8 +63,7 @@ static int id_of(const struct cluster_outcomes *outcomes, int txn)
 
 static bool excuse(struct cluster_outcomes *outcomes, bool applies)
 {
-    *outcomes->excused += applies;
-    return applies;
+    return cluster_excuses_use(outcomes->excuses, CLUSTER_EXCUSE_TXN, applies);
 }
 
 static void violate(struct cluster_outcomes *outcomes, const char *rule, int txn, const char *what)

@@ -14,7 +14,7 @@
 #ifndef STELE_CLUSTER_TESTS_SIM_CLUSTER_OUTCOMES_H
 #define STELE_CLUSTER_TESTS_SIM_CLUSTER_OUTCOMES_H
 
-#include "cluster-tests/sim/runtime/sim_world.h"
+#include "cluster-tests/sim/cluster/cluster_excuses.h"
 
 enum { CLUSTER_TXN_IDS = 3 };
 
@@ -22,8 +22,8 @@ enum cluster_outcome { CLUSTER_UNDECIDED, CLUSTER_COMMITTED, CLUSTER_ABORTED };
 
 struct cluster_outcomes;
 
-/** `excused` counts the violations that the functions at the end of this file have excused. */
-struct cluster_outcomes *cluster_outcomes_new(struct sim_world *world, int64_t *excused);
+/** `excuses` is borrowed. It counts the violations that the functions at the end of this file have excused. */
+struct cluster_outcomes *cluster_outcomes_new(struct sim_world *world, struct cluster_excuses *excuses);
 /** NULL is fine. */
 void cluster_outcomes_free(struct cluster_outcomes *outcomes);
 

@@ -32,7 +32,8 @@ void cluster_reader_reset(void *arg, const struct stele_reset *reset)
     const struct cluster_partition *partition = &topic->partitions[reset->partition];
     bool is_deleted = reset->reason == STELE_RESET_BELOW_START && reset->old_offset < partition->start_offset;
     if (is_deleted && reset->new_offset > partition->start_offset &&
-        !(partition->was_forced && begins_so_late(self, reset->partition, reset->new_offset)))
+        !cluster_excuse(run, CLUSTER_EXCUSE_DIVERGED,
+                        partition->was_forced && begins_so_late(self, reset->partition, reset->new_offset)))
         sim_world_fail(&run->world, "D22: %s is sent from offset %lld of %s-%d to %lld, and no replica begins so late",
                        self->name, (long long)reset->old_offset, topic->name, reset->partition,
                        (long long)reset->new_offset);

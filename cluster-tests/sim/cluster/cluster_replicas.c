@@ -62,13 +62,15 @@ static bool is_rotten(const struct look *look, const struct cluster_log_place *p
 /* A replica that lost its compaction state can be elected uncleanly. It then serves batches that it had cleaned. */
 static bool may_be_cleaned(const struct look *look, const struct cluster_batch *known)
 {
-    return look->partition->state.unclean_epoch > 0 && known->base_offset < look->partition->lost_gaps_below;
+    return cluster_excuse(look->run, CLUSTER_EXCUSE_DIVERGED,
+                          look->partition->state.unclean_epoch > 0 &&
+                              known->base_offset < look->partition->lost_gaps_below);
 }
 
 /* A forced leader began behind all that was known: of what it had deleted nobody saw a batch. */
-static bool is_in_hole(const struct cluster_batch *known, int64_t offset)
+static bool is_in_hole(const struct look *look, const struct cluster_batch *known, int64_t offset)
 {
-    return known == NULL || known->base_offset > offset;
+    return cluster_excuse(look->run, CLUSTER_EXCUSE_DIVERGED, known == NULL || known->base_offset > offset);
 }
 
 /* Compares the files with what is committed, up to an offset that is. */
@@ -87,7 +89,7 @@ static void verify(struct look *look, int64_t to, const char *rule)
     while (replica->checked_to < to) {
         struct stele_batch_header header = {.base_offset = -1};
         const struct cluster_batch *known = cluster_book_batch(look->partition, replica->checked_to);
-        if (is_in_hole(known, replica->checked_to)) {
+        if (is_in_hole(look, known, replica->checked_to)) {
             replica->checked_to = known == NULL ? to : known->base_offset;
             continue;
         }
@@ -155,7 +157,7 @@ static void lose_what_is_not_there(struct look *look)
                 at = look->partition->end_offset;
             break;
         }
-        if (is_in_hole(known, at)) {
+        if (is_in_hole(look, known, at)) {
             at = known->base_offset;
             continue;
         }
@@ -230,6 +232,7 @@ static uint8_t *read_batch(const struct look *look, struct cluster_log_place *pl
             free(bytes);
             bytes = NULL;
         }
+        (void)cluster_excuse(look->run, CLUSTER_EXCUSE_REFILLING, bytes != NULL);
     }
     return bytes;
 }
@@ -239,7 +242,7 @@ static void commit(struct look *look, int64_t to)
 {
     struct cluster_replica *replica = look->replica;
     int64_t begin = look->partition->was_forced ? begin_of(look) : 0;
-    if (begin > look->partition->end_offset) {
+    if (cluster_excuse(look->run, CLUSTER_EXCUSE_DIVERGED, begin > look->partition->end_offset)) {
         /* What force lost it had deleted: it begins behind, and says that so much is committed by that alone. */
         look->partition->end_offset = begin;
         look->partition->start_offset =
@@ -250,13 +253,15 @@ static void commit(struct look *look, int64_t to)
             .topic = look->topic, .partition = look->of->key.number, .epoch = look->of->replica.leader_epoch};
         uint8_t *bytes = read_batch(look, &replica->place, look->partition->end_offset, &next);
         if (next.is_cleaned && (bytes == NULL || next.header.base_offset >= to)) { /* a gap up to the high watermark */
+            (void)cluster_excuse(look->run, CLUSTER_EXCUSE_DIVERGED, true);
             free(bytes);
             replica->checked_to = look->partition->end_offset = to;
             break;
         }
         /* The election has declared these offsets lost, and the leader refuses to read them. */
         const int64_t damage_end = stele_log_damage_end(look->of->log, look->partition->end_offset);
-        if (bytes == NULL && look->partition->was_forced && damage_end > look->partition->end_offset) {
+        if (bytes == NULL && cluster_excuse(look->run, CLUSTER_EXCUSE_DIVERGED,
+                                            look->partition->was_forced && damage_end > look->partition->end_offset)) {
             replica->checked_to = look->partition->end_offset = stele_min_i64(damage_end, to);
             continue;
         }
@@ -322,14 +327,15 @@ static void check_members(struct look *look, const struct stele_node_set *member
         const bool was_hit = cluster_past_of(node, look->topic, look->of->key.number)->sent_at_loss > 0;
         bool may_lack = (has_lost && (!look->topic->flushes_before_ack || node->is_wiped || was_hit)) ||
                         replica->files == CLUSTER_FILES_REFILLING;
-        if (replica->of == NULL || !cluster_probe_is_online(replica->of) || may_lack)
+        if (replica->of == NULL || !cluster_probe_is_online(replica->of))
             continue;
         int64_t end_offset = stele_log_end_offset(replica->of->log);
-        if (end_offset < high_watermark)
+        if (end_offset < high_watermark && !cluster_excuse(look->run, CLUSTER_EXCUSE_UNREPORTED, may_lack))
             sim_world_fail(&look->run->world, "D11: %s has a high watermark of %lld, and n%d, in sync, ends at %lld",
                            look->name, (long long)high_watermark, node->number + 1, (long long)end_offset);
         int64_t synced = stele_max_i64(stele_log_recovery_point(replica->of->log), replica->synced_to);
-        if (look->topic->flushes_before_ack && synced < high_watermark)
+        if (look->topic->flushes_before_ack && synced < high_watermark &&
+            !cluster_excuse(look->run, CLUSTER_EXCUSE_UNREPORTED, may_lack))
             sim_world_fail(&look->run->world, "D11: %s has a high watermark of %lld, and n%d has synced up to %lld",
                            look->name, (long long)high_watermark, node->number + 1, (long long)synced);
     }
@@ -474,8 +480,9 @@ static void check_start(struct look *look, int64_t start_offset)
         sim_world_fail(&look->run->world, "D31: %s begins at %lld, and has said that it begins at %lld", look->name,
                        (long long)start_offset, (long long)replica->start_floor);
     bool kept_following = replica->role == STELE_REPLICA_FOLLOWER && look->of->replica.role == STELE_REPLICA_FOLLOWER;
-    if (kept_following && !look->partition->was_forced &&
-        start_offset > stele_max_i64(replica->start_offset, cluster_book_local_start(look->partition)))
+    if (kept_following &&
+        start_offset > stele_max_i64(replica->start_offset, cluster_book_local_start(look->partition)) &&
+        !cluster_excuse(look->run, CLUSTER_EXCUSE_DIVERGED, look->partition->was_forced))
         sim_world_fail(&look->run->world, "D31: follower %s raised its log start offset to %lld before any leader",
                        look->name, (long long)start_offset);
     look->partition->local_bytes_max = stele_max_i64(look->partition->local_bytes_max, start.held_bytes);
@@ -556,8 +563,9 @@ static bool is_discarded(const struct look *look)
 {
     const struct stele_partition_state *state = &look->partition->state;
     const int32_t id = look->node->number + 1;
-    return look->topic->keys.count > 0 && look->node->refills > 0 && !stele_node_set_has(&state->isr, id) &&
-           !stele_node_set_has(&state->elr, id);
+    return cluster_excuse(look->run, CLUSTER_EXCUSE_DISCARDED,
+                          look->topic->keys.count > 0 && look->node->refills > 0 &&
+                              !stele_node_set_has(&state->isr, id) && !stele_node_set_has(&state->elr, id));
 }
 
 /* A truncation ends the divergence, unless it removed a whole leader epoch, after which the follower asks again. At the
@@ -578,7 +586,8 @@ static bool may_be_truncated(const struct look *look)
     const int32_t id = look->node->number + 1;
     const bool is_relied_on = stele_node_set_has(&state->isr, id) || stele_node_set_has(&state->elr, id);
     const bool is_damaged = past_of(look)->rot.to > 0 || look->node->has_scripted_damage;
-    return cluster_excuse(look->run, CLUSTER_EXCUSE_REFETCH, is_damaged && !is_relied_on) ||
+    return cluster_excuse(look->run, CLUSTER_EXCUSE_REFETCH,
+                          look->replica->files != CLUSTER_FILES_INTACT || (is_damaged && !is_relied_on)) ||
            cluster_excuse(look->run, CLUSTER_EXCUSE_TRUNCATION,
                           past_of(look)->rejoined_after < look->partition->loss_count);
 }
@@ -603,8 +612,7 @@ static void check_replica(struct look *look)
         lose_what_is_not_there(look);
     if (end_offset < replica->checked_to) {
         bool was_deleted = replica->checked_to <= cluster_book_local_start(partition); /* all that it had */
-        if (!was_deleted && !is_discarded(look) && !begins_anew(look) && replica->files == CLUSTER_FILES_INTACT &&
-            !may_be_truncated(look))
+        if (!was_deleted && !begins_anew(look) && !is_discarded(look) && !may_be_truncated(look))
             sim_world_fail(&look->run->world, "D23: %s is cut to %lld, and had what is committed up to %lld",
                            look->name, (long long)end_offset, (long long)replica->checked_to);
         replica->checked_to = end_offset;
@@ -646,6 +654,7 @@ static void take_loss(struct look *look)
                                        stele_node_set_has(&partition->state.replicas, look->node->number + 1));
     if (!is_alone || !look->node->is_amnesiac || end_offset >= partition->end_offset)
         return;
+    (void)cluster_excuse(look->run, CLUSTER_EXCUSE_ALONE, true);
     cluster_reach(look->run, CLUSTER_POINT_ONLY_LOST);
     cluster_book_lose(look->run, look->topic, look->of->key.number, end_offset, look->node->is_wiped);
     partition->end_offset = stele_max_i64(partition->end_offset, begin_of(look));

@@ -401,8 +401,8 @@ struct cluster {
     bool has_no_topics;                  /* a cluster that keeps none yet */
     bool has_retention;                  /* some topics delete what is old or too much */
     int done_count;
-    int64_t reached[CLUSTER_POINT_COUNT], faults[CLUSTER_CLASS_COUNT], excused[CLUSTER_EXCUSE_COUNT];
-    int64_t skipped[CLUSTER_SKIP_COUNT];
+    int64_t reached[CLUSTER_POINT_COUNT], faults[CLUSTER_CLASS_COUNT], skipped[CLUSTER_SKIP_COUNT];
+    struct cluster_excuses excuses;
 };
 
 /** How a run ended. */
@@ -429,11 +429,10 @@ static inline void cluster_reach(struct cluster *run, enum cluster_point point)
     run->reached[point]++;
 }
 const char *cluster_point_text(enum cluster_point point);
-/** Returns `applies`, and counts the excuse if it does. */
+/** As cluster_excuses_use. */
 static inline bool cluster_excuse(struct cluster *run, enum cluster_excuse excuse, bool applies)
 {
-    run->excused[excuse] += applies;
-    return applies;
+    return applies && cluster_excuses_use(&run->excuses, excuse, true);
 }
 /** Returns `applies`, and counts a fault that is not injected if it does. */
 static inline bool cluster_skip(struct cluster *run, enum cluster_skip reason, bool applies)

@@ -17,6 +17,8 @@
     S(MIN_ISR, "file loss with min.insync.replicas=1")                                                                 \
     S(HIDDEN_LOSS, "loss after the last checkpoint")                                                                   \
     S(SYNC_MARKER, "loss of a failed sync's marker")                                                                   \
+    S(LAST_IDENTITY, "a log directory's last record of its identity")                                                  \
+    S(LAST_EPOCH, "a log directory's last record of its broker epoch")                                                 \
     S(FRESH_HEADER, "header rot in a fresh batch")                                                                     \
     S(PLAUSIBLE_EPOCH, "header rot to a plausible epoch")
 

@@ -89,7 +89,7 @@ static int compare_served_epochs(struct cluster_node *node, char dir)
 /* A node refuses a log directory that has lost both meta.properties and its manifest (docs/corruption.md). One with an
  * older stele-served-epoch and no later manifest looks like a backup. So each of them is damaged only while the other
  * is intact. A lone copy of a manifest may not be synced yet. */
-static bool takes_last_identity(struct cluster_node *node, const char *path)
+static bool is_spared(struct cluster_node *node, const char *path, enum cluster_skip *out_reason)
 {
     int valid = 0, agreeing = 0;
     const bool is_properties = strcmp(path + 1, "/" STELE_META_PROPERTIES_FILE) == 0;
@@ -97,14 +97,20 @@ static bool takes_last_identity(struct cluster_node *node, const char *path)
     if (!is_properties && !is_epoch && !sim_pattern_fits("*/" STELE_MANIFEST_FILE "*", path))
         return false;
     count_identities(node, path[0], &valid, &agreeing);
-    if (is_properties)
-        return agreeing < 2;
+    if (is_properties ? agreeing < 2 : !is_epoch && valid > 0 && agreeing == 0) {
+        *out_reason = CLUSTER_SKIP_LAST_IDENTITY;
+        return true;
+    }
     const int order = compare_served_epochs(node, path[0]);
-    return is_epoch ? valid < 2 || order > 0 : (valid > 0 && agreeing == 0) || order < 0;
+    if (is_epoch ? valid < 2 || order > 0 : !is_properties && order < 0) {
+        *out_reason = CLUSTER_SKIP_LAST_EPOCH;
+        return true;
+    }
+    return false;
 }
 
-/* False: the file is missing or spared, or the damage would not change it. */
-static bool damage(struct cluster_node *node, const char *path, struct stele_prng *prng)
+/* False: the file is missing or spared, or the damage would not change it. Only a spared file sets the reason. */
+static bool damage(struct cluster_node *node, const char *path, struct stele_prng *prng, enum cluster_skip *out_reason)
 {
     static const char *const texts[] = {"corrupted", "shortened", "removed", "replaced by an older copy"};
     struct sim_disk *disk = node->server.disk;
@@ -112,7 +118,7 @@ static bool damage(struct cluster_node *node, const char *path, struct stele_prn
     int64_t used = (int64_t)sim_disk_peek(disk, path, bytes, sizeof(bytes), 0);
     const bool has_backup = node->backup != NULL && sim_file_bytes(node->backup, path) >= 0;
     const int64_t how = stele_prng_range(prng, used > 0 ? 0 : 2, has_backup ? 3 : 2);
-    if (sim_file_bytes(disk, path) < 0 || takes_last_identity(node, path))
+    if (sim_file_bytes(disk, path) < 0 || is_spared(node, path, out_reason))
         return false;
     while (used > 1 && bytes[used - 1] == 0) /* preallocated */
         used--;
@@ -155,17 +161,18 @@ static void consider(void *arg, const char *name)
         memcpy(choice->path, path, sizeof(path));
 }
 
-static bool damage_any(struct cluster_node *node, const char *dir, struct stele_prng *prng, struct choice *out_choice)
+static bool damage_any(struct cluster_node *node, const char *dir, struct stele_prng *prng, struct choice *out_choice,
+                       enum cluster_skip *out_reason)
 {
     *out_choice = (struct choice){.disk = node->server.disk, .prng = prng, .dir = dir};
     sim_disk_peek_names(node->server.disk, dir, consider, out_choice);
-    if (out_choice->count == 0 || !damage(node, out_choice->path, prng))
+    if (out_choice->count == 0 || !damage(node, out_choice->path, prng, out_reason))
         return false;
     cluster_reach(node->run, CLUSTER_POINT_STATE_FILE_DAMAGED);
     return true;
 }
 
-static bool damage_replica(struct cluster_node *node, struct stele_prng *prng)
+static bool damage_replica(struct cluster_node *node, struct stele_prng *prng, enum cluster_skip *out_reason)
 {
     struct cluster *run = node->run;
     struct choice choice;
@@ -175,7 +182,7 @@ static bool damage_replica(struct cluster_node *node, struct stele_prng *prng)
     const int number = (int)stele_prng_below(prng, (uint64_t)topic->partition_count);
     const struct cluster_strict_files files = cluster_target_files(topic, number);
     if (!topic->is_seen || topic->is_gone || !cluster_strict_find(node->server.disk, &files, dir) ||
-        !damage_any(node, dir, prng, &choice))
+        !damage_any(node, dir, prng, &choice, out_reason))
         return false;
     cluster_budget_note_damage(node, topic, number, false);
     if (sim_pattern_fits("*/" STELE_COMPACTION_FILE, choice.path))
@@ -183,14 +190,15 @@ static bool damage_replica(struct cluster_node *node, struct stele_prng *prng)
     return true;
 }
 
-static bool damage_manifest(struct cluster_node *node, const char *dir, int copies, struct stele_prng *prng)
+static bool damage_manifest(struct cluster_node *node, const char *dir, int copies, struct stele_prng *prng,
+                            enum cluster_skip *out_reason)
 {
     const int first = (int)stele_prng_below(prng, 2);
     char path[PATH_BYTES];
     int count = 0;
     for (int i = 0; i < copies; i++) {
         (void)snprintf(path, sizeof(path), "%s/%s", dir, stele_manifest_name((first + i) % 2));
-        count += damage(node, path, prng);
+        count += damage(node, path, prng, out_reason);
     }
     if (count > 0)
         cluster_reach(node->run, count == 2 ? CLUSTER_POINT_MANIFEST_DAMAGED : CLUSTER_POINT_MANIFEST_COPY_DAMAGED);
@@ -204,8 +212,9 @@ void cluster_rot_state(struct cluster_node *node, int64_t seed)
     stele_prng_init(&prng, node->run->world.seed, (uint64_t)seed);
     const char dir[] = {(char)('a' + stele_prng_range(&prng, 0, node->dir_count - 1)), 0};
     const int64_t target = stele_prng_range(&prng, 0, 5);
-    const bool is_done = target < 2    ? damage_manifest(node, dir, (int)target + 1, &prng)
-                         : target == 2 ? damage_any(node, dir, &prng, &choice)
-                                       : damage_replica(node, &prng);
-    (void)cluster_skip(node->run, CLUSTER_SKIP_NO_DATA, !is_done);
+    enum cluster_skip reason = CLUSTER_SKIP_NO_DATA;
+    const bool is_done = target < 2    ? damage_manifest(node, dir, (int)target + 1, &prng, &reason)
+                         : target == 2 ? damage_any(node, dir, &prng, &choice, &reason)
+                                       : damage_replica(node, &prng, &reason);
+    (void)cluster_skip(node->run, reason, !is_done);
 }

@@ -37,7 +37,7 @@ static void check_stable(struct cluster_auditor *self, const struct cluster_topi
     struct cluster_stable *known = &self->stable[life - run->book.topics][number];
     char name[40];
     (void)snprintf(name, sizeof(name), "%s-%d", life->name, (int)number);
-    if (run->strict == NULL && losses != *known_losses)
+    if (cluster_excuse(run, CLUSTER_EXCUSE_TXN, run->strict == NULL && losses != *known_losses))
         *known = (struct cluster_stable){.leader_epoch = partition->state.leader_epoch};
     *known_losses = losses;
     if (seen.leader_epoch > known->leader_epoch && is_held_by_deleted_txn(partition, seen.offset, known->offset))

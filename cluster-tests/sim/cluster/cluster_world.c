@@ -153,9 +153,10 @@ static void before_death(struct sim_server *server)
 static void check_death(struct cluster_node *node)
 {
     bool is_excused = node->has_disk_trouble || node->is_short_of_memory || node->had_full_disk;
-    if (node->server.death == SIM_DEATH_FAILED && !is_excused)
+    if (node->server.death == SIM_DEATH_FAILED && !cluster_excuse(node->run, CLUSTER_EXCUSE_NODE, is_excused))
         sim_world_fail(&node->run->world, "%s could not start", node->server.process.name);
-    if (node->server.death == SIM_DEATH_STOPPED && !node->server.is_stop_clean && !is_excused)
+    if (node->server.death == SIM_DEATH_STOPPED && !node->server.is_stop_clean &&
+        !cluster_excuse(node->run, CLUSTER_EXCUSE_NODE, is_excused))
         sim_world_fail(&node->run->world, "%s did not stop in order", node->server.process.name);
 }
 
@@ -636,8 +637,8 @@ static void free_run(struct cluster *run, struct cluster_result *out_result)
                                           .acknowledged = run->book.acknowledged};
     memcpy(out_result->reached, run->reached, sizeof(run->reached));
     for (int i = 0; i < CLUSTER_EXCUSE_COUNT; i++) {
-        out_result->excused[i] = run->excused[i];
-        out_result->excused_seeds[i] = run->excused[i] > 0;
+        out_result->excused[i] = run->excuses.counts[i];
+        out_result->excused_seeds[i] = run->excuses.counts[i] > 0;
     }
     memcpy(out_result->faults, run->faults, sizeof(run->faults));
     memcpy(out_result->skipped, run->skipped, sizeof(run->skipped));
@@ -714,8 +715,9 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     sim_net_world_init(&run->world);
     if (run->plan.frame.is_strict && run->voter_count < 3)
         sim_world_fail(&run->world, "a strict run needs at least 3 nodes, because the promise is for three replicas");
+    run->excuses = (struct cluster_excuses){.world = &run->world, .is_strict = run->plan.frame.is_strict};
     if (cluster_plan_has_txns(&run->plan))
-        run->outcomes = cluster_outcomes_new(&run->world, &run->excused[CLUSTER_EXCUSE_TXN]);
+        run->outcomes = cluster_outcomes_new(&run->world, &run->excuses);
     if (run->plan.frame.is_strict)
         run->strict = cluster_strict_new(&run->world, run->outcomes);
     struct stele_prng *setup = sim_stream(&run->world, SIM_STREAM_SETUP), prng;

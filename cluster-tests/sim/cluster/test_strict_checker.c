@@ -14,7 +14,8 @@ struct fixture {
     struct sim_world world;
     struct cluster_strict *strict;
     struct cluster_outcomes *outcomes;
-    int64_t sent, excused;
+    struct cluster_excuses excuses;
+    int64_t sent;
     int txn; /* of the records that are sent next */
     char failure[256];
     jmp_buf jump;
@@ -62,8 +63,8 @@ static void pass(struct fixture *fixture, const char *offsets)
 static struct fixture *begin(int32_t key)
 {
     static struct fixture fixture;
-    fixture = (struct fixture){.world = {.failed = on_failure, .arg = &fixture}};
-    fixture.outcomes = cluster_outcomes_new(&fixture.world, &fixture.excused);
+    fixture = (struct fixture){.world = {.failed = on_failure, .arg = &fixture}, .excuses = {.world = &fixture.world}};
+    fixture.outcomes = cluster_outcomes_new(&fixture.world, &fixture.excuses);
     fixture.strict = cluster_strict_new(&fixture.world, fixture.outcomes);
     produce(&fixture, key, false, 0);
     produce(&fixture, key, false, 1);
@@ -244,6 +245,32 @@ static void test_an_excuse_covers_one_transaction(void **state)
     TXN_HISTORY("ST6", open_txn(1), cluster_outcomes_excuse(it->outcomes, 1), open_txn(1), settle(CLUSTER_COMMITTED));
 }
 
+static void use_excuse(bool is_strict, enum cluster_excuse excuse)
+{
+    it->excuses.is_strict = is_strict;
+    assert_false(cluster_excuses_use(&it->excuses, excuse, false));
+    assert_true(cluster_excuses_use(&it->excuses, excuse, true));
+    assert_int_equal(it->excuses.counts[excuse], 1);
+}
+
+static void check_excuse(enum cluster_excuse excuse, const char *in_strict_run)
+{
+    HISTORY(0, "", use_excuse(false, excuse));
+    HISTORY(0, in_strict_run, use_excuse(true, excuse));
+}
+
+static void test_a_strict_run_excuses_no_loss(void **state)
+{
+    (void)state;
+#define ALLOWED(name, text) check_excuse(CLUSTER_EXCUSE_##name, "");
+#define REFUSED(name, text) check_excuse(CLUSTER_EXCUSE_##name, text);
+    CLUSTER_DAMAGE_EXCUSES(ALLOWED)
+    CLUSTER_CLOCK_EXCUSES(ALLOWED)
+    CLUSTER_LOSS_EXCUSES(REFUSED)
+    TXN_HISTORY("ST12", it->excuses.is_strict = true, open_txn(1), cluster_outcomes_excuse(it->outcomes, 1),
+                settle(CLUSTER_COMMITTED));
+}
+
 static void append(struct sim_disk *disk, const char *path, const void *bytes, size_t count)
 {
     struct stele_vfs *vfs = sim_disk_vfs(disk);
@@ -369,6 +396,7 @@ int main(void)
         cmocka_unit_test(test_a_copier_copies_once),
         cmocka_unit_test(test_last_stable_offset),
         cmocka_unit_test(test_an_excuse_covers_one_transaction),
+        cmocka_unit_test(test_a_strict_run_excuses_no_loss),
         cmocka_unit_test(test_compacted_replicas_have_the_same_committed_values),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
