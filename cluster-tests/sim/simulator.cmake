@@ -1,6 +1,7 @@
 # The sources of stele-sim. Paths are relative to cluster-tests.
 add_library(sim_strict_checker STATIC
     sim/cluster/cluster_excuses.c
+    sim/cluster/cluster_ledger.c
     sim/cluster/cluster_outcomes.c
     sim/cluster/cluster_strict.c
     sim/cluster/cluster_strict_end.c)

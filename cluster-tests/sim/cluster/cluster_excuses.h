@@ -14,6 +14,7 @@
     E(REFETCH, "a damaged replica is truncated")                                                                       \
     E(DISCARDED, "a compacted replica outside the ISR starts over")                                                    \
     E(UNREPORTED, "a replica that lost data is still in the ISR")                                                      \
+    E(UNSEEN, "only a damaged replica showed a record of an internal topic")                                           \
     E(NODE, "a node with a disk or memory fault fails to start or stop")
 
 /* A node expires records by its own clock, unless that is wrong by minutes (docs/retention.md). */

@@ -780,6 +780,27 @@ static void forget_replica(struct cluster_replica *replica)
         replica->files = CLUSTER_FILES_REFILLING;
 }
 
+/* ST13: in a strict run, notes what a replica of an internal topic or of the dead letter topic has committed. */
+static void note_in_ledger(struct cluster_node *node, const struct stele_partition *of)
+{
+    struct cluster *run = node->run;
+    if (run->ledger == NULL || of->replica.cut != STELE_CUT_NONE)
+        return;
+    int target = CLUSTER_TOPICS_MAX;
+    while (target < CLUSTER_TARGETS && strcmp(of->topic, cluster_internal_name(target)) != 0)
+        target++;
+    if (target == CLUSTER_TARGETS && strcmp(of->topic, CLUSTER_LETTER_TOPIC) != 0)
+        return;
+    const struct cluster_ledger_replica replica = {
+        .disk = node->server.disk,
+        .dir = stele_log_dir(of->log),
+        .high_watermark = stele_log_high_watermark(of->log),
+        .is_damaged = target < CLUSTER_TARGETS && of->key.number < CLUSTER_PARTITIONS_MAX &&
+                      run->budget.injuries[node->number].is_damaged[target][of->key.number]};
+    (void)cluster_excuse(run, CLUSTER_EXCUSE_UNSEEN,
+                         cluster_ledger_note(cluster_ledger_log(run->ledger, of->topic, of->key.number), &replica));
+}
+
 void cluster_replicas_check(struct cluster_node *node)
 {
     struct stele_list *all = &node->server.node->context.partitions;
@@ -796,6 +817,8 @@ void cluster_replicas_check(struct cluster_node *node)
         if (has_run)
             stele_partition_check(of);
         struct cluster_known *known = know(node, of, is_open);
+        if (known == NULL && is_open)
+            note_in_ledger(node, of);
         if (known == NULL)
             continue;
         known->is_there = true;

@@ -15,6 +15,7 @@
 #include "cluster-tests/sim/cluster/cluster_book.h"
 #include "cluster-tests/sim/cluster/cluster_budget.h"
 #include "cluster-tests/sim/cluster/cluster_excuses.h"
+#include "cluster-tests/sim/cluster/cluster_ledger.h"
 #include "cluster-tests/sim/cluster/cluster_outcomes.h"
 #include "cluster-tests/sim/cluster/cluster_plan.h"
 #include "cluster-tests/sim/cluster/cluster_probe.h"
@@ -174,6 +175,8 @@ enum {
     P(NO_ROOM, "events within 64 kB of memory.limit")                                                                  \
     P(READ_BACK, "acknowledged records read back")                                                                     \
     P(COMMIT_READ_BACK, "acknowledged commits read back")                                                              \
+    P(INTERNAL_READ_BACK, "records of internal topics read back")                                                      \
+    P(LETTER_READ_BACK, "dead letters read back")                                                                      \
     P(COMPARED, "replicas compared")
 
 enum cluster_point {
@@ -379,6 +382,7 @@ struct cluster {
     struct cluster_watch watch;
     struct cluster_budget budget;
     struct cluster_strict *strict; /* NULL: the run is not strict */
+    struct cluster_ledger *ledger; /* likewise */
     struct sim_client last_client; /* of a strict run, for cluster_strict_end */
     bool wants_election;           /* some program is to force them */
     int forcing_count;             /* requests for an unclean election that wait for their response */

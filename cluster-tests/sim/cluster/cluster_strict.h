@@ -16,9 +16,10 @@
 #include "cluster-tests/sim/runtime/sim_client.h"
 #include "cluster-tests/sim/runtime/sim_disk.h"
 
-/** Nodes write it, so only ST4 applies. */
+/** Nodes write it, so ST4 and ST13 apply (cluster_ledger.h), as to the internal topics. */
 #define CLUSTER_LETTER_TOPIC "dlq.workers"
 
+struct cluster_ledger;
 struct cluster_strict;
 
 /** A topic as a client knows it. A topic that is created again has another id. */
@@ -87,13 +88,16 @@ bool cluster_strict_find(struct sim_disk *disk, const struct cluster_strict_file
 const char *cluster_strict_compare(const struct cluster_strict_files *files, struct sim_disk *a, struct sim_disk *b);
 
 struct cluster_strict_counts {
-    int64_t read_back, compared; /* records; replicas */
+    int64_t read_back, internal_read_back, letters_read_back; /* records */
+    int64_t compared;                                         /* replicas */
 };
 /** The final check, on the stack of a client that is connected. `disks` is indexed by node id - 1. It waits up to a
  * minute for ST4, and then reads every topic. */
-struct cluster_strict_counts cluster_strict_end(struct cluster_strict *strict, struct sim_client *sim,
-                                                struct sim_disk *const *disks);
+struct cluster_strict_counts cluster_strict_end(struct cluster_strict *strict, struct cluster_ledger *ledger,
+                                                struct sim_client *sim, struct sim_disk *const *disks);
 
+/** Memory of the C library, without a limit. */
+void cluster_strict_mem_init(struct stele_mem *mem);
 /** A hash of bytes that continues `hash`; begin with 0. */
 uint64_t cluster_strict_hash(uint64_t hash, const void *bytes, size_t count);
 

@@ -2,6 +2,7 @@
 #include "cluster-tests/sim/cluster/cluster_strict.h"
 
 #include "base/check.h"
+#include "cluster-tests/sim/cluster/cluster_ledger.h"
 #include "cluster-tests/sim/runtime/cluster_log.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
@@ -137,6 +138,11 @@ static void *resize(void *ctx, void *ptr, size_t bytes)
     return NULL;
 }
 
+void cluster_strict_mem_init(struct stele_mem *mem)
+{
+    stele_mem_init(mem, (struct stele_mem_source){.resize = resize}, 0);
+}
+
 bool cluster_strict_find(struct sim_disk *disk, const struct cluster_strict_files *files,
                          char out_dir[STELE_PATH_BYTES])
 {
@@ -168,7 +174,7 @@ static const char *hash_copy(const struct cluster_strict_files *files, struct si
     sim_disk_peek_names(disk, dir, note_aside, &has_aside);
     if (has_aside)
         return "a replica still has a set-aside file";
-    stele_mem_init(&copy.mem, (struct stele_mem_source){.resize = resize}, 0);
+    cluster_strict_mem_init(&copy.mem);
     cluster_log_each(disk, dir, add_batch, &copy);
     for (int64_t i = 0; i < copy.count; i++) { /* the record of an open transaction supersedes none */
         if (copy.items[i].open_in >= 0)
@@ -216,6 +222,8 @@ const char *cluster_strict_compare(const struct cluster_strict_files *files, str
 
 struct ending {
     struct cluster_strict *strict;
+    struct cluster_ledger *ledger;
+    struct cluster_ledger_log *log; /* of the partition that is read; NULL: clients write it */
     struct sim_client *sim;
     struct sim_disk *const *disks;
     struct cluster_strict_topic topic;
@@ -289,20 +297,24 @@ static void await_replicas(struct ending *ending, int32_t number)
 static void on_reset(void *arg, const struct stele_reset *reset)
 {
     struct ending *ending = arg;
-    cluster_strict_reset(ending->strict, &ending->topic, reset);
+    if (ending->log == NULL)
+        cluster_strict_reset(ending->strict, &ending->topic, reset);
     ending->passes[reset->partition].start = reset->new_offset;
 }
 
-static void read_back(struct ending *ending, int32_t number)
+static void read_back(struct ending *ending, const struct stele_topic_description *topic, int32_t number)
 {
+    const bool is_of_nodes = topic->is_internal || strcmp(topic->name, CLUSTER_LETTER_TOPIC) == 0;
+    const char *rule = is_of_nodes ? "ST13" : "ST1";
     const struct stele_setting settings[] = {{"auto.offset.reset", "earliest"}, {NULL, NULL}};
     struct cluster_strict_pass *pass = &ending->passes[number];
     struct stele_consumer *consumer = NULL;
     struct stele_result result;
     bool *was_read = sim_alloc((size_t)pass->end + 1);
+    ending->log = is_of_nodes ? cluster_ledger_log(ending->ledger, topic->name, number) : NULL;
     ending->until_us = sim_world_now_us(ending->sim->world) + WAIT_US;
     while ((consumer = stele_consumer_new(ending->sim->client, ending->topic.name, settings, &result)) == NULL)
-        wait_or_fail(ending, "ST1", number, result.text);
+        wait_or_fail(ending, rule, number, result.text);
     stele_consumer_on_reset(consumer, on_reset, ending);
     result = stele_consumer_assign(consumer, number, pass->start);
     STELE_ASSERT(result.code == 0);
@@ -310,27 +322,37 @@ static void read_back(struct ending *ending, int32_t number)
         struct stele_record_view record;
         result = stele_consumer_next(consumer, READ_MS, &record);
         if (result.code != 0) {
-            wait_or_fail(ending, "ST1", number, result.text);
+            wait_or_fail(ending, rule, number, result.text);
             continue;
         }
-        cluster_strict_read(ending->strict, &ending->topic, &record);
+        if (is_of_nodes)
+            cluster_ledger_read(ending->log, &record);
+        else
+            cluster_strict_read(ending->strict, &ending->topic, &record);
         was_read[stele_min_i64(record.offset, pass->end)] = true;
     }
     stele_consumer_free(consumer);
     pass->was_read = was_read;
-    ending->counts.read_back += cluster_strict_check_pass(ending->strict, &ending->topic, pass);
+    if (topic->is_internal)
+        ending->counts.internal_read_back += cluster_ledger_check_pass(ending->log, pass->end, is_compacted(topic));
+    else if (is_of_nodes)
+        ending->counts.letters_read_back += cluster_ledger_check_pass(ending->log, pass->end, false);
+    else
+        ending->counts.read_back += cluster_strict_check_pass(ending->strict, &ending->topic, pass);
     free(was_read);
 }
 
-struct cluster_strict_counts cluster_strict_end(struct cluster_strict *strict, struct sim_client *sim,
-                                                struct sim_disk *const *disks)
+struct cluster_strict_counts cluster_strict_end(struct cluster_strict *strict, struct cluster_ledger *ledger,
+                                                struct sim_client *sim, struct sim_disk *const *disks)
 {
     struct ending ending = {.strict = strict,
+                            .ledger = ledger,
                             .sim = sim,
                             .disks = disks,
                             .topic = {.name = "any"},
                             .until_us = sim_world_now_us(sim->world) + WAIT_US};
     struct stele_topic_descriptions *all = NULL;
+    cluster_ledger_begin_passes(ledger);
     while (stele_topic_describe(sim->client, NULL, &all).code != 0)
         wait_or_fail(&ending, "ST4", 0, "the topics cannot be described");
     for (size_t i = 0; i < all->topic_count; i++) {
@@ -340,11 +362,11 @@ struct cluster_strict_counts cluster_strict_end(struct cluster_strict *strict, s
         STELE_ASSERT(topic->partition_count <= PARTITIONS_MAX);
         for (int32_t number = 0; number < (int32_t)topic->partition_count; number++) {
             await_replicas(&ending, number);
-            if (!topic->is_internal && strcmp(topic->name, CLUSTER_LETTER_TOPIC) != 0)
-                read_back(&ending, number);
+            read_back(&ending, topic, number);
         }
     }
     stele_topic_descriptions_free(all);
     cluster_strict_check_topics(strict);
+    cluster_ledger_check_topics(ledger);
     return ending.counts;
 }

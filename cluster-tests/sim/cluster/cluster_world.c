@@ -416,16 +416,6 @@ static void init_nodes(struct cluster *run, struct stele_prng *setup)
 
 /* Topics. */
 
-static void *plain_resize(void *ctx, void *ptr, size_t bytes)
-{
-    (void)ctx;
-    if (bytes == 0) {
-        free(ptr);
-        return NULL;
-    }
-    return realloc(ptr, bytes);
-}
-
 /* As the script wants it. */
 static void shape_topic(const struct cluster_frame *frame, struct cluster_topic *topic)
 {
@@ -460,7 +450,7 @@ static void draw_retention(struct cluster *run, struct stele_prng *prng, struct 
 
 static void init_topics(struct cluster *run, struct stele_prng *setup)
 {
-    stele_mem_init(&run->mem, (struct stele_mem_source){.resize = plain_resize}, 0);
+    cluster_strict_mem_init(&run->mem);
     run->book.topic_count = (int)stele_prng_range(setup, 1, CLUSTER_TOPICS_MAX);
     if (run->plan.frame.topic_count > 0)
         run->book.topic_count = run->plan.frame.topic_count;
@@ -553,8 +543,8 @@ static void await_group(struct cluster *run)
     }
 }
 
-/* The time starts again with each step, since each may have to wait for a timeout or a repair. The auditor's
- * successful fetches do not count: their time grows with the number of pieces and the bucket's delay. */
+/* The time starts again with each step, since each may have to wait for a timeout or a repair. The auditor gets a
+ * limited extra time for each piece that it reads from the bucket. */
 static void await_steps(struct cluster *run, const char *(*step_of)(const struct cluster *run), const char *what)
 {
     int64_t until_us = 0;
@@ -594,8 +584,10 @@ static void run_last_client(struct sim_client *sim)
     sim->client = cluster_client_new(run, sim, &prng, "5000");
     if (run->groups != NULL) /* first, because the offsets of a group without members expire */
         run->reached[CLUSTER_POINT_COMMIT_READ_BACK] = cluster_groups_read_back(run, sim);
-    const struct cluster_strict_counts counts = cluster_strict_end(run->strict, sim, disks);
+    const struct cluster_strict_counts counts = cluster_strict_end(run->strict, run->ledger, sim, disks);
     run->reached[CLUSTER_POINT_READ_BACK] = counts.read_back;
+    run->reached[CLUSTER_POINT_INTERNAL_READ_BACK] = counts.internal_read_back;
+    run->reached[CLUSTER_POINT_LETTER_READ_BACK] = counts.letters_read_back;
     run->reached[CLUSTER_POINT_COMPARED] = counts.compared;
     stele_client_free(sim->client);
     sim->client = NULL;
@@ -650,6 +642,7 @@ static void free_run(struct cluster *run, struct cluster_result *out_result)
     if (run->strict != NULL)
         sim_client_deinit(&run->last_client);
     cluster_strict_free(run->strict);
+    cluster_ledger_free(run->ledger);
     cluster_groups_free(run);
     cluster_txns_free(run);
     cluster_kafka_clients_free(run);
@@ -718,8 +711,10 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     run->excuses = (struct cluster_excuses){.world = &run->world, .is_strict = run->plan.frame.is_strict};
     if (cluster_plan_has_txns(&run->plan))
         run->outcomes = cluster_outcomes_new(&run->world, &run->excuses);
-    if (run->plan.frame.is_strict)
+    if (run->plan.frame.is_strict) {
         run->strict = cluster_strict_new(&run->world, run->outcomes);
+        run->ledger = cluster_ledger_new(&run->world);
+    }
     struct stele_prng *setup = sim_stream(&run->world, SIM_STREAM_SETUP), prng;
     stele_prng_init(&prng, run->plan.seed, STREAM_HAS_RETENTION);
     run->has_retention = sim_chance(&prng, 1, 2) && run->plan.frame.topic_count == 0;

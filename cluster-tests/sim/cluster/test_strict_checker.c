@@ -1,6 +1,6 @@
 /* Each rule of the strict checker must fail on a history or on files that break it. */
 #include "base/test/support.h"
-#include "cluster-tests/sim/cluster/cluster_strict.h"
+#include "cluster-tests/sim/cluster/cluster_ledger.h"
 #include "proto/record_batch.h"
 
 #include <ctype.h>
@@ -15,6 +15,8 @@ struct fixture {
     struct cluster_strict *strict;
     struct cluster_outcomes *outcomes;
     struct cluster_excuses excuses;
+    struct cluster_ledger *ledger;
+    struct sim_disk *disk;
     int64_t sent;
     int txn; /* of the records that are sent next */
     char failure[256];
@@ -66,6 +68,7 @@ static struct fixture *begin(int32_t key)
     fixture = (struct fixture){.world = {.failed = on_failure, .arg = &fixture}, .excuses = {.world = &fixture.world}};
     fixture.outcomes = cluster_outcomes_new(&fixture.world, &fixture.excuses);
     fixture.strict = cluster_strict_new(&fixture.world, fixture.outcomes);
+    fixture.ledger = cluster_ledger_new(&fixture.world);
     produce(&fixture, key, false, 0);
     produce(&fixture, key, false, 1);
     return &fixture;
@@ -76,6 +79,9 @@ static void end(struct fixture *fixture, const char *expected)
 {
     cluster_strict_free(fixture->strict);
     cluster_outcomes_free(fixture->outcomes);
+    cluster_ledger_free(fixture->ledger);
+    if (fixture->disk != NULL)
+        sim_disk_free(fixture->disk);
     assert_int_equal(fixture->failure[0] != 0, expected[0] != 0);
     assert_non_null(strstr(fixture->failure, expected));
 }
@@ -287,8 +293,13 @@ static void append(struct sim_disk *disk, const char *path, const void *bytes, s
 
 static const char segment[] = "a/t-0/00000000000000000000.log";
 
+static char key_of(char record)
+{
+    return (char)(record == '0' ? 'a' : tolower(record));
+}
+
 /* One batch for each character, which is its key and value; '-' is a gap. A capital letter is its small one in a
- * transaction, which '+' commits and '!' aborts. */
+ * transaction, which '+' commits and '!' aborts. '0' is a tombstone of the key 'a'. */
 static struct sim_disk *replica(const char *records)
 {
     struct stele_test_mem mem;
@@ -309,10 +320,12 @@ static struct sim_disk *replica(const char *records)
             append(disk, segment, marker, sizeof(marker));
             continue;
         }
-        const char key = (char)tolower(records[i]);
-        const struct stele_record_in record = {.key = &key, .value = &key, .key_bytes = 1, .value_bytes = 1};
+        const bool is_tombstone = records[i] == '0';
+        const char key = key_of(records[i]);
+        const struct stele_record_in record = {
+            .key = &key, .value = is_tombstone ? NULL : &key, .key_bytes = 1, .value_bytes = !is_tombstone};
         const struct stele_batch_options options = {.base_offset = i,
-                                                    .attributes = key == records[i] ? 0 : STELE_BATCH_TRANSACTIONAL};
+                                                    .attributes = isupper(records[i]) ? STELE_BATCH_TRANSACTIONAL : 0};
         struct stele_batch_builder *builder = stele_batch_builder_new(&mem.mem, &options);
         struct stele_buf *batch = NULL;
         assert_ok(stele_batch_builder_add(builder, &record));
@@ -382,6 +395,82 @@ static void test_compacted_replicas_have_the_same_committed_values(void **state)
     sim_disk_free(b);
 }
 
+/* The ledger. Logs are written as for `replica`. */
+
+static bool commit(const char *records, bool is_damaged)
+{
+    if (it->disk != NULL)
+        sim_disk_free(it->disk);
+    it->disk = replica(records);
+    const struct cluster_ledger_replica files = {
+        .disk = it->disk, .dir = "a/t-0", .high_watermark = (int64_t)strlen(records), .is_damaged = is_damaged};
+    const bool has_gap = cluster_ledger_note(cluster_ledger_log(it->ledger, "t", 0), &files);
+    cluster_ledger_begin_passes(it->ledger);
+    return has_gap;
+}
+
+static void read_back(const char *records, bool is_compacted)
+{
+    struct cluster_ledger_log *log = cluster_ledger_log(it->ledger, "t", 0);
+    for (int64_t i = 0; records[i] != 0; i++) {
+        const char key = key_of(records[i]);
+        const bool is_tombstone = records[i] == '0';
+        const struct stele_record_view record = {.offset = i,
+                                                 .key = &key,
+                                                 .key_bytes = 1,
+                                                 .value = is_tombstone ? NULL : &key,
+                                                 .value_bytes = !is_tombstone};
+        if (records[i] != '-')
+            cluster_ledger_read(log, &record);
+    }
+    (void)cluster_ledger_check_pass(log, (int64_t)strlen(records), is_compacted);
+    cluster_ledger_check_topics(it->ledger);
+}
+
+static void check_ledger(const char *committed, const char *read, bool is_compacted, const char *expected)
+{
+    HISTORY(0, expected, commit(committed, false), read_back(read, is_compacted));
+}
+
+static void test_dead_letters_are_read_back(void **state)
+{
+    (void)state;
+    check_ledger("aba", "aba", false, "");
+    check_ledger("aba", "-ba", false, "is not read back");
+    check_ledger("aba", "ab", false, "the log ends before it");
+    check_ledger("aba", "aca", false, "not the committed one");
+    check_ledger("aba", "abab", false, "no replica has committed it");
+    HISTORY(0, "the partition is gone", commit("a", false), cluster_ledger_check_topics(it->ledger));
+}
+
+static void test_internal_topics_lose_only_what_compaction_removes(void **state)
+{
+    (void)state;
+    check_ledger("aba", "-ba", true, "");
+    check_ledger("aba", "ab-", true, "the latest value");
+    check_ledger("aba", "a-a", true, "the latest value");
+    check_ledger("ab0", "-b-", true, "");
+    check_ledger("ab0", "ab0", true, "");
+    check_ledger("ab0", "ab-", true, "a value that it deleted");
+    check_ledger("ab0", "aba", true, "not the committed one");
+    check_ledger("aA+", "-A-", true, "");
+    check_ledger("aA+", "a--", true, "the latest value");
+    check_ledger("aA!", "a--", true, "");
+    check_ledger("aA!", "-A-", true, "the latest value");
+    check_ledger("aA", "-A", true, "the latest value");
+    check_ledger("aA", "a-", true, "is not read back");
+}
+
+static void test_the_ledger_believes_no_damaged_replica(void **state)
+{
+    (void)state;
+    HISTORY(0, "", commit("cc", true), assert_false(commit("ab", false)), read_back("ab", true));
+    HISTORY(0, "files lack it", commit("a-b", false));
+    HISTORY(0, "files lack it", commit("a", true), commit("a-b", false));
+    HISTORY(0, "", commit("a0", true), assert_true(commit("a-b", false)), read_back("--b", true));
+    HISTORY(0, "the latest value", commit("a0", true), commit("a-b", false), read_back("---", true));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -397,6 +486,9 @@ int main(void)
         cmocka_unit_test(test_last_stable_offset),
         cmocka_unit_test(test_an_excuse_covers_one_transaction),
         cmocka_unit_test(test_a_strict_run_excuses_no_loss),
+        cmocka_unit_test(test_dead_letters_are_read_back),
+        cmocka_unit_test(test_internal_topics_lose_only_what_compaction_removes),
+        cmocka_unit_test(test_the_ledger_believes_no_damaged_replica),
         cmocka_unit_test(test_compacted_replicas_have_the_same_committed_values),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
