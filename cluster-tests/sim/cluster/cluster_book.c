@@ -422,9 +422,11 @@ void cluster_book_commit(struct cluster *run, const struct cluster_commit *commi
         it->kinds[offset] = CLUSTER_KIND_PLAIN;
     }
     take_records(run, commit, false);
+    const int64_t position = cluster_book_position(it, header->base_offset);
     it->batches[it->count++] = (struct cluster_batch){.base_offset = header->base_offset,
                                                       .end_offset = end_offset,
                                                       .max_timestamp = header->max_timestamp,
+                                                      .end_position = position + (int64_t)commit->count,
                                                       .crc = header->crc,
                                                       .epoch = header->partition_leader_epoch,
                                                       .committed_in = commit->epoch};
@@ -452,6 +454,13 @@ const struct cluster_batch *cluster_book_batch(const struct cluster_partition *p
             high = middle;
     }
     return low < partition->count ? &partition->batches[low] : NULL;
+}
+
+int64_t cluster_book_position(const struct cluster_partition *partition, int64_t offset)
+{
+    const struct cluster_batch *batch = cluster_book_batch(partition, offset);
+    const int64_t count = batch == NULL ? partition->count : batch - partition->batches;
+    return count > 0 ? partition->batches[count - 1].end_position : 0;
 }
 
 void cluster_book_ask(struct cluster *run, const struct cluster_deletion *deletion)

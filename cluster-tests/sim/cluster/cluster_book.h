@@ -51,6 +51,7 @@ struct cluster_record {
 
 struct cluster_batch {
     int64_t base_offset, end_offset, max_timestamp;
+    int64_t end_position; /* the bytes of all committed batches up to its end */
     uint32_t crc;
     uint32_t compared_crc;       /* of the version of a compacted batch whose records were compared last; 0: none */
     int32_t epoch, committed_in; /* the leader's that wrote it; and of the one whose high watermark went over it */
@@ -229,6 +230,8 @@ void cluster_book_commit(struct cluster *run, const struct cluster_commit *commi
 void cluster_book_deposed(struct cluster *run, const struct cluster_commit *commit);
 /** The committed batch that holds the offset; NULL: none does. */
 const struct cluster_batch *cluster_book_batch(const struct cluster_partition *partition, int64_t offset);
+/** The bytes of the committed batches that end at or below `offset`. */
+int64_t cluster_book_position(const struct cluster_partition *partition, int64_t offset);
 /** Somebody asks that records be deleted, of whichever topic the name means when it comes; and got an answer. */
 void cluster_book_ask(struct cluster *run, const struct cluster_deletion *deletion);
 void cluster_book_asked(struct cluster *run);

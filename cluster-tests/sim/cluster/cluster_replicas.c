@@ -1,7 +1,7 @@
 /* What must hold of the replicas of a partition, looked at after every event of a node: facts 8.1. What is looked at is
  * what moved: ends, high watermarks, roles. Batches are read from the files of the simulated disks. */
 #include "base/check.h"
-#include "cluster-tests/sim/cluster/cluster_run.h"
+#include "cluster-tests/sim/cluster/cluster_tiers.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
 #include <stdlib.h>
@@ -353,6 +353,22 @@ static int64_t end_before(const struct cluster_partition *partition, int32_t lea
     return i > 0 ? partition->batches[i - 1].end_offset : 0;
 }
 
+/* The bytes of the log from offset 0 to its end. Retention by size also counts the batches that are not committed. */
+static int64_t end_position(const struct look *look)
+{
+    const struct stele_log *log = look->of->log;
+    struct cluster_log_place place = look->replica->place;
+    struct stele_batch_header header;
+    int64_t offset = stele_min_i64(stele_log_high_watermark(log), look->partition->end_offset);
+    int64_t position = cluster_book_position(look->partition, offset);
+    while (offset < stele_log_end_offset(log) &&
+           cluster_log_find(look->node->server.disk, stele_log_dir(log), &place, offset, &header)) {
+        position += STELE_BATCH_PREFIX_BYTES + header.length;
+        offset = stele_batch_last_offset(&header) + 1;
+    }
+    return stele_max_i64(position, cluster_book_position(look->partition, stele_log_end_offset(log)));
+}
+
 static void check_leader(struct look *look, int64_t high_watermark)
 {
     const struct stele_leader *leader = &look->of->replica.leader;
@@ -449,13 +465,13 @@ int64_t cluster_retention_time_ms(const struct cluster_node *node)
     return sim_wall_ms(&run->world, is_excused ? stele_max_i64(node->step_ms, 0) : 0);
 }
 
-static void check_local_start(struct look *look, int64_t start_offset)
+static void check_local_start(struct look *look, struct cluster_start *start)
 {
-    struct cluster_partition *partition = look->partition;
-    if (start_offset > stele_max_i64(partition->tier_end_offset, partition->start_offset))
-        sim_world_fail(&look->run->world, "TR1: %s begins at %lld, and the bucket ends at %lld", look->name,
-                       (long long)start_offset, (long long)partition->tier_end_offset);
-    partition->local_start_offset = stele_max_i64(partition->local_start_offset, start_offset);
+    if (start->offset > cluster_book_local_start(look->partition)) {
+        start->held_bytes = end_position(look) - cluster_book_position(look->partition, start->offset);
+        cluster_tiers_check_local_start(look->run, look->topic, look->of->key.number, start, look->name);
+    }
+    look->partition->local_start_offset = stele_max_i64(look->partition->local_start_offset, start->offset);
 }
 
 /* D31. A node that lost what its disk had not synced, or its disk, may begin lower again; who led and said where it
@@ -489,7 +505,7 @@ static void check_start(struct look *look, int64_t start_offset)
     if (look->partition->tier_version == 0 || (is_leader && !stele_partition__tier(look->of)->is_tiered))
         cluster_book_start(look->run, look->topic, look->of->key.number, &start);
     else
-        check_local_start(look, start_offset);
+        check_local_start(look, &start);
 }
 
 static int64_t shown_start(const struct look *look)

@@ -37,6 +37,7 @@ struct log {
     int32_t partition;
     struct slot *slots; /* by offset */
     int64_t end, capacity;
+    int64_t local_start;
     bool was_checked;
 };
 
@@ -210,6 +211,20 @@ void cluster_strict_allow_deletion(struct cluster_strict *strict, const char *na
         if (partition < 0 || partition == i)
             *limit = stele_max_i64(*limit, below);
     }
+}
+
+void cluster_strict_allow_local_deletion(struct cluster_strict *strict, const struct cluster_strict_topic *topic,
+                                         int32_t partition, int64_t below)
+{
+    struct log *log = strict == NULL ? NULL : log_of(strict, topic, partition);
+    if (log != NULL)
+        log->local_start = stele_max_i64(log->local_start, below);
+}
+
+int64_t cluster_strict_local_start(struct cluster_strict *strict, const struct cluster_strict_topic *topic,
+                                   int32_t partition)
+{
+    return log_of(strict, topic, partition)->local_start;
 }
 
 void cluster_strict_allow_topic_deletion(struct cluster_strict *strict, const char *name)

@@ -52,6 +52,12 @@ void cluster_strict_reset(struct cluster_strict *strict, const struct cluster_st
                           const struct stele_reset *reset);
 /** A client requested the deletion of the offsets below `below`, or set a retention (INT64_MAX). Partition -1: all. */
 void cluster_strict_allow_deletion(struct cluster_strict *strict, const char *name, int32_t partition, int64_t below);
+/** The bucket has the offsets below `below`, and they are beyond local retention. ST4 leaves them out. */
+void cluster_strict_allow_local_deletion(struct cluster_strict *strict, const struct cluster_strict_topic *topic,
+                                         int32_t partition, int64_t below);
+/** The highest such offset, or 0. */
+int64_t cluster_strict_local_start(struct cluster_strict *strict, const struct cluster_strict_topic *topic,
+                                   int32_t partition);
 /** A client requested the deletion of the topic. */
 void cluster_strict_allow_topic_deletion(struct cluster_strict *strict, const char *name);
 /** A node logged an unclean election. */

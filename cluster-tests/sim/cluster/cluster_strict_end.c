@@ -248,6 +248,11 @@ static bool is_compacted(const struct stele_topic_description *topic)
     return topic->is_internal;
 }
 
+static bool is_written_by_nodes(const struct stele_topic_description *topic)
+{
+    return topic->is_internal || strcmp(topic->name, CLUSTER_LETTER_TOPIC) == 0;
+}
+
 /* ST4: NULL, or what is wrong. Notes the offsets of the log for the pass. */
 static const char *check_replicas(struct ending *ending, const struct stele_topic_description *topic, int32_t number)
 {
@@ -258,8 +263,8 @@ static const char *check_replicas(struct ending *ending, const struct stele_topi
     if (stele_topic_logs(ending->sim->client, topic->name, number, 0, &logs).code != 0)
         return "the log cannot be described";
     const bool is_described = logs->log_count == 1 && logs->logs[0]->code == 0;
-    const bool is_tiered = is_described && logs->logs[0]->tier != NULL;
-    const int64_t local_start = is_tiered ? logs->logs[0]->tier->local_start_offset : 0;
+    const int64_t local_start =
+        is_written_by_nodes(topic) ? 0 : cluster_strict_local_start(ending->strict, &ending->topic, number);
     if (is_described)
         ending->passes[number] = (struct cluster_strict_pass){
             .partition = number, .start = logs->logs[0]->log_start_offset, .end = logs->logs[0]->high_watermark};
@@ -304,7 +309,7 @@ static void on_reset(void *arg, const struct stele_reset *reset)
 
 static void read_back(struct ending *ending, const struct stele_topic_description *topic, int32_t number)
 {
-    const bool is_of_nodes = topic->is_internal || strcmp(topic->name, CLUSTER_LETTER_TOPIC) == 0;
+    const bool is_of_nodes = is_written_by_nodes(topic);
     const char *rule = is_of_nodes ? "ST13" : "ST1";
     const struct stele_setting settings[] = {{"auto.offset.reset", "earliest"}, {NULL, NULL}};
     struct cluster_strict_pass *pass = &ending->passes[number];

@@ -152,6 +152,39 @@ void cluster_tiers_check_record(struct cluster *run, struct cluster_topic *topic
     cluster_book_start(run, topic, number, &start);
 }
 
+/* The topic's config from the script or else as drawn. Without one, or with -2, it is `otherwise`. */
+static int64_t local_limit(const struct cluster *run, const struct cluster_topic *topic, const char *name,
+                           int64_t otherwise)
+{
+    const struct cluster_setting *drawn = &run->tiers->topics[topic->first][1];
+    const char *value = cluster_frame_topic_setting(&run->plan.frame, name);
+    if (value == NULL && strcmp(drawn->name, name) == 0)
+        value = drawn->value;
+    return value == NULL || strcmp(value, "-2") == 0 ? otherwise : strtoll(value, NULL, 10);
+}
+
+void cluster_tiers_check_local_start(struct cluster *run, const struct cluster_topic *topic, int number,
+                                     const struct cluster_start *start, const char *name)
+{
+    const struct cluster_partition *partition = &topic->partitions[number];
+    const struct stele_piece_owner owner = {topic->id, number};
+    const int64_t stored_end = tier_chain_end(&run->tiers->bucket, &owner, partition->start_offset);
+    const int64_t end_offset = stele_min_i64(partition->tier_end_offset, topic->is_gone ? INT64_MAX : stored_end);
+    if (start->offset > end_offset)
+        sim_world_fail(&run->world, "TR1: %s begins at %lld, and the bucket ends at %lld", name,
+                       (long long)start->offset, (long long)end_offset);
+    const struct cluster_retention limits = {
+        .ms = local_limit(run, topic, "local.retention.ms", topic->retention_ms),
+        .bytes = local_limit(run, topic, "local.retention.bytes", topic->retention_bytes)};
+    if (!cluster_book_may_retain_from(run, topic, number, start, limits))
+        sim_world_fail(&run->world,
+                       "TR9: %s begins at %lld with %lld bytes, and local retention (%lld ms, %lld bytes) keeps more",
+                       name, (long long)start->offset, (long long)start->held_bytes, (long long)limits.ms,
+                       (long long)limits.bytes);
+    const struct cluster_strict_topic named = cluster_strict_topic_of(topic->name, topic->id);
+    cluster_strict_allow_local_deletion(run->strict, &named, number, start->offset);
+}
+
 void cluster_tiers_note_read(struct cluster *run, const struct cluster_partition *partition, int64_t offset,
                              enum cluster_point point)
 {
@@ -161,9 +194,38 @@ void cluster_tiers_note_read(struct cluster *run, const struct cluster_partition
 
 /* The end. */
 
-/* Returns the key of an object that no partition needs, or that overlaps another; NULL: there is none. */
-static const char *find_leak(struct sim_bucket *bucket, const struct stele_image *image)
+/* Whether retention.ms has had a minute to delete offsets [from, to). A marker may have a timestamp in the future. */
+static bool is_overdue(const struct cluster *run, const struct cluster_topic *topic, int number, int64_t from,
+                       int64_t to)
 {
+    const struct cluster_partition *partition = &topic->partitions[number];
+    const int64_t limit_ms = sim_wall_ms(&run->world, 0) - CLUSTER_MEND_US / 1000 - topic->retention_ms;
+    const struct cluster_batch *batch = cluster_book_batch(partition, from);
+    while (batch != NULL && batch->base_offset < to && batch->max_timestamp < limit_ms)
+        batch = cluster_book_batch(partition, batch->end_offset);
+    return topic->retention_ms >= 0 && (batch == NULL || batch->base_offset >= to);
+}
+
+/* Whether a partition's oldest piece, with offsets [from, to), has only deleted records or is beyond retention. */
+static bool is_surplus(struct cluster *run, const struct stele_piece_owner *owner, int64_t from, int64_t to)
+{
+    const struct cluster_topic *topic = cluster_book_topic(run, &owner->topic_id);
+    if (topic == NULL)
+        return false;
+    const struct cluster_partition *partition = &topic->partitions[owner->partition];
+    if (partition->tier_version == 0) /* it is only backed up */
+        return to <= cluster_replicas_floor(run, topic, owner->partition);
+    const int64_t later_bytes =
+        cluster_book_position(partition, partition->end_offset) - cluster_book_position(partition, to);
+    return (topic->retention_bytes >= 0 && later_bytes >= topic->retention_bytes) ||
+           is_overdue(run, topic, owner->partition, from, to);
+}
+
+/* Returns the key of an object that no partition needs, or that overlaps another; NULL: there is none. A strict run
+ * loses no committed record, so it has no superseded backup to keep. */
+static const char *find_leak(struct cluster *run, const struct stele_image *image)
+{
+    struct sim_bucket *bucket = &run->tiers->bucket;
     const struct stele_tier_record *before = NULL;
     int64_t end_offset = -1;
     for (size_t i = 0; i < bucket->count; i++) { /* the pieces of a chain sort by their offsets */
@@ -174,38 +236,23 @@ static const char *find_leak(struct sim_bucket *bucket, const struct stele_image
             continue;
         const struct stele_image_topic *topic = stele_image_topic_of(image, &owner.topic_id);
         const struct stele_tier_record *tier = topic == NULL ? NULL : topic->partitions[owner.partition].tier;
-        if (tier != NULL && stele_tier_keeps_superseded(tier, &ref))
-            continue;
         if (tier == NULL || (tier == before && ref.base_offset < end_offset))
             return object->key;
-        before = tier;
         end_offset = tier_piece_end(bucket, object);
-        if (end_offset <= tier->start_offset || end_offset > tier->end_offset)
+        if (end_offset <= tier->start_offset || end_offset > tier->end_offset ||
+            (tier != before && is_surplus(run, &owner, ref.base_offset, end_offset)))
             return object->key;
+        before = tier;
     }
     return NULL;
-}
-
-/* Whether the bucket has an object for each offset of the record. */
-static bool has_chain(struct sim_bucket *bucket, const struct stele_tier_record *tier)
-{
-    int64_t offset = tier->start_offset;
-    for (size_t i = 0; i < bucket->count; i++) {
-        struct stele_piece_owner owner;
-        struct stele_piece_ref ref;
-        if (stele_piece_key_parse(bucket->objects[i].key, &owner, &ref) && owner.partition == tier->partition &&
-            stele_uuid_equal(&owner.topic_id, &tier->topic_id) && ref.base_offset <= offset &&
-            (tier->is_outdated || !stele_tier_keeps_superseded(tier, &ref)))
-            offset = stele_max_i64(offset, tier_piece_end(bucket, &bucket->objects[i]));
-    }
-    return offset >= tier->end_offset;
 }
 
 static bool is_uploaded(struct cluster *run, const struct stele_image_topic *it, int32_t number)
 {
     const struct stele_tier_record *tier = stele_tier_or_none(it->partitions[number].tier);
     const struct cluster_topic *topic = cluster_book_topic(run, &it->topic_id);
-    if (!has_chain(&run->tiers->bucket, tier))
+    const struct stele_piece_owner owner = {it->topic_id, number};
+    if (tier_chain_end(&run->tiers->bucket, &owner, tier->start_offset) < tier->end_offset)
         sim_world_fail(&run->world, "TR1: the bucket lacks a piece of %s-%d", it->name, (int)number);
     if (topic == NULL || (!has_backup(run) && stele_image_setting(&it->settings, "remote.storage.enable") == NULL))
         return true;
@@ -227,7 +274,7 @@ bool cluster_tiers_are_settled(struct cluster *run, char *out_why, size_t bytes)
             return false;
         }
     }
-    const char *leak = find_leak(&run->tiers->bucket, image);
+    const char *leak = find_leak(run, image);
     if (leak != NULL)
         (void)snprintf(out_why, bytes, "an object near %.150s is not deleted", leak);
     return leak == NULL;

@@ -1,6 +1,6 @@
 /* The bucket of a strict run. Most topics that are not compacted are tiered, with a short local retention, and half of
- * these runs have a backup. The rules TR5 to TR7 are in docs/dev/simulator.md; what clients read is checked as in any
- * other run. Without a bucket, every function does nothing. */
+ * these runs have a backup. The rules TR5 to TR7 and TR9 are in docs/dev/simulator.md; what clients read is checked as
+ * in any other run. Without a bucket, every function does nothing. */
 #ifndef STELE_CLUSTER_TESTS_SIM_CLUSTER_TIERS_H
 #define STELE_CLUSTER_TESTS_SIM_CLUSTER_TIERS_H
 
@@ -28,6 +28,9 @@ void cluster_tiers_note(struct cluster_node *node);
 /** D31 for a tier record that a node has applied. `tier` may be NULL. */
 void cluster_tiers_check_record(struct cluster *run, struct cluster_topic *topic, int number,
                                 const struct stele_tier_record *tier);
+/** TR1 and TR9 for the replica `name` of a tiered partition, which is the first to start at start->offset. */
+void cluster_tiers_check_local_start(struct cluster *run, const struct cluster_topic *topic, int number,
+                                     const struct cluster_start *start, const char *name);
 /** A client has got the record at that offset. */
 void cluster_tiers_note_read(struct cluster *run, const struct cluster_partition *partition, int64_t offset,
                              enum cluster_point point);

@@ -21,12 +21,9 @@ static void fail(struct mirror_run *run, const struct mirror_node *node, const s
 
 static struct tier_extent extent_of(const struct stele_log_description *log)
 {
-    struct tier_extent extent = {.start_offset = log->log_start_offset,
-                                 .local_start_offset = log->log_start_offset,
-                                 .end_offset = log->log_end_offset,
-                                 .leader_id = log->leader_id};
+    struct tier_extent extent = {
+        .start_offset = log->log_start_offset, .end_offset = log->log_end_offset, .leader_id = log->leader_id};
     if (log->tier != NULL) {
-        extent.local_start_offset = log->tier->local_start_offset;
         extent.bucket_start_offset = log->tier->start_offset;
         extent.bucket_end_offset = log->tier->end_offset;
     }
@@ -58,7 +55,8 @@ void tier_await_upload(struct mirror_run *run, int side, int topic, int32_t part
         const struct tier_extent extent = tier_describe(run, side, topic, partition);
         if (extent.start_offset == extent.end_offset ||
             (extent.bucket_end_offset == extent.end_offset &&
-             (!is_only_there || extent.local_start_offset == extent.end_offset)))
+             (!is_only_there || mirror_log_is_below(run, &run->nodes[side][extent.leader_id - 1], topic, partition,
+                                                    extent.end_offset - 1))))
             return;
         mirror_retry(run, &run->operator, since_us, "TR7: an upload, or the deletion of its local copy",
                      run->topics[topic].name);

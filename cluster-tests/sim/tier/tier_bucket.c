@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "cluster-tests/sim/tier/tier_objects.h"
-#include "node/node_struct.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -155,34 +154,16 @@ static bool is_piece_of(const struct mirror_run *run, int side, const struct sim
            (wanted->partition < 0 || owner.partition == wanted->partition);
 }
 
-/* The newest record of the partition that a node of the side has. */
-static const struct stele_tier_record *tier_of(const struct mirror_run *run, int side,
-                                               const struct stele_piece_owner *owner)
-{
-    const struct stele_tier_record *newest = stele_tier_or_none(NULL);
-    for (int i = 0; i < MIRROR_NODES; i++) {
-        const struct sim_server *server = &run->nodes[side][i].server;
-        const struct stele_image_topic *topic =
-            server->state == SIM_SERVER_SERVING
-                ? stele_image_topic_of(&server->node->control.mlog.image, &owner->topic_id)
-                : NULL;
-        if (topic != NULL && owner->partition < topic->partition_count &&
-            stele_tier_or_none(topic->partitions[owner->partition].tier)->version > newest->version)
-            newest = topic->partitions[owner->partition].tier;
-    }
-    return newest;
-}
-
-/* Returns the key of a piece outside the bucket's range, or of one that overlaps another; NULL: there is none. */
+/* Returns the key of a piece outside the bucket's range, or of one that overlaps another; NULL: there is none. No case
+ * loses records of a topic that is only backed up, so no superseded backup may be kept. */
 static const char *find_leak(struct mirror_run *run, int side, const struct stele_piece_owner *owner,
                              const struct tier_extent *extent)
 {
-    const struct stele_tier_record *tier = tier_of(run, side, owner);
     int64_t end_offset = -1;
     for (size_t i = 0; i < run->bucket.count; i++) { /* the pieces of a chain sort by their offsets */
         const struct sim_object *object = &run->bucket.objects[i];
         struct stele_piece_ref ref;
-        if (!is_piece_of(run, side, object, owner, &ref) || stele_tier_keeps_superseded(tier, &ref))
+        if (!is_piece_of(run, side, object, owner, &ref))
             continue;
         if (ref.base_offset < end_offset)
             return object->key;

@@ -16,5 +16,10 @@ void tier_bucket_fail(struct sim_bucket *bucket, int kind, unsigned ops);
 void tier_check_piece(struct sim_bucket *bucket, const struct sim_object *object);
 /** The offset after a piece's last one, which is that of its footer. */
 int64_t tier_piece_end(struct sim_bucket *bucket, const struct sim_object *object);
+/** Follows a partition's objects from `offset` on, and returns the first offset that none of them holds. */
+int64_t tier_chain_end(struct sim_bucket *bucket, const struct stele_piece_owner *owner, int64_t offset);
+/** The partition's first object that holds `offset`; NULL: there is none. */
+const struct sim_object *tier_piece_at(struct sim_bucket *bucket, const struct stele_piece_owner *owner,
+                                       int64_t offset);
 
 #endif

@@ -10,7 +10,7 @@ enum { TIER_INTERVAL_MS_MAX = 1500, TIER_DELETE_DELAY_MS = 3000, TIER_RETENTION_
 
 /** What the leader says of a partition. */
 struct tier_extent {
-    int64_t start_offset, local_start_offset, end_offset;
+    int64_t start_offset, end_offset;
     int64_t bucket_start_offset, bucket_end_offset;
     int32_t leader_id;
     uint32_t replicas; /* bits, by node id - 1 */
@@ -32,7 +32,7 @@ void tier_delete_topics(struct mirror_run *run, int side);
 
 /** Waits until the leader has committed its whole log. */
 struct tier_extent tier_describe(struct mirror_run *run, int side, int topic, int32_t partition);
-/** Waits until the bucket has the whole log, and with `is_only_there` until the leader has none of it. */
+/** Waits until the bucket has the whole log, and with `is_only_there` until the leader's files have none of it. */
 void tier_await_upload(struct mirror_run *run, int side, int topic, int32_t partition, bool is_only_there);
 /** Reads a replica with read_committed, from the log start to `end_offset`. The caller frees `entries`. */
 struct mirror_log tier_read(struct mirror_run *run, const struct mirror_node *node, int topic, int32_t partition,
