@@ -654,7 +654,7 @@ void cluster_txns_note_elections(struct cluster *run, const struct stele_image *
 void cluster_txns_note_load(struct cluster *run);
 /** After is_over: NULL, or what the producers or the auditor still have to do. */
 const char *cluster_txns_step(const struct cluster *run);
-/** The time that the auditor's final read has spent in fetches that advanced its offset. */
+/** The time that the auditor's final read was granted for pieces in the bucket, and has used. */
 int64_t cluster_txns_read_us(const struct cluster *run);
 void cluster_txns_free(struct cluster *run);
 

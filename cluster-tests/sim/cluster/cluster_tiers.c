@@ -185,6 +185,19 @@ void cluster_tiers_check_local_start(struct cluster *run, const struct cluster_t
     cluster_strict_allow_local_deletion(run->strict, &named, number, start->offset);
 }
 
+struct cluster_piece cluster_tiers_piece_at(struct cluster *run, const struct cluster_topic *topic, int number,
+                                            int64_t offset)
+{
+    const struct stele_piece_owner owner = {topic->id, number};
+    struct sim_bucket *bucket = topic->partitions[number].tier_version > 0 ? &run->tiers->bucket : NULL;
+    const struct sim_object *object = bucket == NULL ? NULL : tier_piece_at(bucket, &owner, offset);
+    if (object == NULL)
+        return (struct cluster_piece){.end_offset = 0};
+    return (struct cluster_piece){.end_offset = tier_piece_end(bucket, object),
+                                  .bytes = (int64_t)object->count,
+                                  .call_us = bucket->faults.delay_us + bucket->faults.jitter_us};
+}
+
 void cluster_tiers_note_read(struct cluster *run, const struct cluster_partition *partition, int64_t offset,
                              enum cluster_point point)
 {

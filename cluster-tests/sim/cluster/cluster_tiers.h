@@ -1,6 +1,6 @@
 /* The bucket of a strict run. Most topics that are not compacted are tiered, with a short local retention, and half of
- * these runs have a backup. The rules TR5 to TR7 and TR9 are in docs/dev/simulator.md; what clients read is checked as
- * in any other run. Without a bucket, every function does nothing. */
+ * these runs have a backup. The rules TR5 to TR7, TR9 and TR10 are in docs/dev/simulator.md; what clients read is
+ * checked as in any other run. Without a bucket, every function does nothing. */
 #ifndef STELE_CLUSTER_TESTS_SIM_CLUSTER_TIERS_H
 #define STELE_CLUSTER_TESTS_SIM_CLUSTER_TIERS_H
 
@@ -31,6 +31,14 @@ void cluster_tiers_check_record(struct cluster *run, struct cluster_topic *topic
 /** TR1 and TR9 for the replica `name` of a tiered partition, which is the first to start at start->offset. */
 void cluster_tiers_check_local_start(struct cluster *run, const struct cluster_topic *topic, int number,
                                      const struct cluster_start *start, const char *name);
+/** An object of a tiered partition. */
+struct cluster_piece {
+    int64_t end_offset, bytes;
+    int64_t call_us; /* the longest that a call to the bucket takes now */
+};
+/** The piece that holds `offset`; all zero if there is none, or the partition is not tiered. */
+struct cluster_piece cluster_tiers_piece_at(struct cluster *run, const struct cluster_topic *topic, int number,
+                                            int64_t offset);
 /** A client has got the record at that offset. */
 void cluster_tiers_note_read(struct cluster *run, const struct cluster_partition *partition, int64_t offset,
                              enum cluster_point point);

@@ -10,6 +10,11 @@
 #include <stdlib.h>
 
 enum { LOOK_US_MAX = 5000000, FETCH_BYTES_MAX = 30000, UNPACKED_MAX = 1 << 24 };
+enum {
+    PIECE_CALLS = 4,        /* two footers, the records, and one call of another reader */
+    FETCH_US = 50000,       /* a round trip to the node */
+    PIECE_LATE_US = 5000000 /* a read may wait a second for memory that another reader has left */
+};
 enum { READ_UNCOMMITTED, READ_COMMITTED };
 
 /* A replica that began after the deleted records of an open transaction cannot know it. So its last stable offset
@@ -232,22 +237,49 @@ static int64_t await_stable(struct cluster_peer *peer, int topic, int32_t partit
     }
 }
 
+/* The piece that the auditor is reading from one replica. */
+struct reading {
+    struct cluster_piece piece;
+    int64_t spent_us;
+};
+
+/* TR10 for a fetch at `offset` without an error. It is empty while the node loads the piece. A piece gets the time of a
+ * few calls to the bucket for each fetch that its size needs. The rest counts against the step's deadline. */
+static void note_fetch(struct cluster *run, const struct cluster_topic *life, int32_t number, int64_t offset,
+                       int64_t took_us, struct reading *reading)
+{
+    if (offset >= reading->piece.end_offset)
+        *reading = (struct reading){.piece = cluster_tiers_piece_at(run, life, number, offset)};
+    if (reading->piece.end_offset == 0)
+        return;
+    const int64_t granted_us =
+        (1 + reading->piece.bytes / FETCH_BYTES_MAX) * (PIECE_CALLS * reading->piece.call_us + FETCH_US);
+    run->txns->read_us += stele_min_i64(took_us, stele_max_i64(granted_us - reading->spent_us, 0));
+    reading->spent_us += took_us;
+    if (reading->spent_us > granted_us + PIECE_LATE_US)
+        sim_world_fail(&run->world, "TR10: reading the piece of %s-%d that ends at %lld takes %lld ms, not %lld",
+                       life->name, (int)number, (long long)reading->piece.end_offset,
+                       (long long)reading->spent_us / 1000, (long long)granted_us / 1000);
+}
+
 static void read_replicas(struct cluster_peer *peer, const struct cluster_topic *life, int32_t number)
 {
     const struct cluster_partition *partition = &life->partitions[number];
     for (int node = 0; node < peer->run->node_count; node++) {
         int64_t offset = 0, end_offset = await_stable(peer, life->first, number);
+        struct reading reading = {.spent_us = 0};
         while (!peer->run->nodes[node].is_gone && stele_node_set_has(&partition->state.replicas, node + 1)) {
             const int64_t from = offset = stele_max_i64(offset, partition->start_offset);
             if (offset >= end_offset)
                 break;
             const int64_t sent_us = peer->run->world.now_us;
-            if (!fetch(peer, node, life, number, FETCH_BYTES_MAX, &offset) || offset == from) {
+            const bool has_succeeded = fetch(peer, node, life, number, FETCH_BYTES_MAX, &offset);
+            if (!has_succeeded || offset == from)
                 cluster_peer_back_off(peer);
+            if (has_succeeded)
+                note_fetch(peer->run, life, number, from, peer->run->world.now_us - sent_us, &reading);
+            if (!has_succeeded || offset == from)
                 end_offset = await_stable(peer, life->first, number);
-            } else {
-                peer->run->txns->read_us += peer->run->world.now_us - sent_us;
-            }
         }
     }
 }
