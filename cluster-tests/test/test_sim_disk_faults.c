@@ -637,6 +637,19 @@ static void test_bad_sectors(void **state)
     disk_close(file);
 }
 
+static void test_append_rewrites_the_whole_last_sector(void **state)
+{
+    (void)state;
+    char bytes[PAGE];
+    disk_make_durable("/f", 'o', 2 * SECTOR - 1);
+    assert_ok(sim_disk_spoil(disk, "/f", 0, 2 * SECTOR - 1));
+    struct stele_file *file = disk_open("/f");
+    disk_fill(file, 'n', 2 * SECTOR - 1, 3 * SECTOR);
+    assert_ok(stele_file_read(file, bytes, SECTOR, SECTOR));
+    assert_int_equal(stele_file_read(file, bytes, 1, SECTOR - 1), STELE_IO);
+    disk_close(file);
+}
+
 /* A write that went astray: the wrong sector has the bytes, the right one never saw them. */
 static void test_misplaced_write(void **state)
 {
@@ -678,6 +691,7 @@ int main(void)
         CASE(test_rot),
         CASE(test_flip),
         CASE(test_bad_sectors),
+        CASE(test_append_rewrites_the_whole_last_sector),
         CASE(test_misplaced_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -181,9 +181,12 @@ bool sim_image_is_bad(const struct sim_image *image, int64_t pos, int64_t end)
     return stele_max_i64(pos, image->bad.from) < stele_min_i64(stele_min_i64(end, image->bytes), image->bad.to);
 }
 
-/* A sector that is written anew can be read again; one in the middle takes those behind it along. */
+/* A sector that is written anew can be read again; one in the middle takes those behind it along. A disk writes whole
+ * sectors, so no sector is ever readable in part. */
 static void heal_bad(struct sim_image *image, int64_t pos, int64_t end)
 {
+    pos -= pos % SIM_SECTOR_BYTES;
+    end = (end + SIM_SECTOR_BYTES - 1) / SIM_SECTOR_BYTES * SIM_SECTOR_BYTES;
     if (pos >= image->bad.to || end <= image->bad.from)
         return;
     if (pos <= image->bad.from)
