@@ -694,6 +694,93 @@ static void test_internal_topics_get_three_replicas_while_a_voter_is_removed(voi
     end();
 }
 
+static bool is_readmitting(struct cluster_nodes *unused)
+{
+    (void)unused;
+    return stele_quorum_voters(&control_of(controller)->mlog.quorum)->count == 2;
+}
+
+static void test_topics_get_three_replicas_during_a_readmission(void **state)
+{
+    (void)state;
+    begin(1, everywhere, 3, "2");
+    kill_node(others[0], SIM_DEATH_KILL);
+    sim_server_wipe(server_of(others[0]));
+    start(others[0], ORIGINAL);
+    await_all();
+    /* The other voter's delay keeps the removal of the old disk from committing before the topic is placed. */
+    sim_net_delay(&cluster.world, sim_net_host(&cluster.world, server_of(others[1])->process.name),
+                  sim_net_host(&cluster.world, server_of(controller)->process.name), SECOND_US / 10);
+    (void)cluster_nodes_send(
+        &cluster, controller,
+        &(struct stele_request){.header.api = STELE_API_ALTER_VOTERS,
+                                .body.alter_voters = {.change = STELE_VOTER_READMIT, .node_id = others[0]}});
+    cluster_nodes_until(&cluster, is_readmitting, "the old disk is removed");
+    assert_ok(
+        ask(&(struct stele_request){.header.api = STELE_API_CREATE_TOPIC,
+                                    .body.create_topic = {.name = "u", .partition_count = 3, .replication_factor = -1}})
+            ->body.create_topic.err);
+    expect_three_replicas("u", 3);
+    end();
+}
+
+static void hold_registration(void *arg, const struct sim_net_sent *sent)
+{
+    struct stele_arena arena;
+    struct stele_request request;
+    stele_arena_init(&arena, &cluster.process.mem, STELE_MEM_REQUEST, 1 << 20);
+    if (!sent->is_answer && stele_request_decode(&arena, sent->message, sent->bytes, &request) == STELE_OK &&
+        request.header.api == STELE_API_REGISTER_NODE)
+        *(bool *)arg = sim_net_hold(&cluster.world, sent->connection, sent->from, SECOND_US);
+    stele_arena_deinit(&arena);
+}
+
+/* Leaves two voters and two brokers. The third node is stopped. */
+static void begin_with_removed_node(void)
+{
+    begin_nodes(1, NULL, NULL);
+    begin_topic((const int[]){0, 2}, 2, "1");
+    stop(others[0]);
+    alter_voters(STELE_VOTER_REMOVE, others[0]);
+    cluster_nodes_run(&cluster, 10 * SECOND_US);
+    assert_ok(ask(&(struct stele_request){.header.api = STELE_API_UNREGISTER_NODE,
+                                          .body.unregister_node = {.node_id = others[0]}})
+                  ->body.unregister_node.err);
+}
+
+static const struct stele_image_topic *offsets_topic_after_first_use(void)
+{
+    (void)ask(&(struct stele_request){.header.api = STELE_API_FIND_COORDINATOR, .body.find_coordinator.group_id = "g"});
+    cluster_nodes_run(&cluster, SECOND_US / 10);
+    return stele_image_topic_named(&control_of(controller)->mlog.image, STELE_OFFSETS_TOPIC_NAME);
+}
+
+static void test_internal_topics_wait_for_a_removed_voter_that_is_starting(void **state)
+{
+    static bool is_held;
+    (void)state;
+    begin_with_removed_node();
+    sim_net_set_tap(&cluster.world, &(struct sim_net_tap){.sent = hold_registration, .arg = &is_held});
+    start(others[0], ORIGINAL);
+    cluster_nodes_run(&cluster, SECOND_US / 2);
+    assert_true(is_held);
+    assert_null(offsets_topic_after_first_use());
+    sim_net_set_tap(&cluster.world, &(struct sim_net_tap){.sent = NULL});
+    await_unfenced(others[0]);
+    create_internal_topics(3);
+    end();
+}
+
+static void test_internal_topics_do_not_wait_for_a_node_that_has_left(void **state)
+{
+    (void)state;
+    begin_with_removed_node();
+    const struct stele_image_topic *topic = offsets_topic_after_first_use();
+    assert_non_null(topic);
+    assert_int_equal(topic->partitions[0].state.replicas.count, 2);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -716,6 +803,9 @@ int main(void)
         cmocka_unit_test(test_interrupted_recovery),
         cmocka_unit_test(test_topics_are_created_while_a_node_is_stopped),
         cmocka_unit_test(test_internal_topics_get_three_replicas_while_a_voter_is_removed),
+        cmocka_unit_test(test_topics_get_three_replicas_during_a_readmission),
+        cmocka_unit_test(test_internal_topics_wait_for_a_removed_voter_that_is_starting),
+        cmocka_unit_test(test_internal_topics_do_not_wait_for_a_node_that_has_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

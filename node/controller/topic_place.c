@@ -167,6 +167,37 @@ static enum stele_err place_as_assigned(struct stele_topic_make *make)
 
 /* Striped. */
 
+static bool was_voter(const struct stele_quorum *quorum, int32_t node_id)
+{
+    for (int32_t i = 0; i < quorum->history_count; i++) {
+        if (stele_voters_find_node(&quorum->history[i].voters, node_id) >= 0)
+            return true;
+    }
+    return false;
+}
+
+/* Counts the voters, with those that are only briefly none. A readmission removes the voter before it adds the new
+ * disk. A removed voter that runs but has not registered yet will be a broker soon, which internal topics count. */
+static int32_t count_voters(const struct stele_topic_make *make)
+{
+    const struct stele_metadata_log *mlog = make->active->mlog;
+    const struct stele_quorum *quorum = &mlog->quorum;
+    const int64_t now_ms = stele_env_mono_ms(make->active->shard->env);
+    struct stele_voters voters = *stele_quorum_voters(quorum);
+    for (int32_t i = 0; i < quorum->observer_count && voters.count < STELE_VOTERS_MAX; i++) {
+        const struct stele_quorum_progress *observer = &quorum->observers[i];
+        const int32_t id = observer->key.node_id;
+        const bool is_readmitted = quorum->change.is_pending && quorum->change.has_next &&
+                                   quorum->change.next.node_id == id && STELE_GUARD(1500);
+        const bool is_starting = make->is_internal && was_voter(quorum, id) &&
+                                 stele_image_member_of(&mlog->image, id) == NULL &&
+                                 now_ms - observer->contact_ms < quorum->settings.fetch_timeout_ms && STELE_GUARD(1501);
+        if ((is_readmitted || is_starting) && stele_voters_find_node(&voters, id) < 0)
+            voters.keys[voters.count++] = observer->key;
+    }
+    return voters.count;
+}
+
 /* Of a topic that grows it is that of its first partition; who comes and goes in a reassignment does not count. */
 static int32_t factor_of(const struct stele_topic_make *make, const struct stele_image_topic *topic, int32_t node_count)
 {
@@ -179,7 +210,7 @@ static int32_t factor_of(const struct stele_topic_make *make, const struct stele
     int64_t configured = stele_settings_int(make->active->node->settings, "default.replication.factor");
     if (configured != -1 && !make->is_internal)
         return (int32_t)configured;
-    const int32_t voters = is_alone(make) ? 1 : stele_quorum_voters(&make->active->mlog->quorum)->count;
+    const int32_t voters = is_alone(make) ? 1 : count_voters(make);
     /* Nobody chooses the moment at which an internal topic is created: a voter may just be removed for a readmission.
      */
     const bool counts_nodes = make->is_internal && node_count > voters && STELE_GUARD(687);
@@ -189,8 +220,7 @@ static int32_t factor_of(const struct stele_topic_make *make, const struct stele
 /* A voter that has not registered yet will do so before long, so a retry helps. */
 static enum stele_err check_factor(struct stele_topic_make *make, const struct candidates *candidates)
 {
-    int32_t factor = make->replication_factor,
-            voters = stele_quorum_voters(&make->active->mlog->quorum)->count - candidates->controller_count;
+    int32_t factor = make->replication_factor, voters = count_voters(make) - candidates->controller_count;
     const int32_t known = candidates->count + candidates->cordoned_count;
     int32_t count = is_alone(make) || voters < known ? known : voters;
     if (make->source != NULL && make->source->may_lower_factor) {
