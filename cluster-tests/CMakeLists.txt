@@ -6,6 +6,7 @@ add_library(stele_sim STATIC
     sim/runtime/sim_disk_crash.c
     sim/runtime/sim_disk_faults.c
     sim/runtime/sim_file_loss.c
+    sim/runtime/sim_heap.c
     sim/runtime/sim_image.c
     sim/runtime/sim_names.c)
 add_library(stele::sim ALIAS stele_sim)
@@ -15,6 +16,7 @@ add_library(stele_disk_test_support STATIC test/disk_support.c)
 target_link_libraries(stele_disk_test_support PRIVATE stele_flags PUBLIC stele_test_support stele::sim)
 stele_test(test/test_sim_disk.c DEPS stele_disk_test_support)
 stele_test(test/test_sim_disk_faults.c DEPS stele_disk_test_support)
+stele_test(test/test_sim_heap.c DEPS stele::sim)
 
 # The world: nodes and clients of the real core on virtual time.
 add_library(stele_sim_world STATIC

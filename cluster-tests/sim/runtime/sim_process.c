@@ -15,31 +15,24 @@
 
 enum { WALL_MS_FIRST = 1700000000 };
 
-struct block {
-    struct stele_list link;
-};
-_Static_assert(sizeof(struct block) == 16, "blocks keep their alignment");
+static void check_heap(struct sim_process *process)
+{
+    if (process->heap.overwritten_bytes > 0)
+        sim_world_fail(process->world, "%s wrote to a block of %zu bytes after freeing it", process->name,
+                       process->heap.overwritten_bytes);
+}
 
 static void *resize(void *ctx, void *ptr, size_t bytes)
 {
     struct sim_process *process = ctx;
-    struct block *old = ptr == NULL ? NULL : (struct block *)ptr - 1;
     if (bytes > 0 && process->no_memory > 0 &&
         sim_chance(sim_stream(process->world, SIM_STREAM_MEMORY), process->no_memory, 1000000)) {
         process->no_memory_count++;
         return NULL;
     }
-    if (old != NULL)
-        stele_list_remove(&old->link);
-    if (bytes == 0) {
-        free(old);
-        return NULL;
-    }
-    struct block *block = realloc(old, bytes + sizeof(*block));
-    if (block == NULL)
-        abort();
-    stele_list_push(&process->blocks, &block->link);
-    return block + 1;
+    void *resized = sim_heap_resize(&process->heap, ptr, bytes);
+    check_heap(process);
+    return resized;
 }
 
 struct sim_task {
@@ -245,7 +238,7 @@ void sim_process_begin(struct sim_process *process, struct sim_world *world, con
     process->number = world->process_count++;
     process->is_alive = true;
     (void)snprintf(process->name, sizeof(process->name), "%s", name);
-    stele_list_init(&process->blocks);
+    sim_heap_init(&process->heap);
     stele_list_init(&process->envs);
     stele_list_init(&process->tasks);
     stele_list_init(&process->jobs);
@@ -317,11 +310,8 @@ void sim_process_drop_work(struct sim_process *process)
 void sim_process_end(struct sim_process *process)
 {
     sim_process_drop_work(process);
-    while (!stele_list_is_empty(&process->blocks)) {
-        struct block *block = STELE_CONTAINER_OF(process->blocks.next, struct block, link);
-        stele_list_remove(&block->link);
-        free(block);
-    }
+    sim_heap_deinit(&process->heap);
+    check_heap(process);
     process->is_alive = false;
 }
 

@@ -14,6 +14,7 @@
 #include "base/env.h"
 #include "base/list.h"
 #include "base/prng.h"
+#include "cluster-tests/sim/runtime/sim_heap.h"
 
 struct sim_world;
 struct sim_env;
@@ -158,7 +159,7 @@ struct sim_process {
     char name[32];
     int number;
     struct stele_mem mem;
-    struct stele_list blocks; /* all of its memory */
+    struct sim_heap heap; /* all of its memory */
     struct stele_list envs, tasks, jobs, lanes;
     int64_t wall_skew_ms;
     int64_t drift_ppm, drift_from_us, mono_from_us; /* its clock goes so much faster, since; and what it showed then */
