@@ -2,6 +2,7 @@
 
 #include "base/test/seeded_crypto.h"
 
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,8 @@ static void *test_resize(void *ctx, void *ptr, size_t bytes)
 {
     struct stele_test_mem *test = ctx;
     if (bytes == 0) {
+        if (ptr != NULL) /* a pointer that is read from a freed block then crashes */
+            explicit_bzero(ptr, stele_min_size(malloc_usable_size(ptr), 4096));
         free(ptr);
         return NULL;
     }

@@ -173,10 +173,16 @@ static void join_again(struct stele_timer *timer)
     submit(member, STELE_OPERATION_READ, member->kafka->request.join_group.group_id);
 }
 
-static void stop_polling(struct stele_server_call *call)
+static void cancel_poll(struct stele_server_call *call)
 {
     struct member_call *member = ((struct kafka_call *)call->state)->state;
     stele_timer_cancel(call->shard->wheel, &member->timer);
+}
+
+static void stop_polling(struct stele_server_call *call)
+{
+    struct member_call *member = ((struct kafka_call *)call->state)->state;
+    cancel_poll(call);
     member->polls_left = 0;
     done(&member->group.request);
 }
@@ -190,6 +196,7 @@ static void finish_join(struct member_call *member, const struct stele_error *er
         stele_kafka_is_starting(shard, member->group.request.subject, error->err)) {
         member->polls_left--;
         kafka->call->hurry = stop_polling;
+        kafka->call->release = cancel_poll;
         stele_shard_arm(shard, &member->timer, stele_env_mono_ms(shard->env) + START_POLL_MS);
         return;
     }

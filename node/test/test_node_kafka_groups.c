@@ -212,12 +212,12 @@ static void test_a_loading_coordinator_sends_errors_that_clients_retry(void **st
     assert_true(loading > 0);
 }
 
-/* The wait ends when the coordinator has loaded, after two seconds, or with the node. */
+/* The wait ends when the coordinator has loaded, after two seconds, or when the node stops or is freed. */
 static void test_a_new_member_waits_for_a_starting_coordinator(void **state)
 {
     (void)state;
-    int waited[3] = {0};
-    for (uint64_t seed = 10; seed < 28; seed++) {
+    int waited[4] = {0};
+    for (uint64_t seed = 10; seed < 34; seed++) {
         char id[ID_BYTES];
         begin(seed);
         const int32_t generation = join_alone(0, id);
@@ -229,21 +229,25 @@ static void test_a_new_member_waits_for_a_starting_coordinator(void **state)
         node_world_pass(world, 100);
         conn = node_world_connect(world, STELE_SHARD_DATA);
         if (CALL(offset_fetch, OFFSET_FETCH, 2, .group_id = "g").error_code == STELE_COORDINATOR_LOAD_IN_PROGRESS) {
-            waited[seed % 3]++;
+            waited[seed % 4]++;
             send_join(conn, 4, "");
             node_world_pass(world, 100);
             assert_false(has_response(conn));
-            if (seed % 3 < 2) {
-                world->holds_jobs = seed % 3 == 1;
+            if (seed % 4 < 2) {
+                world->holds_jobs = seed % 4 == 1;
                 node_world_pass(world, 3000);
                 assert_int_equal(take(conn, KAFKA_JOIN_GROUP, 4).join_group.error_code,
-                                 seed % 3 == 0 ? STELE_MEMBER_ID_REQUIRED : STELE_COORDINATOR_LOAD_IN_PROGRESS);
+                                 seed % 4 == 0 ? STELE_MEMBER_ID_REQUIRED : STELE_COORDINATOR_LOAD_IN_PROGRESS);
+            } else if (seed % 4 == 3) {
+                node_world_crash(world, SIM_DISK_KILL);
+                world->holds_jobs = false;
+                node_world_start(world);
             }
         }
         world->holds_jobs = false;
         end();
     }
-    assert_true(waited[0] > 0 && waited[1] > 0 && waited[2] > 0);
+    assert_true(waited[0] > 0 && waited[1] > 0 && waited[2] > 0 && waited[3] > 0);
 }
 
 static void test_offsets_in_every_version(void **state)
