@@ -15,7 +15,7 @@ static struct stele_test_mem mem;
 static struct stele_tier_chain chain;
 static struct stele_piece_footer *head;
 static int64_t timestamps[OFFSETS_MAX]; /* -1: no record */
-static int64_t changes;
+static int64_t changes, last_pos;
 static bool has_first_block; /* of some piece */
 static int fanout;
 
@@ -25,6 +25,7 @@ static void changed(struct stele_shard *shard, const struct stele_piece_owner *o
     (void)shard;
     (void)owner;
     has_first_block = has_first_block || (call != NULL && call->get.pos == 0);
+    last_pos = call != NULL ? call->get.pos : -1;
     changes++;
 }
 
@@ -232,6 +233,25 @@ static void test_reads_pass_gaps_and_list_aborts(void **state)
     assert_int_equal(shard()->env->metrics->tier_read_errors, 0);
 }
 
+/* The cache has the footer of a piece without blocks. A foreign head then gives that piece's key a size. */
+static void test_a_catalogue_that_contradicts_a_cached_footer_fails_the_read(void **state)
+{
+    (void)state;
+    static const uint8_t nothing[1];
+    const struct stele_tier_read read = {.offset = 0};
+    struct stele_tier_records records;
+    enum stele_tier_outcome outcome;
+    write_chain(0, 0);
+    upload(nothing, 0, 10);
+    assert_int_equal(read_at(0), -1);
+    head->entries[0].ref.data_bytes = head->entries[0].end_position = 100;
+    upload(nothing, 0, 20);
+    while ((outcome = stele_tier_read(cache(), &mem.mem, &chain, &read, &records)) == STELE_TIER_WAITING)
+        await_change();
+    assert_int_equal(outcome, STELE_TIER_FAILED);
+    assert_int_equal(last_pos, 100); /* of the footer that the head describes, and not of a block */
+}
+
 /* Lookups by time. */
 
 static int64_t look_up(int64_t timestamp, const struct stele_time_offset *local)
@@ -414,6 +434,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_reads_pass_gaps_and_list_aborts),
+        TEST(test_a_catalogue_that_contradicts_a_cached_footer_fails_the_read),
         TEST(test_lookups_agree_with_a_scan),
         TEST(test_more_readers_than_the_budget_holds_all_advance),
         TEST(test_chunks_do_not_block_the_footers_that_lead_to_them),

@@ -49,12 +49,13 @@ struct item {
     bool is_unread;               /* a footer whose reader has not come back for it yet */
 };
 
-/* It has no padding, because it is hashed. */
+/* It has no padding, because it is hashed. It has the sizes, so that a cached footer was verified against all of the
+ * ref that finds it. */
 struct piece_key {
     struct stele_piece_owner owner;
     int32_t leader_epoch;
     uint64_t nonce;
-    int64_t base_offset, end_offset;
+    int64_t base_offset, end_offset, data_bytes, footer_bytes;
     struct stele_uuid cluster_id;
 };
 
@@ -434,8 +435,8 @@ static enum stele_tier_outcome refusal(struct stele_tier_cache *cache, int64_t b
 
 static struct piece_key key_of(const struct stele_piece_owner *owner, const struct stele_piece_ref *ref)
 {
-    return (struct piece_key){*owner,           ref->leader_epoch, ref->nonce,
-                              ref->base_offset, ref->end_offset,   ref->cluster_id};
+    return (struct piece_key){*owner,          ref->leader_epoch, ref->nonce,        ref->base_offset,
+                              ref->end_offset, ref->data_bytes,   ref->footer_bytes, ref->cluster_id};
 }
 
 static struct stele_cached_piece *add_piece(struct stele_tier_cache *cache, const struct piece_key *key,
