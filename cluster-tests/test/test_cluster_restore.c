@@ -555,6 +555,38 @@ static void test_a_lost_piece_leaves_a_gap(void **state)
     assert_true(world.backup.damage_count == 2 && world.backup.damage[0].first_offset == 1);
 }
 
+/* Every object is valid, but the head is of another writer. Its catalogue begins at offset 2 and lacks 4 and 5. */
+static void test_offsets_that_no_catalogue_covers_are_lost(void **state)
+{
+    (void)state;
+    struct stele_metadata_record record = upload_topic("t", "..");
+    struct stele_tier_record *tier = &record.u.tier;
+    const struct stele_tier_piece first = tier->first;
+    struct stele_piece_footer *head = NULL;
+    add_piece(tier, &head, "..", 2);
+    tier->end_offset += 2;
+    add_piece(tier, &head, "..", 2);
+    stele_mem_free(world.env.env.mem, head);
+    tier->first = first;
+    apply(record);
+    (void)upload_snapshot(&cluster_id, SNAPSHOT_OFFSET);
+    assert_int_equal(verify(STELE_WALK_FOOTERS), 2);
+    restore();
+    assert_log("t", "__..__..");
+    const struct stele_backup_damage *damage = world.backup.damage;
+    assert_int_equal(world.backup.damage_count, 2);
+    assert_true(damage[0].first_offset == 0 && damage[0].end_offset == 2);
+    assert_true(damage[1].first_offset == 4 && damage[1].end_offset == 6);
+    assert_non_null(strstr(damage[1].why, piece_at(6)->key));
+
+    tier->version++;
+    tier->end_offset = 5;
+    apply(record);
+    (void)upload_snapshot(&cluster_id, SNAPSHOT_OFFSET);
+    assert_int_equal(verify(STELE_WALK_BATCHES), 2);
+    assert_true(damage[1].first_offset == 4 && damage[1].end_offset == 5);
+}
+
 static void test_a_lost_piece_brings_back_no_deleted_key(void **state)
 {
     (void)state;
@@ -720,6 +752,7 @@ int main(void)
         TEST(test_a_piece_of_another_history_is_not_taken),
         TEST(test_every_wrong_byte_is_found),
         TEST(test_a_lost_piece_leaves_a_gap),
+        TEST(test_offsets_that_no_catalogue_covers_are_lost),
         TEST(test_a_lost_piece_brings_back_no_deleted_key),
         TEST(test_which_snapshot_is_taken),
         TEST(test_a_restored_cluster_keeps_the_backup),

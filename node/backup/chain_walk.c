@@ -64,10 +64,13 @@ static bool reads_again(struct stele_chain_walk *walk)
     return false;
 }
 
-static void lose(struct stele_chain_walk *walk, int64_t end_offset, const char *fault)
+static void lose(struct stele_chain_walk *walk, const struct stele_piece_ref *object, int64_t end_offset,
+                 const char *fault)
 {
-    char why[STELE_BUCKET_KEY_BYTES + 64];
-    (void)snprintf(why, sizeof(why), "the object %s %s", walk->call.call.key, fault);
+    const struct stele_piece_owner owner = owner_of(walk);
+    char key[STELE_PIECE_KEY_BYTES], why[STELE_PIECE_KEY_BYTES + 64];
+    stele_piece_key(&owner, object, key);
+    (void)snprintf(why, sizeof(why), "the object %s %s", key, fault);
     end_offset = stele_min_i64(end_offset, walk->tier->end_offset);
     if (end_offset > walk->offset)
         walk->lost(walk, walk->offset, end_offset, why);
@@ -117,7 +120,7 @@ static void blocks_read(struct stele_backup_call *call)
         if (fault != NULL && reads_again(walk))
             break;
         if (fault != NULL)
-            lose(walk, block_end(walk), fault);
+            lose(walk, &walk->ref, block_end(walk), fault);
         else
             deliver(walk, at, count);
         walk->mismatches = 0;
@@ -174,7 +177,7 @@ static void searched(struct stele_predecessor *search, struct stele_piece_footer
         walk->offset = found->ref.end_offset;
     }
     if (found == NULL || found->ref.end_offset <= walk->offset)
-        lose(walk, walk->slot == &walk->head ? INT64_MAX : walk->ref.end_offset, walk->fault);
+        lose(walk, &walk->ref, walk->slot == &walk->head ? INT64_MAX : walk->ref.end_offset, walk->fault);
     advance(walk);
 }
 
@@ -216,7 +219,7 @@ static void footer_read(struct stele_backup_call *call)
         return;
     }
     if (err == STELE_CORRUPT) {
-        lose(walk, walk->slot == &walk->head ? INT64_MAX : walk->ref.end_offset, fault);
+        lose(walk, &walk->ref, walk->slot == &walk->head ? INT64_MAX : walk->ref.end_offset, fault);
     } else if (err != STELE_OK) {
         stele_backup_io_fail(walk->io, err, "cannot read the footer of %s: %s", call->call.key, stele_err_text(err));
     } else if (walk->slot == &walk->piece) {
@@ -254,7 +257,10 @@ static bool find_piece(struct stele_chain_walk *walk)
         }
         step = stele_piece_find(walk->head, &target, &entry);
     }
-    if (step == STELE_PIECE_NONE || entry.first_offset >= walk->tier->end_offset)
+    if (step != STELE_PIECE_NONE && entry.first_offset > walk->offset) /* a leader writes no chain with a gap */
+        lose(walk, &(walk->index != NULL ? walk->index : walk->head)->ref, entry.first_offset,
+             "names no piece for these offsets");
+    if (step == STELE_PIECE_NONE || walk->offset >= walk->tier->end_offset)
         return false;
     read_footer(walk, &entry.ref, entry.end_position, step == STELE_PIECE_FOUND ? &walk->piece : &walk->index);
     return true;
@@ -268,7 +274,9 @@ static void advance(struct stele_chain_walk *walk)
         return;
     if (walk->piece != NULL)
         close_piece(walk);
-    if (walk->depth == STELE_WALK_HEAD || walk->offset >= walk->tier->end_offset || !find_piece(walk))
+    if (walk->depth != STELE_WALK_HEAD && walk->offset < walk->tier->end_offset && find_piece(walk))
+        return;
+    if (walk->io->error.err == STELE_OK)
         walk->done(walk);
 }
 
