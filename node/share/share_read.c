@@ -2,12 +2,14 @@
  * those from which it acquired something.
  *
  * The bytes are copied, because every header decides what is finished without a delivery, and so needs its batch's CRC
- * verified. Only offsets that the walk has passed count as gaps; an empty read says nothing, unless it has
- * raised its offset. While the bucket has not delivered the records, the watch fires at the end of a load. */
+ * verified. No CRC covers the base offset, so that must follow the previous batch. Only offsets that the walk has
+ * passed count as gaps; an empty read says nothing, unless it has raised its offset. While the bucket has not delivered
+ * the records, the watch fires at the end of a load. */
 #include "base/guard.h"
 #include "node/partition/fetch_watch.h"
 #include "node/share/share_partition.h"
 #include "proto/record_stream.h"
+#include "storage/segment/batch_order.h"
 
 #include <string.h>
 
@@ -252,15 +254,21 @@ static bool pass_batch(struct walk *walk, const struct stele_batch_header *heade
 static enum stele_err walk_batches(struct walk *walk)
 {
     const struct stele_buf *buf = walk->buf;
+    const struct stele_read_op *read = &walk->partition->read;
+    struct stele_batch_order order = {.next_offset = read->slice.base_offset,
+                                      .gaps_below = read->remote != NULL ? INT64_MAX : read->gaps_below,
+                                      .epoch = -1};
     for (size_t pos = 0, bytes; buf->count - pos >= STELE_BATCH_HEADER_BYTES; pos += bytes) {
         struct stele_batch_header header;
         bytes = (size_t)stele_batch_size(buf->bytes + pos);
         if (bytes > buf->count - pos && pos > 0) /* the slice ends inside it */
             break;
-        if (bytes > buf->count - pos || stele_batch_check(buf->bytes + pos, bytes, &header) != STELE_OK) {
+        if (bytes > buf->count - pos || stele_batch_check(buf->bytes + pos, bytes, &header) != STELE_OK ||
+            stele_batch_place(&order, &header) != STELE_BATCH_FOLLOWS) {
             walk->partition->doubted_offset = walk->offset;
             return STELE_CORRUPT_MESSAGE;
         }
+        order.next_offset = stele_batch_last_offset(&header) + 1;
         if (!pass_batch(walk, &header, pos, bytes))
             break;
     }

@@ -1,5 +1,6 @@
 /* Share groups on one node with two data shards: sessions, windows, their writes, and dead letters. */
 #include "node/node_struct.h"
+#include "node/partition/partition_struct.h"
 #include "node/test/access_world.h"
 #include "node/test/node_world_kafka.h"
 #include "proto/record_batch.h"
@@ -697,6 +698,43 @@ static void test_the_window_follows_both_ends_of_the_log(void **state)
     assert_acquired(fetch(&a, 10), 10, 10, 1);
 }
 
+/* Raises the base offset of a batch of the first partition by 256, in its file. */
+static void corrupt_base_offset(int64_t offset)
+{
+    const struct stele_partition_key key = {topic_id, 0};
+    struct stele_log *log = stele_partition_find(stele_shard_of(&world->node->context, &topic_id, 0), &key)->log;
+    struct stele_slice slice;
+    assert_ok(stele_log_read(log, &(struct stele_read){offset, INT64_MAX, 1, true}, &slice));
+    assert_true(stele_log_is_warm(log, offset)); /* so the log does not verify the headers */
+    assert_ok(sim_disk_flip(world->disk, stele_cached_file_path(slice.file), slice.pos + 6, 1));
+    stele_slice_release(&slice);
+}
+
+/* No CRC covers a base offset. */
+static void test_a_corrupt_base_offset_finishes_no_record(void **state)
+{
+    struct worker a = worker_of("a");
+    (void)state;
+    for (int i = 0; i < 3; i++)
+        put(0, 2);
+    corrupt_base_offset(2);
+    assert_acquired(fetch(&a, 100), 0, 1, 1);
+    assert_ok(ack(&a, 0, 1, STELE_SHARE_ACCEPT));
+    assert_int_equal(describe().offset, 2);
+    assert_int_not_equal(fetch(&a, 100)->err, STELE_OK);
+    assert_int_equal(describe().offset, 2);
+}
+
+static void test_a_read_that_begins_with_a_corrupt_base_offset_fails(void **state)
+{
+    struct worker a = worker_of("a");
+    (void)state;
+    put(0, 2);
+    corrupt_base_offset(0);
+    assert_int_equal(fetch(&a, 100)->err, STELE_CORRUPT_MESSAGE);
+    assert_int_equal(describe().offset, 0);
+}
+
 static void run_transaction(int64_t producer_id, int32_t epoch, bool is_commit)
 {
     struct stele_buf *batch = node_world_batch(world, &(struct node_shape){.count = 2, .value_bytes = 16}, 0);
@@ -1186,6 +1224,8 @@ int main(void)
         TEST(test_a_fetch_a_session_and_a_node_may_end_before_that_job),
         TEST(test_a_compacted_batch_may_have_more_offsets_than_its_map),
         TEST(test_the_window_follows_both_ends_of_the_log),
+        TEST(test_a_corrupt_base_offset_finishes_no_record),
+        TEST(test_a_read_that_begins_with_a_corrupt_base_offset_fails),
         TEST(test_markers_and_aborted_records_are_finished_without_a_delivery),
         TEST(test_no_partition_is_starved),
         TEST(test_sessions_have_epochs_and_a_budget),
