@@ -93,6 +93,7 @@ struct stele_tier_cache {
      * first, or with many readers its footers would be evicted while it waits in the queue again. */
     struct stele_piece_owner turns[TURNS_MAX]; /* the oldest first */
     int turn_count;
+    bool is_reporting; /* `changed` is running */
 };
 
 /* Items. */
@@ -115,6 +116,7 @@ static struct chunk *chunk_of(struct item *item)
 
 static void account(struct stele_tier_cache *cache, const struct item *item, int sign)
 {
+    STELE_ASSERT(sign > 0 || cache->counts[item->state] > 0);
     cache->counts[item->state] += sign;
     if (item->state != QUEUED && item->state != FAILED)
         *(is_footer(item) ? &cache->footer_bytes : &cache->chunk_bytes) += sign * item->bytes;
@@ -132,6 +134,8 @@ static void leave(struct stele_tier_cache *cache, struct item *item)
 
 static void enter(struct stele_tier_cache *cache, struct item *item, enum item_state state)
 {
+    STELE_ASSERT(state != LOADING || cache->counts[LOADING] < LOADS_MAX);
+    STELE_ASSERT(state != SPENT || !is_footer(item));
     item->state = state;
     account(cache, item, 1);
     stele_list_push(&cache->lists[state == FAILED ? KEPT : state], &item->link);
@@ -177,6 +181,53 @@ static bool has_chunks(const struct item *item)
 {
     return is_footer(item) && !stele_list_is_empty(&item->piece->chunks);
 }
+
+static void report(struct stele_tier_cache *cache, const struct stele_piece_owner *owner,
+                   const struct stele_bucket_call *call)
+{
+    cache->is_reporting = true;
+    cache->changed(cache->shard, owner, call);
+    cache->is_reporting = false;
+}
+
+#ifdef STELE_DCHECKS
+static void check_item(struct stele_tier_cache *sums, const struct item *item, bool has_result)
+{
+    STELE_ASSERT(has_result == (item->state == KEPT || item->state == SPENT));
+    STELE_ASSERT((item->load != NULL) == (item->state == LOADING));
+    STELE_ASSERT(item->state != FAILED || item->failure_count > QUIET_FAILURES);
+    account(sums, item, 1);
+}
+
+static void check_chunk(struct stele_tier_cache *sums, const struct chunk *chunk)
+{
+    const struct stele_cached_piece *piece = chunk->item.piece;
+    const struct stele_tier_chunk *shown = &chunk->shown;
+    STELE_ASSERT(piece->footer != NULL && shown->first_block < shown->end_block &&
+                 shown->end_block <= piece->footer->block_count);
+    STELE_ASSERT(shown->buf == NULL || (int64_t)shown->buf->count == chunk->item.bytes);
+    for (struct stele_list *at = chunk->sibling.next; at != &piece->chunks; at = at->next) {
+        const struct stele_tier_chunk *other = &STELE_CONTAINER_OF(at, struct chunk, sibling)->shown;
+        STELE_ASSERT(other->end_block <= shown->first_block || shown->end_block <= other->first_block);
+    }
+    check_item(sums, &chunk->item, shown->buf != NULL);
+}
+
+/* Asserts that the items agree with their states, and the counters with the items. */
+static void check_cache(const struct stele_tier_cache *cache)
+{
+    struct stele_tier_cache sums = {.shard = NULL};
+    for (const struct stele_cached_piece *piece = cache->pieces; piece != NULL; piece = piece->hh.next) {
+        STELE_ASSERT((piece->footer != NULL) == !stele_list_is_empty(&piece->by_age));
+        check_item(&sums, &piece->item, piece->footer != NULL);
+        for (struct stele_list *at = piece->chunks.next; at != &piece->chunks; at = at->next)
+            check_chunk(&sums, STELE_CONTAINER_OF(at, struct chunk, sibling));
+    }
+    STELE_ASSERT(memcmp(sums.counts, cache->counts, sizeof(sums.counts)) == 0);
+    STELE_ASSERT(sums.footer_bytes == cache->footer_bytes && sums.chunk_bytes == cache->chunk_bytes);
+    STELE_ASSERT(sums.spent_bytes == cache->spent_bytes && sums.unread_bytes == cache->unread_bytes);
+}
+#endif
 
 /* Turns. */
 
@@ -311,6 +362,7 @@ static void end_cache(struct stele_tier_cache *cache);
 static bool start_load(struct stele_tier_cache *cache, struct item *item)
 {
     const struct stele_cached_piece *piece = item->piece;
+    STELE_ASSERT(item->state == QUEUED && (piece->footer == NULL) == is_footer(item));
     const struct stele_tier_load wanted = {.owner = piece->key.owner,
                                            .ref = piece->ref,
                                            .blocks_of = piece->footer,
@@ -351,6 +403,7 @@ static int64_t upload_ms_of(const struct stele_buf *footer)
 static void take_result(struct stele_tier_cache *cache, struct item *item, struct stele_tier_load *load)
 {
     const int64_t now_ms = stele_env_mono_ms(cache->shard->env);
+    STELE_ASSERT(item->state == LOADING && item->load == load);
     leave(cache, item);
     item->load = NULL;
     item->used_ms = now_ms;
@@ -383,8 +436,11 @@ static void loaded(struct stele_tier_load *load)
     struct item *item = load->arg;
     take_result(cache, item, load);
     if (item->state != QUEUED && !shard->is_stopping)
-        cache->changed(shard, &load->owner, &load->call);
+        report(cache, &load->owner, &load->call);
     stele_tier_load_free(load);
+#ifdef STELE_DCHECKS
+    check_cache(cache);
+#endif
     if (!shard->is_stopping)
         start_queued(cache);
     else if (cache->counts[LOADING] == 0)
@@ -402,6 +458,7 @@ static enum stele_tier_outcome outcome_of(const struct item *item)
 
 static void enqueue(struct stele_tier_cache *cache, struct item *item, bool is_ahead)
 {
+    STELE_ASSERT(!is_ahead || cache->counts[QUEUED] == 0); /* rule 1 */
     const bool goes_first = !is_ahead && item->failure_count == 0 && find_turn(cache, &item->piece->key.owner) >= 0;
     item->is_awaited = !is_ahead;
     item->used_ms = stele_env_mono_ms(cache->shard->env);
@@ -464,6 +521,7 @@ enum stele_tier_outcome stele_tier_cache_piece(struct stele_tier_cache *cache, c
     const struct piece_key key = key_of(owner, ref);
     const bool is_ahead = window_bytes > 0;
     struct stele_cached_piece *piece = NULL;
+    STELE_ASSERT(!cache->is_reporting && ref->footer_bytes > 0);
     HASH_FIND(hh, cache->pieces, &key, sizeof(key), piece);
     if (piece != NULL) {
         const enum stele_tier_outcome outcome = use(cache, &piece->item, is_ahead);
@@ -527,6 +585,7 @@ enum stele_tier_outcome stele_tier_cache_chunk(struct stele_tier_cache *cache, s
                                                size_t block, int64_t bytes, int64_t window_bytes,
                                                struct stele_tier_chunk **out_chunk)
 {
+    STELE_ASSERT(!cache->is_reporting && piece->item.state == KEPT && block < piece->footer->block_count);
     const struct stele_piece_block *blocks = piece->footer->blocks;
     const bool is_ahead = window_bytes > 0;
     size_t next_block = 0, end_block = block + 1;
@@ -562,18 +621,20 @@ enum stele_tier_outcome stele_tier_cache_chunk(struct stele_tier_cache *cache, s
 
 const struct stele_piece_footer *stele_cached_piece_footer(const struct stele_cached_piece *piece)
 {
+    STELE_ASSERT(piece->item.state == KEPT);
     return piece->footer;
 }
 
 int64_t stele_cached_piece_upload_ms(const struct stele_cached_piece *piece)
 {
+    STELE_ASSERT(piece->item.state == KEPT);
     return piece->upload_ms;
 }
 
 void stele_tier_cache_spend(struct stele_tier_cache *cache, struct stele_tier_chunk *chunk)
 {
     struct item *item = &STELE_CONTAINER_OF(chunk, struct chunk, shown)->item;
-    STELE_ASSERT(item->state == KEPT || item->state == SPENT);
+    STELE_ASSERT(!cache->is_reporting && (item->state == KEPT || item->state == SPENT));
     leave(cache, item);
     enter(cache, item, SPENT);
     while (cache->spent_bytes > stele_min_i64(SPENT_BYTES_MAX, share_of(cache) / 4) && cache->counts[SPENT] > 1)
@@ -593,7 +654,7 @@ static void drop_unused(struct stele_tier_cache *cache, enum item_state state, i
         if (item->used_ms >= before_ms || has_chunks(item))
             continue;
         if (state == QUEUED)
-            cache->changed(cache->shard, &item->piece->key.owner, NULL);
+            report(cache, &item->piece->key.owner, NULL);
         drop(cache, item);
     }
 }
@@ -643,6 +704,9 @@ static void tick(struct stele_timer *timer)
             stele_budget_note(cache->shard->env, STELE_BUDGET_REMOTE, STELE_BUDGET_PAUSED, 1, NULL);
     }
     start_queued(cache);
+#ifdef STELE_DCHECKS
+    check_cache(cache);
+#endif
 }
 
 static void free_cache(struct stele_pending *pending)
@@ -661,6 +725,7 @@ static void free_cache(struct stele_pending *pending)
 
 static void end_cache(struct stele_tier_cache *cache)
 {
+    STELE_ASSERT(cache->counts[LOADING] == 0);
     stele_pending_end(&cache->pending);
     free_cache(&cache->pending);
 }
@@ -673,7 +738,7 @@ static void stop(struct stele_pending *pending)
     drop_unused(cache, QUEUED, INT64_MAX);
     for (struct stele_list *at = loading->next; at != loading; at = at->next) {
         struct item *item = STELE_CONTAINER_OF(at, struct item, link);
-        cache->changed(cache->shard, &item->piece->key.owner, NULL);
+        report(cache, &item->piece->key.owner, NULL);
         stele_tier_load_cancel(item->load);
     }
     if (cache->counts[LOADING] == 0) {

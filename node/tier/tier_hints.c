@@ -1,8 +1,11 @@
 #include "node/tier/tier_hints.h"
 
+#include "base/check.h"
+
 void stele_tier_hints_take_head(struct stele_tier_hints *hints, const struct stele_piece_footer *head,
                                 int64_t start_offset, int64_t local_start_offset)
 {
+    STELE_ASSERT(head->entry_count > 0);
     const size_t last = head->entry_count - 1;
     int64_t largest = -1;
     size_t first = 0, seen = 0;
@@ -32,6 +35,7 @@ int64_t stele_tier_hints_max_timestamp(const struct stele_tier_hints *hints, con
 /* Replaces the record at `at`, and puts the new one first. */
 static void put_first(struct stele_tier_hints *hints, int at, struct stele_tier_hint record)
 {
+    STELE_ASSERT(at >= 0 && at < hints->record_count && hints->record_count <= STELE_TIER_HINT_RECORDS);
     for (; at > 0; at--)
         hints->records[at] = hints->records[at - 1];
     hints->records[0] = record;

@@ -1,5 +1,6 @@
 #include "node/tier/tier_load.h"
 
+#include "base/check.h"
 #include "node/core/context.h"
 
 _Static_assert((int)STELE_PIECE_KEY_BYTES <= (int)STELE_BUCKET_KEY_BYTES, "a piece's key fits a call");
@@ -32,6 +33,8 @@ static void end(struct stele_tier_load *load)
         STELE_METRIC_ADD(metrics, tier_read_bytes, load->bytes);
     else if (load->call.cause != STELE_BUCKET_CANCELLED)
         STELE_METRIC_ADD(metrics, tier_read_errors, 1);
+    STELE_ASSERT(!load->has_ended);
+    load->has_ended = true;
     load->done(load);
 }
 
@@ -58,6 +61,8 @@ static void got(struct stele_bucket_call *call)
 
 struct stele_tier_load *stele_tier_load_start(struct stele_shard *shard, const struct stele_tier_load *wanted)
 {
+    STELE_ASSERT(wanted->blocks_of != NULL ? wanted->first_block < wanted->blocks_of->block_count && wanted->bytes > 0
+                                           : wanted->bytes == wanted->ref.footer_bytes);
     struct stele_env *env = shard->env;
     struct stele_tier_load *load = stele_mem_raw(env->mem, STELE_MEM_REMOTE, sizeof(*load));
     struct stele_buf *buf = load != NULL ? stele_buf_new(env->mem, STELE_MEM_REMOTE, (size_t)wanted->bytes) : NULL;
@@ -83,6 +88,7 @@ struct stele_tier_load *stele_tier_load_start(struct stele_shard *shard, const s
 void stele_tier_load_cancel(struct stele_tier_load *load)
 {
     struct stele_bucket *bucket = load->shard->node->options.bucket;
+    STELE_ASSERT(!load->has_ended);
     if (!load->is_verifying)
         bucket->cancel(bucket, &load->call);
 }
@@ -91,6 +97,7 @@ void stele_tier_load_free(struct stele_tier_load *load)
 {
     if (load == NULL)
         return;
+    STELE_ASSERT(load->has_ended || load->shard->node->is_freeing);
     struct stele_mem *mem = load->shard->env->mem;
     stele_buf_unref(load->buf);
     stele_mem_free(mem, load->footer);

@@ -23,7 +23,7 @@ struct stele_tier_load {
     /* Private. */
     struct stele_shard *shard;
     struct stele_job job;
-    bool is_verifying;
+    bool is_verifying, has_ended;
 };
 
 /** Starts a copy of `wanted`, whose first fields are set. `done` comes from a later turn. NULL: no memory. */

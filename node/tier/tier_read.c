@@ -1,5 +1,6 @@
 #include "node/tier/tier_read.h"
 
+#include "base/check.h"
 #include "base/guard.h"
 #include "storage/segment/batch_order.h"
 
@@ -71,6 +72,7 @@ static enum stele_tier_outcome find_place(struct stele_tier_cache *cache, const 
     if (outcome != STELE_TIER_READY && outcome != STELE_TIER_WAITING)
         return outcome;
     const struct stele_piece_block *last = &footer->blocks[chunk->end_block - 1];
+    STELE_ASSERT(outcome == STELE_TIER_WAITING || chunk->buf != NULL);
     out->piece = piece;
     out->chunk = chunk;
     out->end_offset = stele_piece_block_end(footer, chunk->end_block - 1);
@@ -107,7 +109,9 @@ static int64_t choose_batches(const struct place *place, const struct stele_tier
 {
     const struct stele_piece_footer *footer = stele_cached_piece_footer(place->piece);
     const struct stele_buf *buf = place->chunk->buf;
-    const int64_t block_pos = footer->blocks[stele_piece_block_at(footer, read->offset)].pos;
+    const size_t block = stele_piece_block_at(footer, read->offset);
+    STELE_ASSERT(place->chunk->first_block <= block && block < place->chunk->end_block);
+    const int64_t block_pos = footer->blocks[block].pos;
     struct stele_batch_header header;
     int64_t next_offset = 0;
     *out = (struct stele_tier_records){.buf = NULL};
@@ -154,6 +158,8 @@ static bool has_room(const struct stele_mem *mem, enum stele_budget_kind kind, s
  * request, so that stalled consumers do not hold the whole budget. */
 static void give_buffer(struct stele_mem *mem, struct stele_buf *chunk, struct stele_tier_records *out)
 {
+    STELE_ASSERT(out->pos + out->bytes <= chunk->count);
+    STELE_ASSERT(out->bytes >= (size_t)out->first_bytes);
     if (!has_room(mem, STELE_BUDGET_REMOTE, 0, 33) && has_room(mem, STELE_BUDGET_REQUESTS, out->bytes, 50) &&
         STELE_GUARD(1041))
         out->buf = stele_buf_new(mem, STELE_MEM_REQUEST, out->bytes);
@@ -199,6 +205,7 @@ enum stele_tier_outcome stele_tier_read(struct stele_tier_cache *cache, struct s
         outcome = place.chunk != NULL ? take_records(cache, mem, chain, &at, &place, out) : STELE_TIER_NONE;
         if (outcome != STELE_TIER_NONE || !STELE_GUARD(1035))
             return outcome;
+        STELE_ASSERT(place.end_offset > at.offset);
         at.offset = place.end_offset;
     }
 }
@@ -206,6 +213,7 @@ enum stele_tier_outcome stele_tier_read(struct stele_tier_cache *cache, struct s
 /* Of a place whose piece is known. */
 static int64_t begin_of(const struct place *place)
 {
+    STELE_ASSERT(place->end_offset > 0);
     return place->chunk == NULL ? place->entry.ref.base_offset
                                 : stele_cached_piece_footer(place->piece)->blocks[place->chunk->first_block].offset;
 }

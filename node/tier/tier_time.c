@@ -1,5 +1,6 @@
 #include "node/tier/tier_time.h"
 
+#include "base/check.h"
 #include "proto/api.h"
 #include "proto/record_stream.h"
 #include "storage/segment/batch_order.h"
@@ -21,6 +22,7 @@ void stele_tier_time_begin(struct stele_tier_time *lookup, int64_t timestamp, in
 
 void stele_tier_time_skip_to(struct stele_tier_time *lookup, int64_t offset)
 {
+    STELE_ASSERT(lookup->phase == STELE_TIER_TIME_FIRST && lookup->offset == 0 && lookup->buf == NULL);
     lookup->offset = offset;
 }
 
@@ -41,6 +43,7 @@ static int64_t probe_of(const struct stele_tier_time *lookup)
 /* `hit` is NULL if it found nothing. */
 static void end_search(struct stele_tier_time *lookup, const struct stele_time_offset *hit)
 {
+    STELE_ASSERT(hit == NULL || (hit->timestamp >= probe_of(lookup) && hit->offset >= lookup->offset));
     if (hit != NULL)
         lookup->found = *hit;
     if (lookup->phase == STELE_TIER_TIME_FIRST || (hit != NULL && hit->timestamp >= lookup->high)) {
@@ -87,10 +90,13 @@ static enum stele_tier_outcome take_block(struct stele_tier_cache *cache, const 
     const enum stele_tier_outcome outcome = stele_tier_cache_chunk(cache, piece, block, 0, 0, &chunk);
     if (outcome != STELE_TIER_READY)
         return outcome;
+    STELE_ASSERT(lookup->buf == NULL);
     lookup->buf = stele_buf_ref(chunk->buf);
     lookup->pos = (size_t)(footer->blocks[block].pos - footer->blocks[chunk->first_block].pos);
     lookup->bytes = (size_t)footer->blocks[block].bytes;
     lookup->block_end_offset = stele_min_i64(stele_piece_block_end(footer, block), chain->end_offset);
+    STELE_ASSERT(lookup->pos + lookup->bytes <= lookup->buf->count);
+    STELE_ASSERT(lookup->block_end_offset > lookup->offset);
     if (chunk->end_block == chunk->first_block + 1)
         stele_tier_cache_spend(cache, chunk);
     return STELE_TIER_READY;
@@ -113,6 +119,7 @@ static enum stele_tier_outcome find_block(struct stele_tier_cache *cache, const 
         outcome = take_block(cache, chain, piece, lookup);
         if (outcome != STELE_TIER_NONE)
             return outcome;
+        STELE_ASSERT(entry.ref.end_offset > lookup->offset);
         lookup->offset = entry.ref.end_offset;
     }
 }
