@@ -1,5 +1,6 @@
 #include "node/upload/bucket_task.h"
 
+#include "base/check.h"
 #include "base/guard.h"
 #include "node/core/bucket_marker.h"
 
@@ -30,6 +31,7 @@ static void drop(struct stele_pending *pending)
 struct stele_bucket_task *stele_bucket_task_new(struct stele_shard *shard, const struct stele_partition_key *key,
                                                 size_t bytes)
 {
+    STELE_ASSERT(shard->node->options.bucket != NULL && !stele_shard_is_stopped(shard));
     struct stele_bucket_task *task = stele_mem_alloc(shard->env->mem, STELE_MEM_REPLICATION, bytes);
     const char *cluster_id = shard->node->cluster_id;
     if (task == NULL)
@@ -53,6 +55,7 @@ void stele_bucket_task_cancel(struct stele_bucket_task *task)
 
 void stele_bucket_task_end(struct stele_bucket_task *task)
 {
+    STELE_ASSERT(!task->is_calling);
     task->done(task);
     release(task);
     stele_pending_end(&task->pending);
@@ -71,6 +74,7 @@ static void miss_footer(struct stele_bucket_task *task)
 static void called(struct stele_bucket_call *call)
 {
     struct stele_bucket_task *task = STELE_CONTAINER_OF(call, struct stele_bucket_task, call);
+    STELE_ASSERT(task->is_calling);
     task->is_calling = false;
     if (call->get.into == &task->marker && task->marker_id != task->shard->node->marker_id && !task->is_cancelled) {
         stele_bucket_task_check(task, task->next); /* the marker was committed during the call */
@@ -93,6 +97,7 @@ static void called(struct stele_bucket_call *call)
 void stele_bucket_task_call(struct stele_bucket_task *task, stele_bucket_step *next)
 {
     struct stele_bucket *bucket = task->shard->node->options.bucket;
+    STELE_ASSERT(!task->is_calling && !task->is_cancelled);
     task->next = next;
     task->is_calling = true;
     task->call.done = called;
@@ -129,6 +134,7 @@ static void loaded(struct stele_bucket_task *task)
 
 static void load(struct stele_bucket_task *task, const struct stele_piece_ref *ref, stele_bucket_step *next)
 {
+    STELE_ASSERT(task->loaded == NULL && ref->footer_bytes > 0 && ref->footer_bytes <= STELE_PIECE_FOOTER_BYTES_MAX);
     task->loading = *ref;
     task->after_load = next;
     task->loaded = stele_mem_raw(task->shard->env->mem, STELE_MEM_REPLICATION, (size_t)ref->footer_bytes);

@@ -1,5 +1,6 @@
 #include "node/upload/chain_change.h"
 
+#include "base/check.h"
 #include "base/crc32c.h"
 #include "base/guard.h"
 #include "base/sort.h"
@@ -94,6 +95,7 @@ static void add_piece(struct stele_bucket_task *task)
     struct stele_uploaded_log log;
     if (find(change, &log) == NULL)
         return;
+    STELE_ASSERT(change->has_put && task->head->ref.end_offset == change->step.offset);
     stele_upload_add(&log, &task->head->entries[task->head->entry_count - 1], &change->next);
     stele_bucket_task_end(task);
 }
@@ -154,6 +156,7 @@ static void send_piece(struct stele_chain_change *change)
 {
     struct stele_bucket_task *task = &change->task;
     struct stele_piece_ref ref;
+    STELE_ASSERT(!change->has_put); /* an upload is one piece */
     const enum stele_err err = make_footer(change, &ref);
     if (err != STELE_OK) {
         fail(change, err);
@@ -204,6 +207,7 @@ static enum stele_err keep_step(struct stele_chain_change *change)
     if (last != NULL && last->file == step->slice.file && last->pos + (int64_t)last->bytes == step->slice.pos) {
         last->bytes += step->slice.bytes;
     } else {
+        STELE_ASSERT(change->range_count < STELE_PIECE_RANGES_MAX);
         change->ranges[change->range_count++] = step->slice;
         step->slice.file = NULL;
     }
@@ -264,6 +268,8 @@ static void begin_piece(struct stele_bucket_task *task)
     struct stele_uploaded_log log;
     if (find(change, &log) == NULL)
         return;
+    STELE_ASSERT((task->head != NULL) == stele_tier_has_pieces(&change->next));
+    STELE_ASSERT(task->head == NULL || task->head->ref.end_offset == change->next.end_offset); /* no gap in a chain */
     const struct stele_piece_plan plan = {.cluster_id = task->cluster_id,
                                           .owner = task->owner,
                                           .leader_epoch = change->leader_epoch,
@@ -288,6 +294,7 @@ struct stele_chain_change *stele_chain_change_new(struct stele_shard *shard, con
                                                   const struct stele_uploaded_log *log,
                                                   const struct stele_upload_plan *plan, uint32_t *serial)
 {
+    STELE_ASSERT(!plan->commits && (plan->seek != STELE_SEEK_NONE ? stele_tier_has_pieces(log->tier) : plan->uploads));
     struct stele_bucket_task *task = stele_bucket_task_new(shard, key, sizeof(struct stele_chain_change));
     if (task == NULL)
         return NULL;
@@ -299,6 +306,8 @@ struct stele_chain_change *stele_chain_change_new(struct stele_shard *shard, con
     change->generation = log->generation;
     change->serial = serial;
     change->next = plan->seek != STELE_SEEK_NONE ? *log->tier : stele_upload_begun(log, plan);
+    STELE_ASSERT(plan->seek != STELE_SEEK_NONE ||
+                 (change->next.end_offset == plan->from && plan->bound <= log->stable_offset));
     task->release = drop_piece;
     task->head_ref = stele_tier_piece_ref(&change->next.head);
     if (plan->seek != STELE_SEEK_HEAD)

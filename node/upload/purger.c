@@ -1,5 +1,6 @@
 #include "node/upload/purger.h"
 
+#include "base/check.h"
 #include "base/guard.h"
 #include "node/upload/sweep.h"
 
@@ -32,6 +33,7 @@ static void turn_begins(struct stele_active_turn *turn)
     const struct stele_image_purge *oldest = purger->active->mlog->image.purges;
     const struct stele_metadata_record record = {.kind = STELE_METADATA_TIER,
                                                  .u.tier = {.topic_id = purger->topic_id, .partition = -1}};
+    STELE_ASSERT(purger->is_writing && purger->is_last_sweep && purger->sweep == NULL);
     if (oldest != NULL && stele_uuid_equal(&oldest->record.topic_id, &purger->topic_id) &&
         stele_active_add(turn, &record) == STELE_OK) {
         stele_active_write(turn);
@@ -52,6 +54,7 @@ static void turn_done(struct stele_active_turn *turn, enum stele_err err)
 static void swept(struct stele_bucket_task *task)
 {
     struct stele_purger *purger = task->arg;
+    STELE_ASSERT(purger->sweep == task && !purger->is_writing);
     purger->sweep = NULL;
     if (stele_shard_is_stopped(task->shard))
         return;
@@ -123,6 +126,7 @@ void stele_purger_look(struct stele_purger *purger)
     }
     if (!stele_sweep_is_allowed(node, stele_settings_bool(node->settings, "remote.backup.enable"), &next->record))
         return; /* the next backup changes the image */
+    STELE_ASSERT(next->record.partition == -1);
     purger->topic_id = next->record.topic_id;
     purger->sweep = stele_sweep_new(active->shard, &(struct stele_sweep_order){.tier = next->record});
     if (purger->sweep == NULL) {

@@ -1,5 +1,6 @@
 #include "node/upload/sweep.h"
 
+#include "base/check.h"
 #include "base/guard.h"
 #include "node/upload/upload_plan.h"
 
@@ -38,6 +39,7 @@ static bool discard_entry(struct sweep *sweep)
         sweep->at++;
         return true;
     }
+    STELE_ASSERT(stele_uuid_equal(&sweep->object.cluster_id, &sweep->task.cluster_id));
     sweep->task.call = (struct stele_bucket_call){.op = STELE_BUCKET_DELETE};
     memcpy(sweep->task.call.key, sweep->entries[sweep->at++].key, STELE_BUCKET_KEY_BYTES);
     stele_bucket_task_call(&sweep->task, deleted);
@@ -49,6 +51,7 @@ static void look_up_again(struct stele_bucket_task *task);
 /* True: the object stays. Otherwise a call is under way. */
 static bool look_up(struct sweep *sweep)
 {
+    STELE_ASSERT(sweep->order.is_audit && stele_tier_has_pieces(&sweep->order.tier));
     struct stele_piece_entry entry;
     const enum stele_piece_step step = stele_bucket_task_find(&sweep->task, &sweep->target, &entry, look_up_again);
     if (step == STELE_PIECE_FOUND && stele_piece_is_same(&entry.ref, &sweep->object) && STELE_GUARD(1005)) {
@@ -70,6 +73,7 @@ static void look_up_again(struct stele_bucket_task *task)
 static void listed(struct stele_bucket_task *task)
 {
     struct sweep *sweep = sweep_of(task);
+    STELE_ASSERT(task->call.list.count <= PAGE_ENTRIES && (task->call.list.count > 0 || !task->call.list.has_more));
     sweep->at = 0;
     sweep->count = task->call.list.count;
     sweep->has_more = task->call.list.has_more;
@@ -97,6 +101,9 @@ static void go_on(struct stele_bucket_task *task)
             sweep->at++;
             continue;
         }
+        /* The bucket's backend refuses a listing with a key outside the prefix. */
+        STELE_ASSERT(stele_uuid_equal(&owner.topic_id, &task->owner.topic_id) &&
+                     (task->owner.partition < 0 || owner.partition == task->owner.partition));
         const enum stele_object_fate fate = order->tier.partition < 0
                                                 ? STELE_OBJECT_GARBAGE
                                                 : stele_upload_fate(&order->tier, order->leader_epoch, &sweep->object);

@@ -3,6 +3,7 @@
  * A sweep follows each move of the first piece. An audit follows a failed upload, and the start of a leadership,
  * because the previous leader may have left objects. A deposed leader can still add one later, so the audit is repeated
  * at growing intervals. */
+#include "base/check.h"
 #include "base/guard.h"
 #include "node/upload/uploader_struct.h"
 
@@ -34,6 +35,7 @@ static void note_loss(struct stele_upload_entry *entry, struct stele_bucket_task
 static void swept(struct stele_bucket_task *task)
 {
     struct stele_upload_entry *entry = task->arg;
+    STELE_ASSERT(entry->turns[STELE_LANE_SWEEPS].task == task && entry->garbage.has_order);
     note_loss(entry, task);
     /* An audit that cannot read the chain must not hold up later sweeps. */
     if (task->call.cause == STELE_BUCKET_OK || task->has_lost_footer)
@@ -59,6 +61,16 @@ static void note_garbage(struct stele_upload_garbage *garbage, const struct stel
         stele_max_i64(garbage->audit_gap_ms, stele_max_i64(log->config->remote_delete_delay_ms, AUDIT_GAP_MS_MIN));
     garbage->audit_ms = now_ms + garbage->audit_gap_ms;
 }
+
+#ifdef STELE_DCHECKS
+/* Invariant 5 of uploader.h. */
+static bool spares_draft(const struct stele_sweep_order *order, const struct stele_tier_record *draft)
+{
+    const struct stele_piece_ref first = stele_tier_piece_ref(&draft->first);
+    return !stele_tier_has_pieces(draft) ||
+           stele_upload_fate(&order->tier, order->leader_epoch, &first) == STELE_OBJECT_OPEN;
+}
+#endif
 
 int64_t stele_upload__look_at_garbage(struct stele_upload_entry *entry, struct stele_partition *partition,
                                       const struct stele_uploaded_log *log)
@@ -87,6 +99,11 @@ int64_t stele_upload__look_at_garbage(struct stele_upload_entry *entry, struct s
         return now_ms + BACKUP_POLL_MS;
     if (!stele_upload__take_turn(entry, partition, STELE_LANE_SWEEPS, &look_ms))
         return look_ms;
+    STELE_ASSERT(garbage->order.tier.partition == entry->key.number &&
+                 stele_uuid_equal(&garbage->order.tier.topic_id, &entry->key.topic_id));
+#ifdef STELE_DCHECKS
+    STELE_ASSERT(spares_draft(&garbage->order, &entry->draft.chain));
+#endif
     struct stele_bucket_task *sweep = stele_sweep_new(shard, &garbage->order);
     stele_upload__run(entry, STELE_LANE_SWEEPS, sweep, swept);
     if (sweep != NULL)

@@ -1,6 +1,7 @@
 /* Invariants: upload_plan.h. */
 #include "node/upload/upload_plan.h"
 
+#include "base/check.h"
 #include "base/guard.h"
 #include "node/core/tier_settings.h"
 
@@ -244,25 +245,43 @@ static void plan_upload(const struct stele_uploaded_log *log, const struct stele
         plan->is_waiting && is_due && (plan->is_new_chain ? !log->is_new_leader : plan->seek != STELE_SEEK_HEAD);
 }
 
+static void check_plan(const struct stele_uploaded_log *log, const struct stele_upload_plan *plan)
+{
+    const struct stele_tier_record *tier = log->tier;
+    STELE_ASSERT(!plan->commits || (plan->seek == STELE_SEEK_NONE && !plan->uploads));
+    STELE_ASSERT(!plan->uploads || (plan->from < plan->bound && plan->bound <= log->stable_offset)); /* invariant 2 */
+    STELE_ASSERT(!plan->uploads || plan->is_new_chain || plan->from == tier->end_offset);            /* invariant 3 */
+    if (!plan->commits)
+        return;
+    struct stele_tier_record next = plan->next;
+    next.version = 1; /* the proposal sets it */
+    STELE_ASSERT(stele_tier_is_valid(&next));
+    /* Invariant 6. */
+    STELE_ASSERT(!log->has_diverged || tier->is_tiered || !stele_tier_has_pieces(&next) || next.is_outdated);
+}
+
 struct stele_upload_plan stele_upload_plan(const struct stele_uploaded_log *log,
                                            const struct stele_upload_memory *memory)
 {
     struct stele_upload_plan plan = {.seek = STELE_SEEK_NONE};
+    STELE_ASSERT(memory->draft == NULL || stele_upload_keeps_draft(log, memory->draft));
     plan.commits = plan_commit(log, memory, &plan.next);
-    if (plan.commits || log->truncated_end >= 0)
-        return plan;
-    plan_seek(log, &plan);
-    plan_upload(log, memory, &plan);
-    if (memory->has_orphan && plan.seek == STELE_SEEK_NONE && !plan.is_waiting) { /* a new version makes it garbage */
-        plan.commits = true;
-        plan.next = *log->tier;
+    if (!plan.commits && log->truncated_end < 0) {
+        plan_seek(log, &plan);
+        plan_upload(log, memory, &plan);
+        plan.commits = memory->has_orphan && plan.seek == STELE_SEEK_NONE && !plan.is_waiting;
+        if (plan.commits) /* a new version makes the orphan garbage */
+            plan.next = *log->tier;
     }
+    check_plan(log, &plan);
     return plan;
 }
 
 struct stele_tier_record stele_upload_sought(const struct stele_tier_record *tier, enum stele_seek_kind seek,
                                              const struct stele_piece_entry *found)
 {
+    STELE_ASSERT(seek == STELE_SEEK_FIRST || (seek == STELE_SEEK_HEAD && found != NULL));
+    STELE_ASSERT(found == NULL || found->level == 0);
     if (found == NULL)
         return empty_at(tier, tier->end_offset);
     struct stele_tier_record next = *tier;
@@ -288,6 +307,7 @@ struct stele_tier_record stele_upload_begun(const struct stele_uploaded_log *log
 void stele_upload_add(const struct stele_uploaded_log *log, const struct stele_piece_entry *piece,
                       struct stele_tier_record *next)
 {
+    STELE_ASSERT(piece->level == 0 && piece->ref.base_offset == next->end_offset); /* invariant 3 */
     if (!stele_tier_has_pieces(next))
         next->first = stele_tier_piece_of(piece);
     next->head = stele_tier_piece_of(piece);

@@ -1,4 +1,5 @@
 /* Which partition may call the bucket, and when. Invariant 2 of uploader.h. */
+#include "base/check.h"
 #include "node/upload/uploader_struct.h"
 
 #include <string.h>
@@ -50,6 +51,7 @@ bool stele_upload__take_turn(struct stele_upload_entry *entry, struct stele_part
 {
     struct stele_upload_turn *turn = &entry->turns[lane];
     struct stele_upload_queue *queue = &entry->uploader->queues[lane];
+    STELE_ASSERT(turn->task == NULL);
     if (turn->is_granted)
         return true;
     if (turn->retry_ms > stele_upload__now(entry)) {
@@ -65,11 +67,16 @@ bool stele_upload__take_turn(struct stele_upload_entry *entry, struct stele_part
     return false;
 }
 
+static bool has_room(const struct stele_upload_queue *queue, enum stele_upload_lane lane)
+{
+    return queue->running < (queue->backoff_ms > 0 ? 1 : lanes[lane].running_max);
+}
+
 struct stele_upload_entry *stele_upload__next_turn(struct stele_uploader *uploader, enum stele_upload_lane lane,
                                                    int64_t *inout_look_ms)
 {
     struct stele_upload_queue *queue = &uploader->queues[lane];
-    if (stele_list_is_empty(&queue->waiting) || queue->running >= (queue->backoff_ms > 0 ? 1 : lanes[lane].running_max))
+    if (stele_list_is_empty(&queue->waiting) || !has_room(queue, lane))
         return NULL;
     if (queue->open_ms > stele_env_mono_ms(uploader->shard->env)) {
         *inout_look_ms = stele_min_i64(*inout_look_ms, queue->open_ms);
@@ -84,12 +91,14 @@ void stele_upload__run(struct stele_upload_entry *entry, enum stele_upload_lane 
                        stele_bucket_step *done)
 {
     struct stele_upload_turn *turn = &entry->turns[lane];
+    STELE_ASSERT(turn->is_granted && turn->task == NULL); /* invariant 1 */
     turn->task = task;
     if (task == NULL) {
         turn->retry_ms = stele_upload__now(entry) + BACKOFF_MS_MIN;
         stele_upload__wake(entry);
         return;
     }
+    STELE_ASSERT(has_room(&entry->uploader->queues[lane], lane)); /* invariant 2 */
     entry->uploader->queues[lane].running++;
     task->done = done;
     task->arg = entry;
@@ -126,6 +135,7 @@ void stele_upload__end_turn(struct stele_upload_entry *entry, enum stele_upload_
 {
     struct stele_upload_turn *turn = &entry->turns[lane];
     struct stele_shard *shard = entry->uploader->shard;
+    STELE_ASSERT(turn->task != NULL && entry->uploader->queues[lane].running > 0);
     const struct stele_bucket_call *call = &turn->task->call;
     struct stele_partition *partition = stele_uploaded_find(shard, &entry->key);
     turn->task = NULL;
@@ -146,6 +156,7 @@ void stele_upload__end_turn(struct stele_upload_entry *entry, enum stele_upload_
 void stele_upload__leave(struct stele_upload_entry *entry, struct stele_partition *partition,
                          enum stele_upload_lane lane)
 {
+    STELE_ASSERT(entry->turns[lane].task == NULL);
     stele_list_remove(&entry->turns[lane].link);
     if (entry->turns[lane].cause != STELE_BUCKET_OK)
         stele_upload__show(entry, partition, lane, STELE_BUCKET_OK, "");

@@ -1,6 +1,7 @@
 /* Invariants: uploader.h. */
 #include "node/upload/uploader.h"
 
+#include "base/check.h"
 #include "node/upload/uploader_struct.h"
 
 #include <string.h>
@@ -20,6 +21,7 @@ static void propose(struct stele_upload_entry *entry, struct stele_partition *pa
                     const struct stele_uploaded_log *log, struct stele_tier_record next)
 {
     const struct stele_tier_record *tier = log->tier;
+    STELE_ASSERT(!log->is_proposing && log->leader_epoch == entry->leader_epoch); /* invariant 1 */
     stele_upload_keep_superseded(log, &next);
     if (stele_tier_has_pieces(&next) && (next.end_offset != tier->end_offset || next.head.nonce != tier->head.nonce))
         next.last_epoch = stele_uploaded_epoch_before(partition, next.end_offset);
@@ -64,6 +66,7 @@ static void changed(struct stele_bucket_task *task)
     struct stele_partition *partition = stele_uploaded_find(task->shard, &entry->key);
     const bool is_seek = change->plan.seek != STELE_SEEK_NONE;
     const bool is_of_draft = !is_seek && change->plan.is_new_chain;
+    STELE_ASSERT(entry->turns[STELE_LANE_CHANGES].task == task && entry->leader_epoch == change->leader_epoch);
     bool is_proposed = false;
     if (partition != NULL && task->call.cause == STELE_BUCKET_OK) {
         const struct stele_uploaded_log log = stele_uploaded_log_of(partition);
@@ -149,6 +152,7 @@ static int64_t hurry_change(struct stele_upload_entry *entry, const struct stele
 static void start_change(struct stele_upload_entry *entry, const struct stele_uploaded_log *log,
                          struct stele_upload_plan *plan)
 {
+    STELE_ASSERT(!log->is_proposing && !log->is_busy); /* invariant 1 */
     if (plan->uploads && entry->prefers_upload)
         plan->seek = STELE_SEEK_NONE;
     if (plan->seek == STELE_SEEK_NONE && plan->is_new_chain)
@@ -170,6 +174,7 @@ static void start_change(struct stele_upload_entry *entry, const struct stele_up
 static int64_t commit(struct stele_upload_entry *entry, struct stele_partition *partition,
                       const struct stele_uploaded_log *log, const struct stele_tier_record *next)
 {
+    STELE_ASSERT(entry->turns[STELE_LANE_CHANGES].task == NULL); /* invariant 1 */
     if (entry->proposed_version <= log->tier->version || stele_upload__now(entry) >= entry->propose_ms)
         propose(entry, partition, log, *next);
     return entry->propose_ms;
@@ -247,8 +252,10 @@ static void entry_free(struct stele_uploader *uploader, struct stele_upload_entr
 {
     struct stele_mem *uthash_mem = uploader->shard->env->mem;
     HASH_DEL(uploader->entries, entry);
-    for (int lane = 0; lane < STELE_UPLOAD_LANES; lane++)
+    for (int lane = 0; lane < STELE_UPLOAD_LANES; lane++) {
+        STELE_ASSERT(entry->turns[lane].task == NULL || uploader->shard->node->is_freeing);
         stele_list_remove(&entry->turns[lane].link);
+    }
     stele_timer_cancel(uploader->shard->wheel, &entry->timer);
     stele_mem_free(uthash_mem, entry);
 }
@@ -269,6 +276,7 @@ static bool end_leadership(struct stele_upload_entry *entry)
 
 static void begin_leadership(struct stele_upload_entry *entry, int32_t leader_epoch)
 {
+    STELE_ASSERT(entry->turns[STELE_LANE_CHANGES].task == NULL && entry->turns[STELE_LANE_SWEEPS].task == NULL);
     entry->leader_epoch = leader_epoch;
     entry->proposed_version = 0;
     entry->is_catching_up = true;
@@ -332,6 +340,20 @@ static void partition_changed(struct stele_shard_service *service, const struct 
         stele_upload__wake(entry);
 }
 
+#ifdef STELE_DCHECKS
+static void check_lane(const struct stele_uploader *uploader, enum stele_upload_lane lane)
+{
+    int running = 0;
+    for (const struct stele_upload_entry *entry = uploader->entries; entry != NULL; entry = entry->hh.next) {
+        const struct stele_upload_turn *turn = &entry->turns[lane];
+        STELE_ASSERT(!turn->is_granted);
+        STELE_ASSERT(turn->task == NULL || (turn->task->arg == entry && stele_list_is_empty(&turn->link)));
+        running += turn->task != NULL;
+    }
+    STELE_ASSERT(running == uploader->queues[lane].running);
+}
+#endif
+
 static void give_turns(struct stele_timer *timer)
 {
     struct stele_uploader *uploader = STELE_CONTAINER_OF(timer, struct stele_uploader, timer);
@@ -345,6 +367,9 @@ static void give_turns(struct stele_timer *timer)
             if (table_find(uploader, &key) != NULL)
                 entry->turns[lane].is_granted = false;
         }
+#ifdef STELE_DCHECKS
+        check_lane(uploader, lane);
+#endif
     }
     if (look_ms < INT64_MAX && !stele_timer_is_armed(timer))
         stele_shard_arm(uploader->shard, timer, look_ms);
