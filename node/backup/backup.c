@@ -1,6 +1,7 @@
 /* Each lane takes one partition after the other. */
 #include "node/backup/backup.h"
 
+#include "base/check.h"
 #include "base/guard.h"
 #include "node/backup/restored_offsets.h"
 
@@ -52,6 +53,7 @@ static void lost(struct stele_chain_walk *walk, int64_t first_offset, int64_t en
 {
     struct stele_backup_lane *lane = lane_of(walk);
     struct stele_backup *backup = lane->backup;
+    STELE_ASSERT(first_offset < end_offset && end_offset <= walk->tier->end_offset);
     bool drops_all = false;
     lane->is_damaged = true;
     if (backup->path != NULL)
@@ -74,6 +76,7 @@ static void run_lane(struct stele_backup_lane *lane);
  * lost offsets. Without such a piece, only the offsets are kept. */
 static enum stele_err shorten_tier(struct stele_backup_lane *lane)
 {
+    STELE_ASSERT(lane->walk.depth == STELE_WALK_HEAD);
     struct stele_image_partition *partition = partition_of(lane);
     const struct stele_piece_footer *footer = lane->walk.taken;
     if (footer == NULL) {
@@ -112,6 +115,9 @@ static void end_partition(struct stele_backup_lane *lane)
 
 static void walked(struct stele_chain_walk *walk)
 {
+    STELE_ASSERT(!has_failed(lane_of(walk)->backup));
+    STELE_ASSERT(walk->depth == STELE_WALK_HEAD ||
+                 walk->offset >= walk->tier->end_offset); /* every offset is accounted for */
     end_partition(lane_of(walk));
     run_lane(lane_of(walk));
 }
@@ -122,6 +128,7 @@ static bool begin_partition(struct stele_backup_lane *lane)
     struct stele_backup *backup = lane->backup;
     const struct stele_tier_record *tier = stele_tier_or_none(partition_of(lane)->tier);
     const struct stele_backup_range range = stele_backup_range_of(partition_of(lane));
+    STELE_ASSERT(lane->walk.io == NULL && lane->log.env == NULL);
     lane->is_damaged = false;
     if (backup->path != NULL) {
         lane->log = (struct stele_restored_log){
@@ -180,6 +187,7 @@ static enum stele_err hand_over(struct stele_image *image, struct stele_image_to
 
 static void finish_restore(struct stele_backup *backup)
 {
+    STELE_ASSERT(backup->next_topic == NULL && !stele_backup_io_is_busy(&backup->io));
     struct stele_image *image = &backup->source.image;
     enum stele_err err = STELE_OK;
     for (struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
@@ -194,6 +202,7 @@ static void finish_restore(struct stele_backup *backup)
 static void run_lane(struct stele_backup_lane *lane)
 {
     struct stele_backup *backup = lane->backup;
+    STELE_ASSERT(backup->lane_count > 0);
     while (!has_failed(backup) && take_partition(lane)) {
         if (begin_partition(lane) || has_failed(backup))
             return;
@@ -205,6 +214,7 @@ static void run_lane(struct stele_backup_lane *lane)
 
 void stele_backup_verify(struct stele_backup *backup, enum stele_walk_depth depth)
 {
+    STELE_ASSERT(!stele_backup_io_is_busy(&backup->io) && backup->lanes[0].backup == NULL); /* once for each open */
     backup->depth = depth;
     backup->next_topic = backup->source.image.by_name;
     backup->lane_count = STELE_BACKUP_LANES;
@@ -216,6 +226,7 @@ void stele_backup_verify(struct stele_backup *backup, enum stele_walk_depth dept
 
 void stele_backup_restore(struct stele_backup *backup, const char *path, int32_t node_id)
 {
+    STELE_ASSERT(!stele_backup_io_is_busy(&backup->io) && backup->path == NULL);
     struct stele_env *env = backup->io.env;
     const struct stele_uuid cluster_id =
         stele_backup_restored_id(&backup->source.cluster_id, backup->source.at.end_offset, env->ops->random(env));
@@ -238,6 +249,7 @@ void stele_backup_open(struct stele_backup *backup, struct stele_env *env, struc
 
 void stele_backup_close(struct stele_backup *backup)
 {
+    STELE_ASSERT(!stele_backup_io_is_busy(&backup->io));
     for (int i = 0; i < STELE_BACKUP_LANES; i++) {
         stele_chain_walk_deinit(&backup->lanes[i].walk);
         stele_restored_log_deinit(&backup->lanes[i].log);

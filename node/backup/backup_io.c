@@ -1,5 +1,7 @@
 #include "node/backup/backup_io.h"
 
+#include "base/check.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -19,6 +21,7 @@ void stele_backup_io_init(struct stele_backup_io *io, struct stele_env *env, str
 
 void stele_backup_io_fail(struct stele_backup_io *io, enum stele_err err, const char *format, ...)
 {
+    STELE_ASSERT(err != STELE_OK);
     if (io->error.err != STELE_OK)
         return;
     va_list args;
@@ -26,7 +29,8 @@ void stele_backup_io_fail(struct stele_backup_io *io, enum stele_err err, const 
     (void)vsnprintf(io->error.text, sizeof(io->error.text), format, args);
     va_end(args);
     io->error.err = err;
-    stele_list_init(&io->waiting);
+    while (!stele_list_is_empty(&io->waiting))
+        stele_list_remove(io->waiting.next);
     for (struct stele_list *at = io->running.next; at != &io->running; at = at->next)
         io->bucket->cancel(io->bucket, &call_at(at)->call);
 }
@@ -50,6 +54,7 @@ static void retry_or_fail(struct stele_backup_call *call)
 static void call_done(struct stele_bucket_call *ended)
 {
     struct stele_backup_call *call = STELE_CONTAINER_OF(ended, struct stele_backup_call, call);
+    STELE_ASSERT(stele_backup_call_is_under_way(call));
     stele_list_remove(&call->link);
     if (call->io->error.err != STELE_OK)
         return;
@@ -57,6 +62,8 @@ static void call_done(struct stele_bucket_call *ended)
         retry_or_fail(call);
         return;
     }
+    STELE_ASSERT(ended->list.count <= ended->list.capacity && (ended->list.count > 0 || !ended->list.has_more));
+    STELE_ASSERT(ended->get.got <= ended->get.count);
     call->io->has_worked = true;
     call->done(call);
 }
@@ -64,6 +71,8 @@ static void call_done(struct stele_bucket_call *ended)
 static void send_call(struct stele_backup_call *call)
 {
     struct stele_backup_io *io = call->io;
+    STELE_ASSERT(call->call.op == STELE_BUCKET_GET || call->call.op == STELE_BUCKET_LIST); /* it only reads */
+    STELE_ASSERT(io->error.err == STELE_OK && !stele_backup_call_is_under_way(call));
     call->call.done = call_done;
     stele_list_push(&io->running, &call->link);
     io->bucket->start(io->bucket, io->env, &call->call);
@@ -75,6 +84,11 @@ void stele_backup_io_start(struct stele_backup_io *io, struct stele_backup_call 
     call->failures = 0;
     if (io->error.err == STELE_OK)
         send_call(call);
+}
+
+bool stele_backup_call_is_under_way(const struct stele_backup_call *call)
+{
+    return call->link.next != NULL && !stele_list_is_empty(&call->link);
 }
 
 bool stele_backup_io_is_busy(const struct stele_backup_io *io)

@@ -27,6 +27,8 @@ struct stele_backup_call {
 void stele_backup_io_init(struct stele_backup_io *io, struct stele_env *env, struct stele_bucket *bucket);
 /** An outage is waited out for a minute, or for 3 s if the bucket has never responded. Then the work fails. */
 void stele_backup_io_start(struct stele_backup_io *io, struct stele_backup_call *call);
+/** Whether the bucket has the call, or it waits for a retry. False in its `done`, and for a zeroed one. */
+bool stele_backup_call_is_under_way(const struct stele_backup_call *call);
 /** Ends the work, unless it has failed already, and cancels the calls. */
 void stele_backup_io_fail(struct stele_backup_io *io, enum stele_err err, const char *format, ...) STELE_PRINTF(3, 4);
 

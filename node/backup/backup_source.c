@@ -1,5 +1,6 @@
 #include "node/backup/backup_source.h"
 
+#include "base/check.h"
 #include "proto/record_batch.h"
 
 #include <stdio.h>
@@ -14,6 +15,7 @@ static struct stele_backup_source *source_of(struct stele_backup_call *call)
 static void list(struct stele_backup_source *source, const char *prefix, const char *after,
                  void (*done)(struct stele_backup_call *call))
 {
+    STELE_ASSERT(!stele_backup_call_is_under_way(&source->call));
     struct stele_bucket_call call = {.op = STELE_BUCKET_LIST,
                                      .list = {.entries = source->entries, .capacity = STELE_BACKUP_SOURCE_LIST}};
     (void)snprintf(call.key, sizeof(call.key), "%s", prefix);
@@ -80,6 +82,8 @@ static void loaded(struct stele_backup_call *call)
 
 static void load(struct stele_backup_source *source)
 {
+    STELE_ASSERT(source->is_chosen && source->corrupt_count < source->cluster.count);
+    STELE_ASSERT(source->bytes == NULL && !stele_backup_call_is_under_way(&source->call));
     const struct stele_backup_snapshot *snapshot = &source->cluster.snapshots[source->corrupt_count];
     const size_t bytes = (size_t)stele_min_i64(snapshot->bytes, SNAPSHOT_BYTES_MAX) + 1;
     char id[STELE_UUID_TEXT_BYTES];
@@ -100,6 +104,7 @@ static void load(struct stele_backup_source *source)
 
 static bool is_passed_over(const struct stele_backup_source *source, const struct stele_backup_cluster *cluster)
 {
+    STELE_ASSERT(cluster->count > 0);
     const struct stele_backup_snapshot *own = &cluster->snapshots[0];
     for (int i = 0; i < source->cluster_count; i++) {
         const struct stele_backup_cluster *other = &source->clusters[i];
@@ -219,6 +224,7 @@ void stele_backup_source_open(struct stele_backup_source *source, struct stele_b
 
 void stele_backup_source_close(struct stele_backup_source *source)
 {
+    STELE_ASSERT(!stele_backup_call_is_under_way(&source->call));
     stele_mem_free(source->io->env->mem, source->bytes);
     stele_image_deinit(&source->image);
 }

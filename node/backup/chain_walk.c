@@ -1,5 +1,6 @@
 #include "node/backup/chain_walk.h"
 
+#include "base/check.h"
 #include "base/guard.h"
 #include "proto/record_batch.h"
 
@@ -29,6 +30,7 @@ static void get(struct stele_chain_walk *walk, int64_t pos, size_t count, void (
 {
     const struct stele_piece_owner owner = owner_of(walk);
     struct stele_mem *mem = walk->io->env->mem;
+    STELE_ASSERT(count > 0 && walk->search == NULL && !stele_backup_call_is_under_way(&walk->call));
     if (count > walk->capacity) {
         stele_mem_free(mem, walk->buffer);
         walk->buffer = stele_mem_raw(mem, STELE_MEM_TOOL, count);
@@ -92,6 +94,8 @@ static int64_t block_end(const struct stele_chain_walk *walk)
 /* Leaves out the batches that were deleted at the start or truncated at the end. */
 static void deliver(struct stele_chain_walk *walk, uint8_t *bytes, size_t count)
 {
+    STELE_ASSERT(walk->depth == STELE_WALK_BATCHES &&
+                 (size_t)(bytes - walk->buffer) + count <= walk->call.call.get.got);
     struct stele_batch_header header;
     size_t first = 0, end = 0;
     while (end < count && stele_batch_header_read(bytes + end, count - end, &header) == STELE_OK &&
@@ -101,6 +105,7 @@ static void deliver(struct stele_chain_walk *walk, uint8_t *bytes, size_t count)
             first = end;
     }
     walk->bytes += (int64_t)count;
+    STELE_ASSERT(end <= count);
     if (first < end) {
         walk->taken = walk->piece;
         walk->take(walk, bytes + first, end - first);
@@ -171,6 +176,7 @@ static void searched(struct stele_predecessor *search, struct stele_piece_footer
 {
     struct stele_chain_walk *walk = search->arg;
     end_search(walk);
+    STELE_ASSERT(walk->index == NULL && (found == NULL || found->ref.end_offset <= walk->ref.base_offset));
     walk->index = found;
     if (found != NULL && walk->depth == STELE_WALK_HEAD) {
         walk->taken = found;
@@ -183,6 +189,7 @@ static void searched(struct stele_predecessor *search, struct stele_piece_footer
 
 static void search_predecessor(struct stele_chain_walk *walk, const char *fault)
 {
+    STELE_ASSERT(walk->search == NULL);
     walk->fault = fault;
     walk->search = stele_mem_alloc(walk->io->env->mem, STELE_MEM_TOOL, sizeof(*walk->search));
     if (walk->search == NULL) {
@@ -235,6 +242,7 @@ static void footer_read(struct stele_backup_call *call)
 static void read_footer(struct stele_chain_walk *walk, const struct stele_piece_ref *ref, int64_t end_position,
                         struct stele_piece_footer **slot)
 {
+    STELE_ASSERT(*slot == NULL || *slot != walk->taken);
     walk->end_position = end_position;
     walk->ref = *ref;
     walk->slot = slot;
@@ -282,6 +290,7 @@ static void advance(struct stele_chain_walk *walk)
 
 void stele_chain_walk_begin(struct stele_chain_walk *walk)
 {
+    STELE_ASSERT(stele_tier_has_pieces(walk->tier) && walk->offset < walk->tier->end_offset);
     const struct stele_piece_ref head = stele_tier_piece_ref(&walk->tier->head);
     read_footer(walk, &head, walk->tier->head.end_position, &walk->head);
 }
@@ -290,6 +299,7 @@ void stele_chain_walk_deinit(struct stele_chain_walk *walk)
 {
     if (walk->io == NULL)
         return;
+    STELE_ASSERT(!stele_backup_call_is_under_way(&walk->call));
     end_search(walk);
     drop(walk, &walk->head);
     drop(walk, &walk->index);

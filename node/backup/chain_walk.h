@@ -1,5 +1,6 @@
 /* Reads a partition's chain of pieces in order, and accounts for every offset: it is either delivered after its CRC was
- * verified, absent from a valid piece, or reported as lost. One call is under way at a time. */
+ * verified, absent from a valid piece, or reported as lost, as is one that no catalogue covers. One call is under way
+ * at a time. */
 #ifndef STELE_NODE_BACKUP_CHAIN_WALK_H
 #define STELE_NODE_BACKUP_CHAIN_WALK_H
 

@@ -1,5 +1,6 @@
 #include "node/backup/predecessor.h"
 
+#include "base/check.h"
 #include "base/guard.h"
 #include "proto/record_batch.h"
 
@@ -97,6 +98,7 @@ static void tail_read(struct stele_backup_call *call)
 
 static void read_tail(struct stele_predecessor *search, int64_t count)
 {
+    STELE_ASSERT(search->count > 0 && search->count <= STELE_PREDECESSOR_TRIES);
     const struct stele_bucket_entry *object = &search->candidates[search->count - 1];
     count = stele_min_i64(count, object->bytes);
     stele_predecessor_deinit(search);
@@ -135,6 +137,7 @@ static bool is_candidate(const struct stele_predecessor *search, const struct st
 static void add_candidate(struct stele_predecessor *search, const struct stele_bucket_entry *object)
 {
     struct stele_bucket_entry *all = search->candidates;
+    STELE_ASSERT(search->count <= STELE_PREDECESSOR_TRIES);
     int at = search->count++;
     for (; at > 0 && strcmp(strrchr(all[at - 1].key, '/'), strrchr(object->key, '/')) > 0; at--)
         all[at] = all[at - 1];
@@ -158,6 +161,7 @@ static void listed(struct stele_backup_call *call)
 
 static void list(struct stele_predecessor *search, const char *after)
 {
+    STELE_ASSERT(search->count == 0 || after[0] != '\0'); /* the candidates are of one cluster */
     const struct stele_piece_owner owner = owner_of(search);
     search->call = (struct stele_backup_call){
         .call = {.op = STELE_BUCKET_LIST, .list = {.entries = search->entries, .capacity = STELE_PREDECESSOR_LIST}},
@@ -175,6 +179,7 @@ void stele_predecessor_find(struct stele_predecessor *search)
 
 void stele_predecessor_deinit(struct stele_predecessor *search)
 {
+    STELE_ASSERT(!stele_backup_call_is_under_way(&search->call));
     stele_mem_free(search->io->env->mem, search->tail);
     search->tail = NULL;
 }

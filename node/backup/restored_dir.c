@@ -1,5 +1,6 @@
 #include "node/backup/restored_dir.h"
 
+#include "base/check.h"
 #include "node/backup/restored_log.h"
 #include "node/quorum/quorum_recovery.h"
 
@@ -112,9 +113,18 @@ static enum stele_err renew_image(const struct stele_restored_dir *dir, struct s
     return err == STELE_OK ? uncordon(image, dir->node_id, stele_env_wall_ms(dir->env)) : err;
 }
 
+static int64_t partition_count_of(const struct stele_image *image)
+{
+    int64_t count = 0;
+    for (const struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next)
+        count += topic->partition_count;
+    return count;
+}
+
 enum stele_err stele_restored_dir_finish(struct stele_restored_dir *dir, struct stele_image *image,
                                          const struct stele_metadata_point *at)
 {
+    STELE_ASSERT(dir->count == partition_count_of(image)); /* every log is closed before the snapshot is written */
     const struct stele_uuid topic_id = stele_metadata_topic_id();
     struct stele_metadata_snapshot snapshot = {.mem = NULL};
     char path[STELE_PATH_BYTES];

@@ -1,5 +1,6 @@
 #include "node/backup/restored_log.h"
 
+#include "base/check.h"
 #include "base/guard.h"
 #include "node/core/settings.h"
 #include "storage/files/log_state.h"
@@ -58,6 +59,7 @@ static enum stele_err allow_gaps(struct stele_restored_log *restored)
 
 static enum stele_err open_at(struct stele_restored_log *restored, int64_t offset)
 {
+    STELE_ASSERT(restored->log == NULL && restored->cache == NULL);
     restored->cache = stele_file_cache_new(restored->env, OPEN_FILES, MAP_BYTES);
     const enum stele_err err =
         restored->cache != NULL ? open_new(restored->env, restored->dir, offset, &restored->log) : STELE_NO_MEMORY;
@@ -91,6 +93,7 @@ static enum stele_err append(struct stele_restored_log *restored, uint8_t *bytes
 
 enum stele_err stele_restored_log_append(struct stele_restored_log *restored, uint8_t *bytes, size_t count)
 {
+    STELE_ASSERT(count >= STELE_BATCH_HEADER_BYTES);
     const int64_t start =
         stele_max_i64(stele_backup_range_of(partition_of(restored)).start_offset, restored->gaps_below);
     enum stele_err err =
@@ -171,6 +174,7 @@ enum stele_err stele_restored_log_lose(struct stele_restored_log *restored, int6
                                        const struct stele_piece_footer *footer, bool *out_drops_all)
 {
     struct stele_log *log = restored->log;
+    STELE_ASSERT(end_offset > restored->gaps_below && (log == NULL || footer != NULL));
     restored->gaps_below = end_offset;
     *out_drops_all = false;
     if (log == NULL)
@@ -183,6 +187,7 @@ enum stele_err stele_restored_log_lose(struct stele_restored_log *restored, int6
     *out_drops_all = (is_compacted && STELE_GUARD(968)) || has_open_transaction(log);
     if (err == STELE_OK && *out_drops_all)
         err = stele_log_restart_at(log, end_offset);
+    STELE_ASSERT(err != STELE_OK || !has_open_transaction(log)); /* invariant 1 */
     return err == STELE_OK ? allow_gaps(restored) : err;
 }
 
@@ -208,6 +213,8 @@ enum stele_err stele_restored_log_finish(struct stele_restored_log *restored, co
     if (err == STELE_OK && appends_markers && footer != NULL)
         err = has_tiered_txns ? end_tiered_transactions(restored, footer, marker_epoch)
                               : end_transactions(restored, footer, INT64_MAX, marker_epoch);
+    STELE_ASSERT(err != STELE_OK || stele_log_end_offset(log) >= end);
+    STELE_ASSERT(err != STELE_OK || !appends_markers || !has_open_transaction(log)); /* invariant 1 */
     *out_end_offset = stele_log_end_offset(log);
     stele_log_set_high_watermark(log, *out_end_offset);
     if (err == STELE_OK)

@@ -1,5 +1,6 @@
 #include "node/backup/restored_offsets.h"
 
+#include "base/check.h"
 #include "base/guard.h"
 #include "coordinator/common/records.h"
 #include "coordinator/share/window.h"
@@ -40,6 +41,7 @@ static bool lower(uint8_t *value, const struct stele_offset_value *commit, int64
 enum stele_err stele_restored_offsets_lower(const struct stele_image *image, uint8_t *batch, size_t count,
                                             int64_t *inout_count)
 {
+    STELE_ASSERT(count >= STELE_BATCH_HEADER_BYTES && stele_batch_size(batch) == (int64_t)count);
     struct stele_record_walker walker;
     struct stele_record record;
     struct stele_arena arena;

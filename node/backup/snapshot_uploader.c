@@ -120,6 +120,8 @@ static void start_call(struct stele_backup_round *round, const char *key, struct
         end_round(round->uploader, STELE_BUCKET_CANCELLED, "");
         return;
     }
+    STELE_ASSERT(!round->is_calling && round->uploader->round == round);
+    STELE_ASSERT(call.op != STELE_BUCKET_DELETE || strcmp(key, round->key) < 0); /* invariant 2 */
     round->call = call;
     round->call.done = call_done;
     (void)snprintf(round->call.key, sizeof(round->call.key), "%s", key);
@@ -136,6 +138,7 @@ static void call_marker(struct stele_backup_round *round, struct stele_bucket_ca
 
 static void delete_next(struct stele_backup_round *round)
 {
+    STELE_ASSERT(round->ends == NULL); /* its own snapshot is committed */
     if (round->old_count - round->deleted_count < STELE_BACKUP_SNAPSHOTS_KEPT)
         end_round(round->uploader, STELE_BUCKET_OK, "");
     else
@@ -188,6 +191,7 @@ static void commit(struct stele_active_turn *turn)
                                                .marker_id = round->marker_id};
     const struct stele_metadata_record record = {.kind = STELE_METADATA_BACKUP,
                                                  .u.backup = round->ends != NULL ? round->ends->snapshot : marked};
+    STELE_ASSERT(round->call.op == STELE_BUCKET_PUT && round->call.cause == STELE_BUCKET_OK); /* invariant 1 */
     /* This node may have lost the quorum and won it again since the upload. */
     const bool is_stale = record.u.backup.snapshot_offset < last->snapshot_offset ||
                           (last->snapshot_offset > 0 && record.u.backup.marker_id != last->marker_id);
@@ -206,6 +210,7 @@ static void call_done(struct stele_bucket_call *call)
 {
     struct stele_backup_round *round = STELE_CONTAINER_OF(call, struct stele_backup_round, call);
     struct stele_active *active = round->uploader->active;
+    STELE_ASSERT(round->is_calling);
     round->is_calling = false;
     stele_pending_end(&round->pending);
     stele_metadata_snapshot_free(&round->snapshot);
@@ -228,6 +233,7 @@ static void call_done(struct stele_bucket_call *call)
 
 static enum stele_err take_snapshot(struct stele_backup_round *round)
 {
+    STELE_ASSERT(round->ends == NULL && round->parts == NULL);
     const struct stele_active *active = round->uploader->active;
     struct stele_env *env = active->shard->env;
     const struct stele_metadata_log *mlog = active->mlog;
@@ -276,6 +282,7 @@ static void begin_round(struct stele_timer *timer)
 {
     struct stele_snapshot_uploader *uploader = STELE_CONTAINER_OF(timer, struct stele_snapshot_uploader, timer);
     struct stele_env *env = env_of(uploader);
+    STELE_ASSERT(uploader->round == NULL);
     if (!is_wanted(uploader->active))
         return;
     const int64_t backoff_max_ms = stele_max_i64(change_wait_ms(uploader->active), REFRESH_MIN_MS);
