@@ -25,6 +25,7 @@ const struct stele_share_cell *stele_share_window_cell(const struct stele_share_
 
 static void set_state(struct stele_share_window *window, struct stele_share_cell *cell, enum stele_share_state state)
 {
+    STELE_ASSERT(cell->state != STELE_SHARE_FINISHED); /* invariant 3 */
     window->counts[cell->state]--;
     window->counts[state]++;
     cell->state = (uint8_t)state;
@@ -32,6 +33,7 @@ static void set_state(struct stele_share_window *window, struct stele_share_cell
 
 static bool resize(struct stele_share_window *window, int32_t capacity)
 {
+    STELE_ASSERT(capacity >= size_of(window) && (capacity & (capacity - 1)) == 0);
     struct stele_share_cell *cells = stele_mem_raw(window->mem, STELE_MEM_SHARES, (size_t)capacity * sizeof *cells);
     if (cells == NULL)
         return false;
@@ -69,6 +71,7 @@ static bool has_room(const struct stele_share_window *window)
 /** Adds an available offset at the end. NULL: no memory. */
 static struct stele_share_cell *append(struct stele_share_window *window)
 {
+    STELE_ASSERT(size_of(window) < STELE_SHARE_LOCKS_MAX); /* a larger window could not be loaded again */
     if (size_of(window) == window->capacity &&
         !resize(window, window->capacity == 0 ? STELE_SHARE_FIRST_CAPACITY : 2 * window->capacity))
         return NULL;
@@ -97,6 +100,7 @@ static void finish(struct stele_share_window *window, struct stele_share_cell *c
 
 static void give_up(struct stele_share_window *window, struct stele_share_cell *cell, enum stele_share_state why)
 {
+    STELE_ASSERT(cell->state == STELE_SHARE_ACQUIRED); /* invariant 4 */
     window->failed_records++;
     window->events.failures++;
     window->events.has_changed = true;
@@ -108,6 +112,7 @@ static void give_up(struct stele_share_window *window, struct stele_share_cell *
 
 static void release(struct stele_share_window *window, struct stele_share_cell *cell)
 {
+    STELE_ASSERT(cell->state == STELE_SHARE_ACQUIRED);
     window->events.has_changed = true;
     if (cell->delivery_count >= window->rules.delivery_limit && STELE_GUARD(1101))
         give_up(window, cell, STELE_SHARE_EXHAUSTED);
@@ -124,6 +129,7 @@ int64_t stele_share_window_next(const struct stele_share_window *window)
     int64_t offset = window->start_offset;
     while (cell_at(window, offset)->state != STELE_SHARE_AVAILABLE)
         offset++;
+    STELE_ASSERT(offset < window->end_offset);
     return offset;
 }
 
@@ -160,7 +166,7 @@ static bool list(struct stele_share_take *take, int64_t offset, int32_t delivery
 int32_t stele_share_window_acquire(struct stele_share_window *window, struct stele_share_take *take, int64_t first,
                                    int64_t last, int32_t leader_epoch)
 {
-    STELE_ASSERT(first <= window->end_offset);
+    STELE_ASSERT(first <= window->end_offset && take->range_count <= take->range_capacity);
     int32_t acquired = 0;
     take->is_over |= take->records_left <= 0;
     for (int64_t offset = stele_max_i64(first, window->start_offset); offset <= last && !take->is_over; offset++) {
@@ -276,6 +282,7 @@ static const char *check_held(const struct stele_share_window *window, uint32_t 
 
 static void apply(struct stele_share_window *window, struct stele_share_cell *cell, uint8_t type, int64_t deadline_ms)
 {
+    STELE_ASSERT(cell->state == STELE_SHARE_ACQUIRED && type <= STELE_SHARE_RENEW);
     if (type == STELE_SHARE_RENEW) {
         cell->deadline_ms = deadline_ms;
         window->deadline_ms = stele_min_i64(window->deadline_ms, deadline_ms);
@@ -334,6 +341,7 @@ void stele_share_window_take_back(struct stele_share_window *window, uint32_t ho
         struct stele_share_cell *cell = cell_at(window, offset);
         if (!is_held_by(cell, holder))
             continue;
+        STELE_ASSERT(cell->delivery_count > 0);
         cell->delivery_count--;
         set_state(window, cell, STELE_SHARE_AVAILABLE);
     }
@@ -525,6 +533,7 @@ enum stele_err stele_share_window_load(struct stele_share_window *window, int64_
         set_state(window, cell, (enum stele_share_state)run.state);
         cell->delivery_count = run.delivery_count;
     }
+    STELE_ASSERT(!reader.failed && window->end_offset == progress.end_offset);
     advance(window);
     return STELE_OK;
 }
@@ -533,9 +542,11 @@ void stele_share_window_check(const struct stele_share_window *window)
 {
     int32_t counts[STELE_SHARE_STATES] = {0};
     STELE_ASSERT(size_of(window) >= 0 && size_of(window) <= window->capacity);
+    STELE_ASSERT(size_of(window) <= STELE_SHARE_LOCKS_MAX && window->rules.locks_max <= STELE_SHARE_LOCKS_MAX);
     STELE_ASSERT(size_of(window) == 0 || cell_at(window, window->start_offset)->state != STELE_SHARE_FINISHED);
     for (int64_t offset = window->start_offset; offset < window->end_offset; offset++) {
         const struct stele_share_cell *cell = cell_at(window, offset);
+        STELE_ASSERT(cell->state < STELE_SHARE_STATES && cell->delivery_count <= STELE_SHARE_DELIVERIES_MAX);
         counts[cell->state]++;
         STELE_ASSERT(cell->state != STELE_SHARE_ACQUIRED ||
                      (cell->delivery_count > 0 && cell->deadline_ms >= window->deadline_ms));

@@ -5,6 +5,7 @@
  * decoded or is too large for the topic; one more header then says so.
  *
  * The shard builds a batch of letters unless that means compressing it, or unpacking a large batch. A job then does. */
+#include "base/check.h"
 #include "base/guard.h"
 #include "node/metadata/share_config.h"
 #include "node/share/share_partition.h"
@@ -77,6 +78,7 @@ void stele_share_letters_free(struct share_partition *partition)
     struct share_letters *letters = partition->letters;
     if (letters == NULL)
         return;
+    STELE_ASSERT(!stele_share_letters_are_busy(partition) || partition->shard->node->is_freeing);
     stele_routed_calls_cancel(&letters->calls);
     clear_draft(&letters->draft);
     stele_share_read_release(partition->shard->env->mem, &letters->read);
@@ -103,6 +105,7 @@ static int32_t archiving_count(const struct stele_share_window *window)
 void stele_share_letters_choose(struct share_partition *partition)
 {
     const struct stele_share_window *window = &partition->window;
+    STELE_ASSERT(partition->state == SHARE_ACTIVE && partition->store_calls.count == 0);
     if (partition->letters != NULL || archiving_count(window) == 0)
         return;
     struct share_letters *letters = stele_mem_alloc(partition->shard->env->mem, STELE_MEM_SHARES, sizeof(*letters));
@@ -120,6 +123,7 @@ void stele_share_letters_choose(struct share_partition *partition)
         letters->delivery_counts[letters->count] = cell->delivery_count;
         letters->offsets[letters->count++] = offset;
     }
+    STELE_ASSERT((int64_t)letters->count == stele_min_i64(archiving_count(window), CHOSEN_MAX));
 }
 
 /* False also if a truncation has taken one of the chosen records. */
@@ -139,6 +143,7 @@ static void back_off(struct share_letters *letters)
 static void fail(struct share_letters *letters, const char *why)
 {
     struct share_partition *partition = letters->partition;
+    STELE_ASSERT(letters->first < letters->count);
     if (letters->failure[0] == 0)
         stele_trace(partition->shard->env, STELE_TRACE_DEAD_LETTER_FAILED, partition->group_id, why,
                     partition->key.number, letters->offsets[letters->first], 0);
@@ -164,6 +169,9 @@ static bool wants_retry(struct stele_routed_call *call, const struct stele_respo
 static void archive(struct share_letters *letters, bool has_letters)
 {
     struct share_partition *partition = letters->partition;
+    STELE_ASSERT(letters->resets == partition->resets && letters->first < letters->end &&
+                 letters->end <= letters->count);
+    STELE_ASSERT(has_letters || !partition->window.rules.has_dead_letters); /* guarantee 4 */
     if (has_letters)
         STELE_METRIC_ADD(partition->shard->env->metrics, share_dead_letters, letters->end - letters->first);
     for (; letters->first < letters->end; letters->first++)
@@ -195,6 +203,8 @@ static void produced(struct stele_routed_call *call, const struct stele_answer *
 
 static enum stele_err send_batch(struct share_letters *letters, struct stele_buf *batch)
 {
+    STELE_ASSERT(letters->calls.count == 0 && letters->first < letters->end);
+    STELE_ASSERT(letters->write <= letters->partition->writes_committed); /* the records are stored as archiving */
     struct stele_routed_call *call =
         stele_routed_call_new(letters->partition->shard, STELE_MEM_COORDINATOR, sizeof(struct delivery));
     if (call == NULL)
@@ -240,6 +250,7 @@ static enum stele_err add_letter(struct share_letters *letters, struct stele_bat
 {
     const struct share_partition *partition = letters->partition;
     const struct stele_shard *shard = partition->shard;
+    STELE_ASSERT(letters->end < letters->count);
     const size_t at = letters->end++;
     const struct stele_record none = {.key = NULL};
     const struct stele_record *from = record != NULL ? record : &none;
@@ -363,6 +374,7 @@ static void send_letters(struct share_letters *letters, struct stele_buf *source
     struct draft *draft = &letters->draft;
     const struct stele_metadata_topic *topic =
         stele_metadata_view_topic_of(stele_shard_view(shard), &partition->key.topic_id);
+    STELE_ASSERT(!draft->is_in_job && draft->source == NULL && draft->batch == NULL);
     *draft = (struct draft){.job = {.work = build, .done = built},
                             .source = source,
                             .is_one = is_one,
@@ -393,6 +405,7 @@ static void read_done(struct stele_op *op)
     const char *failure = stele_share_read_failure(&letters->read);
     struct stele_buf *source = NULL;
     enum stele_err err = is_gone ? STELE_OK : op->err;
+    STELE_ASSERT(letters->is_reading);
     letters->is_reading = false;
     if (!has_work(letters)) {
         err = STELE_OK;
@@ -441,6 +454,7 @@ static enum stele_err find_target(struct share_letters *letters, struct stele_er
 
 static void attempt(struct share_letters *letters)
 {
+    STELE_ASSERT(has_work(letters) && !stele_share_letters_are_busy(letters->partition));
     struct share_partition *partition = letters->partition;
     struct stele_error error;
     if (!partition->window.rules.has_dead_letters) { /* the group has given them up */

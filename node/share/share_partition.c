@@ -1,6 +1,7 @@
 /* How the operations of a share partition end, one by one or all together. */
 #include "node/share/share_partition.h"
 
+#include "base/check.h"
 #include "node/metadata/share_config.h"
 
 #include <stdio.h>
@@ -56,9 +57,20 @@ static void came_home(struct stele_task *task)
     op->done(op);
 }
 
+/* Guarantees 1 and 2 of share_op.h. */
+static void check_result(const struct stele_share_op *op)
+{
+    const struct stele_share_op_result *result = &op->result;
+    const bool is_confirmed = op->partition != NULL && op->next_write <= op->partition->writes_committed;
+    STELE_ASSERT((result->records != NULL) == (result->range_count > 0));
+    STELE_ASSERT(is_confirmed || op->ack_count == 0 || result->ack_err != STELE_OK);
+    STELE_ASSERT(is_confirmed || result->range_count == 0 || result->ranges[0].first_offset >= op->fresh_offset);
+}
+
 void stele_share_finish(struct stele_share_op *op)
 {
     struct share_partition *partition = op->partition;
+    check_result(op);
     stele_list_remove(&op->link);
     op->is_taking = false;
     if (partition != NULL)
@@ -88,6 +100,7 @@ void stele_share_end_take(struct stele_share_op *op)
 
 void stele_share_refuse(struct stele_share_op *op, enum stele_err err, const char *message)
 {
+    STELE_ASSERT(err != STELE_OK);
     struct stele_share_op_result *result = &op->result;
     (void)snprintf(result->message, sizeof(result->message), "%s", message);
     result->err = op->allowance != NULL ? err : STELE_OK;

@@ -104,6 +104,11 @@ static inline struct stele_share_op *share_op_at(struct stele_list *link)
     return STELE_CONTAINER_OF(link, struct stele_share_op, link);
 }
 
+static inline bool share_is_loaded(const struct share_partition *partition)
+{
+    return partition->state == SHARE_VERIFYING || partition->state == SHARE_ACTIVE;
+}
+
 static inline bool share_is_mapping(const struct share_partition *partition)
 {
     return partition->mapper->partition == partition;

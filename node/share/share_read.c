@@ -5,6 +5,7 @@
  * verified. No CRC covers the base offset, so that must follow the previous batch. Only offsets that the walk has
  * passed count as gaps; an empty read says nothing, unless it has raised its offset. While the bucket has not delivered
  * the records, the watch fires at the end of a load. */
+#include "base/check.h"
 #include "base/guard.h"
 #include "node/partition/fetch_watch.h"
 #include "node/share/share_partition.h"
@@ -133,6 +134,7 @@ static void map_work(struct stele_job *job)
 static void map_done(struct stele_job *job)
 {
     struct share_mapper *mapper = STELE_CONTAINER_OF(job, struct share_mapper, job);
+    STELE_ASSERT(mapper->partition->map.is_set);
     stele_share_turn_soon(mapper->partition);
     stele_buf_unref(mapper->buf);
     mapper->buf = NULL;
@@ -181,6 +183,7 @@ static bool map_records(struct walk *walk, const struct stele_batch_header *head
 static bool is_record(const struct share_record_map *map, int64_t offset)
 {
     const int64_t bit = offset - map->start;
+    STELE_ASSERT(map->is_set && offset >= map->first && bit < SHARE_MAP_OFFSETS);
     return bit >= 0 && (map->bits[bit / 8] >> bit % 8 & 1) != 0;
 }
 
@@ -291,6 +294,7 @@ static struct stele_buf *shrink(struct stele_buf *buf, size_t bytes)
 static void hand_over(struct walk *walk, struct stele_share_op *op)
 {
     struct share_partition *partition = walk->partition;
+    STELE_ASSERT(op->result.records == NULL && walk->kept_offsets > 0 && walk->kept_bytes <= walk->buf->count);
     op->result.records = shrink(walk->buf, walk->kept_bytes);
     op->result.ranges = walk->take.ranges;
     op->result.range_count = walk->take.range_count;
@@ -310,6 +314,8 @@ static void hand_over(struct walk *walk, struct stele_share_op *op)
 
 static enum stele_err serve(struct share_partition *partition, struct stele_share_op *op)
 {
+    STELE_ASSERT(partition->state == SHARE_ACTIVE && op->is_taking && op->partition == partition);
+    STELE_ASSERT(!share_is_mapping(partition)); /* the job would own the map */
     struct stele_env *env = partition->shard->env;
     struct stele_share_allowance *allowance = op->allowance;
     const int32_t records = atomic_exchange(&allowance->records, 0);
@@ -382,6 +388,7 @@ static void take_read(struct share_partition *partition)
 {
     const struct stele_read_op *read = &partition->read;
     enum stele_err err = read->op.err;
+    STELE_ASSERT(share_is_loaded(partition) && partition->read_offset <= partition->window.end_offset);
     if (follow_log(partition))
         return;
     if (partition->state == SHARE_VERIFYING && (err == STELE_OK || err == STELE_DAMAGED_RANGE)) {
@@ -402,6 +409,7 @@ static void take_read(struct share_partition *partition)
 static void read_done(struct stele_op *op)
 {
     struct share_partition *partition = STELE_CONTAINER_OF(op, struct share_partition, read.op);
+    STELE_ASSERT(partition->is_reading);
     partition->is_reading = false;
     partition->watch->awaits_load = partition->read.remote_wait > 0 && STELE_GUARD(1220);
     if (partition->read_resets == partition->resets && stele_share_check_leader(partition))
@@ -435,6 +443,7 @@ static size_t wanted_bytes(const struct share_partition *partition, struct stele
 
 void stele_share_read(struct share_partition *partition)
 {
+    STELE_ASSERT(share_is_loaded(partition) && !partition->is_reading && !stele_list_is_empty(&partition->takers));
     const struct stele_share_window *window = &partition->window;
     const bool verifies = partition->state == SHARE_VERIFYING;
     struct stele_read_op *read = &partition->read;

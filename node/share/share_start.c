@@ -4,6 +4,7 @@
  * this node has all the metadata that the controller had. The end of the log is noted before that wait, for both
  * isolation levels, since that config may be behind too. With read_committed the end is the last stable offset, so
  * that no open transaction is skipped. */
+#include "base/check.h"
 #include "base/guard.h"
 #include "node/share/share_partition.h"
 
@@ -16,6 +17,7 @@ enum {
 static void list(struct share_partition *partition, int64_t timestamp, enum stele_isolation isolation,
                  void (*done)(struct stele_op *op))
 {
+    STELE_ASSERT(partition->state == SHARE_STARTING && !partition->is_listing);
     partition->list = (struct stele_list_op){.op = {.home = partition->shard,
                                                     .origin = partition,
                                                     .topic_id = partition->key.topic_id,
@@ -34,6 +36,7 @@ static void list(struct share_partition *partition, int64_t timestamp, enum stel
 static struct share_partition *end_listing(struct stele_op *op)
 {
     struct share_partition *partition = STELE_CONTAINER_OF(op, struct share_partition, list.op);
+    STELE_ASSERT(partition->is_listing);
     partition->is_listing = false;
     stele_share_turn_soon(partition);
     if (partition->list_resets != partition->resets || !stele_share_check_leader(partition))
@@ -81,6 +84,7 @@ static void described(struct stele_routed_call *call, const struct stele_answer 
     struct share_partition *partition = *(struct share_partition **)stele_routed_call_data(call);
     const struct stele_describe_cluster_response *cluster =
         answer != NULL ? &answer->response->body.describe_cluster : NULL;
+    STELE_ASSERT(partition->state == SHARE_STARTING);
     if (cluster != NULL && cluster->err == STELE_OK)
         partition->awaited_config_offset = cluster->metadata_offset;
     else
@@ -90,6 +94,7 @@ static void described(struct stele_routed_call *call, const struct stele_answer 
 
 static void ask_controller(struct share_partition *partition)
 {
+    STELE_ASSERT(partition->state == SHARE_STARTING && partition->store_calls.count == 0);
     struct stele_routed_call *call = stele_routed_call_new(partition->shard, STELE_MEM_COORDINATOR, sizeof(void *));
     if (call == NULL) {
         stele_share_reset(partition, STELE_NO_MEMORY, "");
@@ -125,6 +130,7 @@ static void stable_listed(struct stele_op *op)
 
 void stele_share_start(struct share_partition *partition)
 {
+    STELE_ASSERT(partition->state == SHARE_LOADING);
     partition->state = SHARE_STARTING;
     partition->start_began_ms = stele_env_mono_ms(partition->shard->env);
     partition->awaited_config_offset = -1;

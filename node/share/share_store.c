@@ -1,5 +1,6 @@
 /* Loads a window from its group's coordinator, and stores it there. One write is in flight, and has all of it. A write
  * may be repeated, so it survives a change of the coordinator. */
+#include "base/check.h"
 #include "base/guard.h"
 #include "node/share/share_partition.h"
 
@@ -51,6 +52,7 @@ static bool admit_loaded(struct share_partition *partition, const struct stele_s
 
 static enum stele_err take_loaded(struct share_partition *partition, const struct stele_share_state_response *loaded)
 {
+    STELE_ASSERT(partition->window.counts[STELE_SHARE_ACQUIRED] == 0); /* guarantee 3 */
     const enum stele_err err =
         stele_share_window_load(&partition->window, loaded->start_offset, loaded->window, loaded->window_bytes);
     if (err == STELE_OK) {
@@ -64,6 +66,8 @@ static enum stele_err take_loaded(struct share_partition *partition, const struc
 static void written(struct stele_routed_call *call, const struct stele_answer *answer)
 {
     struct share_partition *partition = ((struct write *)stele_routed_call_data(call))->partition;
+    STELE_ASSERT(partition->state == SHARE_LOADING || share_is_loaded(partition));
+    STELE_ASSERT(partition->writes_committed < partition->writes_sent);
     const struct stele_share_state_response *response = answer != NULL ? &answer->response->body.share_state : NULL;
     enum stele_err err = response != NULL ? response->err : call->error.err;
     const bool has_loaded = response != NULL && err == STELE_OK && partition->state == SHARE_LOADING;
@@ -95,6 +99,7 @@ static void written(struct stele_routed_call *call, const struct stele_answer *a
 /* With `version` 0 it is a load. */
 static void send_write(struct share_partition *partition, int64_t version, int64_t start_offset)
 {
+    STELE_ASSERT(partition->store_calls.count == 0); /* one write is in flight */
     const size_t id_bytes = strlen(partition->group_id) + 1;
     struct stele_routed_call *call =
         stele_routed_call_new(partition->shard, STELE_MEM_COORDINATOR,
@@ -130,11 +135,13 @@ static void send_write(struct share_partition *partition, int64_t version, int64
 
 void stele_share_store(struct share_partition *partition)
 {
+    STELE_ASSERT(share_is_loaded(partition));
     send_write(partition, partition->version, partition->window.start_offset);
 }
 
 void stele_share_load(struct share_partition *partition, int64_t start_offset)
 {
+    STELE_ASSERT(partition->state == SHARE_UNLOADED || partition->state == SHARE_STARTING);
     partition->state = SHARE_LOADING;
     send_write(partition, 0, start_offset);
 }

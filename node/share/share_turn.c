@@ -170,11 +170,6 @@ static int64_t end_blocking_fetch(struct share_partition *partition)
     return INT64_MAX;
 }
 
-static bool is_loaded(const struct share_partition *partition)
-{
-    return partition->state == SHARE_VERIFYING || partition->state == SHARE_ACTIVE;
-}
-
 /* Each step may reset the window. */
 static void work(struct share_partition *partition)
 {
@@ -185,14 +180,14 @@ static void work(struct share_partition *partition)
     const int64_t now_ms = stele_env_mono_ms(partition->shard->env); /* no later than serve_takers reads the clock */
     stele_share_window_expire(&partition->window, now_ms);
     stele_share_postpone_poll(partition, now_ms);
-    if (is_loaded(partition) || stele_share_start_is_slow(partition))
+    if (share_is_loaded(partition) || stele_share_start_is_slow(partition))
         serve_takers(partition);
     due_ms = stele_min_i64(due_ms, stele_share_letters_advance(partition));
     count_events(partition);
     due_ms = stele_min_i64(due_ms, end_blocking_fetch(partition));
     if (!partition->is_reading) /* a read is likely to fill it again */
         stele_share_window_shrink(&partition->window);
-    if (is_loaded(partition) && partition->is_dirty && partition->store_calls.count == 0) {
+    if (share_is_loaded(partition) && partition->is_dirty && partition->store_calls.count == 0) {
         if (partition->state == SHARE_ACTIVE)
             stele_share_letters_choose(partition);
         stele_share_store(partition);
@@ -206,19 +201,66 @@ static void work(struct share_partition *partition)
         stele_shard_arm(partition->shard, &partition->timer, due_ms);
 }
 
+#ifdef STELE_DCHECKS
+static bool has_holder(struct share_partition *partition, uint32_t holder)
+{
+    for (struct stele_list *at = partition->holders.next; at != &partition->holders; at = at->next)
+        if (STELE_CONTAINER_OF(at, struct stele_share_op, holder_link)->holder == holder)
+            return true;
+    return false;
+}
+
+/* Every lock belongs to an operation that has not left. */
+static void check_locks(struct share_partition *partition)
+{
+    const struct stele_share_window *window = &partition->window;
+    const struct stele_share_cell *checked = NULL;
+    for (int64_t offset = window->start_offset; offset < window->end_offset; offset++) {
+        const struct stele_share_cell *cell = stele_share_window_cell(window, offset);
+        if (cell->state != STELE_SHARE_ACQUIRED || (checked != NULL && checked->holder == cell->holder))
+            continue;
+        STELE_ASSERT(partition->state == SHARE_ACTIVE && has_holder(partition, cell->holder));
+        checked = cell;
+    }
+}
+
+static void check_partition(struct share_partition *partition)
+{
+    stele_share_window_check(&partition->window);
+    check_locks(partition);
+    STELE_ASSERT(share_is_loaded(partition) ||
+                 (partition->window.cells == NULL && stele_list_is_empty(&partition->waiters)));
+    STELE_ASSERT(partition->store_calls.count <= (partition->state != SHARE_UNLOADED));
+    STELE_ASSERT(partition->state != SHARE_LOADING || partition->store_calls.count == 1);
+    for (struct stele_list *at = partition->takers.next; at != &partition->takers; at = at->next) {
+        const struct stele_share_op *op = share_op_at(at);
+        STELE_ASSERT(op->partition == partition && op->is_taking && op->result.records == NULL);
+    }
+    for (struct stele_list *at = partition->waiters.next; at != &partition->waiters; at = at->next) {
+        const struct stele_share_op *op = share_op_at(at);
+        STELE_ASSERT(op->partition == partition && !op->is_taking && op->awaited_write > partition->writes_committed);
+        STELE_ASSERT(partition->store_calls.count > 0); /* or nothing would end its wait */
+        STELE_ASSERT(op->awaited_write <= partition->writes_sent || partition->is_dirty);
+    }
+}
+#endif
+
 static void take_turn(struct stele_task *task)
 {
     struct share_partition *partition = STELE_CONTAINER_OF(task, struct share_partition, turn);
+    STELE_ASSERT(partition->is_turn_posted);
     partition->is_turn_posted = false;
     if (!stele_shard_is_stopped(partition->shard) && stele_share_check_leader(partition))
         work(partition);
 #ifdef STELE_DCHECKS
-    stele_share_window_check(&partition->window);
+    check_partition(partition);
 #endif
     if (stele_list_is_empty(&partition->holders) && !partition->is_turn_posted && !partition->is_reading &&
         !partition->is_listing && !share_is_mapping(partition) && partition->store_calls.count == 0 &&
-        !stele_share_letters_are_busy(partition))
+        !stele_share_letters_are_busy(partition)) {
+        STELE_ASSERT(stele_list_is_empty(&partition->takers) && stele_list_is_empty(&partition->waiters));
         destroy(&partition->pending);
+    }
 }
 
 static void timer_fired(struct stele_timer *timer)
@@ -300,7 +342,7 @@ static enum stele_err attach(struct stele_shard *shard, struct stele_share_op *o
  * its membership, but is then silent for a while. */
 static bool may_have_been_reset(const struct share_partition *partition, const struct stele_share_op *op)
 {
-    return is_loaded(partition) && op->allowance != NULL && STELE_GUARD(1118) &&
+    return share_is_loaded(partition) && op->allowance != NULL && STELE_GUARD(1118) &&
            op->finished_ms < stele_env_mono_ms(partition->shard->env) - partition->config.heartbeat_interval_ms;
 }
 
@@ -332,6 +374,7 @@ static void arrived(struct stele_task *task)
     if (leader.err == STELE_OK && op->partition == NULL && op->allowance != NULL)
         leader.err = attach(shard, op);
     struct share_partition *partition = op->partition;
+    STELE_ASSERT(!op->is_taking && (partition == NULL || partition->shard == shard));
     if (partition != NULL) {
         (void)stele_share_check_leader(partition);
         stele_share_refresh_config(partition);
@@ -369,6 +412,7 @@ static void post_to_partition(const struct stele_share_op *op, struct stele_task
 
 void stele_share_op_submit(struct stele_share_op *op)
 {
+    STELE_ASSERT(op->allowance == NULL || op->leave != STELE_SHARE_LEAVE); /* it would leave with locks */
     op->result = (struct stele_share_op_result){.ack_message = "", .leader_id = -1, .leader_epoch = -1};
     op->has_tried = false;
     op->ack_write = op->awaited_write = 0;
@@ -407,7 +451,7 @@ const struct stele_share_progress *stele_share_progress_of(struct stele_shard *s
 {
     const struct share_partition *partition = find(shard, group_id, key);
     struct stele_share_progress *progress =
-        partition != NULL && is_loaded(partition) ? stele_arena_alloc(arena, sizeof(*progress)) : NULL;
+        partition != NULL && share_is_loaded(partition) ? stele_arena_alloc(arena, sizeof(*progress)) : NULL;
     if (progress == NULL)
         return NULL;
     const struct stele_share_cell *start = stele_share_window_cell(&partition->window, partition->window.start_offset);
