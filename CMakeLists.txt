@@ -182,6 +182,9 @@ add_subdirectory(deploy)
 if(STELE_BUILD_TESTS)
     add_subdirectory(cluster-tests)
     add_subdirectory(bench)
+    find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)
+    add_test(NAME tools_analyzed_files COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/test/test_analyzed_files.py)
+    set_tests_properties(tools_analyzed_files PROPERTIES LABELS unit)
 
     # Tests run these libraries too briefly to repay optimizing them. The preset for long fuzzing optimizes all.
     if(STELE_DCHECKS AND NOT (STELE_FUZZ AND STELE_FUZZ_TRACING))

@@ -3,6 +3,7 @@
 # tools/lint-exempt.txt does not list. Covers untracked files too. Needs a build's headers and compile commands.
 #   lint.sh [--changed] [BUILD DIRECTORY]      default: build/dev
 # --changed: only the files that changed since the last run that passed.
+# The static analyzer, which is most of the cost, runs only on the files that tools/analyzed_files.py prints.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 only_changed=false
@@ -26,6 +27,10 @@ if $only_changed && [ -f "$state/passed" ] &&
     # The change time also catches a file that was renamed.
     mapfile -d '' files < <(find "${files[@]}" -maxdepth 0 -cnewer "$state/passed" -print0 2>/dev/null)
 fi
+
+declare -A is_analyzed
+tools/analyzed_files.py >"$state/analyzed"
+while read -r file; do is_analyzed[$file]=1; done <"$state/analyzed"
 
 formatted=() sources=() headers=() shell=() python=() typed=() javascript=() web=()
 for file in "${files[@]}"; do
@@ -84,15 +89,26 @@ each 100 "$node_tools/node_modules/.bin/prettier" --check --log-level warn -- "$
 each 100 env NODE_PATH="$node_tools/node_modules" "$node_tools/node_modules/.bin/eslint" --max-warnings 0 \
     --config tools/eslint.config.cjs -- "${javascript[@]}"
 [ ${#web[@]} -eq 0 ] || "$node_tools/node_modules/.bin/tsc" --project console/tsconfig.json || status=1
-# With its default budget of 225,000 nodes for each function, the analyzer spends minutes in uthash's macros.
-tidy=(clang-tidy --quiet --extra-arg=-fno-caret-diagnostics -p "$state"
-    --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes=20000})
-each 1 "${tidy[@]}" -- "${sources[@]}"
+
+analyzed_count=0
+# tidy CHECKS WARNING -- FILE...: runs clang-tidy, with CHECKS added to those of .clang-tidy and a warning option.
+tidy() {
+    local file analyzed=() others=()
+    # With its default budget of 225,000 nodes for each function, the analyzer spends minutes in uthash's macros.
+    local command=(clang-tidy --quiet --extra-arg=-fno-caret-diagnostics -p "$state" "--extra-arg=$2"
+        --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes=20000})
+    for file in "${@:4}"; do
+        if [ -n "${is_analyzed[$file]:-}" ]; then analyzed+=("$file"); else others+=("$file"); fi
+    done
+    each 2 "${command[@]}" "--checks=$1" -- "${analyzed[@]}"
+    each 8 "${command[@]}" "--checks=$1,-clang-analyzer-*" -- "${others[@]}"
+    analyzed_count=$((analyzed_count + ${#analyzed[@]}))
+}
+tidy '' -Wunused-function -- "${sources[@]}"
 # A header does not call its own inline functions, and its structs group their fields by purpose, not by size.
-each 8 "${tidy[@]}" --extra-arg=-Wno-unused-function --checks=-clang-analyzer-optin.performance.Padding \
-    -- "${headers[@]}"
+tidy -clang-analyzer-optin.performance.Padding -Wno-unused-function -- "${headers[@]}"
 
 echo "lint: ${#sources[@]} sources, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files," \
-    "${#javascript[@]} JavaScript files"
+    "${#javascript[@]} JavaScript files; the analyzer ran on $analyzed_count files"
 [ $status -ne 0 ] || mv "$state/started" "$state/passed"
 exit $status

@@ -2,7 +2,7 @@
 # What does not fit into `make test-full`: the tests labelled long, every fuzzer for ten minutes, ten times the crashes and seeds,
 # the unit tests under valgrind, the README's tour on a new machine, a cluster of containers. About three hours on 2 cores; STELE_LONG_PERCENT=1 takes a hundredth of all that can be
 # shortened. Inputs that fuzzers find lie in build/fuzz/corpus and stay. Arguments: only these checks (chroot package compose kafka-image chaos-guards long crashes
-# seeds valgrind fuzz).
+# seeds analyzer valgrind fuzz).
 names=" $* "
 . "$(dirname "${BASH_SOURCE[0]}")/checks.sh"
 percent=${STELE_LONG_PERCENT:-100}
@@ -38,6 +38,8 @@ run_seeds() {
         build/dev/bin/stele-sim --half-strict --seed 1000000 --seeds $((20000 * percent / 100))
 }
 
+run_analyzer() { STELE_ANALYZE_HOURS=all tools/lint.sh; }
+
 run_valgrind() {
     ctest --test-dir build/dev -L unit --show-only=json-v1 | python3 -c '
 import json, os, sys
@@ -67,7 +69,7 @@ wanted() { [ "$names" = "  " ] || [[ "$names" = *" $1 "* ]]; }
 check dev-build build dev
 ! wanted chaos-guards || check chaos-guards cluster-tests/chaos/test_guards.sh
 ! wanted long || check long ctest --preset dev -L long --output-on-failure
-for name in crashes seeds valgrind fuzz; do
+for name in crashes seeds analyzer valgrind fuzz; do
     ! wanted "$name" || check "$name" "run_$name"
 done
 
