@@ -1,6 +1,6 @@
 # A front end for CMake and tools/. On Debian, each target first installs the packages that it needs.
-.PHONY: help build install package demo sim check test test-full test-long test-compat chaos bench bench-node bench-vs-kafka \
-	test-kubernetes format clean configure-tests test-programs bench-programs
+.PHONY: help build install package demo sim hunt check test test-full test-long test-compat chaos bench bench-node \
+	bench-vs-kafka test-kubernetes format clean configure-tests test-programs bench-programs
 # The targets share build/release, and Ninja already uses every core.
 .NOTPARALLEL:
 
@@ -10,6 +10,7 @@ help:
 	@echo "make package         Debian packages of the programs and the library, in build/package"
 	@echo "make demo            kill nodes during a load, kill consumers of a group, compact a topic, copy one exactly once, restore a backup; check every record"
 	@echo "make sim             the simulator, build/bin/stele-sim"
+	@echo "make hunt            run fresh simulator seeds at idle priority, and shrink the failures; ARGS=--help lists the options"
 	@echo "make check           unit tests and lint for what changed, and a few seeds: about a minute"
 	@echo "make test            all unit tests and the main process tests: under 10 minutes"
 	@echo "make test-full       what make test leaves out: lint, sanitizers, clang, fuzzers, 500 seeds, mutations, process tests"
@@ -47,6 +48,10 @@ configure-tests: build
 sim: configure-tests
 	@cmake --build build/release --target sim_cluster
 	@cp -f build/release/bin/stele-sim build/bin/
+
+hunt:
+	@tools/deps.sh hunt
+	@tools/hunt.py $(ARGS)
 
 # The programs that the test_*.sh scripts run.
 test-programs: sim

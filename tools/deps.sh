@@ -6,6 +6,7 @@
 #   lint     the linters
 #   full     clang and its sanitizers, Chromium, chaos and package
 #   long     valgrind and debootstrap
+#   hunt     dev, and clang with its sanitizers
 #   package  build, and debhelper for the Debian packages
 #   bench    test, and Go to build the NATS server
 #   compat   test, and what builds and runs the suites of Kafka clients
@@ -28,7 +29,8 @@ lint=("${test[@]}" "${scripting[@]}" clang-format clang-tidy shellcheck)
 faults=(git iproute2 nftables e2fsprogs mount openssl python3-confluent-kafka)
 image=(busybox netcat-openbsd ca-certificates)
 browser=(chromium chromium-driver python3-selenium)
-full=("${lint[@]}" "${faults[@]}" "${browser[@]}" clang libclang-rt-dev lld debhelper)
+sanitizers=(clang libclang-rt-dev lld)
+full=("${lint[@]}" "${faults[@]}" "${browser[@]}" "${sanitizers[@]}" debhelper)
 
 case ${1:-build} in
 build) want=("${build[@]}") ;;
@@ -37,6 +39,7 @@ test) want=("${test[@]}") ;;
 lint) want=("${lint[@]}") ;;
 full) want=("${full[@]}") ;;
 long) want=("${full[@]}" valgrind debootstrap) ;;
+hunt) want=("${dev[@]}" "${sanitizers[@]}" git) ;;
 package) want=("${build[@]}" debhelper) ;;
 bench)
     want=("${test[@]}" "${scripting[@]}")
@@ -57,7 +60,7 @@ kubernetes)
     want=("${build[@]}" "${faults[@]}" containernetworking-plugins iptables ca-certificates)
     command -v containerd >/dev/null || want+=(containerd runc)
     ;;
-*) echo "usage: deps.sh build|dev|test|lint|full|long|package|bench|compat|chaos|image|docker|kubernetes" >&2 && exit 2 ;;
+*) echo "usage: deps.sh build|dev|test|lint|full|long|hunt|package|bench|compat|chaos|image|docker|kubernetes" >&2 && exit 2 ;;
 esac
 
 missing=()

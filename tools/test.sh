@@ -79,6 +79,7 @@ check_tsan() {
 # The check that builds the programs which check $1 uses.
 prerequisite() {
     case $1 in
+    */test_hunt.sh) echo dev-build ;;
     *.sh) [[ " ${test_scripts[*]} ${manual_scripts[*]} " == *" $1 "* ]] && echo release-build || echo release-tools ;;
     release-tools | floors) echo release-build ;;
     lint* | unit* | few-seeds) echo dev-build ;;
