@@ -13,7 +13,7 @@ help:
 	@echo "make hunt            run fresh simulator seeds at idle priority, and shrink the failures; ARGS=--help lists the options"
 	@echo "make check           unit tests and lint for what changed, and a few seeds: about a minute"
 	@echo "make test            all unit tests and the main process tests: under 10 minutes"
-	@echo "make test-full       what make test leaves out: lint, sanitizers, clang, fuzzers, 500 seeds, mutations, process tests"
+	@echo "make test-full       what make test leaves out: lint, sanitizers, clang, fuzzers, 150 seeds, mutations, process tests"
 	@echo "make test-long       longer fuzzing, more crashes and seeds, valgrind, containers: about three hours"
 	@echo "make test-compat     the test suites of Kafka clients, and Kafka applications, against three nodes"
 	@echo "make test-kubernetes the Helm chart on a private Kubernetes cluster; needs root, and micromamba or the tools on PATH"

@@ -49,8 +49,10 @@ set_target_properties(sim_cluster PROPERTIES OUTPUT_NAME stele-sim)
 add_test(NAME sim_node COMMAND sim_cluster --one-node)
 set_tests_properties(sim_node PROPERTIES LABELS sim TIMEOUT 600)
 # Runs on all cores, half of them strict; and runs that must fail, for what they do not reach and for what is not acknowledged.
-add_test(NAME cluster_seeds COMMAND sim_cluster --half-strict --seeds 250 --reach-all --acknowledged 1000)
+add_test(NAME cluster_seeds COMMAND sim_cluster --half-strict --seeds 150 --reach-all --acknowledged 1000)
 set_tests_properties(cluster_seeds PROPERTIES LABELS sim TIMEOUT 3000 PROCESSORS 2)
+add_test(NAME cluster_seeds_long COMMAND sim_cluster --half-strict --seeds 500 --reach-all --acknowledged 1000)
+set_tests_properties(cluster_seeds_long PROPERTIES LABELS long TIMEOUT 7200 PROCESSORS 2)
 set(must_fail [[said=$("$0" --seeds 2 $1 2>&1 >/dev/null) && exit 1 || grep "$2" <<<"$said"]])
 add_test(NAME cluster_seeds_reach COMMAND bash -c ${must_fail} $<TARGET_FILE:sim_cluster> --reach-all "never reached")
 add_test(NAME cluster_seeds_acknowledge COMMAND bash -c ${must_fail} $<TARGET_FILE:sim_cluster> "--acknowledged 1000000"

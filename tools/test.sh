@@ -53,10 +53,6 @@ third=${STELE_ONE_THIRD:+$((core_number % 3))}
 
 check_sim-build() { build dev; }
 check_seeds() { run_tests dev -R '^cluster_seeds$' -V; }
-check_commit-seeds() {
-    local command=(build/dev/bin/stele-sim --half-strict --seed "$(((core_number + 1) * 1000))" --seeds 250 --acknowledged 1000)
-    echo "commit ${core_commit:0:8}: ${command[*]}" && "${command[@]}"
-}
 check_sim() { run_tests dev -L sim -E '^(cluster_seeds|sim_mutations)$'; }
 check_mutations() { cluster-tests/sim/test_mutations.sh --quick ${third:+--third "$third"}; }
 check_asan-build() { build asan; }
@@ -83,7 +79,7 @@ prerequisite() {
     *.sh) [[ " ${test_scripts[*]} ${manual_scripts[*]} " == *" $1 "* ]] && echo release-build || echo release-tools ;;
     release-tools | floors) echo release-build ;;
     lint* | unit* | few-seeds) echo dev-build ;;
-    seeds | commit-seeds | sim | mutations) echo sim-build ;;
+    seeds | sim | mutations) echo sim-build ;;
     asan | fuzz) echo asan-build ;;
     tsan) echo tsan-build ;;
     esac
@@ -158,7 +154,7 @@ start_next() {
 case "$*" in
 '') names=(pipelines floors dev-build "${test_scripts[@]}" unit few-seeds "${manual_scripts[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
---full) names=(release-tools "${full_scripts[@]}" asan-build tsan-build lint seeds commit-seeds mutations sim asan tsan fuzz) ;;
+--full) names=(release-tools "${full_scripts[@]}" asan-build tsan-build lint seeds mutations sim asan tsan fuzz) ;;
 --compat) names=(cluster-tests/compat/test_librdkafka.sh cluster-tests/compat/test_*.sh) ;; # the longest first
 *) names=("$@") ;;
 esac
