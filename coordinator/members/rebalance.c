@@ -31,7 +31,10 @@ void stele_coord_rebalance(struct stele_groups *groups, struct coord_group *grou
                            const char *detail)
 {
     const struct stele_group_step *step = groups->step;
-    if (group->epoch < INT32_MAX)
+    /* As in Kafka, epoch 1 of a consumer group has no member, so the first one gets epoch 2. */
+    if (group->epoch == 0 && group->members != NULL && !group->is_share)
+        group->epoch = 2;
+    else if (group->epoch < INT32_MAX)
         group->epoch++;
     else /* it can grow no further, but the assignor still has to run */
         group->assignment_epoch = INT32_MAX - 1;

@@ -185,7 +185,7 @@ static enum stele_err greedy_report(struct machine *machine, int i)
         return join(machine, "greedy", NULL, "t").err;
     return heartbeat(machine,
                      (struct stele_group_heartbeat_request){
-                         .group_id = "greedy", .member_epoch = 1, .has_owned = true, .owned = &owned, .owned_count = 1})
+                         .group_id = "greedy", .member_epoch = 2, .has_owned = true, .owned = &owned, .owned_count = 1})
         .err;
 }
 

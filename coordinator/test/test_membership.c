@@ -64,7 +64,7 @@ static void test_a_partition_moves_only_after_its_owner_has_released_it(void **s
 
     consumer_heartbeat(machine, &a);
     assert_int_equal(a.assigned_count, 2);
-    assert_int_equal(a.epoch, 1);
+    assert_int_equal(a.epoch, 2);
     a.has_new_owned = true; /* still all four */
     consumer_heartbeat(machine, &a);
     assert_int_equal(waiter.wakes, 0);
@@ -72,7 +72,7 @@ static void test_a_partition_moves_only_after_its_owner_has_released_it(void **s
     machine_advance(machine, 70);
     consumer_apply(&a);
     consumer_heartbeat(machine, &a);
-    assert_int_equal(a.epoch, 2);
+    assert_int_equal(a.epoch, 3);
     assert_int_equal(waiter.wakes, 1);
     struct stele_group_heartbeat_response response = consumer_heartbeat(machine, &b);
     assert_string_equal(response.assignment[0].topic, "t");
@@ -96,7 +96,7 @@ static void test_a_delayed_heartbeat_releases_nothing(void **state)
     consumer_heartbeat(machine, &a);
 
     /* Sent before a had any partition, on a connection that a has given up. */
-    for (int32_t epoch = 0; epoch <= 1; epoch++) {
+    for (int32_t epoch = 0; epoch <= 2; epoch += 2) {
         struct consumer delayed = consumer_of("a", "t");
         delayed.epoch = epoch;
         delayed.is_full = true;
@@ -132,14 +132,14 @@ static void test_lost_responses_and_fenced_epochs(void **state)
     assert_ok(consumer_send(machine, &a, NULL, &lost));
     consumer_heartbeat(machine, &c);
     assert_ok(consumer_send(machine, &a, NULL, &lost));
-    assert_int_equal(lost.member_epoch, 3);
+    assert_int_equal(lost.member_epoch, 4);
     machine_reload(machine, NULL);
     assert_true(consumer_heartbeat(machine, &a).has_assignment);
-    assert_int_equal(a.epoch, 3);
+    assert_int_equal(a.epoch, 4);
 
     zombie.is_full = true;
-    expect_refusal(machine, zombie, STELE_FENCED_MEMBER_EPOCH, "sent epoch 1 but has epoch 3");
-    a.epoch = 4;
+    expect_refusal(machine, zombie, STELE_FENCED_MEMBER_EPOCH, "sent epoch 2 but has epoch 4");
+    a.epoch = 5;
     expect_refusal(machine, a, STELE_FENCED_MEMBER_EPOCH, "rejoin");
     a.id[0] = 'x';
     expect_refusal(machine, a, STELE_UNKNOWN_MEMBER_ID, "no member x");
@@ -222,7 +222,7 @@ static void test_a_closed_connection_starts_the_grace_period(void **state)
     machine_advance(machine, GRACE_MS - 1);
     all[0].connection_id = 6;
     consumer_heartbeat(machine, &all[0]);
-    assert_int_equal(machine_describe(machine, "g").group_epoch, 3);
+    assert_int_equal(machine_describe(machine, "g").group_epoch, 4);
     machine_advance(machine, GRACE_MS);
     expect_cause(machine, "connection closed", "b, client app on host");
     assert_int_equal(member_count(machine), 2);
@@ -274,7 +274,7 @@ static void test_a_static_member_restarts_without_a_rebalance(void **state)
     consumers_settle(machine, &third, 1);
     assert_memory_equal(third.owned, all[1].owned, 2 * sizeof *third.owned);
     expect_refusal(machine, second, STELE_FENCED_INSTANCE_ID, "belongs to member third");
-    assert_int_equal(machine_describe(machine, "g").group_epoch, 2);
+    assert_int_equal(machine_describe(machine, "g").group_epoch, 3);
     machine_reload(machine, NULL);
 }
 
@@ -414,7 +414,7 @@ static void test_the_assignor_waits_for_its_interval(void **state)
     machine_advance(machine, 99);
     assert_int_equal(machine_describe(machine, "g").state, STELE_GROUP_ASSIGNING);
     machine_advance(machine, 1);
-    assert_int_equal(machine_describe(machine, "g").assignment_epoch, 3);
+    assert_int_equal(machine_describe(machine, "g").assignment_epoch, 4);
     consumers_settle(machine, all, 3);
     assert_string_equal(machine_describe(machine, "g").assignor, "range");
     assert_int_equal(all[1].owned[0].partition, 2);
@@ -599,7 +599,7 @@ static void test_the_history_is_bounded_and_reloaded(void **state)
     assert_ok(machine_load(machine));
     struct stele_describe_group_response group = machine_describe(machine, "g");
     assert_int_equal(group.rebalance_count, STELE_GROUP_HISTORY_MAX);
-    assert_int_equal(group.rebalances[0].group_epoch, STELE_GROUP_HISTORY_MAX + 1);
+    assert_int_equal(group.rebalances[0].group_epoch, STELE_GROUP_HISTORY_MAX + 2);
     assert_string_equal(group.rebalances[0].cause, "member joined");
     machine_reload(machine, NULL);
     assert_int_equal(machine_describe(machine, "g").rebalance_count, 1);

@@ -69,7 +69,8 @@ static void on_rebalanced(struct machine *machine, const struct stele_group_reba
 {
     (void)machine;
     assert_string_not_equal(rebalance->cause, "stored state was inconsistent"); /* G5 */
-    assert_true(world.is_mixed || rebalance->group_epoch == world.group_epoch + 1);
+    assert_true(world.is_mixed ||
+                rebalance->group_epoch == stele_max_i64(world.group_epoch, rebalance->member_count > 0) + 1);
     world.group_epoch = rebalance->group_epoch;
     if (strstr(rebalance->cause, "expired") == NULL && strstr(rebalance->cause, "closed") == NULL)
         return;

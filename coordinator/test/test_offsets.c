@@ -140,16 +140,16 @@ static void test_only_a_current_member_commits_to_an_active_group(void **state)
     struct consumer all[] = {consumer_of("a", "t"), consumer_of("b", "t")};
     all[1].instance_id = "static";
     consumers_settle(machine, all, 2);
-    assert_ok(machine_commit(machine, "g", "a", 2, at("t", 0, 5)).err);
+    assert_ok(machine_commit(machine, "g", "a", 3, at("t", 0, 5)).err);
 
-    struct stele_offset_commit_response response = machine_commit(machine, "g", "a", 3, at("t", 0, 6));
-    expect_error(response.err, response.message, STELE_STALE_MEMBER_EPOCH, "sent epoch 3 but has epoch 2");
-    response = machine_commit(machine, "g", "gone", 2, at("t", 0, 6));
+    struct stele_offset_commit_response response = machine_commit(machine, "g", "a", 4, at("t", 0, 6));
+    expect_error(response.err, response.message, STELE_STALE_MEMBER_EPOCH, "sent epoch 4 but has epoch 3");
+    response = machine_commit(machine, "g", "gone", 3, at("t", 0, 6));
     expect_error(response.err, response.message, STELE_UNKNOWN_MEMBER_ID, "rejoin");
     response = machine_commit(machine, "g", "", -1, at("t", 0, 6));
     expect_error(response.err, response.message, STELE_UNKNOWN_MEMBER_ID, "stop the consumers");
     struct stele_offset_commit_request request = {
-        "g", "old", 2, "static", &(struct stele_commit_partition){.topic = "t"}, 1, 0, false};
+        "g", "old", 3, "static", &(struct stele_commit_partition){.topic = "t"}, 1, 0, false};
     assert_ok(stele_groups_commit(machine->groups, machine_step(machine), &request, &response));
     expect_error(response.err, response.message, STELE_FENCED_INSTANCE_ID, "member b");
     assert_int_equal(response.result_count, 0);
@@ -158,7 +158,7 @@ static void test_only_a_current_member_commits_to_an_active_group(void **state)
     struct stele_offset_fetch_response fetched;
     assert_ok(stele_groups_fetch_offsets(
         machine->groups, machine_step(machine),
-        &(struct stele_offset_fetch_request){.group_id = "g", .member_id = "a", .member_epoch = 1}, &fetched));
+        &(struct stele_offset_fetch_request){.group_id = "g", .member_id = "a", .member_epoch = 2}, &fetched));
     assert_int_equal(fetched.err, STELE_STALE_MEMBER_EPOCH);
 }
 
@@ -170,11 +170,11 @@ static void test_an_older_epoch_commits_the_partitions_owned_since(void **state)
     consumers_settle(machine, all, 1);
     consumers_settle(machine, all, 2);
     int32_t kept = all[0].owned[0].partition, moved = 1 - kept;
-    assert_ok(machine_commit(machine, "g", "a", 1, at("t", kept, 5)).err);
-    assert_int_equal(machine_commit(machine, "g", "a", 1, at("t", moved, 5)).err, STELE_STALE_MEMBER_EPOCH);
-    assert_int_equal(machine_commit(machine, "g", "b", 1, at("t", moved, 5)).err, STELE_STALE_MEMBER_EPOCH);
+    assert_ok(machine_commit(machine, "g", "a", 2, at("t", kept, 5)).err);
+    assert_int_equal(machine_commit(machine, "g", "a", 2, at("t", moved, 5)).err, STELE_STALE_MEMBER_EPOCH);
+    assert_int_equal(machine_commit(machine, "g", "b", 2, at("t", moved, 5)).err, STELE_STALE_MEMBER_EPOCH);
     assert_int_equal(machine_commit(machine, "g", "a", 0, at("t", kept, 5)).err, STELE_STALE_MEMBER_EPOCH);
-    assert_int_equal(machine_commit(machine, "g", "a", 1, at("t", 2, 5)).results[0].err,
+    assert_int_equal(machine_commit(machine, "g", "a", 2, at("t", 2, 5)).results[0].err,
                      STELE_UNKNOWN_TOPIC_OR_PARTITION);
 
     all[1].epoch = STELE_EPOCH_LEAVE;
@@ -184,7 +184,7 @@ static void test_an_older_epoch_commits_the_partitions_owned_since(void **state)
     struct stele_commit_partition both[] = {at("t", kept, 6), at("t", moved, 6)};
     struct stele_offset_commit_response response;
     assert_ok(stele_groups_commit(machine->groups, machine_step(machine),
-                                  &(struct stele_offset_commit_request){"g", "a", 1, NULL, both, 2, 0, false},
+                                  &(struct stele_offset_commit_request){"g", "a", 2, NULL, both, 2, 0, false},
                                   &response));
     assert_int_equal(response.err, STELE_STALE_MEMBER_EPOCH); /* it got one of them back later */
     assert_int_equal(machine_offset(machine, "g", "t", kept), 5);
@@ -196,7 +196,7 @@ static void test_an_older_epoch_commits_the_partitions_owned_since(void **state)
     consumer_heartbeat(machine, &all[0]);
     assert_int_equal(all[0].assigned_count, 0);
     machine_reload(machine, NULL);
-    assert_ok(machine_commit(machine, "g", "a", 1, at("t", kept, 7)).err); /* it is still revoking it */
+    assert_ok(machine_commit(machine, "g", "a", 2, at("t", kept, 7)).err); /* it is still revoking it */
 }
 
 static void test_metadata_with_nul_bytes(void **state)
@@ -747,7 +747,7 @@ static void test_a_mirror_replaces_only_offsets_from_before_its_period(void **st
     struct consumer member = consumer_of("a", "t");
     consumers_settle(machine, &member, 1);
     assert_int_equal(copy_offset(machine, "g", 41), STELE_OK);
-    assert_ok(machine_commit(machine, "g", "a", 1, at("t", 0, 45)).err);
+    assert_ok(machine_commit(machine, "g", "a", 2, at("t", 0, 45)).err);
     assert_int_equal(copy_offset(machine, "g", 60), STELE_POLICY_VIOLATION);
     machine_advance(machine, 2 * (int64_t)SESSION_MS);
     assert_int_equal(machine_describe(machine, "g").member_count, 0);

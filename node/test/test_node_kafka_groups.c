@@ -339,7 +339,7 @@ static void test_a_consumer_group_member_outlives_its_connection(void **state)
     node_world_pass(world, 5000);
     conn = node_world_connect(world, STELE_SHARD_DATA);
     assert_ok(CALL(consumer_group_heartbeat, CONSUMER_GROUP_HEARTBEAT, 1, .group_id = "g", .member_id = id,
-                   .member_epoch = 1, .rebalance_timeout_ms = -1, .subscribed_topic_regex = "u.*")
+                   .member_epoch = joined.member_epoch, .rebalance_timeout_ms = -1, .subscribed_topic_regex = "u.*")
                   .error_code);
     struct kafka_consumer_group_describe_response_members member =
         CALL(consumer_group_describe, CONSUMER_GROUP_DESCRIBE, 1, groups, 1, false).groups[0].members[0];
@@ -399,7 +399,7 @@ static void test_a_static_member_restarts_while_the_disk_is_full(void **state)
 
         assert_int_equal(static_heartbeat(native, "old", STELE_EPOCH_STATIC_LEAVE), STELE_COORDINATOR_NOT_AVAILABLE);
         assert_int_equal(static_heartbeat(native, "new", STELE_EPOCH_JOIN), STELE_COORDINATOR_NOT_AVAILABLE);
-        assert_ok(static_heartbeat(native, "other", 2)); /* it waits for no record */
+        assert_ok(static_heartbeat(native, "other", 3)); /* it waits for no record */
         sim_disk_set_quota(world->disk, INT64_MAX / 2);
         enum stele_err err = STELE_COORDINATOR_NOT_AVAILABLE;
         for (int i = 0; i < 80 && err == STELE_COORDINATOR_NOT_AVAILABLE; i++) {
@@ -407,7 +407,7 @@ static void test_a_static_member_restarts_while_the_disk_is_full(void **state)
             err = static_heartbeat(native, "new", STELE_EPOCH_JOIN);
         }
         assert_ok(err);
-        assert_int_equal(static_heartbeat(native, "old", 1), STELE_FENCED_INSTANCE_ID);
+        assert_int_equal(static_heartbeat(native, "old", 2), STELE_FENCED_INSTANCE_ID);
         end();
     }
 }
