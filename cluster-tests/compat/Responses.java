@@ -17,8 +17,9 @@ import org.apache.kafka.common.record.internal.*;
 
 public class Responses {
     static final Set<String> MASKED = Set.of("port", "cluster_id", "topic_id", "member_id", "leader", "producer_id",
-        "session_id", "log_append_time_ms", "transaction_start_time_ms", "last_timestamp", "member_epoch",
-        "group_epoch", "assignment_epoch");
+        "session_id", "log_append_time_ms", "transaction_start_time_ms", "last_timestamp");
+    // Masked only for share groups: Kafka raises their epochs while it initializes the group's state.
+    static final Set<String> EPOCHS = Set.of("member_epoch", "group_epoch", "assignment_epoch");
     static final Set<String> IGNORED = Set.of("error_message", "batch_index_error_message", "acknowledge_error_message",
         "throttle_time_ms");
     static final long START = System.currentTimeMillis() - 60000;
@@ -67,27 +68,29 @@ public class Responses {
         };
     }
 
-    static void flatten(String path, String name, Object value, List<String> out) {
+    static void flatten(String path, String name, Object value, boolean isShare, List<String> out) {
         if (value instanceof Struct struct) {
             for (BoundField f : struct.schema().fields())
-                if (!IGNORED.contains(f.def.name)) flatten(path + "." + f.def.name, f.def.name, struct.get(f), out);
+                if (!IGNORED.contains(f.def.name))
+                    flatten(path + "." + f.def.name, f.def.name, struct.get(f), isShare, out);
         } else if (value instanceof Map<?, ?> tagged) {
-            tagged.forEach((tag, item) -> flatten(path + tag, name, item, out));
+            tagged.forEach((tag, item) -> flatten(path + tag, name, item, isShare, out));
         } else if (value instanceof Object[] items && items.length > 0) {
-            for (int i = 0; i < items.length; i++) flatten(path + "[" + i + "]", name, items[i], out);
+            for (int i = 0; i < items.length; i++) flatten(path + "[" + i + "]", name, items[i], isShare, out);
         } else if (value instanceof MemoryRecords records) {
             List<String> batches = new ArrayList<>();
             records.batches().forEach(b -> batches.add(b.baseOffset() + "-" + b.lastOffset() + " " + b.compressionType()));
             out.add(path + " " + batches);
         } else if (value instanceof ByteBuffer bytes) {
             out.add(path + " '" + new String(MessageUtil.byteBufferToArray(bytes)) + "'");
-        } else if (MASKED.contains(name) && value != null && !value.toString().matches("|-1|A{22}")
-                   && !value.equals(0)) {
+        } else if ((MASKED.contains(name) || isShare && EPOCHS.contains(name)) && value != null
+                   && !value.toString().matches("|-1|A{22}") && !value.equals(0)) {
             latest.put(name, value);
             out.add(path + " set");
         } else if (name.equals("timestamp") && (Long) value > 0) {
             out.add(path + " " + ((Long) value - START));
         } else {
+            if (EPOCHS.contains(name)) latest.put(name, value);
             out.add(path + " " + (value instanceof Object[] ? "[]" : value));
         }
     }
@@ -105,7 +108,7 @@ public class Responses {
         ByteBuffer response = ByteBuffer.wrap(in.readNBytes(in.readInt()));
         new ResponseHeaderData(new ByteBufferAccessor(response), api.responseHeaderVersion(version));
         List<String> fields = new ArrayList<>();
-        flatten("", "", api.responseSchemas()[version].read(response), fields);
+        flatten("", "", api.responseSchemas()[version].read(response), api.name().startsWith("SHARE_GROUP_"), fields);
         return fields;
     }
 

@@ -8,8 +8,11 @@
 KAFKA_PORT=$("$kafka" free-port)
 export KAFKA_PORT KAFKA_NODES=$work/kafka KAFKA_HEAP=512m KAFKA_PEER_CONF=$work/kafka.conf
 printf '%s\n' {offsets.topic,transaction.state.log}.num.partitions=1 group.initial.rebalance.delay.ms=0 \
+    group.consumer.assignment.interval.ms=0 \
     transaction.abort.timed.out.transaction.cleanup.interval.ms=100 >"$work/conf"
-printf '%s\n' share.coordinator.state.topic.{num.partitions,replication.factor,min.isr}=1 |
+# By default, Kafka assigns partitions in the background, so that the epoch in a response would depend on timing.
+printf '%s\n' share.coordinator.state.topic.{num.partitions,replication.factor,min.isr}=1 \
+    group.consumer.assignor.offload.enable=false |
     cat "$work/conf" - >"$KAFKA_PEER_CONF"
 "$kafka" start 1 >/dev/null
 started+=("$("$kafka" pid 1)")
