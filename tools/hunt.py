@@ -75,7 +75,7 @@ def adopt(pool: Pool, state: State, source: Path) -> str:
     if "usage: stele-sim" not in result.stderr or "--faults" not in result.stderr:
         raise HuntError(f"{source} is not a current stele-sim, or cannot start: {result.stderr.strip()[:300]}")
     if state.guard and "switches guard N off" not in result.stderr:
-        raise HuntError(f"{source} cannot switch guards off; --guard needs a build of the dev preset")
+        raise HuntError(f"{source} cannot switch guards off; --guard needs a build of the dev or asan preset")
     return name
 
 
@@ -83,7 +83,7 @@ def prepare(pool: Pool, state: State, options: argparse.Namespace) -> Simulators
     version = options.commit or (None if options.binary else commit())
     plain = adopt(pool, state, options.binary or build(pool, "dev"))
     asan = None
-    if options.asan_binary or not (options.no_asan or options.binary or options.guard):
+    if options.asan_binary or not (options.no_asan or options.binary):
         source = options.asan_binary or build(pool, "asan")
         if b"__asan_init" not in source.read_bytes():
             raise HuntError(f"{source} is not built with ASan; use the asan preset, or pass --no-asan")

@@ -66,8 +66,9 @@ class Process:
             if os.getppid() != parent:
                 os._exit(1)
 
-        # A replay command has no sanitizer options either.
-        environment = {name: value for name, value in os.environ.items() if not name.endswith("SAN_OPTIONS")}
+        # Only the printed options determine a run.
+        environment = {name: value for name, value in os.environ.items()
+                       if name != "STELE_MUTATION" and not name.endswith("SAN_OPTIONS")}
         # Popen waits for the exec, so a change of priority in prepare() would block the hunt on a busy machine.
         argv = ["chrt", "--idle", "0", *command.argv]
         try:
