@@ -31,13 +31,13 @@ OUTSIDE_SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGKILL, signal.SIGTERM)
 MACHINE_ERROR = re.compile(r"broken invariant: pid >= 0 .*|LeakSanitizer has encountered a fatal error"
                            r"|.*Sanitizer failed to allocate.*|Shadow memory range interleaves.*")
 
-TOPIC = r"(?:__[a-z_]+|t\d+|plain|keyed|txn|later|last|moved|expiring)"
 NORMAL_FORMS = [(re.compile(pattern), replacement) for pattern, replacement in (
     (r"[\w.-]+(?:/[\w.-]+){2,}", "<path>"),
     (r"(?<![\w-])(?=[\w-]*[a-z])(?=[\w-]+[A-Z0-9])[\w-]{22}(?![\w-])", "<id>"),
     (r"\b(?:0x[0-9a-f]+|[0-9a-f]{16,}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})\b", "#"),
-    (rf"\b(?:{TOPIC}|[a-z][\w.]*)-\d+\b", "<partition>"),
-    (rf"\b(?:__[a-z_]+|t\d+)\b|(?:(?<=\bof )|(?<=\btopic )){TOPIC}(?=$|[:,]| [a-z]+s\b)", "<topic>"),
+    (r"\b[a-z_][\w.]*-\d+\b", "<partition>"),
+    (r"\b(?:__[a-z_]+|t\d+|plain|keyed|txn|expiring)\b", "<topic>"),
+    (r"(?:^|(?<=: )|(?<=\bof )|(?<=\btopic ))(?:later|moved)\b", "<topic>"),  # these are also ordinary words
     (r"\b[nab]\d(?::\d+)?(?:/[\w-]+)?\b", "<node>"),
     (r"\b[a-z]{1,2}\d+\b|^last\b|(?<=: )last\b", "<name>"),
     (r"(?<![A-Z\d])(?:(?<!\w)-)?\d+(?:\.\d+)?", "#"),  # spares labels such as D11 and ST2

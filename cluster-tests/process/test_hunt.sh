@@ -95,14 +95,14 @@ hunt 0 fresh "${fake[@]}" --seeds 1
 echo "each kind of failure has a group, whatever the names and numbers"
 seed_does 101 <<<'fail "D11: t0-1 of n2 has a high watermark of 17, and n3 ends at -1"'
 seed_does 102 <<<'fail "D11: __consumer_offsets-0 of n1 has a high watermark of 5, and n2 ends at 4"'
-seed_does 103 <<<'fail "D12: t0-1 of n2 has a high watermark of 17, and n3 ends at 3"'
+seed_does 103 <<<'fail "D12: keyed-0 of b2:7835 has a high watermark of 17, and a3 ends at 3"'
 seed_does 104 <<<'echo "stele: broken invariant: a < 2 (/src/node/log.c:10)" >&2; kill -ABRT $$'
 seed_does 105 <<<'echo "stele: broken invariant: a < 2 (/src/node/log.c:90)" >&2; kill -ABRT $$'
 seed_does 106 <<<'echo "ended by signal 11" >&2; exit 1'
 seed_does 107 <<<'echo "it went two ways" >&2; exit 1'
 seed_does 108 <<'SEED'
-printf '%s\n' '==7==ERROR: AddressSanitizer: heap-use-after-free on address 0x60' '    #0 0x51 in __asan_memcpy (/a+0x1)' \
-    '    #1 0x52 in log_read /src/log.c:3:1' 'ended with 1' >&2
+printf '%s\n' '==7==ERROR: AddressSanitizer: heap-use-after-free on address 0x60' \
+    '    #0 0x51 in __asan_memcpy (/a+0x1)' '    #1 0x52 in log_read /src/log.c:3:1' 'ended with 1' >&2
 exit 1
 SEED
 seed_does 109 <<<'while :; do :; done'
