@@ -47,6 +47,7 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_state_rot.c
     sim/cluster/cluster_states.c
     sim/cluster/cluster_tiers.c
+    sim/cluster/cluster_times.c
     sim/cluster/cluster_try.c
     sim/cluster/cluster_txn_audit.c
     sim/cluster/cluster_txn_kafka.c

@@ -28,6 +28,8 @@ enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node_con
     stele_throttle_init(shard);
     stele_list_init(&shard->peers.shared);
     stele_producer_pool_init(&shard->producers.pool, env);
+    if (node->options.retry_window_ms > 0)
+        shard->producers.pool.window_ms = node->options.retry_window_ms;
     shard->wheel = stele_timing_wheel_new(env->mem, WHEEL_TICK_MS, WHEEL_SLOTS, stele_env_mono_ms(env));
     shard->cache = stele_file_cache_new(env, (int)stele_settings_int(node->settings, "open.files.max"),
                                         stele_settings_int(node->settings, "index.map.bytes.max"));

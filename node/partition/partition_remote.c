@@ -195,7 +195,7 @@ static enum stele_tier_outcome find_recent(struct stele_partition *partition, st
                                            const struct stele_tier_chain *chain, int64_t offset)
 {
     const struct stele_clock_reading clock = stele_partition__clock(partition);
-    const int64_t since_ms = clock.expiry_ms - STELE_RETRY_WINDOW_MS - STELE_CLOCK_TOLERANCE_MS;
+    const int64_t since_ms = clock.expiry_ms - partition->shard->producers.pool.window_ms - STELE_CLOCK_TOLERANCE_MS;
     const int64_t until_ms = STELE_GUARD(1456) ? clock.timestamp_ms + STELE_CLOCK_TOLERANCE_MS : INT64_MAX;
     struct stele_piece_target target = {.offset = offset};
     struct stele_piece_entry entry;

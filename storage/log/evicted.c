@@ -102,7 +102,8 @@ static bool is_searching(const struct stele_evicted *evicted, int64_t now_ms)
     return false;
 }
 
-void stele_evicted_age(struct stele_evicted *evicted, struct stele_mem *mem, int64_t now_ms, int64_t high_watermark)
+void stele_evicted_age(struct stele_evicted *evicted, struct stele_mem *mem, int64_t now_ms, int64_t window_ms,
+                       int64_t high_watermark)
 {
     struct stele_evicted_span *spans = evicted->many != NULL ? evicted->many : &evicted->one;
     int kept = 0;
@@ -110,7 +111,7 @@ void stele_evicted_age(struct stele_evicted *evicted, struct stele_mem *mem, int
         return;
     evicted->window_offset = evicted->next_offset;
     evicted->next_offset = high_watermark;
-    evicted->next_ms = now_ms + STELE_RETRY_WINDOW_MS;
+    evicted->next_ms = now_ms + window_ms;
     for (int i = 0; i < evicted->count; i++) {
         spans[i].first_offset = stele_max_i64(spans[i].first_offset, evicted->window_offset);
         if (spans[i].first_offset <= spans[i].last_offset)

@@ -56,7 +56,8 @@ void stele_evicted_clear(struct stele_evicted *evicted, struct stele_mem *mem);
 /** Notes an evicted producer, or a span of them. It cannot fail: without memory, it merges spans. */
 void stele_evicted_add(struct stele_evicted *evicted, struct stele_mem *mem, struct stele_evicted_span span);
 /** Forgets what has left the window. It keeps more than it must if it is called rarely. */
-void stele_evicted_age(struct stele_evicted *evicted, struct stele_mem *mem, int64_t now_ms, int64_t high_watermark);
+void stele_evicted_age(struct stele_evicted *evicted, struct stele_mem *mem, int64_t now_ms, int64_t window_ms,
+                       int64_t high_watermark);
 /** NULL: the producer was not evicted. The span is valid until the next change. */
 const struct stele_evicted_span *stele_evicted_find(const struct stele_evicted *evicted, int64_t producer_id);
 /** Whether a tiered log may have recent batches that neither its producers nor the spans account for. */

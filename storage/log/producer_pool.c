@@ -34,7 +34,7 @@ static void publish_rank(struct stele_producer_pool *pool)
 
 void stele_producer_pool_init(struct stele_producer_pool *pool, struct stele_env *env)
 {
-    *pool = (struct stele_producer_pool){.env = env, .next_rank_ms = INT64_MAX};
+    *pool = (struct stele_producer_pool){.env = env, .window_ms = STELE_RETRY_WINDOW_MS, .next_rank_ms = INT64_MAX};
     for (int i = 0; i < STELE_PRODUCER_CLASSES; i++)
         stele_list_init(&pool->idle[i]);
 }
@@ -130,7 +130,8 @@ static void release_below(struct stele_producers *producers, int64_t offset)
     if (producer == NULL)
         return;
     const int64_t now_ms = stele_env_mono_ms(producers->pool->env);
-    stele_evicted_age(&producers->evicted, producers->mem, now_ms, producers->high_watermark);
+    stele_evicted_age(&producers->evicted, producers->mem, now_ms, producers->pool->window_ms,
+                      producers->high_watermark);
     for (; producer != NULL && producer->offset < offset; producer = first_of(&producers->uncommitted)) {
         stele_producers__unlink(producer);
         producer->rank_ms = now_ms + credit_ms[producer->class];
@@ -148,7 +149,7 @@ void stele_producers__age(struct stele_producers *producers)
 {
     if (producers->pool != NULL)
         stele_evicted_age(&producers->evicted, producers->mem, stele_env_mono_ms(producers->pool->env),
-                          producers->high_watermark);
+                          producers->pool->window_ms, producers->high_watermark);
 }
 
 int64_t stele_producers_open_count(const struct stele_producers *producers)

@@ -30,6 +30,7 @@ enum { STELE_OPEN_TXN_EXTRA_BYTES = 128 };
 /** Belongs to its shard. Other shards may read the atomic fields. */
 struct stele_producer_pool {
     struct stele_env *env;
+    int64_t window_ms; /* STELE_RETRY_WINDOW_MS; the owner may change it before it adds a log */
     struct stele_list idle[STELE_PRODUCER_CLASSES]; /* longest idle first */
     int64_t added;                                  /* producers that entered; the owner may reset it */
     int64_t shed;                      /* evicted by logs while they were outside the pool; the owner may reset it */

@@ -3,6 +3,7 @@
  * told of, new records are written to every partition, all that is committed is read. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_tiers.h"
+#include "cluster-tests/sim/cluster/cluster_times.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -264,16 +265,15 @@ static struct cluster_producer *get_producer(struct cluster_client *self, int nu
                             : pick(self, codecs, STELE_ARRAY_LEN(codecs));
     const char *linger = pick(self, lingers, STELE_ARRAY_LEN(lingers));
     const char *batch = pick(self, batches, STELE_ARRAY_LEN(batches));
-    const char *timeout = pick(self, timeouts, STELE_ARRAY_LEN(timeouts));
+    const int64_t timeout_ms = strtoll(pick(self, timeouts, STELE_ARRAY_LEN(timeouts)), NULL, 10);
+    const struct cluster_setting timeout = cluster_setting_of(
+        "delivery.timeout.ms", is_sure ? 120000 : cluster_times_delivery_ms(&self->run->plan, timeout_ms));
     ack = is_sure ? "all" : ack;
     bool is_once = strcmp(ack, "all") == 0 && (chance(self, 7, 8) || is_sure);
-    struct stele_setting settings[] = {{"acks", ack},
-                                       {"compression.type", codec},
-                                       {"linger.ms", linger},
-                                       {"batch.size", batch},
-                                       {"delivery.timeout.ms", is_sure ? "120000" : timeout},
-                                       {"enable.idempotence", is_once ? "true" : "false"},
-                                       {NULL, NULL}};
+    struct stele_setting settings[] = {
+        {"acks", ack},         {"compression.type", codec},   {"linger.ms", linger},
+        {"batch.size", batch}, {timeout.name, timeout.value}, {"enable.idempotence", is_once ? "true" : "false"},
+        {NULL, NULL}};
     struct stele_result result;
     if (!cluster_topic_make(self->run, &self->sim, topic))
         return NULL;

@@ -5,11 +5,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { STREAM_LIMIT = 880, STREAM_BUDGETS /* plus the number of the node */ };
+enum { STREAM_MACHINE = 879, STREAM_LIMIT, STREAM_BUDGETS /* plus the number of the node */ };
 enum {
     LIMIT_BYTES_MIN = 3 << 20, /* below it, the cleaner's buffers may never fit */
     LIMIT_BYTES_MAX = 8 << 20,
     STORED_BYTES = 2 << 20,
+    CROWDED_BYTES_MIN = 512 << 10, /* of a machine whose metadata takes most or all of the pool's common part */
+    CROWDED_BYTES_MAX = 2 << 20,
+    ROOMY_BYTES_MIN = 3 << 20, /* of one on which the workload fits, if the metadata borrows */
+    ROOMY_BYTES_MAX = 8 << 20,
+    SCRIPT_BYTES = 1 << 30,
     SHARE_PARTITION_BYTES = 8 << 10, /* a small window, and its place in the session of each worker */
     LITTLE_ROOM_BYTES = 64 << 10
 };
@@ -25,6 +30,16 @@ void cluster_limits_draw_memory(struct cluster_plan *plan)
             "memory.limit", LIMIT_BYTES_MIN + sim_draw_log(&prng, LIMIT_BYTES_MAX - LIMIT_BYTES_MIN));
 }
 
+int64_t cluster_limits_draw_machine(const struct cluster_plan *plan)
+{
+    struct stele_prng prng;
+    if (plan->frame.topic_count > 0)
+        return SCRIPT_BYTES;
+    stele_prng_init(&prng, plan->seed, STREAM_MACHINE);
+    return sim_chance(&prng, 1, 3) ? CROWDED_BYTES_MIN + sim_draw_log(&prng, CROWDED_BYTES_MAX - CROWDED_BYTES_MIN)
+                                   : ROOMY_BYTES_MIN + sim_draw_log(&prng, ROOMY_BYTES_MAX - ROOMY_BYTES_MIN);
+}
+
 /* One node may come to lead all partitions, and a share session that does not fit is refused for as long as the others
  * stay. Returns the budget that this needs, or 0 if the default has room: 4 % of half of such a small limit. */
 static int64_t raised_share_budget(const struct cluster *run)
@@ -34,26 +49,36 @@ static int64_t raised_share_budget(const struct cluster *run)
     return limit >= LIMIT_BYTES_MIN && limit / 2 / 100 * 4 < needed ? needed : 0;
 }
 
-/* At the budget for a stored kind, docs/memory.md allows final refusals, so those have room for the workload.
- * Consumers also work without sessions, and producers without their state. */
+static int fix_budgets(const char *const *names, size_t count, struct cluster_setting *out_settings)
+{
+    for (size_t i = 0; i < count; i++)
+        out_settings[i] = cluster_setting_of(names[i], STORED_BYTES);
+    return (int)count;
+}
+
+/* At the budget for a stored kind, docs/memory.md allows final refusals. So where the pool may be too small for the
+ * workload's metadata and groups, those have fixed budgets, and crowd out the other kinds. Consumers also work without
+ * sessions, and producers without their state. */
 int cluster_limits_draw_node(const struct cluster *run, int number, struct cluster_setting *out_settings)
 {
-    static const char *const stored[] = {"memory.budget.metadata", "memory.budget.groups", "memory.budget.offsets",
-                                         "memory.budget.transactions"};
+    static const char *const crowding[] = {"memory.budget.metadata", "memory.budget.groups"};
+    static const char *const outside[] = {"memory.budget.requests", "memory.budget.connections",
+                                          "memory.budget.shares"};
+    const bool has_limit = cluster_frame_node_setting(&run->plan.frame, "memory.limit") != NULL;
     struct stele_prng prng;
-    int count = 0;
-    if (!run->plan.frame.is_strict || cluster_frame_node_setting(&run->plan.frame, "memory.limit") == NULL)
+    if (has_limit ? !run->plan.frame.is_strict : cluster_limits_draw_machine(&run->plan) > CROWDED_BYTES_MAX)
         return 0;
-    for (size_t i = 0; i < STELE_ARRAY_LEN(stored); i++)
-        out_settings[count++] = cluster_setting_of(stored[i], STORED_BYTES);
+    int count = fix_budgets(crowding, STELE_ARRAY_LEN(crowding), out_settings);
+    if (!has_limit)
+        return count + fix_budgets(outside, STELE_ARRAY_LEN(outside), out_settings + count);
     const int64_t share_bytes = raised_share_budget(run);
     if (share_bytes > 0)
         out_settings[count++] = cluster_setting_of("memory.budget.shares", share_bytes);
     stele_prng_init(&prng, run->plan.seed, STREAM_BUDGETS + (uint64_t)number);
     if (sim_chance(&prng, 1, 2))
         out_settings[count++] = cluster_setting_of("memory.budget.sessions", stele_prng_range(&prng, 1, 8000));
-    out_settings[count++] = cluster_setting_of(
-        "memory.budget.producers", sim_chance(&prng, 1, 2) ? stele_prng_range(&prng, 1, 4000) : STORED_BYTES);
+    if (sim_chance(&prng, 1, 2))
+        out_settings[count++] = cluster_setting_of("memory.budget.producers", stele_prng_range(&prng, 1, 4000));
     return count;
 }
 
@@ -77,6 +102,12 @@ void cluster_limits_note(struct cluster_node *node)
         if (pinned >= files / 4 * STELE_HOLD_CONSUMER) /* consumers are refused from there on */
             cluster_reach(node->run, CLUSTER_POINT_FILES_PINNED);
     }
+    const struct stele_budget *metadata = &mem->budgets[STELE_BUDGET_METADATA];
+    if (metadata->fixed_bytes == 0 && metadata->whole_bytes > 0 && /* the scale is twice the share */
+        stele_budget_used(mem, STELE_BUDGET_METADATA) > stele_budget_scale(mem, STELE_BUDGET_METADATA) / 2)
+        cluster_reach(node->run, CLUSTER_POINT_BORROWED);
+    if (mem->budgets[STELE_BUDGET_PRODUCERS].fixed_bytes == 0)
+        note_budget(node, STELE_BUDGET_PRODUCERS, CLUSTER_POINT_POOL_EVICTION);
     if (mem->limit_bytes == 0)
         return;
     note_budget(node, STELE_BUDGET_REQUESTS, CLUSTER_POINT_REQUEST_BUDGET);

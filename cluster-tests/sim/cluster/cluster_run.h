@@ -172,6 +172,8 @@ enum {
     P(REQUEST_BUDGET, "actions at the budget for requests")                                                            \
     P(CONNECTION_BUDGET, "actions at the budget for connections")                                                      \
     P(SESSION_BUDGET, "actions at the budget for sessions")                                                            \
+    P(BORROWED, "events while metadata borrows from the pool")                                                         \
+    P(POOL_EVICTION, "actions at the pool's budget for producers")                                                     \
     P(NO_ROOM, "events within 64 kB of memory.limit")                                                                  \
     P(READ_BACK, "acknowledged records read back")                                                                     \
     P(COMMIT_READ_BACK, "acknowledged commits read back")                                                              \
@@ -687,6 +689,8 @@ void cluster_changes_check(struct cluster *run);
 
 /** Gives the nodes of a quarter of the strict seeds a small memory.limit, unless the frame has one. */
 void cluster_limits_draw_memory(struct cluster_plan *plan);
+/** The bytes of which the budgets of a node without memory.limit are parts. */
+int64_t cluster_limits_draw_machine(const struct cluster_plan *plan);
 /** Draws up to CLUSTER_SETTINGS_MAX memory budgets of a node, and returns their number. */
 int cluster_limits_draw_node(const struct cluster *run, int number, struct cluster_setting *out_settings);
 /** After an event of the node: counts the limits on memory and descriptors that it has reached. */

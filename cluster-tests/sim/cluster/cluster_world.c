@@ -5,6 +5,7 @@
 #include "cluster-tests/sim/cluster/cluster_shares.h"
 #include "cluster-tests/sim/cluster/cluster_stalls.h"
 #include "cluster-tests/sim/cluster/cluster_tiers.h"
+#include "cluster-tests/sim/cluster/cluster_times.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
 #include <stdio.h>
@@ -308,6 +309,8 @@ static void init_node(struct cluster *run, int number, struct stele_prng *setup)
     sim_server_init(&node->server, &run->world, name);
     node->server.arg = node;
     node->server.lingers = run->plan.frame.lingers;
+    node->server.retry_window_ms = cluster_times_retry_window_ms(&run->plan);
+    node->server.machine_bytes = cluster_limits_draw_machine(&run->plan);
     node->server.format_level = run->plan.frame.level;
     node->server.dead = dead;
     node->server.before_death = before_death;
@@ -358,8 +361,13 @@ static void set_strict(struct cluster_node *node)
 static void set_drawn(struct cluster_node *node)
 {
     const struct cluster *run = node->run;
-    struct cluster_setting drawn[5 * CLUSTER_SETTINGS_MAX];
-    int count = cluster_keys_draw_node(run, node->number, drawn);
+    struct cluster_setting drawn[CLUSTER_TIMES_MAX + 6 * CLUSTER_SETTINGS_MAX];
+    int count = cluster_times_draw(&run->plan, drawn);
+    if (run->has_retention) {
+        drawn[count++] = cluster_setting_of("log.retention.check.interval.ms", 1000 + 1000 * node->number);
+        drawn[count++] = cluster_setting_of("log.segment.delete.delay.ms", 1000);
+    }
+    count += cluster_keys_draw_node(run, node->number, drawn + count);
     count += cluster_groups_draw_node(run, drawn + count);
     count += cluster_txns_draw_node(run, drawn + count);
     count += cluster_limits_draw_node(run, node->number, drawn + count);
@@ -406,10 +414,6 @@ static void init_nodes(struct cluster *run, struct stele_prng *setup)
             set_int(node, "log.dir.io.timeout.ms", 2000);
         if (run->plan.frame.has_racks)
             set_int(node, "broker.rack", i + 1);
-        if (run->has_retention) {
-            set_int(node, "log.retention.check.interval.ms", 1000 + 1000 * i);
-            set_int(node, "log.segment.delete.delay.ms", 1000);
-        }
         set_drawn(node);
     }
 }

@@ -333,6 +333,7 @@ static void run_begin(struct sim_event *event)
                                          .settings = server->life_settings,
                                          .boot_id = boot_id(server),
                                          .format_level = server->format_level,
+                                         .retry_window_ms = server->retry_window_ms,
                                          .bucket = server->bucket != NULL ? &server->bucket->bucket : NULL,
                                          .open = on_open,
                                          .ready = on_ready,
@@ -375,6 +376,7 @@ void sim_server_start(struct sim_server *server)
     STELE_ASSERT(server->state == SIM_SERVER_DOWN);
     (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(server->address, ":"), server->address);
     sim_process_begin(&server->process, world, name);
+    server->process.mem.machine_bytes = server->machine_bytes;
     server->process.wall_skew_ms = server->wall_skew_ms;
     server->process.drift_ppm = server->drift_ppm;
     server->process.shortage = server->shortage;

@@ -37,9 +37,11 @@ struct sim_server {
     int64_t slow_until_us; /* from then on calls are quick again, also within one event; 0: not said */
     int shard_count;
     struct sim_shortage shortage;
-    int file_limit;       /* the descriptors of each data shard for log files; 0: no limit */
-    int32_t format_level; /* of struct stele_node_options */
-    bool lingers;         /* after a fatal error it runs on until it is killed */
+    int file_limit;          /* the descriptors of each data shard for log files; 0: no limit */
+    int32_t format_level;    /* of struct stele_node_options */
+    int64_t retry_window_ms; /* likewise */
+    int64_t machine_bytes;   /* of struct stele_mem */
+    bool lingers;            /* after a fatal error it runs on until it is killed */
     /* One life */
     struct sim_process process;
     struct stele_settings *life_settings; /* a copy, of the process's memory */
