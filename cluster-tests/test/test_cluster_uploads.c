@@ -493,6 +493,33 @@ static void test_retention_covers_both_tiers(void **state)
     end_with_bucket();
 }
 
+/* One segment has two large records that are uploaded, and many small ones that wait. */
+static void test_retention_does_not_overrate_the_records_that_wait(void **state)
+{
+    (void)state;
+    begin_tiered(2);
+    set_topic("local.retention.bytes", "-2");
+    set_cluster("remote.upload.bytes", "1");
+    put_batches(10);
+    await_uploads();
+    refuse(PUTS, STELE_BUCKET_UNREACHABLE);
+    const int64_t local_bytes = stele_log_bytes(leader()->log);
+    assert_ok(put_sized(-1, 20, 1));
+    const int64_t after_first = stele_tier_bytes(tier()) / 10 * 9 + stele_log_bytes(leader()->log) - local_bytes;
+    char limit[24];
+    (void)snprintf(limit, sizeof(limit), "%lld", (long long)after_first + 1);
+    set_topic("retention.bytes", limit);
+    run_ms(10000);
+    assert_int_equal(tier()->start_offset, 0);
+
+    refuse(0, STELE_BUCKET_OK);
+    await_uploads();
+    (void)snprintf(limit, sizeof(limit), "%lld", (long long)after_first);
+    set_topic("retention.bytes", limit);
+    assert_int_equal(tier()->start_offset, 2);
+    end_with_bucket();
+}
+
 static void corrupt_the_first_batch(struct sim_bucket *of, const struct stele_bucket_call *call)
 {
     char path[STELE_PATH_BYTES + 32];
@@ -1327,6 +1354,7 @@ int main(void)
         cmocka_unit_test(test_a_leader_with_other_records_restarts_too),
         cmocka_unit_test(test_a_mirrors_truncation_reaches_the_bucket),
         cmocka_unit_test(test_retention_covers_both_tiers),
+        cmocka_unit_test(test_retention_does_not_overrate_the_records_that_wait),
         cmocka_unit_test(test_corruption_during_an_upload_stays_local),
         cmocka_unit_test(test_objects_stay_for_the_delay),
         cmocka_unit_test(test_a_long_chain_is_audited_and_expires),

@@ -73,6 +73,7 @@ struct stele_uploaded_log stele_uploaded_log_of(struct stele_partition *partitio
         .high_watermark = stele_log_high_watermark(log),
         .bytes = stele_log_bytes(log),
         .waiting_bytes = stele_log_bytes_from(log, from) - stele_log_bytes_from(log, stable_offset),
+        .least_waiting_bytes = stele_log_bytes_within(log, from, stable_offset),
         .gaps_below = stele_log_compaction(log)->gaps_below,
         .tombstone_horizon = stele_log_compaction(log)->tombstone_horizon,
         .sealed_end = stele_log_sealed_end(log, from),

@@ -30,7 +30,9 @@ struct stele_uploaded_log {
     int64_t superseded_offset, superseded_until_ms; /* for the record of a divergence; 0: no objects are to be kept */
 
     int64_t start_offset, stable_offset, high_watermark; /* of the local log */
-    int64_t bytes, waiting_bytes; /* of the local log; of its part from tier->end_offset to stable_offset */
+    int64_t bytes;                                       /* of the local log */
+    int64_t waiting_bytes;       /* an estimate for its part from tier->end_offset to stable_offset */
+    int64_t least_waiting_bytes; /* a lower bound for that part, by which retention may delete */
     int64_t gaps_below, tombstone_horizon;
     int64_t sealed_end;    /* of the segment that holds tier->end_offset; INT64_MAX: it is the active one */
     int64_t truncated_end; /* a mirror's truncation gives up the records from here on; -1: there is none */

@@ -171,7 +171,7 @@ static void plan_seek(const struct stele_uploaded_log *log, struct stele_upload_
             target->retention_timestamp = log->expiry_ms - config->retention_ms;
         if (config->retention_bytes >= 0)
             target->position =
-                stele_max_i64(tier->head.end_position + log->waiting_bytes - config->retention_bytes + 1, 0);
+                stele_max_i64(tier->head.end_position + log->least_waiting_bytes - config->retention_bytes + 1, 0);
     }
     if (tier->first.end_offset <= target->offset || tier->first.end_position < target->position ||
         (target->retention_timestamp > 0 && tier->first.timestamp < target->retention_timestamp))

@@ -34,3 +34,13 @@ int64_t stele_log_bytes_from(const struct stele_log *log, int64_t offset)
     }
     return bytes;
 }
+
+int64_t stele_log_bytes_within(const struct stele_log *log, int64_t from, int64_t to)
+{
+    int64_t bytes = 0, end = log->log_end_offset;
+    for (int at = log->segment_count - 1; at >= 0 && log->segments[at]->base_offset >= from; at--) {
+        bytes += end <= to ? log->segments[at]->bytes : 0;
+        end = log->segments[at]->base_offset;
+    }
+    return bytes;
+}

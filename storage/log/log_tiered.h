@@ -19,5 +19,7 @@ int64_t stele_log_expired_offset(struct stele_log *log, const struct stele_log_c
 int64_t stele_log_sealed_end(const struct stele_log *log, int64_t offset);
 /** Estimates the bytes from `offset` to the end, as if all records of a segment had one size. No I/O. */
 int64_t stele_log_bytes_from(const struct stele_log *log, int64_t offset);
+/** The bytes of the segments that have only offsets of [from, to), which is a lower bound for that range. No I/O. */
+int64_t stele_log_bytes_within(const struct stele_log *log, int64_t from, int64_t to);
 
 #endif
