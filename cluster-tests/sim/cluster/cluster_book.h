@@ -101,7 +101,8 @@ struct cluster_span {
 struct cluster_epoch {
     int leader;
     bool is_forced; /* after a forced election, until the partition has recovered from it: it may have lost something */
-    bool is_excused; /* not all could be asked then what they have */
+    bool is_excused;          /* not all could be asked then what they have */
+    int64_t written_position; /* the highest of the leader's log end; only where retention.bytes meets a bucket */
 };
 
 struct cluster_partition {
@@ -126,7 +127,6 @@ struct cluster_partition {
     int64_t lost_from, lost_to, loss_count; /* all its losses are within [lost_from, lost_to) */
     int64_t start_offset;                   /* the largest that any replica shows to clients */
     int64_t local_start_offset;             /* the largest of any replica of a tiered partition; else 0 */
-    int64_t local_bytes_max;                /* of any replica at any time */
     int64_t tier_end_offset;                /* of the newest tier record, if it is tiered */
     int32_t tier_version;                   /* likewise; 0: it is not tiered */
     int64_t start_asked;                    /* below it somebody asked for deletion; INT64_MAX: of all there is */

@@ -382,6 +382,8 @@ static void check_leader(struct look *look, int64_t high_watermark)
         sim_world_log(world, "%s leads in epoch %d", look->name, (int)leader->leader_epoch);
     }
     epoch->leader = look->node->number + 1;
+    if (look->run->tiers != NULL && look->topic->retention_bytes >= 0)
+        epoch->written_position = stele_max_i64(epoch->written_position, end_position(look));
     if (look->partition->least_min_isr == 0 || stele_leader_min_isr(leader) < look->partition->least_min_isr)
         look->partition->least_min_isr = stele_leader_min_isr(leader);
     if (replica->role != STELE_REPLICA_LEADER || replica->leader_epoch != leader->leader_epoch) {
@@ -501,7 +503,6 @@ static void check_start(struct look *look, int64_t start_offset)
         !cluster_excuse(look->run, CLUSTER_EXCUSE_DIVERGED, look->partition->was_forced))
         sim_world_fail(&look->run->world, "D31: follower %s raised its log start offset to %lld before any leader",
                        look->name, (long long)start_offset);
-    look->partition->local_bytes_max = stele_max_i64(look->partition->local_bytes_max, start.held_bytes);
     if (look->partition->tier_version == 0 || (is_leader && !stele_partition__tier(look->of)->is_tiered))
         cluster_book_start(look->run, look->topic, look->of->key.number, &start);
     else

@@ -144,10 +144,15 @@ void cluster_tiers_check_record(struct cluster *run, struct cluster_topic *topic
         sim_world_fail(&run->world, "TR1: the bucket has %s-%d up to %lld, after %lld, and %lld are committed",
                        topic->name, number, (long long)tier->end_offset, (long long)partition->tier_end_offset,
                        (long long)partition->end_offset);
+    /* While the bucket has no piece, retention goes by the leader's log, whose tail may never be committed. */
+    int64_t end_position = cluster_book_position(partition, partition->end_offset);
+    if (partition->tier_end_offset <= partition->start_offset)
+        end_position = stele_max_i64(end_position, cluster_epoch_at(partition, tier->leader_epoch)->written_position);
     partition->tier_version = tier->version;
     partition->tier_end_offset = tier->end_offset;
     const struct cluster_start start = {.offset = tier->start_offset,
-                                        .held_bytes = stele_tier_bytes(tier) + partition->local_bytes_max,
+                                        .held_bytes =
+                                            end_position - cluster_book_position(partition, tier->start_offset),
                                         .wall_ms = run->tiers->retention_ms};
     cluster_book_start(run, topic, number, &start);
 }
