@@ -167,6 +167,11 @@ STELE_MUST_CHECK enum stele_err stele_log__rebuild_producers(struct stele_log *l
 /** stele_producers_enter_epoch for a replayed batch, unless the epoch index shows that its epoch is corrupt. */
 void stele_log__replay_epoch(const struct stele_log *log, struct stele_producers *producers,
                              const struct stele_batch_header *header);
+/** Call before a replay goes on at `offset`, with a batch or at its end. Batches below `start_offset` may be missing
+ * without being damage. If the replay has passed over some, `producers` begins again at `offset`: it may lack their
+ * sequences and markers. */
+void stele_log__pass_deleted(const struct stele_log *log, struct stele_producers *producers, int64_t start_offset,
+                             int64_t offset);
 /** Whether `producers`, the snapshot at `offset`, has an open transaction whose marker the cleaner may have removed. */
 bool stele_log__is_snapshot_stale(const struct stele_log *log, const struct stele_producers *producers, int64_t offset,
                                   int64_t start_offset);

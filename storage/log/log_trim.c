@@ -50,12 +50,21 @@ void stele_log__replay_epoch(const struct stele_log *log, struct stele_producers
         stele_producers_enter_epoch(producers, header->partition_leader_epoch);
 }
 
+void stele_log__pass_deleted(const struct stele_log *log, struct stele_producers *producers, int64_t start_offset,
+                             int64_t offset)
+{
+    const int64_t map_end = stele_producers_map_end(producers);
+    if (map_end < start_offset && offset > stele_max_i64(map_end, log->compaction.state.gaps_below))
+        stele_producers_clear(producers, STELE_GUARD(1502) ? offset : map_end);
+}
+
 static enum stele_err apply_scanned(struct stele_log *log, const struct stele_scanned *batch)
 {
     struct stele_control control;
     struct stele_completed_txn txn;
     bool has_control =
         (batch->header.attributes & STELE_BATCH_CONTROL) != 0 && batch->header.record_count > 0 && batch->batch != NULL;
+    stele_log__pass_deleted(log, log->producers, log->log_start_offset, batch->header.base_offset);
     stele_log__replay_epoch(log, log->producers, &batch->header);
     enum stele_err err = stele_producers_reserve(log->producers, batch->header.producer_id, 1);
     if (err == STELE_OK && has_control)
@@ -136,6 +145,7 @@ static enum stele_err rebuild_producers(struct stele_log *log, int64_t offset)
     for (int at = stele_log__floor(log, from); at < log->segment_count && err == STELE_OK; at++)
         err = replay(log, &scan, at, offset);
     stele_scan_deinit(&scan);
+    stele_log__pass_deleted(log, log->producers, log->log_start_offset, offset);
     stele_producers_set_map_end(log->producers, offset);
     stele_producers_on_high_watermark(log->producers, log->high_watermark);
     return err;

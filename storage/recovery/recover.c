@@ -335,6 +335,7 @@ static enum stele_err roll_at(struct stele_recovery *rec, int64_t base_offset, e
     stele_trace(rec->env, STELE_TRACE_LOG_ROLLED, rec->open->name, stele_reason_text(reason), rec->end, 0, 0);
     stele_log__note(log, STELE_HISTORY_ROLL, rec->end, last->bytes, reason);
     log->state.first_roll = stele_min_i64(log->state.first_roll, rec->end);
+    stele_log__pass_deleted(log, log->producers, rec->start, rec->end);
     err = stele_log__write_snapshot(log, rec->end);
     if (err == STELE_OK)
         stele_producers_set_map_end(log->producers, rec->end);
@@ -434,6 +435,7 @@ static void settle_offsets(struct stele_recovery *rec, bool is_clean)
                              : stele_max_i64(log->last_snapshot, rec->files.snapshots[rec->files.snapshot_count - 1]);
     log->is_as_closed = is_clean && is_as_closed(rec);
     log->has_new_names = !log->is_as_closed;
+    stele_log__pass_deleted(log, log->producers, rec->start, rec->end);
     stele_producers_resume_epoch(log->producers, stele_epoch_cache_latest(&log->epochs));
     stele_producers_on_log_start(log->producers, rec->start);
     stele_producers_on_high_watermark(log->producers, log->high_watermark);

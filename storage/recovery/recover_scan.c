@@ -94,10 +94,7 @@ static enum stele_err apply_producer(struct stele_recovery *rec, struct stele_pr
     struct stele_control control;
     if (next <= stele_producers_map_end(producers))
         return STELE_OK;
-    /* Deleted batches are missing without being damage. The open transactions may have lost their markers with them. */
-    const int64_t map_end = stele_producers_map_end(producers);
-    if (map_end < rec->start && header->base_offset > stele_max_i64(map_end, rec->log->compaction.state.gaps_below))
-        stele_producers_clear(producers, map_end);
+    stele_log__pass_deleted(rec->log, producers, rec->start, header->base_offset);
     /* A control batch without a record is what compaction leaves of a marker. */
     if (is_control ? header->record_count > 0 : header->producer_id != STELE_NO_PRODUCER_ID) {
         struct stele_completed_txn txn;
@@ -842,6 +839,7 @@ enum stele_err stele_recovery_state_at(struct stele_recovery *rec, struct stele_
         if (err != STELE_OK)
             return stele_recovery_fail(rec, err, seg, "it cannot be read");
     }
+    stele_log__pass_deleted(rec->log, producers, rec->start, target);
     stele_producers_set_map_end(producers, stele_max_i64(map_end, target));
     return STELE_OK;
 }

@@ -381,6 +381,33 @@ static void a_corrupt_marker_among_deleted_records_blocks_nobody(void **state)
     assert_int_equal(stele_log_last_stable_offset(c->w.log), 4);
 }
 
+/* A power loss can empty a segment below the log start offset, and the snapshot behind it. A tiered log must then look
+ * for those producers in the bucket. */
+static void lose_deleted_segment(struct clean_world *c, const char *script, int64_t end_offset)
+{
+    clean_write(c, script);
+    world_resize(&c->w, world_file(1, ".log"), 0);
+    world_resize(&c->w, world_file(3, ".snapshot"), 0);
+    c->w.open.log_start_offset = 3;
+    world_reopen(&c->w, 0, end_offset);
+    assert_int_equal(stele_producers_applied_from(stele_log_producers(c->w.log)), 3);
+    assert_int_equal(stele_log_last_stable_offset(c->w.log), end_offset);
+}
+
+static void a_replay_notes_lost_deleted_batches_at_its_end(void **state)
+{
+    lose_deleted_segment(*state, "3:a | 3+ x |", 3);
+}
+
+static void a_replay_notes_lost_deleted_batches_before_others(void **state)
+{
+    struct clean_world *c = *state;
+    lose_deleted_segment(c, "3:a | 3+ x | y z", 5);
+    world_delete(&c->w, world_file(3, ".snapshot")); /* which the start has written again */
+    assert_ok(stele_log_truncate(c->w.log, 4));
+    assert_int_equal(stele_producers_applied_from(stele_log_producers(c->w.log)), 3);
+}
+
 /* The record at 1 has lost its marker. If it stayed, a replay of the cleaned log would find its transaction open. */
 static void a_corrupt_marker_among_deleted_records_does_not_stop_the_cleaner(void **state)
 {
@@ -638,6 +665,8 @@ int main(void)
         CASE(a_deleted_transaction_does_not_block_a_follower),
         CASE(a_start_remembers_the_producers_of_deleted_records),
         CASE(a_corrupt_marker_among_deleted_records_blocks_nobody),
+        CASE(a_replay_notes_lost_deleted_batches_at_its_end),
+        CASE(a_replay_notes_lost_deleted_batches_before_others),
         CASE(a_corrupt_marker_that_the_cleaner_has_passed_blocks_nobody),
         CASE(a_corrupt_marker_among_deleted_records_does_not_stop_the_cleaner),
         CASE(a_replica_begins_inside_a_transaction),
