@@ -660,6 +660,42 @@ static void test_a_deletion_during_the_first_commit_stays(void **state)
     end_with_bucket();
 }
 
+static bool has_job(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return replica(others[0])->owner.job_count > 0;
+}
+
+static void reassign(size_t replica_count)
+{
+    const struct stele_reassigned_partition moved = {.topic = "t", .replicas = others, .replica_count = replica_count};
+    assert_ok(ask(&(struct stele_request){.header.api = STELE_API_REASSIGN,
+                                          .body.reassign = {.partitions = &moved, .partition_count = 1}})
+                  ->body.reassign.results[0]
+                  .err);
+    run_ms(3000);
+    assert_int_equal(partition()->isr.count, replica_count);
+}
+
+/* Removing a replica begins a leader epoch, which ends the task. The simulator's heap notices a later use of it. */
+static void test_a_new_epoch_during_the_read_of_a_piece_ends_its_task(void **state)
+{
+    (void)state;
+    begin_tiered(1);
+    const int64_t job_us_max = cluster.world.job_us_max;
+    for (int round = 0; round < 8; round++) { /* the delay of a job is drawn, and often too short */
+        reassign(2);
+        assert_ok(put(-1, 1));
+        cluster.world.job_us_max = SECOND_US;
+        cluster_nodes_until(&cluster, has_job, "the leader reads the records");
+        cluster.world.job_us_max = job_us_max;
+        reassign(1);
+        await_uploads();
+    }
+    expect_no_garbage();
+    end_with_bucket();
+}
+
 /* redpanda#8959: the node dies between the upload and its commit. */
 static void test_failed_uploads_are_deleted(void **state)
 {
@@ -1361,6 +1397,7 @@ int main(void)
         cmocka_unit_test(test_delete_records_needs_no_bucket),
         cmocka_unit_test(test_a_new_start_wakes_the_fetches_of_a_held_log),
         cmocka_unit_test(test_a_deletion_during_the_first_commit_stays),
+        cmocka_unit_test(test_a_new_epoch_during_the_read_of_a_piece_ends_its_task),
         cmocka_unit_test(test_failed_uploads_are_deleted),
         cmocka_unit_test(test_a_sweep_spares_an_upload_in_progress),
         cmocka_unit_test(test_a_deleted_head_is_replaced_or_reported),

@@ -56,7 +56,7 @@ static void fail(struct stele_chain_change *change, enum stele_err err)
     stele_bucket_task_end(&change->task);
 }
 
-/* NULL: the plan is void, and the task has ended. */
+/* NULL: the plan is void, the task has ended, and `change` is freed. */
 static struct stele_partition *find(struct stele_chain_change *change, struct stele_uploaded_log *out_log)
 {
     struct stele_partition *partition = stele_uploaded_find(change->task.shard, &change->key);
@@ -239,9 +239,10 @@ static void read_on(struct stele_chain_change *change)
     struct stele_env *env = change->task.shard->env;
     struct stele_log_export *step = &change->step;
     struct stele_uploaded_log log;
-    change->reading = find(change, &log);
-    if (change->reading == NULL)
+    struct stele_partition *partition = find(change, &log);
+    if (partition == NULL)
         return;
+    change->reading = partition;
     if (step->offset >= step->bound || change->bytes >= log.config->upload_bytes ||
         change->range_count == STELE_PIECE_RANGES_MAX || change->aborted_count >= ABORTED_MAX) {
         send_piece(change);
