@@ -1064,6 +1064,33 @@ static void test_failed_directory(void **state)
     }
 }
 
+static enum stele_err read_beyond_the_end(int32_t node_id, int32_t leader_epoch)
+{
+    const struct cluster_ask *ask = read_at(node_id, &topic_id, leader_epoch, -1, 20);
+    cluster_nodes_until(&cluster, all_answered, "the fetch has its response");
+    assert_ok(ask->err);
+    return ask->response.body.fetch.results[0].err;
+}
+
+/* The consumer has its metadata from the deposed leader, so the epoch in its fetch tells that node nothing. */
+static void test_a_cut_off_leader_resets_no_consumer(void **state)
+{
+    (void)state;
+    begin(1, (const int[]){1, 2, 0}, 3, "2");
+    assert_ok(put(-1, 10));
+    const int32_t old_leader = others[0], old_epoch = partition()->leader_epoch;
+    assert_int_equal(read_beyond_the_end(old_leader, old_epoch), STELE_OFFSET_OUT_OF_RANGE);
+    cut(old_leader, controller, true);
+    cut(old_leader, others[1], true);
+    cluster_nodes_run(&cluster, 10 * SECOND_US);
+    assert_int_not_equal(partition()->leader_id, old_leader);
+    assert_ok(put(-1, 20));
+    assert_int_equal(read_beyond_the_end(old_leader, old_epoch), STELE_NOT_LEADER_OR_FOLLOWER);
+    cut(old_leader, controller, false);
+    cut(old_leader, others[1], false);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1091,6 +1118,7 @@ int main(void)
         cmocka_unit_test(test_start_of_an_idle_partition),
         cmocka_unit_test(test_failed_sync_of_before),
         cmocka_unit_test(test_failed_directory),
+        cmocka_unit_test(test_a_cut_off_leader_resets_no_consumer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

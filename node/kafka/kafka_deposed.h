@@ -3,7 +3,8 @@
  * A leader that was frozen or cut off learns of its successor a moment after it runs again. A produce, and a fetch of a
  * client without KIP-320, carry no leader epoch, so meanwhile it judges them by its old log. OFFSET_OUT_OF_RANGE then
  * resets a consumer, and OUT_OF_ORDER_SEQUENCE_NUMBER is fatal to librdkafka's producer. So a response with such an
- * error waits for a second, and the error becomes NOT_LEADER_OR_FOLLOWER if the node may have been deposed by then. */
+ * error waits for a second, and the error becomes NOT_LEADER_OR_FOLLOWER if the node may have been deposed by then.
+ * The same holds for a fetch that follows a record of a later epoch than the one that it names. */
 #ifndef STELE_NODE_KAFKA_KAFKA_DEPOSED_H
 #define STELE_NODE_KAFKA_KAFKA_DEPOSED_H
 

@@ -27,11 +27,13 @@ static bool is_same_topic(const struct stele_fetch_target *a, const struct stele
     return stele_uuid_equal(&a->topic_id, &b->topic_id) && (a->topic == b->topic || strcmp(a->topic, b->topic) == 0);
 }
 
-/* A deposed leader would say this of an offset that its successor has. One that is told a newer epoch knows better. */
+/* A deposed leader would say this of an offset that its successor has. One that is told a newer epoch knows better, but
+ * a client may have had its metadata from the deposed leader. */
 static bool is_doubtful(const struct stele_fetch_target *target, const struct stele_fetch_result *result)
 {
-    return result->err == STELE_OFFSET_OUT_OF_RANGE && target->position.current_leader_epoch < 0 &&
-           target->position.fetch_offset > result->high_watermark;
+    const struct stele_fetch_position *position = &target->position;
+    return result->err == STELE_OFFSET_OUT_OF_RANGE && position->fetch_offset > result->high_watermark &&
+           (position->current_leader_epoch < 0 || position->last_fetched_epoch > position->current_leader_epoch);
 }
 
 static struct kafka_partition_error error_of(const struct kafka_call *kafka, const struct stele_fetch_target *target,
