@@ -394,12 +394,12 @@ static void lose_deleted_segment(struct clean_world *c, const char *script, int6
     assert_int_equal(stele_log_last_stable_offset(c->w.log), end_offset);
 }
 
-static void a_replay_notes_lost_deleted_batches_at_its_end(void **state)
+static void test_a_replay_notes_lost_deleted_batches_at_its_end(void **state)
 {
     lose_deleted_segment(*state, "3:a | 3+ x |", 3);
 }
 
-static void a_replay_notes_lost_deleted_batches_before_others(void **state)
+static void test_a_replay_notes_lost_deleted_batches_before_others(void **state)
 {
     struct clean_world *c = *state;
     lose_deleted_segment(c, "3:a | 3+ x | y z", 5);
@@ -665,8 +665,8 @@ int main(void)
         CASE(a_deleted_transaction_does_not_block_a_follower),
         CASE(a_start_remembers_the_producers_of_deleted_records),
         CASE(a_corrupt_marker_among_deleted_records_blocks_nobody),
-        CASE(a_replay_notes_lost_deleted_batches_at_its_end),
-        CASE(a_replay_notes_lost_deleted_batches_before_others),
+        CASE(test_a_replay_notes_lost_deleted_batches_at_its_end),
+        CASE(test_a_replay_notes_lost_deleted_batches_before_others),
         CASE(a_corrupt_marker_that_the_cleaner_has_passed_blocks_nobody),
         CASE(a_corrupt_marker_among_deleted_records_does_not_stop_the_cleaner),
         CASE(a_replica_begins_inside_a_transaction),
