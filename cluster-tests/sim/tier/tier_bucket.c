@@ -2,6 +2,7 @@
 #include "cluster-tests/sim/tier/tier_run.h"
 
 #include "base/check.h"
+#include "cluster-tests/sim/cluster/fault_filter.h"
 #include "cluster-tests/sim/tier/tier_objects.h"
 
 #include <stdio.h>
@@ -30,8 +31,10 @@ static void run_bucket_fault(struct sim_event *event)
     calm(run);
     if (run->world.now_us >= run->faults_until_us)
         return;
-    tier_bucket_fail(&run->bucket, (int)kind, ops);
-    run->reached[MIRROR_POINT_OUTAGE] += kind < TIER_FAULT_OUTAGES;
+    if (fault_filter_admits(&run->world, "bucket kind %d, calls %x", (int)kind, ops)) {
+        tier_bucket_fail(&run->bucket, (int)kind, ops);
+        run->reached[MIRROR_POINT_OUTAGE] += kind < TIER_FAULT_OUTAGES;
+    }
     sim_event_after(&run->world, event, draw(run, 1, PAUSE_US_MAX));
 }
 
@@ -56,6 +59,8 @@ static void run_upset(struct sim_event *event)
     struct mirror_node *node = run->uploader;
     const int64_t kind = draw(run, 0, 2), us = draw(run, UPSET_US_MAX / 2, UPSET_US_MAX);
     if (node->server.state != SIM_SERVER_SERVING || node->server.end.slot != 0)
+        return;
+    if (!fault_filter_admits(&run->world, "upload kind %d of %s", (int)kind, node->server.address))
         return;
     sim_world_log(&run->world, "FAULT %d of %s in an upload", (int)kind, node->server.address);
     run->reached[MIRROR_POINT_MID_UPLOAD]++;
