@@ -295,6 +295,24 @@ static bool is_repeatable(const char *place)
     return dots != NULL && dots < place + strcspn(place, " ");
 }
 
+/* A second value for an argument that the command takes once. */
+static bool repeat_argument(struct reader *reader, size_t spelling, char *value)
+{
+    struct stele_cli_words *words = reader->line;
+    const char *name = spellings[spelling].name, *earlier = reader->named[spelling];
+    if (strcmp(earlier, value) == 0)
+        return true;
+    if (!reader->cli->command->only_reads_argument)
+        return refuse(reader->cli, "%s takes one value, but is given as '%s' and as '%s'", name, earlier, value);
+    stele_cli_repeats_warn(name, earlier, value);
+    for (int i = 0; i < words->count; i++) {
+        if (words->items[i] == earlier)
+            words->items[i] = value;
+    }
+    reader->named[spelling] = value;
+    return true;
+}
+
 static bool take_argument_or_option(struct reader *reader)
 {
     const struct stele_cli_command *command = reader->cli->command;
@@ -310,9 +328,7 @@ static bool take_argument_or_option(struct reader *reader)
             return refuse(reader->cli, "%s needs a value: %s", word, spellings[i].argument);
         char *value = word[bytes] == 0 ? reader->argv[++reader->at] : word + bytes + (word[1] == '-');
         if (reader->named[i] != NULL && !is_repeatable(place))
-            return strcmp(reader->named[i], value) == 0 ||
-                   refuse(reader->cli, "%s takes one value, but is given as '%s' and as '%s'", spellings[i].name,
-                          reader->named[i], value);
+            return repeat_argument(reader, i, value);
         reader->named[i] = value;
         int index = place == command->arguments ? 0 : words->count;
         memmove(words->items + index + 1, words->items + index, (size_t)(words->count++ - index) * sizeof(char *));

@@ -17,7 +17,12 @@ enum stele_cli_repeat stele_cli_repeat_of(const struct stele_cli_option *option)
         if (strcmp(option->value, amounts[i]) == 0)
             return STELE_CLI_REPEAT_OVERRIDES;
     }
-    return STELE_CLI_REPEAT_REFUSED;
+    return STELE_CLI_REPEAT_WARNS;
+}
+
+void stele_cli_repeats_warn(const char *name, const char *earlier, const char *value)
+{
+    stele_format_line(stderr, "stele: warning: %s %s replaces the earlier %s %s", name, value, name, earlier);
 }
 
 bool stele_cli_repeats_note(struct stele_cli *cli, const struct stele_cli_option *option, const char *value,
@@ -41,8 +46,7 @@ bool stele_cli_repeats_note(struct stele_cli *cli, const struct stele_cli_option
     }
     if (earlier != NULL && repeat != STELE_CLI_REPEAT_RUNS_AGAIN) {
         if (repeat == STELE_CLI_REPEAT_WARNS)
-            stele_format_line(stderr, "stele: warning: %s %s replaces the earlier %s %s", option->name, value,
-                              option->name, earlier->value);
+            stele_cli_repeats_warn(option->name, earlier->value, value);
         earlier->value = value;
         return true;
     }

@@ -8,6 +8,9 @@
 /** What a second value of the option does; never STELE_CLI_REPEAT_BY_VALUE. Not for flags and lists. */
 enum stele_cli_repeat stele_cli_repeat_of(const struct stele_cli_option *option);
 
+/** Says on standard error that `value` of the option `name` replaces `earlier`. */
+void stele_cli_repeats_warn(const char *name, const char *earlier, const char *value);
+
 /** Notes a valid value in cli->given. `value` is borrowed, and "" if an optional one is left out. False: the repeat is
  * refused, and `out_problem` says why. */
 bool stele_cli_repeats_note(struct stele_cli *cli, const struct stele_cli_option *option, const char *value,

@@ -202,25 +202,20 @@ static const char *named_value(char **argv, int at)
     return strcmp(argv[at], "--set") == 0 ? strchr(argv[at + 1], '=') + 1 : argv[at + 1];
 }
 
-/* A second --data or --listen reads as one more directory or listener, so it is refused. Start scripts override the
- * others, which gets a warning. */
+/* Start scripts override a default with a later option. A second --data or --listen may also be meant as one more
+ * directory or listener, so its warning says how to give several. */
 static void check_repeat(struct steled *steled, char **argv, int at)
 {
     const char *setting = named_setting(argv, at);
     for (int i = at - 2; setting != NULL && i > 0; i--) {
         if (named_setting(argv, i) != setting)
             continue;
-        const char *earlier = named_value(argv, i), *value = named_value(argv, at);
         const bool is_list = strcmp(argv[at], "--data") == 0 || strcmp(argv[at], "--listen") == 0;
-        if (strcmp(earlier, value) == 0)
-            return;
-        if (is_list && strcmp(argv[i], argv[at]) == 0)
-            stele_config_report(&steled->config, STELE_LEVEL_ERROR, NULL,
-                                "%s is given as '%.300s' and as '%.300s': give it once, with commas between its values",
-                                argv[at], earlier, value);
-        else
-            stele_config_report(&steled->config, STELE_LEVEL_WARN, NULL, "%s %.300s replaces the earlier %s %.300s",
-                                argv[at], argv[at + 1], argv[i], argv[i + 1]);
+        if (strcmp(named_value(argv, i), named_value(argv, at)) != 0)
+            stele_config_report(&steled->config, STELE_LEVEL_WARN, NULL, "%s %.300s replaces the earlier %s %.300s%s",
+                                argv[at], argv[at + 1], argv[i], argv[i + 1],
+                                is_list ? "; to use several, give the option once, with commas between its values"
+                                        : "");
         return;
     }
 }

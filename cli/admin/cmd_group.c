@@ -134,6 +134,7 @@ const struct stele_cli_command stele_cmd_group_history = {
     .arguments = "GROUP",
     .words_min = 1,
     .words_max = 1,
+    .only_reads_argument = true,
     .summary = "show the recent rebalances of a consumer group, with their causes",
     .details = "The oldest comes first. EPOCH and MEMBERS are the group epoch and the number of members afterwards. "
                "DURATION MS is the time until the group was stable or empty again.",

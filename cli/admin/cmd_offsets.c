@@ -251,6 +251,7 @@ const struct stele_cli_command stele_cmd_topic_offsets = {
     .arguments = "TOPIC [TIME...]",
     .words_min = 1,
     .words_max = 1 + TIMES_MAX,
+    .only_reads_argument = true,
     .summary = "look up each partition's offsets by time",
     .details = "The offset at a time is that of the first record with that timestamp or a later one. A span is the "
                "difference between the offsets at two times, which is the number of records unless some were compacted "
@@ -354,6 +355,7 @@ static const struct stele_cli_option trim_options[] = {
     {.name = "--before",
      .value = "PLACE",
      .kind = STELE_CLI_PLACE,
+     .repeat = STELE_CLI_REPEAT_REFUSED,
      .at = offsetof(struct trim, before),
      .help = "the first record to keep: an offset (of one partition), a time, or end, which keeps none"},
     {.name = NULL},

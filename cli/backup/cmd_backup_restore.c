@@ -148,6 +148,7 @@ static const struct stele_cli_option options[] = {
     {.name = "--to",
      .value = "DIR",
      .kind = STELE_CLI_TEXT,
+     .repeat = STELE_CLI_REPEAT_REFUSED,
      .at = offsetof(struct line, dir),
      .help = "the new node's data directory, which must be empty or missing"},
     {.name = "--node-id",

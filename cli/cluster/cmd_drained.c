@@ -148,6 +148,7 @@ const struct stele_cli_command stele_cmd_node_check_drained = {
     .name = "node check-drained",
     .arguments = "[NODE]",
     .words_max = 1,
+    .only_reads_argument = true,
     .summary = "fail if a node still has replicas or a vote",
     .details = "Run it in a script before you remove a node for good. It succeeds after 'stele node decommission': the "
                "node has no replicas, is no voter and, from feature level 6 on, is cordoned. It changes nothing.",

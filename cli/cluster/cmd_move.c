@@ -182,14 +182,14 @@ static int run_move(const struct stele_cli *cli, void *line)
     return status;
 }
 
-#define NODE_OPTION(help_)                                                                                             \
+#define NODE_OPTION(repeat_, help_)                                                                                    \
     {                                                                                                                  \
-        .name = "-n", .alias = "--node", .value = "NODE", .kind = STELE_CLI_NUMBER,                                    \
+        .name = "-n", .alias = "--node", .value = "NODE", .kind = STELE_CLI_NUMBER, .repeat = (repeat_),               \
         .at = offsetof(struct move, node_id), .min = 0, .max = INT32_MAX, .help = (help_)                              \
     }
 
 static const struct stele_cli_option move_options[] = {
-    NODE_OPTION("the node (the bootstrap node; without an argument, all nodes)"),
+    NODE_OPTION(STELE_CLI_REPEAT_REFUSED, "the node (the bootstrap node; without an argument, all nodes)"),
     {.name = "--wait",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct move, is_wait),
@@ -248,7 +248,7 @@ static int run_replicas(const struct stele_cli *cli, void *line)
 }
 
 static const struct stele_cli_option replicas_options[] = {
-    NODE_OPTION("the node (the bootstrap node)"),
+    NODE_OPTION(STELE_CLI_REPEAT_WARNS, "the node (the bootstrap node)"),
     {.name = NULL},
 };
 

@@ -334,6 +334,7 @@ static const struct stele_cli_option reassign_options[] = {
      .synonym = "--reassignment-json-file",
      .value = "PLAN",
      .kind = STELE_CLI_TEXT,
+     .repeat = STELE_CLI_REPEAT_REFUSED,
      .at = offsetof(struct reassign, file),
      .help = "read Kafka's reassignment JSON, or a list of arguments, from this file; - is standard input"},
     {.name = "--cancel",

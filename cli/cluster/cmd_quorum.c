@@ -128,6 +128,7 @@ static const struct stele_cli_option alter_options[] = {
     {.name = "--directory-id",
      .value = "ID",
      .kind = STELE_CLI_TEXT,
+     .repeat = STELE_CLI_REPEAT_REFUSED,
      .at = offsetof(struct alter, directory_id),
      .help = "the node's directory id, as 'stele quorum status' shows it (its current one)"},
     {.name = NULL},

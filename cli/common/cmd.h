@@ -36,10 +36,10 @@ enum stele_cli_kind {
 
 /* What a second, different value does to an option that is no list (cli/repeats.h). */
 enum stele_cli_repeat {
-    STELE_CLI_REPEAT_BY_VALUE,   /* OVERRIDES for an amount or a format, such as MS, COUNT or SEP; otherwise REFUSED */
-    STELE_CLI_REPEAT_REFUSED,    /* wrong usage */
+    STELE_CLI_REPEAT_BY_VALUE,   /* OVERRIDES for an amount or a format, such as MS, COUNT or SEP; otherwise WARNS */
+    STELE_CLI_REPEAT_REFUSED,    /* wrong usage; only for an option that names what the command changes or deletes */
     STELE_CLI_REPEAT_OVERRIDES,  /* the last one applies, so that a shell alias can set a default */
-    STELE_CLI_REPEAT_WARNS,      /* the same with a warning, for a default that names something */
+    STELE_CLI_REPEAT_WARNS,      /* the same with a warning */
     STELE_CLI_REPEAT_RUNS_AGAIN, /* the command runs once for each value; TEXT or NODE, at most three per command */
 };
 
@@ -86,8 +86,9 @@ struct stele_cli_command {
     const char *name;      /* "topic create" */
     const char *arguments; /* "TOPIC [TIME...]"; "" for none */
     int words_min, words_max;
-    const char *summary; /* a line, small letter first, no full stop */
-    const char *details; /* paragraphs, an empty line between two; NULL for none */
+    bool only_reads_argument; /* so where an option such as --topic stands for it, a second one replaces the first */
+    const char *summary;      /* a line, small letter first, no full stop */
+    const char *details;      /* paragraphs, an empty line between two; NULL for none */
     const struct stele_cli_option *options;
     size_t line_bytes;   /* of the struct that a line is parsed into; */
     const void *initial; /* what it holds before, NULL for zeros */

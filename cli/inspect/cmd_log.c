@@ -204,6 +204,7 @@ const struct stele_cli_command stele_cmd_log_explain = {
     .arguments = "TOPIC[/PARTITION]",
     .words_min = 1,
     .words_max = 1,
+    .only_reads_argument = true,
     .summary = "show a partition's segments, why each rolled, and when it will be deleted",
     .details = "Shows the log's offsets, its segments, and its truncations, corrupt ranges, index rebuilds, rolls and "
                "deletions with their reasons. DELETE AT is an estimate from the current settings and rates. For a "

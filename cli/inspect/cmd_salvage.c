@@ -199,6 +199,7 @@ static const struct stele_cli_option options[] = {
     {.name = "--to",
      .value = "DIR",
      .kind = STELE_CLI_TEXT,
+     .repeat = STELE_CLI_REPEAT_REFUSED,
      .at = offsetof(struct line, output),
      .help = "the partition directory to create"},
     {.name = "--dry-run",

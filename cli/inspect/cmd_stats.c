@@ -400,6 +400,7 @@ const struct stele_cli_command stele_cmd_log_stats = {
     .name = "log stats",
     .arguments = "[TOPIC[/PARTITION]]",
     .words_max = 1,
+    .only_reads_argument = true,
     .summary = "show a topic's record, batch, segment and index sizes, roll reasons and growth",
     .details =
         "The node reads every batch header. Percentiles are upper bounds, rounded up to a power of two. Growth is "

@@ -93,6 +93,7 @@ void stele_bench_print(const struct stele_bench *bench, const struct stele_bench
      .alias = "-p",                                                                                                    \
      .value = "PARTITION",                                                                                             \
      .kind = STELE_CLI_NUMBER,                                                                                         \
+     .repeat = STELE_CLI_REPEAT_REFUSED,                                                                               \
      .at = offsetof(struct stele_bench, partition),                                                                    \
      .max = INT32_MAX,                                                                                                 \
      .help = "send every record to this partition (spread over all)"},                                                 \

@@ -241,6 +241,7 @@ const struct stele_cli_command stele_cmd_bench_consume = {
     .arguments = "TOPIC",
     .words_min = 1,
     .words_max = 1,
+    .only_reads_argument = true,
     .summary = "measure consume throughput and latency",
     .details = "Latency is the time for which the consumer waited for a record. With --rate it counts from the time at "
                "which the record was due, so a stall shows in every record that it delayed.",

@@ -340,6 +340,7 @@ static const struct stele_cli_option options[] = {
      .alias = "--partition",
      .value = "PARTITION",
      .kind = STELE_CLI_NUMBER,
+     .repeat = STELE_CLI_REPEAT_REFUSED,
      .at = offsetof(struct produce, partition),
      .max = INT32_MAX,
      .help = "send every record to this partition (by key, or spread over all)"},
@@ -364,7 +365,6 @@ static const struct stele_cli_option options[] = {
     {.name = "--timestamp",
      .value = "TIME",
      .kind = STELE_CLI_TEXT,
-     .repeat = STELE_CLI_REPEAT_WARNS,
      .at = offsetof(struct produce, time),
      .help = "the timestamp of every record: milliseconds since 1970, now, a span such as -1h, or a UTC date such as "
              "2024-05-01T12:00"},

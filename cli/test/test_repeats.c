@@ -101,6 +101,35 @@ static bool may_override_silently(const struct stele_cli_option *option)
                : is_among(option->value, option->kind == STELE_CLI_NUMBER ? amounts : texts);
 }
 
+/* Whether the option names what its command changes or deletes. */
+static bool must_refuse(const struct stele_cli_command *command, const struct stele_cli_option *option)
+{
+    static const char *const targets[] = {"backup restore --to",
+                                          "backup status --accept-loss",
+                                          "bench end-to-end --partition",
+                                          "bench produce --partition",
+                                          "log salvage --to",
+                                          "partition move -n",
+                                          "partition reassign --file",
+                                          "produce -p",
+                                          "quorum add --directory-id",
+                                          "quorum readmit --directory-id",
+                                          "quorum remove --directory-id",
+                                          "takeover apply --config",
+                                          "takeover finish --config",
+                                          "takeover give-back --config",
+                                          "takeover plan --to",
+                                          "takeover undo --config",
+                                          "topic trim --before",
+                                          "txn abort --partition",
+                                          "txn abort --start-offset",
+                                          "txn abort --topic",
+                                          NULL};
+    char name[128];
+    (void)snprintf(name, sizeof(name), "%s %s", command->name, option->name);
+    return is_among(name, targets);
+}
+
 static bool keeps_both(const struct parsed *parsed, const struct stele_cli_option *option, const void *base,
                        const char *one, const char *two)
 {
@@ -133,6 +162,8 @@ static void check_option(const struct stele_cli_command *command, const struct s
     else
         (void)snprintf(text, sizeof(text), "%s --help %s %s %s %s", command->name, option->name, one, other_name, two);
     parse(&parsed, text);
+    if (parsed.is_good == must_refuse(command, option))
+        fail_msg("'%s' is %s: %s", text, parsed.is_good ? "accepted" : "refused", parsed.said);
     const bool tells = strstr(parsed.said, parsed.is_good ? "replaces the earlier" : "takes one value") != NULL;
     if (!tells && !(parsed.is_good && (may_override_silently(option) ||
                                        keeps_both(&parsed, option, is_common ? &parsed.cli : parsed.line, one, two))))
@@ -166,7 +197,7 @@ static void test_arguments_as_options(void **state)
     } cases[] = {{"produce -t a --topic b", 0},
                  {"produce -t a -t a", 1},
                  {"produce -t a file", 2},
-                 {"topic offsets --topic a --topic now", 0},
+                 {"topic offsets --topic a --topic now", 1},
                  {"topic create --topic a", 1},
                  {"topic create --topic a --topic b", 0},
                  {"group reset-offsets --group a --group b", 0},
@@ -183,6 +214,19 @@ static void test_arguments_as_options(void **state)
     }
 }
 
+static void test_the_last_argument_applies_where_it_is_only_read(void **state)
+{
+    static struct parsed parsed;
+    (void)state;
+    parse(&parsed, "topic offsets --topic a now --topic b");
+    const struct stele_cli_words *words = parsed.line;
+    assert_true(parsed.is_good && words->count == 2);
+    assert_string_equal(words->items[0], "b");
+    assert_string_equal(words->items[1], "now");
+    assert_string_equal(parsed.said, "stele: warning: --topic b replaces the earlier --topic a\n");
+    release(&parsed);
+}
+
 static void test_overriding_an_alias(void **state)
 {
     static struct parsed parsed;
@@ -196,6 +240,9 @@ static void test_overriding_an_alias(void **state)
     assert_true(parsed.is_good);
     assert_string_equal(parsed.said, "stele: warning: -b b:1 replaces the earlier -b a:1\n");
     assert_string_equal(parsed.cli.bootstrap, "b:1");
+    release(&parsed);
+    parse(&parsed, "node status --node 1 --node 2");
+    assert_true(parsed.is_good && parsed.cli.node_id == 2);
     release(&parsed);
 }
 
@@ -227,6 +274,7 @@ static void test_running_again(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_every_option), cmocka_unit_test(test_arguments_as_options),
+                                       cmocka_unit_test(test_the_last_argument_applies_where_it_is_only_read),
                                        cmocka_unit_test(test_overriding_an_alias),
                                        cmocka_unit_test(test_running_again)};
     return cmocka_run_group_tests(tests, NULL, NULL);

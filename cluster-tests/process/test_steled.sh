@@ -32,8 +32,8 @@ exits() { # CODE TEXT COMMAND...: fails like that
 refused "nearest is 'log.retention.ms'" "$bin/steled" --set log.retention.mss=1
 refused "between" "$bin/steled" --set num.io.threads=0
 refused 'x1b\[2J.xc2.x9b' "$bin/steled" --set $'num.io.threads=a\e[2J\xc2\x9b'
-exits 2 "is given as 'a' and as 'b'" "$bin/steled" --check --data a --data b
-exits 2 "with commas between" "$bin/steled" --listen 127.0.0.1:1 --check --listen 127.0.0.1:2
+exits 0 "b replaces the earlier --data a; .* with commas" "$bin/steled" --check --data a --data b
+exits 0 "replaces the earlier --listen 127.0.0.1:1;" "$bin/steled" --listen 127.0.0.1:1 --check --listen 127.0.0.1:2
 [ -z "$("$bin/steled" --check --data a --data a 2>&1)" ] || die "the same --data twice is not accepted"
 [[ $("$bin/steled" --check --data a --set log.dirs=b 2>&1) == *"replaces the earlier --data a" ]] || die "--data is dropped"
 [[ $("$bin/steled" --check --node 1 --node 2 2>&1) == *"replaces the earlier --node 1"* ]] || die "--node is dropped"
