@@ -1,6 +1,6 @@
 /* mirror: create, alter, pause, resume, delete. */
 #include "base/err.h"
-#include "cli/mirror/mirror_lists.h"
+#include "cli/mirror/mirror_line.h"
 
 struct definition {
     struct stele_setting settings[10];
@@ -83,15 +83,10 @@ static int create(struct mirror_command *command)
     take_definition(command->line, &definition);
     if (command->line->is_fail_back)
         return stele_mirror_fail_back(command, definition.settings);
-    struct stele_result result =
-        stele_mirror_create(command->client, command->name, definition.settings, STELE_MIRROR_DRY_RUN, &outcome);
-    int status = result.code == 0 ? stele_mirror_check_names(command, outcome) : STELE_CLI_DONE;
-    if (result.code == 0 && status == STELE_CLI_DONE && !command->line->is_dry_run) {
-        stele_mirror_outcome_free(outcome);
-        result = stele_mirror_create(command->client, command->name, definition.settings, 0, &outcome);
-    }
-    if (status == STELE_CLI_DONE)
-        status = stele_mirror_command_report(command, &result, outcome);
+    const struct stele_result result =
+        stele_mirror_create(command->client, command->name, definition.settings,
+                            command->line->is_dry_run ? STELE_MIRROR_DRY_RUN : 0, &outcome);
+    int status = stele_mirror_command_report(command, &result, outcome);
     if (status == STELE_CLI_DONE)
         status = say_created(command, outcome);
     stele_mirror_outcome_free(outcome);
@@ -125,7 +120,7 @@ static int run_create(const struct stele_cli *cli, void *arg)
         MIRROR_OPTION("--exclude-groups", "REGEX", STELE_CLI_SET, excluded_group_values,                               \
                       "leave out these groups, given as for --topics; '' for none"),                                   \
         MIRROR_FLAG("--allow-missing", allows_missing,                                                                 \
-                    "accept names of topics and groups that the source lacks so far"),                                 \
+                    "has no effect: a name that the source lacks only gets a warning"),                                \
         MIRROR_OPTION("--source-config", "CONFIG", STELE_CLI_TEXT, source_config,                                      \
                       "the name of a client properties file in every node's mirror.config.dir, for TLS and SASL"),     \
         {.name = "--throttle",                                                                                         \
@@ -155,8 +150,8 @@ const struct stele_cli_command stele_cmd_mirror_create = {
         "The nodes connect to the source, which must be Kafka 3.1 or later, or Stele. They only read it. New "
         "topics and partitions, topic configs and group offsets follow within seconds. A mirrored topic can be "
         "read, and refuses writes until 'stele mirror promote'. A topic that exists here already is refused.\n\n"
-        "A name in a list must exist at the source, unless --allow-missing is given. A pattern that matches nothing "
-        "gets a warning. If a topic cannot be created, the mirror copies the others, and the exit code is 1.\n\n"
+        "A name or a pattern that matches nothing at the source gets a warning. If a topic cannot be created, the "
+        "mirror copies the others, and the exit code is 1.\n\n"
         "Use --fail-back on the old source after a failover or a promotion between two Stele clusters. It closes "
         "the existing topics for writes, and truncates the records that the new source never got. It lists them "
         "and asks first. If it is interrupted, run it again.",
@@ -190,22 +185,19 @@ static int change(struct mirror_command *command, const struct stele_setting *se
 }
 
 /* Groups can be chosen without the source, so then only a dry run names their items, and it may fail. */
-static int check_lists(struct mirror_command *command, const struct stele_setting *settings)
+static int check_groups(struct mirror_command *command, const struct stele_setting *settings)
 {
     struct stele_mirror_outcome *plan = NULL;
-    const bool is_final = command->line->is_dry_run || changes_topics(command->line);
     const struct stele_result result =
         stele_mirror_alter(command->client, command->name, settings, STELE_MIRROR_DRY_RUN, &plan);
     int status = STELE_CLI_DONE;
     if (result.code == 0)
-        status = stele_mirror_check_names(command, plan);
-    else if (is_final || (result.code != STELE_BROKER_NOT_AVAILABLE && result.code != STELE_REQUEST_TIMED_OUT &&
-                          result.code != STELE_INVALID_CONFIG))
+        stele_mirror_command_warn(command, plan);
+    else if (result.code != STELE_BROKER_NOT_AVAILABLE && result.code != STELE_REQUEST_TIMED_OUT &&
+             result.code != STELE_INVALID_CONFIG)
         status = stele_mirror_command_report(command, &result, plan);
     else
         (void)stele_cli_fail(command->cli, status, "warning: the groups cannot be checked: %s", result.text);
-    if (result.code == 0 && status == STELE_CLI_DONE && !is_final)
-        stele_mirror_command_warn(command, plan);
     stele_mirror_outcome_free(plan);
     return status;
 }
@@ -215,8 +207,9 @@ static int alter(struct mirror_command *command)
     struct definition definition;
     const struct mirror_line *line = command->line;
     take_definition(line, &definition);
-    const bool has_lists = changes_topics(line) || line->groups != NULL || line->excluded_groups != NULL;
-    const int status = has_lists ? check_lists(command, definition.settings) : STELE_CLI_DONE;
+    const bool needs_check =
+        !line->is_dry_run && !changes_topics(line) && (line->groups != NULL || line->excluded_groups != NULL);
+    const int status = needs_check ? check_groups(command, definition.settings) : STELE_CLI_DONE;
     return status == STELE_CLI_DONE ? change(command, definition.settings, "changed") : status;
 }
 

@@ -1,5 +1,5 @@
 /* The commands that give up records: mirror truncate, and mirror create --fail-back. */
-#include "cli/mirror/mirror_lists.h"
+#include "cli/mirror/mirror_line.h"
 #include "cli/mirror/mirror_prompt.h"
 
 #include <string.h>
@@ -229,9 +229,7 @@ int stele_mirror_fail_back(struct mirror_command *command, const struct stele_se
     struct stele_mirror_outcome *plan = NULL;
     const struct stele_result result = stele_mirror_create(command->client, command->name, settings,
                                                            STELE_MIRROR_FAIL_BACK | STELE_MIRROR_DRY_RUN, &plan);
-    int status = result.code == 0 ? stele_mirror_check_names(command, plan) : STELE_CLI_DONE;
-    if (status == STELE_CLI_DONE)
-        status = stele_mirror_command_report(command, &result, plan);
+    int status = stele_mirror_command_report(command, &result, plan);
     if (status == STELE_CLI_DONE)
         view_plan(command, plan);
     if (status == STELE_CLI_DONE && line->is_dry_run)

@@ -131,8 +131,9 @@ int stele_mirror_command_fail(const struct mirror_command *command, const struct
     return stele_cli_report(command->cli, result);
 }
 
-void stele_mirror_command_record(struct mirror_command *command, const char *error,
-                                 const struct stele_mirror_outcome *outcome)
+/* Replaces the document with the outcome. `error` may be NULL. */
+static void record_outcome(struct mirror_command *command, const char *error,
+                           const struct stele_mirror_outcome *outcome)
 {
     struct stele_document *document = &command->document;
     stele_document_deinit(document);
@@ -155,7 +156,7 @@ int stele_mirror_command_report(struct mirror_command *command, const struct ste
     int shown = 0;
     if (outcome == NULL)
         return stele_cli_report(command->cli, result);
-    stele_mirror_command_record(command, result->code != 0 ? result->text : NULL, outcome);
+    record_outcome(command, result->code != 0 ? result->text : NULL, outcome);
     stele_mirror_command_warn(command, outcome);
     const int status = stele_mirror_command_fail(command, result);
     for (size_t i = 0; result->code != 0 && i < outcome->topic_count && shown < CAUSES_MAX; i++) {

@@ -64,9 +64,6 @@ __attribute__((format(printf, 2, 3))) void stele_mirror_command_say(const struct
                                                                     const char *format, ...);
 /** Like stele_cli_report, but the exit code says that no node responded only if that is so, and not of the source. */
 int stele_mirror_command_fail(const struct mirror_command *command, const struct stele_result *result);
-/** Replaces the document with the outcome. `error` may be NULL. */
-void stele_mirror_command_record(struct mirror_command *command, const char *error,
-                                 const struct stele_mirror_outcome *outcome);
 /** Prints the outcome's warnings on standard error. */
 void stele_mirror_command_warn(const struct mirror_command *command, const struct stele_mirror_outcome *outcome);
 /** Replaces the document with the outcome, if there is one. Prints its warnings and a refusal with its causes on

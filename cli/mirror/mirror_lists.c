@@ -135,64 +135,14 @@ int stele_mirror_select_topics(struct mirror_command *command, const struct stel
 
 /* Names that match nothing */
 
-static const struct list_option {
-    const char *setting, *option;
-    size_t at;
-} list_options[] = {{"topics", "--topics", offsetof(struct mirror_line, topic_values)},
-                    {"groups", "--groups", offsetof(struct mirror_line, group_values)},
-                    {"exclude.topics", "--exclude-topics", offsetof(struct mirror_line, excluded_topic_values)},
-                    {"exclude.groups", "--exclude-groups", offsetof(struct mirror_line, excluded_group_values)}};
-
-static const struct list_option *list_option_of(const char *setting)
-{
-    size_t at = 0;
-    while (at + 1 < STELE_ARRAY_LEN(list_options) && strcmp(list_options[at].setting, setting) != 0)
-        at++;
-    return &list_options[at];
-}
-
 const char *stele_mirror_option_of(const char *setting)
 {
-    return list_option_of(setting)->option;
-}
-
-static bool spells(struct item item, const char *name)
-{
-    for (int i = 0; i < item.bytes; i++) {
-        i += item.at[i] == '\\' && i + 1 < item.bytes;
-        if (*name++ != item.at[i])
-            return false;
-    }
-    return *name == 0;
-}
-
-static bool is_listed_name(const struct mirror_line *line, const struct stele_mirror_unmatched *unmatched)
-{
-    const struct stele_cli_list *values = (const void *)((const char *)line + list_option_of(unmatched->setting)->at);
-    struct cursor cursor = {.value = values->items};
-    for (struct item item; unmatched->is_name && take_item(&cursor, &item);) {
-        if (spells(item, unmatched->text))
-            return true;
-    }
-    return false;
-}
-
-int stele_mirror_check_names(struct mirror_command *command, const struct stele_mirror_outcome *plan)
-{
-    static const char way_out[] = "nothing was changed. Correct each name, or give --allow-missing if it will exist "
-                                  "later. The source hides what the mirror's user may not describe";
-    size_t count = 0;
-    for (size_t i = 0; i < plan->unmatched_count && !command->line->allows_missing; i++) {
-        const struct stele_mirror_unmatched *unmatched = plan->unmatched[i];
-        if (!is_listed_name(command->line, unmatched))
-            continue;
-        (void)stele_cli_fail(command->cli, STELE_CLI_MISSING, "%s: the source has no %s '%s'",
-                             stele_mirror_option_of(unmatched->setting),
-                             strstr(unmatched->setting, "groups") != NULL ? "group" : "topic", unmatched->text);
-        count++;
-    }
-    if (count == 0)
-        return STELE_CLI_DONE;
-    stele_mirror_command_record(command, way_out, plan);
-    return stele_cli_fail(command->cli, STELE_CLI_MISSING, "%s", way_out);
+    static const char *const options[][2] = {{"topics", "--topics"},
+                                             {"groups", "--groups"},
+                                             {"exclude.topics", "--exclude-topics"},
+                                             {"exclude.groups", "--exclude-groups"}};
+    size_t at = 0;
+    while (at + 1 < STELE_ARRAY_LEN(options) && strcmp(options[at][0], setting) != 0)
+        at++;
+    return options[at][1];
 }

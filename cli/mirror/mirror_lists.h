@@ -11,9 +11,6 @@ int stele_mirror_join_list(const struct stele_cli *cli, const char *option, cons
 /** Sets `command->topics` to the topics of `mirror` that --topics selects, and borrows their names. Every item must
  * match one. Returns the exit code. */
 int stele_mirror_select_topics(struct mirror_command *command, const struct stele_mirror_description *mirror);
-/** Fails if a name in a list of the command matches nothing at the source, unless --allow-missing is given. A pattern
- * is no reason, even one like 'a|b', because it may be meant for later topics. Returns the exit code. */
-int stele_mirror_check_names(struct mirror_command *command, const struct stele_mirror_outcome *plan);
 /** The option for a setting of struct stele_mirror_unmatched. */
 const char *stele_mirror_option_of(const char *setting);
 

@@ -35,27 +35,25 @@ export STELE_BOOTSTRAP=$b
 run 2 mirror create m --from "$a, SSL://$a" --topics orders
 said --source-config
 create=(mirror create m --from "PLAINTEXT://$a")
-for dry_run in --dry-run ''; do
-    run 3 "${create[@]}" --topics orders,paymnets --groups 'my ap' --exclude tmp.1 ${dry_run:+"$dry_run"}
-    said "--topics: the source has no topic 'paymnets'"
-    said "--groups: the source has no group 'my ap'"
-    said "--exclude-topics: the source has no topic 'tmp.1'"
-    said --allow-missing
-done
+run 0 "${create[@]}" --topics orders,paymnets --groups 'my ap' --exclude tmp.1 --dry-run
+said "warning: no topic of the source matches the item 'paymnets'"
+said "warning: no group of the source matches the item 'my ap'"
+said "'tmp.1'"
 run 3 mirror status m
-run 0 "${create[@]}" --topics 'orders|paymnets' --dry-run
+run 0 "${create[@]}" --topics 'orders|paymnets' --dry-run --allow-missing
 said "warning: no topic of the source matches the item 'paymnets'"
 said REPLICAS
 
-run 0 "${create[@]}" --topics orders --topics 'pay.*,tmp-.*,later' --exclude-topics 'tmp-.*' --allow-missing \
+run 0 "${create[@]}" --topics orders --topics 'pay.*,tmp-.*,later' --exclude-topics 'tmp-.*' \
     --groups münchen.1 --groups '\Qa+(b,c\E,my app'
 said 'copies 2 topics'
+said "warning: no topic of the source matches the item 'later'"
 await_status "Nothing at the source matches the item 'later' of --topics"
 run 6 doctor
 said "topic 'later'"
-run 3 mirror alter m --groups 'my app,nobody'
-said "no group 'nobody'"
-run 0 mirror alter m --topics 'orders,payments,tmp-.*'
+run 0 mirror alter m --groups münchen.1 --groups '\Qa+(b,c\E,my app,nobody'
+said "warning: no group of the source matches the item 'nobody'"
+run 0 mirror alter m --topics 'orders,payments,tmp-.*' --groups 'münchen.1,\Qa+(b,c\E,my app'
 run 0 mirror verify m --topics orders --topics payments
 said 'in 4 partitions'
 run 3 group describe münchenx1
