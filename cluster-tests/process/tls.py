@@ -157,19 +157,19 @@ def rejections(cluster: Cluster) -> None:
     assert "security.protocol" in run("kcat", "-L", "-m", 1, "-b", at["open"], check=False).stderr
 
 
-def check_refuses_what_a_reload_refuses(cluster: Cluster) -> None:
+def start_warns_of_what_a_reload_refuses(cluster: Cluster) -> None:
     ours, theirs = cluster.authority, Authority(cluster.work / "other", "Other CA")
     common = [cluster.steled, "--data", cluster.work / "unused", "--listen", "SSL://127.0.0.1:1"]
     common += ["--set", f"ssl.truststore.location={ours.path}", "--set", "ssl.client.auth=required"]
     peers = ["--peers", "127.0.0.1:1,127.0.0.1:2,127.0.0.1:3"]
-    for issued, text, code_alone in [
-        (ours.issue("server", ["127.0.0.1"], usage="serverAuth"), "serverAuth and clientAuth", 0),
-        (theirs.issue("stranger", ["127.0.0.1"], usage="serverAuth"), "serverAuth and clientAuth", 0),
-        (ours.issue("old", ["127.0.0.1"], days=-1), "or an issuer, expired at", 2),
+    for issued, text in [
+        (ours.issue("server", ["127.0.0.1"], usage="serverAuth"), "serverAuth and clientAuth"),
+        (theirs.issue("stranger", ["127.0.0.1"], usage="serverAuth"), "serverAuth and clientAuth"),
+        (ours.issue("old", ["127.0.0.1"], days=-1), "or an issuer, expired at"),
     ]:
-        for words, code in (peers, 2), ([*peers, "--check"], 2), (["--check"], code_alone):
-            done = run(*common, "--set", f"ssl.keystore.location={issued.keystore}", *words, check=False)
-            assert done.returncode == code and text in done.stderr, done
+        for words in peers, []:
+            done = run(*common, "--set", f"ssl.keystore.location={issued.keystore}", *words, "--check")
+            assert text in done.stderr, done
 
 
 def each_node_trusts_only_the_other(cluster: Cluster) -> None:
@@ -211,7 +211,7 @@ def files(cluster: Cluster) -> None:
         done = run(cluster.steled, "--check", "--listen", "SSL://127.0.0.1:1", *words, check=False)
         assert done.returncode == 2 and text in done.stderr and "hunter" not in done.stderr, done
 
-    check_refuses_what_a_reload_refuses(cluster)
+    start_warns_of_what_a_reload_refuses(cluster)
 
     node.listener = "SSL"
     node.settings |= apart | {"ssl.key.password": "hunter2", "http.ssl.enable": "true"}

@@ -143,8 +143,8 @@ static void check_certificate_names(struct stele_node_config *config, const stru
     }
 }
 
-/* What a reload refuses. A start goes on if the certificate keeps only some clients out, because the node's other
- * listeners and its replicas still work, and a renewed file needs no restart. */
+/* What a reload refuses. A start only warns: a bad certificate lets nobody in, the node's other listeners may work, and
+ * a renewed file needs no restart. */
 static void check_certificates(struct stele_node_config *config, const struct stele_listeners *listeners,
                                const struct stele_node_tls *tls)
 {
@@ -158,15 +158,11 @@ static void check_certificates(struct stele_node_config *config, const struct st
         const char *name = i < listeners->count ? listeners->items[i].name : STELE_HTTP_SCOPE;
         const bool is_for_peers = has_peers && own == stele_node_tls_of_peers(tls);
         if (own != NULL && stele_tls_check_dates(own, &error) != STELE_OK)
-            stele_config_report(config, is_for_peers || config->is_check ? STELE_LEVEL_ERROR : STELE_LEVEL_WARN, NULL,
-                                "listener %s: %s", name, error.text);
-        /* A single node without a truststore has nothing to compare its certificate with. An unknown CA is no proof
-         * either, because each node may trust only the CAs of the others. */
+            stele_config_report(config, STELE_LEVEL_WARN, NULL, "listener %s: %s", name, error.text);
+        /* A single node without a truststore has nothing to compare its certificate with. */
         if (own != NULL && (is_for_peers || stele_tls_has_truststore(own)) &&
             stele_tls_check_trust(own, &error) != STELE_OK)
-            stele_config_report(config,
-                                is_for_peers && stele_tls_lacks_usage(own) ? STELE_LEVEL_ERROR : STELE_LEVEL_WARN, NULL,
-                                "listener %s: %s", name, error.text);
+            stele_config_report(config, STELE_LEVEL_WARN, NULL, "listener %s: %s", name, error.text);
     }
 }
 

@@ -65,10 +65,12 @@ static bool is_empty_and_writable(const char *path)
     return is_empty;
 }
 
-/* -1: none. Data in two places is an error. */
-static int place_with_data(const struct places *places)
+/* -1: none. Release 0.5 served `former_default` whatever the other places held, so data there wins. Otherwise data in
+ * two places is an error. */
+static int place_with_data(const struct places *places, int former_default)
 {
-    int found = -1;
+    const bool is_settled = stele_config__holds_data(places->paths[former_default]);
+    int found = is_settled ? former_default : -1;
     for (int place = 0; place < PLACES; place++) {
         const char *path = places->paths[place];
         if (!stele_config__holds_data(path))
@@ -76,9 +78,9 @@ static int place_with_data(const struct places *places)
         if (found < 0)
             found = place;
         else if (STELE_GUARD(485) && !is_same_dir(path, places->paths[found]))
-            stele_config_report(places->config, STELE_LEVEL_ERROR, NULL,
-                                "both %s and %s hold a node's data: set KAFKA_LOG_DIRS to the one to use",
-                                places->paths[found], path);
+            stele_config_report(places->config, is_settled ? STELE_LEVEL_WARN : STELE_LEVEL_ERROR, NULL,
+                                "both %s and %s hold a node's data%s: set KAFKA_LOG_DIRS to the one to use",
+                                places->paths[found], path, is_settled ? ", and only the first is served" : "");
     }
     return found;
 }
@@ -152,14 +154,15 @@ void stele_config__choose_image_dir(struct stele_node_config *config, bool has_s
                                     stele_config__origin(config, "log.dirs"));
         return;
     }
-    int place = STELE_GUARD(486) ? place_with_data(&places) : -1;
+    const int former_default = has_settings ? WITH_SETTINGS : WITHOUT_SETTINGS;
+    int place = STELE_GUARD(486) ? place_with_data(&places, former_default) : -1;
     if (place > VOLUME && !is_on_volume(&places, places.paths[place]))
         stele_config_report(config, STELE_LEVEL_WARN, NULL,
                             "using the data in %s, which is not a volume, so a new container may start without it: "
                             "stop the node and move the files to a volume on %s",
                             places.paths[place], places.paths[VOLUME]);
     if (place < 0)
-        place = place_for_new_node(&places, has_settings ? WITH_SETTINGS : WITHOUT_SETTINGS);
+        place = place_for_new_node(&places, former_default);
     if (place == VOLUME)
         warn_of_dirs_without_volume(&places, places.paths[VOLUME], NULL);
     stele_config_take(config, "log.dirs", places.paths[place], STELE_ORIGIN_OF_IMAGE);

@@ -692,12 +692,15 @@ static void test_image_finds_data_of_release_0_5(void **state)
     assert_image_uses("KAFKA_NODE_ID=1", "root/tmp/kafka-logs");
     assert_string_equal(reports, "");
     assert_int_equal(symlink("kafka-logs", "root/tmp/kraft-combined-logs"), 0); /* as one volume in two places */
-    assert_image_uses("", "root/tmp/kafka-logs");
+    assert_image_uses("", "root/tmp/kraft-combined-logs");
+    assert_null(strstr(reports, "both"));
     assert_int_equal(unlink("root/tmp/kraft-combined-logs"), 0);
 
     create(VOLUME "/meta.properties");
     assert_int_equal(load_in(true, "", ""), 1);
     assert_reported("both " VOLUME " and root/tmp/kafka-logs hold a node's data: set KAFKA_LOG_DIRS");
+    assert_image_uses("KAFKA_NODE_ID=1", "root/tmp/kafka-logs"); /* as release 0.5 did with these variables */
+    assert_reported("WARN both root/tmp/kafka-logs and " VOLUME " hold a node's data, and only the first is served");
     assert_image_uses("KAFKA_LOG_DIRS=" VOLUME "/", VOLUME "/");
     assert_string_equal(reports, "WARN environment variable KAFKA_LOG_DIRS: root/tmp/kafka-logs holds a node's data, "
                                  "which is not served because log.dirs does not name it\n");

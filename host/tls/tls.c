@@ -180,11 +180,6 @@ static enum stele_err check_trust(const struct stele_tls_options *options, const
                            options->certificate.path, X509_verify_cert_error_string(loaded->own_verdict));
 }
 
-bool stele_tls_lacks_usage(const struct stele_tls *tls)
-{
-    return tls->loaded.lacks_usage;
-}
-
 enum stele_err stele_tls_check_dates(const struct stele_tls *tls, struct stele_error *error)
 {
     return check_dates(&tls->options, &tls->loaded, error);

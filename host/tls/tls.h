@@ -55,8 +55,6 @@ struct stele_tls_status stele_tls_status(struct stele_tls *tls);
  * another thread may reload it. */
 bool stele_tls_name_warning(const struct stele_tls *tls, struct stele_error *out_warning);
 bool stele_tls_has_truststore(const struct stele_tls *tls);
-/** Whether peers would reject the certificate for its key usages, whichever CAs they trust. */
-bool stele_tls_lacks_usage(const struct stele_tls *tls);
 
 /* Two of the checks of a reload, for the files that are loaded. Not while another thread may reload them.
  * Errors: INVALID_CONFIG. */
