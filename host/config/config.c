@@ -8,6 +8,7 @@
 #include "node/core/setting_warnings.h"
 #include "node/core/settings.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -49,14 +50,19 @@ enum stele_err stele_config__set(struct stele_node_config *config, struct stele_
 }
 
 /* A value that an earlier release accepted must not stop a node that is upgraded. Release 0.5 took a num.partitions up
- * to 100,000, and release 0.4 ignored any value of the others. */
+ * to 100,000, and release 0.4 or 0.5 ignored any value of the others. */
 static bool tolerates_bad_value(const char *name, const char *value)
 {
-    static const char prefix[] = "transaction.state.log.";
+    static const char *const once_ignored[] = {"transaction.state.log.*",        "transaction.max.timeout.ms",
+                                               "transactional.id.expiration.ms", "group.share.*",
+                                               "controller.quorum.*.ms",         "log.remote.copy.lag.*"};
     if (strcmp(name, "num.partitions") == 0)
         return strtoll(value, NULL, 10) > STELE_PARTITIONS_MAX && strtoll(value, NULL, 10) <= 100000;
-    return strncmp(name, prefix, sizeof(prefix) - 1) == 0 || strcmp(name, "transaction.max.timeout.ms") == 0 ||
-           strcmp(name, "transactional.id.expiration.ms") == 0;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(once_ignored); i++) {
+        if (fnmatch(once_ignored[i], name, 0) == 0)
+            return true;
+    }
+    return false;
 }
 
 static bool is_kafka_list(const char *name)
