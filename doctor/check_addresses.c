@@ -75,10 +75,28 @@ static void report_no_listener(struct stele_survey *survey, const struct stele_m
             stele_rule_quote(survey, stele_rule_text(survey, "listeners=USUAL_LISTENERS,%s://HOST:PORT", name))));
 }
 
+/* Clients need no address of a node that has no replicas and gets none, such as a dedicated controller. */
+static bool may_lead(const struct stele_survey *survey, const struct stele_member *member)
+{
+    for (size_t i = 0; i < survey->topic_count; i++) {
+        for (size_t k = 0; k < survey->topics[i]->partition_count; k++) {
+            const struct stele_described_partition *partition = &survey->topics[i]->partitions[k];
+            for (size_t at = 0; at < partition->replica_count; at++) {
+                if (partition->replicas[at] == member->id)
+                    return true;
+            }
+        }
+    }
+    return !member->registration->is_cordoned;
+}
+
 static void check_member(struct stele_survey *survey, const struct stele_member *member)
 {
     const struct stele_doctor_endpoint *endpoint = member->endpoint;
-    if (stele_doctor_advertised(survey->facts, member->registration) == NULL)
+    const bool has_listener = stele_doctor_advertised(survey->facts, member->registration) != NULL;
+    if (!has_listener && !may_lead(survey, member))
+        return;
+    if (!has_listener)
         report_no_listener(survey, member);
     else if (endpoint == NULL)
         stele_rule_skip(survey, STELE_CHECK_ADDRESSES, "the address of node %d, which was not tried", (int)member->id);

@@ -106,6 +106,18 @@ static void report_fenced(struct stele_survey *survey, const struct stele_member
                    "cluster status");
 }
 
+static void skip_status(struct stele_survey *survey, const struct stele_member *member)
+{
+    const struct stele_doctor_facts *facts = survey->facts;
+    const bool lacks_listener = member->node == NULL && member->registration != NULL && facts->listener != NULL &&
+                                stele_doctor_advertised(facts, member->registration) == NULL;
+    stele_rule_skip(
+        survey, STELE_CHECK_NODES, "the disks, limits, groups and segments of node %d, which %s", (int)member->id,
+        lacks_listener
+            ? stele_rule_text(survey, "has no listener %s; to check them, give its address with -b", facts->listener)
+            : "runs but reported no status");
+}
+
 static void check_versions(struct stele_survey *survey)
 {
     const char *first = survey->facts->nodes[0].hello->software_version, *list = "";
@@ -142,9 +154,7 @@ void stele_check_nodes(struct stele_survey *survey)
                  !stele_disk_hangs(node))
             report_fenced(survey, member);
         if (stele_member_is_up(member) && (node == NULL || node->status == NULL))
-            stele_rule_skip(survey, STELE_CHECK_NODES,
-                            "the disks, limits, groups and segments of node %d, which runs but reported no status",
-                            (int)member->id);
+            skip_status(survey, member);
     }
     check_versions(survey);
 }

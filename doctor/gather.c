@@ -722,6 +722,7 @@ enum stele_err stele_doctor_gather_new(struct stele_env *env, struct stele_net *
     gather->links.request_timeout_ms = gather->links.set_up_timeout_ms = timeout_ms;
     gather->links.backoff_ms = gather->links.backoff_max_ms = timeout_ms;
     gather->links.in_flight_max = IN_FLIGHT_MAX;
+    gather->links.has_scouts = true; /* to find the IP address of a host name that works, as clients do */
     gather->links.greeted = greeted;
     gather->facts = (struct stele_doctor_facts){.endpoints = gather->endpoints, .nodes = gather->nodes};
     gather->began_ms = now_ms(gather);

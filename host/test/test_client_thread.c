@@ -2,8 +2,10 @@
  * the slow application. */
 #include "base/test/support.h"
 #include "client/stele.h"
+#include "host/client/doctor_run.h"
 #include "host/net/tcp.h"
 #include "host/system/clock.h"
+#include "host/system/heap.h"
 
 #include <ftw.h>
 #include <netdb.h>
@@ -215,6 +217,17 @@ static void test_a_slow_name_blocks_nothing(void **state)
     assert_int_equal(sem_post(&slow_may_end), 0);
 }
 
+static void expect_doctor_to_reach(const char *bootstrap)
+{
+    struct stele_mem mem;
+    struct stele_report report;
+    stele_mem_init(&mem, stele_heap_source(), 0);
+    assert_ok(stele_doctor_run(
+        &(struct stele_doctor_options){.mem = &mem, .bootstrap = bootstrap, .timeout_ms = PATIENCE_MS}, &report));
+    assert_int_equal(report.nodes_responding, 1);
+    stele_report_deinit(&report);
+}
+
 static void test_a_name_whose_first_address_is_silent(void **state)
 {
     char bootstrap[128];
@@ -227,6 +240,7 @@ static void test_a_name_whose_first_address_is_silent(void **state)
     (void)snprintf(silent_port, sizeof(silent_port), "%d", (int)port);
     (void)snprintf(bootstrap, sizeof(bootstrap), "two.test%s", strchr(address, ':'));
     expect_node_at(bootstrap);
+    expect_doctor_to_reach(bootstrap);
     close(fd);
 }
 
