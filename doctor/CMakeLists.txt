@@ -21,6 +21,7 @@ stele_module(doctor
         check_tls.c
         check_transactions.c
         check_uploads.c
+        disk_faults.c
         facts.c
         finding.c
         gather.c

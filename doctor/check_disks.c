@@ -203,6 +203,29 @@ static void report_space(const struct disk *disk)
     add_fixes(disk, finding, &share, directory->is_full);
 }
 
+/* Advice about bytes cannot help here. */
+static void report_refusal(const struct disk *disk, const struct stele_disk_fault *fault)
+{
+    struct stele_survey *survey = disk->survey;
+    const struct stele_node_directory *directory = disk->directory;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_DISKS, "full", STELE_SEVERITY_CRITICAL, disk->node->id,
+                           "%s on node %d is full and takes no %s", directory->path, (int)disk->node->id,
+                           directory->is_full ? "records" : "new segments");
+    const struct stele_replica_health *most = NULL;
+    for (size_t i = 0; fault->cause == STELE_DISK_NO_INODES && i < disk->replica_count; i++) {
+        if (most == NULL || disk->replicas[i]->health->segments > most->segments)
+            most = disk->replicas[i]->health;
+    }
+    stele_rule_cause(survey, finding, "%s%s", stele_fault_cause(survey, fault),
+                     most == NULL
+                         ? ""
+                         : stele_rule_text(survey, " The partition with the most segments there is %s/%d, with %d.",
+                                           most->topic, (int)most->partition, (int)most->segments));
+    stele_rule_subject(survey, finding, directory->path);
+    stele_fault_fix(survey, finding, disk->node->id, directory, fault);
+}
+
 static void report_filling(const struct disk *disk, int64_t ms)
 {
     struct stele_survey *survey = disk->survey;
@@ -229,13 +252,18 @@ static void report_offline(const struct disk *disk)
     struct stele_finding *finding =
         stele_rule_finding(survey, STELE_CHECK_DISKS, "offline", STELE_SEVERITY_CRITICAL, disk->node->id,
                            "%s on node %d is offline", disk->directory->path, (int)disk->node->id);
-    stele_rule_cause(survey, finding,
-                     "A disk operation failed; the node's log names it. The node serves none of the %s.",
+    const struct stele_disk_fault *fault = stele_fault_of_directory(disk->directory);
+    stele_rule_cause(survey, finding, "%s The node serves none of the %s.",
+                     fault != NULL ? stele_fault_cause(survey, fault)
+                                   : "A disk operation failed; the node's log names it.",
                      stele_rule_count(survey, (size_t)stele_max_i64(disk->directory->partition_count, 0), "replica"));
     stele_rule_subject(survey, finding, disk->directory->path);
-    stele_rule_fix_restart(survey, finding, disk->node->id,
-                           "Repair or replace the disk and restart the node. It refills its replicas from the others.",
-                           "");
+    if (fault != NULL)
+        stele_fault_fix(survey, finding, disk->node->id, disk->directory, fault);
+    else
+        stele_rule_fix_restart(
+            survey, finding, disk->node->id,
+            "Repair or replace the disk and restart the node. It refills its replicas from the others.", "");
 }
 
 bool stele_disk_hangs(const struct stele_doctor_node *node)
@@ -314,10 +342,13 @@ static void check_disk(struct disk *disk)
     }
     disk->room_bytes = whole((double)directory->free_bytes - (double)directory->reserve_bytes);
     int64_t ms = directory->is_offline || directory->is_full || directory->free_bytes < 0 ? -1 : ms_until_full(disk);
+    const struct stele_disk_fault *refusal = stele_fault_of_space(directory);
     check_sync_time(disk);
     check_kafka_before(disk);
     if (directory->is_offline)
         report_offline(disk);
+    else if (refusal != NULL && (directory->is_full || refusal->cause == STELE_DISK_NO_INODES))
+        report_refusal(disk, refusal);
     else if (ms >= 0)
         report_filling(disk, ms);
     else if (directory->is_full || (directory->free_bytes >= 0 && disk->room_bytes < directory->reserve_bytes))

@@ -185,19 +185,45 @@ static bool is_refetching(const struct stele_survey *survey, const struct stele_
     return replica->is_open && partition != NULL && partition->leader_id >= 0 && partition->leader_id != node->id;
 }
 
+/* `explained` is one of the replicas whose cause the node knows; its `health` is NULL if there is none. */
+static void report_offline(struct stele_survey *survey, const struct stele_doctor_node *node,
+                           const struct affected *offline, struct stele_survey_replica explained)
+{
+    struct stele_finding *finding =
+        report(survey, node, offline, "offline", STELE_SEVERITY_WARNING, "cannot serve its replicas of");
+    if (explained.health != NULL) {
+        const struct stele_disk_fault *fault = stele_fault_of_replica(&explained);
+        stele_rule_cause(
+            survey, finding, "%s%s", stele_fault_cause(survey, fault),
+            offline->partitions.count > 1 ? " The node's log has the cause for each of the other partitions." : "");
+        stele_fault_fix(survey, finding, node->id, stele_survey_directory(&explained), fault);
+        return;
+    }
+    stele_rule_cause(
+        survey, finding,
+        "Their files cannot be read or written, or are in two log directories. The node's log names the files.");
+    stele_rule_fix_restart(
+        survey, finding, node->id,
+        "Check the disk and the files' owner, or keep one of two copies as the log says. Then restart the node.", "");
+}
+
 static void report_node(struct stele_survey *survey, const struct stele_doctor_node *node)
 {
     struct affected lost = {.first = NULL}, missing = lost, corrupt = lost, refetching = lost, offline = lost,
                     uncleanable = lost;
+    struct stele_survey_replica explained = {.node = node};
     for (size_t i = 0; i < node->replicas->replica_count; i++) {
         const struct stele_replica_health *replica = &node->replicas->replicas[i];
-        const struct stele_node_directory *directory =
-            stele_survey_directory(&(struct stele_survey_replica){.health = replica, .node = node});
+        const struct stele_survey_replica own = {.health = replica, .node = node};
+        const struct stele_node_directory *directory = stele_survey_directory(&own);
+        const bool is_offline = replica->is_offline && (directory == NULL || !directory->is_offline);
+        if (is_offline && explained.health == NULL && stele_fault_of_replica(&own) != NULL)
+            explained = own;
         if (replica->is_damaged && may_have_intact_copy(survey, replica))
             note(survey, is_refetching(survey, node, replica) ? &refetching : &corrupt, replica);
         else if (replica->is_damaged && salvaging_node(survey, replica) == node->id)
             note(survey, has_lost_files(replica) ? &missing : &lost, replica);
-        else if (replica->is_offline && (directory == NULL || !directory->is_offline))
+        else if (is_offline)
             note(survey, &offline, replica);
         else if (replica->is_uncleanable)
             note(survey, &uncleanable, replica);
@@ -225,17 +251,8 @@ static void report_node(struct stele_survey *survey, const struct stele_doctor_n
                        "Check the node's disk, and watch the lag. A replication throttle slows the refetch.",
                        "topic describe --under-replicated");
     }
-    if (offline.first != NULL) {
-        struct stele_finding *finding =
-            report(survey, node, &offline, "offline", STELE_SEVERITY_WARNING, "cannot serve its replicas of");
-        stele_rule_cause(
-            survey, finding,
-            "Their files cannot be read or written, or are in two log directories. The node's log names the files.");
-        stele_rule_fix_restart(
-            survey, finding, node->id,
-            "Check the disk and the files' owner, or keep one of two copies as the log says. Then restart the node.",
-            "");
-    }
+    if (offline.first != NULL)
+        report_offline(survey, node, &offline, explained);
     if (uncleanable.first != NULL) {
         struct stele_finding *finding =
             report(survey, node, &uncleanable, "compaction_fails", STELE_SEVERITY_WARNING, "fails to compact");

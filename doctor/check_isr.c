@@ -74,7 +74,13 @@ static void explain_running(struct stele_survey *survey, struct stele_finding *f
         stele_survey_replica(survey, topic, shown->partition->partition, member->id);
     const struct stele_node_directory *directory = replica != NULL ? stele_survey_directory(replica) : NULL;
     const char *throttled = stele_survey_override(shown->topic, "follower.replication.throttled.replicas");
-    if (directory != NULL && directory->is_full) {
+    const bool is_full = directory != NULL && directory->is_full;
+    const struct stele_disk_fault *fault = is_full ? stele_fault_of_space(directory) : stele_fault_of_replica(replica);
+    if (fault != NULL) {
+        stele_rule_cause(survey, finding, "%s %s", is_full ? "Its log directory is full." : "Its replica is offline.",
+                         stele_fault_cause(survey, fault));
+        stele_fault_fix(survey, finding, member->id, directory, fault);
+    } else if (is_full) {
         stele_rule_cause(survey, finding, "Its log directory %s is full.", directory->path);
         stele_rule_fix(
             survey, finding, STELE_FIX_ON_NODE,
@@ -148,11 +154,16 @@ static void report_offline(struct stele_survey *survey, const struct affected *o
             has_running = true;
             continue;
         }
-        down = stele_rule_join(
-            survey, down, stele_rule_text(survey, "node %d %s", (int)id, is_failed ? "has a disk error" : "is down"));
+        const struct stele_survey_replica *replica =
+            stele_survey_replica(survey, offline->topic->name, partition->partition, id);
+        const struct stele_disk_fault *fault = stele_fault_of_replica(replica);
+        const char *state = fault != NULL ? "cannot use its files" : is_failed ? "has a disk error" : "is down";
+        down = stele_rule_join(survey, down, stele_rule_text(survey, "node %d %s", (int)id, state));
         if (finding->fix_count == STELE_FIXES_MAX - 1)
             continue;
-        if (is_failed)
+        if (fault != NULL)
+            stele_fault_fix(survey, finding, id, stele_survey_directory(replica), fault);
+        else if (is_failed)
             stele_rule_fix_restart(survey, finding, id,
                                    stele_rule_text(survey, "Repair the disk of node %d and restart it.", (int)id), "");
         else

@@ -124,6 +124,21 @@ void stele_rule_skip_without_replicas(struct stele_survey *survey, enum stele_ch
 /** What happened at an endpoint, as the end of a sentence that begins with its address. */
 const char *stele_rule_failure(struct stele_survey *survey, const struct stele_doctor_endpoint *endpoint);
 
+/* disk_faults.c. A fault is NULL if its argument is, or if the node knows of no other cause than a failing disk or a
+ * lack of bytes. */
+
+/** Why the file system refuses writes. */
+const struct stele_disk_fault *stele_fault_of_space(const struct stele_node_directory *directory);
+/** Why an operation in the directory has failed. */
+const struct stele_disk_fault *stele_fault_of_directory(const struct stele_node_directory *directory);
+/** Why the replica is offline. */
+const struct stele_disk_fault *stele_fault_of_replica(const struct stele_survey_replica *replica);
+/** A whole sentence. */
+const char *stele_fault_cause(struct stele_survey *survey, const struct stele_disk_fault *fault);
+/** Adds one fix. `directory` may be NULL. */
+void stele_fault_fix(struct stele_survey *survey, struct stele_finding *finding, int32_t node_id,
+                     const struct stele_node_directory *directory, const struct stele_disk_fault *fault);
+
 /* The checks; each is in check_NAME.c. They run only if a node responded, and no_response only if none did. If the
  * user is denied, only `rights` runs. */
 

@@ -18,6 +18,7 @@ add_library(stele_host_client OBJECT
     net/tcp_tls_records.c
     system/clock.c
     system/crypto.c
+    system/denial.c
     system/heap.c
     system/jobs.c
     system/log_limits.c
@@ -64,6 +65,7 @@ stele_module(host
         config/mirror_clients.c
         disk/cache_id.c
         disk/dirty_files.c
+        disk/disk_faults.c
         disk/io_errors.c
         disk/map_guard.c
         disk/shared_file.c

@@ -9,6 +9,7 @@
 #include "host/config/mirror_clients.h"
 #include "host/disk/cache_id.h"
 #include "host/disk/dirty_files.h"
+#include "host/disk/disk_faults.h"
 #include "host/disk/io_watch.h"
 #include "host/disk/spare_space.h"
 #include "host/disk/sync_times.h"
@@ -367,12 +368,26 @@ static void node_open(void *arg)
                               majority_is_late, NULL, &wait);
 }
 
+/* The core takes every failed operation for a failing or a full disk, so a known cause replaces its advice. */
+static void say_why_it_ends(struct server *server, const char *verb, const struct stele_error *error)
+{
+    struct stele_io_failure failure;
+    char cause[STELE_FAILURE_TEXT_BYTES + 100], text[sizeof(cause) + 100];
+    const bool is_of_space = strstr(error->text, stele_err_text(STELE_NO_SPACE)) != NULL;
+    const bool is_known = (is_of_space || strstr(error->text, stele_err_text(STELE_IO)) != NULL) &&
+                          stele_disk_faults_of_first_dir(server->options->faults, is_of_space, &failure) &&
+                          stele_io_failure_text(&failure, cause)[0] != 0;
+    if (is_known)
+        (void)snprintf(text, sizeof(text), "the node cannot %s without its first log directory: %s", verb, cause);
+    say(server, STELE_LEVEL_ERROR, is_known ? text : error->text);
+}
+
 static void node_ready(void *arg, enum stele_err err, const struct stele_error *error)
 {
     struct server *server = arg;
     struct stele_env *env = stele_loop_env(server->shards[STELE_SHARD_CONTROL].loop);
     if (err != STELE_OK) {
-        say(server, STELE_LEVEL_ERROR, error->text);
+        say_why_it_ends(server, "start", error);
         bool is_usage = err == STELE_INVALID_ARGUMENT || err == STELE_INVALID_CONFIG;
         bool is_dir = err == STELE_LOCKED || err == STELE_FOREIGN || err == STELE_IO || err == STELE_CORRUPT ||
                       err == STELE_NO_SPACE || err == STELE_UNSUPPORTED_VERSION || err == STELE_NOT_FOUND;
@@ -401,7 +416,7 @@ static void node_stopped(void *arg, enum stele_err err)
 /* As a crash: nothing may be written after it. */
 static void node_fatal(void *arg, int exit_code, const struct stele_error *error)
 {
-    say(arg, STELE_LEVEL_ERROR, error->text);
+    say_why_it_ends(arg, "go on", error);
     stele_log_sink_flush(((struct server *)arg)->options->sink);
     _exit(exit_code);
 }
@@ -521,6 +536,14 @@ static void node_space_measured(void *arg, int dir, const char *path, int64_t fr
     struct server *server = arg;
     if (dir < SPARES_MAX)
         stele_spare_space_adjust(&server->spares[dir], path, free_bytes, reserve_bytes);
+    stele_disk_faults_measure(server->options->faults, dir);
+}
+
+static size_t node_disk_faults(void *arg, int dir, const char *partition, struct stele_arena *arena,
+                               const struct stele_disk_fault **out_faults)
+{
+    const struct server *server = arg;
+    return stele_disk_faults_describe(server->options->faults, dir, partition, arena, out_faults);
 }
 
 static void log_bucket(void *server, const char *text)
@@ -558,6 +581,7 @@ static bool make_node(struct server *server)
                                          .oldest_io_us = node_oldest_io_us,
                                          .sync_us = node_sync_us,
                                          .space_measured = node_space_measured,
+                                         .disk_faults = node_disk_faults,
                                          .control_blocked_ms = node_control_blocked_ms,
                                          .arg = server};
     server->control_io_us = stele_io_watch_own();
@@ -616,6 +640,23 @@ static enum stele_err make_console(struct server *server, const char *address)
     return server->console != NULL ? STELE_OK : STELE_NO_MEMORY;
 }
 
+/* Debian's installer maps a machine's own name to 127.0.1.1, so a node that listens on that name looks reachable and is
+ * not. */
+static void warn_of_loopback_name(struct server *server, const char *what, const char *host,
+                                  const struct stele_tcp_sockets *sockets)
+{
+    char bound[STELE_HOST_BYTES], text[2 * STELE_HOST_BYTES + 400];
+    if (stele_host_is_loopback(host) || strcasestr(host, "localhost") != NULL ||
+        !stele_tcp_sockets_are_loopback(sockets, bound))
+        return;
+    (void)snprintf(
+        text, sizeof(text),
+        "listener %.100s is bound only to the loopback address %s, to which %s resolves here, so no other machine "
+        "can reach it: correct the name in /etc/hosts, or listen on the machine's IP address or on 0.0.0.0",
+        what, bound, host);
+    say(server, STELE_LEVEL_WARN, text);
+}
+
 /* The port for machines that watch. What is wrong with it is told, and ends the start. */
 static bool start_http(struct server *server)
 {
@@ -647,7 +688,9 @@ static bool start_http(struct server *server)
         return false;
     }
     apply_budget(&server->shards[STELE_SHARD_CONTROL]);
-    char *colon = strrchr(address, ':');
+    char *colon = strrchr(address, ':'), host[STELE_HOST_BYTES];
+    if (stele_address_split(address, host, &(int32_t){0}) == STELE_OK)
+        warn_of_loopback_name(server, STELE_HTTP_SCOPE, host, &server->http_sockets);
     (void)snprintf(text, sizeof(text), "http port at %.*s:%d%s", (int)(colon - address), address, (int)port,
                    server->console != NULL ? ", with the web console" : "");
     say(server, STELE_LEVEL_INFO, text);
@@ -676,7 +719,8 @@ static enum stele_err take_addresses(struct server *server)
     const bool has_acls = stele_settings_text(server->options->settings, "authorizer.class.name")[0] != 0;
     for (int i = 0; i < server->listeners.count; i++) {
         const struct stele_listener *listener = &server->listeners.items[i];
-        if (stele_host_is_loopback(listener->host) || listener->has_sasl ||
+        warn_of_loopback_name(server, listener->name, listener->host, &server->sockets[i]);
+        if (stele_tcp_sockets_are_loopback(&server->sockets[i], address) || listener->has_sasl ||
             stele_node_tls_requires_certificate(server->tls, i))
             continue;
         stele_address_join(listener->host, listener->port, address);

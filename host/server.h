@@ -6,13 +6,15 @@
 #include "base/settings.h"
 #include "base/vfs.h"
 
+struct stele_disk_faults;
 struct stele_log_sink;
 
 struct stele_server_options {
     struct stele_mem *mem;
-    struct stele_vfs *vfs;           /* of host/disk/vfs_posix.h */
-    struct stele_settings *settings; /* of node/core/settings.h */
-    struct stele_log_sink *sink;     /* its level follows log.level */
+    struct stele_vfs *vfs;            /* of host/disk/vfs_posix.h */
+    struct stele_disk_faults *faults; /* in which the errors of `vfs` are noted */
+    struct stele_settings *settings;  /* of node/core/settings.h */
+    struct stele_log_sink *sink;      /* its level follows log.level */
     /* On the calling thread: connections are served at `addresses`, as the ready line of steled --help has them. */
     void (*ready)(void *arg, const char *addresses);
     void *arg;

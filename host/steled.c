@@ -108,6 +108,7 @@ struct steled {
     struct stele_settings *settings;
     struct stele_node_config config;   /* fills `settings` */
     const struct stele_log_sink *sink; /* while it serves */
+    struct stele_disk_faults *faults;  /* from then on */
     FILE *reports;                     /* of the configuration, until the log's format is known; may be NULL */
     char *reports_text;                /* of each: a digit for its level, its text and a zero byte */
     size_t reports_bytes;
@@ -371,9 +372,15 @@ static void tell_request_limit(const struct steled *steled, const struct stele_l
     stele_log_sink_line(sink, is_set ? STELE_LEVEL_WARN : STELE_LEVEL_INFO, text);
 }
 
-static void log_io_error(void *sink, const char *verb, const char *path, int number)
+static void log_io_error(void *arg, const char *verb, const char *path, int number)
 {
-    stele_io_errors_log(sink, verb, path, number);
+    const struct steled *steled = arg;
+    stele_io_errors_log(steled->sink, steled->faults, verb, path, number);
+}
+
+static void reword_event(void *faults, const struct stele_trace_event *event, char *inout_text, size_t bytes)
+{
+    stele_disk_faults_reword(faults, event, inout_text, bytes);
 }
 
 static int serve(struct steled *steled)
@@ -381,17 +388,23 @@ static int serve(struct steled *steled)
     static struct stele_log_output output; /* its thread can outlast this call */
     static struct stele_log_limits limits = {.lock = PTHREAD_MUTEX_INITIALIZER};
     static struct stele_log_sink sink = {.output = &output, .limits = &limits};
+    steled->faults = stele_disk_faults_new(&steled->mem, stele_settings_text(steled->settings, "log.dirs"));
+    if (steled->faults == NULL)
+        return fail(steled, STELE_EXIT_FAILED, "out of memory");
     struct stele_server_options options = {.mem = &steled->mem,
+                                           .faults = steled->faults,
                                            .vfs = steled->vfs,
                                            .settings = steled->settings,
                                            .sink = &sink,
                                            .ready = print_ready,
                                            .arg = steled};
     sink.level_min = level_at_start(steled);
+    sink.reword = reword_event;
+    sink.reword_arg = steled->faults;
     steled->sink = &sink;
     steled->ready_fd = -1;
     stele_log_output_init(&output, STDERR_FILENO);
-    stele_vfs_posix_on_error(steled->vfs, log_io_error, &sink);
+    stele_vfs_posix_on_error(steled->vfs, log_io_error, steled);
     steled->mem.block_overhead_bytes = 32; /* the header of base/mem.c, and malloc's with its padding */
     steled->mem.machine_bytes = stele_max_i64(sysconf(_SC_PHYS_PAGES), 0) / 4 * 3 * sysconf(_SC_PAGESIZE);
     tell_start(steled);
@@ -426,5 +439,6 @@ int main(int argc, char **argv)
         code = steled.config.is_check ? STELE_EXIT_OK : serve(&steled);
     stele_settings_free(steled.settings);
     stele_vfs_posix_free(steled.vfs);
+    stele_disk_faults_free(steled.faults);
     return code;
 }

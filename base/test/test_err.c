@@ -17,7 +17,7 @@ static void test_texts_in_json(void **state)
         {STELE_INVALID_REPLICATION_FACTOR, "the replication factor is not legal"},
         {STELE_INVALID_REPLICA_ASSIGNMENT, "the assignment of replicas is not legal"},
         {STELE_NOT_CONTROLLER, "this node is not the active controller"},
-        {STELE_KAFKA_STORAGE_ERROR, "the disk under the partition failed"},
+        {STELE_KAFKA_STORAGE_ERROR, "the partition's storage is unusable"},
         {STELE_LOG_DIR_NOT_FOUND, "the node has no such log directory"},
         {STELE_FENCED_LEADER_EPOCH, "the request carries an older leader epoch"},
         {STELE_UNKNOWN_LEADER_EPOCH, "the request carries a newer leader epoch than this node knows"},

@@ -10,6 +10,11 @@ from typing import Any
 from harness import Cluster, Feature, run_test, wait_for
 from harness.common import run
 
+ACLS: dict[str, object] = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": "User:admin;User:node",
+}
+
 
 def examine(cluster: Cluster, via: str | None = None) -> dict[str, Any]:
     """The findings by "check.rule"."""
@@ -174,6 +179,104 @@ def lagging_group(cluster: Cluster) -> None:
     expect(cluster)
 
 
+def denied_files(cluster: Cluster) -> None:
+    node, second = cluster[1], cluster.work / "second"
+    if os.geteuid() == 0:
+        node.prefix = ["setpriv", "--bounding-set=-dac_override,-dac_read_search", "--inh-caps=-all"]
+    cluster.start()
+    cluster.create_topic("t")
+    cluster.stele("produce", "t", stdin="kept\n")
+    node.settings["log.dirs"] = f"{node.data},{second}"
+    segment = "00000000000000000000.log"
+    for path, rule in (node.data / "t-0" / segment, "segments.offline"), (second / ".lock", "disks.offline"):
+        node.stop()
+        path.chmod(0)
+        node.start()
+        finding = wait_for(rule, lambda: examine(cluster).get(rule))  # noqa: B023
+        owner = f"belongs to user {os.geteuid()} and has mode 0000"
+        assert f"{path}, which {owner}" in finding["cause"], finding
+        wait_for("the log's line", lambda: f"offline: {path} {owner}" in node.log_text())  # noqa: B023
+        apply(cluster, finding)
+    node.stop()
+    node.start()
+    assert cluster.stele("consume", "t", "--to", "end").stdout == "kept\n"
+
+    node.stop()
+    (node.data / "__cluster_metadata-0" / segment).chmod(0)
+    node.start(wait=False)
+    assert node.wait_exit() == 3
+    assert f"{segment} {owner}" in node.log_text().splitlines()[-1]
+    assert "I/O error" not in node.log_text()
+
+
+def expect_nothing(cluster: Cluster, *addresses: str) -> None:
+    """Uses a topic, a group and a transaction, and runs the doctor at each address."""
+    for node in cluster.nodes:
+        node.settings |= {"offsets.topic.num.partitions": 2, "transaction.state.log.num.partitions": 2}
+        node.start(wait=False)
+    for node in cluster.nodes:
+        node.wait_ready()
+    via = addresses[0]
+    wait_for("every node", lambda: len(cluster.json("cluster", "status", via=via)["nodes"]) == len(cluster.nodes))
+    cluster.stele("topic", "create", "t", "-p", 3, via=via)
+    cluster.stele("produce", "t", "--transactional-id", "writer", stdin="a\n", via=via)
+    cluster.stele("group", "reset-offsets", "--create", "--to", "earliest", "reader", "t", via=via)
+    for address in addresses:
+        wait_for("no finding", lambda: cluster.json("doctor", via=address)["findings"] == [])  # noqa: B023
+
+
+def one_node_with_two_disks(cluster: Cluster) -> None:
+    cluster[1].peers = lambda: ""
+    cluster[1].settings["log.dirs"] = f"{cluster[1].data},{cluster.work / 'second'}"
+    expect_nothing(cluster, cluster.bootstrap)
+
+
+def voters(cluster: Cluster) -> None:
+    expect_nothing(cluster, cluster.bootstrap)
+
+
+def racks_and_an_observer(cluster: Cluster) -> None:
+    three = ",".join(node.address for node in cluster.nodes[:3])
+    for node in cluster.nodes:
+        node.peers = lambda: three
+        node.settings["broker.rack"] = f"rack{node.id % 3}"
+    expect_nothing(cluster, cluster[4].address)
+
+
+def use_kafka_roles(cluster: Cluster, *roles: str) -> list[str]:
+    """Configures the nodes as Kafka's server.properties would. Returns the addresses of their controller listeners."""
+    addresses = [cluster.free_address() for _ in roles]
+    quorum = ",".join(f"{at + 1}@{addresses[at]}" for at, role in enumerate(roles) if "controller" in role)
+    for node, role, address in zip(cluster.nodes, roles, addresses, strict=True):
+        node.peers = lambda: ""
+        node.settings |= {
+            "process.roles": role,
+            "controller.quorum.voters": quorum,
+            "controller.listener.names": "CONTROLLER",
+            "listeners": (f"PLAINTEXT://{node.address}," if "broker" in role else "") + f"CONTROLLER://{address}",
+        }
+    return addresses
+
+
+def combined_roles(cluster: Cluster) -> None:
+    inside = use_kafka_roles(cluster, *["broker,controller"] * 3)
+    expect_nothing(cluster, cluster[1].address, inside[0])
+
+
+def dedicated_controllers(cluster: Cluster) -> None:
+    half = len(cluster.nodes) // 2
+    inside = use_kafka_roles(cluster, *["controller"] * half, *["broker"] * half)
+    expect_nothing(cluster, cluster.nodes[-1].address, inside[0])
+
+
+run_test(one_node_with_two_disks, denied_files, size=1, start=False)
+run_test(voters, size=2, start=False)
+run_test(voters, size=5, start=False)
+run_test(voters, features=[Feature.TLS, Feature.SASL], settings=ACLS, start=False)
+run_test(racks_and_an_observer, size=4, start=False)
+run_test(combined_roles, start=False)
+run_test(dedicated_controllers, size=2, start=False)
+run_test(dedicated_controllers, size=6, start=False)
 run_test(segment_incident, settings={"log.roll.ms": 50})
 run_test(healthy_then_frozen, settings={"broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 500})
 run_test(wrong_advertised_address, start=False)

@@ -60,4 +60,26 @@ mount -o remount,size=$((24 * 1024 + 64))k "$work/disk"
 start --set log.dir.reserve.bytes=0 --set log.segment.bytes=1048576
 "$bin/stele" consume t --from beginning --to end | sed -n "1,${acked}p" | cmp - <(head -n "$acked" "$work/big") || die "reads after a start on a full disk"
 stop -TERM
+
+# The inodes run out while bytes are free. The log and the doctor name them, for as long as it lasts.
+umount "$work/disk"
+mount -t tmpfs -o size=1g,nr_inodes=100 none "$work/disk"
+await() { # WHAT COMMAND...
+    local end=$((SECONDS + 60))
+    until "${@:2}"; do [ $SECONDS -lt $end ] || die "$1"; sleep 0.1; done
+}
+doctor_says() { "$bin/stele" doctor >"$work/said" || true; grep -q -- "$1" "$work/said"; }
+start --set log.segment.bytes=1024
+"$bin/stele" topic create t
+echo first | "$bin/stele" produce t
+mkdir "$work/disk/others"
+touch "$work/disk/others/"{1..100} 2>/dev/null && die "the inodes have no end"
+await "the doctor does not name the inodes" doctor_says 'df -i'
+"$bin/stele" bench produce t -n 10 --size 900 --batch 1 --linger 0 >/dev/null & # each record needs a new segment
+producer=$!
+await "the log names no inodes" grep -q 'takes no records although .* used up its 100 inodes' "$work/steled.log"
+rm -r "$work/disk/others"
+wait $producer || die "the node did not go on with free inodes"
+await "the doctor still reports the inodes" doctor_says 'No problems found'
+stop -TERM
 echo "full disk: done"

@@ -37,6 +37,9 @@ exits 0 "replaces the earlier --listen 127.0.0.1:1;" "$bin/steled" --listen 127.
 [ -z "$("$bin/steled" --check --data a --data a 2>&1)" ] || die "the same --data twice is not accepted"
 [[ $("$bin/steled" --check --data a --set log.dirs=b 2>&1) == *"replaces the earlier --data a" ]] || die "--data is dropped"
 [[ $("$bin/steled" --check --node 1 --node 2 2>&1) == *"replaces the earlier --node 1"* ]] || die "--node is dropped"
+for setting in group.share.max.size=0 controller.quorum.fetch.timeout.ms=x log.remote.copy.lag.ms=-5; do # as in 0.5
+    exits 0 "; it is ignored" "$bin/steled" --check --set "$setting"
+done
 refused "KEY=VALUE" "$bin/steled" --set nonsense
 refused "names no directory" "$bin/steled" --data ''
 refused "names no directory" "$bin/steled" --check --set log.dirs=' , '
@@ -53,6 +56,10 @@ exits 3 "or log.dirs names it twice" "$bin/steled" --data "$work/twice,$work/./t
 # what Kubernetes tells every container of a service that is called steled is no setting
 STELED_PORT=tcp://10.0.0.1:7835 STELED_PORT_7835_TCP_ADDR=10.0.0.1 STELED_SERVICE_HOST=10.0.0.1 STELED_SERVICE_PORT_CLIENTS=7835 "$bin/steled" --check || die "a service of its own name stops it"
 refused "no node setting 'port'" env STELED_PORT=7835 "$bin/steled" --check
+
+# A host that resolves to a loopback address, but does not look like one. This one needs no /etc/hosts.
+exits 3 "bound only to the loopback address 127.0.0.1" "$bin/steled" --data "$work/plain" --listen 0x7f000001:0
+! grep -q "open beyond this machine" "$work/said" || die "a listener on loopback is called open"
 
 start
 refused "in use by another process" "$bin/steled" --data "$work/data" --listen 127.0.0.1:0

@@ -255,6 +255,12 @@ static void test_advertised_addresses(void **state)
 
     sample.of[2].listeners[0].name = "OTHER";
     expect("c:addresses.no_listener@3");
+    sample.members[2].is_cordoned = true; /* it still has replicas */
+    expect("c:addresses.no_listener@3");
+    sample.topic_list.topic_count = 0; /* as a dedicated controller */
+    expect("");
+    sample.members[2].is_cordoned = false; /* it will get some */
+    expect("c:addresses.no_listener@3");
 }
 
 static void test_a_running_node_behind_a_wrong_address_is_not_down(void **state)
@@ -386,6 +392,65 @@ static void test_full_and_offline_disks(void **state)
     node->directories[1].is_offline = true;
     expect("c:disks.full@1 c:disks.offline@1");
     assert_fix(0, 0, "df -h /data");
+}
+
+static void test_a_disk_that_refuses_writes_with_free_bytes(void **state)
+{
+    struct stele_disk_fault fault = {.cause = STELE_DISK_NO_INODES, .path = "", .total_inodes = 400};
+    struct stele_node_directory *directory = &sample.of[2].directories[0];
+    (void)state;
+    directory->faults = &fault;
+    directory->fault_count = 1;
+    sample.of[2].replicas[3].segments = 90;
+    expect("c:disks.full@3"); /* before a write has failed */
+    assert_contains(report.findings[0]->cause, "its 400 inodes");
+    assert_contains(report.findings[0]->cause, "orders/1, with 90");
+    assert_fix(0, 0, "df -i /data");
+    fault.cause = STELE_DISK_QUOTA;
+    expect(""); /* writes succeed again */
+    directory->is_full = true;
+    set_isr(2);
+    expect("c:disks.full@3 w:isr.under_replicated@3");
+    for (int i = 0; i < 2; i++)
+        assert_contains(report.findings[i]->cause, "quota");
+    fault.cause = 1000; /* of a later release */
+    expect("c:disks.full@3 w:isr.under_replicated@3");
+    assert_fix(0, 0, "df -h /data");
+}
+
+static void test_a_denied_file_is_no_failing_disk(void **state)
+{
+    static const int32_t offline[] = {3};
+    struct stele_disk_fault fault = {
+        .cause = STELE_DISK_DENIED, .path = "/data/logs-0/0.log", .mode = 0600, .user_id = 1000};
+    struct sample_node *node = &sample.of[2];
+    struct stele_described_partition *partition = &sample.partitions[SAMPLE_LOGS][0];
+    (void)state;
+    node->replicas[0].is_offline = true;
+    node->replicas[0].faults = node->directories[0].faults = &fault;
+    node->replicas[0].fault_count = node->directories[0].fault_count = 1;
+    partition->isr_count = 2;
+    expect("w:isr.under_replicated@3 w:segments.offline@3");
+    for (int i = 0; i < 2; i++) {
+        assert_contains(report.findings[i]->cause,
+                        "user 1000 and may not use /data/logs-0/0.log, which belongs to user 0 and has mode 0600");
+        assert_fix(i, 0, "chown -RH 1000 /data && chmod -R u+rwX /data");
+    }
+    node->replicas[0].fault_count = 0;
+    node->directories[0].is_offline = true;
+    partition->leader_id = -1;
+    partition->offline = offline;
+    partition->offline_count = 1;
+    fault.path = "/";
+    expect("c:disks.offline@3 c:isr.offline");
+    for (int i = 0; i < 2; i++)
+        assert_fix(i, 0, "ls -ld /");
+    fault.cause = STELE_DISK_READ_ONLY;
+    expect("c:disks.offline@3 c:isr.offline");
+    assert_contains(report.findings[0]->cause, "read-only");
+    fault.cause = STELE_DISK_FAILED;
+    expect("c:disks.offline@3 c:isr.offline");
+    assert_contains(report.findings[0]->fixes[0].text, "replace the disk");
 }
 
 static void test_time_until_full(void **state)
@@ -1274,6 +1339,8 @@ int main(void)
         TEST(test_kafka_before),
         TEST(test_few_internal_replicas),
         TEST(test_full_and_offline_disks),
+        TEST(test_a_disk_that_refuses_writes_with_free_bytes),
+        TEST(test_a_denied_file_is_no_failing_disk),
         TEST(test_time_until_full),
         TEST(test_limits),
         TEST(test_memory_budgets),

@@ -1,6 +1,7 @@
 /* The file of --config. */
 #include "base/properties.h"
 #include "host/config/config.h"
+#include "host/system/denial.h"
 #include "node/core/settings.h"
 
 #include <errno.h>
@@ -111,7 +112,8 @@ void stele_config_read_file(struct stele_node_config *config, struct stele_mem *
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     ssize_t count = fd < 0 ? -1 : read_to_end(fd, text);
     if (count < 0)
-        stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%.300s cannot be read: %s", path, strerror(errno));
+        stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%.300s cannot be read: %s", path,
+                            stele_file_failure_text(path, errno, (char[STELE_FAILURE_TEXT_BYTES]){0}));
     else
         take_properties(config, path, text, (size_t)count);
     if (fd >= 0)

@@ -7,6 +7,7 @@
 #include "host/client/jaas.h"
 #include "host/client/tokens.h"
 #include "host/net/tcp.h"
+#include "host/system/denial.h"
 #include "host/system/password_file.h"
 #include "host/tls/tls_client.h"
 
@@ -85,7 +86,8 @@ static enum stele_err read_text(struct loading *loading, const char *path)
         close(fd);
     if (fd < 0 || count < 0)
         return stele_error_set(&loading->error, STELE_INVALID_CONFIG,
-                               "%s; every node needs this file in its mirror.config.dir", strerror(failure));
+                               "%s; every node needs this file in its mirror.config.dir",
+                               stele_file_failure_text(path, failure, (char[STELE_FAILURE_TEXT_BYTES]){0}));
     if (!is_regular || file->text_bytes > FILE_BYTES_MAX)
         return refuse(loading, "it must be a regular file of at most 64 KiB");
     return STELE_OK;

@@ -3,10 +3,12 @@
 #ifndef STELE_HOST_IO_ERRORS_H
 #define STELE_HOST_IO_ERRORS_H
 
+#include "host/disk/disk_faults.h"
 #include "host/system/log_sink.h"
 
 /** From any thread. `number` is the errno. Each errno has its own rate limit, so a full disk does not hide a failing
- * one. */
-void stele_io_errors_log(const struct stele_log_sink *sink, const char *verb, const char *path, int number);
+ * one. The cause is also noted in `faults`, unless that is NULL. May block. */
+void stele_io_errors_log(const struct stele_log_sink *sink, struct stele_disk_faults *faults, const char *verb,
+                         const char *path, int number);
 
 #endif

@@ -8,6 +8,7 @@
 #ifndef STELE_HOST_TCP_H
 #define STELE_HOST_TCP_H
 
+#include "base/address.h"
 #include "base/net.h"
 #include "host/net/conn_limits.h"
 #include "host/net/lookup.h"
@@ -57,6 +58,8 @@ struct stele_tcp_sockets {
  * the machine lacks are skipped, unless it has none. On failure nothing stays bound. */
 STELE_MUST_CHECK enum stele_err stele_tcp_bind_all(const char *address, struct stele_tcp_sockets *out_sockets,
                                                    int32_t *out_port, struct stele_error *error);
+/** Whether every socket is bound to a loopback address. `out_host` is then one of them. */
+bool stele_tcp_sockets_are_loopback(const struct stele_tcp_sockets *sockets, char out_host[STELE_HOST_BYTES]);
 /** Sets the buffer sizes that accepted connections inherit; -1 leaves one to the kernel, which also caps them. Call it
  * before the sockets listen. */
 void stele_tcp_sockets_size_buffers(const struct stele_tcp_sockets *sockets, int send_bytes, int receive_bytes);

@@ -146,6 +146,19 @@ enum stele_err stele_tcp_bind_all(const char *address, struct stele_tcp_sockets 
     return cannot_listen(address, why, error);
 }
 
+bool stele_tcp_sockets_are_loopback(const struct stele_tcp_sockets *sockets, char out_host[STELE_HOST_BYTES])
+{
+    for (int i = 0; i < sockets->count; i++) {
+        struct sockaddr_storage name;
+        socklen_t bytes = sizeof(name);
+        if (getsockname(sockets->fds[i], (struct sockaddr *)&name, &bytes) != 0 ||
+            getnameinfo((struct sockaddr *)&name, bytes, out_host, STELE_HOST_BYTES, NULL, 0, NI_NUMERICHOST) != 0 ||
+            !stele_host_is_loopback(out_host))
+            return false;
+    }
+    return sockets->count > 0;
+}
+
 void stele_tcp_sockets_size_buffers(const struct stele_tcp_sockets *sockets, int send_bytes, int receive_bytes)
 {
     for (int i = 0; i < sockets->count; i++) {

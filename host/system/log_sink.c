@@ -47,6 +47,8 @@ void stele_log_sink_event(const struct stele_log_sink *sink, const struct stele_
         !stele_log_limits_admit(sink->limits, event, stele_clock_mono_us() / 1000))
         return;
     (void)stele_trace_text(event, text, sizeof(text));
+    if (sink->reword != NULL)
+        sink->reword(sink->reword_arg, event, text, sizeof(text));
     write_entry(sink, &(struct stele_log_entry){.level = stele_trace_level(event->kind),
                                                 .event = stele_trace_name(event->kind),
                                                 .subject = event->subject,

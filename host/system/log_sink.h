@@ -12,6 +12,9 @@ struct stele_log_sink {
     struct stele_log_output *output;
     struct stele_log_limits *limits;
     _Atomic enum stele_trace_level level_min; /* lower ones are dropped; any thread may change it */
+    /* May replace the sentence of an event, on any thread. NULL: none is replaced. */
+    void (*reword)(void *arg, const struct stele_trace_event *event, char *inout_text, size_t bytes);
+    void *reword_arg;
 };
 
 /** From any thread. The event is logged unless a rate limit suppresses it. */

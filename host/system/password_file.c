@@ -1,5 +1,7 @@
 #include "host/system/password_file.h"
 
+#include "host/system/denial.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -39,7 +41,7 @@ enum stele_err stele_password_read_file(const char *path, char out_password[STEL
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
     if (fd < 0)
-        return refuse(path, strerror(errno), error);
+        return refuse(path, stele_file_failure_text(path, errno, (char[STELE_FAILURE_TEXT_BYTES]){0}), error);
     enum stele_err err = stele_password_read(fd, path, out_password, error);
     close(fd);
     return err;

@@ -74,8 +74,8 @@ static void test_io_errors_are_limited(void **state)
     (void)state;
     open_pipe(0);
     for (int i = 0; i < 1000; i++)
-        stele_io_errors_log(&sink, "write", "/d/a\nb", ENOSPC);
-    stele_io_errors_log(&sink, "sync", "/d/c", EIO);
+        stele_io_errors_log(&sink, NULL, "write", "/d/a\nb", ENOSPC);
+    stele_io_errors_log(&sink, NULL, "sync", "/d/c", EIO);
     stele_log_sink_flush(&sink);
     int logged = 0;
     const char *line = read_line();

@@ -1,6 +1,7 @@
 /* What only the kernel's files can show: a page that cannot be read, a lock held by another process, a full device,
  * memory running out. What both implementations share is in cluster-tests/test/test_vfs.c. */
 #include "base/test/support.h"
+#include "host/disk/disk_faults.h"
 #include "host/disk/map_guard.h"
 #include "host/disk/vfs_posix.h"
 
@@ -252,6 +253,80 @@ static void test_sync_of_unreadable_directory(void **state)
     assert_int_equal(closed, STELE_IO);
 }
 
+/* Who is in the way of `name` for another user than root, or for its owner without rights. */
+static struct stele_denial denial_of(const char *name)
+{
+    const uid_t user = geteuid(), nobody = 65534;
+    struct stele_denial denial = {.path = ""};
+    assert_int_equal(seteuid(user == 0 ? nobody : user), 0);
+    const bool is_found = stele_denial_find(AT(name), EACCES, &denial);
+    assert_int_equal(seteuid(user), 0);
+    assert_true(is_found && denial.owner_id == user && denial.user_id == (user == 0 ? nobody : user));
+    return denial;
+}
+
+static void test_a_denial_names_what_is_in_the_way(void **state)
+{
+    (void)state;
+    assert_int_equal(chmod(root, 0755) | mkdir(AT("dir"), 0700), 0);
+    vfs->ops->close(make_file("dir/open", 1));
+    vfs->ops->close(make_file("dir/closed", 1));
+    assert_int_equal(chmod(AT("dir/open"), 0666) | chmod(AT("dir/closed"), 0400) | chmod(AT("dir"), 0555), 0);
+    const struct stele_denial closed = denial_of("dir/closed"), renamed = denial_of("dir/open"),
+                              created = denial_of("dir/new");
+    assert_int_equal(chmod(AT("dir"), 0), 0);
+    const struct stele_denial hidden = denial_of("dir/open");
+    assert_int_equal(chmod(AT("dir"), 0700), 0);
+    assert_string_equal(closed.path, AT("dir/closed"));
+    assert_int_equal(closed.mode, 0400);
+    assert_string_equal(renamed.path, AT("dir"));
+    assert_string_equal(created.path, AT("dir"));
+    assert_string_equal(hidden.path, AT("dir"));
+}
+
+static void note_fault(struct stele_disk_faults *faults, const char *name, int number)
+{
+    struct stele_io_failure failure;
+    stele_io_failure_find(AT(name), number, &failure);
+    stele_disk_faults_note(faults, AT(name), &failure);
+}
+
+static void test_causes_are_kept_by_directory_and_partition(void **state)
+{
+    char dirs[2 * STELE_PATH_BYTES], text[300] = "it is full";
+    const struct stele_disk_fault *found = NULL;
+    struct stele_arena arena;
+    (void)state;
+    assert_int_equal(mkdir(AT("real"), 0700) | mkdir(AT("real/t-0"), 0700) | symlink("real", AT("link")), 0);
+    (void)snprintf(dirs, sizeof(dirs), "%s/other, %s/link/", root, root);
+    struct stele_disk_faults *faults = stele_disk_faults_new(&memory.mem, dirs);
+    stele_arena_init(&arena, &memory.mem, STELE_MEM_HOST, 0);
+    note_fault(faults, "link/t-0/0.log", EACCES);
+    assert_int_equal(stele_disk_faults_describe(faults, 0, NULL, &arena, &found), 0);
+    assert_int_equal(stele_disk_faults_describe(faults, 1, "t-1", &arena, &found), 0);
+    assert_int_equal(stele_disk_faults_describe(faults, 1, "t-0", &arena, &found), 1);
+    assert_string_equal(found->path, AT("link/t-0"));
+    assert_int_equal(stele_disk_faults_describe(faults, 1, NULL, &arena, &found), 1);
+    assert_int_equal(found->cause, STELE_DISK_DENIED);
+    assert_string_equal(found->path, ""); /* the viewer may not be allowed to see the topic */
+
+    note_fault(faults, "real/t-0/0.log", EIO); /* as the kernel names an open file */
+    note_fault(faults, "link/t-0/0.log", EROFS);
+    note_fault(faults, "real/t-0/0.log", EDQUOT);
+    assert_int_equal(stele_disk_faults_describe(faults, 1, "t-0", &arena, &found), 1);
+    assert_int_equal(found->cause, STELE_DISK_FAILED); /* nothing hides a failing disk */
+    assert_int_equal(stele_disk_faults_describe(faults, 1, NULL, &arena, &found), 2);
+    assert_true(found[0].cause == STELE_DISK_FAILED && found[1].cause == STELE_DISK_QUOTA);
+    stele_disk_faults_reword(faults, &(struct stele_trace_event){.kind = STELE_TRACE_DIR_FULL, .subject = AT("link")},
+                             text, sizeof(text));
+    assert_non_null(strstr(text, "quota"));
+    for (int second = 0; second < 60; second++)
+        stele_disk_faults_measure(faults, 1);
+    assert_int_equal(stele_disk_faults_describe(faults, 1, NULL, &arena, &found), 1);
+    stele_arena_deinit(&arena);
+    stele_disk_faults_free(faults);
+}
+
 enum { REPORTS_BYTES = 1024 };
 
 static void note_report(void *arg, const char *verb, const char *path, int number)
@@ -330,6 +405,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_without_memory, setup, teardown),
         cmocka_unit_test_setup_teardown(test_residency_without_nowait, setup, teardown),
         cmocka_unit_test_setup_teardown(test_sync_of_unreadable_directory, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_denial_names_what_is_in_the_way, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_causes_are_kept_by_directory_and_partition, setup, teardown),
         cmocka_unit_test_setup_teardown(test_errors_are_reported, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_change_spares_other_links, setup, teardown),
     };

@@ -1,5 +1,7 @@
 #include "host/tls/tls_store.h"
 
+#include "host/system/denial.h"
+
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -179,7 +181,7 @@ enum stele_err stele_tls_store_read(const struct stele_tls_source *source, struc
     FILE *file = fopen(path, "re");
     if (file == NULL)
         return stele_error_set(error, STELE_INVALID_CONFIG, "%s: cannot read %.300s: %s", source->setting, path,
-                               strerror(errno));
+                               stele_file_failure_text(path, errno, (char[STELE_FAILURE_TEXT_BYTES]){0}));
     enum stele_err err = read_open(source, file, out_store, error);
     (void)fclose(file);
     ERR_clear_error();

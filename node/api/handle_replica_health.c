@@ -3,6 +3,7 @@
 #include "node/partition/partitions.h"
 #include "storage/inspect/recent_growth.h"
 
+#include <stdio.h>
 #include <string.h>
 
 struct tour {
@@ -71,6 +72,16 @@ static void describe_tier(struct tour *tour, const struct stele_partition_status
     }
 }
 
+static void describe_fault(const struct tour *tour, struct stele_replica_health *out)
+{
+    const struct stele_node_options *options = &tour->call->shard->node->options;
+    char name[STELE_TOPIC_NAME_MAX + 16];
+    if (options->disk_faults == NULL || out->directory < 0)
+        return;
+    (void)snprintf(name, sizeof(name), "%s-%d", out->topic, (int)out->partition);
+    out->fault_count = options->disk_faults(options->arg, out->directory, name, &tour->call->arena, &out->faults);
+}
+
 static void add_replica(void *arg, const struct stele_partition_status *partition)
 {
     struct tour *tour = arg;
@@ -96,6 +107,8 @@ static void add_replica(void *arg, const struct stele_partition_status *partitio
                                          .retention_bytes = -1};
     if (partition->state == STELE_PARTITION_OPEN && partition->log != NULL)
         describe_log(partition->log, tour->call->request.body.replica_health.recent_ms, out);
+    if (out->is_offline)
+        describe_fault(tour, out);
     if (partition->has_tier)
         describe_tier(tour, partition, out);
     if (partition->is_blocked)

@@ -78,6 +78,7 @@ static bool fill_metrics(struct status *status, struct stele_node_status_respons
 static bool fill_directories(struct status *status, struct stele_node_status_response *response)
 {
     const struct stele_observation *observation = &status->observation;
+    const struct stele_node_options *options = &status->call->shard->node->options;
     size_t count = (size_t)observation->directory_count;
     struct stele_node_directory *directories = stele_arena_array(&status->call->arena, count, sizeof(*directories));
     if (directories == NULL)
@@ -90,6 +91,9 @@ static bool fill_directories(struct status *status, struct stele_node_status_res
                                                        .free_bytes = view->free_bytes,
                                                        .reserve_bytes = view->reserve_bytes,
                                                        .partition_count = (int32_t)view->partitions};
+        if (options->disk_faults != NULL)
+            directories[i].fault_count =
+                options->disk_faults(options->arg, (int)i, NULL, &status->call->arena, &directories[i].faults);
     }
     response->directories = directories;
     response->directory_count = count;

@@ -7,7 +7,9 @@
 #include "base/settings.h"
 #include "base/uuid.h"
 
+struct stele_arena;
 struct stele_bucket;
+struct stele_disk_fault;
 struct stele_http_client;
 struct stele_source_host;
 struct stele_token_host;
@@ -63,6 +65,10 @@ struct stele_node_options {
     int64_t (*sync_us)(void *arg, const char *path);
     /* An exception: called in a job, one call at a time, with the free space of log directory `dir`. May be NULL. */
     void (*space_measured)(void *arg, int dir, const char *path, int64_t free_bytes, int64_t reserve_bytes);
+    /* An exception: called on any shard. Why operations failed in log directory `dir`, or with `partition`, such as
+     * "orders-0", in that replica. Returns their number; they are allocated in `arena`. May be NULL. */
+    size_t (*disk_faults)(void *arg, int dir, const char *partition, struct stele_arena *arena,
+                          const struct stele_disk_fault **out_faults);
     void *arg;
 };
 
