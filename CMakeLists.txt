@@ -105,7 +105,7 @@ endfunction()
 
 # stele_test(file.c DEPS ... LABEL ... ARGS ...): test/test_x.c becomes the test <folder>_x.
 function(stele_test source)
-    cmake_parse_arguments(arg "" "LABEL;TIMEOUT" "DEPS;ARGS" ${ARGN})
+    cmake_parse_arguments(arg "" "LABEL" "DEPS;ARGS" ${ARGN})
     get_filename_component(stem ${source} NAME_WE)
     get_filename_component(folder ${CMAKE_CURRENT_SOURCE_DIR} NAME)
     string(REGEX REPLACE "^test_" "${folder}_" name ${stem})
@@ -121,13 +121,8 @@ function(stele_test source)
     if(STELE_DCHECKS) # optimizing a test's own file takes longer than it saves
         set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS -O0)
     endif()
-    if(NOT arg_TIMEOUT)
-        set(arg_TIMEOUT 120)
-    endif()
-    if(STELE_SANITIZE)
-        math(EXPR arg_TIMEOUT "${arg_TIMEOUT} * 3")
-    endif()
-    set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} TIMEOUT ${arg_TIMEOUT})
+    # The timeout is long because tools/test.sh runs most tests at idle priority.
+    set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} TIMEOUT 900)
 endfunction()
 
 # stele_fuzz(fuzz_x.c DEPS ... CORPUS dir): a harness; the short run in ctest replays its corpus and then searches a little,

@@ -22,12 +22,13 @@ help:
 	@echo "make bench-node      measure a node's resource use and the effect of cold reads"
 	@echo "make bench-vs-kafka  compare three nodes with three Kafka and three NATS nodes"
 
+# It leaves unchanged programs in place, because tests may be running them.
 build:
 	@tools/deps.sh build
 	@cmake --preset release >/dev/null
 	@cmake --build build/release --target stele_product copy_once
 	@mkdir -p build/bin
-	@cp -f build/release/bin/steled build/release/bin/stele build/release/bin/copy_once build/bin/
+	@cmake -E copy_if_different build/release/bin/steled build/release/bin/stele build/release/bin/copy_once build/bin/
 
 # PREFIX=... chooses where; DESTDIR=... puts all under a directory first, as packages want it.
 PREFIX ?= /usr/local

@@ -3,6 +3,7 @@
 #   test.sh              the checks of `make test`
 #   test.sh --changed    the checks of `make check`
 #   test.sh --full       the checks of `make test-full`
+#   test.sh --ci         the checks of `make test` and `make test-full`, in one schedule
 #   test.sh --compat     the checks of `make test-compat`
 #   test.sh NAME...      only these checks, by the names that the summary shows
 # shellcheck source=tools/checks.sh
@@ -19,7 +20,10 @@ done
 
 run_tests() { ctest --preset "$1" -j "$jobs" "${@:2}"; }
 
-check_release-build() { cmake --preset release-checked && make sim; }
+# Turning -Werror on would compile everything again after `make build`, so `make test` leaves it to `make test-full`.
+release_preset=release
+check_release-build() { cmake --preset "$release_preset" && make build; }
+check_release-sim() { make sim; }
 check_release-tools() { make test-programs bench-programs; }
 check_pipelines() { tools/pipelines.sh; }
 check_floors() { tools/floors.sh build/release; }
@@ -32,17 +36,24 @@ check_few-seeds() {
         build/dev/bin/stele-sim --one-node --seeds 40
 }
 
+# These tests use real threads, processes, sockets, files or clocks. No other test depends on timing.
+host_tests='^(host|bench|cli)_|_vfs$|^storage_log$'
 unit_labels=(-LE 'sim|long|bench')
-unit_stamp=build/dev/unit-passed
-check_unit() {
-    touch "$unit_stamp.next" && run_tests dev "${unit_labels[@]}" "$@" && mv "$unit_stamp.next" "$unit_stamp"
+
+# unit_tests NAME OPTION...: runs the unit tests that the options select, and records when they last passed.
+unit_tests() {
+    local stamp=build/dev/$1-passed
+    touch "$stamp.next" && run_tests dev "${unit_labels[@]}" "${@:2}" && mv "$stamp.next" "$stamp"
 }
-check_unit-changed() {
+changed_unit_tests() {
     local pattern
-    pattern=$(ctest --test-dir build/dev "${unit_labels[@]}" --show-only=json-v1 |
-        tools/changed_tests.py "$unit_stamp") || return
-    [ -z "$pattern" ] || check_unit -R "$pattern"
+    pattern=$(ctest --test-dir build/dev "${unit_labels[@]}" "${@:2}" --show-only=json-v1 |
+        tools/changed_tests.py "build/dev/$1-passed") || return
+    [ -z "$pattern" ] || unit_tests "$1" -R "$pattern"
 }
+check_unit() { unit_tests unit -E "$host_tests"; }
+check_unit-host() { unit_tests unit-host -R "$host_tests"; }
+check_unit-changed() { changed_unit_tests unit -E "$host_tests" && changed_unit_tests unit-host -R "$host_tests"; }
 
 # A number from the id of the last commit that changed the core. Outside a clone it is 0.
 core_commit=$(git log -1 --format=%H -- base proto storage replication coordinator node client doctor \
@@ -56,12 +67,13 @@ check_seeds() { run_tests dev -R '^cluster_seeds$' -V; }
 check_sim() { run_tests dev -L sim -E '^(cluster_seeds|sim_mutations)$'; }
 check_mutations() { cluster-tests/sim/test_mutations.sh --quick ${third:+--third "$third"}; }
 check_asan-build() { build asan; }
-check_asan() { run_tests asan -LE 'sim|long|fuzz'; }
+check_asan() { run_tests asan -LE 'sim|long|fuzz' -E "$host_tests"; }
+check_asan-host() { run_tests asan -LE 'sim|long|fuzz' -R "$host_tests"; }
 check_fuzz() { run_tests asan -L fuzz ${third:+-I "$((third + 1)),,3"}; }
 check_tsan-build() {
-    local host_tests
-    mapfile -t host_tests < <(basename -s .c host/test/test_*.c | sed 's/^test_/host_/')
-    build tsan steled stele "${host_tests[@]}" cluster-tests_vfs
+    local programs
+    mapfile -t programs < <(basename -s .c host/test/test_*.c | sed 's/^test_/host_/')
+    build tsan steled stele "${programs[@]}" cluster-tests_vfs
 }
 check_tsan() {
     local name status=0
@@ -72,29 +84,40 @@ check_tsan() {
     return $status
 }
 
-# The check that builds the programs which check $1 uses.
-prerequisite() {
+# The checks that build the programs which check $1 uses.
+prerequisites_of() {
     case $1 in
     */test_hunt.sh) echo dev-build ;;
+    */test_readme.sh) echo release-sim dev-build ;;
     *.sh) [[ " ${test_scripts[*]} ${manual_scripts[*]} " == *" $1 "* ]] && echo release-build || echo release-tools ;;
-    release-tools | floors) echo release-build ;;
-    lint* | unit* | few-seeds) echo dev-build ;;
+    release-sim | floors) echo release-build ;;
+    release-tools) echo release-sim ;;
+    sim-build | lint* | unit* | few-seeds) echo dev-build ;;
     seeds | sim | mutations) echo sim-build ;;
-    asan | fuzz) echo asan-build ;;
+    asan | asan-host | fuzz) echo asan-build ;;
     tsan) echo tsan-build ;;
     esac
 }
 
 # How a check shares the machine:
 #   script     mostly waits, so several run side by side, each in a network namespace of its own
-#   computing  depends on no timing and opens no port. One at a time runs beside the scripts, under SCHED_IDLE, which
-#              every other process preempts at once
-#   alone      the rest, and a script with the line "# Runs alone: REASON"
+#   computing  depends on no timing and opens no port. It runs beside the others under SCHED_IDLE, which every other
+#              process preempts at once
+#   serial     only computing checks run beside it; also a script with the line "# Runs beside no script: REASON"
+#   alone      nothing runs beside it: a script with the line "# Runs alone: REASON"
 kind_of() {
     case $1 in
-    *.sh) if grep -q '^# Runs alone: ' "$1"; then echo alone; else echo script; fi ;;
-    *-build | release-tools | pipelines | floors | lint* | *seeds | sim | mutations) echo computing ;;
-    *) echo alone ;;
+    *.sh)
+        if grep -q '^# Runs alone: ' "$1"; then
+            echo alone
+        elif grep -q '^# Runs beside no script: ' "$1"; then
+            echo serial
+        else
+            echo script
+        fi
+        ;;
+    *-build | release-* | pipelines | floors | lint* | unit | asan | *seeds | sim | mutations) echo computing ;;
+    *) echo serial ;;
     esac
 }
 
@@ -109,41 +132,58 @@ else
 fi
 run_computing() { chrt --idle --pid 0 "$BASHPID" && "check_$1"; }
 run_alone() { if [[ $1 == *.sh ]]; then "$1"; else "check_$1"; fi; }
+run_serial() { run_alone "$1"; }
 
 waiting=()
 declare -A kinds prerequisites is_blocked
-# Queues a check once, after its prerequisite.
+# Queues a check once, after its prerequisites.
 enqueue() {
+    local first
     [ -z "${kinds[$1]:-}" ] || return 0
-    kinds[$1]=$(kind_of "$1") prerequisites[$1]=$(prerequisite "$1")
-    [ -z "${prerequisites[$1]}" ] || enqueue "${prerequisites[$1]}"
+    kinds[$1]=$(kind_of "$1") prerequisites[$1]=$(prerequisites_of "$1")
+    for first in ${prerequisites[$1]}; do enqueue "$first"; done
     waiting+=("$1")
 }
 
 may_start() {
-    local name same=0 limit=1
-    [[ -z ${prerequisites[$1]} || " ${waiting[*]} ${running[*]} " != *" ${prerequisites[$1]} "* ]] || return 1
-    for name in "${running[@]}"; do
-        [[ ${kinds[$name]} != alone && ${kinds[$1]} != alone ]] || return 1
-        [ "${kinds[$name]}" != "${kinds[$1]}" ] || same=$((same + 1))
+    local name
+    local -A count=([script]=0 [computing]=0 [serial]=0 [alone]=0)
+    for name in ${prerequisites[$1]}; do
+        [[ " ${waiting[*]} ${running[*]} " != *" $name "* ]] || return 1
     done
-    [ "${kinds[$1]}" != script ] || limit=$lanes
-    [ $same -lt "$limit" ]
+    for name in "${running[@]}"; do count[${kinds[$name]}]=$((count[${kinds[$name]}] + 1)); done
+    [ "${count[alone]}" -eq 0 ] || return 1
+    case ${kinds[$1]} in
+    script) [[ ${count[serial]} -eq 0 && ${count[script]} -lt $lanes ]] ;;
+    # Each uses every core, except at its start and its end. A second one fills those gaps when no script does.
+    computing) [ "${count[computing]}" -lt $((count[script] + count[serial] > 0 ? 1 : 2)) ] ;;
+    # Some call make, which must not meet another build in build/release.
+    serial) [[ $((count[script] + count[serial])) -eq 0 && " ${waiting[*]} ${running[*]}" != *' release-'* ]] ;;
+    alone) [ ${#running[@]} -eq 0 ] ;;
+    esac
 }
 
-# Starts the first waiting check that may start. A check that runs alone goes last, when nothing else can start. If a
-# build has failed, the checks that need it would test stale programs, and do not run.
+has_failed_prerequisite() {
+    local name
+    for name in ${prerequisites[$1]}; do
+        [[ " ${failures[*]} " != *" $name "* && -z ${is_blocked[$name]:-} ]] || return 0
+    done
+    return 1
+}
+
+# Starts the first waiting check that may start, in the order of the kinds below. If a build has failed, the checks that
+# need it would test stale programs, and do not run.
 start_next() {
-    local i name first wanted
-    for wanted in 'script|computing' alone; do
+    local i name wanted
+    for wanted in script serial computing alone; do
         for i in "${!waiting[@]}"; do
-            name=${waiting[i]} first=${prerequisites[${waiting[i]}]}
-            if ! [[ ${kinds[$name]} =~ $wanted ]] || ! may_start "$name"; then continue; fi
+            name=${waiting[i]}
+            if [ "${kinds[$name]}" != $wanted ] || ! may_start "$name"; then continue; fi
             unset "waiting[i]"
-            if [[ -n $first && (" ${failures[*]} " == *" $first "* || -n ${is_blocked[$first]:-}) ]]; then
+            if has_failed_prerequisite "$name"; then
                 is_blocked[$name]=1
             else
-                start "$name" "run_${kinds[$name]}" "$name"
+                start "$name" "run_$wanted" "$name"
             fi
             return 0
         done
@@ -151,10 +191,14 @@ start_next() {
     return 1
 }
 
+# Builds come first, so that no check waits for one.
+test_checks=(pipelines floors dev-build "${test_scripts[@]}" "${manual_scripts[@]}" unit-host unit few-seeds)
+full_checks=(release-tools "${full_scripts[@]}" tsan-build asan-build tsan asan-host fuzz lint asan mutations sim seeds)
 case "$*" in
-'') names=(pipelines floors dev-build "${test_scripts[@]}" unit few-seeds "${manual_scripts[@]}") ;;
+'') names=("${test_checks[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
---full) names=(release-tools "${full_scripts[@]}" asan-build tsan-build lint seeds mutations sim asan tsan fuzz) ;;
+--full) names=("${full_checks[@]}") release_preset=release-checked ;;
+--ci) names=(release-tools dev-build tsan-build asan-build "${test_checks[@]}" "${full_checks[@]}") release_preset=release-checked ;;
 --compat) names=(cluster-tests/compat/test_librdkafka.sh cluster-tests/compat/test_*.sh) ;; # the longest first
 *) names=("$@") ;;
 esac

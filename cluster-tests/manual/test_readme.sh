@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A check runs every command in README.md and docs/. commands.txt names the check; this script runs the rest, on
 # installed programs.
-# Runs alone: make replaces the programs that other scripts run.
+# Runs beside no script: make can replace the programs that other scripts run.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 work=$(mktemp -d)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # `make install` into a prefix that is moved afterwards: what is there, what the library shows, and the example programs,
 # built outside of the tree with pkg-config and with CMake, shared and static, against a running node.
-# Runs alone: make replaces the programs that other scripts run.
+# Runs beside no script: make can replace the programs that other scripts run.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 work=$(mktemp -d)
