@@ -2,7 +2,7 @@
 # What does not fit into `make test-full`: the tests labelled long, every fuzzer for ten minutes, ten times the crashes and seeds,
 # the unit tests under valgrind, the README's tour on a new machine, a cluster of containers. About three hours on 2 cores; STELE_LONG_PERCENT=1 takes a hundredth of all that can be
 # shortened. Inputs that fuzzers find lie in build/fuzz/corpus and stay. Arguments: only these checks (chroot package compose kafka-image chaos-guards long crashes
-# seeds analyzer valgrind fuzz).
+# seeds analyzer asan valgrind fuzz).
 names=" $* "
 . "$(dirname "${BASH_SOURCE[0]}")/checks.sh"
 percent=${STELE_LONG_PERCENT:-100}
@@ -40,6 +40,8 @@ run_seeds() {
 
 run_analyzer() { STELE_ANALYZE_HOURS=all tools/lint.sh; }
 
+run_asan() { build asan && ctest --preset asan -j "$jobs" -LE 'sim|long|fuzz'; }
+
 run_valgrind() {
     ctest --test-dir build/dev -L unit --show-only=json-v1 | python3 -c '
 import json, os, sys
@@ -69,7 +71,7 @@ wanted() { [ "$names" = "  " ] || [[ "$names" = *" $1 "* ]]; }
 check dev-build build dev
 ! wanted chaos-guards || check chaos-guards cluster-tests/chaos/test_guards.sh
 ! wanted long || check long ctest --preset dev -L long --output-on-failure
-for name in crashes seeds analyzer valgrind fuzz; do
+for name in crashes seeds analyzer asan valgrind fuzz; do
     ! wanted "$name" || check "$name" "run_$name"
 done
 

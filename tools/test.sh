@@ -67,7 +67,8 @@ check_seeds() { run_tests dev -R '^cluster_seeds$' -V; }
 check_sim() { run_tests dev -L sim -E '^(cluster_seeds|sim_mutations)$'; }
 check_mutations() { cluster-tests/sim/test_mutations.sh --quick ${third:+--third "$third"}; }
 check_asan-build() { build asan; }
-check_asan() { run_tests asan -LE 'sim|long|fuzz' -E "$host_tests"; }
+# Long loops over faults and seeds take every fifth case here. `unit` and `make test-long` take them all.
+check_asan() { STELE_TEST_STRIDE=5 run_tests asan -LE 'sim|long|fuzz' -E "$host_tests"; }
 check_asan-host() { run_tests asan -LE 'sim|long|fuzz' -R "$host_tests"; }
 check_fuzz() { run_tests asan -L fuzz ${third:+-I "$((third + 1)),,3"}; }
 check_tsan-build() {

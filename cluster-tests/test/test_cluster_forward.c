@@ -52,7 +52,7 @@ static void look_when_done(struct cluster_ask *ask)
 static void test_own_writes(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         begin(seed);
         int32_t leader = cluster_nodes_leader(&nodes);
         for (asked_node = 1; asked_node <= CLUSTER_NODES; asked_node++) {
@@ -204,7 +204,7 @@ static void test_leader_is_deposed(void **state)
 static void test_leader_starts(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         begin(seed);
         int32_t asked = other_than(cluster_nodes_leader(&nodes));
         for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
@@ -237,7 +237,7 @@ static void test_leader_starts(void **state)
 static void test_asked_dies(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         begin(seed);
         int32_t asked = other_than(cluster_nodes_leader(&nodes));
         struct stele_request request = alter("600000");
@@ -291,7 +291,7 @@ static void test_no_memory(void **state)
 static void test_leader_freezes(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         const bool is_change = seed % 2 == 0;
         const struct stele_request request =
             is_change ? alter("500000")

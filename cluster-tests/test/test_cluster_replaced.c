@@ -155,7 +155,7 @@ static void test_any_majority_starts(void **state)
     static const enum sim_death deaths[] = {SIM_DEATH_STOPPED, SIM_DEATH_KILL, SIM_DEATH_POWER_ADVERSARIAL};
     static const char *const lists[] = {ORIGINAL, "", CURRENT};
     (void)state;
-    for (uint64_t seed = 0; seed < 2 * SEEDS; seed++) {
+    for (uint64_t seed = 0; seed < 2 * SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         int32_t count = seed < SEEDS ? 3 : 2;
         begin(seed);
         replace(count);
@@ -176,7 +176,7 @@ static void test_any_majority_starts(void **state)
 static void test_lagging_voter(void **state)
 {
     (void)state;
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+    for (uint64_t seed = 0; seed < SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         begin(seed);
         add(4, ORIGINAL);
         kill_node(4);
@@ -195,7 +195,7 @@ static void test_lagging_voter(void **state)
 static void test_observer_restarts(void **state)
 {
     (void)state;
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+    for (uint64_t seed = 0; seed < SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         begin(seed);
         start(7, ORIGINAL);
         replace(3);
@@ -217,7 +217,7 @@ static void test_observer_restarts(void **state)
 static void test_lagging_observer(void **state)
 {
     (void)state;
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+    for (uint64_t seed = 0; seed < SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         begin(seed);
         start(7, ORIGINAL);
         await_serving(7);
@@ -237,7 +237,7 @@ static void test_join_with_current_nodes(void **state)
 {
     static const char *const lists[] = {CURRENT, "n7:7835,n6:7835,n5:7835,n4:7835", "n1:7835,n5:7835"};
     (void)state;
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+    for (uint64_t seed = 0; seed < SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         char stored[STELE_PEERS_TEXT_BYTES];
         begin(seed);
         replace(3);

@@ -50,7 +50,7 @@ static void change_something(int32_t asked, const char *value)
 static void test_readmit(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         begin(seed);
         int32_t leader = cluster_nodes_leader(&nodes), wiped = other_than(leader), third = other_than(wiped);
         change_something(third, "100001");
@@ -94,7 +94,7 @@ static bool leads(int32_t node_id)
 static void test_wiped_majority(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         begin(seed);
         int32_t kept = 1 + (int32_t)(seed % 3);
         change_something(kept, "100001");
@@ -129,7 +129,7 @@ static void test_wiped_majority(void **state)
 static void test_remove_add(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         begin(seed);
         int32_t leader = cluster_nodes_leader(&nodes), removed = other_than(leader), asked = 1 + (int32_t)(seed % 3);
         alter_voters(asked, STELE_VOTER_ADD, removed, STELE_DUPLICATE_VOTER);
@@ -148,7 +148,7 @@ static void test_remove_add(void **state)
 static void test_remove_leader(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         begin(seed);
         int32_t leader = cluster_nodes_leader(&nodes), asked = seed % 2 ? leader : other_than(leader);
         alter_voters(asked, STELE_VOTER_REMOVE, leader, STELE_OK);
@@ -307,7 +307,7 @@ static void second_done(struct stele_call *call, enum stele_err err, const struc
 static void test_hurry(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         begin(seed);
         int32_t leader = cluster_nodes_leader(&nodes);
         cluster_nodes_run(&nodes, SECOND_US);
@@ -438,7 +438,7 @@ static void count_refusals(struct sim_server *server, const struct stele_trace_e
 static void test_stale_disk(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         begin(seed);
         const int32_t leader = cluster_nodes_leader(&nodes), stale = other_than(leader);
         struct sim_server *server = &nodes.nodes[stale - 1];

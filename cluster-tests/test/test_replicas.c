@@ -234,7 +234,7 @@ static void test_divergence(void **state)
 static void test_blackout(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= POWER_SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= POWER_SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         set_up(seed, 3, "true");
         produce_for((int64_t)seed * SEND_INTERVAL_US);
         lose_all_power();
@@ -260,7 +260,7 @@ static void test_switched_on(void **state)
         .header.api = STELE_API_ALTER_SETTINGS,
         .body.alter_settings = {.kind = STELE_SUBJECT_TOPIC, .subject = "t", .settings = &setting, .setting_count = 1}};
     (void)state;
-    for (uint64_t seed = 1; seed <= POWER_SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= POWER_SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         set_up(seed, 3, "false");
         produce_for(SECOND_US / 5);
         const int64_t committed = high_watermark(leader);

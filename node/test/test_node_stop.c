@@ -83,7 +83,7 @@ static void test_stop(void **state)
     for (uint64_t seed = 1; seed <= 6; seed++) {
         int at = (int)(seed % 4);
         while (stop_at(seed, at))
-            at += 3;
+            at += (int)stele_test_stride(3);
         assert_true(at > 60);
     }
 }
@@ -115,7 +115,7 @@ static void test_crash(void **state)
     for (uint64_t seed = 1; seed <= 12; seed++) {
         int at = (int)(seed % 4);
         while (crash_at(seed, at))
-            at += 4;
+            at += (int)stele_test_stride(4);
         assert_true(at > 60);
     }
 }
