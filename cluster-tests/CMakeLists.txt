@@ -1,5 +1,15 @@
 add_subdirectory(chaos)
 
+# stele_sampled_test(NAME COMMAND ... SAMPLE ... WHOLE ...): the test NAME runs the command with the options of SAMPLE,
+# which select fixed seeds. NAME_long, which `make test-long` runs, has those of WHOLE.
+function(stele_sampled_test name)
+    cmake_parse_arguments(arg "" "" "COMMAND;SAMPLE;WHOLE" ${ARGN})
+    add_test(NAME ${name} COMMAND ${arg_COMMAND} ${arg_SAMPLE})
+    set_tests_properties(${name} PROPERTIES LABELS sim TIMEOUT 1800)
+    add_test(NAME ${name}_long COMMAND ${arg_COMMAND} ${arg_WHOLE})
+    set_tests_properties(${name}_long PROPERTIES LABELS long TIMEOUT 7200)
+endfunction()
+
 # The simulator's parts; header checks come with the module.
 add_library(stele_sim STATIC
     sim/runtime/sim_disk.c
@@ -39,20 +49,17 @@ add_executable(sim_log_crash
     sim/log/log_workload.c
     sim/log/sim_log_crash.c)
 target_link_libraries(sim_log_crash PRIVATE stele_flags stele_keyed_model stele::sim stele::storage)
-add_test(NAME sim_log_crash COMMAND sim_log_crash)
-set_tests_properties(sim_log_crash PROPERTIES LABELS sim TIMEOUT 600)
+stele_sampled_test(sim_log_crash COMMAND sim_log_crash SAMPLE --crashes 25000 WHOLE --crashes 100000)
 
 include(sim/simulator.cmake)
 add_executable(sim_cluster sim/cluster/sim_cluster.c)
 target_link_libraries(sim_cluster PRIVATE stele_flags sim_cluster_objects)
 set_target_properties(sim_cluster PROPERTIES OUTPUT_NAME stele-sim)
-add_test(NAME sim_node COMMAND sim_cluster --one-node)
-set_tests_properties(sim_node PROPERTIES LABELS sim TIMEOUT 600)
+# Without --seeds it runs 2,000, and requires that they reach every marked place.
+stele_sampled_test(sim_node COMMAND sim_cluster --one-node SAMPLE --seeds 300)
 # Runs on all cores, half of them strict; and runs that must fail, for what they do not reach and for what is not acknowledged.
-add_test(NAME cluster_seeds COMMAND sim_cluster --half-strict --seeds 150 --reach-all --acknowledged 1000)
-set_tests_properties(cluster_seeds PROPERTIES LABELS sim TIMEOUT 3000 PROCESSORS 2)
-add_test(NAME cluster_seeds_long COMMAND sim_cluster --half-strict --seeds 500 --reach-all --acknowledged 1000)
-set_tests_properties(cluster_seeds_long PROPERTIES LABELS long TIMEOUT 7200 PROCESSORS 2)
+stele_sampled_test(cluster_seeds COMMAND sim_cluster --half-strict --reach-all --acknowledged 1000
+                   SAMPLE --seeds 150 WHOLE --seeds 500)
 set(must_fail [[said=$("$0" --seeds 2 $1 2>&1 >/dev/null) && exit 1 || grep "$2" <<<"$said"]])
 add_test(NAME cluster_seeds_reach COMMAND bash -c ${must_fail} $<TARGET_FILE:sim_cluster> --reach-all "never reached")
 add_test(NAME cluster_seeds_acknowledge COMMAND bash -c ${must_fail} $<TARGET_FILE:sim_cluster> "--acknowledged 1000000"
@@ -82,10 +89,10 @@ endif()
 
 include(sim/scenarios.cmake)
 
-add_test(NAME sim_migration COMMAND sim_cluster --config ${CMAKE_CURRENT_SOURCE_DIR}/sim/migration.conf --seeds 8)
-set_tests_properties(sim_migration PROPERTIES LABELS sim TIMEOUT 600)
-add_test(NAME sim_shares COMMAND sim_cluster --config ${CMAKE_CURRENT_SOURCE_DIR}/sim/shares.conf --seeds 8)
-set_tests_properties(sim_shares PROPERTIES LABELS sim TIMEOUT 600)
+foreach(name migration shares)
+    stele_sampled_test(sim_${name} COMMAND sim_cluster --config ${CMAKE_CURRENT_SOURCE_DIR}/sim/${name}.conf
+                       SAMPLE --seeds 4 WHOLE --seeds 8)
+endforeach()
 
 # Two clusters and a mirror.
 foreach(arguments "faults --seeds 12 --reach-all" "unclean --seeds 6" "collision --seeds 8" "deposed --seeds 2"
@@ -115,8 +122,7 @@ add_executable(sim_log_damage
     sim/log/damage_history.c
     sim/log/sim_log_damage.c)
 target_link_libraries(sim_log_damage PRIVATE stele_flags stele_one_partition)
-add_test(NAME sim_log_damage COMMAND sim_log_damage --share 17)
-set_tests_properties(sim_log_damage PROPERTIES LABELS sim TIMEOUT 900)
+stele_sampled_test(sim_log_damage COMMAND sim_log_damage SAMPLE --share 17 WHOLE --share 1)
 stele_test(test/test_cluster_file_loss.c DEPS stele_one_partition)
 stele_test(test/test_cluster_disks.c DEPS stele_one_partition)
 stele_test(test/test_cluster_coordinator.c DEPS stele_one_partition)
