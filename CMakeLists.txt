@@ -181,10 +181,18 @@ if(STELE_BUILD_TESTS)
     add_test(NAME tools_analyzed_files COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/test/test_analyzed_files.py)
     set_tests_properties(tools_analyzed_files PROPERTIES LABELS unit)
 
-    # Tests run these libraries too briefly to repay optimizing them. The preset for long fuzzing optimizes all.
+    # Tests run this code too briefly to repay optimizing it. The preset for long fuzzing optimizes all.
     if(STELE_DCHECKS AND NOT (STELE_FUZZ AND STELE_FUZZ_TRACING))
-        foreach(library cli console doctor takeover)
-            target_compile_options(stele_${library} PRIVATE -O0)
+        set(brief stele_cli stele_console stele_doctor stele_json stele_takeover)
+        if(STELE_SANITIZE MATCHES address) # optimizing its instrumented code triples the compile time
+            list(APPEND brief stele_client stele_host stele_host_client stele_bench sim_cluster_objects)
+            get_target_property(sources stele_node SOURCES)
+            list(FILTER sources INCLUDE REGEX "^(access|api|backup|kafka|mirror|observe|share|tier|upload)/")
+            list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/node/)
+            set_property(SOURCE ${sources} TARGET_DIRECTORY stele_node APPEND PROPERTY COMPILE_OPTIONS -O0)
+        endif()
+        foreach(library ${brief})
+            target_compile_options(${library} PRIVATE -O0)
         endforeach()
     endif()
 
