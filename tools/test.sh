@@ -28,7 +28,7 @@ check_release-tools() { make test-programs bench-programs; }
 check_pipelines() { tools/pipelines.sh; }
 check_floors() { tools/floors.sh build/release; }
 
-check_dev-build() { build dev unit_programs sim_cluster sim_log_crash; } # test_readme.sh runs the last
+check_dev-build() { build dev; }
 check_lint() { tools/lint.sh; }
 check_lint-changed() { tools/lint.sh --changed; }
 check_few-seeds() {
@@ -62,7 +62,6 @@ core_number=$((16#0${core_commit:0:7}))
 # With STELE_ONE_THIRD=1, that number chooses a third of the mutations and of the fuzzers.
 third=${STELE_ONE_THIRD:+$((core_number % 3))}
 
-check_sim-build() { build dev; }
 check_seeds() { run_tests dev -R '^cluster_seeds$' -V; }
 check_sim() { run_tests dev -L sim -E '^(cluster_seeds|sim_mutations)$'; }
 check_mutations() { cluster-tests/sim/test_mutations.sh --quick ${third:+--third "$third"}; }
@@ -93,8 +92,7 @@ prerequisites_of() {
     *.sh) [[ " ${test_scripts[*]} ${manual_scripts[*]} " == *" $1 "* ]] && echo release-build || echo release-tools ;;
     release-sim | floors) echo release-build ;;
     release-tools) echo release-sim ;;
-    sim-build | lint* | unit* | few-seeds) echo dev-build ;;
-    seeds | sim | mutations) echo sim-build ;;
+    lint* | unit* | *seeds | sim | mutations) echo dev-build ;;
     asan | asan-host | fuzz) echo asan-build ;;
     tsan) echo tsan-build ;;
     esac
@@ -156,8 +154,12 @@ may_start() {
     [ "${count[alone]}" -eq 0 ] || return 1
     case ${kinds[$1]} in
     script) [[ ${count[serial]} -eq 0 && ${count[script]} -lt $lanes ]] ;;
-    # Each uses every core, except at its start and its end. A second one fills those gaps when no script does.
-    computing) [ "${count[computing]}" -lt $((count[script] + count[serial] > 0 ? 1 : 2)) ] ;;
+    # Each uses every core, except at its start and its end. A second one fills those gaps when no script does, but it
+    # does not delay the build that the scripts wait for.
+    computing)
+        [[ ${count[computing]} -lt $((count[script] + count[serial] > 0 ? 1 : 2)) &&
+            " ${running[*]} " != *' release-build '* ]]
+        ;;
     # Some call make, which must not meet another build in build/release.
     serial) [[ $((count[script] + count[serial])) -eq 0 && " ${waiting[*]} ${running[*]}" != *' release-'* ]] ;;
     alone) [ ${#running[@]} -eq 0 ] ;;
@@ -193,7 +195,7 @@ start_next() {
 }
 
 # Builds come first, so that no check waits for one.
-test_checks=(pipelines floors dev-build "${test_scripts[@]}" "${manual_scripts[@]}" unit-host unit few-seeds)
+test_checks=(release-build dev-build pipelines floors "${test_scripts[@]}" "${manual_scripts[@]}" unit-host unit few-seeds)
 full_checks=(release-tools "${full_scripts[@]}" tsan-build asan-build tsan asan-host fuzz lint asan mutations sim seeds)
 case "$*" in
 '') names=("${test_checks[@]}") ;;
