@@ -613,7 +613,7 @@ static void test_calls_fail(void **state)
 {
     (void)state;
     int ended = 0, struck = 0, unstruck = 0;
-    for (int64_t at = 1; at < 2000 && unstruck < 4; at += stele_test_stride(2)) {
+    for (int64_t at = 1; at < 2000 && unstruck < 4; at += 2) {
         struct fixture f;
         int kind = (int)(at / 2 % 5); /* the last three are the modes of a crash */
         f.world = node_world_new((uint64_t)at, 1);
