@@ -96,6 +96,7 @@ tidy() {
     local file analyzed=() others=()
     # With its default budget of 225,000 nodes for each function, the analyzer spends minutes in uthash's macros.
     local command=(clang-tidy --quiet --extra-arg=-fno-caret-diagnostics -p "$state" "--extra-arg=$2"
+        --extra-arg=-Wno-error # as with the analyzer; .clang-tidy makes every warning an error
         --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes=20000})
     for file in "${@:4}"; do
         if [ -n "${is_analyzed[$file]:-}" ]; then analyzed+=("$file"); else others+=("$file"); fi
