@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints the C files for the static analyzer: those that changed, and those that include them, directly or not.
+"""Prints the C files for the static analyzer: those that changed, and those that include them directly.
 
 A file has changed if it differs from the last commit that is more than STELE_ANALYZE_HOURS (default 6) older than HEAD.
 A header in which only comments changed does not select its includers. Every file is printed if the variable is "all",
@@ -10,7 +10,6 @@ import os
 import re
 import subprocess
 import sys
-from collections import defaultdict
 from pathlib import Path
 
 SOURCES = ["*.c", "*.h", "*.def"]
@@ -42,17 +41,10 @@ def base_commit(hours: int) -> str:
     return next((commit for time, commit in history if int(time) < int(history[0][0]) - hours * 3600), "")
 
 
-def with_includers(changed: set[str], files: set[str]) -> set[str]:
-    includers: defaultdict[str, set[str]] = defaultdict(set)
-    for file in files:
-        for name in INCLUDE.findall(read(file)):
-            beside = os.path.normpath(os.path.join(os.path.dirname(file), name))
-            includers[beside if beside in files else name].add(file)
-    found: set[str] = set()
-    while changed:
-        found |= changed
-        changed = {includer for file in changed for includer in includers[file]} - found
-    return found
+def includes(file: str) -> set[str]:
+    """Returns the paths that the includes of a file can mean: from the top of the clone, or from the file's folder."""
+    names = set(INCLUDE.findall(read(file)))
+    return names | {os.path.normpath(os.path.join(os.path.dirname(file), name)) for name in names}
 
 
 def select(files: set[str], base: str) -> set[str]:
@@ -61,7 +53,9 @@ def select(files: set[str], base: str) -> set[str]:
     edited = paths("diff", "--name-only", "--no-renames", "--diff-filter=M", base)
     headers = {file for file in edited if not file.endswith(".c")}
     commented = {file for file in headers if code(git("show", f"{base}:{file}")) == code(read(file))}
-    return with_includers(new | (edited - commented), files) | commented
+    # Indirect includers are left to `make test-long`: one line of base/err.def would select nine files in ten.
+    changed_code = new | (edited - commented)
+    return new | edited | {file for file in files if includes(file) & changed_code}
 
 
 def main() -> None:

@@ -15,7 +15,7 @@ FILES = {
     "b/user.c": '#include "a/high.h"\n',
     "b/other.c": "int other;\n",
 }
-WITH_LOW = set(FILES) - {"b/other.c"}
+WITH_LOW = {"a/low.h", "a/high.h", "a/beside.c"}
 
 
 class AnalyzedFiles(unittest.TestCase):
