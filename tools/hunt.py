@@ -154,7 +154,8 @@ class Hunt:
 
     def next_shrink(self, *, has_seeds: bool) -> Task | None:
         """The first failure of each group comes first, and the others get only half of the share."""
-        waiting = [failure for failure in self.kept if failure.note is None and failure != self.shrinking]
+        waiting = [failure for failure in self.kept
+                   if failure.note is None and failure != self.shrinking and failure.mode in self.options.modes]
         if hopeless := next(filter(obstacle, waiting), None):
             return self.shrink(hopeless, 0)
         whole = SHRINK_SHARE * self.options.minutes * 60 * self.options.jobs
@@ -164,7 +165,7 @@ class Hunt:
         done = {failure.key for failure in self.kept if failure.shrunk is not None}
         failure = min(waiting, key=lambda f: (f.key in done, f.version != self.simulators.version))
         share = SHRINK_SHARE / 2 if failure.key in done else SHRINK_SHARE
-        if has_seeds and self.shrink_cpu > share * (self.shrink_cpu + sum(self.cpu.values())):
+        if self.shrink_cpu > share * (self.shrink_cpu + sum(self.cpu.values())) and (has_seeds or failure.key in done):
             return None
         return self.shrink(failure, seconds)
 
