@@ -232,6 +232,45 @@ static void check_internal_replicas(struct stele_survey *survey, const struct st
                    moves);
 }
 
+/* A dedicated controller is shown as cordoned too. */
+static bool has_cordon(const struct stele_member *member)
+{
+    const struct stele_described_setting *roles =
+        member->node != NULL ? stele_survey_setting(member->node, "process.roles") : NULL;
+    return member->registration != NULL && member->registration->is_cordoned && member->node != NULL &&
+           (roles == NULL || roles->value == NULL || strcmp(roles->value, "controller") != 0);
+}
+
+/* An internal topic is created at its first use. Kafka's clients wait for that without showing a cause. True: there
+ * is a finding. */
+static bool check_cordon(struct stele_survey *survey, const char *topic, const char *setting, const char *user,
+                         enum stele_severity severity)
+{
+    const struct stele_member *cordoned = NULL;
+    int64_t usable = 0, voters = 0;
+    for (size_t i = 0; i < survey->member_count; i++) {
+        const struct stele_member *member = &survey->members[i];
+        cordoned = has_cordon(member) ? member : cordoned;
+        usable += member->registration != NULL && !member->registration->is_cordoned;
+        voters += member->is_voter;
+    }
+    if (cordoned == NULL || stele_survey_topic(survey, topic) != NULL)
+        return false;
+    const int64_t needed = stele_survey_number(cordoned->node, setting, stele_min_i64(voters, INTERNAL_REPLICAS));
+    if (usable >= needed)
+        return false;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_ISR, "cordon_blocks_internal_topic", severity, cordoned->id,
+                           "the first %s cannot start while node %d is cordoned", user, (int)cordoned->id);
+    stele_rule_subject(survey, finding, topic);
+    stele_rule_cause(survey, finding, "It would create %s with %s, but only %s can take new replicas.", topic,
+                     stele_rule_count(survey, (size_t)needed, "replica"),
+                     stele_rule_count(survey, (size_t)usable, "node"));
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Add a node, or end the cordon.", "node uncordon %d",
+                   (int)cordoned->id);
+    return true;
+}
+
 void stele_check_isr(struct stele_survey *survey)
 {
     if (survey->facts->topics == NULL || survey->facts->quorum == NULL) {
@@ -256,6 +295,10 @@ void stele_check_isr(struct stele_survey *survey)
         if (topic->is_internal)
             check_internal_replicas(survey, topic);
     }
+    if (!check_cordon(survey, STELE_OFFSETS_TOPIC_NAME, "offsets.topic.replication.factor", "consumer group",
+                      STELE_SEVERITY_WARNING))
+        (void)check_cordon(survey, STELE_TXN_TOPIC_NAME, "transaction.state.log.replication.factor",
+                           "transactional producer", STELE_SEVERITY_INFO);
     if (offline.topic != NULL)
         report_offline(survey, &offline);
     for (size_t i = 0; i <= survey->member_count; i++) {

@@ -256,8 +256,9 @@ static void test_advertised_addresses(void **state)
     sample.of[2].listeners[0].name = "OTHER";
     expect("c:addresses.no_listener@3");
     sample.members[2].is_cordoned = true; /* it still has replicas */
-    expect("c:addresses.no_listener@3");
-    sample.topic_list.topic_count = 0; /* as a dedicated controller */
+    expect("c:addresses.no_listener@3 w:isr.cordon_blocks_internal_topic@3");
+    sample.topic_list.topic_count = 0;
+    sample_set_setting(&sample.of[2], "process.roles", "controller", STELE_SETTING_OF_DEFAULT);
     expect("");
     sample.members[2].is_cordoned = false; /* it will get some */
     expect("c:addresses.no_listener@3");
@@ -1177,7 +1178,7 @@ static void test_a_partition_in_one_rack(void **state)
     assert_contains(report.findings[0]->cause, "orders/1 is only in rack a");
     assert_fix(0, 0, "stele cluster rebalance");
     sample.members[2].is_cordoned = true;
-    expect("");
+    expect("w:isr.cordon_blocks_internal_topic@3");
 }
 
 static void test_a_follower_behind_a_damaged_leader_is_no_intact_copy(void **state)
@@ -1311,9 +1312,23 @@ static void test_few_internal_replicas(void **state)
     expect("w:isr.few_internal_replicas");
     assert_fix(0, 0, "stele partition reassign logs/1=1,2,3");
     sample.members[2].is_cordoned = true;
+    sample_set_setting(&sample.of[2], "process.roles", "controller", STELE_SETTING_OF_DEFAULT);
     expect("");
     sample.members[2].is_cordoned = false;
     sample_set_setting(&sample.of[0], "offsets.topic.replication.factor", "2", STELE_SETTING_OF_DEFAULT);
+    expect("");
+}
+
+static void test_a_cordon_that_blocks_an_internal_topic(void **state)
+{
+    (void)state;
+    sample.members[2].is_cordoned = true;
+    expect("w:isr.cordon_blocks_internal_topic@3");
+    sample_set_setting(&sample.of[2], "offsets.topic.replication.factor", "2", STELE_SETTING_OF_DEFAULT);
+    expect("i:isr.cordon_blocks_internal_topic@3");
+    assert_contains(report.findings[0]->summary, "transactional producer");
+    assert_fix(0, 0, "stele node uncordon 3");
+    sample_set_setting(&sample.of[2], "transaction.state.log.replication.factor", "2", STELE_SETTING_OF_DEFAULT);
     expect("");
 }
 
@@ -1338,6 +1353,7 @@ int main(void)
         TEST(test_slow_disk),
         TEST(test_kafka_before),
         TEST(test_few_internal_replicas),
+        TEST(test_a_cordon_that_blocks_an_internal_topic),
         TEST(test_full_and_offline_disks),
         TEST(test_a_disk_that_refuses_writes_with_free_bytes),
         TEST(test_a_denied_file_is_no_failing_disk),
