@@ -5,6 +5,7 @@
 #include <string.h>
 
 enum { QUICK_ATTEMPT_MS = 1000, QUICK_DOUBLINGS_MAX = 20 };
+enum { OTHER_NODE_MS = 500, OTHER_NODES_MS = 2000, PASSED_OVER_MS = 15000 };
 
 static void waited_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
 {
@@ -12,7 +13,11 @@ static void waited_done(struct stele_call *call, enum stele_err err, const struc
     waited->is_done = waited->client->has_news = true;
     waited->err = err;
     waited->answer = answer;
-    if (err == STELE_OK)
+    waited->is_stale = err == STELE_OK && waited->declines_stale && answer->response->body.metadata.is_cut_off;
+    if (waited->is_stale)
+        waited->err = stele_client__take_nodes(waited->client, answer->response->body.metadata.nodes,
+                                               answer->response->body.metadata.node_count);
+    else if (err == STELE_OK)
         waited->take(waited, answer->response);
     else if (stele_sasl_is_refusal(err))
         stele_waited_end(waited, err, waited->client->group.trouble);
@@ -61,6 +66,46 @@ enum stele_err stele_client__wait_once(struct stele_client *client, struct stele
         }
     }
     return waited->err;
+}
+
+/* True: another node has responded that is not cut off. Those that do not are passed over for a while, so that a
+ * cluster without a quorum delays only the first call. */
+static bool ask_other_nodes(struct stele_client *client, struct stele_waited *waited, struct stele_request *request,
+                            int64_t until)
+{
+    for (struct stele_list *at = client->nodes.next; at != &client->nodes; at = at->next) {
+        const int64_t now_ms = stele_client__now_ms(client);
+        waited->node = STELE_CONTAINER_OF(at, struct stele_client_node, link);
+        if (now_ms >= until || now_ms < waited->node->silent_until_ms)
+            continue;
+        waited->answer = NULL;
+        waited->err = stele_client__wait_once(client, waited, request, stele_min_i64(until, now_ms + OTHER_NODE_MS));
+        if (waited->answer != NULL && !waited->is_stale) {
+            if (waited->leaves_stale)
+                stele_client__prefer_node(client, waited->node);
+            return true;
+        }
+        waited->node->silent_until_ms = stele_client__now_ms(client) + PASSED_OVER_MS;
+    }
+    return false;
+}
+
+/* One try. Metadata from whichever node comes from one that is cut off only if no better one responds soon. */
+static enum stele_err try_once(struct stele_client *client, struct stele_waited *waited, struct stele_request *request,
+                               int64_t attempt_until, int64_t until)
+{
+    waited->declines_stale = request->header.api == STELE_API_METADATA && waited->node == NULL;
+    if (!waited->declines_stale)
+        return stele_client__wait_once(client, waited, request, attempt_until);
+    waited->is_stale = false;
+    waited->err = stele_client__wait_once(client, waited, request, attempt_until);
+    const int64_t now_ms = stele_client__now_ms(client);
+    const bool is_taken =
+        !waited->is_stale ||
+        ask_other_nodes(client, waited, request, now_ms + stele_min_i64((until - now_ms) / 2, OTHER_NODES_MS));
+    waited->node = NULL;
+    waited->declines_stale = false;
+    return is_taken ? waited->err : stele_client__wait_once(client, waited, request, until);
 }
 
 bool stele_client__wait_to_retry(struct stele_client *client, struct stele_backoff *backoff, enum stele_err err,
@@ -158,8 +203,7 @@ enum stele_err stele_client__wait_for(struct stele_client *client, struct stele_
     enum stele_err err;
     do {
         int64_t start_ms = stele_client__now_ms(client);
-        err = stele_client__wait_once(client, waited, request,
-                                      stele_client__attempt_until(client, request, &backoff, until));
+        err = try_once(client, waited, request, stele_client__attempt_until(client, request, &backoff, until), until);
         if (err == STELE_OK)
             return err;
         note_try(&tries, waited, err);
@@ -213,7 +257,7 @@ int32_t stele_client__timeout_ms(const struct stele_client *client)
 
 struct topic_wanted {
     const char *name;
-    bool may_make;
+    bool may_make, is_for_use;
     struct stele_leaders *leaders;
 };
 
@@ -246,7 +290,8 @@ static void take_topic(struct stele_waited *waited, const struct stele_response 
 
 static enum stele_err find_topic(struct stele_client *client, struct topic_wanted *wanted, struct stele_error *error)
 {
-    struct stele_waited waited = {.take = take_topic, .error = error, .arg = wanted};
+    struct stele_waited waited = {
+        .take = take_topic, .error = error, .arg = wanted, .leaves_stale = wanted->is_for_use};
     struct stele_request request = {
         .header.api = STELE_API_METADATA,
         .body.metadata = {.topics = &wanted->name, .topic_count = 1, .allow_auto_topic_creation = wanted->may_make}};
@@ -266,6 +311,7 @@ enum stele_err stele_client__topic_to_use(struct stele_client *client, const cha
 {
     struct topic_wanted wanted = {.name = topic,
                                   .may_make = stele_settings_bool(client->settings, "allow.auto.create.topics"),
+                                  .is_for_use = true,
                                   .leaders = leaders};
     return find_topic(client, &wanted, error);
 }

@@ -12,10 +12,13 @@ struct stele_waited {
     int32_t coordinator_id;         /* set by calls that find a coordinator */
     struct stele_call call;
     bool is_done;
-    bool is_final;           /* the answer tells all: no retry whatever the error's class */
-    bool is_change;          /* of what a cluster holds: refused, it may be because an earlier try did it */
-    bool is_sent_once;       /* no try follows one whose outcome is unknown: a late copy could undo a later change */
-    bool is_repeated;        /* an earlier attempt may have taken effect; set before `take` */
+    bool is_final;       /* the answer tells all: no retry whatever the error's class */
+    bool is_change;      /* of what a cluster holds: refused, it may be because an earlier try did it */
+    bool is_sent_once;   /* no try follows one whose outcome is unknown: a late copy could undo a later change */
+    bool is_repeated;    /* an earlier attempt may have taken effect; set before `take` */
+    bool declines_stale; /* Metadata of a node that is cut off is not taken, */
+    bool is_stale;       /* which has happened in this try */
+    bool leaves_stale;   /* later requests for whichever node also go to the better one, not to the bootstrap node */
     enum stele_err gone_err; /* of a deletion: the refusal that means success if it is repeated */
     enum stele_err err;
     void (*take)(struct stele_waited *waited, const struct stele_response *response);

@@ -337,6 +337,8 @@ static void fetch_done(struct stele_call *call, enum stele_err err, const struct
     const struct stele_fetch_response *fetch = &answer->response->body.fetch;
     const uint8_t *at = answer->records;
     size_t left = answer->records_bytes, served = 0;
+    if (fetch->is_cut_off) /* it may have a successor without knowing it */
+        stele_refresh__note(&consumer->refresh, STELE_LEADER_NOT_AVAILABLE);
     for (size_t i = 0; i < fetch->result_count; i++)
         served += fetch->results[i].records_bytes > 0;
     for (size_t i = 0; i < fetch->result_count; i++) {

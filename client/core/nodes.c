@@ -11,14 +11,20 @@ static struct stele_client_node *node_of(struct stele_list *link)
     return STELE_CONTAINER_OF(link, struct stele_client_node, link);
 }
 
+static int32_t bootstrap_count(const struct stele_client *client)
+{
+    int32_t count = 1;
+    for (const char *comma = client->bootstrap; (comma = strchr(comma, ',')) != NULL; comma++)
+        count++;
+    return count;
+}
+
 /* The bootstrap addresses by turns, then those of the nodes of a cluster. */
 static void any_address(struct stele_client *client, struct stele_link *link, char out_address[STELE_ADDRESS_BYTES])
 {
     const char *at = client->bootstrap;
-    int32_t count = 1, wanted;
-    for (const char *comma = at; (comma = strchr(comma, ',')) != NULL; comma++)
-        count++;
-    wanted = link->address_at++ % (count + (client->is_cluster ? client->node_count : 0));
+    const int32_t count = bootstrap_count(client);
+    int32_t wanted = link->address_at++ % (count + (client->is_cluster ? client->node_count : 0));
     if (wanted >= count) {
         struct stele_list *node = client->nodes.next;
         for (wanted -= count; wanted > 0; wanted--)
@@ -29,6 +35,17 @@ static void any_address(struct stele_client *client, struct stele_link *link, ch
     for (; wanted > 0; wanted--)
         at = strchr(at, ',') + 1;
     (void)snprintf(out_address, STELE_ADDRESS_BYTES, "%.*s", (int)strcspn(at, ","), at);
+}
+
+void stele_client__prefer_node(struct stele_client *client, const struct stele_client_node *node)
+{
+    struct stele_link *link = &client->any.links[STELE_FOR_CONTROL];
+    int32_t place = bootstrap_count(client);
+    for (const struct stele_list *at = client->nodes.next; at != &node->link; at = at->next)
+        place++;
+    stele_link_drop(link);
+    link->backoff = (struct stele_backoff){0};
+    link->address_at = place;
 }
 
 void stele_client__node_address(const struct stele_client_node *node, struct stele_link *link,

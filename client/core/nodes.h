@@ -38,6 +38,8 @@ void stele_client__tick_link(const struct stele_client_node *node, struct stele_
 /** Whether a call waits for a connection that could not be made. */
 bool stele_client__is_unreached(const struct stele_client_node *node, enum stele_purpose purpose,
                                 const struct stele_call *call);
+/** Requests for whichever node go to this known one from now on, until that connection ends. */
+void stele_client__prefer_node(struct stele_client *client, const struct stele_client_node *node);
 /** The address of the next connection. */
 void stele_client__node_address(const struct stele_client_node *node, struct stele_link *link,
                                 char out_address[STELE_ADDRESS_BYTES]);

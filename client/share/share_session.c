@@ -158,6 +158,10 @@ static void take_response(struct share_session *session, const struct stele_answ
         is_fetch ? (struct results){fetched->results, fetched->result_count, fetched->nodes, fetched->node_count}
                  : (struct results){acked->results, acked->result_count, acked->nodes, acked->node_count};
     enum stele_err err = is_fetch ? fetched->err : acked->err;
+    /* The node may have a successor without knowing it. */
+    for (struct share_topic *topic = session->consumer->topics; is_fetch && fetched->is_cut_off && topic != NULL;
+         topic = topic->next)
+        stele_refresh__note(&topic->refresh, STELE_LEADER_NOT_AVAILABLE);
     if (err != STELE_OK) {
         fail_session(session, err, is_fetch ? fetched->message : acked->message);
         return;

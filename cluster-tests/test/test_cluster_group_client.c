@@ -405,6 +405,61 @@ static void test_a_tailing_consumer_has_only_changed_partitions_read(void **stat
     run(1, tail_many_partitions);
 }
 
+static void isolate(int32_t node_id, bool is_cut)
+{
+    for (int32_t other = 1; other <= CLUSTER_NODES; other++) {
+        if (other != node_id)
+            cut(node_id, other, is_cut);
+    }
+}
+
+static int64_t end_of_partition(int32_t partition)
+{
+    struct stele_offsets *offsets = NULL;
+    CHECK(stele_topic_offsets(sim.client, "a", STELE_OFFSET_LATEST, &offsets));
+    const int64_t offset = offsets->partitions[partition]->offset;
+    stele_offsets_free(offsets);
+    return offset;
+}
+
+/* Node 1 is the bootstrap node, and leads one of the three partitions. The client still reaches it. */
+static void outlive_a_cut_off_leader(void)
+{
+    struct stele_record_view record;
+    create("a", CLUSTER_NODES, NULL);
+    produce("a", CLUSTER_NODES, 1, INT32_MAX);
+    struct stele_consumer *consumer = stele_consumer_new(sim.client, "a", NULL, NULL);
+    assert_non_null(consumer);
+    for (int32_t partition = 0; partition < CLUSTER_NODES; partition++)
+        CHECK(stele_consumer_assign(consumer, partition, 0));
+    for (int i = 0; i < CLUSTER_NODES; i++)
+        CHECK(stele_consumer_next(consumer, 5000, &record));
+    isolate(1, true);
+    assert_int_equal(stele_consumer_next(consumer, 10000, &record).code, STELE_REQUEST_TIMED_OUT);
+    produce("a", CLUSTER_NODES, 1, INT32_MAX);
+    for (int i = 0; i < CLUSTER_NODES; i++) {
+        CHECK(stele_consumer_next(consumer, 3000, &record));
+        assert_int_equal(record.offset, 1);
+    }
+    for (int32_t partition = 0; partition < CLUSTER_NODES; partition++)
+        assert_int_equal(end_of_partition(partition), 2);
+    stele_consumer_free(consumer);
+
+    cut(2, 3, true); /* now every node is cut off, and the bootstrap node's metadata is the best there is */
+    sim_client_pause(&sim, 10 * SECOND_US);
+    consumer = stele_consumer_new(sim.client, "a", NULL, NULL);
+    assert_non_null(consumer);
+    stele_consumer_free(consumer);
+    cut(2, 3, false);
+    isolate(1, false);
+}
+
+static void test_clients_leave_a_leader_that_is_cut_off(void **state)
+{
+    (void)state;
+    run(1, outlive_a_cut_off_leader);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -415,6 +470,7 @@ int main(void)
         cmocka_unit_test(test_administration),
         cmocka_unit_test(test_reading_a_compacted_topic),
         cmocka_unit_test(test_a_tailing_consumer_has_only_changed_partitions_read),
+        cmocka_unit_test(test_clients_leave_a_leader_that_is_cut_off),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -319,7 +319,8 @@ static void answer(struct fetch *all)
                                       .results = results,
                                       .result_count = all->count,
                                       .nodes = hints.items,
-                                      .node_count = hints.count};
+                                      .node_count = hints.count,
+                                      .is_cut_off = call->shard->cut_off_ms != 0 && STELE_GUARD(1504)};
     stele_quota_settle(call, call->piece_bytes);
     stele_server_call_done(call);
 }

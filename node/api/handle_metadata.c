@@ -1,6 +1,7 @@
 /* Metadata: served on the connection's shard from its view, so that many clients cannot delay the metadata quorum. A
  * call goes to the control shard first only to create topics that it names (auto.create.topics.enable), or when the
  * view is stale. */
+#include "base/guard.h"
 #include "node/api/auto_create.h"
 #include "node/metadata/metadata_view.h"
 
@@ -72,7 +73,8 @@ static bool fill(struct metadata *metadata)
     struct stele_metadata_response *response = &call->response.body.metadata;
     metadata->view = stele_metadata_view_ref(stele_shard_view(call->shard));
     *response = (struct stele_metadata_response){.cluster_id = call->shard->node->cluster_id,
-                                                 .controller_id = metadata->view->controller_id};
+                                                 .controller_id = metadata->view->controller_id,
+                                                 .is_cut_off = call->shard->cut_off_ms != 0 && STELE_GUARD(1505)};
     return fill_nodes(metadata, response) && fill_topics(metadata, response);
 }
 

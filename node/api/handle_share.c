@@ -211,7 +211,7 @@ static void respond(struct stele_share_session *session, struct share_call *shar
         stele_nodes_add_hint(call->shard->nodes, &call->arena, call->session->listener->name,
                              results[i].current_leader_id, &hints);
     set_response(share, &(struct stele_share_fetch_response){STELE_OK, "", session->lock_ms, results, count,
-                                                             hints.items, hints.count});
+                                                             hints.items, hints.count, call->shard->cut_off_ms != 0});
     stele_quota_settle(call, call->piece_bytes);
     stele_server_call_charge(call, call->piece_bytes);
     stele_server_call_done(call);
