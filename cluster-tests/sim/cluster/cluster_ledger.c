@@ -40,6 +40,7 @@ struct cluster_ledger_log {
 };
 
 struct cluster_ledger {
+    uint8_t *batch; /* the last one read; kept here because a failed check does not return */
     struct sim_world *world;
     struct stele_mem mem;
     struct cluster_ledger_log logs[LOGS_MAX];
@@ -56,8 +57,11 @@ struct cluster_ledger *cluster_ledger_new(struct sim_world *world)
 
 void cluster_ledger_free(struct cluster_ledger *ledger)
 {
-    for (int i = 0; ledger != NULL && i < ledger->log_count; i++)
+    if (ledger == NULL)
+        return;
+    for (int i = 0; i < ledger->log_count; i++)
         free(ledger->logs[i].entries);
+    free(ledger->batch);
     free(ledger);
 }
 
@@ -155,9 +159,9 @@ bool cluster_ledger_note(struct cluster_ledger_log *log, const struct cluster_le
             skip_to(log, replica->high_watermark);
             break;
         }
-        uint8_t *bytes = cluster_log_batch(replica->disk, replica->dir, &log->place, &header, &count);
-        add_batch(log, &header, bytes, count);
-        free(bytes);
+        free(log->ledger->batch);
+        log->ledger->batch = cluster_log_batch(replica->disk, replica->dir, &log->place, &header, &count);
+        add_batch(log, &header, log->ledger->batch, count);
     }
     return log->unknown_end > unknown_end;
 }
