@@ -65,9 +65,10 @@ check:
 	@tools/deps.sh lint
 	@tools/test.sh --changed
 
+# CHECKS=--ci adds the checks of test-full to the same schedule; see tools/test.sh.
 test:
 	@tools/deps.sh test
-	@tools/test.sh
+	@tools/test.sh $(CHECKS)
 
 test-full:
 	@tools/deps.sh full
