@@ -16,13 +16,15 @@ static size_t filled_bytes(const struct block *block)
     return stele_min_size(block->bytes, SIM_HEAP_FILLED_BYTES);
 }
 
-static void release_oldest(struct sim_heap *heap)
+/* Frees the oldest of the kept blocks, whose place is the next to use. */
+static void advance(struct sim_heap *heap)
 {
-    struct block *block = STELE_CONTAINER_OF(heap->freed.next, struct block, link);
-    if (block->data[0] != SIM_HEAP_POISON || memcmp(block->data, block->data + 1, filled_bytes(block) - 1) != 0)
+    heap->next = (heap->next + 1) % STELE_ARRAY_LEN(heap->kept);
+    struct block *block = heap->kept[heap->next];
+    heap->kept[heap->next] = NULL;
+    if (block != NULL &&
+        (block->data[0] != SIM_HEAP_POISON || memcmp(block->data, block->data + 1, filled_bytes(block) - 1) != 0))
         heap->overwritten_bytes = block->bytes;
-    stele_list_remove(&block->link);
-    heap->freed_count--;
     free(block);
 }
 
@@ -30,16 +32,14 @@ static void poison(struct sim_heap *heap, struct block *block)
 {
     memset(block->data, SIM_HEAP_POISON, filled_bytes(block));
     stele_list_remove(&block->link);
-    stele_list_push(&heap->freed, &block->link);
-    if (++heap->freed_count > SIM_HEAP_KEPT_MAX)
-        release_oldest(heap);
+    heap->kept[heap->next] = block;
+    advance(heap);
 }
 
 void sim_heap_init(struct sim_heap *heap)
 {
-    *heap = (struct sim_heap){.freed_count = 0};
+    *heap = (struct sim_heap){.next = 0};
     stele_list_init(&heap->blocks);
-    stele_list_init(&heap->freed);
 }
 
 void *sim_heap_resize(struct sim_heap *heap, void *ptr, size_t bytes)
@@ -62,8 +62,11 @@ void *sim_heap_resize(struct sim_heap *heap, void *ptr, size_t bytes)
 
 void sim_heap_deinit(struct sim_heap *heap)
 {
-    while (!stele_list_is_empty(&heap->blocks))
-        poison(heap, STELE_CONTAINER_OF(heap->blocks.next, struct block, link));
-    while (heap->freed_count > 0)
-        release_oldest(heap);
+    for (struct stele_list *at = heap->blocks.next, *next; at != &heap->blocks; at = next) {
+        next = at->next;
+        free(STELE_CONTAINER_OF(at, struct block, link));
+    }
+    stele_list_init(&heap->blocks);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(heap->kept); i++)
+        advance(heap);
 }

@@ -17,8 +17,9 @@ enum { SIM_HEAP_KEPT_MAX = 64 };
 #endif
 
 struct sim_heap {
-    struct stele_list blocks, freed; /* oldest first */
-    int freed_count;
+    struct stele_list blocks;          /* in use */
+    void *kept[SIM_HEAP_KEPT_MAX + 1]; /* a ring of freed ones */
+    size_t next;                       /* its empty place */
     size_t overwritten_bytes; /* the size of a block that was written to after it was freed; 0: none was found */
 };
 
