@@ -63,7 +63,16 @@ class State:
         elif not self.database.exists():
             raise HuntError(f"no hunt has run in {self.directory}; check --dir and --guard")
         self.db = sqlite3.connect(self.database, timeout=60)
-        self.db.executescript("PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;" + SCHEMA)
+        way_out = "the failures' logs and scripts beside it are kept; go on with another --dir"
+        try:
+            self.db.executescript("PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;" + SCHEMA)
+            is_new = self.db.execute("SELECT * FROM versions").fetchone() is None
+        except sqlite3.OperationalError:  # such as a full disk
+            raise
+        except sqlite3.DatabaseError as error:
+            raise HuntError(f"{self.database} is corrupt ({error}); {way_out}") from None
+        if is_new and any(self.directory.glob("failures/*")):
+            raise HuntError(f"{self.database} has lost its results; {way_out}")
         self.abandoned: list[tuple[str, int]] = self.db.execute("SELECT * FROM claims ORDER BY seed").fetchall()
 
     def lock(self) -> None:

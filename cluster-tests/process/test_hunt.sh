@@ -66,6 +66,16 @@ done
 STELE_MUTATION=1034 hunt 0 real --binary "$sim" --modes tier --first-seed 1 --seeds 1
 says '^All commits: 0 failed of 6 seeds'
 
+echo "a lost database is reported, and costs no saved failure"
+for damage in '' 'not a database'; do
+    rm -rf "$work/lost" && cp -r "$work/real" "$work/lost" && rm -f "$work"/lost/guard-1034/hunt.db*
+    printf %s "$damage" >"$work/lost/guard-1034/hunt.db"
+    hunt 2 lost --guard 1034 --report
+    hunt 2 lost --binary "$sim" --guard 1034 --modes tier --seeds 1
+    says 'hunt.db (has lost its results|is corrupt)'
+    diff -r "$work"/{real,lost}/guard-1034/failures
+done
+
 echo "a stop by any signal loses no seed and counts none twice"
 mkfifo "$work/running"
 for signal in INT TERM KILL; do
