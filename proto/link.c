@@ -254,6 +254,11 @@ static void hello_done(struct stele_call *call, enum stele_err err, const struct
     struct stele_link *link = STELE_CONTAINER_OF(call, struct stele_link, hello);
     STELE_ASSERT(err == STELE_OK); /* a link that goes down forgets its hello */
     const struct stele_hello_response *hello = &answer->response->body.hello;
+    if (hello->err == STELE_OK && hello->is_cut_off && link->passed_over < link->passed_over_max) {
+        link->passed_over++;
+        drop_link_with(link, STELE_UNREACHABLE, "the node is cut off from the controller");
+        return;
+    }
     if (link->group->greeted != NULL)
         link->group->greeted(link, hello);
     if (hello->err == STELE_OK && link->node_id >= 0 && hello->node_id != link->node_id) {
@@ -264,7 +269,7 @@ static void hello_done(struct stele_call *call, enum stele_err err, const struct
         stele_link_scout__end(link);
         take_apis(link, hello);
         link->is_ready = true;
-        link->rejections = 0;
+        link->rejections = link->passed_over = 0;
         link->backoff = (struct stele_backoff){0};
         link->group->trouble[0] = 0;
         send_waiting(link);

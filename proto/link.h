@@ -119,6 +119,8 @@ struct stele_link {
 
     /* Only this node may answer the hello; another one counts as unreachable. -1, as after init: any node. */
     int32_t node_id;
+    /* So many nodes in a row that are cut off from their controller are passed over for the next address. */
+    int32_t passed_over_max, passed_over;
 
     struct stele_conn *conn;           /* NULL: not connected */
     bool is_admin;                     /* the owner's: it comes as ADMIN, whatever the group is */

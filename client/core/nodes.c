@@ -24,6 +24,7 @@ static void any_address(struct stele_client *client, struct stele_link *link, ch
 {
     const char *at = client->bootstrap;
     const int32_t count = bootstrap_count(client);
+    link->passed_over_max = count / 2; /* the side of a network partition that has the quorum is the larger one */
     int32_t wanted = link->address_at++ % (count + (client->is_cluster ? client->node_count : 0));
     if (wanted >= count) {
         struct stele_list *node = client->nodes.next;

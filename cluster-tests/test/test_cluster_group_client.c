@@ -152,12 +152,13 @@ static int64_t lag(void)
 }
 
 static void (*running)(void);
+static const char *bootstrap = "n1:7835";
 
 static void run_script(struct sim_client *client)
 {
     struct stele_error error;
     assert_ok(stele_client__new(
-        &client->driver, "n1:7835",
+        &client->driver, bootstrap,
         SETTINGS({"group.id", "g"}, {"auto.offset.reset", "earliest"}, {"auto.commit.interval.ms", "50"}),
         &client->client, &error));
     running();
@@ -460,6 +461,36 @@ static void test_clients_leave_a_leader_that_is_cut_off(void **state)
     run(1, outlive_a_cut_off_leader);
 }
 
+static void administer_beside_a_cut_off_node(void)
+{
+    isolate(1, true);
+    sim_client_pause(&sim, 10 * SECOND_US);
+    create("a", 1, NULL);
+    isolate(1, false);
+}
+
+static void connect_without_a_quorum(void)
+{
+    struct stele_topics *topics = NULL;
+    isolate(1, true);
+    cut(2, 3, true);
+    sim_client_pause(&sim, 10 * SECOND_US);
+    CHECK(stele_topic_list(sim.client, &topics));
+    stele_topics_free(topics);
+    cut(2, 3, false);
+    isolate(1, false);
+}
+
+static void test_a_bootstrap_node_that_is_cut_off_is_passed_over(void **state)
+{
+    const char *alone = bootstrap;
+    (void)state;
+    bootstrap = "n1:7835,n2:7835,n3:7835";
+    run(1, administer_beside_a_cut_off_node);
+    run(1, connect_without_a_quorum);
+    bootstrap = alone;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -471,6 +502,7 @@ int main(void)
         cmocka_unit_test(test_reading_a_compacted_topic),
         cmocka_unit_test(test_a_tailing_consumer_has_only_changed_partitions_read),
         cmocka_unit_test(test_clients_leave_a_leader_that_is_cut_off),
+        cmocka_unit_test(test_a_bootstrap_node_that_is_cut_off_is_passed_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
 /* Hello: the first request of a connection. */
+#include "base/guard.h"
 #include "node/api/services.h"
 #include "node/metadata/metadata_view.h"
 
@@ -80,7 +81,9 @@ void stele_handle_hello(struct stele_server_call *call)
                                               .api_count = STELE_ARRAY_LEN(all),
                                               .wall_ms = stele_env_wall_ms(call->shard->env),
                                               .quorum_warning = quorum_warning(call),
-                                              .is_starting = !node->is_ready};
+                                              .is_starting = !node->is_ready,
+                                              .is_cut_off = request->role != STELE_ROLE_NODE &&
+                                                            call->shard->cut_off_ms != 0 && STELE_GUARD(1506)};
     bool is_of_node = request->role == STELE_ROLE_NODE && call->session->listener->accepts_peers;
     bool is_other = request->cluster_id[0] != 0 && cluster_id[0] != 0 && strcmp(request->cluster_id, cluster_id) != 0;
     if (is_other) {
