@@ -12,7 +12,7 @@ static void waited_done(struct stele_call *call, enum stele_err err, const struc
     struct stele_waited *waited = STELE_CONTAINER_OF(call, struct stele_waited, call);
     waited->is_done = waited->client->has_news = true;
     waited->err = err;
-    waited->answer = answer;
+    waited->answer = err == STELE_OK ? answer : NULL;
     waited->is_stale = err == STELE_OK && waited->declines_stale && answer->response->body.metadata.is_cut_off;
     if (waited->is_stale)
         waited->err = stele_client__take_nodes(waited->client, answer->response->body.metadata.nodes,
