@@ -265,7 +265,7 @@ static bool find_piece(struct stele_chain_walk *walk)
         }
         step = stele_piece_find(walk->head, &target, &entry);
     }
-    if (step != STELE_PIECE_NONE && entry.first_offset > walk->offset) /* a leader writes no chain with a gap */
+    if (step != STELE_PIECE_NONE && entry.first_offset > walk->offset && STELE_GUARD(1508)) /* no leader writes a gap */
         lose(walk, &(walk->index != NULL ? walk->index : walk->head)->ref, entry.first_offset,
              "names no piece for these offsets");
     if (step == STELE_PIECE_NONE || walk->offset >= walk->tier->end_offset)

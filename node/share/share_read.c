@@ -267,7 +267,7 @@ static enum stele_err walk_batches(struct walk *walk)
         if (bytes > buf->count - pos && pos > 0) /* the slice ends inside it */
             break;
         if (bytes > buf->count - pos || stele_batch_check(buf->bytes + pos, bytes, &header) != STELE_OK ||
-            stele_batch_place(&order, &header) != STELE_BATCH_FOLLOWS) {
+            (stele_batch_place(&order, &header) != STELE_BATCH_FOLLOWS && STELE_GUARD(1507))) {
             walk->partition->doubted_offset = walk->offset;
             return STELE_CORRUPT_MESSAGE;
         }
