@@ -65,6 +65,7 @@ stele_module(host
         config/mirror_clients.c
         disk/cache_id.c
         disk/dirty_files.c
+        disk/dir_list.c
         disk/disk_faults.c
         disk/io_errors.c
         disk/map_guard.c

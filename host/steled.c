@@ -1,5 +1,6 @@
 /* steled: the arguments; host/server.c is the rest. */
 #include "host/config/config.h"
+#include "host/disk/dir_list.h"
 #include "host/disk/io_errors.h"
 #include "host/disk/vfs_posix.h"
 #include "host/health.h"
@@ -332,7 +333,7 @@ static void tell_start(const struct steled *steled)
     (void)snprintf(text, sizeof(text), "Stele %s is starting as node %d", STELE_VERSION,
                    (int)stele_settings_int(steled->settings, "node.id"));
     stele_log_sink_line(steled->sink, STELE_LEVEL_INFO, text);
-    for (const char *at = stele_settings_text(steled->settings, "log.dirs"); stele_config__next_dir(&at, path);)
+    for (const char *at = stele_settings_text(steled->settings, "log.dirs"); stele_dir_list_next(&at, path);)
         tell_directory(steled, path);
 }
 

@@ -4,6 +4,7 @@
 #include "cli/common/options.h"
 #include "cli/takeover/posix_host.h"
 #include "host/config/config.h"
+#include "host/disk/dir_list.h"
 #include "host/disk/vfs_posix.h"
 #include "host/system/heap.h"
 #include "host/system/loop.h"
@@ -94,9 +95,9 @@ static void take_node(struct command *command, const struct stele_settings *sett
         node->min_isr = (int32_t)stele_settings_int(settings, "min.insync.replicas");
     if (stele_peer_list_parse(stele_settings_text(settings, "peers"), &node->peers, NULL) != STELE_OK)
         node->peers.count = 0;
-    while (node->dir_count < DIRS_MAX && stele_config__next_dir(&at, path))
+    while (node->dir_count < DIRS_MAX && stele_dir_list_next(&at, path))
         command->dirs[node->dir_count++] = stele_takeover_text(&command->run, "%s", path);
-    if (!stele_settings_is_set(settings, "log.dirs") || stele_config__next_dir(&at, path))
+    if (!stele_settings_is_set(settings, "log.dirs") || stele_dir_list_next(&at, path))
         takeover_refuse(&command->run, "%s cannot be read, or does not set log.dirs to 1 to %d directories",
                         command->config_path, DIRS_MAX);
 }

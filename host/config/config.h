@@ -92,8 +92,6 @@ struct stele_login_config;
 void stele_config__check_oauth(struct stele_node_config *config, const struct stele_listeners *listeners,
                                const struct stele_login_config *login);
 void stele_config__check_dirs(struct stele_node_config *config);
-/** Splits a log.dirs value as the node does, and moves *at behind the entry. False at the end. */
-bool stele_config__next_dir(const char **at, char out_path[PATH_MAX]);
 /** Whether a node has been formatted in the directory, or has stored its metadata log there. */
 bool stele_config__holds_data(const char *path);
 /** Whether every backslash begins an escape that java.util.Properties would write for printable text. */

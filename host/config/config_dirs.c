@@ -1,5 +1,6 @@
 /* The entries of log.dirs: what they hold, and which would create a directory with an unintended name. */
 #include "host/config/config.h"
+#include "host/disk/dir_list.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/takeover_names.h"
 
@@ -10,21 +11,10 @@
 #include <string.h>
 #include <unistd.h>
 
-bool stele_config__next_dir(const char **at, char out_path[PATH_MAX])
-{
-    const char *from = *at + strspn(*at, " ,");
-    size_t bytes = strcspn(from, ",");
-    *at = from + bytes;
-    while (bytes > 0 && from[bytes - 1] == ' ')
-        bytes--;
-    (void)snprintf(out_path, PATH_MAX, "%.*s", (int)bytes, from);
-    return bytes > 0;
-}
-
 bool stele_config__has_backslash_dir(const char *dirs)
 {
     char path[PATH_MAX];
-    while (stele_config__next_dir(&dirs, path)) {
+    while (stele_dir_list_next(&dirs, path)) {
         if (strchr(path, '\\') != NULL && (access(path, F_OK) == 0 || errno == EACCES))
             return true;
     }
@@ -81,7 +71,7 @@ static const char *mistake_in(const char *path)
 static bool is_listed(const char *list, const char *path)
 {
     char other[PATH_MAX];
-    while (stele_config__next_dir(&list, other)) {
+    while (stele_dir_list_next(&list, other)) {
         if (strcmp(other, path) == 0)
             return true;
     }
@@ -105,7 +95,7 @@ void stele_config__check_dirs(struct stele_node_config *config)
                             "log.dirs (--data) names no directory: write a path, or several with commas between");
     /* A new disk may follow the one whose name shows that backslashes are meant literally. */
     bool doubts_backslashes = config->keeps_backslashes && !stele_config__has_backslash_dir(at);
-    while (stele_config__next_dir(&at, path)) {
+    while (stele_dir_list_next(&at, path)) {
         const char *mistake = mistake_in(path);
         if (is_listed(at, path))
             stele_config_report(config, STELE_LEVEL_ERROR, origin, "log.dirs names %.300s twice", path);

@@ -1,6 +1,7 @@
 /* Chooses the data directory in the image for Kafka's users (docs/kafka-image.md). */
 #include "base/guard.h"
 #include "host/config/config.h"
+#include "host/disk/dir_list.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -112,7 +113,7 @@ static void warn_of_unused_data(const struct places *places)
         const char *at = stele_settings_text(places->config->settings, "log.dirs");
         char path[PATH_MAX];
         bool is_used = false;
-        while (!is_used && stele_config__next_dir(&at, path))
+        while (!is_used && stele_dir_list_next(&at, path))
             is_used = is_same_dir(path, places->paths[place]);
         if (!is_used && stele_config__holds_data(places->paths[place]))
             stele_config_report(places->config, STELE_LEVEL_WARN, stele_config__origin(places->config, "log.dirs"),
@@ -125,7 +126,7 @@ static void warn_of_unused_data(const struct places *places)
 static void warn_of_dirs_without_volume(const struct places *places, const char *dirs, const char *origin)
 {
     char path[PATH_MAX];
-    while (is_mount_point(places->paths[VOLUME]) && stele_config__next_dir(&dirs, path)) {
+    while (is_mount_point(places->paths[VOLUME]) && stele_dir_list_next(&dirs, path)) {
         if (!is_on_volume(places, path))
             stele_config_report(places->config, STELE_LEVEL_WARN, origin,
                                 "%.300s is not on a volume, so a new container may start without its data: to keep "

@@ -2,6 +2,7 @@
  * would form a cluster of its own. A node cannot see the others, so it judges by its own settings. */
 #include "base/guard.h"
 #include "host/config/config.h"
+#include "host/disk/dir_list.h"
 
 #include <fnmatch.h>
 #include <limits.h>
@@ -66,7 +67,7 @@ static bool has_data(const struct stele_settings *settings)
 {
     const char *at = stele_settings_text(settings, "log.dirs");
     char path[PATH_MAX];
-    while (stele_config__next_dir(&at, path)) {
+    while (stele_dir_list_next(&at, path)) {
         if (stele_config__holds_data(path))
             return true;
     }

@@ -1,6 +1,6 @@
 #include "host/disk/disk_faults.h"
 
-#include "host/config/config.h"
+#include "host/disk/dir_list.h"
 #include "host/disk/io_watch.h"
 
 #include <errno.h>
@@ -109,7 +109,7 @@ struct stele_disk_faults *stele_disk_faults_new(struct stele_mem *mem, const cha
 {
     char path[PATH_MAX];
     size_t count = 0;
-    for (const char *at = log_dirs; stele_config__next_dir(&at, path);)
+    for (const char *at = log_dirs; stele_dir_list_next(&at, path);)
         count++;
     const size_t table_bytes = sizeof(struct stele_disk_faults) + count * sizeof(struct log_dir);
     struct stele_disk_faults *faults = stele_mem_alloc(mem, STELE_MEM_HOST, table_bytes + strlen(log_dirs) + 1);
@@ -118,7 +118,7 @@ struct stele_disk_faults *stele_disk_faults_new(struct stele_mem *mem, const cha
     faults->mem = mem;
     (void)pthread_mutex_init(&faults->lock, NULL);
     char *text = (char *)faults + table_bytes;
-    for (const char *at = log_dirs; stele_config__next_dir(&at, path); text += strlen(text) + 1) {
+    for (const char *at = log_dirs; stele_dir_list_next(&at, path); text += strlen(text) + 1) {
         size_t bytes = strlen(path);
         while (bytes > 1 && (path[bytes - 1] == '/' || path[bytes - 1] == ' '))
             bytes--;
