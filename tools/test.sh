@@ -59,17 +59,25 @@ check_unit-changed() { changed_unit_tests unit -E "$host_tests" && changed_unit_
 core_commit=$(git log -1 --format=%H -- base proto storage replication coordinator node client doctor \
     ':!*/test/*' ':!*/examples/*' ':!*/CMakeLists.txt' 2>/dev/null)
 core_number=$((16#0${core_commit:0:7}))
-# With STELE_ONE_THIRD=1, that number chooses a third of the mutations and of the fuzzers.
+# With STELE_ONE_THIRD=1, that number chooses a third of the mutations, the fuzzers and the simulations under ASan.
 third=${STELE_ONE_THIRD:+$((core_number % 3))}
+sample=(${third:+-I "$((third + 1)),,3"})
 
 check_seeds() { run_tests dev -R '^cluster_seeds$' -V; }
-check_sim() { run_tests dev -L sim -E '^(cluster_seeds|sim_mutations)$'; }
-check_mutations() { cluster-tests/sim/test_mutations.sh --quick ${third:+--third "$third"}; }
+check_sim() { run_tests dev -L sim -E '^(cluster_seeds|sim_mutations|sim_scenario_.*_off)$'; }
+check_mutations() {
+    cluster-tests/sim/test_mutations.sh --quick ${third:+--third "$third"} &&
+        run_tests dev -R '^sim_scenario_.*_off$' "${sample[@]}"
+}
 check_asan-build() { build asan; }
 # Long loops over faults and seeds take every fifth case here. `unit` and `make test-long` take them all.
-check_asan() { STELE_TEST_STRIDE=5 run_tests asan -LE 'sim|long|fuzz' -E "$host_tests"; }
+check_asan() {
+    local simulations='^cluster-tests_(cluster_.*|replicas)$|^coordinator_model$|^replication_quorum_world$'
+    STELE_TEST_STRIDE=5 run_tests asan -LE 'sim|long|fuzz' -E "$host_tests|$simulations" &&
+        STELE_TEST_STRIDE=5 run_tests asan -LE 'sim|long|fuzz' -R "$simulations" "${sample[@]}"
+}
 check_asan-host() { run_tests asan -LE 'sim|long|fuzz' -R "$host_tests"; }
-check_fuzz() { run_tests asan -L fuzz ${third:+-I "$((third + 1)),,3"}; }
+check_fuzz() { run_tests asan -L fuzz "${sample[@]}"; }
 check_tsan-build() {
     local programs
     mapfile -t programs < <(basename -s .c host/test/test_*.c | sed 's/^test_/host_/')
