@@ -101,7 +101,8 @@ tidy() {
     for file in "${@:4}"; do
         if [ -n "${is_analyzed[$file]:-}" ]; then analyzed+=("$file"); else others+=("$file"); fi
     done
-    each 2 "${command[@]}" "--checks=$1" -- "${analyzed[@]}"
+    # One file at a time: from the second on, the analyzer overlooks va_start.
+    each 1 "${command[@]}" "--checks=$1" -- "${analyzed[@]}"
     each 8 "${command[@]}" "--checks=$1,-clang-analyzer-*" -- "${others[@]}"
     analyzed_count=$((analyzed_count + ${#analyzed[@]}))
 }
