@@ -204,7 +204,7 @@ start_next() {
 
 # Builds come first, so that no check waits for one.
 test_checks=(release-build dev-build pipelines floors "${test_scripts[@]}" "${manual_scripts[@]}" unit-host unit few-seeds)
-full_checks=(release-tools "${full_scripts[@]}" tsan-build asan-build tsan asan-host fuzz lint asan mutations sim seeds)
+full_checks=(release-tools "${full_scripts[@]}" tsan-build asan-build tsan asan-host fuzz seeds sim mutations lint asan)
 case "$*" in
 '') names=("${test_checks[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
