@@ -293,8 +293,8 @@ static void add_missing_voters(struct cluster_operator *self)
     }
 }
 
-/* What cannot come to its end, for a node that is gone. */
-static void end_moves(struct cluster_operator *self)
+/* Cancels every open reassignment. The controller refuses that for a partition without a leader. */
+static void cancel_moves(struct cluster_operator *self)
 {
     struct cluster *run = self->run;
     for (int i = 0; i < run->book.life_count * CLUSTER_PARTITIONS_MAX; i++) {
@@ -304,6 +304,13 @@ static void end_moves(struct cluster_operator *self)
             (it->state.adding.count > 0 || it->state.removing.count > 0))
             (void)cluster_operator_reassign(self, topic->name, i % CLUSTER_PARTITIONS_MAX, NULL, 0);
     }
+}
+
+/* What cannot come to its end, for a node that is gone. */
+static void end_moves(struct cluster_operator *self)
+{
+    struct cluster *run = self->run;
+    cancel_moves(self);
     if (run->has_changed_voters)
         add_missing_voters(self);
     cluster_change_unthrottle(self);
@@ -408,9 +415,11 @@ static void script(struct sim_client *sim)
         cluster_keys_compact_all(self);
     self->step = NULL;
     run->done_count++;
-    /* The last consumers, or the cleaner, may yet find a hole. */
+    /* The last consumers, or the cleaner, may yet find a hole. A late forced election gives a
+     * partition the leader without which its reassignment could not be cancelled. */
     while (self->number == 1 && run->strict == NULL && !run->is_checked) {
         cluster_salvage_look(self);
+        cancel_moves(self);
         wait_for_orders(self);
     }
     stele_client_free(self->sim.client);
