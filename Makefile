@@ -12,7 +12,7 @@ help:
 	@echo "make sim             the simulator, build/bin/stele-sim"
 	@echo "make hunt            run fresh simulator seeds at idle priority, and shrink the failures; ARGS=--help lists the options"
 	@echo "make check           unit tests and lint for what changed, and a few seeds: about a minute"
-	@echo "make test            all unit tests and the main process tests: 7 minutes after make build"
+	@echo "make test            all unit tests and the main process tests: about 7 minutes after make build"
 	@echo "make test-full       what make test leaves out: lint, sanitizers, clang, fuzzers, 150 seeds, mutations, process tests"
 	@echo "make test-long       all that CI only samples, longer fuzzing, more seeds, valgrind, containers: about three hours"
 	@echo "make test-compat     the test suites of Kafka clients, and Kafka applications, against three nodes"
