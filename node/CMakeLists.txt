@@ -145,6 +145,7 @@ stele_module(node
         kafka/kafka_configs.c
         kafka/kafka_deposed.c
         kafka/kafka_dispatch.c
+        kafka/kafka_elsewhere.c
         kafka/kafka_errors.c
         kafka/kafka_fetch.c
         kafka/kafka_group_members.c

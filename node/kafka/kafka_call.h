@@ -41,6 +41,11 @@ STELE_MUST_CHECK bool stele_kafka_check_read_count(struct kafka_call *kafka, siz
 STELE_MUST_CHECK bool stele_kafka_count_partitions(struct kafka_call *kafka, const char *topic, size_t count,
                                                    size_t *inout_total);
 
+/** Whether a Metadata request is for all topics. */
+bool stele_kafka_wants_all_topics(const struct kafka_call *kafka);
+/** The topic that an entry of a Metadata request names, borrowed from the view. NULL: there is none. */
+const struct stele_metadata_topic *stele_kafka_requested_topic(const struct stele_metadata_view *view,
+                                                               const struct kafka_metadata_request_topics *topic);
 /** Whether a native Metadata response lists the node. */
 bool stele_kafka_is_listed(const struct stele_metadata_response *native, int32_t node_id);
 /** The cluster id for Kafka's clients: advertised.cluster.id, or that of the native response. */

@@ -2,6 +2,7 @@
 #include "base/guard.h"
 #include "node/api/services.h"
 #include "node/core/context.h"
+#include "node/kafka/kafka_elsewhere.h"
 #include "node/kafka/kafka_reply.h"
 #include "node/metadata/metadata_replay.h"
 #include "node/metadata/metadata_view.h"
@@ -105,34 +106,9 @@ static const char *greet(struct stele_session *session)
     return NULL;
 }
 
-/* Kafka's clients keep asking the node that they are connected to, so one that is cut off closes the connection. A new
- * connection gets metadata, because its client may know no other node, and is closed if it then stays idle. It gets no
- * coordinator: librdkafka would keep coming back to this one. Nor can it get a producer id, which the controller gives.
- */
-static bool should_ask_elsewhere(const struct kafka_call *kafka)
-{
-    enum { AFTER_FIRST_MS = 150 };
-    struct stele_session *session = kafka->call->session;
-    const struct stele_shard *shard = kafka->call->shard;
-    const bool needs_id =
-        kafka->header.api_key == KAFKA_INIT_PRODUCER_ID && kafka->request.init_producer_id.transactional_id == NULL;
-    if (kafka->header.api_key != KAFKA_METADATA && kafka->header.api_key != KAFKA_FIND_COORDINATOR && !needs_id)
-        return false;
-    const struct stele_known_node *self = stele_nodes_find(shard->nodes, shard->node->node_id);
-    const int64_t now_ms = stele_env_mono_ms(shard->env);
-    session->new_until_ms = stele_min_i64(session->new_until_ms, now_ms + AFTER_FIRST_MS);
-    if (self == NULL || self->status.standing == STELE_STANDING_CONNECTED)
-        return false;
-    if (kafka->header.api_key != KAFKA_METADATA || now_ms > session->new_until_ms)
-        return true;
-    if (stele_timer_is_armed(&session->idle_timer))
-        stele_shard_arm(session->shard, &session->idle_timer, session->new_until_ms + 1);
-    return false;
-}
-
 static void handle(struct kafka_call *kafka)
 {
-    if (should_ask_elsewhere(kafka) && STELE_GUARD(674)) {
+    if (stele_kafka_should_ask_elsewhere(kafka) && STELE_GUARD(674)) {
         stele_server_call_fail(kafka->call, "this node is cut off from the controller, so its metadata is stale");
         return;
     }

@@ -7,7 +7,6 @@
 
 #include <string.h>
 
-enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, KEY_SHARE = 2, KEY_BATCH_VERSION = 4 };
 enum { MEMBER_TYPE_CLASSIC = 0, MEMBER_TYPE_CONSUMER = 1 };
 enum { LIBRDKAFKA_VERSION = 2 };
 
@@ -46,7 +45,7 @@ static struct stele_find_coordinator_response refusal(const struct kafka_call *k
     int8_t key_type = kafka->request.find_coordinator.key_type;
     struct stele_find_coordinator_response response = {
         .err = STELE_UNSUPPORTED_VERSION, .node_id = -1, .host = "", .port = -1};
-    if (key_type == KEY_SHARE) {
+    if (key_type == KAFKA_KEY_SHARE) {
         response.message = "Stele has no share coordinator: a group's coordinator stores its share state";
     } else {
         response.err = STELE_INVALID_REQUEST;
@@ -62,8 +61,9 @@ static bool set_coordinator(struct kafka_call *kafka, const struct stele_find_co
     struct kafka_find_coordinator_response *response = &kafka->response.find_coordinator;
     bool has_memory = stele_kafka_item_error(kafka, in->err, in->message, &out->error_code, &out->error_message);
     /* librdkafka, which sends these versions, retries every other error until its timeout. */
-    if (kafka->request.find_coordinator.key_type == KEY_TRANSACTION && kafka->header.version <= LIBRDKAFKA_VERSION &&
-        in->err != STELE_OK && in->err != STELE_COORDINATOR_NOT_AVAILABLE)
+    if (kafka->request.find_coordinator.key_type == KAFKA_KEY_TRANSACTION &&
+        kafka->header.version <= LIBRDKAFKA_VERSION && in->err != STELE_OK &&
+        in->err != STELE_COORDINATOR_NOT_AVAILABLE)
         out->error_code = STELE_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     response->node_id = out->node_id = in->node_id;
     response->host = out->host = stele_arena_string(kafka->arena, in->host, strlen(in->host));
@@ -78,7 +78,7 @@ static bool find(struct kafka_call *kafka, struct kafka_item *item)
     const struct kafka_find_coordinator_request *request = &kafka->request.find_coordinator;
     struct kafka_find_coordinator_response_coordinators *out = &kafka->response.find_coordinator.coordinators[item->at];
     out->key = request->coordinator_keys[item->at];
-    if (request->key_type != KEY_GROUP && request->key_type != KEY_TRANSACTION) {
+    if (request->key_type != KAFKA_KEY_GROUP && request->key_type != KAFKA_KEY_TRANSACTION) {
         const struct stele_find_coordinator_response refused = refusal(kafka);
         return set_coordinator(kafka, &refused, out);
     }
@@ -88,14 +88,14 @@ static bool find(struct kafka_call *kafka, struct kafka_item *item)
     if (native != NULL)
         native->body.find_coordinator = (struct stele_find_coordinator_request){
             .group_id = stele_kafka_offsets_group(out->key),
-            .transactional_id = request->key_type == KEY_TRANSACTION ? out->key : NULL};
+            .transactional_id = request->key_type == KAFKA_KEY_TRANSACTION ? out->key : NULL};
     return native != NULL;
 }
 
 void stele_kafka_find_coordinator(struct kafka_call *kafka)
 {
     struct kafka_find_coordinator_request *request = &kafka->request.find_coordinator;
-    if (kafka->header.version < KEY_BATCH_VERSION) {
+    if (kafka->header.version < KAFKA_KEY_BATCH_VERSION) {
         request->coordinator_keys = &request->key;
         request->coordinator_keys_count = 1;
     }

@@ -4,6 +4,9 @@
 
 #include "node/kafka/kafka_call.h"
 
+/** FindCoordinator's key types, and its first version that takes a list of keys. */
+enum { KAFKA_KEY_GROUP = 0, KAFKA_KEY_TRANSACTION = 1, KAFKA_KEY_SHARE = 2, KAFKA_KEY_BATCH_VERSION = 4 };
+
 /** A member's host as Kafka writes it, after a slash. NULL: no memory. */
 const char *stele_kafka_client_host(struct stele_arena *arena, const char *host);
 /** The group that stores the offsets of `group_id`. Kafka stores offsets for the empty id too, which Java consumers

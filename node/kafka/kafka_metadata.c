@@ -89,6 +89,19 @@ static bool is_by_id(const struct kafka_metadata_request_topics *topic)
     return topic->name == NULL || !stele_uuid_is_zero(&topic->topic_id);
 }
 
+bool stele_kafka_wants_all_topics(const struct kafka_call *kafka)
+{
+    const struct kafka_metadata_request *request = &kafka->request.metadata;
+    return request->topics == NULL || (kafka->header.version == 0 && request->topics_count == 0);
+}
+
+const struct stele_metadata_topic *stele_kafka_requested_topic(const struct stele_metadata_view *view,
+                                                               const struct kafka_metadata_request_topics *topic)
+{
+    return is_by_id(topic) ? stele_metadata_view_topic_of(view, &topic->topic_id)
+                           : stele_metadata_view_topic(view, topic->name);
+}
+
 static bool fill_response(struct kafka_call *kafka, const struct stele_metadata_response *native)
 {
     const struct kafka_metadata_request *request = &kafka->request.metadata;
@@ -132,8 +145,7 @@ static const char *name_of(struct kafka_call *kafka, const struct kafka_metadata
 {
     if (!is_by_id(asked))
         return asked->name;
-    const struct stele_metadata_topic *topic =
-        stele_metadata_view_topic_of(stele_shard_view(kafka->call->shard), &asked->topic_id);
+    const struct stele_metadata_topic *topic = stele_kafka_requested_topic(stele_shard_view(kafka->call->shard), asked);
     return topic != NULL ? stele_arena_string(kafka->arena, topic->name, strlen(topic->name)) : "";
 }
 
@@ -160,10 +172,10 @@ void stele_kafka_metadata(struct kafka_call *kafka)
         stele_kafka_respond(kafka, false);
         return;
     }
-    native->request.body.metadata = (struct stele_metadata_request){
-        .all_topics = request->topics == NULL || (kafka->header.version == 0 && request->topics_count == 0),
-        .topics = names,
-        .topic_count = request->topics_count,
-        .allow_auto_topic_creation = request->allow_auto_topic_creation && !has_id};
+    native->request.body.metadata =
+        (struct stele_metadata_request){.all_topics = stele_kafka_wants_all_topics(kafka),
+                                        .topics = names,
+                                        .topic_count = request->topics_count,
+                                        .allow_auto_topic_creation = request->allow_auto_topic_creation && !has_id};
     stele_subcalls_run(kafka->call, described);
 }

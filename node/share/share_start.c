@@ -3,7 +3,8 @@
  * The choice is final, and share.auto.offset.reset is often set just before the first worker starts. So it waits until
  * this node has all the metadata that the controller had. The end of the log is noted before that wait, for both
  * isolation levels, since that config may be behind too. With read_committed the end is the last stable offset, so
- * that no open transaction is skipped. */
+ * that no open transaction is skipped. A node that has reported the loss of the quorum has nobody to wait for, and goes
+ * by the configs that it has. */
 #include "base/check.h"
 #include "base/guard.h"
 #include "node/share/share_partition.h"
@@ -75,8 +76,8 @@ static void choose(struct share_partition *partition)
 static void fail_without_metadata(struct share_partition *partition)
 {
     stele_share_reset(partition, STELE_NOT_LEADER_OR_FOLLOWER,
-                      "a share group starts in a partition only while its leader reaches the controller; see stele "
-                      "quorum status");
+                      "the leader could not get the share group's latest configs from the controller; retry, or see "
+                      "stele quorum status");
 }
 
 static void described(struct stele_routed_call *call, const struct stele_answer *answer)
@@ -101,8 +102,9 @@ static void ask_controller(struct share_partition *partition)
         return;
     }
     *(struct share_partition **)stele_routed_call_data(call) = partition;
+    const bool has_no_quorum = stele_quorum_loss_is_reported(&partition->shard->node->quorum_loss) && STELE_GUARD(1532);
     call->request.header.api = STELE_API_DESCRIBE_CLUSTER;
-    call->request.body.describe_cluster.is_local = !STELE_GUARD(1221);
+    call->request.body.describe_cluster.is_local = has_no_quorum || !STELE_GUARD(1221);
     call->target = (struct stele_target){.kind = STELE_TARGET_NODE, .node_id = partition->shard->node->node_id};
     call->lane = STELE_LANE_SHARE;
     call->timeout_ms = TIMEOUT_MS;

@@ -1,0 +1,226 @@
+/* Clients that start while only one of three nodes runs. That node holds the only replica of the topic "t" and of some
+ * coordinators' partitions. Each test is a script that runs in a simulated process. */
+#include "base/test/support.h"
+#include "cluster-tests/sim/cluster/cluster_kafka.h"
+#include "cluster-tests/test/one_partition.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { RECORDS = 3, WAIT_MS = 10000, KEY_BYTES = 16, GROUP = 0, TRANSACTION = 1 };
+#define SETTINGS(...) ((const struct stele_setting[]){__VA_ARGS__, {NULL, NULL}})
+
+static struct sim_client sim;
+static struct cluster_kafka kafka;
+static struct stele_arena arena;
+static int32_t survivor;
+static char near_keys[2][KEY_BYTES], far_keys[2][KEY_BYTES]; /* by key type: coordinated by the survivor, or not */
+static void (*running)(void);
+
+/* The cluster */
+
+static int32_t coordinator_of(int type, const char *key)
+{
+    const struct stele_request request = {
+        .header.api = STELE_API_FIND_COORDINATOR,
+        .body.find_coordinator = {.group_id = key, .transactional_id = type == TRANSACTION ? key : NULL}};
+    struct cluster_ask *sent = cluster_nodes_send(&cluster, controller, &request);
+    cluster_nodes_until(&cluster, all_answered, "the coordinator is found");
+    assert_ok(sent->response.body.find_coordinator.err);
+    const int32_t node_id = sent->response.body.find_coordinator.node_id;
+    cluster_ask_end(sent);
+    return node_id;
+}
+
+static void choose_key(int type, bool is_near, char out_key[KEY_BYTES])
+{
+    int number = 0;
+    do
+        (void)snprintf(out_key, KEY_BYTES, "k%d", number++);
+    while ((coordinator_of(type, out_key) == survivor) != is_near);
+}
+
+static void begin_cluster(void)
+{
+    const struct stele_request wide = {
+        .header.api = STELE_API_CREATE_TOPIC,
+        .body.create_topic = {.name = "wide", .partition_count = 1, .replication_factor = 3, .timeout_ms = WAIT_MS}};
+    begin_nodes(1, "group.initial.rebalance.delay.ms", "0");
+    cluster_nodes_set(&cluster, "offsets.topic.num.partitions", "3");
+    cluster_nodes_set(&cluster, "offsets.topic.replication.factor", "1");
+    cluster_nodes_set(&cluster, "transaction.state.log.num.partitions", "3");
+    cluster_nodes_set(&cluster, "transaction.state.log.replication.factor", "1");
+    begin_topic((const int[]){1}, 1, NULL);
+    survivor = others[0];
+    assert_ok(ask(&wide)->body.create_topic.err);
+    assert_ok(put(-1, RECORDS));
+    for (int type = GROUP; type <= TRANSACTION; type++) {
+        choose_key(type, true, near_keys[type]);
+        choose_key(type, false, far_keys[type]);
+    }
+    assert_ok(alter(STELE_SUBJECT_GROUP, near_keys[GROUP], "share.auto.offset.reset", "earliest"));
+    cluster_nodes_run(&cluster, SECOND_US);
+}
+
+static void run_script(struct sim_client *client)
+{
+    struct stele_error error;
+    stele_arena_init(&arena, &client->process.mem, STELE_MEM_CLIENT, 0);
+    kafka = (struct cluster_kafka){.sim = client};
+    assert_ok(stele_client__new(&client->driver, "n1:7835,n2:7835,n3:7835",
+                                SETTINGS({"group.id", near_keys[GROUP]}, {"auto.offset.reset", "earliest"}),
+                                &client->client, &error));
+    running();
+    stele_client_free(client->client);
+    cluster_kafka_close(&kafka);
+    stele_arena_deinit(&arena);
+}
+
+static void run_without_a_quorum(void (*script)(void))
+{
+    begin_cluster();
+    kill_node(controller, SIM_DEATH_KILL);
+    kill_node(others[1], SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 10 * (int64_t)SECOND_US);
+    running = script;
+    sim = (struct sim_client){.script = run_script};
+    sim_client_start(&sim, &cluster.world, "client", 1);
+    while (!sim.is_done)
+        cluster_nodes_run(&cluster, SECOND_US / 10);
+    sim_client_deinit(&sim);
+    cluster_nodes_deinit(&cluster);
+}
+
+#define TEST(name)                                                                                                     \
+    static void name(void);                                                                                            \
+    static void test_##name(void **state)                                                                              \
+    {                                                                                                                  \
+        (void)state;                                                                                                   \
+        run_without_a_quorum(name);                                                                                    \
+    }                                                                                                                  \
+    static void name(void)
+
+/* Kafka's protocol */
+
+static union kafka_response response;
+
+static void connect_anew(void)
+{
+    assert_true(cluster_kafka_connect(&kafka, cluster.nodes[survivor - 1].address, WAIT_MS));
+}
+
+static void connect_and_wait(void)
+{
+    connect_anew();
+    sim_client_pause(&sim, 3 * (int64_t)SECOND_US);
+}
+
+/* False: the node has closed the connection. */
+static bool is_served(int16_t api_key, int16_t version, union kafka_request request)
+{
+    return cluster_kafka_call(&kafka, &arena, api_key, version, &request, WAIT_MS, &response);
+}
+
+static bool gets_metadata(const char *topic)
+{
+    struct kafka_metadata_request_topics asked = {.name = topic};
+    return is_served(KAFKA_METADATA, 12, (union kafka_request){.metadata = {.topics = &asked, .topics_count = 1}});
+}
+
+static bool gets_coordinator(int type, const char *key, int16_t version)
+{
+    return is_served(KAFKA_FIND_COORDINATOR, version,
+                     (union kafka_request){.find_coordinator = {key, (int8_t)type, &key, 1}});
+}
+
+TEST(kafka_clients_find_what_runs)
+{
+    connect_anew();
+    assert_true(gets_metadata("t"));
+    sim_client_pause(&sim, 3 * (int64_t)SECOND_US);
+    assert_true(gets_metadata("t"));
+    assert_int_equal(response.metadata.topics[0].partitions[0].leader_id, survivor);
+    for (int type = GROUP; type <= TRANSACTION; type++) {
+        assert_true(gets_coordinator(type, near_keys[type], 3));
+        assert_int_equal(response.find_coordinator.node_id, survivor);
+        assert_true(gets_coordinator(type, near_keys[type], 4));
+        assert_int_equal(response.find_coordinator.coordinators[0].node_id, survivor);
+    }
+}
+
+TEST(kafka_clients_ask_elsewhere_for_what_may_have_moved)
+{
+    for (int type = GROUP; type <= TRANSACTION; type++) {
+        connect_anew();
+        assert_false(gets_coordinator(type, far_keys[type], (int16_t)(3 + type)));
+    }
+    connect_and_wait();
+    assert_false(gets_metadata("wide"));
+    connect_and_wait();
+    assert_false(gets_metadata("unknown"));
+    connect_and_wait();
+    assert_false(is_served(KAFKA_METADATA, 12, (union kafka_request){.metadata = {.topics = NULL}}));
+
+    connect_anew();
+    assert_true(gets_metadata("wide"));
+    sim_client_pause(&sim, SECOND_US);
+    assert_false(gets_metadata("t")); /* it was closed when it was idle */
+}
+
+TEST(a_classic_group_forms)
+{
+    struct kafka_join_group_request_protocols protocol = {.name = "range"};
+    connect_anew();
+    assert_true(gets_coordinator(GROUP, near_keys[GROUP], 3));
+    assert_true(is_served(KAFKA_JOIN_GROUP, 3,
+                          (union kafka_request){.join_group = {near_keys[GROUP], WAIT_MS, WAIT_MS, "", NULL, "other",
+                                                               &protocol, 1, NULL}}));
+    assert_int_equal(response.join_group.error_code, 0);
+    const char *member_id =
+        stele_arena_string(&arena, response.join_group.member_id, strlen(response.join_group.member_id));
+    assert_true(is_served(KAFKA_SYNC_GROUP, 2,
+                          (union kafka_request){.sync_group = {.group_id = near_keys[GROUP],
+                                                               .generation_id = response.join_group.generation_id,
+                                                               .member_id = member_id}}));
+    assert_int_equal(response.sync_group.error_code, 0);
+}
+
+/* libstele */
+
+TEST(a_group_consumer_reads_and_commits)
+{
+    struct stele_group_consumer *consumer = stele_group_consumer_new(sim.client, NULL, NULL);
+    assert_int_equal(stele_group_consumer_subscribe(consumer, (const char *const[]){"t", NULL}).code, 0);
+    for (int offset = 0; offset < RECORDS; offset++) {
+        struct stele_record_view record;
+        const char *topic = NULL;
+        assert_int_equal(stele_group_consumer_next(consumer, WAIT_MS, &record, &topic).code, 0);
+        assert_int_equal(record.offset, offset);
+    }
+    assert_int_equal(stele_group_consumer_commit(consumer, NULL, 0).code, 0);
+    stele_group_consumer_free(consumer);
+}
+
+TEST(a_share_group_starts_by_its_configs)
+{
+    struct stele_share_consumer *consumer = stele_share_consumer_new(sim.client, NULL, NULL);
+    const struct stele_share_record *job = NULL;
+    assert_int_equal(stele_share_consumer_subscribe(consumer, (const char *const[]){"t", NULL}).code, 0);
+    assert_int_equal(stele_share_consumer_next(consumer, WAIT_MS, &job).code, 0);
+    assert_int_equal(job->view.offset, 0);
+    assert_int_equal(stele_share_consumer_acknowledge(consumer, "t", 0, 0, STELE_ACK_ACCEPT).code, 0);
+    assert_int_equal(stele_share_consumer_commit(consumer, WAIT_MS).code, 0);
+    stele_share_consumer_free(consumer);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_kafka_clients_find_what_runs),
+        cmocka_unit_test(test_kafka_clients_ask_elsewhere_for_what_may_have_moved),
+        cmocka_unit_test(test_a_classic_group_forms),
+        cmocka_unit_test(test_a_group_consumer_reads_and_commits),
+        cmocka_unit_test(test_a_share_group_starts_by_its_configs),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,19 @@
+/* Decides whether a Kafka client should get its metadata or its coordinator from another node.
+ *
+ * Kafka's clients keep asking the node that they are connected to, so a node sends one elsewhere by closing its
+ * connection. It does that only if another node can know better:
+ *  - A deposed node has heard of newer metadata, and sends every such request elsewhere.
+ *  - An isolated node cannot tell whether the silent nodes run. A partition whose whole ISR it reaches works here, and
+ *    the silent nodes can have no clean successor for it, so the node answers for that partition. It sends a request
+ *    elsewhere if any partition in the response has no leader or a silent ISR member, or if a topic is unknown.
+ * A new connection always gets metadata, because its client may know no other node. If that metadata may be outdated,
+ * the connection is closed once it is idle. */
+#ifndef STELE_NODE_KAFKA_KAFKA_ELSEWHERE_H
+#define STELE_NODE_KAFKA_KAFKA_ELSEWHERE_H
+
+#include "node/kafka/kafka_call.h"
+
+/** Call once for each decoded request, before its handler. True: close the connection instead of serving it. */
+bool stele_kafka_should_ask_elsewhere(const struct kafka_call *kafka);
+
+#endif
