@@ -28,8 +28,9 @@ void stele_forced_loss(const struct stele_partition_state *state, const struct s
             range.from_offset = stele_min_i64(range.from_offset, common_end);
             range.to_offset = stele_max_i64(range.to_offset, answer->end_offset);
         }
-        range.to_offset = stele_max_i64(range.to_offset, answer->high_watermark);
-        range.committed_to_offset = stele_max_i64(range.committed_to_offset, answer->high_watermark);
+        const int64_t committed = stele_max_i64(answer->high_watermark, answer->lost_end_offset);
+        range.to_offset = stele_max_i64(range.to_offset, committed);
+        range.committed_to_offset = stele_max_i64(range.committed_to_offset, committed);
     }
     for (int32_t i = 0; i < state->replicas.count; i++) {
         const int32_t node_id = state->replicas.ids[i];

@@ -34,6 +34,7 @@ struct stele_replica_log {
     bool is_damaged;                        /* some range is corrupt or missing */
     bool is_refetching;                     /* it set segments aside and ends below high_watermark */
     int64_t missing_tail;                   /* the number of damaged offsets directly below end_offset */
+    int64_t lost_end_offset;                /* it lost committed records below this; 0: none. No part of the choice */
     const struct stele_epoch_start *epochs; /* ascending; borrowed */
     int32_t epoch_count;
 };

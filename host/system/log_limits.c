@@ -47,6 +47,7 @@ static const struct policy *policy_of(enum stele_trace_kind kind)
     case STELE_TRACE_LEADER_FORCED:
     case STELE_TRACE_LEADER_RECOVERED:
     case STELE_TRACE_LEADER_SOLE:
+    case STELE_TRACE_LOSS_REPORTED:
     case STELE_TRACE_NODE_FENCED:
     case STELE_TRACE_PEER_SILENT:
     case STELE_TRACE_PEER_REFUSES:

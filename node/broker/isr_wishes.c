@@ -205,6 +205,8 @@ static enum stele_err fill_one(struct stele_isr_wishes *wishes, const struct ste
                                                   .silent_successors = change->successors.ids,
                                                   .report = (int32_t)wish->report,
                                                   .source_epoch = wish->source_epoch,
+                                                  .lost_first_offset = wish->lost_first_offset,
+                                                  .lost_end_offset = wish->lost_end_offset,
                                                   .tiers = wish->tier,
                                                   .tier_count = wish->report == STELE_REPORT_TIER};
     if (change->is_cut_off)

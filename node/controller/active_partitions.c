@@ -8,7 +8,9 @@
 #include "node/controller/mirror_states.h"
 #include "node/core/context.h"
 #include "replication/alter_partition.h"
+#include "storage/files/checkpoint.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static struct stele_partition_alter *alter_of(struct stele_active_turn *turn)
@@ -183,6 +185,40 @@ static enum stele_err take_report(struct stele_partition_alter *alter, const str
     return err;
 }
 
+static bool is_loss_recorded(const struct stele_image *image, const struct stele_altered_partition *report)
+{
+    for (size_t i = 0; i < image->lost_count; i++) {
+        const struct stele_image_lost *lost = &image->lost[i];
+        if (lost->partition == report->partition && stele_uuid_equal(&lost->topic_id, &report->topic_id) &&
+            lost->leader_epoch >= report->leader_epoch && lost->first_offset <= report->lost_first_offset &&
+            lost->end_offset >= report->lost_end_offset)
+            return true;
+    }
+    return false;
+}
+
+/* An election knows only the logs that it compared: none for a partition's only replica, and none of a node that was
+ * down. */
+static enum stele_err take_loss(struct stele_partition_alter *alter, const struct stele_image_topic *topic,
+                                const struct stele_altered_partition *report)
+{
+    const struct stele_active *active = alter->turn.active;
+    char name[STELE_TOPIC_NAME_MAX + 16];
+    if (report->leader_epoch < 0 || report->lost_first_offset < 0 ||
+        report->lost_end_offset <= report->lost_first_offset || is_loss_recorded(&active->mlog->image, report))
+        return STELE_OK;
+    (void)snprintf(name, sizeof(name), "%s-%d", topic->name, (int)report->partition);
+    stele_trace(active->shard->env, STELE_TRACE_LOSS_REPORTED, name, NULL, report->lost_first_offset,
+                report->lost_end_offset - 1, alter->request->node_id);
+    const struct stele_metadata_record record = {.kind = STELE_METADATA_LOST_RANGE,
+                                                 .u.lost_range = {.topic_id = report->topic_id,
+                                                                  .partition = report->partition,
+                                                                  .leader_epoch = report->leader_epoch,
+                                                                  .first_offset = report->lost_first_offset,
+                                                                  .end_offset = report->lost_end_offset}};
+    return stele_active_add(&alter->turn, &record);
+}
+
 /* The leader repeats its report until the metadata shows the effect. */
 static enum stele_err take_mirror_report(struct stele_partition_alter *alter, struct stele_image_partition *partition,
                                          const struct stele_altered_partition *asked)
@@ -258,6 +294,8 @@ static enum stele_err change_all(struct stele_partition_alter *alter, struct ste
             results[i].err = topic == NULL ? STELE_UNKNOWN_TOPIC_ID : STELE_UNKNOWN_TOPIC_OR_PARTITION;
         else if (asked->report == STELE_REPORT_TIER)
             err = stele_active_commit_tier(&alter->turn, request->node_id, topic, asked, &results[i].err);
+        else if (asked->report == STELE_REPORT_LOSS && STELE_GUARD(1591))
+            err = take_loss(alter, topic, asked);
         else if (stele_is_mirror_report(asked->report))
             err = take_mirror_report(alter, partition, asked);
         else if (asked->report != STELE_REPORT_NONE)

@@ -22,6 +22,7 @@ struct election {
     struct stele_active_turn *turn;
     const struct stele_asked_partition *asked;
     const struct stele_partition_state *state;
+    const struct stele_tier_record *tier; /* NULL: none */
     struct stele_partition_view view;
     struct stele_replica_log logs[STELE_REPLICAS_MAX];
     int32_t count;
@@ -111,6 +112,8 @@ static enum stele_err record_loss(const struct election *election, struct stele_
 {
     struct stele_lost_range lost;
     stele_forced_loss(election->state, election->logs, election->count, result->leader_id, &lost);
+    if (election->tier != NULL && election->tier->is_tiered) /* the leader continues after what was uploaded */
+        lost.from_offset = stele_max_i64(lost.from_offset, election->tier->end_offset);
     result->message = describe_loss(arena, &lost);
     if (lost.from_offset >= lost.to_offset)
         return STELE_OK;
@@ -138,8 +141,11 @@ enum stele_err stele_active_elect_best_log(struct stele_active_turn *turn, const
         return STELE_ELECTION_NOT_NEEDED;
     if (partition->state.partition_epoch != asked->partition_epoch)
         return STELE_REQUEST_TIMED_OUT;
-    struct election election = {
-        .turn = turn, .asked = asked, .state = &partition->state, .flushes = stele_active_flushes(active, topic)};
+    struct election election = {.turn = turn,
+                                .asked = asked,
+                                .state = &partition->state,
+                                .tier = partition->tier,
+                                .flushes = stele_active_flushes(active, topic)};
     struct stele_partition_change change;
     struct stele_partition_outcome outcome;
     stele_active_view(active, topic, election.state, NULL, NULL, &election.view);

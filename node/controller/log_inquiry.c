@@ -1,5 +1,6 @@
 #include "node/controller/log_inquiry.h"
 
+#include "base/guard.h"
 #include "node/controller/active.h"
 #include "node/core/context.h"
 
@@ -58,6 +59,7 @@ static void take(struct node_ask *ask, struct stele_asked_log *log, const struct
                 .is_damaged = described->damaged_count > 0,
                 .is_refetching = described->refetch_end_offset > described->log_end_offset,
                 .missing_tail = missing_tail(described),
+                .lost_end_offset = STELE_GUARD(1590) ? described->lost_end_offset : 0,
                 .epochs = entries,
                 .epoch_count = (int32_t)described->epoch_count}};
 }

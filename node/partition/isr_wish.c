@@ -12,7 +12,7 @@ static void wish_home(struct stele_task *task)
     const enum stele_replica_report report = wish->report;
     stele_list_remove(&wish->link);
     stele_mem_free(shard->env->mem, wish);
-    if (partition == NULL)
+    if (partition == NULL || report == STELE_REPORT_LOSS)
         return;
     if (report == STELE_REPORT_TIER) {
         partition->tier.is_reporting = false;
@@ -45,21 +45,20 @@ static void wish_arrived(struct stele_task *task)
         stele_isr_wish_answer(wish, &answer);
 }
 
-static enum stele_err send(struct stele_partition *partition, const struct stele_isr_change *change,
-                           enum stele_replica_report report, int32_t source_epoch, const struct stele_tier_record *tier)
+/* `content` has the report or the change. */
+static enum stele_err send(struct stele_partition *partition, const struct stele_isr_wish *content,
+                           const struct stele_tier_record *tier)
 {
     struct stele_shard *shard = partition->shard;
     struct stele_isr_wish *wish =
         stele_mem_alloc(shard->env->mem, STELE_MEM_NODE, sizeof(*wish) + (tier != NULL ? sizeof(*tier) : 0));
     if (wish == NULL)
         return STELE_NO_MEMORY;
+    *wish = *content;
     if (tier != NULL)
         wish->tier[0] = *tier;
     wish->shard = shard;
     wish->key = partition->key;
-    wish->report = report;
-    wish->source_epoch = source_epoch;
-    wish->change = *change;
     stele_list_init(&wish->held);
     stele_list_push(&shard->wishes, &wish->link);
     wish->task.run = wish_arrived;
@@ -69,15 +68,16 @@ static enum stele_err send(struct stele_partition *partition, const struct stele
 
 enum stele_err stele_isr_wish_send(struct stele_partition *partition, const struct stele_isr_change *change)
 {
-    return send(partition, change, STELE_REPORT_NONE, 0, NULL);
+    return send(partition, &(struct stele_isr_wish){.change = *change}, NULL);
 }
 
 static void send_report(struct stele_partition *partition, enum stele_replica_report report, int32_t source_epoch)
 {
     /* A 0.3 controller ignores `report` and refuses this partition epoch. */
     const struct stele_isr_change change = {.leader_epoch = partition->replica.leader_epoch, .partition_epoch = -1};
+    const struct stele_isr_wish wish = {.change = change, .report = report, .source_epoch = source_epoch};
     if (!partition->replica.is_reporting)
-        partition->replica.is_reporting = send(partition, &change, report, source_epoch, NULL) == STELE_OK;
+        partition->replica.is_reporting = send(partition, &wish, NULL) == STELE_OK;
 }
 
 void stele_replica_report_send(struct stele_partition *partition, enum stele_replica_report report)
@@ -93,9 +93,20 @@ void stele_replica_report_epoch(struct stele_partition *partition, int32_t sourc
 enum stele_err stele_replica_report_tier(struct stele_partition *partition, const struct stele_tier_record *tier)
 {
     const struct stele_isr_change change = {.leader_epoch = partition->replica.leader_epoch, .partition_epoch = -1};
-    const enum stele_err err = send(partition, &change, STELE_REPORT_TIER, 0, tier);
+    const enum stele_err err =
+        send(partition, &(struct stele_isr_wish){.change = change, .report = STELE_REPORT_TIER}, tier);
     partition->tier.is_reporting = err == STELE_OK;
     return err;
+}
+
+void stele_replica_report_loss(struct stele_partition *partition, int32_t leader_epoch, int64_t first_offset,
+                               int64_t end_offset)
+{
+    const struct stele_isr_wish wish = {.change = {.leader_epoch = leader_epoch, .partition_epoch = -1},
+                                        .report = STELE_REPORT_LOSS,
+                                        .lost_first_offset = first_offset,
+                                        .lost_end_offset = end_offset};
+    (void)send(partition, &wish, NULL); /* the node's own log has the loss too */
 }
 
 void stele_isr_wishes_free(struct stele_shard *shard)

@@ -12,8 +12,9 @@ struct stele_isr_wish {
     struct stele_task task;
     struct stele_shard *shard; /* of the partition */
     struct stele_partition_key key;
-    enum stele_replica_report report; /* unless NONE, only the leader epoch of `change` counts */
-    int32_t source_epoch;             /* with REPORT_SOURCE_EPOCH */
+    enum stele_replica_report report;           /* unless NONE, only the leader epoch of `change` counts */
+    int32_t source_epoch;                       /* with REPORT_SOURCE_EPOCH */
+    int64_t lost_first_offset, lost_end_offset; /* with REPORT_LOSS */
     struct stele_isr_change change;
     struct stele_isr_answer answer;
     struct stele_tier_record tier[]; /* one with REPORT_TIER */
@@ -36,6 +37,9 @@ void stele_replica_report_epoch(struct stele_partition *partition, int32_t sourc
  * NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_replica_report_tier(struct stele_partition *partition,
                                                           const struct stele_tier_record *tier);
+/** Sends a REPORT_LOSS, which is repeated until a controller responds. Does nothing if memory is short. */
+void stele_replica_report_loss(struct stele_partition *partition, int32_t leader_epoch, int64_t first_offset,
+                               int64_t end_offset);
 /** At the end of the node. */
 void stele_isr_wishes_free(struct stele_shard *shard);
 

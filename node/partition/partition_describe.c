@@ -84,6 +84,7 @@ static enum stele_err describe_for_election(const struct stele_partition *partit
     if (partition->replica.role != STELE_REPLICA_LEADER)
         out->refetch_end_offset = stele_log_aside(partition->log)->end_offset;
     out->synced_offset = stele_replica__view(partition).synced_offset;
+    out->lost_end_offset = partition->quarantine.lost_end_offset;
     return describe_epochs(partition, describe);
 }
 

@@ -3,6 +3,7 @@
 #include "base/guard.h"
 #include "node/core/context.h"
 #include "node/partition/isr_wish.h"
+#include "node/partition/partition_integrity.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/producer_budget.h"
 #include "node/partition/replica_fetcher.h"
@@ -401,6 +402,9 @@ static bool carry_out(struct stele_partition *partition, const struct stele_foll
     if (update->lost_committed)
         stele_trace(partition->shard->env, STELE_TRACE_REPLICA_LOST, partition->name, NULL, update->cut_offset,
                     stele_log_high_watermark(log), 0);
+    if (update->lost_committed)
+        stele_integrity_report_truncation(
+            partition, stele_max_i64(update->cut_offset, update->has_restart ? update->restart_offset : 0));
     if (update->keeps_committed)
         report_kept(partition, update);
     if (update->refill != STELE_REFILL_NONE)

@@ -1,6 +1,7 @@
 #include "node/partition/partition_integrity.h"
 
 #include "node/core/context.h"
+#include "node/partition/isr_wish.h"
 #include "replication/election.h"
 #include "replication/guard.h"
 #include "storage/files/checkpoint.h"
@@ -98,6 +99,8 @@ void stele_integrity_check_opened(struct stele_partition *partition)
         forget_old_log(partition);
     const bool is_short = falls_short(partition, cause);
     quarantine->is_incomplete |= is_short;
+    if (stele_log_end_offset(log) < expected->high_watermark)
+        quarantine->lost_end_offset = stele_max_i64(quarantine->lost_end_offset, expected->high_watermark);
     if (stele_partition__has_hole(partition))
         stele_integrity_log_hole(partition);
     else if (is_short)
@@ -107,6 +110,25 @@ void stele_integrity_check_opened(struct stele_partition *partition)
     const bool is_same_history = expected->epoch >= 0 && stele_log_reaches(log, expected);
     if (stele_partition__has_hole(partition) || (partition->open.is_replicated && is_same_history))
         stele_log_set_high_watermark(log, stele_min_i64(expected->high_watermark, stele_log_end_offset(log)));
+}
+
+void stele_integrity_settle_loss(struct stele_partition *partition)
+{
+    const struct stele_partition_state *state = &partition->replica.state;
+    const int32_t self = partition->shard->node->node_id;
+    const int64_t end_offset = stele_log_end_offset(partition->log);
+    if (state->leader_id == self && end_offset < partition->quarantine.lost_end_offset)
+        stele_replica_report_loss(partition, state->leader_epoch, end_offset, partition->quarantine.lost_end_offset);
+    if (state->leader_id == self || (stele_node_set_has(&state->isr, self) && state->isr.count > 1))
+        partition->quarantine.lost_end_offset = 0;
+}
+
+void stele_integrity_report_truncation(struct stele_partition *partition, int64_t offset)
+{
+    stele_replica_report_loss(
+        partition, partition->replica.state.unclean_epoch,
+        stele_max_i64(offset, stele_log_start_offset(partition->log)),
+        stele_max_i64(stele_log_high_watermark(partition->log), partition->quarantine.lost_end_offset));
 }
 
 /* It leaves the ISR even if only an index is gone: a leader cannot resume its epoch after its log was closed. */

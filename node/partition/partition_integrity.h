@@ -9,6 +9,12 @@ bool stele_integrity_is_relied_on(const struct stele_partition *partition);
 /** Compares a log that was just opened (NULL: no segment exists) with what the node recorded of it, and marks the
  * replica as incomplete if it falls short. */
 void stele_integrity_check_opened(struct stele_partition *partition);
+/** Call before the replica takes the role that its state gives it. If it is to lead without committed records that it
+ * once held, it reports them to the controller as lost. */
+void stele_integrity_settle_loss(struct stele_partition *partition);
+/** Call before a follower truncates committed records from `offset` on. Reports them to the controller as lost, since
+ * the replica may have been down during the unclean election. */
+void stele_integrity_report_truncation(struct stele_partition *partition, int64_t offset);
 /** Logs the first hole of the log. */
 void stele_integrity_log_hole(const struct stele_partition *partition);
 /** Marks a replica that lost files while it was open as incomplete. */

@@ -2,6 +2,7 @@
 #include "node/partition/partition_replica.h"
 
 #include "base/guard.h"
+#include "node/partition/partition_integrity.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
@@ -109,6 +110,7 @@ void stele_replica__take_state(struct stele_partition *partition)
     replica->leader_epoch = state->leader_epoch;
     replica->partition_epoch = state->partition_epoch;
     replica->replica_count = state->replicas.count;
+    stele_integrity_settle_loss(partition);
     stele_partition__take_mirror_state(partition, state);
     stele_log_set_following(partition->log, state->leader_id != partition->shard->node->node_id);
     if (state->leader_id != partition->shard->node->node_id) {

@@ -26,6 +26,9 @@ struct stele_quarantine {
     bool has_warned;        /* that the leader cannot help */
     int32_t covered_epoch;  /* the leader epoch whose leader was found to cover it; -1: none */
     bool does_leader_lack;  /* that leader has lost records that were committed here */
+    /* The log was opened without committed records below this offset. 0: it was not, or it has since led or been in the
+     * ISR. */
+    int64_t lost_end_offset;
     struct stele_timer timer;
     struct stele_routed_calls calls; /* at most one, to the leader */
     struct stele_task report_task;
