@@ -80,13 +80,6 @@ def test_wrong_values():
         ("external.type=NodePort,external.host=a", "full control"),
         ("external.type=NodePort,auth.secretName=a", "node 1 has no address"),
         ("external.type=LoadBalancer,external.host=a,auth.secretName=a", "a host of its own"),
-        ("resources.limit.memory=4Gi", "limit"),
-        ("resources.limits.memroy=4Gi", "memroy"),
-        ("securityContext.runAsUsr=1", "runAsUsr"),
-        ("tolerations[0].operater=Exists", "operater"),
-        ("config.log.retention.hour=1", "no node setting log.retention.hour;"),
-        ("nodeConfig.2.num.partition=1", "no node setting num.partition;"),
-        ("config.listener.name.client.ssl.client.aut=none", "no node setting"),
         ("image.digest=abc", "/image/digest"),
         ("bucket.url=logs", "/bucket/url"),
         ("bucket.backup=true", "needs bucket.url"),
@@ -117,6 +110,7 @@ def test_settings_keep_their_values():
         "confluent.balancer.enable": "false",
     }
     text = settings_files(render(values={"config": kept}).stdout)["common.properties"]
+    assert "no node setting" not in render(values={"config": kept}).stdout
     for name, value in kept.items():
         assert f"\n{name}={value}\n" in text, name
     for number in 2**53 + 1, 10**19:
@@ -153,6 +147,28 @@ def test_warnings():
     assert "# Warning: two voters survive no failure" in render("replicas=2").stdout
     local = "external.type=NodePort,external.host=a,external.allowAnonymous=true,external.trafficPolicy=Local"
     assert "only on its pod's machine" in render(local).stdout
+
+
+def test_unknown_names_get_a_warning() -> None:
+    for settings, text in (
+        ("resources.limit.memory=4Gi", 'resources has the unknown key "limit"'),
+        ("resources.limits.memroy=4Gi", 'resources.limits has the unknown key "memroy"'),
+        ("resources.requests.cpus=1", '"cpus"'),
+        ("podSecurityContext.fsGrup=1", '"fsGrup"'),
+        ("securityContext.runAsUsr=1", '"runAsUsr"'),
+        ("tolerations[0].operater=Exists", '"operater"'),
+        ("nodeAffinity.required=a", '"required"'),
+        ("extraEnv[0].name=A,extraEnv[0].valeu=b", '"valeu"'),
+        ("extraVolumeMounts[0].path=/a", '"path"'),
+        ("config.log.retention.hour=1", "no node setting log.retention.hour;"),
+        ("nodeConfig.2.num.partition=1", "no node setting num.partition;"),
+        ("config.listener.name.client.ssl.client.aut=none", "no node setting"),
+    ):
+        result = render("image.repository=r/s", settings)
+        warnings = [line for line in result.stdout.splitlines() if line.startswith("# Warning")]
+        assert result.returncode == 0 and len(warnings) == 1 and text in warnings[0], (settings, warnings, result.stderr)
+    assert "Warning" not in render("resources=null,tolerations=null,auth.secretName=a", values=RARE_VALUES).stdout
+    assert_fails(render("networkPolicy.clients[0].podSelecter.a=b"), "podSelecter")
 
 
 def test_rare_values():

@@ -28,13 +28,6 @@
 {{- with regexFind "(?m)^[^=\n]*\\.password=" $given }}
 {{- fail (printf "%s would be stored in an annotation; pass it from a Secret, as a STELED_ variable in extraEnv" (trimSuffix "=" .)) }}
 {{- end }}
-{{- $known := .Files.Get "setting-names.txt" | splitList "\n" }}
-{{- range $line := splitList "\n" $given | compact }}
-{{- $setting := splitList "=" $line | first }}
-{{- if not (or (has (regexReplaceAll "^listener\\.name\\..+?\\.(ssl\\.|sasl\\.|connections\\.max\\.reauth)" $setting "${1}") $known) (hasPrefix "confluent." $setting)) }}
-{{- fail (printf "there is no node setting %s; see docs/settings.md, or pass the setting of a newer image as a STELED_ variable in extraEnv" $setting) }}
-{{- end }}
-{{- end }}
 
 {{- range $label := list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" "app.kubernetes.io/managed-by" "helm.sh/chart" }}
 {{- if hasKey ($.Values.commonLabels | default dict) $label }}
@@ -118,8 +111,47 @@
 {{- end }}
 {{- end }}
 
+{{/* Takes the name of a value, a list of objects, and a regular expression for the keys that Kubernetes knows in them. */}}
+{{- define "stele.unknownKeys" -}}
+{{- range $object := index . 1 }}
+{{- if kindIs "map" $object }}
+{{- range $key := keys $object | sortAlpha }}
+{{- if not (regexMatch (printf "^(%s)$" (index $ 2)) $key) }}
+Warning: {{ index $ 0 }} has the unknown key {{ quote $key }}, which Kubernetes may ignore or refuse.
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "stele.unknownNames" -}}
+{{- $known := .Files.Get "setting-names.txt" | splitList "\n" }}
+{{- range $line := include "stele.userSettings" . | splitList "\n" | compact }}
+{{- $setting := splitList "=" $line | first }}
+{{- if not (or (has (regexReplaceAll "^listener\\.name\\..+?\\.(ssl\\.|sasl\\.|connections\\.max\\.reauth)" $setting "${1}") $known) (hasPrefix "confluent." $setting)) }}
+Warning: there is no node setting {{ $setting }}; a node does not start with it unless its image is newer than this chart.
+{{- end }}
+{{- end }}
+{{- $resources := .Values.resources | default dict }}
+{{- $quantities := "cpu|memory|ephemeral-storage|hugepages-.+|.+/.+" }}
+{{- $bothContexts := "appArmorProfile|runAsGroup|runAsNonRoot|runAsUser|seLinuxOptions|seccompProfile|windowsOptions" }}
+{{- range list
+      (list "resources" (list $resources) "requests|limits|claims")
+      (list "resources.requests" (list $resources.requests) $quantities)
+      (list "resources.limits" (list $resources.limits) $quantities)
+      (list "podSecurityContext" (list .Values.podSecurityContext) (print $bothContexts "|fsGroup|fsGroupChangePolicy|seLinuxChangePolicy|supplementalGroups|supplementalGroupsPolicy|sysctls"))
+      (list "securityContext" (list .Values.securityContext) (print $bothContexts "|allowPrivilegeEscalation|capabilities|privileged|procMount|readOnlyRootFilesystem"))
+      (list "tolerations" .Values.tolerations "effect|key|operator|tolerationSeconds|value")
+      (list "nodeAffinity" (list .Values.nodeAffinity) "(preferred|required)DuringSchedulingIgnoredDuringExecution")
+      (list "extraEnv" .Values.extraEnv "name|value|valueFrom")
+      (list "extraVolumeMounts" .Values.extraVolumeMounts "mountPath|mountPropagation|name|readOnly|recursiveReadOnly|subPath|subPathExpr") }}
+{{- include "stele.unknownKeys" . }}
+{{- end }}
+{{- end }}
+
 {{/* One a line. NOTES.txt prints them, and the StatefulSet has them as comments for those who only render the chart. */}}
 {{- define "stele.warnings" -}}
+{{- include "stele.unknownNames" . }}
 {{- if eq (int .Values.replicas) 2 }}
 Warning: two voters survive no failure, because the quorum needs both. Set replicas=3.
 {{- end }}
