@@ -204,7 +204,6 @@ static const struct stele_cli_option options[] = {
     {.name = "--accept-loss",
      .value = "FILE",
      .kind = STELE_CLI_TEXT,
-     .repeat = STELE_CLI_REPEAT_REFUSED,
      .at = offsetof(struct line, accepted_path),
      .help = "do not fail for the superseded backups that this earlier JSON output lists"},
     {.name = NULL},

@@ -105,7 +105,6 @@ static bool may_override_silently(const struct stele_cli_option *option)
 static bool must_refuse(const struct stele_cli_command *command, const struct stele_cli_option *option)
 {
     static const char *const targets[] = {"backup restore --to",
-                                          "backup status --accept-loss",
                                           "bench end-to-end --partition",
                                           "bench produce --partition",
                                           "log salvage --to",
