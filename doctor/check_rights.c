@@ -90,7 +90,7 @@ static void check_acls(struct stele_survey *survey, const struct stele_describe_
         stele_rule_skip(survey, STELE_CHECK_NODES, "the ACLs, which could not be listed: %s",
                         stele_err_text(stored->err));
     for (size_t i = 0; i < stored->acl_count; i++) {
-        const char *reason = stele_acl_refusal(&stored->acls[i]);
+        const char *reason = stele_acl_no_match_reason(&stored->acls[i]);
         first_reason = first_reason != NULL ? first_reason : reason;
         if (reason != NULL)
             add_acl(survey, &unenforced, &stored->acls[i]);

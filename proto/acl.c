@@ -123,7 +123,7 @@ static const char *principal_problem(const char *principal)
                : NULL;
 }
 
-const char *stele_acl_refusal(const struct stele_acl_binding *binding)
+const char *stele_acl_no_match_reason(const struct stele_acl_binding *binding)
 {
     const char *problem = stele_acl_problem(binding);
     if (problem == NULL)
@@ -133,6 +133,12 @@ const char *stele_acl_refusal(const struct stele_acl_binding *binding)
     if (problem == NULL)
         problem = operation_problem(binding);
     return problem != NULL ? problem : name_problem(binding);
+}
+
+const char *stele_acl_refusal(const struct stele_acl_binding *binding)
+{
+    return binding->permission == STELE_PERMISSION_ALLOW ? stele_acl_problem(binding)
+                                                         : stele_acl_no_match_reason(binding);
 }
 
 const char *stele_acl_filter_problem(const struct stele_acl_binding *filter)

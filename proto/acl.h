@@ -26,8 +26,10 @@ bool stele_principal_is_group(const char *principal);
 
 /** Why the binding is malformed, as a constant sentence. NULL: it is valid, as every stored binding is. */
 const char *stele_acl_problem(const struct stele_acl_binding *binding);
-/** Why the binding must not be created: it is malformed, or no node would enforce it. Earlier releases stored bindings
- * of the second kind. NULL: it is enforced. */
+/** Why no request can match the binding, or why it is malformed. NULL: it is enforced. */
+const char *stele_acl_no_match_reason(const struct stele_acl_binding *binding);
+/** Why the binding must not be created: it is malformed, or it is a deny that no request can match, which would leave
+ * open what it seems to close. Earlier releases stored such denies. NULL: it may be created. */
 const char *stele_acl_refusal(const struct stele_acl_binding *binding);
 /** Why the filter is malformed. NULL: it is valid. */
 const char *stele_acl_filter_problem(const struct stele_acl_binding *filter);

@@ -317,7 +317,7 @@ static void add_acl(struct conversion *work, struct kraft_entry *entry)
     const struct stele_acl_binding *acl = &entry->record.acl;
     const char *problem = stele_principal_is_group(acl->principal)
                               ? "only a plug-in gives Kafka groups, and Stele takes them from OAuth tokens"
-                              : stele_acl_refusal(acl);
+                              : stele_acl_no_match_reason(acl);
     const char *what = stele_takeover_text(work->run, "the ACL of %s from %s on %s %s", acl->principal, acl->host,
                                            stele_resource_type_name(acl->resource_type), acl->name);
     if (problem == NULL)

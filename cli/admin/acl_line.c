@@ -138,31 +138,42 @@ static void check(struct reading *reading)
         refuse(reading, "give one --principal, one --operation and one resource, and at most one --host");
 }
 
-const char *stele_acl_why_unenforced(const struct stele_acl *acl)
+static struct stele_acl_binding binding_of(const struct stele_acl *acl)
 {
-    return stele_acl_refusal(&(struct stele_acl_binding){.resource_type = (enum stele_resource_type)acl->resource_type,
-                                                         .name = acl->name,
-                                                         .pattern_type = (enum stele_pattern_type)acl->pattern_type,
-                                                         .principal = acl->principal,
-                                                         .host = acl->host,
-                                                         .operation = (enum stele_operation)acl->operation,
-                                                         .permission = (enum stele_permission)acl->permission});
+    return (struct stele_acl_binding){.resource_type = (enum stele_resource_type)acl->resource_type,
+                                      .name = acl->name,
+                                      .pattern_type = (enum stele_pattern_type)acl->pattern_type,
+                                      .principal = acl->principal,
+                                      .host = acl->host,
+                                      .operation = (enum stele_operation)acl->operation,
+                                      .permission = (enum stele_permission)acl->permission};
 }
 
-/* One line can stand for many ACLs, so the message names the one that is refused. */
-static void refuse_acl(struct reading *reading, const struct stele_acl *acl, const char *why)
+const char *stele_acl_why_unenforced(const struct stele_acl *acl)
 {
-    reading->status = stele_cli_fail(reading->cli, STELE_CLI_USAGE, "%s on %s %s for %s: %s",
-                                     stele_operation_name((enum stele_operation)acl->operation),
-                                     stele_resource_type_name((enum stele_resource_type)acl->resource_type), acl->name,
-                                     acl->principal, why);
+    const struct stele_acl_binding binding = binding_of(acl);
+    return stele_acl_no_match_reason(&binding);
+}
+
+/* One line can stand for many ACLs, so the message names the one that it is about. */
+static void check_new_acl(struct reading *reading, const struct stele_acl *acl)
+{
+    const struct stele_acl_binding binding = binding_of(acl);
+    const char *refusal = stele_acl_refusal(&binding), *why = stele_acl_no_match_reason(&binding);
+    if (why == NULL)
+        return;
+    reading->status =
+        stele_cli_fail(reading->cli, refusal != NULL ? STELE_CLI_USAGE : STELE_CLI_DONE, "%s%s on %s %s for %s%s: %s",
+                       refusal != NULL ? "" : "warning: ", stele_operation_name(binding.operation),
+                       stele_resource_type_name(binding.resource_type), acl->name, acl->principal,
+                       refusal != NULL ? "" : " can never match", why);
 }
 
 static void append(struct reading *reading, const struct stele_acl *acl)
 {
     struct stele_acl_set *set = reading->set;
-    if (reading->use == STELE_ACL_TO_ADD && reading->status == STELE_CLI_DONE && stele_acl_why_unenforced(acl) != NULL)
-        refuse_acl(reading, acl, stele_acl_why_unenforced(acl));
+    if (reading->use == STELE_ACL_TO_ADD && reading->status == STELE_CLI_DONE)
+        check_new_acl(reading, acl);
     if (set->count == ACLS_MAX)
         refuse(reading, "the options combine to more than 10,000 ACLs; split the command");
     else

@@ -145,10 +145,15 @@ def rights_are_granted_and_revoked(cluster):
     assert cluster.stele("acl", "remove", "--principal", "alice", check=False).returncode == 3
     alice.denied("needs Describe on topic shop.orders", "consume", "shop.orders")
     for wrong in (["--topic", "t"], ["--operation", "Read"], ["--consumer", "--topic", "t"],
-                  ["--operation", "Reed", "--cluster"], ["--producer", "--topic", "shop.*"],
-                  ["--producer", "--topic", "t", "--host", "10.0.0.0/33"], ["--producer", "--topic", "t", "--allow", "Role:a"],
+                  ["--operation", "Reed", "--cluster"], ["--producer", "--topic", "t", "--host", "10.0.0.0/33"],
                   ["--producer", "--topic", "t", "--host", "example.com"]):  # fmt: skip
         assert cluster.stele("acl", "add", "--allow", "alice", *wrong, check=False).returncode == 2, wrong
+    for idle in ["alice", "--topic", "shop.*"], ["Role:a", "--topic", "t"]:
+        assert cluster.stele("acl", "add", "--operation", "Write", "--deny", *idle, check=False).returncode == 2, idle
+        assert "can never match" in cluster.stele("acl", "add", "--operation", "Write", "--allow", *idle).stderr, idle
+    assert any("a new allow ACL cannot match" in node.log_text() for node in cluster.nodes)
+    wait_for("the ACLs", lambda: len(cluster.json("acl", "list", "--unenforced")["acls"]) == 2)
+    assert len(change(cluster, "remove", "--unenforced")) == 2
 
 
 def plant_hidden_names(cluster):

@@ -63,6 +63,8 @@ static bool refuse_unenforced_acl(struct stele_server_call *call)
     return err != STELE_OK;
 }
 
+#define NO_GROUPS "groups come from OAuth tokens, and this node has no listener with sasl.oauthbearer.groups.claim.name"
+
 /* The node that a client asks decides, because a dedicated controller has no listener for tokens. */
 static bool refuse_acl_without_groups(struct stele_server_call *call)
 {
@@ -71,14 +73,19 @@ static bool refuse_acl_without_groups(struct stele_server_call *call)
     if (call->request.header.api != STELE_API_CREATE_ACLS || node->login.has_groups || call->session->is_of_node ||
         !node->access.is_on)
         return false;
+    bool has_allow = false;
     for (size_t i = 0; i < request->acl_count; i++) {
-        if (request->acls[i].principal != NULL && stele_principal_is_group(request->acls[i].principal)) {
+        if (request->acls[i].principal == NULL || !stele_principal_is_group(request->acls[i].principal))
+            continue;
+        if (request->acls[i].permission != STELE_PERMISSION_ALLOW) {
             stele_response_set_error(&call->response, STELE_API_CREATE_ACLS, STELE_INVALID_REQUEST,
-                                     "an ACL for a group could never match: groups come from OAuth tokens, and this "
-                                     "node has no listener with sasl.oauthbearer.groups.claim.name");
+                                     "a deny for a group could never match: " NO_GROUPS);
             return true;
         }
+        has_allow = true;
     }
+    if (has_allow)
+        stele_trace(call->shard->env, STELE_TRACE_ACL_UNENFORCED, NULL, NO_GROUPS, 0, 0, 0);
     return false;
 }
 

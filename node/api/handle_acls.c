@@ -171,8 +171,12 @@ static void create_one(struct change *change, const struct stele_acl_binding *ac
 {
     result->err =
         stele_security_admit_acl(tables_of(change), change->base.services->mlog->image.level, acl, &result->message);
-    if (result->err == STELE_OK && stele_security_acl(tables_of(change), acl) == NULL)
+    if (result->err == STELE_OK && stele_security_acl(tables_of(change), acl) == NULL) {
+        const char *reason = stele_acl_no_match_reason(acl);
+        if (reason != NULL)
+            stele_trace(change->base.services->shard->env, STELE_TRACE_ACL_UNENFORCED, NULL, reason, 0, 0, 0);
         add_record(change, acl);
+    }
     if (tables_of(change)->acls.count + (size_t)change->base.turn.count > STELE_ACLS_MAX)
         refuse(change, STELE_POLICY_VIOLATION,
                "a cluster can have at most 100,000 ACLs; remove some, or use prefixed patterns");

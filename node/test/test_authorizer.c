@@ -236,7 +236,9 @@ static void test_ranges_match_as_in_kafka(void **state)
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
         const struct stele_acl_binding acl = {TOPIC, "t", LITERAL, "User:a", rows[i][0], OP(WRITE), ALLOW};
-        if (admit(acl, STELE_FEATURE_ACL_RANGES) != (rows[i][1] != NULL ? STELE_OK : STELE_INVALID_REQUEST))
+        struct stele_acl_binding deny = acl;
+        deny.permission = DENY;
+        if (admit(deny, STELE_FEATURE_ACL_RANGES) != (rows[i][1] != NULL ? STELE_OK : STELE_INVALID_REQUEST))
             fail_msg("Kafka judges the range '%s' otherwise", acl.host);
         assert_ok(change(acl, false)); /* release 0.5 stored malformed ones too */
         for (size_t k = 0; k < STELE_ARRAY_LEN(clients); k++) {
@@ -262,7 +264,7 @@ static void test_a_new_range_waits_for_its_level(void **state)
     assert_false(may(OP(WRITE), "t") || may_write_any());
 }
 
-static void test_an_acl_that_can_never_match_is_refused_but_loads(void **state)
+static void test_only_a_deny_that_can_never_match_is_refused(void **state)
 {
     char long_name[257] = "";
     memset(long_name, 'a', sizeof(long_name) - 1);
@@ -276,17 +278,17 @@ static void test_an_acl_that_can_never_match_is_refused_but_loads(void **state)
         {TOPIC, "t", LITERAL, "User:a", "0:0:0:0:0:ffff:a00:1", OP(READ), DENY},
         {TOPIC, "t", LITERAL, "Role:a", "*", OP(READ), DENY},
         {TOPIC, "t", LITERAL, "Group:*", "*", OP(READ), DENY},
-        {TOPIC, "t", LITERAL, "user:a", "*", OP(READ), ALLOW},
+        {TOPIC, "t", LITERAL, "user:a", "*", OP(READ), DENY},
         {TOPIC, "t*", LITERAL, "User:a", "*", OP(READ), DENY},
         {TOPIC, "*", PREFIXED, "User:a", "*", OP(READ), DENY},
-        {TOPIC, "t,u", LITERAL, "User:a", "*", OP(READ), ALLOW},
+        {TOPIC, "t,u", LITERAL, "User:a", "*", OP(READ), DENY},
         {TOPIC, long_name + 6, PREFIXED, "User:a", "*", OP(READ), DENY},
         {STELE_RESOURCE_GROUP, long_name, LITERAL, "User:a", "*", OP(READ), DENY},
         {STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE, LITERAL, "User:a", "*", OP(WRITE), DENY},
         {TOPIC, "t", LITERAL, "User:a", "*", OP(IDEMPOTENT_WRITE), DENY},
-        {STELE_RESOURCE_TRANSACTIONAL_ID, "x", LITERAL, "User:a", "*", OP(TWO_PHASE_COMMIT), ALLOW},
-        {STELE_RESOURCE_DELEGATION_TOKEN, "x", LITERAL, "User:a", "*", OP(DESCRIBE), ALLOW},
-        {STELE_RESOURCE_USER, "x", LITERAL, "User:a", "*", OP(CREATE_TOKENS), ALLOW}};
+        {STELE_RESOURCE_TRANSACTIONAL_ID, "x", LITERAL, "User:a", "*", OP(TWO_PHASE_COMMIT), DENY},
+        {STELE_RESOURCE_DELEGATION_TOKEN, "x", LITERAL, "User:a", "*", OP(DESCRIBE), DENY},
+        {STELE_RESOURCE_USER, "x", LITERAL, "User:a", "*", OP(CREATE_TOKENS), DENY}};
     const struct stele_acl_binding admitted[] = {
         {TOPIC, long_name + 7, LITERAL, "User:", "0:0:0:0:0:0:0:1", OP(ALL), DENY},
         {STELE_RESOURCE_GROUP, "m\xc3\xbcnchen *", PREFIXED, "User:CN=a,O=b", "10.0.0.1", OP(WRITE), ALLOW},
@@ -295,6 +297,9 @@ static void test_an_acl_that_can_never_match_is_refused_but_loads(void **state)
     for (size_t i = 0; i < STELE_ARRAY_LEN(refused); i++) {
         if (admit(refused[i], STELE_FEATURE_ACL_RANGES) != STELE_INVALID_REQUEST)
             fail_msg("row %zu is not refused", i);
+        struct stele_acl_binding allow = refused[i];
+        allow.permission = ALLOW;
+        assert_ok(admit(allow, STELE_FEATURE_ACL_RANGES));
         assert_ok(change(refused[i], false));
         assert_non_null(stele_security_acl(&image.tables, &refused[i]));
         assert_ok(change(refused[i], true));
@@ -486,7 +491,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_many_hosts_and_principals_on_one_topic, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_ranges_match_as_in_kafka, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_new_range_waits_for_its_level, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_an_acl_that_can_never_match_is_refused_but_loads, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_only_a_deny_that_can_never_match_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_right_on_every_topic, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_index_agrees_with_a_scan, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_copy_keeps_what_the_image_replaces, set_up, tear_down),

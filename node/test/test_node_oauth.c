@@ -675,9 +675,10 @@ static void test_a_fetch_session_loses_a_group(void **state)
     assert_true(response.result_count == 1 && response.results[0].err == STELE_TOPIC_AUTHORIZATION_FAILED);
 }
 
-static struct stele_create_acls_response create_group_acl(void)
+static struct stele_create_acls_response create_group_acl(enum stele_permission permission)
 {
-    const struct stele_acl_binding acl = access_acl("Group:a", STELE_OPERATION_READ, STELE_RESOURCE_TOPIC, "t");
+    struct stele_acl_binding acl = access_acl("Group:a", STELE_OPERATION_READ, STELE_RESOURCE_TOPIC, "t");
+    acl.permission = permission;
     return access_ask(fixture.admin,
                       (struct stele_request){.header.api = STELE_API_CREATE_ACLS, .body.create_acls = {&acl, 1}})
         .body.create_acls;
@@ -691,15 +692,18 @@ static void test_groups_wait_for_their_level(void **state)
     assert_ok(log_in(dial(), BEARER(.key = 0)));
     assert_int_equal(log_in(dial(), BEARER(.groups = "a")), STELE_SASL_AUTHENTICATION_FAILED);
     assert_non_null(strstr(last.text, "stele cluster level 7"));
-    assert_int_equal(create_group_acl().results[0].err, STELE_UNSUPPORTED_VERSION);
+    assert_int_equal(create_group_acl(STELE_PERMISSION_ALLOW).results[0].err, STELE_UNSUPPORTED_VERSION);
 }
 
-static void test_no_acl_for_a_group_without_the_claim(void **state)
+static void test_no_deny_for_a_group_without_the_claim(void **state)
 {
     (void)state;
     node_world_set(world, OAUTH "groups.claim.name", "");
     start();
-    assert_int_equal(create_group_acl().err, STELE_INVALID_REQUEST);
+    assert_int_equal(create_group_acl(STELE_PERMISSION_DENY).err, STELE_INVALID_REQUEST);
+    const struct stele_create_acls_response allowed = create_group_acl(STELE_PERMISSION_ALLOW);
+    assert_ok(allowed.err);
+    assert_ok(allowed.results[0].err);
 }
 
 static void test_every_allocation_may_fail(void **state)
@@ -740,7 +744,7 @@ int main(void)
                                        TEST(test_groups_are_forwarded),
                                        TEST(test_a_fetch_session_loses_a_group),
                                        TEST(test_groups_wait_for_their_level),
-                                       TEST(test_no_acl_for_a_group_without_the_claim),
+                                       TEST(test_no_deny_for_a_group_without_the_claim),
                                        TEST(test_every_allocation_may_fail)};
     for (size_t i = 0; i < STELE_ARRAY_LEN(keys); i++)
         keys[i] = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
