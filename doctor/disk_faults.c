@@ -1,5 +1,6 @@
-/* The sentences and fixes for the causes that nodes report of failed file operations (DiskFault in stele.proto). */
+/* The findings and fixes for the causes that nodes report of failed file operations (DiskFault in stele.proto). */
 #include "doctor/rules.h"
+#include "proto/disk_fault.h"
 
 #include <string.h>
 
@@ -42,22 +43,8 @@ const struct stele_disk_fault *stele_fault_of_replica(const struct stele_survey_
 
 const char *stele_fault_cause(struct stele_survey *survey, const struct stele_disk_fault *fault)
 {
-    switch (fault->cause) {
-    case STELE_DISK_DENIED:
-        return stele_rule_text(
-            survey, "The node runs as user %lld and may not use %s, which belongs to user %lld and has mode %04o.",
-            (long long)fault->user_id, fault->path[0] != 0 ? fault->path : "a file there", (long long)fault->owner_id,
-            (unsigned)fault->mode);
-    case STELE_DISK_READ_ONLY:
-        return "The file system is read-only.";
-    case STELE_DISK_NO_INODES:
-        return stele_rule_text(survey, "The file system has used up its %lld inodes, so no file can be created.",
-                               (long long)fault->total_inodes);
-    case STELE_DISK_QUOTA:
-        return "A disk quota is used up.";
-    default:
-        return "A file has reached the largest size that the process or the file system allows.";
-    }
+    char text[STELE_DISK_FAULT_TEXT_BYTES];
+    return stele_rule_text(survey, "%s", stele_disk_fault_text(fault, text));
 }
 
 static void fix_denial(struct stele_survey *survey, struct stele_finding *finding, int id, const char *dir,

@@ -373,8 +373,8 @@ static void say_why_it_ends(struct server *server, const char *verb, const struc
 {
     struct stele_io_failure failure;
     char cause[STELE_FAILURE_TEXT_BYTES + 100], text[sizeof(cause) + 100];
-    const bool is_of_space = strstr(error->text, stele_err_text(STELE_NO_SPACE)) != NULL;
-    const bool is_known = (is_of_space || strstr(error->text, stele_err_text(STELE_IO)) != NULL) &&
+    const bool is_of_space = error->err == STELE_NO_SPACE;
+    const bool is_known = (is_of_space || error->err == STELE_IO) &&
                           stele_disk_faults_of_first_dir(server->options->faults, is_of_space, &failure) &&
                           stele_io_failure_text(&failure, cause)[0] != 0;
     if (is_known)

@@ -33,6 +33,7 @@ stele_module(proto
         bearer_client.c
         codec.c
         compress.c
+        disk_fault.c
         frame.c
         kafka/kafka_codec.c
         link.c

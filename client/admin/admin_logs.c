@@ -3,7 +3,9 @@
 #include "base/sort.h"
 #include "client/admin/admin_internal.h"
 #include "client/admin/admin_select.h"
+#include "proto/disk_fault.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { LOGS_A_REQUEST = 64 };
@@ -35,6 +37,8 @@ static void add_topic(struct search *search, const struct stele_metadata_topic *
         if ((search->partition_wanted >= 0 && partition != search->partition_wanted) ||
             (search->is_wanted != NULL && !search->is_wanted(search->arg, topic->name, partition)))
             continue;
+        if (leader_id < 0 && topic->partitions[i].replica_count == 1) /* it can say why it does not lead */
+            leader_id = topic->partitions[i].replicas[0];
         to[search->count++] =
             (struct wanted){.partition = {.topic_id = topic->topic_id, .partition = partition},
                             .topic = name,
@@ -208,6 +212,16 @@ static const struct stele_tier_description *make_tier(struct stele_answer_memory
     return to;
 }
 
+/* A node's own message knows only the class of an error, so a known cause replaces it. */
+static const char *error_of(struct stele_answer_memory *memory, const struct stele_described_log *log)
+{
+    char cause[STELE_DISK_FAULT_TEXT_BYTES], text[sizeof(cause) + 100];
+    if (log->err == STELE_OK || log->fault_count == 0 || stele_disk_fault_text(log->faults, cause)[0] == 0)
+        return stele_answer_error(memory, log->err, log->message);
+    (void)snprintf(text, sizeof(text), "the replica is offline. %s For the fix, run: stele doctor", cause);
+    return stele_answer_text(memory, text);
+}
+
 /* The response has the start of the local log, by which the controller compares replicas. */
 static int64_t start_offset_of(const struct stele_described_log *log)
 {
@@ -222,7 +236,7 @@ static void make_log(struct stele_answer_memory *memory, const struct stele_desc
     *to = (struct stele_log_description){
         .partition = from->partition,
         .code = (int)from->err,
-        .text = stele_answer_error(memory, from->err, from->message),
+        .text = error_of(memory, from),
         .directory = stele_answer_text(memory, from->directory),
         .leader_epoch = from->leader_epoch,
         .log_start_offset = start_offset_of(from),

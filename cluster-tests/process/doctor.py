@@ -4,6 +4,7 @@ import json
 import os
 import resource
 import socket
+import subprocess
 from contextlib import ExitStack
 from typing import Any
 
@@ -196,6 +197,9 @@ def denied_files(cluster: Cluster) -> None:
         owner = f"belongs to user {os.geteuid()} and has mode 0000"
         assert f"{path}, which {owner}" in finding["cause"], finding
         wait_for("the log's line", lambda: f"offline: {path} {owner}" in node.log_text())  # noqa: B023
+        if rule == "segments.offline":
+            explained = cluster.stele("log", "explain", "t", check=False).stderr
+            assert f"{path}, which {owner}" in explained and "disk" not in explained, explained
         apply(cluster, finding)
     node.stop()
     node.start()
@@ -243,6 +247,26 @@ def racks_and_an_observer(cluster: Cluster) -> None:
     expect_nothing(cluster, cluster[4].address)
 
 
+def backup_in_a_bucket(cluster: Cluster) -> None:
+    (cluster.work / "bucket").mkdir()
+    for node in cluster.nodes:
+        node.settings |= {"remote.storage.url": f"file://{cluster.work / 'bucket'}", "remote.backup.enable": "true"}
+    expect_nothing(cluster, cluster.bootstrap)
+
+
+def standby(cluster: Cluster) -> None:
+    address = cluster.free_address()
+    command = [cluster.programs / "steled", "--data", cluster.work / "primary", "--listen", address]
+    primary = cluster.spawn(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    assert primary.stdout is not None and primary.stdout.readline().startswith(b"ready")
+    cluster.stele("topic", "create", "orders", via=address)
+    cluster.stele("produce", "orders", stdin="a\n", via=address)
+    expect_nothing(cluster, cluster.bootstrap)
+    cluster.stele("mirror", "create", "dr", "--from", address, "--topics", "orders", "--replicas", 3)
+    wait_for("the copy", lambda: cluster.stele("consume", "orders", "--to", "end").stdout == "a\n")
+    wait_for("no finding", lambda: cluster.json("doctor")["findings"] == [])
+
+
 def use_kafka_roles(cluster: Cluster, *roles: str) -> list[str]:
     """Configures the nodes as Kafka's server.properties would. Returns the addresses of their controller listeners."""
     addresses = [cluster.free_address() for _ in roles]
@@ -274,7 +298,7 @@ run_test(voters, size=2, start=False)
 run_test(voters, size=5, start=False)
 run_test(voters, features=[Feature.TLS, Feature.SASL], settings=ACLS, start=False)
 run_test(racks_and_an_observer, size=4, start=False)
-run_test(combined_roles, start=False)
+run_test(backup_in_a_bucket, standby, combined_roles, start=False)
 run_test(dedicated_controllers, size=2, start=False)
 run_test(dedicated_controllers, size=6, start=False)
 run_test(segment_incident, settings={"log.roll.ms": 50})

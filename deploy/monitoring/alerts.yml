@@ -99,8 +99,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.directory }} on {{ $labels.instance }} failed."
-          description: Repair or replace the disk, and restart the node.
+          summary: "{{ $labels.directory }} on {{ $labels.instance }} is offline."
+          description: >-
+            Run stele doctor. It tells a failing disk from a file that the node may not open and from a read-only file
+            system. Correct that, and restart the node.
       - alert: SteleCorruptReplica
         expr: stele_damaged_partitions > 0 unless increase(stele_repaired_bytes_total[5m]) > 0
         for: 5m

@@ -304,9 +304,9 @@ void stele_disk_faults_reword(struct stele_disk_faults *faults, const struct ste
     const bool is_of_log = event->kind == STELE_TRACE_LOG_FAILED, is_full = event->kind == STELE_TRACE_DIR_FULL;
     if ((!is_of_log && !is_full && event->kind != STELE_TRACE_DIR_FAILED) || event->subject == NULL)
         return;
+    const char *slash = strrchr(event->subject, '/'), *name = slash != NULL ? slash + 1 : event->subject;
     /* A log also goes offline without a failed operation, as when it is in two log directories. */
-    const bool is_known = is_of_log ? strstr(inout_text, stele_err_text(STELE_IO)) != NULL &&
-                                          copy_of_entry(faults, -1, event->subject, &failure)
+    const bool is_known = is_of_log ? event->c == STELE_IO && copy_of_entry(faults, -1, name, &failure)
                                     : copy_of_dir(faults, dir_named(faults, event->subject), is_full, &failure);
     if (!is_known || stele_io_failure_text(&failure, cause)[0] == 0)
         return;

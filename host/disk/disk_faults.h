@@ -38,7 +38,7 @@ void stele_disk_faults_measure(struct stele_disk_faults *faults, int dir);
 size_t stele_disk_faults_describe(struct stele_disk_faults *faults, int dir, const char *partition,
                                   struct stele_arena *arena, const struct stele_disk_fault **out_faults);
 /** Rewrites the sentence of an event that says that a log or a log directory is offline or full, if its cause is known
- * to be another than a failing disk or a lack of bytes. */
+ * to be another than a failing disk or a lack of bytes. LOG_FAILED has its error code in `c`. */
 void stele_disk_faults_reword(struct stele_disk_faults *faults, const struct stele_trace_event *event, char *inout_text,
                               size_t bytes);
 /** Why the first log directory, which a node needs to run, failed last. False: no operation there has failed. */

@@ -310,6 +310,17 @@ static void test_causes_are_kept_by_directory_and_partition(void **state)
     assert_int_equal(found->cause, STELE_DISK_DENIED);
     assert_string_equal(found->path, ""); /* the viewer may not be allowed to see the topic */
 
+    /* The event's code decides, whatever its text says. */
+    struct stele_trace_event offline = {.kind = STELE_TRACE_LOG_FAILED, .subject = "t-0", .c = STELE_OFFLINE};
+    (void)snprintf(text, sizeof(text), "I/O error");
+    stele_disk_faults_reword(faults, &offline, text, sizeof(text));
+    assert_string_equal(text, "I/O error");
+    offline.subject = AT("link/t-0");
+    offline.c = STELE_IO;
+    (void)snprintf(text, sizeof(text), "a failed roll");
+    stele_disk_faults_reword(faults, &offline, text, sizeof(text));
+    assert_non_null(strstr(text, "correct the owner or the mode"));
+
     note_fault(faults, "real/t-0/0.log", EIO); /* as the kernel names an open file */
     note_fault(faults, "link/t-0/0.log", EROFS);
     note_fault(faults, "real/t-0/0.log", EDQUOT);

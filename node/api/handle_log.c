@@ -60,7 +60,9 @@ static void slot_done(struct stele_op *op)
                                             .directory = log->directory,
                                             .leader_epoch = log->leader_epoch,
                                             .leader_id = log->leader_id,
-                                            .epoch_start_offset = -1};
+                                            .epoch_start_offset = -1,
+                                            .faults = log->faults,
+                                            .fault_count = log->fault_count};
     }
     log->err = op->err;
     log->topic_id = op->topic_id;

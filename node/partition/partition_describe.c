@@ -146,6 +146,15 @@ static void describe_step(struct stele_partition *partition, struct stele_descri
     stele_partition__run(partition, &describe->job);
 }
 
+static void describe_faults(const struct stele_partition *partition, struct stele_describe_op *describe)
+{
+    const struct stele_node_options *options = &partition->shard->node->options;
+    struct stele_described_log *out = describe->out;
+    if (options->disk_faults != NULL && partition->dir >= 0)
+        out->fault_count =
+            options->disk_faults(options->arg, partition->dir, partition->name, describe->arena, &out->faults);
+}
+
 /* A partition that is not open tells where it lies and why it is not. */
 static void describe_closed(struct stele_partition *partition, struct stele_describe_op *describe)
 {
@@ -153,7 +162,8 @@ static void describe_closed(struct stele_partition *partition, struct stele_desc
     const char *why = "the node is shutting down", *error = partition->opening.error.text;
     if (partition->state == STELE_PARTITION_OFFLINE) {
         (void)snprintf(text, sizeof(text), "the replica is offline: %s",
-                       partition->log == NULL && error[0] != 0 ? error : "a disk operation failed; see the node's log");
+                       partition->log == NULL && error[0] != 0 ? error : "a file operation failed; run: stele doctor");
+        describe_faults(partition, describe);
         why = text;
     } else if (partition->state == STELE_PARTITION_QUARANTINED) {
         why = "the replica has lost records, and waits for the controller to remove it from the ISR";

@@ -140,7 +140,7 @@ static void named(struct stele_partition *partition)
         stele_partition__try_later(partition, &partition->names.timer, partition->names.err);
     } else {
         stele_trace(partition->shard->env, STELE_TRACE_LOG_FAILED, partition->name,
-                    "partition.metadata that could not be synced", 0, 0, 0);
+                    "partition.metadata that could not be synced", 0, 0, partition->names.err);
         stele_partition_fail(partition);
     }
 }

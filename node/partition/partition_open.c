@@ -134,7 +134,7 @@ static void open_failed(struct stele_partition *partition)
 {
     const struct stele_error *error = &partition->opening.error;
     stele_trace(partition->shard->env, STELE_TRACE_LOG_FAILED, partition->name,
-                error->text[0] != 0 ? error->text : stele_err_text(error->err), 0, 0, 0);
+                error->text[0] != 0 ? error->text : stele_err_text(error->err), 0, 0, error->err);
     stele_partition_fail(partition);
 }
 

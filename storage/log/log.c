@@ -137,7 +137,7 @@ enum stele_err stele_log__fail(struct stele_log *log, enum stele_err err, const 
         log->has_lost_file = true;
         err = STELE_OFFLINE; /* clients retry this one */
     }
-    stele_trace(log->env, STELE_TRACE_LOG_FAILED, log->dir, what, log->log_end_offset, 0, 0);
+    stele_trace(log->env, STELE_TRACE_LOG_FAILED, log->dir, what, log->log_end_offset, 0, err);
     if (log->failed != NULL)
         log->failed(log->failed_arg);
     return err;
