@@ -85,6 +85,9 @@ struct stele_net_ops {
     /* Reports whether an accepted connection is from another node, once its hello is known. False: there is no room
      * for it, and the caller must close it. NULL: every connection is admitted. */
     bool (*admit)(struct stele_conn *conn, bool is_peer);
+    /* A listener may have its connections reset, however they end: the peer gets an error in place of the end of the
+     * stream, and may not get what was sent. This ends that for one connection. NULL: no connection is reset. */
+    void (*forgo_reset)(struct stele_conn *conn);
     /* Whether the peer has closed its end, although bytes that it sent before may still be unread. NULL: not known. */
     bool (*has_hung_up)(struct stele_conn *conn);
     /* Valid from the first `received` of an accepted connection, and from `opened` of an outgoing one. NULL: no

@@ -269,6 +269,7 @@ static void serve_run(struct stele_task *task)
                                           .limits = server->limits,
                                           .slots = &server->slots,
                                           .tls = stele_node_tls_of(server->tls, i),
+                                          .resets = true, /* node/net/turn_away.h */
                                           .is_for_peers = server->listeners.items[i].accepts_peers,
                                           .may_pass =
                                               server->listeners.count > 1 && server->listeners.items[i].accepts_peers};

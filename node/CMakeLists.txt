@@ -240,6 +240,7 @@ stele_module(node
         net/session.c
         net/subcall.c
         net/token_check.c
+        net/turn_away.c
         net/users.c
         node.c
         node_status.c

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs a pinned client or suite from its registry into build/compat/NAME, unless it is there.
-#   install.sh franz-go|franz-secure|go|go-oauth|go-readers|go-transactions|librdkafka|kafkajs|kafka-python|python|
-#              java-VERSION|tools-VERSION|broker-VERSION|rsyslog|streams|flink|oidc-provider|keycloak|apicurio|
-#              seaweedfs
+#   install.sh franz-go|franz-secure|go|go-oauth|go-producers|go-readers|go-transactions|librdkafka|kafkajs|
+#              kafka-python|python|java-VERSION|tools-VERSION|broker-VERSION|rsyslog|streams|flink|oidc-provider|
+#              keycloak|apicurio|seaweedfs
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 name=${1:?usage: install.sh NAME}
@@ -39,6 +39,7 @@ build_go() { # PROGRAM
     go build -o "$1" "$1.go"
 }
 install_go-oauth() { build_go go_oauth; }
+install_go-producers() { build_go go_producers; }
 install_go-readers() { build_go go_readers; }
 install_go-transactions() { build_go go_transactions; }
 
@@ -119,7 +120,7 @@ streams) version=4.4.0 ;;
 flink) version=5.0.0-2.2_2.2.1 ;;
 java-* | tools-* | broker-*) version=${name#*-} name=${name%%-*} ;;
 go) version=$({ echo "${GO_CLIENTS[@]}" && cat "$here/go_clients.go"; } | cksum | tr ' ' -) ;;
-go-oauth | go-readers | go-transactions)
+go-oauth | go-producers | go-readers | go-transactions)
     version=$({ echo "${GO_CLIENTS[@]}" $FRANZ_GO && cat "$here/${name/-/_}.go"; } | cksum | tr ' ' -)
     ;;
 python) version=$(declare -f install_python | cksum | tr ' ' -) ;;

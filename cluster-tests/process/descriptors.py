@@ -126,7 +126,8 @@ def idle_connections():
     began = time.monotonic()
     sockets = node.flood(260, hello=False)
     producer.write(5)
-    assert sockets[-1].recv(1) == b""
+    with contextlib.suppress(ConnectionResetError):
+        raise AssertionError(f"a reset was due, but it got {sockets[-1].recv(1)!r}")
     sockets += node.flood(1, hello=True)
     assert b"file descriptor limit" in node.last_response
     assert 1 <= node.log().count("limit of 256 allows") <= 1 + time.monotonic() - began

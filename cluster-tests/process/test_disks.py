@@ -80,7 +80,11 @@ def serves_kafka(node):
     host, port = node.address.rsplit(":", 1)
     with socket.create_connection((host, int(port)), timeout=60) as connection:
         connection.sendall(struct.pack(">ihhih", 10, 18, 0, 1, -1))  # ApiVersions
-        return connection.recv(4) != b""
+        try:
+            assert connection.recv(4), "a client that is turned away needs a reset"
+        except ConnectionResetError:
+            return False
+        return True
 
 
 def has_no_metadata_lag(cluster):

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from harness import Authority, Cluster, Feature, Node, run_test, wait_for
-from harness.common import run
+from harness.common import is_reset, run
 
 Properties = Mapping[str, object]
 
@@ -292,7 +292,7 @@ def unfinished_handshakes(cluster: Cluster) -> None:
         cluster, {"quick": {"ssl.handshake.timeout.ms": 100}, "patient": {"ssl.handshake.timeout.ms": 600000}}
     )
     with connect(at["quick"]) as silent:
-        assert silent.recv(1) == b""
+        assert is_reset(silent)
     logs(node, "longer than ssl.handshake.timeout.ms")
 
     with contextlib.ExitStack() as stack:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from harness import Authority, Cluster, Feature, run_test, wait_for
-from harness.common import run
+from harness.common import is_reset, run
 
 Properties = Mapping[str, object]
 
@@ -135,10 +135,10 @@ def every_override_takes_effect_or_is_refused(cluster: Cluster) -> None:
         with connect(address) as silent:
             for _ in range(2):
                 with connect(at["ssl_handshake_timeout_ms"]) as clock:
-                    assert clock.recv(1) == b""
+                    assert is_reset(clock)
             silent.setblocking(False)
             try:
-                return silent.recv(1) == b""
+                return is_reset(silent)
             except BlockingIOError:
                 return False
 

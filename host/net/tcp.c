@@ -369,6 +369,19 @@ static void set_options(int fd)
     set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
 }
 
+void stele_tcp__set_resets(int fd, bool resets)
+{
+    const struct linger linger = {.l_onoff = resets, .l_linger = 0};
+    (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &linger, sizeof(linger));
+}
+
+void stele_tcp__forgo_reset(struct stele_conn *conn)
+{
+    if (conn->resets && !conn->is_dead)
+        stele_tcp__set_resets(conn->fd, false);
+    conn->resets = false;
+}
+
 enum stele_err stele_tcp__conn_set_fd(struct stele_conn *conn, int fd)
 {
     struct event_base *base = stele_loop_base(conn->tcp->loop);
@@ -420,6 +433,7 @@ static const struct stele_net_ops net_ops = {
     .peer = tcp_peer,
     .move = stele_tcp__move,
     .admit = stele_tcp__admit,
+    .forgo_reset = stele_tcp__forgo_reset,
     .has_hung_up = tcp_has_hung_up,
     .security = stele_tcp__security,
     .failure = tcp_failure,

@@ -94,7 +94,8 @@ struct stele_tcp_accept {
     bool may_pass;                    /* they are not held to max.connections */
     struct stele_conn_slots *slots;   /* borrowed; NULL: no descriptor budget */
     struct stele_tls *tls; /* borrowed; outlives every net to which a connection may move. NULL: plaintext. */
-    bool is_for_peers;     /* other nodes connect to this socket */
+    bool resets; /* its connections, until `forgo_reset` of base/net.h or a TLS failure that a retry would not change */
+    bool is_for_peers; /* other nodes connect to this socket */
 };
 /** Makes a bound socket take connections into its queue. Errors: IO. */
 STELE_MUST_CHECK enum stele_err stele_tcp_listen(int fd);

@@ -1,4 +1,5 @@
 #include "base/address.h"
+#include "base/guard.h"
 #include "host/net/tcp_tls.h"
 
 #include <errno.h>
@@ -190,6 +191,9 @@ static void take(struct stele_acceptor *acceptor, int fd, const struct sockaddr 
     struct stele_conn *conn = NULL;
     char peer[STELE_PEER_BYTES];
     struct stele_conn_ip ip = stele_conn_ip_of(name);
+    const bool resets = accept->resets && STELE_GUARD(1555);
+    if (resets)
+        stele_tcp__set_resets(fd, true);
     enum stele_conn_refusal why = stele_conn_limits_enter(accept->limits, &ip, accept->may_pass);
     if (why != STELE_CONN_TAKEN) {
         close(fd);
@@ -203,6 +207,7 @@ static void take(struct stele_acceptor *acceptor, int fd, const struct sockaddr 
         close(fd);
         return;
     }
+    conn->resets = resets;
     conn->limits = accept->limits;
     conn->ip = ip;
     name_peer(conn->peer, name, bytes);

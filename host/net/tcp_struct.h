@@ -96,6 +96,7 @@ struct stele_conn {
     bool is_lost;    /* on its way to another loop: closed when it is there */
     bool is_moving;  /* no handler is called; given to moves_to at the end of the iteration */
     bool is_dirty;
+    bool resets; /* closing the socket resets the connection */
     struct stele_tcp *moves_to;
     struct stele_conn_taker taker;
     struct stele_conn_limits *limits; /* in which it is counted, or NULL */
@@ -118,6 +119,10 @@ static inline bool stele_tcp__is_over(const struct stele_conn *conn)
 
 /** Has it flushed, moved or freed at the end of the iteration. */
 void stele_tcp__mark_dirty(struct stele_conn *conn);
+/** Whether closing the socket resets the connection. The kernel also applies it when the process dies. */
+void stele_tcp__set_resets(int fd, bool resets);
+/** As `forgo_reset` of base/net.h. */
+void stele_tcp__forgo_reset(struct stele_conn *conn);
 /** Sends what the socket takes. */
 void stele_tcp__flush(struct stele_conn *conn);
 /** Takes `count` bytes off the front of the send queue. */

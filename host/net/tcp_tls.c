@@ -2,6 +2,7 @@
 #include "host/net/tcp_tls.h"
 
 #include "base/address.h"
+#include "base/guard.h"
 
 #include <arpa/inet.h>
 #include <openssl/err.h>
@@ -192,6 +193,8 @@ static void report(struct stele_conn *conn)
         STELE_METRIC_ADD(env->metrics, tls_failures, 1);
     if (conn->tls->has_failed)
         stele_trace(env, STELE_TRACE_TLS_FAILED, conn->peer, failure->text, 0, 0, 0);
+    if (failure->err == STELE_TLS_FAILED && STELE_GUARD(1556))
+        stele_tcp__forgo_reset(conn);
     /* A connection that has worked is worth another attempt. */
     stele_tcp__conn_lost(conn, failure->err == STELE_TLS_FAILED && conn->tls->has_data ? STELE_IO : failure->err);
 }
@@ -214,13 +217,13 @@ void stele_tcp__tls_refuse(struct stele_conn *conn, enum stele_err err, const ch
 }
 
 /* Sends the last alert, if the socket takes it. A forked child must close an inherited connection silently, so only
- * accepted connections announce an orderly end. */
+ * accepted connections announce an orderly end. One that is reset does not: its peer would read the alert first. */
 void stele_tcp__tls_end(struct stele_conn *conn)
 {
     struct stele_tcp_tls *tls = conn->tls;
     stele_tcp__tls_handshake_free(conn);
-    const bool is_orderly =
-        tls->opener == 0 && tls->is_established && !tls->has_failed && tls->output_bytes == 0 && conn->count == 0;
+    const bool is_orderly = tls->opener == 0 && tls->is_established && !tls->has_failed && tls->output_bytes == 0 &&
+                            conn->count == 0 && (!conn->resets || !STELE_GUARD(1557));
     if (is_orderly && SSL_shutdown(tls->ssl) < 0)
         ERR_clear_error();
     if (tls->output_bytes > 0 && (is_orderly || tls->has_failed))

@@ -854,10 +854,48 @@ static void test_end_amid_lookups(void **state)
     assert_int_equal(slow.opened + done.opened, 0);
 }
 
+/* ECONNRESET, or 0 for an orderly end. */
+static int await_end(int fd)
+{
+    char byte;
+    for (int i = 0; i < ROUNDS_MAX; i++) {
+        turn();
+        const int number = recv(fd, &byte, 1, MSG_DONTWAIT) < 0 ? errno : 0;
+        if (number != EAGAIN) {
+            close(fd);
+            return number;
+        }
+    }
+    return EAGAIN;
+}
+
+static void test_resets(void **state)
+{
+    const struct stele_net_ops *ops = stele_tcp_net(world.tcp)->ops;
+    const struct stele_tcp_accept accept = {
+        .fd = world.fds[0], .accepted = accepted, .arg = &world.doors[0], .limits = world.limits, .resets = true};
+    int fd;
+    (void)state;
+    ops->close(dial_end(&fd)->conn, true);
+    assert_int_equal(await_end(fd), 0);
+
+    stele_tcp_unserve(world.tcp);
+    assert_ok(stele_tcp_serve(world.tcp, &accept));
+    ops->close(dial_end(&fd)->conn, true);
+    assert_int_equal(await_end(fd), ECONNRESET);
+    struct stele_conn *conn = dial_end(&fd)->conn;
+    ops->forgo_reset(conn);
+    ops->close(conn, true);
+    assert_int_equal(await_end(fd), 0);
+    stele_conn_limits_set_max(world.limits, 0);
+    assert_int_equal(await_end(dial(0)), ECONNRESET);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_ranges, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_resets, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_flush_reads_a_small_range_once, setup, teardown),
         cmocka_unit_test_setup_teardown(test_unreadable_ranges, setup, teardown),
         cmocka_unit_test_setup_teardown(test_doors, setup, teardown),

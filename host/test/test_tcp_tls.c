@@ -514,6 +514,31 @@ static void test_a_client_that_has_left_gets_no_handshake(void **state)
     assert_int_equal(send_calls, 0);
 }
 
+/* A client must see the reset, and no close_notify before it. One that does not speak TLS must see no reset. */
+static void test_resets(void **state)
+{
+    const struct stele_tcp_accept accept = {.fd = world.fd,
+                                            .accepted = taken,
+                                            .arg = &world.server,
+                                            .limits = world.limits,
+                                            .tls = world.tls,
+                                            .resets = true};
+    (void)state;
+    stele_tcp_unserve(world.nets[SERVER]);
+    assert_ok(stele_tcp_serve(world.nets[SERVER], &accept));
+    open_connection();
+    ops()->close(world.server.conn, true);
+    RUN_UNTIL(world.client.is_closed);
+    assert_int_equal(world.client.why, STELE_IO);
+
+    stele_tcp_connect_with(world.nets[CLIENT], NULL);
+    assert_ok(start_connection());
+    memcpy(world.bytes->bytes, "\0\0\0\12\0\22\0\0", 8); /* the start of ApiVersions, which gets no alert */
+    assert_ok(send_next(&world.client, 8, false));
+    RUN_UNTIL(world.client.is_closed);
+    assert_int_equal(world.client.why, STELE_CLOSED);
+}
+
 int main(void)
 {
     static char old[] = "TLSv1.2", current[] = "TLSv1.3";
@@ -528,6 +553,7 @@ int main(void)
                                        TEST(test_closing_loses_nothing),
                                        TEST(test_bad_ranges),
                                        TEST(test_fork),
+                                       cmocka_unit_test_prestate_setup_teardown(test_resets, setup, teardown, current),
                                        TEST(test_a_client_that_has_left_gets_no_handshake),
                                        TEST(test_client_reloads_when_it_connects),
                                        TEST(test_no_memory)};

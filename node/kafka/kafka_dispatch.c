@@ -6,6 +6,7 @@
 #include "node/kafka/kafka_reply.h"
 #include "node/metadata/metadata_replay.h"
 #include "node/metadata/metadata_view.h"
+#include "node/net/turn_away.h"
 #include "storage/files/checkpoint.h"
 
 static const int16_t served_keys[] = {
@@ -80,32 +81,6 @@ static void refuse_api_versions(struct kafka_call *kafka)
     stele_kafka_respond(kafka, true);
 }
 
-/* A client reconnects at once to the node that has closed its connection, and tries no other while that works. Later
- * the node serves new connections again, because the others may be down. */
-static bool sends_clients_away(const struct stele_shard *shard)
-{
-    enum { AWAY_MS = 3000 };
-    return shard->cut_off_ms != 0 && stele_env_mono_ms(shard->env) < shard->cut_off_ms + AWAY_MS && STELE_GUARD(889);
-}
-
-/* NULL: it is served. There is no hello, so the first request stands in for one. */
-static const char *greet(struct stele_session *session)
-{
-    const struct stele_net_ops *ops = session->shard->net->ops;
-    if (session->is_greeted)
-        return NULL;
-    if (!session->shard->node->is_ready)
-        return "the node is not ready to serve yet";
-    if (stele_node_is_control_blocked(session->shard->node))
-        return "the metadata log's disk hangs";
-    if (sends_clients_away(session->shard))
-        return "this node has just been cut off from the controller, so the client should try another";
-    if (ops->admit != NULL && session->conn != NULL && !ops->admit(session->conn, false))
-        return "no file descriptors are left for connections";
-    session->is_greeted = true;
-    return NULL;
-}
-
 static void handle(struct kafka_call *kafka)
 {
     if (stele_kafka_should_ask_elsewhere(kafka) && STELE_GUARD(674)) {
@@ -129,10 +104,11 @@ static void handle(struct kafka_call *kafka)
 
 void stele_kafka_dispatch(struct stele_server_call *call)
 {
+    if (stele_turn_away_if_unable(call))
+        return;
     struct kafka_call *kafka = stele_arena_alloc(&call->arena, sizeof(*kafka));
-    const char *why_not = kafka == NULL ? "memory ran out" : greet(call->session);
-    if (why_not != NULL) {
-        stele_server_call_fail(call, why_not);
+    if (kafka == NULL) {
+        stele_server_call_fail(call, "memory ran out");
         return;
     }
     kafka->call = call;

@@ -2,6 +2,7 @@
 #include "node/kafka/kafka_reply.h"
 
 #include "node/metadata/metadata_view.h"
+#include "node/net/turn_away.h"
 #include "storage/files/checkpoint.h"
 
 #include <stdio.h>
@@ -33,6 +34,7 @@ static void refuse(struct kafka_call *kafka, const char *why, const char *advice
     char client[STELE_BUDGET_CLIENT_BYTES], text[160 + STELE_BUDGET_CLIENT_BYTES + ADVICE_BYTES];
     (void)snprintf(text, sizeof(text), "%s (API key %d, version %d), from %s%s", why, kafka->header.api_key,
                    kafka->header.version, stele_server_call_client(call, client), advice);
+    stele_turn_away_for_good(call->session);
     stele_session_note_refusal(call->session, text);
     stele_server_call_fail(call, why);
 }

@@ -7,6 +7,8 @@ static void respond_to_handshake(struct stele_server_call *call, const struct st
     struct kafka_call *kafka = call->state;
     struct kafka_sasl_handshake_response *response = &kafka->response.sasl_handshake;
     const char *names[STELE_MECHANISMS_MAX];
+    if (reply->err == STELE_OK)
+        call->session->login->is_raw = kafka->header.version == 0;
     response->error_code = stele_err_wire(reply->err);
     response->mechanisms = names;
     response->mechanisms_count = stele_login_mechanisms(call, names);
@@ -21,10 +23,8 @@ void stele_kafka_sasl_handshake(struct kafka_call *kafka)
                            respond_to_handshake);
         return;
     }
-    if (!stele_login_choose(call, kafka->request.sasl_handshake.mechanism, respond_to_handshake))
-        return;
-    call->session->login->is_raw = kafka->header.version == 0;
-    respond_to_handshake(call, &(struct stele_login_reply){.message = ""});
+    if (stele_login_choose(call, kafka->request.sasl_handshake.mechanism, respond_to_handshake))
+        respond_to_handshake(call, &(struct stele_login_reply){.message = ""});
 }
 
 static void respond_to_authenticate(struct stele_server_call *call, const struct stele_login_reply *reply)

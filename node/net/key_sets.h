@@ -26,6 +26,9 @@ struct stele_key_sets_health stele_key_sets_health(const struct stele_node_conte
 
 /* On a data shard. Reads are numbered from 1. */
 
+/** How a login waits for a read. Polling needs no message that would have to outlive a closed connection. */
+enum { STELE_KEY_POLL_MS = 20, STELE_KEY_WAIT_MS = 5000 };
+
 /** The latest keys, valid until the next call on this shard. NULL: none have been read. */
 const struct stele_token_keys *stele_key_set_keys(struct stele_key_set *set, const struct stele_shard *shard);
 /** The number of the last read that has ended, and of the last good one. Call stele_key_set_keys afterwards. */

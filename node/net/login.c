@@ -2,7 +2,9 @@
 
 #include "base/guard.h"
 #include "base/utf8.h"
+#include "node/net/key_sets.h"
 #include "node/net/login_exchange.h"
+#include "node/net/turn_away.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -169,6 +171,7 @@ void stele_login_refuse(struct stele_server_call *call, enum stele_err err, cons
         STELE_METRIC_ADD(shard->env->metrics, login_failures, 1);
         stele_login_log(shard, call->session->conn, detail != NULL ? detail : message);
     }
+    stele_turn_away_for_good(call->session);
     call->close_why = "it failed to authenticate";
     if (login == NULL || call->is_hurried) {
         respond(call, &reply);
@@ -333,6 +336,61 @@ static bool begin_renewal(struct stele_server_call *call, const char *name, stel
     return false;
 }
 
+/* TLS may have used up the time, and KafkaJS does not retry if the connection closes from here on. */
+static void restart_deadline(struct stele_login *login)
+{
+    struct stele_shard *shard = login->session->shard;
+    if (STELE_GUARD(851))
+        stele_shard_arm(shard, &login->timer, stele_env_mono_ms(shard->env) + shard->node->login.timeout_ms);
+}
+
+static struct stele_key_set *key_set_of(const struct stele_session *session)
+{
+    return stele_login_settings(session->shard->node, session->listener)->keys;
+}
+
+static void keys_polled(struct stele_timer *timer)
+{
+    struct stele_login *login = STELE_CONTAINER_OF(timer, struct stele_login, timer);
+    struct stele_server_call *call = login->call;
+    struct stele_key_set *set = key_set_of(login->session);
+    const int64_t now_ms = stele_env_mono_ms(call->shard->env), ended = stele_key_set_ended(set);
+    if (stele_key_set_succeeded(set) > 0) {
+        login->call = NULL;
+        stele_timer_init(timer, deadline_fired);
+        restart_deadline(login);
+        login->respond(call, &(struct stele_login_reply){.message = ""});
+    } else if (ended < login->awaited_read && now_ms < call->came_us / 1000 + STELE_KEY_WAIT_MS) {
+        stele_shard_arm(call->shard, timer, now_ms + STELE_KEY_POLL_MS);
+    } else {
+        stele_turn_away_login(call, "the node has no keys to check a token with, and cannot read the identity "
+                                    "provider's key set now");
+    }
+}
+
+void stele_login__stop_waiting(struct stele_server_call *call)
+{
+    call->session->login->awaits_turn = false;
+    stele_timer_cancel(call->shard->wheel, &call->session->login->timer);
+    stele_server_call_fail(call, "the connection ends");
+}
+
+/* For KafkaJS every failure after the handshake is final, so a node without keys does not respond to it. */
+static bool awaits_keys(struct stele_server_call *call, stele_login_respond *respond)
+{
+    struct stele_login *login = call->session->login;
+    struct stele_key_set *set = key_set_of(call->session);
+    if (login->mechanism != STELE_SASL_OAUTHBEARER || !call->session->is_kafka || stele_key_set_succeeded(set) > 0 ||
+        !STELE_GUARD(1553))
+        return false;
+    login->awaited_read = stele_key_set_request(set, call->shard, NULL);
+    stele_login__hold(call, respond, stele_login__stop_waiting);
+    stele_timer_cancel(call->shard->wheel, &login->timer);
+    stele_timer_init(&login->timer, keys_polled);
+    stele_shard_arm(call->shard, &login->timer, stele_env_mono_ms(call->shard->env) + STELE_KEY_POLL_MS);
+    return true;
+}
+
 bool stele_login_choose(struct stele_server_call *call, const char *name, stele_login_respond *respond)
 {
     struct stele_login *login = call->session->login;
@@ -348,11 +406,8 @@ bool stele_login_choose(struct stele_server_call *call, const char *name, stele_
     for (size_t i = 0; i < count; i++) {
         if (strcmp(name, offered[i]) == 0) {
             login->mechanism = stele_sasl_mechanism_of(name);
-            /* TLS may have used up the time, and KafkaJS does not retry if the connection closes from here on. */
-            if (STELE_GUARD(851))
-                stele_shard_arm(call->shard, &login->timer,
-                                stele_env_mono_ms(call->shard->env) + call->shard->node->login.timeout_ms);
-            return true;
+            restart_deadline(login);
+            return !awaits_keys(call, respond);
         }
         (void)snprintf(text + strlen(text), sizeof(text) - strlen(text), " %s", offered[i]);
     }

@@ -31,6 +31,7 @@ struct stele_login {
     struct stele_session *session;
     struct stele_timer timer; /* the deadline or the turn of a step, and later the delay of a refusal */
     int64_t began_ms;
+    int64_t awaited_read; /* of the key set, while a handshake waits for the first keys */
     int requests;
     enum stele_sasl_mechanism mechanism; /* NONE until it is chosen */
     bool is_raw;                         /* after Kafka's SaslHandshake v0, tokens come without a request header */
@@ -68,8 +69,8 @@ int64_t stele_login_lifetime(const struct stele_listener_login *listener, enum s
 enum { STELE_MECHANISMS_MAX = 4 };
 /** The names of the mechanisms that the call's connection may use. Returns their number. */
 size_t stele_login_mechanisms(struct stele_server_call *call, const char *out_names[STELE_MECHANISMS_MAX]);
-/** Chooses the mechanism, for any session. With an identity, that begins a re-authentication. False: it is refused, and
- * `respond` ends the call, now or later. */
+/** Chooses the mechanism, for any session. With an identity, that begins a re-authentication. False: it is refused or
+ * waits for token keys. Then `respond` ends the call, now or later, or the client is turned away. */
 STELE_MUST_CHECK bool stele_login_choose(struct stele_server_call *call, const char *name,
                                          stele_login_respond *respond);
 /** Takes the client's next token, for any session. `respond` ends the call, now or later, unless memory runs out. */

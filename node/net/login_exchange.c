@@ -2,6 +2,7 @@
 #include "node/net/login_exchange.h"
 
 #include "base/guard.h"
+#include "node/net/turn_away.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -116,6 +117,7 @@ static void challenge_kafka_client(struct stele_server_call *call, const char *d
     struct stele_session *session = call->session;
     STELE_METRIC_ADD(call->shard->env->metrics, login_failures, 1);
     stele_login_log(call->shard, session->conn, detail);
+    stele_turn_away_for_good(session);
     session->login->is_refused = true;
     if (session->identity != NULL && STELE_GUARD(943))
         session->identity->ends_ms = stele_max_i64(stele_env_mono_ms(call->shard->env), 1);
@@ -130,6 +132,10 @@ static void refuse_token(struct stele_server_call *call, const struct stele_toke
                    verdict->name != NULL ? ", claimed user " : "", verdict->name != NULL ? verdict->name : "");
     if (verdict->err == STELE_SASL_AUTHENTICATION_FAILED && call->session->is_kafka) {
         challenge_kafka_client(call, detail, respond);
+        return;
+    }
+    if (verdict->err == STELE_BROKER_NOT_AVAILABLE && call->session->is_kafka && STELE_GUARD(1554)) {
+        stele_turn_away_login(call, detail);
         return;
     }
     (void)snprintf(text, sizeof(text), "authentication failed: %s", verdict->reason);
@@ -213,13 +219,6 @@ static void turn_came(struct stele_timer *timer)
     take_step(login->call, login->reply.token, login->reply.token_bytes, login->respond);
 }
 
-static void leave_turn(struct stele_server_call *call)
-{
-    call->session->login->awaits_turn = false;
-    stele_timer_cancel(call->shard->wheel, &call->session->login->timer);
-    stele_server_call_fail(call, "the connection ends");
-}
-
 void stele_login_step(struct stele_server_call *call, const uint8_t *token, size_t count, stele_login_respond *respond)
 {
     struct stele_login *login = call->session->login;
@@ -238,7 +237,7 @@ void stele_login_step(struct stele_server_call *call, const uint8_t *token, size
         login->reply = (struct stele_login_reply){.token = token, .token_bytes = count};
         stele_timer_cancel(call->shard->wheel, &login->timer);
         stele_timer_init(&login->timer, turn_came);
-        stele_login__hold(call, respond, leave_turn);
+        stele_login__hold(call, respond, stele_login__stop_waiting);
     } else {
         take_step(call, token, count, respond);
     }

@@ -28,6 +28,8 @@ struct stele_login_proof {
 /** Makes the call the login's, which `respond` ends later. The session reads nothing meanwhile. */
 void stele_login__hold(struct stele_server_call *call, stele_login_respond *respond,
                        void (*hurry)(struct stele_server_call *call));
+/** A `hurry` for a call that waits for the login's timer: it ends without a response. */
+void stele_login__stop_waiting(struct stele_server_call *call);
 /** Gives the session its identity or renews it, frees the login, and ends the call with `token`. */
 void stele_login__accept(struct stele_server_call *call, const struct stele_login_proof *proof,
                          const struct stele_sasl_token *token, stele_login_respond *respond);

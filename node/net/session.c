@@ -16,6 +16,7 @@
 #include "node/net/login.h"
 #include "node/net/request_budget.h"
 #include "node/net/subcall.h"
+#include "node/net/turn_away.h"
 #include "node/partition/replica_session.h"
 
 #include <stdio.h>
@@ -301,6 +302,8 @@ static void send_answers(struct stele_session *session)
         const char *close_why = call->close_why;
         if (!call->has_no_answer && !send_answer(session, call))
             close_why = call->close_why = "a response could not be encoded";
+        else
+            stele_turn_away_note_served(call);
         session->service->responded(call);
         if (call->request.header.api == STELE_API_HELLO && close_why == NULL)
             session->is_greeted = true;
@@ -435,8 +438,15 @@ void stele_session_note_refusal(struct stele_session *session, const char *why)
 
 static void refuse(struct stele_session *session, const char *what)
 {
+    stele_turn_away_for_good(session);
     stele_session_note_refusal(session, what);
     cut(session, what);
+}
+
+static void refuse_for_memory(struct stele_session *session)
+{
+    stele_session_note_refusal(session, "memory ran out");
+    cut(session, "memory ran out");
 }
 
 /* A response that is not TLS tells the client at once that retrying is useless. */
@@ -456,6 +466,7 @@ static void refuse_tls(struct stele_session *session)
     }
     STELE_METRIC_ADD(shard->env->metrics, connections_refused, 1);
     stele_trace(shard->env, STELE_TRACE_TLS_FAILED, shard->net->ops->peer(session->conn), why, 0, 0, 0);
+    stele_turn_away_for_good(session);
     cut(session, why);
 }
 
@@ -509,7 +520,7 @@ static void extend_frame(struct stele_session *session)
     } else if (grant.verdict == STELE_FRAME_NEVER) {
         refuse(session, "a request is too large for memory.limit; raise it, or lower the client's max.request.size");
     } else if (!allocate_frame(session, grant)) {
-        refuse(session, "memory ran out");
+        refuse_for_memory(session);
     } else {
         session->active_ms = stele_env_mono_ms(shard->env);
         if (session->idle_timer.deadline_ms > session->active_ms + STALL_MS)
@@ -611,7 +622,7 @@ static void whole_frame(struct stele_session *session)
     struct stele_server_call *before = waiting_call(session);
     struct stele_server_call *call = call_new(session);
     if (call == NULL) {
-        refuse(session, "memory ran out");
+        refuse_for_memory(session);
         return;
     }
     session->has_spoken = true;

@@ -83,16 +83,17 @@ struct stele_session {
     struct stele_list use_link;
     char client_id[STELE_SESSION_CLIENT_ID_BYTES]; /* the start of the first one that it sent */
 
-    unsigned paused;  /* enum stele_session_pause */
-    bool is_waiting;  /* the connection was told that there is no room */
-    bool is_greeted;  /* hello was answered */
-    bool is_kafka;    /* it speaks Kafka's protocol, as its first eight bytes showed */
-    bool has_spoken;  /* a frame has come, so `is_kafka` stays as it is */
-    bool is_of_node;  /* another node's */
-    bool is_flushing; /* answers are being sent: no second round inside */
-    bool is_cut;      /* nothing is read any more; closed when the answers are out */
-    bool is_settled;  /* it stays on this shard (departure.c) */
-    bool is_consumer; /* it is in its shard's consumer_count */
+    unsigned paused;    /* enum stele_session_pause */
+    bool is_waiting;    /* the connection was told that there is no room */
+    bool is_greeted;    /* hello was answered */
+    bool is_kafka;      /* it speaks Kafka's protocol, as its first eight bytes showed */
+    bool has_spoken;    /* a frame has come, so `is_kafka` stays as it is */
+    bool is_of_node;    /* another node's */
+    bool is_flushing;   /* answers are being sent: no second round inside */
+    bool is_cut;        /* nothing is read any more; closed when the answers are out */
+    bool is_settled;    /* it stays on this shard (departure.c) */
+    bool is_consumer;   /* it is in its shard's consumer_count */
+    bool ends_in_order; /* it is no longer reset (node/net/turn_away.h) */
     const char *close_why;
     struct stele_replica_session *replica; /* of another node that follows partitions; NULL: none */
     /* The life of another node whose heartbeats come here (handle_nodes.c); STELE_NO_NODE: none do. */

@@ -8,9 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Polling needs no message that would have to outlive a closed connection. */
-enum { POLL_MS = 20, WAIT_MS = 5000 };
-
 static void overrule(struct stele_token_check *check, enum stele_err err, const char *reason)
 {
     check->verdict.err = err;
@@ -75,7 +72,7 @@ static void wait_or_end(struct stele_token_check *check)
     const int64_t now_ms = stele_env_mono_ms(shard->env);
     if (check->verdict.err == STELE_NOT_FOUND && check->seen_read < check->awaited_read &&
         now_ms < check->deadline_ms && STELE_GUARD(934)) {
-        stele_shard_arm(shard, &check->timer, now_ms + POLL_MS);
+        stele_shard_arm(shard, &check->timer, now_ms + STELE_KEY_POLL_MS);
         return;
     }
     if (check->verdict.err == STELE_NOT_FOUND)
@@ -99,7 +96,7 @@ void stele_token_check_begin(struct stele_token_check *check)
     if (check->verdict.err == STELE_NOT_FOUND) {
         check->host = call->session->identity == NULL ? stele_server_call_host(call) : NULL;
         check->awaited_read = stele_key_set_request(check->listener->keys, call->shard, check->host);
-        check->deadline_ms = stele_env_mono_ms(call->shard->env) + WAIT_MS;
+        check->deadline_ms = stele_env_mono_ms(call->shard->env) + STELE_KEY_WAIT_MS;
     }
     wait_or_end(check);
 }

@@ -173,6 +173,11 @@ static struct stele_conn_security net_security(struct stele_conn *conn)
     return conn_of(conn)->security;
 }
 
+static void net_forgo_reset(struct stele_conn *conn)
+{
+    conn_of(conn)->ends_in_order = true;
+}
+
 static bool net_has_hung_up(struct stele_conn *conn)
 {
     return conn_of(conn)->has_hung_up;
@@ -192,6 +197,7 @@ static const struct stele_net_ops net_ops = {.connect = net_connect,
                                              .resume = net_resume,
                                              .close = net_close,
                                              .peer = net_peer,
+                                             .forgo_reset = net_forgo_reset,
                                              .has_hung_up = net_has_hung_up,
                                              .security = net_security};
 

@@ -42,6 +42,7 @@ struct node_conn {
     const char *peer;                    /* likewise; NULL: "test" */
     bool is_up;                          /* the node holds it */
     bool is_closed;                      /* by the node: what is queued still arrives */
+    bool ends_in_order;                  /* otherwise a close by the node is a reset */
     bool is_deaf;                        /* the client takes no bytes */
     bool has_hung_up;                    /* the client has closed its end behind the bytes in `in` */
     bool is_paused;                      /* the node gave no room */

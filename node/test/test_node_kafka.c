@@ -1,6 +1,7 @@
 /* Kafka's data APIs on one node with two data shards. */
 #include "base/mem_cache.h"
 #include "node/core/context.h"
+#include "node/node_struct.h"
 #include "node/test/node_world_kafka.h"
 
 #include <string.h>
@@ -460,10 +461,46 @@ static void test_a_produce_allocates_nothing_once_warm(void **state)
     end();
 }
 
+static struct node_conn *after_api_versions(void)
+{
+    struct node_conn *fresh = node_world_connect(world, STELE_SHARD_DATA);
+    assert_ok(node_kafka_call(fresh, KAFKA_API_VERSIONS, 0, &(union kafka_request){0}).api_versions.error_code);
+    return fresh;
+}
+
+/* franz-go fails its records if a connection is closed in order before a response that follows ApiVersions. */
+static void test_a_new_connection_is_reset_unless_it_is_refused(void **state)
+{
+    (void)state;
+    begin(1);
+    struct node_conn *greeted = after_api_versions(), *served = after_api_versions(), *refused = after_api_versions();
+    (void)node_kafka_call(served, KAFKA_METADATA, 12, &(union kafka_request){0});
+    send_produce(refused, 9, "t", 0, -1, STELE_CODEC_NONE);
+    refused->in[refused->in_at + 7] = 99; /* the version */
+    node_world_run(world);
+    assert_true(refused->is_closed && refused->ends_in_order);
+
+    struct node_conn *early = node_world_connect(world, STELE_SHARD_DATA);
+    world->node->context.is_ready = false;
+    node_kafka_send(early, KAFKA_METADATA, 12, &(union kafka_request){0});
+    node_world_run(world);
+    world->node->context.is_ready = true;
+    assert_true(early->is_closed && !early->ends_in_order && early->out_count == 0);
+
+    stele_session_stop(conn->arg);
+    stele_session_stop(greeted->arg);
+    stele_session_stop(served->arg);
+    assert_true(conn->is_closed && !conn->ends_in_order);
+    assert_true(greeted->is_closed && !greeted->ends_in_order);
+    assert_true(served->is_closed && served->ends_in_order);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_produce_allocates_nothing_once_warm),
+        cmocka_unit_test(test_a_new_connection_is_reset_unless_it_is_refused),
         cmocka_unit_test(test_a_newer_api_versions_gets_the_range_in_version_0),
         cmocka_unit_test(test_every_version_produces_and_fetches),
         cmocka_unit_test(test_errors_are_per_partition),

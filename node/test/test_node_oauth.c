@@ -404,7 +404,6 @@ static void test_an_outage(void **state)
     start();
     assert_true(health().keyless == 1 && health().failing == 1);
     assert_int_equal(log_in(dial(), BEARER(.key = 0)), STELE_BROKER_NOT_AVAILABLE);
-    assert_int_equal(log_in_kafka(dial(), BEARER(.key = 0)), STELE_BROKER_NOT_AVAILABLE);
     assert_ok(log_in_plain(dial()));
     node_world_pass(world, 50000);
     assert_in_range(provider.requests, 8, 14);
@@ -424,6 +423,43 @@ static void test_an_outage(void **state)
     const char *message = BEARER(.key = 1);
     send_native(dial(), "OAUTHBEARER", message, strlen(message));
     node_world_run(world);
+    assert_ok(node_world_stop(world));
+}
+
+static void test_a_kafka_client_is_reset_while_keys_are_missing(void **state)
+{
+    (void)state;
+    provider.status = 503;
+    start();
+    struct node_conn *conn = dial();
+    assert_int_equal(shake_hands(conn, "OAUTHBEARER", 1), STELE_CLOSED);
+    assert_true(conn->is_closed && !conn->ends_in_order);
+    assert_ok(shake_hands(dial(), "PLAIN", 1));
+
+    provider.status = 200; /* the handshake has the keys read, and waits for them */
+    assert_ok(log_in_kafka(dial(), BEARER(.key = 0)));
+    conn = dial();
+    assert_ok(log_in_kafka(conn, BEARER(.issuer = "other"))); /* the refusal is a challenge */
+    assert_true(conn->ends_in_order);
+
+    provider.status = 503;
+    conn = dial();
+    assert_int_equal(log_in_kafka(conn, BEARER(.key = 1)), STELE_CLOSED);
+    assert_true(conn->is_closed && !conn->ends_in_order);
+}
+
+static void test_a_handshake_does_not_wait_for_a_provider_that_hangs(void **state)
+{
+    (void)state;
+    provider.hangs = true;
+    start();
+    struct node_conn *conn = dial();
+    assert_int_equal(shake_hands(conn, "OAUTHBEARER", 1), STELE_CLOSED);
+    assert_true(conn->is_closed && !conn->ends_in_order);
+    conn = dial();
+    node_kafka_send(conn, KAFKA_SASL_HANDSHAKE, 1, &(union kafka_request){.sasl_handshake = {"OAUTHBEARER"}});
+    node_world_run(world);
+    assert_true(conn->is_up);
     assert_ok(node_world_stop(world));
 }
 
@@ -733,6 +769,8 @@ int main(void)
                                        TEST(test_a_rotation_fails_no_login),
                                        TEST(test_unknown_keys_do_not_flood_the_provider),
                                        TEST(test_an_outage),
+                                       TEST(test_a_kafka_client_is_reset_while_keys_are_missing),
+                                       TEST(test_a_handshake_does_not_wait_for_a_provider_that_hangs),
                                        TEST(test_each_listener_has_its_own_provider),
                                        TEST(test_rights_end_with_the_token),
                                        TEST(test_what_a_reauthentication_cannot_do),

@@ -1,6 +1,7 @@
 """Errors, waiting and running commands."""
 
 import shutil
+import socket
 import subprocess
 import time
 from collections.abc import Callable
@@ -51,6 +52,15 @@ def run(*command: object, stdin: str = "", timeout: float = 60, check: bool = Tr
             f"`{' '.join(words)}` exited with {done.returncode}: {(done.stderr or done.stdout)[-2000:].strip()}"
         )
     return done
+
+
+def is_reset(connection: socket.socket) -> bool:
+    """Waits for the end of the connection. False: it is closed in order, or something arrives."""
+    try:
+        connection.recv(1)
+    except ConnectionResetError:
+        return True
+    return False
 
 
 def bound_to_parent(command: list[str]) -> list[str]:

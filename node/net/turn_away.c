@@ -1,0 +1,78 @@
+#include "node/net/turn_away.h"
+
+#include "base/cursor.h"
+#include "base/guard.h"
+#include "node/core/context.h"
+#include "node/net/login.h"
+#include "proto/kafka/kafka_codec.h"
+
+/* A client reconnects at once to the node that has closed its connection, and tries no other while that works. Later
+ * the node serves new connections again, because the others may be down. */
+static bool sends_clients_away(const struct stele_shard *shard)
+{
+    enum { AWAY_MS = 3000 };
+    return shard->cut_off_ms != 0 && stele_env_mono_ms(shard->env) < shard->cut_off_ms + AWAY_MS && STELE_GUARD(889);
+}
+
+/* NULL: the client is served. */
+static const char *why_unable(const struct stele_session *session)
+{
+    const struct stele_net_ops *ops = session->shard->net->ops;
+    if (!session->shard->node->is_ready)
+        return "the node is not ready to serve yet";
+    if (stele_node_is_control_blocked(session->shard->node))
+        return "the metadata log's disk hangs";
+    if (sends_clients_away(session->shard))
+        return "this node has just been cut off from the controller, so the client should try another";
+    if (ops->admit != NULL && session->conn != NULL && !ops->admit(session->conn, false))
+        return "no file descriptors are left for connections";
+    return NULL;
+}
+
+bool stele_turn_away_if_unable(struct stele_server_call *call)
+{
+    const char *why = call->session->is_greeted ? NULL : why_unable(call->session);
+    if (why != NULL)
+        stele_server_call_fail(call, why);
+    else
+        call->session->is_greeted = true;
+    return why != NULL;
+}
+
+void stele_turn_away_login(struct stele_server_call *call, const char *detail)
+{
+    STELE_METRIC_ADD(call->shard->env->metrics, login_failures, 1);
+    stele_login_log(call->shard, call->session->conn, detail);
+    stele_server_call_fail(call, "the node cannot check its token now");
+}
+
+static void forgo_reset(struct stele_session *session)
+{
+    const struct stele_net_ops *ops = session->shard->net->ops;
+    if (session->conn == NULL || session->ends_in_order)
+        return;
+    session->ends_in_order = true;
+    if (ops->forgo_reset != NULL)
+        ops->forgo_reset(session->conn);
+}
+
+void stele_turn_away_for_good(struct stele_session *session)
+{
+    if (STELE_GUARD(1550))
+        forgo_reset(session);
+}
+
+/* franz-go counts neither as a response: it takes a close at the next request for missing SASL settings. */
+static bool is_of_set_up(const struct stele_server_call *call)
+{
+    const struct stele_session *session = call->session;
+    return session->is_kafka && (session->login != NULL || stele_get_i16(call->frame->bytes) == KAFKA_API_VERSIONS);
+}
+
+void stele_turn_away_note_served(const struct stele_server_call *call)
+{
+    const bool has_failed = call->has_no_answer && call->close_why != NULL;
+    if (call->session->ends_in_order || (has_failed && STELE_GUARD(1551)) || (is_of_set_up(call) && STELE_GUARD(1552)))
+        return;
+    forgo_reset(call->session);
+}
