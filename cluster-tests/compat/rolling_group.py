@@ -13,7 +13,9 @@ from confluent_kafka import (
     ConsumerGroupType,
     KafkaError,
     KafkaException,
+    Message,
     Producer,
+    TopicPartition,
 )
 from confluent_kafka.admin import AdminClient
 
@@ -21,6 +23,8 @@ SERVERS, TOPIC, ASSIGNOR, MEMBERSHIP, COORDINATOR_PID = sys.argv[1:]
 MEMBERS, PARTITIONS = 3, 6
 owners: dict[int, "Member"] = {}
 read: set[bytes] = set()
+read_ends: dict[int, int] = {}  # the offset after the last record read, by partition
+committed: dict[int, int] = {}  # the last offset whose commit was acknowledged
 
 
 def fail(why: object) -> None:
@@ -46,6 +50,7 @@ class Member(threading.Thread):
             )
         self.consumer = Consumer(config)
         self.is_stopping = False
+        self.begun: set[int] = set()  # partitions read since they were assigned
         self.start()
 
     def run(self) -> None:
@@ -58,18 +63,51 @@ class Member(threading.Thread):
         while not self.is_stopping:
             if (record := self.consumer.poll(0.1)) is None:
                 continue
-            if record.error() or record.value() in read:
-                fail(record.error() or f"record {record.value()} was read twice")
+            if record.error():
+                fail(record.error())
+            if record.value() in read:
+                fail(f"record {record.value()} was read twice: {self.explain(record)}")
             read.add(record.value())
+            read_ends[record.partition()] = record.offset() + 1
+            self.begun.add(record.partition())
         self.commit()
         self.consumer.close()
 
+    def explain(self, record: Message) -> str:
+        """`commit` has checked that all that earlier owners read was committed."""
+        partition, offset = record.partition(), record.offset()
+        (stored,) = self.consumer.committed([TopicPartition(TOPIC, partition)], 30)
+        if offset >= read_ends[partition]:
+            cause = "the log has it twice"
+        elif partition in self.begun:
+            cause = "the member went back within one assignment"
+        elif stored.offset < committed[partition]:
+            cause = "the coordinator has lost a commit"
+        else:
+            cause = "the member did not start at the committed offset"
+        return (
+            f"{cause} (partition {partition}, offset {offset}; {committed.get(partition)} "
+            f"was committed, and the coordinator has {stored.offset})"
+        )
+
     def commit(self) -> None:
         try:
-            self.consumer.commit(asynchronous=False)
+            rows = self.consumer.commit(asynchronous=False)
         except KafkaException as thrown:
             if thrown.args[0].code() != KafkaError._NO_OFFSET:
                 raise
+            rows = []
+        for row in rows:
+            if row.error:
+                fail(f"the commit of partition {row.partition} failed: {row.error}")
+            if row.offset >= 0:
+                committed[row.partition] = row.offset
+        for partition in self.begun:
+            if committed.get(partition) != read_ends[partition]:
+                fail(
+                    f"the client has committed {committed.get(partition)} for partition "
+                    f"{partition}, which it has read up to {read_ends[partition]}"
+                )
 
     def on_assign(self, _: Consumer, partitions: list) -> None:
         for it in partitions:
@@ -82,6 +120,7 @@ class Member(threading.Thread):
             self.commit()
         for it in partitions:
             del owners[it.partition]
+            self.begun.discard(it.partition)
 
 
 threading.excepthook = lambda thrown: fail(repr(thrown.exc_value))
@@ -133,7 +172,9 @@ wait_for("the first assignment", lambda: is_settled(ConsumerGroupType.CLASSIC))
 for restart in range(2 * MEMBERS):
     number = restart % MEMBERS
     members[number].is_stopping = True
-    members[number].join()
+    members[number].join(120)
+    if members[number].is_alive():
+        fail(f"member {number} has not closed in restart {restart}")
     members[number] = Member(number, "consumer" if restart < MEMBERS else "classic")
     kind = (
         ConsumerGroupType.CONSUMER

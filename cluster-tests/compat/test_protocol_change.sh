@@ -6,11 +6,12 @@
 # shellcheck source=cluster-tests/kafka/java_lib.sh
 . "$root/cluster-tests/kafka/java_lib.sh"
 
+# With --foreground, the clients stay in this script's process group, and end with it.
 java_group() {
-    timeout 400 java -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp "$KAFKA_PEER/libs/*" \
+    timeout --foreground 400 java -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp "$KAFKA_PEER/libs/*" \
         -Dlog4j2.configurationFile="$KAFKA_PEER/log4j2.properties" "$here/RollingGroup.java" "$@"
 }
-librdkafka_group() { timeout 400 "$clients/python/bin/python" "$here/rolling_group.py" "$@"; }
+librdkafka_group() { timeout --foreground 400 "$clients/python/bin/python" "$here/rolling_group.py" "$@"; }
 find_coordinator() {
     coordinator=$("$stele" group describe first -o json | python3 -c 'import json, sys; print(json.load(sys.stdin)["groups"][0]["coordinator"])')
 }
