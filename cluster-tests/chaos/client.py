@@ -1,6 +1,6 @@
-"""A producer or a group member that records its history. workload.py starts it, and ends it with SIGTERM.
+"""A producer, a group member or a maker of new connections that records its history. workload.py starts it, and ends it with SIGTERM.
 
-client.py produce|consume|work native|kafka NAME BOOTSTRAP HISTORY_FILE ARGUMENTS_AS_JSON
+client.py produce|consume|work|greet native|kafka NAME BOOTSTRAP HISTORY_FILE ARGUMENTS_AS_JSON
 """
 
 import importlib
@@ -13,7 +13,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from client_api import ClientError, Consumer, Message, Partition, Place, Producer, Worker
+import greeting
+from client_api import ClientError, Consumer, FinalError, Message, Partition, Place, Producer, Worker
 from history import (
     Ack,
     Assign,
@@ -36,6 +37,7 @@ COMMIT_INTERVAL_S = 0.5
 KEYS = 40
 TOMBSTONE_CHANCE = 0.15
 HOLD_S = 0.25
+GREETING_INTERVAL_S = 0.25
 VERDICTS = ["accept"] * 45 + ["release"] * 4 + ["reject"]
 
 
@@ -46,6 +48,7 @@ class Client:
         self.history = Writer(Path(history_file))
         self.is_stopping = False
         self._noted_at: dict[str, float] = {}
+        self._failures: set[str] = set()
         signal.signal(signal.SIGTERM, lambda *_: setattr(self, "is_stopping", True))
 
     def note(self, text: str) -> None:
@@ -53,6 +56,12 @@ class Client:
         if now > self._noted_at.get(text, 0) + 1:
             self._noted_at[text] = now
             self.history.add(Note(now, self.name, text))
+
+    def fail(self, text: str) -> None:
+        """A library can repeat a final error at every call, so each is recorded once."""
+        if text not in self._failures:
+            self._failures.add(text)
+            self.history.add(Problem(time.monotonic(), "failed", f"{self.name} got a final error: {text}"))
 
     def produce(self, topic: str, partitions: int, is_compacted: bool, rate: float, seed: int) -> None:
         def on_delivery(sequence: int, offset: int | None, error: str | None) -> None:
@@ -157,9 +166,22 @@ class Client:
             self.attempt(worker.commit)
             self.history.flush()
 
+    def greet(self) -> None:
+        served = 0
+        while not self.is_stopping:
+            for address in self.bootstrap.split(","):
+                served += self.attempt(lambda: greeting.greet(address))
+            self.history.flush()
+            time.sleep(GREETING_INTERVAL_S)
+        if served == 0:
+            self.history.add(Problem(time.monotonic(), "idle", f"no connection of {self.name} was served"))
+
     def attempt(self, operation: Callable[[], None]) -> bool:
         try:
             operation()
+        except FinalError as error:
+            self.fail(str(error))
+            return False
         except ClientError as error:
             self.note(str(error))
             return False

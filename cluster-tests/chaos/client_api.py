@@ -20,6 +20,10 @@ class ClientError(Exception):
     """An error that the library reported. The operation may or may not have taken effect."""
 
 
+class FinalError(ClientError):
+    """The library does not retry, and an application could not go on either. No fault may cause one."""
+
+
 @dataclass
 class Message:
     topic: str

@@ -6,7 +6,7 @@ from typing import Any
 
 import confluent_kafka as kafka  # type: ignore
 
-from client_api import PROPERTIES, ClientError, Message, OnDelivery, OnEpochBump, OnRebalance, Partition
+from client_api import PROPERTIES, ClientError, FinalError, Message, OnDelivery, OnEpochBump, OnRebalance, Partition
 
 SETTINGS = {
     "socket.timeout.ms": 10000,
@@ -15,6 +15,7 @@ SETTINGS = {
     "topic.metadata.refresh.interval.ms": 2000,
     "metadata.max.age.ms": 900000,
 } | PROPERTIES
+FINAL_NAMES = ("AUTHENTICATION", "AUTHENTICATION_FAILED", "AUTHORIZATION_FAILED", "UNKNOWN_TOPIC_OR_PART")
 
 
 def watch_log(on_epoch_bump: OnEpochBump) -> logging.Logger:
@@ -52,7 +53,9 @@ class Producer:
 
         try:
             self._producer.produce(self._topic, value, key, partition, on_delivery=delivered, headers={"id": record})
-        except (kafka.KafkaException, BufferError) as error:
+        except kafka.KafkaException as error:
+            raise FinalError(str(error)) from None
+        except BufferError as error:
             raise ClientError(str(error)) from None
 
     def poll(self, seconds: float) -> None:
@@ -83,8 +86,8 @@ class Consumer:
         message = self._consumer.poll(seconds)
         if message is None:
             return None
-        if message.error():
-            raise ClientError(message.error().str())
+        if error := message.error():
+            raise (FinalError if error.fatal() or error.name().endswith(FINAL_NAMES) else ClientError)(error.str())
         record = dict(message.headers() or []).get("id", b"").decode(errors="replace")
         return Message(message.topic(), message.partition(), message.offset(), record, message.key(), message.value())
 

@@ -21,8 +21,20 @@ from ctypes import (
 )
 from typing import Any
 
-from client_api import PROPERTIES, ClientError, Message, OnConfirm, OnDelivery, OnEpochBump, OnRebalance, Partition, Place
+from client_api import (
+    PROPERTIES,
+    ClientError,
+    FinalError,
+    Message,
+    OnConfirm,
+    OnDelivery,
+    OnEpochBump,
+    OnRebalance,
+    Partition,
+    Place,
+)
 
+CORRUPT_MESSAGE = 2
 TIMED_OUT = 7
 REBALANCE_ASSIGNED = 1
 ACK_TYPES = {"accept": 1, "release": 2, "reject": 3}
@@ -78,9 +90,11 @@ lib.stele_producer_pending.restype = c_size_t
 lib.stele_record_view_header.restype = c_bool
 
 
-def check(result: Any) -> None:
+def check(result: Any, may_be_final: bool = False) -> None:
+    """A commit or an acknowledgement that is refused is never final: its records are delivered again."""
     if result.code != 0:
-        raise ClientError(f"{result.text.decode(errors='replace')} (code {result.code})")
+        kind = FinalError if may_be_final and not result.is_retriable else ClientError
+        raise kind(f"{result.text.decode(errors='replace')} (code {result.code})")
 
 
 def create(constructor: Any, *arguments: object) -> c_void_p:
@@ -138,7 +152,7 @@ class Producer:
     def send(self, sequence: int, record: str, partition: int, key: bytes | None, value: bytes | None) -> None:
         headers = (Header * 1)(Header(b"id", record.encode(), len(record)))
         message = Outgoing(partition, -1, key, value, len(key or b""), len(value or b""), headers, 1)
-        check(lib.stele_producer_send(self._producer, byref(message), c_uint64(sequence)))
+        check(lib.stele_producer_send(self._producer, byref(message), c_uint64(sequence)), may_be_final=True)
 
     def poll(self, seconds: float) -> None:
         lib.stele_client_poll(self._client, milliseconds(seconds))
@@ -171,7 +185,7 @@ class Consumer:
         result = lib.stele_group_consumer_next(self._consumer, milliseconds(seconds), byref(view), byref(topic))
         if result.code == TIMED_OUT:
             return None
-        check(result)
+        check(result, may_be_final=True)
         return message_of(topic.value or b"", view)
 
     def commit(self, offsets: dict[Partition, int], commit_id: str) -> None:
@@ -210,7 +224,7 @@ class Worker:
         result = lib.stele_share_consumer_next(self._consumer, milliseconds(seconds), byref(record))
         if result.code == TIMED_OUT:
             return None
-        check(result)
+        check(result, may_be_final=result.code != CORRUPT_MESSAGE)  # after which the consumer keeps trying
         return message_of(record.contents.topic, record.contents.view)
 
     def acknowledge(self, place: Place, verdict: str) -> None:

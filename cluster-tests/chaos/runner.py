@@ -131,6 +131,8 @@ class Runner:
                 self._workload.start_producer(library, topic)
             for _ in range(MEMBERS):
                 self._workload.start_consumer(library)
+        if not self._is_secure and isinstance(self._cluster, Cluster):  # Docker's proxy turns a reset into a close.
+            self._workload.start_greeter()
         self._workload.copiers.start(self._workload.client_properties)
         self._workload.wait_for_progress(PATIENCE_S)
 

@@ -133,6 +133,9 @@ class Workload:
         for topic in EVENTS, STATE:
             self._worked_since |= {f"group {workers.GROUP} in {topic.name}-{n}": 0 for n in range(topic.partitions)}
 
+    def start_greeter(self) -> None:
+        self._consumers["greeter"] = self._start_client("greet", "native", "greeter")
+
     @contextlib.contextmanager
     def without_one_consumer_per_group(self, rng: random.Random) -> Iterator[None]:
         for group in *self.groups, workers.GROUP:
