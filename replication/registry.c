@@ -22,6 +22,7 @@ struct stele_registry_entry {
     int64_t shutdown_offset;
     int64_t request_number; /* of the last request that was admitted */
     int64_t contact_ms;     /* -1: this controller has not heard of it */
+    int64_t connection;     /* the latest that carried a heartbeat */
     struct stele_disk_report disks;
 };
 
@@ -76,7 +77,7 @@ static void soft_reset(struct stele_registry_entry *entry)
 {
     entry->session_end_ms = INT64_MAX;
     entry->metadata_offset = entry->shutdown_offset = -1;
-    entry->request_number = 0;
+    entry->request_number = entry->connection = 0;
     entry->disks = (struct stele_disk_report){.is_hung = false};
     entry->contact_ms = -1;
 }
@@ -182,6 +183,12 @@ void stele_registry_touch(struct stele_registry *registry, int32_t node_id, int6
     if (!entry->node.is_fenced) {
         entry->session_end_ms = now_ms + registry->settings.session_ms;
     }
+}
+
+bool stele_registry_has_reconnected(const struct stele_registry *registry, int32_t node_id, int64_t connection)
+{
+    const struct stele_registry_entry *entry = entry_of(registry, node_id);
+    return entry != NULL && entry->connection > connection;
 }
 
 void stele_registry_suspect(struct stele_registry *registry, int32_t node_id, int64_t node_epoch, int64_t now_ms)
@@ -297,6 +304,7 @@ enum stele_err stele_registry_heartbeat(struct stele_registry *registry, const s
         return STELE_STALE_BROKER_EPOCH;
     }
     entry->metadata_offset = stele_max_i64(entry->metadata_offset, heartbeat->metadata_offset);
+    entry->connection = stele_max_i64(entry->connection, heartbeat->connection);
     entry->disks = heartbeat->disks;
     verdict_make(entry, state_after(registry, entry, heartbeat, leads), heartbeat->offline_directories, out_verdict);
     out_verdict->answer_is_caught_up = heartbeat->metadata_offset >= entry->node.node_epoch;

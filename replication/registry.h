@@ -106,6 +106,7 @@ struct stele_heartbeat {
     bool wants_fence, wants_shutdown;
     uint32_t offline_directories; /* bit i: directories[i] of its registration */
     struct stele_disk_report disks;
+    int64_t connection; /* by which it came; higher for one that this node accepted later */
 };
 
 struct stele_heartbeat_verdict {
@@ -176,8 +177,8 @@ STELE_MUST_CHECK enum stele_err stele_registry_register(const struct stele_regis
 /** A heartbeat or another request of the node has arrived; before it is queued. Nothing when it is of another life. */
 void stele_registry_touch(struct stele_registry *registry, int32_t node_id, int64_t node_epoch, int64_t now_ms);
 
-/** What to do with a heartbeat (4.3). `leads`: it leads a partition now. Remembers the metadata offset and
- * the disk report. Errors: BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH. */
+/** What to do with a heartbeat (4.3). `leads`: it leads a partition now. Remembers the metadata offset, the
+ * connection and the disk report. Errors: BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH. */
 STELE_MUST_CHECK enum stele_err stele_registry_heartbeat(struct stele_registry *registry,
                                                          const struct stele_heartbeat *heartbeat, bool leads,
                                                          struct stele_heartbeat_verdict *out_verdict);
@@ -190,6 +191,8 @@ void stele_registry_shutdown_written(struct stele_registry *registry, int32_t no
 /** Whether every registered node, fenced or not, has told this controller that it applied the record at `offset`. */
 bool stele_registry_all_have_applied(const struct stele_registry *registry, int64_t offset);
 
+/** Whether the node has sent a heartbeat on a later connection than this one, whose end then says nothing about it. */
+bool stele_registry_has_reconnected(const struct stele_registry *registry, int32_t node_id, int64_t connection);
 /** A connection to that life of the node closed. */
 void stele_registry_suspect(struct stele_registry *registry, int32_t node_id, int64_t node_epoch, int64_t now_ms);
 

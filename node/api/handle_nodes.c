@@ -28,7 +28,7 @@ static void life_closed(struct stele_task *task)
     struct stele_session *session = STELE_CONTAINER_OF(task, struct stele_session, life_task);
     struct stele_shard *shard = &session->shard->node->shards[STELE_SHARD_CONTROL];
     stele_active_nodes_suspect(stele_services_of(session)->active->nodes, session->life_node_id,
-                               session->life_node_epoch, session->life_heard_ms);
+                               session->life_node_epoch, session->order);
     task->run = life_told;
     stele_shard_send(shard, session->shard, task);
 }
@@ -114,8 +114,7 @@ static void arrived(struct stele_task *task)
 {
     struct node_call *asked = STELE_CONTAINER_OF(task, struct node_call, task);
     asked->ask.done = answered;
-    if (asked->ask.kind == STELE_ASK_HEARTBEAT)
-        asked->call->session->life_heard_ms = stele_env_mono_ms(asked->services->shard->env);
+    asked->ask.heartbeat.connection = asked->call->session->order;
     stele_active_nodes_ask(asked->services->active->nodes, &asked->ask);
 }
 

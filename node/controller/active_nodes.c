@@ -5,17 +5,14 @@
 #include "node/controller/active_nodes.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/controller/cordon.h"
 #include "node/core/context.h"
 
 #include <stdio.h>
 #include <string.h>
 
-enum {
-    RETRY_MS = 50,
-    PARTITIONS_MAX = 10000,
-    HEARD_MS = 10 /* between the arrival of a heartbeat and its touch, at most */
-};
+enum { RETRY_MS = 50, PARTITIONS_MAX = 10000 };
 
 static int64_t now_ms_of(const struct stele_active_nodes *nodes)
 {
@@ -599,11 +596,11 @@ static void fired(struct stele_timer *timer)
 
 /* Connections. */
 
-void stele_active_nodes_suspect(struct stele_active_nodes *nodes, int32_t node_id, int64_t node_epoch, int64_t heard_ms)
+void stele_active_nodes_suspect(struct stele_active_nodes *nodes, int32_t node_id, int64_t node_epoch, int64_t connection)
 {
     const struct stele_registry *registry = &nodes->active->registry;
     if (stele_node_watch_find(&nodes->watch, node_id) == NULL ||
-        stele_registry_contact_ms(registry, node_id) - HEARD_MS > heard_ms)
+        (stele_registry_has_reconnected(registry, node_id, connection) && STELE_GUARD(1570)))
         return;
     stele_registry_suspect(&nodes->active->registry, node_id, node_epoch, now_ms_of(nodes));
     arm(nodes);

@@ -73,9 +73,9 @@ void stele_active_nodes_look(struct stele_active_nodes *nodes);
 void stele_active_nodes_ask(struct stele_active_nodes *nodes, struct stele_node_ask *ask);
 /** At the end of the node: `done` is not called. */
 void stele_active_nodes_drop(struct stele_node_ask *ask);
-/** A connection closed by which that life of a node heartbeat, the last time at `heard_ms`: what is left of its session
- * is short, unless it was heard by another one since. */
+/** A connection that carried the node's heartbeats has closed. This shortens its session, unless the node has moved to a
+ * later connection: after a cut, TCP may deliver an old heartbeat and the end of its connection many seconds late. */
 void stele_active_nodes_suspect(struct stele_active_nodes *nodes, int32_t node_id, int64_t node_epoch,
-                                int64_t heard_ms);
+                                int64_t connection);
 
 #endif
