@@ -362,6 +362,18 @@ static void test_cut_link(void **state)
     expect("c:nodes.stopped_responding@1");
 }
 
+static void test_a_node_that_most_do_not_reach_is_named(void **state)
+{
+    (void)state;
+    sample_set_metric(&sample.of[0], "stele_cluster_link_silent{node=\"2\"}", 1);
+    sample_set_metric(&sample.of[2], "stele_cluster_link_silent{node=\"2\"}", 1);
+    expect("w:nodes.link_cut@2");
+    sample_set_metric(&sample.of[1], "stele_cluster_link_silent{node=\"1\"}", 1);
+    sample_set_metric(&sample.of[1], "stele_cluster_link_silent{node=\"3\"}", 1);
+    expect("w:nodes.link_cut@2");
+    assert_contains(report.findings[0]->cause, "large packets");
+}
+
 static void test_hung_disk(void **state)
 {
     (void)state;
@@ -1349,6 +1361,7 @@ int main(void)
         TEST(test_isr),
         TEST(test_recent_losses),
         TEST(test_cut_link),
+        TEST(test_a_node_that_most_do_not_reach_is_named),
         TEST(test_hung_disk),
         TEST(test_slow_disk),
         TEST(test_kafka_before),
