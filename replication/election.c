@@ -36,10 +36,11 @@ bool stele_partition_view_accepts(const struct stele_partition_view *view, int32
     return node != NULL && node->is_active && !node->is_offline;
 }
 
-static bool has_room(const struct stele_partition_view *view, int32_t node_id)
+static bool is_fit(const struct stele_partition_view *view, int32_t node_id)
 {
     const struct stele_replica_view *node = stele_partition_view_find(view, node_id);
-    return node == NULL || !node->is_disk_full || !STELE_GUARD(115);
+    return node == NULL ||
+           ((!node->is_disk_full || !STELE_GUARD(115)) && (!node->is_unreachable || !STELE_GUARD(1574)));
 }
 
 /* Adds those of `from` that are in `within` and not in `without`; the result never outgrows `within`. */
@@ -162,7 +163,7 @@ static bool is_valid_leader(const struct work *work, int32_t node_id)
     return stele_node_set_has(&work->eligible, node_id) && accepts(work, node_id);
 }
 
-/* The first candidate that may lead and has room, or else the first that may lead; NO_NODE: none may. */
+/* The first candidate that may lead and is fit, or else the first that may lead; NO_NODE: none may. */
 static int32_t first_valid(const struct work *work, const struct stele_node_set *candidates)
 {
     int32_t fallback = STELE_NO_NODE;
@@ -170,7 +171,7 @@ static int32_t first_valid(const struct work *work, const struct stele_node_set 
         if (!is_valid_leader(work, candidates->ids[i])) {
             continue;
         }
-        if (has_room(work->view, candidates->ids[i])) {
+        if (is_fit(work->view, candidates->ids[i])) {
             return candidates->ids[i];
         }
         fallback = fallback == STELE_NO_NODE ? candidates->ids[i] : fallback;
@@ -183,7 +184,7 @@ static int32_t clean_leader(const struct work *work)
 {
     const struct stele_node_set *replicas = &work->next.replicas;
     if (work->change->mode == STELE_ELECT_PREFERRED && is_valid_leader(work, replicas->ids[0]) &&
-        has_room(work->view, replicas->ids[0])) {
+        is_fit(work->view, replicas->ids[0])) {
         return replicas->ids[0];
     }
     const int32_t successor = first_valid(work, &work->change->successors);
@@ -408,7 +409,7 @@ enum stele_err stele_partition_create(const struct stele_node_set *replicas, con
     struct stele_partition_state state = {.leader_id = STELE_NO_NODE, .replicas = *replicas};
     struct stele_node_set full = {.count = 0};
     for (int32_t i = 0; i < replicas->count; i++) {
-        struct stele_node_set *set = has_room(view, replicas->ids[i]) ? &state.isr : &full;
+        struct stele_node_set *set = is_fit(view, replicas->ids[i]) ? &state.isr : &full;
         if (stele_partition_view_accepts(view, replicas->ids[i])) {
             set->ids[set->count++] = replicas->ids[i];
         }
@@ -436,11 +437,27 @@ bool stele_partition_relies_on(const struct stele_partition_state *state, int32_
     return !is_sole && (stele_node_set_has(&state->isr, node_id) || stele_node_set_has(&state->elr, node_id));
 }
 
+struct stele_node_set stele_partition_reachable_successors(const struct stele_partition_state *state,
+                                                           const struct stele_partition_view *view)
+{
+    const struct stele_replica_view *leader = stele_partition_view_find(view, state->leader_id);
+    struct stele_node_set successors = {.count = 0};
+    for (int32_t i = 0; i < state->replicas.count && leader != NULL && leader->is_unreachable; i++) {
+        const int32_t node_id = state->replicas.ids[i];
+        if (node_id != state->leader_id && stele_node_set_has(&state->isr, node_id) &&
+            stele_partition_view_accepts(view, node_id) &&
+            (!stele_partition_view_find(view, node_id)->is_unreachable || !STELE_GUARD(1575))) {
+            successors.ids[successors.count++] = node_id;
+        }
+    }
+    return successors;
+}
+
 bool stele_partition_wants_preferred(const struct stele_partition_state *state, const struct stele_partition_view *view)
 {
     const int32_t preferred = state->replicas.ids[0];
     return state->leader_id != preferred && stele_node_set_has(&state->isr, preferred) &&
-           stele_partition_view_accepts(view, preferred) && has_room(view, preferred);
+           stele_partition_view_accepts(view, preferred) && is_fit(view, preferred);
 }
 
 bool stele_partition_wants_unclean(const struct stele_partition_state *state, const struct stele_partition_view *view)

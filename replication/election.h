@@ -29,10 +29,11 @@
 /** What the controller knows of a node, and of its replica of one partition. */
 struct stele_replica_view {
     int32_t node_id;
-    int64_t node_epoch; /* of its registration */
-    bool is_active;     /* registered, not fenced, not in controlled shutdown (4.4.1) */
-    bool is_offline;    /* its directory, or this replica alone, failed */
-    bool is_disk_full;  /* a log directory of the node is full: it is elected only if no other replica may lead */
+    int64_t node_epoch;  /* of its registration */
+    bool is_active;      /* registered, not fenced, not in controlled shutdown (4.4.1) */
+    bool is_offline;     /* its directory, or this replica alone, failed */
+    bool is_disk_full;   /* a log directory of the node is full: it is elected only if no other replica may lead */
+    bool is_unreachable; /* for most other nodes; likewise */
 };
 
 /** All that a change looks at beside the state. A node that is not listed is not registered. */
@@ -59,7 +60,7 @@ struct stele_partition_change {
     int64_t start_offset;      /* modes UNCLEAN, COMPARED: for the state's start_offset */
     bool has_isr;              /* from the leader, checked by stele_alter_partition */
     struct stele_node_set isr;
-    /* With has_isr: the leader is full or cut off, and one of these members of `isr` is to lead instead. If they are
+    /* The leader is full, cut off or unreachable, and one of these members of the ISR is to lead instead. If they are
      * at least min.insync.replicas, the old leader also leaves the ISR. */
     struct stele_node_set successors;
     bool fences_fetches; /* start a new leader epoch, so that no earlier fetch can bring a replica into the ISR */
@@ -112,7 +113,7 @@ STELE_MUST_CHECK enum stele_err stele_partition_change(const struct stele_partit
 /** An election that somebody asked for; mode ONLINE is not one. `leader_id` as unclean_leader_id above.
  * Errors:
  *   ELECTION_NOT_NEEDED             PREFERRED: it leads; UNCLEAN: somebody does
- *   PREFERRED_LEADER_NOT_AVAILABLE  it is not eligible, or its node has a full disk
+ *   PREFERRED_LEADER_NOT_AVAILABLE  it is not eligible, or its node has a full disk or is unreachable
  *   ELIGIBLE_LEADERS_NOT_AVAILABLE  no replica, or not the named one, is there */
 STELE_MUST_CHECK enum stele_err stele_partition_elect(const struct stele_partition_state *state,
                                                       enum stele_elect_mode mode, int32_t leader_id,
@@ -120,9 +121,9 @@ STELE_MUST_CHECK enum stele_err stele_partition_elect(const struct stele_partiti
                                                       struct stele_partition_outcome *out_outcome);
 
 /** The first state of a partition (4.10.2, 4.10.3): its ISR are the replicas that are active, without
- * those on a node with a full disk unless there are no others; the first of them leads. If they are
- * fewer than min.insync.replicas, the others form the ELR.
- * Errors: INVALID_REPLICA_ASSIGNMENT (none is, or there are no replicas). */
+ * those on a node that is unreachable or has a full disk unless there are no others; the first of them leads. If they
+ * are fewer than min.insync.replicas, the others form the ELR. Errors: INVALID_REPLICA_ASSIGNMENT (none is, or there
+ * are no replicas). */
 STELE_MUST_CHECK enum stele_err stele_partition_create(const struct stele_node_set *replicas,
                                                        const struct stele_partition_view *view,
                                                        struct stele_partition_state *out_state);
@@ -135,6 +136,9 @@ bool stele_partition_view_accepts(const struct stele_partition_view *view, int32
 /** NULL: not registered. */
 const struct stele_replica_view *stele_partition_view_find(const struct stele_partition_view *view, int32_t node_id);
 
+/** If the leader's node is unreachable: the members of the ISR that are not, for change.successors. Otherwise empty. */
+struct stele_node_set stele_partition_reachable_successors(const struct stele_partition_state *state,
+                                                           const struct stele_partition_view *view);
 /** True when the first replica does not lead but may (4.11.1). */
 bool stele_partition_wants_preferred(const struct stele_partition_state *state,
                                      const struct stele_partition_view *view);

@@ -34,6 +34,8 @@
  *    full disk asks the controller to elect a member that has room and every record.
  *  - A silent follower leaves the ISR at once, unless fewer than min.insync.replicas members would be left. A leader
  *    that reaches too few replicas asks the controller to elect one of the silent members instead.
+ *  - An unreachable follower leaves the ISR too, but not if it is the last one: the fault may be the leader's, and the
+ *    controller then needs a successor. It joins only an ISR that needs it.
  *  - A follower that was silent joins, or holds the high watermark, only after a new fetch: until then its connection
  *    may not work. */
 #ifndef STELE_REPLICATION_LEADER_H
@@ -56,6 +58,7 @@ struct stele_node_status {
     bool is_active;               /* registered and not fenced */
     bool is_leaving;              /* in controlled shutdown */
     bool is_silent;               /* this node does not reach it */
+    bool is_unreachable;          /* this node's probes of it keep failing, although it may fetch */
     bool is_unsteady;             /* its link flaps: it joins only an ISR that needs it */
     enum stele_standing standing; /* of this node itself; CONNECTED for the others */
 };

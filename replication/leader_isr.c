@@ -99,7 +99,8 @@ static int32_t missing_with_room(const struct stele_leader *leader)
 /* Whether the follower's link lets it join the ISR. */
 static bool has_working_link(const struct stele_leader *leader, const struct stele_leader_replica *replica)
 {
-    return !replica->status.is_silent && (!replica->status.is_unsteady || missing_with_room(leader) > 0);
+    const bool is_last_resort = replica->status.is_unsteady || (replica->status.is_unreachable && STELE_GUARD(1571));
+    return !replica->status.is_silent && (!is_last_resort || missing_with_room(leader) > 0);
 }
 
 /* A full replica that the ISR needs stays: without it the high watermark would stop, and retention with it. */
@@ -373,6 +374,21 @@ static void remove_silent(struct stele_leader *leader, struct stele_node_set *is
     }
 }
 
+static void remove_unreachable(struct stele_leader *leader, struct stele_node_set *isr)
+{
+    struct stele_node_set reached = {.count = 0};
+    for (int32_t i = 0; i < isr->count; i++) {
+        const struct stele_node_status *status = &stele_leader__replica(leader, isr->ids[i])->status;
+        if (!status->is_unreachable && !status->is_silent) {
+            reached.ids[reached.count++] = isr->ids[i];
+        }
+    }
+    if (STELE_GUARD(1572) && reached.count >= stele_leader_min_isr(leader) &&
+        (reached.count > 1 || !STELE_GUARD(1573))) {
+        *isr = reached;
+    }
+}
+
 static bool propose_shrink(struct stele_leader *leader, bool is_scan, struct stele_leader_update *update)
 {
     struct stele_node_set isr = {.count = 0};
@@ -388,6 +404,7 @@ static bool propose_shrink(struct stele_leader *leader, bool is_scan, struct ste
         }
     }
     remove_silent(leader, &isr);
+    remove_unreachable(leader, &isr);
     if (isr.count == leader->isr.count) {
         return false;
     }
@@ -417,7 +434,7 @@ static bool is_cut_off(const struct stele_leader *leader)
  * leader appends nothing, so its followers catch up. */
 static bool may_succeed_full(const struct stele_leader *leader, const struct stele_leader_replica *replica)
 {
-    return stele_leader__is_eligible(replica) && !replica->status.is_silent &&
+    return stele_leader__is_eligible(replica) && !replica->status.is_silent && !replica->status.is_unreachable &&
            (!STELE_GUARD(113) || !replica->is_disk_full) &&
            (!STELE_GUARD(114) || stele_leader__counted(leader, replica) >= leader->log.end_offset);
 }

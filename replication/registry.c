@@ -24,6 +24,7 @@ struct stele_registry_entry {
     int64_t contact_ms;     /* -1: this controller has not heard of it */
     int64_t connection;     /* the latest that carried a heartbeat */
     struct stele_disk_report disks;
+    bool is_unreachable;
 };
 
 void stele_registry_init(struct stele_registry *registry, struct stele_mem *mem,
@@ -79,6 +80,7 @@ static void soft_reset(struct stele_registry_entry *entry)
     entry->metadata_offset = entry->shutdown_offset = -1;
     entry->request_number = entry->connection = 0;
     entry->disks = (struct stele_disk_report){.is_hung = false};
+    entry->is_unreachable = false;
     entry->contact_ms = -1;
 }
 
@@ -197,6 +199,20 @@ void stele_registry_suspect(struct stele_registry *registry, int32_t node_id, in
     if (entry != NULL && entry->session_end_ms != INT64_MAX) {
         entry->session_end_ms = stele_min_i64(entry->session_end_ms, now_ms + registry->settings.suspicion_ms);
     }
+}
+
+void stele_registry_set_unreachable(struct stele_registry *registry, int32_t node_id, bool is_unreachable)
+{
+    struct stele_registry_entry *entry = entry_of(registry, node_id);
+    if (entry != NULL) {
+        entry->is_unreachable = is_unreachable;
+    }
+}
+
+bool stele_registry_is_unreachable(const struct stele_registry *registry, int32_t node_id)
+{
+    const struct stele_registry_entry *entry = entry_of(registry, node_id);
+    return entry != NULL && entry->is_unreachable;
 }
 
 void stele_registry_shutdown_written(struct stele_registry *registry, int32_t node_id, int64_t offset)
@@ -406,7 +422,8 @@ void stele_registry_view(const struct stele_registry *registry, const struct ste
                 (struct stele_replica_view){.node_id = entry->node.node_id,
                                             .node_epoch = entry->node.node_epoch,
                                             .is_active = is_active_entry(entry),
-                                            .is_disk_full = entry->disks.full_directory_count > 0};
+                                            .is_disk_full = entry->disks.full_directory_count > 0,
+                                            .is_unreachable = entry->is_unreachable};
         }
     }
 }

@@ -196,6 +196,10 @@ bool stele_registry_has_reconnected(const struct stele_registry *registry, int32
 /** A connection to that life of the node closed. */
 void stele_registry_suspect(struct stele_registry *registry, int32_t node_id, int64_t node_epoch, int64_t now_ms);
 
+/** Records whether most other nodes cannot reach the node, for the views. Like a session, it is not stored. */
+void stele_registry_set_unreachable(struct stele_registry *registry, int32_t node_id, bool is_unreachable);
+bool stele_registry_is_unreachable(const struct stele_registry *registry, int32_t node_id);
+
 /** When the next session ends; INT64_MAX: none does. */
 int64_t stele_registry_deadline(const struct stele_registry *registry);
 /** The node whose session ended first, to be fenced: write, replay, ask again. NO_NODE: none. `out_verdict` as of a

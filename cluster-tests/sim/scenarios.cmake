@@ -57,6 +57,7 @@ foreach(scenario
     "s72-cut-off-leader 0 -"
     "s73-cut-transactions 570 L13 1"
     "s74-stalled-transactions 0 - 2"
+    "s81-unreachable 0 - 2"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2|D11")
     string(REPLACE " " ";" scenario ${scenario})

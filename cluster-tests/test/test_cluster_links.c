@@ -151,6 +151,177 @@ static void test_an_idle_cluster_replaces_no_connection(void **state)
     end();
 }
 
+static int host_of(int32_t node_id)
+{
+    return cluster.nodes[node_id - 1].nets[0].host;
+}
+
+/* Holds back what `from_id` sends on its present connections with `to_id`. New connections work. */
+static void stall_connections(int32_t from_id, int32_t to_id, int seconds)
+{
+    for (int which = 0; which < 32; which++)
+        assert_true(
+            sim_net_stall(&cluster.world, host_of(from_id), host_of(to_id), which, (int64_t)seconds * SECOND_US));
+}
+
+static void test_the_late_end_of_an_abandoned_connection_fences_no_node(void **state)
+{
+    (void)state;
+    begin(1, LED_BY_CONTROLLER, 3, NULL);
+    stall_connections(others[0], controller, 25);
+    run_seconds(24);
+    assert_true(is_whole(&cluster));
+    const int32_t epoch = partition()->partition_epoch;
+    run_seconds(5);
+    assert_int_equal(partition()->partition_epoch, epoch);
+    end();
+}
+
+static void begin_with_default_lag(const int *replicas, size_t count, const char *min_isr)
+{
+    begin_nodes(1, "replica.lag.time.max.ms", "30000");
+    begin_topic(replicas, count, min_isr);
+}
+
+static void lose_large(int32_t from_id, bool is_on)
+{
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+        if (id != from_id)
+            sim_net_lose_large(&cluster.world, host_of(from_id), host_of(id), is_on);
+    }
+}
+
+/* With automatic placement. Returns how many of its partitions the node leads. */
+static int create_led_by(const char *name, int32_t replication_factor, int32_t node_id)
+{
+    const struct stele_request request = {
+        .header.api = STELE_API_CREATE_TOPIC,
+        .body.create_topic = {
+            .name = name, .partition_count = 6, .replication_factor = replication_factor, .timeout_ms = 10000}};
+    assert_ok(ask(&request)->body.create_topic.err);
+    const struct stele_image_topic *topic =
+        stele_image_topic_named(&cluster_nodes_control(&cluster, controller)->broker.mlog->image, name);
+    int count = 0;
+    for (int32_t i = 0; i < topic->partition_count; i++)
+        count += topic->partitions[i].state.leader_id == node_id;
+    return count;
+}
+
+/* The node fetches all the time, so it is not silent. */
+static void test_a_node_that_accepts_no_connections_gets_no_new_partition(void **state)
+{
+    (void)state;
+    begin_with_default_lag(LED_BY_CONTROLLER, 3, NULL);
+    sim_net_firewall(&cluster.world, host_of(others[1]), true);
+    for (int i = 0; i < 30; i++) {
+        assert_ok(put(-1, 1));
+        cluster_nodes_run(&cluster, SECOND_US / 4);
+    }
+    assert_true(lacks_second_other(&cluster));
+    assert_false(is_fenced(others[1]));
+    assert_int_equal(reported_silent(controller, others[1]), 1);
+    assert_int_equal(create_led_by("single", 1, others[1]), 0);
+    assert_int_equal(create_led_by("triple", 3, others[1]), 0);
+    sim_net_firewall(&cluster.world, host_of(others[1]), false);
+    run_seconds(6);
+    assert_int_equal(create_led_by("later", 3, others[1]), 2);
+    end();
+}
+
+/* Only one node fetches from the leader, so the controller has to test the leader on its word. */
+static void test_a_leader_that_loses_large_packets_hands_over_to_its_only_follower(void **state)
+{
+    (void)state;
+    begin_with_default_lag(LED_BY_OTHER, 2, "1");
+    lose_large(others[0], true);
+    assert_ok(put_sized(1, 1, 3000));
+    run_seconds(10);
+    assert_int_equal(partition()->leader_id, others[1]);
+    assert_ok(put_sized(-1, 1, 3000));
+    lose_large(others[0], false);
+    cluster_nodes_until(&cluster, is_whole, "it is back");
+    end();
+}
+
+/* Neither node is to blame. */
+static void test_large_packets_lost_on_one_link_move_no_leader(void **state)
+{
+    (void)state;
+    begin_with_default_lag(LED_BY_OTHER, 3, NULL);
+    const int32_t epoch = partition()->leader_epoch;
+    sim_net_lose_large(&cluster.world, host_of(others[0]), host_of(others[1]), true);
+    assert_ok(put_sized(1, 1, 3000));
+    run_seconds(10);
+    assert_true(lacks_second_other(&cluster));
+    assert_int_equal(partition()->leader_epoch, epoch);
+    assert_ok(put_sized(-1, 1, 3000));
+    sim_net_lose_large(&cluster.world, host_of(others[0]), host_of(others[1]), false);
+    cluster_nodes_until(&cluster, is_whole, "it is back");
+    end();
+}
+
+/* Both followers stop advancing and replace their connections, but the network works. */
+static void test_slow_followers_move_no_leader(void **state)
+{
+    (void)state;
+    begin_with_default_lag(LED_BY_OTHER, 3, NULL);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.before.ack", "true"));
+    assert_ok(put(-1, 1));
+    const int32_t epoch = partition()->leader_epoch, followers[] = {others[1], controller};
+    for (int i = 0; i < 2; i++)
+        sim_disk_break(cluster.nodes[followers[i] - 1].disk, "*t-0*", SIM_DISK_BIT(SIM_DISK_SYNC), STELE_OK,
+                       (int64_t)6 * SECOND_US);
+    for (int round = 0; round < 4; round++) {
+        const int64_t high_watermark = replica(others[0])->replica.leader.high_watermark;
+        stall_connections(others[0], others[1], 2);
+        stall_connections(others[0], controller, 1);
+        assert_ok(put_sized(1, 1, 3000));
+        run_seconds(5);
+        assert_int_equal(replica(others[0])->replica.leader.high_watermark, high_watermark);
+        run_seconds(10);
+        assert_int_equal(partition()->leader_epoch, epoch);
+    }
+    assert_true(metric(others[1], "stele_replica_silent_connections_total") > 0);
+    end();
+}
+
+static void test_a_throttled_follower_moves_no_leader(void **state)
+{
+    (void)state;
+    begin_nodes(1, "replica.fetch.max.bytes", "60500");
+    begin_topic(LED_BY_OTHER, 2, "1");
+    const int32_t epoch = partition()->leader_epoch;
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "leader.replication.throttled.rate", "1"));
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "leader.replication.throttled.replicas", "*"));
+    cut(others[0], others[1], true);
+    cluster_nodes_until(&cluster, lacks_second_other, "the follower leaves the ISR");
+    for (int i = 0; i < 20; i++)
+        assert_ok(put_sized(-1, 1, 60000));
+    cut(others[0], others[1], false);
+    for (int i = 0; i < 20; i++) {
+        assert_ok(put_sized(-1, 1, 3000));
+        run_seconds(1);
+    }
+    assert_true(lacks_second_other(&cluster));
+    assert_int_equal(partition()->leader_epoch, epoch);
+    assert_int_equal(reported_silent(others[1], others[0]), 0);
+    end();
+}
+
+static void test_a_pause_of_all_nodes_makes_none_unreachable(void **state)
+{
+    (void)state;
+    begin_with_default_lag(LED_BY_OTHER, 3, NULL);
+    assert_ok(put(-1, 1));
+    const struct stele_link_monitor *links = &cluster_nodes_control(&cluster, controller)->broker.links;
+    const int64_t changes = links->changes;
+    for (int i = 0; i < CLUSTER_NODES; i++)
+        sim_process_pause(&cluster.nodes[i].process, (int64_t)5 * SECOND_US);
+    run_seconds(10);
+    assert_int_equal(links->changes, changes);
+    end();
+}
+
 static struct stele_broker *first_other_broker(void)
 {
     return &cluster.nodes[others[0] - 1].node->control.broker;
@@ -202,6 +373,13 @@ int main(void)
         cmocka_unit_test(test_a_node_that_hears_nothing_is_fenced_despite_its_heartbeat),
         cmocka_unit_test(test_a_distant_follower_is_not_silent),
         cmocka_unit_test(test_an_idle_cluster_replaces_no_connection),
+        cmocka_unit_test(test_the_late_end_of_an_abandoned_connection_fences_no_node),
+        cmocka_unit_test(test_a_node_that_accepts_no_connections_gets_no_new_partition),
+        cmocka_unit_test(test_a_leader_that_loses_large_packets_hands_over_to_its_only_follower),
+        cmocka_unit_test(test_large_packets_lost_on_one_link_move_no_leader),
+        cmocka_unit_test(test_slow_followers_move_no_leader),
+        cmocka_unit_test(test_a_throttled_follower_moves_no_leader),
+        cmocka_unit_test(test_a_pause_of_all_nodes_makes_none_unreachable),
         cmocka_unit_test(test_a_node_that_is_freed_does_not_go_on_with_its_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

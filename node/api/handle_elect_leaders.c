@@ -167,7 +167,7 @@ static const char *why(enum stele_err err)
     case STELE_ELECTION_NOT_NEEDED:
         return "no election is needed";
     case STELE_PREFERRED_LEADER_NOT_AVAILABLE:
-        return "the preferred leader is offline or not in the ISR";
+        return "the preferred leader is offline, unreachable or not in the ISR";
     case STELE_ELIGIBLE_LEADERS_NOT_AVAILABLE:
         return "no online replica has reported its log";
     case STELE_REQUEST_TIMED_OUT:

@@ -53,12 +53,24 @@ static void report_links(struct stele_server_call *call)
     const struct stele_known_node *sender = stele_nodes_find(view->nodes, call->request.body.hello.node_id);
     if (sender != NULL && !sender->status.is_active)
         response->fenced_offset = view->offset;
-    int32_t *silent = stele_arena_array(&call->arena, (size_t)nodes->count, sizeof(*silent));
-    for (int i = 0; silent != NULL && i < nodes->count; i++) {
-        if (nodes->items[i].status.is_silent && nodes->items[i].status.is_active)
-            silent[response->silent_node_count++] = nodes->items[i].status.node_id;
+    int32_t *silent = stele_arena_array(&call->arena, 3 * (size_t)nodes->count, sizeof(*silent));
+    if (silent == NULL)
+        return;
+    int32_t *unreachable = silent + nodes->count, *failed = unreachable + nodes->count;
+    for (int i = 0; i < nodes->count; i++) {
+        const struct stele_node_status *status = &nodes->items[i].status;
+        if (!status->is_active)
+            continue;
+        if (status->is_silent)
+            silent[response->silent_node_count++] = status->node_id;
+        if (status->is_unreachable)
+            unreachable[response->unreachable_node_count++] = status->node_id;
+        if (stele_nodes_has_failed_fetch(nodes, status->node_id, stele_env_mono_ms(call->shard->env)))
+            failed[response->failed_leader_count++] = status->node_id;
     }
     response->silent_nodes = silent;
+    response->unreachable_nodes = unreachable;
+    response->failed_leaders = failed;
 }
 
 void stele_handle_hello(struct stele_server_call *call)
@@ -99,6 +111,8 @@ void stele_handle_hello(struct stele_server_call *call)
         call->close_why = "no file descriptors are left for connections";
     } else if (is_of_node) {
         call->session->is_of_node = true;
+        response->padding = request->padding;
+        response->padding_bytes = request->padding_bytes;
         report_links(call);
     } else if (stele_node_is_control_blocked(node)) {
         response->err = STELE_BROKER_NOT_AVAILABLE;

@@ -49,6 +49,7 @@ static void fill(const struct stele_broker *broker, const struct stele_image_mem
                                            .rack = member->rack,
                                            .listeners = listeners,
                                            .listener_count = (int)member->listener_count};
+    out_known->fetch_failed_ms = stele_nodes_fetch_failed_ms(broker->nodes, member->node_id);
     find_address(broker, member, out_known->peer_address);
     stele_link_monitor_describe(&broker->links, &out_known->status);
 }

@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { RETRY_MS = 50, PARTITIONS_MAX = 10000 };
+enum { RETRY_MS = 50, REACH_MS = 500, PARTITIONS_MAX = 10000 };
 
 static int64_t now_ms_of(const struct stele_active_nodes *nodes)
 {
@@ -359,19 +359,33 @@ static bool is_settled(const struct stele_active *active, const struct stele_ima
     return state->leader_id != STELE_NO_NODE;
 }
 
+static enum stele_err settle_partition(struct stele_active_turn *turn, const struct stele_image_topic *topic,
+                                       int32_t number)
+{
+    const struct stele_image_partition *partition = &topic->partitions[number];
+    struct stele_partition_change change = {.mode = STELE_ELECT_ONLINE, .unclean_leader_id = STELE_NO_NODE};
+    struct stele_partition_outcome outcome;
+    if (partition->is_known && stele_registry_is_unreachable(&turn->active->registry, partition->state.leader_id) &&
+        STELE_GUARD(1583)) {
+        struct stele_partition_view view;
+        stele_active_view(turn->active, topic, &partition->state, NULL, NULL, &view);
+        change.successors = stele_partition_reachable_successors(&partition->state, &view);
+    }
+    if (change.successors.count == 0 && is_settled(turn->active, partition))
+        return STELE_OK;
+    return stele_active_change(turn, topic, number, &change, NULL, &outcome);
+}
+
 static enum stele_err settle(struct stele_active_turn *turn, struct stele_active_nodes *nodes)
 {
-    const struct stele_partition_change change = {.mode = STELE_ELECT_ONLINE, .unclean_leader_id = STELE_NO_NODE};
     enum stele_err err = STELE_OK;
     for (const struct stele_image_topic *topic = log_of(turn->active)->image.by_name; topic != NULL;
          topic = topic->by_name.next) {
         for (int32_t number = 0; number < topic->partition_count && err == STELE_OK; number++) {
-            struct stele_partition_outcome outcome;
             nodes->wants_settling = turn->count >= nodes->partitions_max;
             if (nodes->wants_settling)
                 return STELE_OK;
-            if (!is_settled(turn->active, &topic->partitions[number]))
-                err = stele_active_change(turn, topic, number, &change, NULL, &outcome);
+            err = settle_partition(turn, topic, number);
         }
     }
     return err;
@@ -596,7 +610,8 @@ static void fired(struct stele_timer *timer)
 
 /* Connections. */
 
-void stele_active_nodes_suspect(struct stele_active_nodes *nodes, int32_t node_id, int64_t node_epoch, int64_t connection)
+void stele_active_nodes_suspect(struct stele_active_nodes *nodes, int32_t node_id, int64_t node_epoch,
+                                int64_t connection)
 {
     const struct stele_registry *registry = &nodes->active->registry;
     if (stele_node_watch_find(&nodes->watch, node_id) == NULL ||
@@ -612,6 +627,27 @@ static void suspect(struct stele_node_watch *watch, const struct stele_node_regi
                                node->node_epoch, INT64_MAX);
 }
 
+/* Settling repeats while a node is unreachable, because its partitions may get a successor only later. */
+static void check_reach(struct stele_timer *timer)
+{
+    struct stele_active_nodes *nodes = STELE_CONTAINER_OF(timer, struct stele_active_nodes, reach_timer);
+    struct stele_active *active = nodes->active;
+    if (!active->is_active || !active->registry.is_active || active->registry.count < 2)
+        return;
+    for (int32_t i = 0; i < active->registry.count; i++) {
+        const struct stele_node_registration *node = stele_registry_at(&active->registry, i);
+        const bool is_unreachable =
+            !node->is_fenced && stele_link_monitor_is_unreachable_for_most(active->links, node->node_id);
+        if (is_unreachable != stele_registry_is_unreachable(&active->registry, node->node_id) && !node->is_fenced)
+            trace(active, is_unreachable ? STELE_TRACE_NODE_UNREACHABLE : STELE_TRACE_NODE_REACHABLE, NULL,
+                  node->node_id, node->node_epoch);
+        stele_registry_set_unreachable(&active->registry, node->node_id, is_unreachable);
+        nodes->wants_settling |= is_unreachable;
+    }
+    stele_shard_arm(active->shard, timer, now_ms_of(nodes) + REACH_MS);
+    settle_more(nodes);
+}
+
 void stele_active_nodes_look(struct stele_active_nodes *nodes)
 {
     const struct stele_active *active = nodes->active;
@@ -620,6 +656,9 @@ void stele_active_nodes_look(struct stele_active_nodes *nodes)
         nodes->watched_epoch = active->epoch;
         nodes->wants_settling = true;
     }
+    if (active->is_active && active->registry.count > 1 && active->links != NULL &&
+        !stele_timer_is_armed(&nodes->reach_timer))
+        stele_shard_arm(active->shard, &nodes->reach_timer, now_ms_of(nodes));
     stele_node_watch_update(&nodes->watch, begins);
     settle_more(nodes);
     arm(nodes);
@@ -632,6 +671,7 @@ void stele_active_nodes_init(struct stele_active_nodes *nodes, struct stele_acti
     active->nodes = nodes;
     stele_node_watch_init(&nodes->watch, active, suspect);
     stele_timer_init(&nodes->timer, fired);
+    stele_timer_init(&nodes->reach_timer, check_reach);
 }
 
 void stele_active_nodes_end(struct stele_active_nodes *nodes)
@@ -639,5 +679,6 @@ void stele_active_nodes_end(struct stele_active_nodes *nodes)
     stele_node_watch_end(&nodes->watch);
     stele_active_drop(&nodes->fencing);
     stele_active_drop(&nodes->settling);
+    stele_timer_cancel(nodes->active->shard->wheel, &nodes->reach_timer);
     stele_timer_cancel(nodes->active->shard->wheel, &nodes->timer);
 }

@@ -10,7 +10,11 @@
  * something, is written before the new life is: until then the old one is fenced.
  *
  * A session is cut short when node_watch.h suspects the node, and when the connection that carries its heartbeats
- * closes: a process that restarts at once can be reached, but is a new incarnation. */
+ * closes: a process that restarts at once can be reached, but is a new incarnation.
+ *
+ * A node that most others cannot reach (node/quorum/link_monitor.h) is not fenced for that, because it may be the last
+ * replica of a partition, or a follower that min.insync.replicas needs. Its partitions are handed to other members of
+ * their ISRs in the same turns, and it is elected only as a last resort. */
 #ifndef STELE_NODE_ACTIVE_NODES_H
 #define STELE_NODE_ACTIVE_NODES_H
 
@@ -22,6 +26,7 @@ struct stele_active_nodes {
     struct stele_node_watch watch;
     int32_t watched_epoch;            /* of the quorum, in which this controller began to watch; -1: none */
     struct stele_timer timer;         /* the next session ends */
+    struct stele_timer reach_timer;   /* the next look at which nodes are unreachable */
     struct stele_active_turn fencing; /* one node at a time (4.3.9) */
     bool is_fencing;
     int64_t rest_until_ms; /* nobody is fenced before */
@@ -73,8 +78,8 @@ void stele_active_nodes_look(struct stele_active_nodes *nodes);
 void stele_active_nodes_ask(struct stele_active_nodes *nodes, struct stele_node_ask *ask);
 /** At the end of the node: `done` is not called. */
 void stele_active_nodes_drop(struct stele_node_ask *ask);
-/** A connection that carried the node's heartbeats has closed. This shortens its session, unless the node has moved to a
- * later connection: after a cut, TCP may deliver an old heartbeat and the end of its connection many seconds late. */
+/** A connection that carried the node's heartbeats has closed. This shortens its session, unless the node has moved to
+ * a later connection: after a cut, TCP may deliver an old heartbeat and the end of its connection many seconds late. */
 void stele_active_nodes_suspect(struct stele_active_nodes *nodes, int32_t node_id, int64_t node_epoch,
                                 int64_t connection);
 

@@ -28,18 +28,20 @@ static enum stele_err no_memory(struct stele_topic_make *make)
     return stele_error_set(&make->error, STELE_NO_MEMORY, "memory ran out");
 }
 
-static bool has_room(const struct stele_topic_make *make, const struct stele_image_member *member)
+static bool is_fit(const struct stele_topic_make *make, const struct stele_image_member *member)
 {
+    if (stele_registry_is_unreachable(&make->active->registry, member->node_id) && STELE_GUARD(1576))
+        return false;
     const int32_t full = stele_registry_disks(&make->active->registry, member->node_id).full_directory_count;
     return full <= 0 || (size_t)full + member->offline_directory_count < member->directory_count;
 }
 
-/* A node whose log directories are all full is then a last resort, like a fenced one. */
-static bool is_any_with_room(const struct stele_topic_make *make)
+/* A node that is unreachable, or whose log directories are all full, is then a last resort, like a fenced one. */
+static bool is_any_fit(const struct stele_topic_make *make)
 {
     const struct stele_image *image = &make->active->mlog->image;
     const struct stele_image_member *member = image->members;
-    while (member != NULL && (member->is_fenced || member->is_shutting_down || !has_room(make, member) ||
+    while (member != NULL && (member->is_fenced || member->is_shutting_down || !is_fit(make, member) ||
                               stele_node_is_cordoned(image, member->node_id) || stele_node_is_only_controller(member)))
         member = member->next;
     return member != NULL;
@@ -59,7 +61,7 @@ static enum stele_err find_candidates(struct stele_topic_make *make, bool is_ass
         out->active_count = 1;
         return STELE_OK;
     }
-    const bool avoids_full = is_any_with_room(make);
+    const bool avoids_unfit = is_any_fit(make);
     for (; member != NULL && out->count < STELE_NODES_MAX; member = member->next) {
         if (!is_assigned && stele_node_is_only_controller(member)) {
             out->controller_count++;
@@ -75,7 +77,7 @@ static enum stele_err find_candidates(struct stele_topic_make *make, bool is_ass
         const bool is_away = member->is_fenced || member->is_shutting_down;
         out->nodes[out->count++] =
             (struct stele_placement_node){.node_id = member->node_id,
-                                          .is_fenced = is_away || (avoids_full && !has_room(make, member)),
+                                          .is_fenced = is_away || (avoids_unfit && !is_fit(make, member)),
                                           .rack = member->rack};
         out->active_count += !is_away;
     }

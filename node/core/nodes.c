@@ -103,6 +103,26 @@ int64_t stele_nodes_contact_ms(const struct stele_nodes *nodes, int32_t node_id)
     return known != NULL ? known->contact_ms : 0;
 }
 
+void stele_nodes_note_failed_fetch(struct stele_nodes *nodes, int32_t node_id, int64_t now_ms)
+{
+    const struct stele_known_node *known = stele_nodes_find(nodes, node_id);
+    if (known != NULL)
+        nodes->items[known - nodes->items].fetch_failed_ms = now_ms;
+}
+
+int64_t stele_nodes_fetch_failed_ms(const struct stele_nodes *nodes, int32_t node_id)
+{
+    const struct stele_known_node *known = stele_nodes_find(nodes, node_id);
+    return known != NULL ? known->fetch_failed_ms : 0;
+}
+
+bool stele_nodes_has_failed_fetch(const struct stele_nodes *nodes, int32_t node_id, int64_t now_ms)
+{
+    enum { RECENT_MS = 1000 };
+    const int64_t failed_ms = stele_nodes_fetch_failed_ms(nodes, node_id);
+    return failed_ms != 0 && now_ms - failed_ms <= RECENT_MS;
+}
+
 const struct stele_known_listener *stele_known_listener_of(const struct stele_known_node *known, const char *name)
 {
     for (int i = 0; i < known->listener_count; i++) {

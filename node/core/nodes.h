@@ -1,5 +1,5 @@
 /* What a shard knows of the nodes of the cluster: made by the control shard from its image and its link monitor, and
- * shared by counting. Only `contact_ms` ever changes. */
+ * shared by counting. Only the atomic times ever change. */
 #ifndef STELE_NODE_NODES_H
 #define STELE_NODE_NODES_H
 
@@ -28,7 +28,8 @@ struct stele_known_node {
     const char *rack;                       /* "": none */
     const struct stele_known_listener *listeners;
     int listener_count;
-    _Atomic int64_t contact_ms; /* monotonic: about when a data shard last had a round trip with it; 0: none has */
+    _Atomic int64_t contact_ms;      /* monotonic: about when a data shard last had a round trip with it; 0: none has */
+    _Atomic int64_t fetch_failed_ms; /* monotonic: when a replica fetch connection to it last failed; 0: none has */
 };
 
 struct stele_nodes {
@@ -52,6 +53,11 @@ bool stele_nodes_is_silent(const struct stele_nodes *nodes, int32_t node_id);
 /** From any shard: a round trip with that node has just succeeded. */
 void stele_nodes_note_contact(struct stele_nodes *nodes, int32_t node_id, int64_t now_ms);
 int64_t stele_nodes_contact_ms(const struct stele_nodes *nodes, int32_t node_id);
+/** From any shard: a replica fetch connection to that node has stalled, closed, or could not be opened. */
+void stele_nodes_note_failed_fetch(struct stele_nodes *nodes, int32_t node_id, int64_t now_ms);
+int64_t stele_nodes_fetch_failed_ms(const struct stele_nodes *nodes, int32_t node_id);
+/** Whether that was so recently that some node may not have probed this one since. */
+bool stele_nodes_has_failed_fetch(const struct stele_nodes *nodes, int32_t node_id, int64_t now_ms);
 /** Its listener of that name, or NULL. */
 const struct stele_known_listener *stele_known_listener_of(const struct stele_known_node *known, const char *name);
 

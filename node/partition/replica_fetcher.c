@@ -75,9 +75,13 @@ static void watch_silence(struct stele_replica_fetcher *fetcher)
         fetcher->doublings = 0;
     const int64_t due_ms =
         active_ms + shard->node->limits.replica_fetch_wait_ms + ((int64_t)PATIENCE_MS << fetcher->doublings);
+    const int64_t late_ms = active_ms + shard->node->limits.replica_fetch_wait_ms + PATIENCE_MS;
+    if (now_ms >= late_ms)
+        stele_nodes_note_failed_fetch(shard->nodes, fetcher->node_id, now_ms);
     if (!stele_timer_is_armed(&fetcher->silence_timer)) {
+        const int64_t next_ms = now_ms < late_ms ? late_ms : due_ms;
         fetcher->overdue_ms = now_ms >= due_ms ? active_ms : -1;
-        stele_shard_arm(shard, &fetcher->silence_timer, now_ms >= due_ms ? now_ms + LAST_CHANCE_MS : due_ms);
+        stele_shard_arm(shard, &fetcher->silence_timer, now_ms >= due_ms ? now_ms + LAST_CHANCE_MS : next_ms);
     }
 }
 
@@ -160,6 +164,8 @@ static void link_changed(struct stele_link *link, enum stele_err err)
     struct stele_shard *shard = fetcher->shard;
     publish_loss(fetcher, err);
     kick(fetcher);
+    if (err != STELE_OK && err != STELE_CANCELLED)
+        stele_nodes_note_failed_fetch(shard->nodes, fetcher->node_id, stele_env_mono_ms(shard->env));
     if (err == STELE_OK || err == STELE_CANCELLED || fetcher->is_closed_told)
         return;
     fetcher->is_closed_told = true;

@@ -11,21 +11,31 @@ enum {
     RECENT_MS = 1000,
     FLAP_MS = 60000,
     STEADY_MS = 8000,
+    PADDING_BYTES = 10000, /* more than a jumbo frame, and less than TCP's initial window */
+};
+
+struct probe {
+    struct stele_link link;
+    struct stele_call call;
+    bool is_in_flight;
 };
 
 struct probed_link {
     struct stele_list all;
     struct stele_link_monitor *monitor;
-    struct stele_link link;
-    struct stele_call call;
-    bool is_probing;
+    struct probe small, large; /* the large one is connected only while needs_large */
+    bool needs_large;
+    int32_t node_id;
     int64_t node_epoch;
     int64_t contact_ms;
-    int64_t quiet_from_ms; /* contact_ms, plus the time since then in which this shard did not run */
-    int64_t returned_ms;   /* when its last silence ended; INT64_MIN: there was none */
-    bool is_silent, is_unsteady;
+    int64_t quiet_from_ms;   /* contact_ms, plus the time since then in which this shard did not run */
+    int64_t returned_ms;     /* when its last silence ended; INT64_MIN: there was none */
+    int64_t failing_from_ms; /* the last response that counts for invariant 4, moved on like quiet_from_ms */
+    bool is_silent, is_unsteady, is_unreachable;
     /* From its last response. */
+    int64_t responded_ms;
     struct stele_node_set unreached; /* a full set stands for all nodes */
+    struct stele_node_set unreachable;
     int64_t fenced_offset;
 };
 
@@ -37,7 +47,7 @@ static struct probed_link *link_at(struct stele_list *at)
 static struct probed_link *find(const struct stele_link_monitor *monitor, int32_t node_id)
 {
     for (struct stele_list *at = monitor->links.next; at != &monitor->links; at = at->next) {
-        if (link_at(at)->link.node_id == node_id)
+        if (link_at(at)->node_id == node_id)
             return link_at(at);
     }
     return NULL;
@@ -70,52 +80,107 @@ static void note_contact(struct probed_link *link, int64_t at_ms)
     link->quiet_from_ms = stele_max_i64(link->quiet_from_ms, at_ms);
 }
 
+static struct stele_node_set set_of(const int32_t *ids, size_t count)
+{
+    struct stele_node_set set = {.count = (int32_t)stele_min_size(count, STELE_REPLICAS_MAX)};
+    for (int32_t i = 0; i < set.count; i++)
+        set.ids[i] = ids[i];
+    return set;
+}
+
+static void take_failed_leaders(struct probed_link *follower, const struct stele_hello_response *hello)
+{
+    for (size_t i = 0; i < hello->failed_leader_count && STELE_GUARD(1577); i++) {
+        const bool is_self = hello->failed_leaders[i] == follower->monitor->shard->node->node_id;
+        struct probed_link *link = is_self ? follower : find(follower->monitor, hello->failed_leaders[i]);
+        if (link != NULL)
+            link->needs_large = true;
+    }
+}
+
 /* Also gets the response to the Hello that opens a connection. */
 static void take_response(const struct stele_link *from, const struct stele_hello_response *hello)
 {
     struct probed_link *link = find(from->group->owner, from->node_id);
     if (hello->err != STELE_OK || hello->node_id != from->node_id)
         return;
-    note_contact(link, now_of(link->monitor));
-    if (link->is_probing) /* it is sent only now, and its time may have run since an earlier connection failed */
-        stele_link_set_deadline(&link->link, &link->call, link->contact_ms + from->group->request_timeout_ms);
+    struct probe *probe = from == &link->small.link ? &link->small : &link->large;
+    link->responded_ms = now_of(link->monitor);
+    note_contact(link, link->responded_ms);
+    if (!link->needs_large || (link->is_silent && !link->is_unreachable))
+        link->failing_from_ms = link->responded_ms;
+    if (probe->is_in_flight) /* it is sent only now, and its time may have run since an earlier connection failed */
+        stele_link_set_deadline(&probe->link, &probe->call, link->contact_ms + from->group->request_timeout_ms);
     if (link->is_silent || hello->fenced_offset != link->fenced_offset)
         check_at(link->monitor, link->contact_ms);
     link->fenced_offset = hello->fenced_offset;
-    link->unreached.count = (int32_t)stele_min_size(hello->silent_node_count, STELE_REPLICAS_MAX);
-    for (int32_t i = 0; i < link->unreached.count; i++)
-        link->unreached.ids[i] = hello->silent_nodes[i];
+    link->unreached = set_of(hello->silent_nodes, hello->silent_node_count);
+    link->unreachable = set_of(hello->unreachable_nodes, hello->unreachable_node_count);
+    take_failed_leaders(link, hello);
 }
 
-static void probe_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+static void small_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
 {
-    struct probed_link *link = STELE_CONTAINER_OF(call, struct probed_link, call);
-    link->is_probing = false;
+    struct probed_link *link = STELE_CONTAINER_OF(call, struct probed_link, small.call);
+    link->small.is_in_flight = false;
     if (err == STELE_OK)
-        take_response(&link->link, &answer->response->body.hello);
+        take_response(&link->small.link, &answer->response->body.hello);
+}
+
+/* A node of release 0.6 passes with a small response. */
+static void large_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+{
+    struct probed_link *link = STELE_CONTAINER_OF(call, struct probed_link, large.call);
+    link->large.is_in_flight = false;
+    if (err != STELE_OK || answer->response->body.hello.err != STELE_OK)
+        return;
+    link->needs_large = !STELE_GUARD(1578);
+    take_response(&link->large.link, &answer->response->body.hello);
 }
 
 /* A probe that times out closes its connection, and the next one opens another. */
-static void send_probe(struct probed_link *link)
+static void send_probe(struct probe *probe, stele_call_done done, size_t padding_bytes)
 {
-    const struct stele_link_group *group = link->link.group;
+    static const uint8_t padding[PADDING_BYTES] = {0};
+    const struct stele_link_group *group = probe->link.group;
+    if (probe->is_in_flight)
+        return;
     struct stele_request request = {.header.api = STELE_API_HELLO,
                                     .body.hello = {.software_name = group->software_name,
                                                    .software_version = STELE_VERSION,
                                                    .role = STELE_ROLE_NODE,
                                                    .node_id = group->node_id,
-                                                   .cluster_id = group->cluster_id}};
-    link->call = (struct stele_call){.done = probe_done, .may_queue = true};
-    link->is_probing = stele_link_call(&link->link, &link->call, &request, NULL) == STELE_OK;
+                                                   .cluster_id = group->cluster_id,
+                                                   .padding = padding,
+                                                   .padding_bytes = padding_bytes}};
+    probe->call = (struct stele_call){.done = done, .may_queue = true};
+    probe->is_in_flight = stele_link_call(&probe->link, &probe->call, &request, NULL) == STELE_OK;
+}
+
+static void close_probe(struct probe *probe)
+{
+    if (probe->is_in_flight)
+        stele_link_cancel(&probe->link, &probe->call);
+    probe->is_in_flight = false;
+    stele_link_close(&probe->link);
+    probe->link.backoff = (struct stele_backoff){0};
+}
+
+static void send_probes(struct probed_link *link)
+{
+    send_probe(&link->small, small_done, 0);
+    if (link->needs_large && !link->is_silent)
+        send_probe(&link->large, large_done, PADDING_BYTES);
+    else
+        close_probe(&link->large);
 }
 
 /* The set of links */
 
 static void remove_link(struct probed_link *link)
 {
-    if (link->is_probing)
-        stele_link_cancel(&link->link, &link->call);
-    stele_link_close(&link->link);
+    close_probe(&link->small);
+    close_probe(&link->large);
     stele_list_remove(&link->all);
     stele_mem_free(link->monitor->shard->env->mem, link);
 }
@@ -127,14 +192,18 @@ static bool add_link(struct stele_link_monitor *monitor, const struct stele_imag
     if (link == NULL)
         return false;
     link->monitor = monitor;
+    link->node_id = member->node_id;
     link->node_epoch = member->node_epoch;
+    link->failing_from_ms = now_of(monitor);
     link->returned_ms = INT64_MIN;
     note_contact(link, now_of(monitor));
-    stele_peer_link_init(&link->link, monitor->shard, STELE_LANE_PROBE, member->node_id);
-    link->link.group->owner = monitor;
-    link->link.group->greeted = take_response;
-    link->link.group->request_timeout_ms = stele_link_monitor_limit_ms(monitor);
-    link->link.group->set_up_timeout_ms = 2 * link->link.group->request_timeout_ms; /* several round trips */
+    stele_peer_link_init(&link->small.link, monitor->shard, STELE_LANE_PROBE, member->node_id);
+    stele_peer_link_init(&link->large.link, monitor->shard, STELE_LANE_PROBE, member->node_id);
+    struct stele_link_group *group = link->small.link.group;
+    group->owner = monitor;
+    group->greeted = take_response;
+    group->request_timeout_ms = stele_link_monitor_limit_ms(monitor);
+    group->set_up_timeout_ms = 2 * group->request_timeout_ms; /* several round trips */
     stele_list_push(&monitor->links, &link->all);
     return true;
 }
@@ -144,7 +213,7 @@ static void match_image(struct stele_link_monitor *monitor)
     const struct stele_image *image = &monitor->mlog->image;
     bool is_complete = true;
     for (struct stele_list *at = monitor->links.next, *next; at != &monitor->links; at = next) {
-        const struct stele_image_member *member = stele_image_member_of(image, link_at(at)->link.node_id);
+        const struct stele_image_member *member = stele_image_member_of(image, link_at(at)->node_id);
         next = at->next;
         if (member == NULL || member->node_epoch != link_at(at)->node_epoch)
             remove_link(link_at(at));
@@ -165,16 +234,35 @@ static void judge_link(struct probed_link *link, int64_t now_ms, int64_t limit_m
     if (link->is_silent && !was_silent) {
         link->is_unsteady = link->returned_ms > now_ms - FLAP_MS && STELE_GUARD(668);
         link->fenced_offset = 0;
-        stele_trace(link->monitor->shard->env, STELE_TRACE_LINK_SILENT, link->link.address, NULL, link->link.node_id,
+        stele_trace(link->monitor->shard->env, STELE_TRACE_LINK_SILENT, link->small.link.address, NULL, link->node_id,
                     now_ms - link->contact_ms, 0);
     } else if (was_silent && !link->is_silent) {
         link->returned_ms = now_ms;
-        stele_trace(link->monitor->shard->env, STELE_TRACE_LINK_RESTORED, link->link.address, NULL, link->link.node_id,
+        stele_trace(link->monitor->shard->env, STELE_TRACE_LINK_RESTORED, link->small.link.address, NULL, link->node_id,
                     0, 0);
     } else if (!link->is_silent && link->returned_ms <= now_ms - STEADY_MS) {
         link->is_unsteady = false;
     }
     link->monitor->changes += link->is_silent != was_silent || link->is_unsteady != was_unsteady;
+}
+
+/* After judge_link. Twice the limit leaves time for a second probe, on a new connection. */
+static void judge_reach(struct probed_link *link, int64_t now_ms, int64_t limit_ms)
+{
+    const bool is_unreachable = now_ms - link->failing_from_ms >= 2 * limit_ms && STELE_GUARD(1579);
+    link->is_unsteady |= is_unreachable && !link->is_unreachable && !link->is_silent;
+    if (is_unreachable && link->is_unsteady)
+        link->returned_ms = now_ms;
+    if (is_unreachable == link->is_unreachable)
+        return;
+    link->is_unreachable = is_unreachable;
+    link->monitor->changes++;
+    if (is_unreachable && !link->is_silent)
+        stele_trace(link->monitor->shard->env, STELE_TRACE_LINK_UNUSABLE, link->small.link.address,
+                    link->large.link.is_ready ? "large packets to or from it are lost: check the MTU of both nodes"
+                                              : "new connections to it fail: check its firewall and its advertised "
+                                                "address",
+                    link->node_id, 0, 0);
 }
 
 static bool misses_a_broker(const struct stele_link_monitor *monitor)
@@ -235,7 +323,7 @@ static bool may_be_fenced_soon(const struct probed_link *link, int64_t now_ms, i
     const struct stele_link_monitor *monitor = link->monitor;
     const int64_t past_ms = now_ms - link->quiet_from_ms - limit_ms;
     return past_ms > -PROBE_MS && past_ms < 4 * (int64_t)PROBE_MS && monitor->standing == STELE_STANDING_CONNECTED &&
-           stele_voters_find_node(stele_quorum_voters(&monitor->mlog->quorum), link->link.node_id) >= 0;
+           stele_voters_find_node(stele_quorum_voters(&monitor->mlog->quorum), link->node_id) >= 0;
 }
 
 /* All links are probed in one turn, so that an idle node wakes up once for them. */
@@ -251,10 +339,14 @@ static void timer_fired(struct stele_timer *timer)
         struct probed_link *link = link_at(at);
         if (was_stalled && !link->is_silent)
             link->quiet_from_ms = stele_min_i64(link->quiet_from_ms + now_ms - monitor->due_ms, now_ms);
-        note_contact(link, stele_nodes_contact_ms(monitor->shard->nodes, link->link.node_id));
+        if (was_stalled && !link->is_unreachable && STELE_GUARD(1580))
+            link->failing_from_ms = stele_min_i64(link->failing_from_ms + now_ms - monitor->due_ms, now_ms);
+        if (stele_nodes_has_failed_fetch(monitor->shard->nodes, link->node_id, now_ms) && STELE_GUARD(1581))
+            link->needs_large = true;
+        note_contact(link, stele_nodes_contact_ms(monitor->shard->nodes, link->node_id));
         judge_link(link, now_ms, limit_ms);
-        if (!link->is_probing)
-            send_probe(link);
+        judge_reach(link, now_ms, limit_ms);
+        send_probes(link);
         if (!link->is_silent)
             next_ms = stele_min_i64(next_ms, link->quiet_from_ms + limit_ms);
         if (may_be_fenced_soon(link, now_ms, limit_ms))
@@ -280,6 +372,7 @@ void stele_link_monitor_describe(const struct stele_link_monitor *monitor, struc
     const struct probed_link *link = find(monitor, status->node_id);
     const bool is_known = link != NULL && link->node_epoch == status->node_epoch;
     status->is_silent = is_known && link->is_silent;
+    status->is_unreachable = is_known && link->is_unreachable;
     status->is_unsteady = is_known && link->is_unsteady;
     status->standing = status->node_id == monitor->shard->node->node_id ? monitor->standing : STELE_STANDING_CONNECTED;
 }
@@ -297,6 +390,25 @@ bool stele_link_monitor_reaches(const struct stele_link_monitor *monitor, int32_
         return to == NULL || !to->is_silent;
     return from != NULL && now_of(monitor) - from->contact_ms <= RECENT_MS &&
            from->unreached.count < STELE_REPLICAS_MAX && !stele_node_set_has(&from->unreached, to_id);
+}
+
+bool stele_link_monitor_is_unreachable_for_most(const struct stele_link_monitor *monitor, int32_t node_id)
+{
+    const struct probed_link *to = find(monitor, node_id);
+    const int64_t since_ms = now_of(monitor) - stele_link_monitor_limit_ms(monitor);
+    int32_t others = 0, reports = 0;
+    for (const struct stele_image_member *member = monitor->mlog->image.members; member != NULL;
+         member = member->next) {
+        if (member->node_id == node_id || member->is_fenced)
+            continue;
+        const struct probed_link *from = find(monitor, member->node_id);
+        others++;
+        if (member->node_id == monitor->shard->node->node_id)
+            reports += to != NULL && to->is_unreachable;
+        else
+            reports += from != NULL && from->responded_ms > since_ms && stele_node_set_has(&from->unreachable, node_id);
+    }
+    return reports > (STELE_GUARD(1582) ? others / 2 : 0);
 }
 
 void stele_link_monitor_init(struct stele_link_monitor *monitor, struct stele_shard *shard,

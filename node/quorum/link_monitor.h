@@ -7,7 +7,13 @@
  *  2. A node is silent after stele_link_monitor_limit_ms without contact. Time in which this shard did not run is not
  *     counted.
  *  3. A node that falls silent twice within a minute is unsteady until it has been in contact for 8 s.
- *  4. A new broker epoch starts without a history.
+ *  4. A node is unreachable after twice that time without a response to a probe, whether or not it fetches. If it
+ *     was not silent then, it is also unsteady, until it has been reachable for 8 s.
+ *  5. When a follower's fetches from a leader fail, every node tests that leader, and the leader tests the follower.
+ *     Until a large probe gets through on a new connection, small ones do not count for invariant 4. So a node is
+ *     unreachable if replication stops because it loses large packets or accepts no connections, and not if the cause
+ *     is a slow disk, a throttle or load.
+ *  6. A new broker epoch starts without a history.
  * Everything here runs on the control shard. The data shards get the result with the node list (node/core/nodes.h). */
 #ifndef STELE_NODE_QUORUM_LINK_MONITOR_H
 #define STELE_NODE_QUORUM_LINK_MONITOR_H
@@ -44,5 +50,8 @@ void stele_link_monitor_describe(const struct stele_link_monitor *monitor, struc
 int64_t stele_link_monitor_contact_ms(const struct stele_link_monitor *monitor, int32_t node_id);
 /** Whether `from_id` was in contact within the last second, and did not then report `to_id` as silent. */
 bool stele_link_monitor_reaches(const struct stele_link_monitor *monitor, int32_t from_id, int32_t to_id);
+/** Whether more than half of the other unfenced nodes, this one included, now report the node as unreachable. Nodes of
+ * release 0.6 never do. */
+bool stele_link_monitor_is_unreachable_for_most(const struct stele_link_monitor *monitor, int32_t node_id);
 
 #endif

@@ -460,9 +460,32 @@ static void test_random_changes(void **unused)
     assert_int_equal(reached & expected, expected);
 }
 
+static void test_an_unreachable_node_leads_only_as_a_last_resort(void **state)
+{
+    (void)state;
+    const struct stele_node_set all = {.ids = {1, 2, 3}, .count = 3};
+    struct stele_partition_state partition = {.leader_id = 1, .replicas = all, .isr = all}, created;
+    struct stele_partition_view view = {.count = 3, .min_isr = 2};
+    for (int32_t i = 0; i < view.count; i++) {
+        view.nodes[i] = (struct stele_replica_view){.node_id = i + 1, .is_active = true, .is_unreachable = i < 2};
+    }
+    const struct stele_node_set successors = stele_partition_reachable_successors(&partition, &view);
+    assert_int_equal(successors.count, 1);
+    assert_int_equal(successors.ids[0], 3);
+    assert_int_equal(stele_partition_create(&all, &view, &created), STELE_OK);
+    assert_int_equal(created.leader_id, 3);
+    partition.leader_id = 3;
+    assert_false(stele_partition_wants_preferred(&partition, &view));
+    assert_int_equal(stele_partition_reachable_successors(&partition, &view).count, 0);
+    view.nodes[2].is_unreachable = true; /* so the lead is not passed around */
+    assert_int_equal(stele_partition_reachable_successors(&partition, &view).count, 0);
+    assert_int_equal(stele_partition_create(&all, &view, &created), STELE_OK);
+    assert_int_equal(created.leader_id, 1);
+}
+
 int main(void)
 {
-    struct CMUnitTest tests[2 * STELE_ARRAY_LEN(CASES) + STELE_ARRAY_LEN(ELECTIONS) + 6];
+    struct CMUnitTest tests[2 * STELE_ARRAY_LEN(CASES) + STELE_ARRAY_LEN(ELECTIONS) + 7];
     size_t count = 0;
     for (size_t i = 0; i < STELE_ARRAY_LEN(CASES); i++) {
         void *initial = (void *)(uintptr_t)&CASES[i];
@@ -480,5 +503,6 @@ int main(void)
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_soundness);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_no_cancel_takes_the_isr_below_the_minimum);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_random_changes);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_an_unreachable_node_leads_only_as_a_last_resort);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

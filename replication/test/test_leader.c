@@ -1055,12 +1055,49 @@ static void test_unsteady_follower_joins_only_when_needed(void **state)
     assert_int_equal(fixture.leader.isr_state, STELE_ISR_EXPAND);
 }
 
+static void set_unreachable(struct fixture *fixture, int32_t node_id)
+{
+    fixture->nodes[node_id - 1].is_unreachable = true;
+    step(fixture, (struct stele_leader_event){.kind = STELE_LEADER_NODES, .nodes = fixture->nodes, .node_count = 4});
+}
+
+static void test_unreachable_follower_joins_only_when_needed(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    begin_without_silent(&fixture);
+    set_unreachable(&fixture, C);
+    set_silent(&fixture, C, false);
+    fetch(&fixture, C, 10);
+    assert_false(fixture.update.has_isr_change);
+    set_silent(&fixture, B, true);
+    assert_int_equal(fixture.leader.isr_state, STELE_ISR_EXPAND);
+}
+
+static void test_last_unreachable_follower_stays_as_successor(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    const struct stele_node_set rest = set_of(A, B, 0);
+    begin(&fixture, set_of(A, B, C), 10);
+    fixture.leader.settings.min_insync_replicas = 1;
+    fetch(&fixture, B, 10);
+    fetch(&fixture, C, 10);
+    set_unreachable(&fixture, C);
+    assert_true(fixture.update.has_isr_change && stele_node_set_equal(&fixture.update.isr_change.isr, &rest));
+    answer(&fixture, STELE_OK, rest, 8);
+    set_unreachable(&fixture, B);
+    assert_false(fixture.update.has_isr_change);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_follower_that_was_silent_must_fetch_again),
         cmocka_unit_test(test_watermark_does_not_wait_for_a_backlog),
         cmocka_unit_test(test_cut_off_leader_names_silent_successors),
+        cmocka_unit_test(test_unreachable_follower_joins_only_when_needed),
+        cmocka_unit_test(test_last_unreachable_follower_stays_as_successor),
         cmocka_unit_test(test_unsteady_follower_joins_only_when_needed),
         cmocka_unit_test(test_watermark_is_the_smallest_of_the_set),
         cmocka_unit_test(test_follower_may_go_backwards),

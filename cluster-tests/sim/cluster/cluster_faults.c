@@ -247,6 +247,16 @@ static void set_partition(struct cluster *run, const struct cluster_fault *fault
         set_both(run, fault->a, run->node_count + i, is_on);
 }
 
+static void set_mtu(struct cluster *run, const struct cluster_fault *fault, bool is_on)
+{
+    for (int i = 0; i < run->node_count; i++) {
+        if (i != fault->a)
+            sim_net_lose_large(&run->world, fault->a, i, is_on);
+        if (i != fault->a && fault->arg == 1)
+            sim_net_lose_large(&run->world, i, fault->a, is_on);
+    }
+}
+
 /* Refetches, which are over too soon for faults at random times to hit them. */
 
 static void run_sprung(struct sim_event *event)
@@ -347,6 +357,12 @@ static void set_lasting(struct cluster *run, const struct cluster_fault *fault, 
         sim_net_delay(&run->world, fault->a, fault->b,
                       (is_on ? fault->arg : 0) +
                           (fault->a < run->node_count && fault->b < run->node_count ? run->distance_us : 0));
+        break;
+    case CLUSTER_FIREWALL:
+        sim_net_firewall(&run->world, fault->a, is_on);
+        break;
+    case CLUSTER_MTU:
+        set_mtu(run, fault, is_on);
         break;
     case CLUSTER_DIR_FAIL:
     case CLUSTER_DIR_FULL:

@@ -206,12 +206,18 @@ static void draw_link(struct maker *maker, struct cluster_fault *fault, enum clu
     fault->b = other_host(maker);
     fault->arg = class == CLUSTER_CLASS_DELAY ? draw_log(maker, 1000, 1000000) : draw(maker, 0, 20);
     fault->for_us = draw_log(maker, SECOND_US / 20, (class == CLUSTER_CLASS_DELAY ? 40 : 15) * SECOND_US);
-    if (class == CLUSTER_CLASS_ONE_WAY)
-        fault->arg = 0;
-    if (class == CLUSTER_CLASS_ONE_WAY && draw(maker, 0, 1) == 1) {
+    if (class != CLUSTER_CLASS_ONE_WAY)
+        return;
+    if (draw(maker, 0, 1) == 1) {
         fault->b = fault->a;
         fault->a = other_node(maker);
     }
+    if (fault->arg < 6) { /* long enough for a handover */
+        fault->kind = fault->arg < 2 ? CLUSTER_FIREWALL : CLUSTER_MTU;
+        fault->b = CLUSTER_NOBODY;
+        fault->for_us = stele_max_i64(fault->for_us, (int64_t)9 * SECOND_US);
+    }
+    fault->arg = fault->kind == CLUSTER_MTU ? fault->arg % 2 : 0;
 }
 
 /* Enough that a node may go for good. */

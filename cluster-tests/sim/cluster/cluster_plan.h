@@ -36,6 +36,8 @@
     F(RESET, "reset", RESET)                   /* the same */                                                          \
     F(HALF_OPEN, "half-open", HALF_OPEN)       /* the same; odd: a learns of it */                                     \
     F(ONE_WAY, "oneway", ONE_WAY)              /* nothing comes from a to b */                                         \
+    F(FIREWALL, "firewall", ONE_WAY)           /* nobody can connect to a */                                           \
+    F(MTU, "mtu", ONE_WAY)                     /* a's large packets to other nodes are lost; arg 1: theirs to a too */ \
     F(CUT, "cut", PARTITION)                   /* nothing goes between a and b */                                      \
     F(ISOLATE, "isolate", PARTITION)           /* a from all nodes; arg 1: from clients too */                         \
     F(SPLIT, "split", PARTITION)               /* nodes whose bit is in arg from the others */                         \

@@ -14,7 +14,9 @@ enum {
     PACE_MS = 40,
     BOUND_MS = 3000,
     CONTROLLER_BOUND_MS = 5000,
+    UNREACHABLE_BOUND_MS = 10000,
     HEALED_BOUND_MS = 500,
+    LARGE_BYTES = 3000,
     HEALED_MS = 4000, /* longer than the network takes to deliver what waited */
     WHOLE_MS = 15000, /* a node with a flapping link stays out for 8 s */
     NO_BOUND_MS = 60000,
@@ -42,6 +44,7 @@ struct cluster_stalls {
     struct cluster_kafka kafka;
     struct sim_client txn_sim; /* runs once the script has named `transactions` */
     bool wants_transactions;
+    bool wants_large_records;
     bool wants_new_ids; /* one for each transaction, so that each needs a producer id */
     int64_t txn_us;     /* when the latest transaction became visible; 0: none is expected */
     bool is_blocked[CLUSTER_NODES_MAX][CLUSTER_NODES_MAX];
@@ -90,7 +93,11 @@ static void drive_probe(struct cluster_stalls *stalls, int number)
                        (long long)stalls->bound_ms);
     if (probe->is_waiting || now_us(stalls) < probe->sent_us + (int64_t)PACE_MS * MS)
         return;
-    const struct stele_message message = {.partition = number, .timestamp = -1, .value = "x", .value_bytes = 1};
+    static const char value[LARGE_BYTES] = "x";
+    const struct stele_message message = {.partition = number,
+                                          .timestamp = -1,
+                                          .value = value,
+                                          .value_bytes = stalls->wants_large_records ? sizeof(value) : 1};
     const struct stele_topic_offset offset = {.topic = TOPIC, .offset = now_us(stalls)};
     probe->sent_us = now_us(stalls);
     probe->is_waiting = true;
@@ -496,6 +503,83 @@ static void freeze_all(struct cluster_stalls *stalls)
     check_changes(stalls, "the ISR", epochs(stalls, false) - before, 0);
 }
 
+/* The scenario's preferred elections, one a second, must not give the node its partitions back. */
+static void expect_handover(struct cluster_stalls *stalls, int node)
+{
+    const int64_t before = epochs(stalls, true);
+    begin_phase(stalls, "at first", UNREACHABLE_BOUND_MS);
+    work(stalls, UNREACHABLE_BOUND_MS + PACE_MS);
+    begin_phase(stalls, "after the handover", HEALED_BOUND_MS);
+    work(stalls, 5000);
+    int64_t preferred = 0;
+    for (int i = 0; i < PARTITIONS; i++) {
+        preferred += state_of(stalls, i).replicas.ids[0] == node + 1;
+        if (state_of(stalls, i).leader_id == node + 1)
+            sim_world_fail(&stalls->run->world, "L13: %s: the node still leads partition %d", stalls->fault, i);
+    }
+    check_changes(stalls, "leaders", epochs(stalls, true) - before, preferred);
+}
+
+static void firewall(struct cluster_stalls *stalls)
+{
+    sim_net_firewall(&stalls->run->world, stalls->a, true);
+    expect_handover(stalls, stalls->a);
+    sim_net_firewall(&stalls->run->world, stalls->a, false);
+}
+
+static void lose_large(struct cluster_stalls *stalls, int node, enum direction direction, bool is_on)
+{
+    for (int other = 0; other < stalls->run->node_count; other++) {
+        if (other != node)
+            sim_net_lose_large(&stalls->run->world, node, other, is_on);
+        if (other != node && direction == BOTH)
+            sim_net_lose_large(&stalls->run->world, other, node, is_on);
+    }
+    stalls->wants_large_records = is_on;
+}
+
+static void black_hole(struct cluster_stalls *stalls, int node, enum direction direction)
+{
+    lose_large(stalls, node, direction, true);
+    expect_handover(stalls, node);
+    lose_large(stalls, node, direction, false);
+}
+
+static void mtu(struct cluster_stalls *stalls)
+{
+    black_hole(stalls, stalls->a, OUT);
+}
+
+static void mtu_both_ways(struct cluster_stalls *stalls)
+{
+    black_hole(stalls, stalls->a, BOTH);
+}
+
+static void mtu_controller(struct cluster_stalls *stalls)
+{
+    black_hole(stalls, stalls->controller, draw(stalls, 0, 1) == 0 ? OUT : BOTH);
+}
+
+/* Every node gets the CPU only now and then, and connections stall until followers replace them. */
+static void overload(struct cluster_stalls *stalls)
+{
+    struct sim_world *world = &stalls->run->world;
+    const int64_t before = epochs(stalls, true);
+    const int count = stalls->run->node_count;
+    stalls->wants_large_records = true;
+    begin_phase(stalls, "while it lasts", NO_BOUND_MS);
+    for (int round = 0; round < 30; round++) {
+        for (int node = 0; node < count; node++)
+            sim_process_pause(&stalls->run->nodes[node].server.process, draw(stalls, 100, 500) * MS);
+        (void)sim_net_stall(world, stalls->a, stalls->b, draw(stalls, 0, 99), draw(stalls, 1000, 2500) * MS);
+        (void)sim_net_stall(world, stalls->b, stalls->a, draw(stalls, 0, 99), draw(stalls, 1000, 2500) * MS);
+        work(stalls, 600);
+    }
+    work(stalls, HEALED_MS);
+    stalls->wants_large_records = false;
+    check_changes(stalls, "leaders", epochs(stalls, true) - before, 0);
+}
+
 static const struct {
     const char *name;
     void (*run)(struct cluster_stalls *stalls);
@@ -515,6 +599,11 @@ static const struct {
     {"flap-controller", flap_controller_link},
     {"starve", starve},
     {"freeze-all", freeze_all},
+    {"firewall", firewall},
+    {"mtu", mtu},
+    {"mtu-both-ways", mtu_both_ways},
+    {"mtu-controller", mtu_controller},
+    {"overload", overload},
 };
 
 const char *cluster_stall_name(int bit)

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ROUNDS_MAX = 32, TELL_US_MAX = 20000, RETRANSMIT_US_MAX = 3000000 };
+enum { ROUNDS_MAX = 32, TELL_US_MAX = 20000, RETRANSMIT_US_MAX = 3000000, SMALL_PACKET_BYTES = 1400 };
 
 static struct stele_conn *peer_of(struct stele_conn *conn)
 {
@@ -42,7 +42,9 @@ bool sim_conn_is_blocked(const struct stele_conn *conn)
 {
     const struct sim_link *link = conn->link;
     int side = side_of(conn);
-    return sim_net_is_blocked(link->world, link->hosts[side], link->hosts[1 - side]);
+    return sim_net_is_blocked(link->world, link->hosts[side], link->hosts[1 - side]) ||
+           (link->world->net->loses_large[link->hosts[side]][link->hosts[1 - side]] > 0 &&
+            conn->pipe_count + conn->queued_bytes > SMALL_PACKET_BYTES);
 }
 
 /* The end of an end. */
@@ -501,6 +503,7 @@ static void run_reach(struct sim_event *event)
     struct sim_link *link = STELE_CONTAINER_OF(event, struct sim_link, open);
     struct sim_listener *listener = find_listener(link->world, link->address);
     if (sim_conn_is_blocked(&link->ends[0]) || sim_conn_is_blocked(&link->ends[1]) ||
+        (link->world->net->firewalls[link->hosts[1]] > 0 && link->hosts[0] != link->hosts[1]) ||
         (listener != NULL && lacks_socket(&listener->nets[0]))) { /* it is tried again */
         sim_event_after(link->world, event,
                         1 + sim_draw_log(sim_stream(link->world, SIM_STREAM_CONNECT), RETRANSMIT_US_MAX));

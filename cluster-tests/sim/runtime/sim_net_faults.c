@@ -105,12 +105,8 @@ static void bring(struct stele_conn *conn, const struct stele_conn *to)
         sim_event_hurry(world, &conn->arrive, 1 + sim_draw_log(sim_stream(world, SIM_STREAM_RESET), RETRANSMIT_US_MAX));
 }
 
-void sim_net_free(struct sim_world *world, int from, int to)
+static void retransmit(struct sim_net_world *net, int from, int to)
 {
-    struct sim_net_world *net = world->net;
-    STELE_ASSERT(net->blocked[from][to] > 0);
-    if (--net->blocked[from][to] > 0)
-        return;
     for (struct stele_list *at = net->links.next; at != &net->links; at = at->next) {
         struct sim_link *link = STELE_CONTAINER_OF(at, struct sim_link, link);
         for (int side = 0; side < 2; side++) {
@@ -118,6 +114,31 @@ void sim_net_free(struct sim_world *world, int from, int to)
                 bring(&link->ends[side], &link->ends[1 - side]);
         }
     }
+}
+
+void sim_net_free(struct sim_world *world, int from, int to)
+{
+    STELE_ASSERT(world->net->blocked[from][to] > 0);
+    if (--world->net->blocked[from][to] == 0)
+        retransmit(world->net, from, to);
+}
+
+void sim_net_firewall(struct sim_world *world, int host, bool is_on)
+{
+    struct sim_net_world *net = world->net;
+    net->firewalls[host] += is_on ? 1 : -1;
+    for (struct stele_list *at = net->links.next; at != &net->links && is_on; at = at->next) {
+        struct sim_link *link = STELE_CONTAINER_OF(at, struct sim_link, link);
+        if (link->hosts[1] == host && link->hosts[0] != host && is_up(link))
+            sim_link_reset(link);
+    }
+}
+
+void sim_net_lose_large(struct sim_world *world, int from, int to, bool is_on)
+{
+    world->net->loses_large[from][to] += is_on ? 1 : -1;
+    if (world->net->loses_large[from][to] == 0)
+        retransmit(world->net, from, to);
 }
 
 void sim_net_delay(struct sim_world *world, int from, int to, int64_t us)
