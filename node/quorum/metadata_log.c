@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-enum { RECORD_ARENA_BYTES_MAX = 64 << 20, RETRY_MS = 50 };
+enum { RECORD_ARENA_BYTES_MAX = 64 << 20, RETRY_MS = 50, STOP_RETRIES_MAX = 20 };
 
 void stele_metadata_log_config(struct stele_log_config *out_config)
 {
@@ -408,10 +408,13 @@ static void sync_again(struct stele_timer *timer)
     stele_metadata_log__sync(STELE_CONTAINER_OF(timer, struct stele_metadata_log, sync_timer));
 }
 
-/* A single node cannot be stopped before its start has ended, so that does not wait for memory. */
-static bool waits_for_memory(const struct stele_metadata_log *mlog, enum stele_err err)
+/* A start that waits for no other node cannot be stopped before its end, so it does not wait for memory. A stop
+ * waits for a bounded time. */
+static bool waits_for_memory(struct stele_metadata_log *mlog, enum stele_err err)
 {
     const struct stele_node_context *node = mlog->shard->node;
+    if (err == STELE_NO_MEMORY && node->phase == STELE_PHASE_STOPPING)
+        return ++mlog->stop_retries <= STOP_RETRIES_MAX;
     return err == STELE_NO_MEMORY && (node->is_clustered || node->phase != STELE_PHASE_STARTING);
 }
 
