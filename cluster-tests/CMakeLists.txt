@@ -139,6 +139,7 @@ stele_test(test/test_cluster_forward.c DEPS stele_cluster_nodes stele_test_suppo
 stele_test(test/test_cluster_group_client.c DEPS stele_one_partition)
 stele_test(test/test_cluster_no_quorum.c DEPS stele_one_partition)
 target_sources(cluster-tests_cluster_no_quorum PRIVATE sim/cluster/cluster_kafka.c)
+stele_test(test/test_cluster_producer_ids.c DEPS stele_one_partition)
 stele_test(test/test_cluster_membership.c DEPS stele_one_partition)
 stele_test(test/test_cluster_elections.c DEPS stele_one_partition)
 stele_test(test/test_cluster_memory.c DEPS stele_one_partition)

@@ -78,6 +78,7 @@ stele_module(node
         broker/life.c
         broker/moves.c
         broker/places.c
+        broker/producer_id_pool.c
         broker/reconcile.c
         broker/reconcile_open.c
         broker/removal.c
@@ -97,7 +98,6 @@ stele_module(node
         controller/log_inquiry.c
         controller/mirror_states.c
         controller/node_watch.c
-        controller/producer_ids.c
         controller/replica_list.c
         controller/topic_make.c
         controller/topic_place.c

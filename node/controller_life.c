@@ -35,6 +35,7 @@ static void start_failed(struct stele_controller *control, enum stele_err err)
 
 static void look_at_services(struct stele_controller *control)
 {
+    stele_producer_id_pool_look(&control->services.producer_ids);
     stele_mirror_pollers_look(&control->services.mirror_pollers);
     stele_mirror_actions_look(&control->services.mirror_actions);
     stele_snapshot_uploader_look(&control->services.snapshot_uploader);

@@ -185,6 +185,7 @@ static void test_leader_is_deposed(void **state)
 {
     (void)state;
     begin(1);
+    cluster_nodes_run(&nodes, SECOND_US); /* the change must not wait behind those of the start */
     const int32_t leader = cluster_nodes_leader(&nodes);
     for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
         if (id != leader)
@@ -293,10 +294,10 @@ static void test_leader_freezes(void **state)
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed += (uint64_t)stele_test_stride(1)) {
         const bool is_change = seed % 2 == 0;
-        const struct stele_request request =
-            is_change ? alter("500000")
-                      : (struct stele_request){.header = {.api = STELE_API_INIT_PRODUCER_ID},
-                                               .body.init_producer_id = {.producer_id = -1, .producer_epoch = -1}};
+        const struct stele_request request = is_change
+                                                 ? alter("500000")
+                                                 : (struct stele_request){.header = {.api = STELE_API_INIT_PRODUCER_ID},
+                                                                          .body.init_producer_id.wants_block = true};
         begin(seed);
         const int32_t leader = cluster_nodes_leader(&nodes), asked = other_than(leader);
         (void)cluster_nodes_ask(&nodes, asked, &request);

@@ -76,12 +76,8 @@ static void run_script(struct sim_client *client)
     stele_arena_deinit(&arena);
 }
 
-static void run_without_a_quorum(void (*script)(void))
+static void run_and_end(void (*script)(void))
 {
-    begin_cluster();
-    kill_node(controller, SIM_DEATH_KILL);
-    kill_node(others[1], SIM_DEATH_KILL);
-    cluster_nodes_run(&cluster, 10 * (int64_t)SECOND_US);
     running = script;
     sim = (struct sim_client){.script = run_script};
     sim_client_start(&sim, &cluster.world, "client", 1);
@@ -89,6 +85,15 @@ static void run_without_a_quorum(void (*script)(void))
         cluster_nodes_run(&cluster, SECOND_US / 10);
     sim_client_deinit(&sim);
     cluster_nodes_deinit(&cluster);
+}
+
+static void run_without_a_quorum(void (*script)(void))
+{
+    begin_cluster();
+    kill_node(controller, SIM_DEATH_KILL);
+    kill_node(others[1], SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 10 * (int64_t)SECOND_US);
+    run_and_end(script);
 }
 
 #define TEST(name)                                                                                                     \
@@ -167,6 +172,28 @@ TEST(kafka_clients_ask_elsewhere_for_what_may_have_moved)
     assert_false(gets_metadata("t")); /* it was closed when it was idle */
 }
 
+static void fill_the_disk_and_free_it(void)
+{
+    struct sim_disk *disk = cluster.nodes[survivor - 1].disk;
+    const struct sim_disk_fault full = {.err = STELE_NO_SPACE, .ops = SIM_DISK_BIT(SIM_DISK_WRITE), .is_lasting = true};
+    connect_and_wait();
+    sim_disk_arm(disk, 1, &full);
+    assert_int_equal(stele_topic_delete(sim.client, "wide").code, 0);
+    sim_client_pause(&sim, 5 * (int64_t)SECOND_US);
+    assert_false(gets_metadata("t"));
+    sim_disk_heal(disk);
+    connect_and_wait();
+    assert_true(gets_metadata("t"));
+}
+
+/* The quorum works, and the node is not fenced. */
+static void test_a_node_that_cannot_store_metadata_sends_clients_elsewhere(void **state)
+{
+    (void)state;
+    begin_cluster();
+    run_and_end(fill_the_disk_and_free_it);
+}
+
 TEST(a_classic_group_forms)
 {
     struct kafka_join_group_request_protocols protocol = {.name = "range"};
@@ -185,7 +212,52 @@ TEST(a_classic_group_forms)
     assert_int_equal(response.sync_group.error_code, 0);
 }
 
+TEST(kafka_producers_get_ids_until_none_is_left)
+{
+    const union kafka_request request = {.init_producer_id = {.producer_id = -1, .producer_epoch = -1}};
+    int count = 0;
+    connect_anew();
+    for (; is_served(KAFKA_INIT_PRODUCER_ID, 4, request); count++)
+        assert_int_equal(response.init_producer_id.error_code, 0);
+    assert_true(count >= STELE_POOL_IDS_LOW); /* and then the client is sent to another node */
+}
+
 /* libstele */
+
+static void note_delivery(void *arg, const struct stele_delivery *delivery)
+{
+    assert_int_equal(delivery->result.code, 0);
+    *(int64_t *)arg = delivery->offset;
+}
+
+static const struct stele_message message = {.timestamp = -1, .value = "x", .value_bytes = 1};
+
+TEST(an_idempotent_producer_writes)
+{
+    int64_t offset = -1;
+    struct stele_producer *producer =
+        stele_producer_new(sim.client, "t", SETTINGS({"enable.idempotence", "true"}), note_delivery, &offset, NULL);
+    assert_non_null(producer);
+    assert_int_equal(stele_producer_send(producer, &message, 0).code, 0);
+    assert_int_equal(stele_producer_flush(producer, WAIT_MS).code, 0);
+    assert_int_equal(offset, RECORDS);
+    stele_producer_free(producer);
+}
+
+TEST(a_new_transactional_id_commits)
+{
+    int64_t offset = -1;
+    struct stele_transactor *transactor = stele_transactor_new(sim.client, near_keys[TRANSACTION], NULL, NULL);
+    struct stele_producer *producer =
+        stele_transactor_producer_new(transactor, "t", NULL, note_delivery, &offset, NULL);
+    assert_int_equal(stele_transactor_init(transactor, WAIT_MS).code, 0);
+    assert_int_equal(stele_transactor_begin(transactor).code, 0);
+    assert_int_equal(stele_producer_send(producer, &message, 0).code, 0);
+    assert_true(stele_transactor_commit(transactor, STELE_COMMIT_UNTIL_VISIBLE, WAIT_MS).is_visible);
+    assert_int_equal(offset, RECORDS);
+    stele_producer_free(producer);
+    stele_transactor_free(transactor);
+}
 
 TEST(a_group_consumer_reads_and_commits)
 {
@@ -218,7 +290,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_kafka_clients_find_what_runs),
         cmocka_unit_test(test_kafka_clients_ask_elsewhere_for_what_may_have_moved),
+        cmocka_unit_test(test_a_node_that_cannot_store_metadata_sends_clients_elsewhere),
         cmocka_unit_test(test_a_classic_group_forms),
+        cmocka_unit_test(test_kafka_producers_get_ids_until_none_is_left),
+        cmocka_unit_test(test_an_idempotent_producer_writes),
+        cmocka_unit_test(test_a_new_transactional_id_commits),
         cmocka_unit_test(test_a_group_consumer_reads_and_commits),
         cmocka_unit_test(test_a_share_group_starts_by_its_configs),
     };

@@ -335,6 +335,18 @@ static void assert_log(const char *topic, const char *expected)
 
 /* Tests. */
 
+/* The producers of the first restored cluster may still run when the backup is restored again. */
+static void test_two_restores_give_different_producer_ids(void **state)
+{
+    (void)state;
+    apply(upload_topic("t", ".."));
+    restore();
+    const int64_t first = world.backup.source.image.next_producer_id;
+    restore();
+    const int64_t distance = world.backup.source.image.next_producer_id - first;
+    assert_true(distance >= 1000000000 || distance <= -1000000000);
+}
+
 static void test_a_long_chain_with_gaps(void **state)
 {
     (void)state;
@@ -741,6 +753,7 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        TEST(test_two_restores_give_different_producer_ids),
         TEST(test_a_long_chain_with_gaps),
         TEST(test_transactions_end_as_they_were_decided),
         TEST(test_commits_beyond_the_end_are_lowered),

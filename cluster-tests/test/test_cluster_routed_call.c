@@ -143,8 +143,9 @@ static void test_this_node_forwards_to_the_controller(void **state)
     begin_test(3);
     for (int32_t from = 1; from <= CLUSTER_NODES; from++) {
         struct stele_routed_call *call = new_call(from, STELE_SHARD_DATA, node(from));
-        call->request = (struct stele_request){.header.api = STELE_API_INIT_PRODUCER_ID,
-                                               .body.init_producer_id = {.producer_id = -1, .producer_epoch = -1}};
+        call->request = (struct stele_request){
+            .header.api = STELE_API_INIT_PRODUCER_ID,
+            .body.init_producer_id = {.producer_id = -1, .producer_epoch = -1, .wants_block = true}};
         const int64_t before = from == 1 ? -1 : outcome.response.body.init_producer_id.producer_id;
         run_call(call);
         assert_ok(outcome.response.body.init_producer_id.err);

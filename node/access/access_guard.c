@@ -259,6 +259,8 @@ static bool guard_create_partitions(struct stele_server_call *call)
 static bool guard_init_producer_id(struct stele_server_call *call)
 {
     struct stele_init_producer_id_response *response = &call->response.body.init_producer_id;
+    if (call->request.body.init_producer_id.wants_block && STELE_GUARD(1538))
+        return require_cluster_action(call);
     if (stele_access_allows_any_topic(call, STELE_OPERATION_WRITE))
         return true;
     enum stele_err err = require_cluster(call, STELE_OPERATION_IDEMPOTENT_WRITE, NULL);

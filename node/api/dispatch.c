@@ -202,7 +202,7 @@ void stele_services_init(struct stele_services *services, struct stele_broker *b
                                         .active = broker->active,
                                         .broker = broker,
                                         .forward = forward};
-    stele_producer_ids_init(&services->producer_ids, broker->active);
+    stele_producer_id_pool_init(&services->producer_ids, broker->mlog);
     stele_mirror_pollers_init(&services->mirror_pollers, broker->active);
     stele_mirror_actions_init(&services->mirror_actions, &services->mirror_pollers);
     stele_snapshot_uploader_init(&services->snapshot_uploader, broker->active);
@@ -214,7 +214,7 @@ void stele_services_deinit(struct stele_services *services)
 {
     stele_snapshot_uploader_deinit(&services->snapshot_uploader);
     stele_mirror_pollers_deinit(&services->mirror_pollers);
-    stele_producer_ids_deinit(&services->producer_ids);
+    stele_producer_id_pool_deinit(&services->producer_ids);
 }
 
 struct stele_services *stele_services_of(const struct stele_session *session)

@@ -7,7 +7,7 @@
 #include "node/backup/snapshot_uploader.h"
 #include "node/broker/broker.h"
 #include "node/broker/forward.h"
-#include "node/controller/producer_ids.h"
+#include "node/broker/producer_id_pool.h"
 #include "node/core/internal_kinds.h"
 #include "node/mirror/actions/action.h"
 #include "node/net/session.h"
@@ -30,7 +30,7 @@ struct stele_services {
     struct stele_forward *forward;
 
     /* The handlers' own state, on the control shard. */
-    struct stele_producer_ids producer_ids;
+    struct stele_producer_id_pool producer_ids;
     struct stele_mirror_pollers mirror_pollers;
     struct stele_mirror_actions mirror_actions;
     struct stele_snapshot_uploader snapshot_uploader;

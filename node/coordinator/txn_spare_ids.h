@@ -1,12 +1,12 @@
-/* Producer ids that a data shard has fetched from the active controller ahead of their use, because a step of the
- * transaction coordinator cannot wait for one. Nothing is fetched before the first id is wanted. Call these functions
+/* Producer ids that a data shard has fetched from its node's pool ahead of their use, because a step of the transaction
+ * coordinator cannot wait for one. Nothing is fetched before the first id is wanted. Call these functions
  * on that shard. */
 #ifndef STELE_NODE_COORDINATOR_TXN_SPARE_IDS_H
 #define STELE_NODE_COORDINATOR_TXN_SPARE_IDS_H
 
 #include "node/call/routed_call.h"
 
-enum { STELE_SPARE_IDS_LOW = 48, STELE_SPARE_IDS_FETCH = 16 };
+enum { STELE_SPARE_IDS_LOW = 4, STELE_SPARE_IDS_FETCH = 16 };
 
 struct stele_spare_ids {
     struct stele_shard *shard;

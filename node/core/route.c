@@ -33,11 +33,13 @@ enum {
 #define ROUTE_CONTROLLER .is_for_controller = true
 #define ROUTE_CONTROLLER_TIMED .is_for_controller = true, .timeout_ms = body->timeout_ms
 #define ROUTE_CONTROLLER_UNLESS_LOCAL .is_for_controller = !body->is_local
+#define ROUTE_CONTROLLER_IF_BLOCK .is_for_controller = body->wants_block
 
 #define IF_FORWARDED_LOCAL(code)
 #define IF_FORWARDED_CONTROLLER(code) code
 #define IF_FORWARDED_CONTROLLER_TIMED(code) code
 #define IF_FORWARDED_CONTROLLER_UNLESS_LOCAL(code) code
+#define IF_FORWARDED_CONTROLLER_IF_BLOCK(code) code
 
 #define ERRORS_WHOLE has_error = body->err != STELE_OK
 #define ERRORS_EACH(item)                                                                                              \

@@ -6,7 +6,10 @@
 #include "node/kafka/kafka_groups.h"
 #include "node/metadata/metadata_view.h"
 
-enum { AFTER_FIRST_MS = 150 }; /* for which a connection still counts as new */
+enum {
+    AFTER_FIRST_MS = 150, /* for which a connection still counts as new */
+    BEHIND_MS = 2000,     /* longer than the pause between two fetches of metadata that fail */
+};
 
 static bool may_have_moved(const struct stele_shard *shard, const struct stele_metadata_partition *partition)
 {
@@ -77,22 +80,30 @@ static bool coordinator_may_have_moved(const struct kafka_call *kafka)
     return err != STELE_OK;
 }
 
+static bool may_know_less(const struct kafka_call *kafka, int64_t now_ms)
+{
+    const struct stele_shard *shard = kafka->call->shard;
+    const struct stele_known_node *self = stele_nodes_find(shard->nodes, shard->node->node_id);
+    const int64_t behind_ms = shard->node->behind_ms;
+    if (behind_ms != 0 && now_ms < behind_ms + BEHIND_MS && STELE_GUARD(1540))
+        return true;
+    if (self == NULL || self->status.standing == STELE_STANDING_CONNECTED)
+        return false;
+    if (self->status.standing == STELE_STANDING_DEPOSED || !STELE_GUARD(1530))
+        return true;
+    return kafka->header.api_key == KAFKA_METADATA ? metadata_may_be_outdated(kafka)
+                                                   : coordinator_may_have_moved(kafka);
+}
+
 bool stele_kafka_should_ask_elsewhere(const struct kafka_call *kafka)
 {
     struct stele_session *session = kafka->call->session;
-    const struct stele_shard *shard = kafka->call->shard;
     const bool is_metadata = kafka->header.api_key == KAFKA_METADATA;
-    const bool needs_id =
-        kafka->header.api_key == KAFKA_INIT_PRODUCER_ID && kafka->request.init_producer_id.transactional_id == NULL;
-    if (!is_metadata && kafka->header.api_key != KAFKA_FIND_COORDINATOR && !needs_id)
+    if (!is_metadata && kafka->header.api_key != KAFKA_FIND_COORDINATOR)
         return false;
-    const struct stele_known_node *self = stele_nodes_find(shard->nodes, shard->node->node_id);
-    const int64_t now_ms = stele_env_mono_ms(shard->env);
+    const int64_t now_ms = stele_env_mono_ms(kafka->call->shard->env);
     session->new_until_ms = stele_min_i64(session->new_until_ms, now_ms + AFTER_FIRST_MS);
-    if (self == NULL || self->status.standing == STELE_STANDING_CONNECTED)
-        return false;
-    if (self->status.standing == STELE_STANDING_ISOLATED && STELE_GUARD(1530) && !needs_id &&
-        !(is_metadata ? metadata_may_be_outdated(kafka) : coordinator_may_have_moved(kafka)))
+    if (!may_know_less(kafka, now_ms))
         return false;
     /* Even a new connection gets no coordinator that may have moved: librdkafka would keep coming back to it. */
     if (!is_metadata || now_ms > session->new_until_ms)

@@ -2,7 +2,8 @@
  *
  * Kafka's clients keep asking the node that they are connected to, so a node sends one elsewhere by closing its
  * connection. It does that only if another node can know better:
- *  - A deposed node has heard of newer metadata, and sends every such request elsewhere.
+ *  - A node that is deposed, or whose disk has no room for the controller's records, has heard of newer metadata. It
+ *    sends every such request elsewhere.
  *  - An isolated node cannot tell whether the silent nodes run. A partition whose whole ISR it reaches works here, and
  *    the silent nodes can have no clean successor for it, so the node answers for that partition. It sends a request
  *    elsewhere if any partition in the response has no leader or a silent ISR member, or if a topic is unknown.

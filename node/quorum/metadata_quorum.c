@@ -210,6 +210,8 @@ static enum stele_err change_log(struct stele_metadata_log *mlog)
         break;
     case STELE_QUORUM_LOG_APPEND:
         err = stele_metadata_log__append_fetched(mlog, mlog->current);
+        if (err == STELE_NO_SPACE)
+            mlog->shard->node->behind_ms = stele_env_mono_ms(mlog->shard->env);
         if (err == STELE_CORRUPT_MESSAGE || err == STELE_NO_MEMORY || err == STELE_NO_SPACE) {
             tell(mlog, &(struct stele_quorum_event){.kind = STELE_QUORUM_FETCH_UNUSABLE});
             return STELE_OK;

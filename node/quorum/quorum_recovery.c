@@ -8,7 +8,7 @@
 
 /* The lost cluster may have handed out leader epochs and producer ids that the survivor's metadata lacks, but that its
  * logs or the clients have. A producer with a reused id would have its records dropped as duplicates. */
-enum { LEADER_EPOCH_GAP = 1000, PRODUCER_ID_GAP = 1000000000 };
+enum { LEADER_EPOCH_GAP = 1000, PRODUCER_ID_GAP = 1000000000, PRODUCER_ID_RANGES = 65536 };
 
 /* Cluster ids. Nodes of different releases compare them, so the derivation must never change. */
 
@@ -251,6 +251,14 @@ static enum stele_err take_partitions(struct stele_image *image, int32_t node_id
     return err;
 }
 
+/* Producers outlive a cluster, and one backup can be restored twice. The new cluster id, which is random, therefore
+ * picks the range in which the ids go on. */
+static int64_t producer_id_gap(const char *cluster_id)
+{
+    const int64_t range = STELE_GUARD(1539) ? stele_crc32c(0, cluster_id, strlen(cluster_id)) % PRODUCER_ID_RANGES : 0;
+    return (range + 1) * PRODUCER_ID_GAP;
+}
+
 enum stele_err stele_image_begin_cluster(struct stele_image *image, const char *cluster_id,
                                          const struct stele_voter *self, int32_t epoch_gap)
 {
@@ -260,7 +268,7 @@ enum stele_err stele_image_begin_cluster(struct stele_image *image, const char *
     stele_mem_free(image->mem, image->cluster_id);
     image->cluster_id = copy;
     image->backup = (struct stele_backup_record){.snapshot_offset = 0}; /* the bucket has nothing below the new id */
-    image->next_producer_id += STELE_GUARD(104) ? PRODUCER_ID_GAP : 0;
+    image->next_producer_id += STELE_GUARD(104) ? producer_id_gap(cluster_id) : 0;
     struct stele_metadata_record record = {.kind = STELE_METADATA_VOTERS,
                                            .u.voters = {.voters = self, .voter_count = 1}};
     enum stele_err err = stele_image_apply(image, &record, 0);

@@ -65,7 +65,8 @@ STELE_MUST_CHECK enum stele_err stele_quorum_recovery_run(struct stele_quorum_re
 void stele_quorum_recovery_close(struct stele_quorum_recovery *recovery);
 
 /** Makes an image that of a new cluster, in which `self` is the only voter and the only replica and no node is
- * registered. Leader epochs rise by `epoch_gap`, and producer ids by a billion. Errors: NO_MEMORY. */
+ * registered. Leader epochs rise by `epoch_gap`, and producer ids by a multiple of a billion that depends on
+ * `cluster_id`. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_image_begin_cluster(struct stele_image *image, const char *cluster_id,
                                                           const struct stele_voter *self, int32_t epoch_gap);
 

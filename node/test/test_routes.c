@@ -30,7 +30,10 @@ static void test_a_forwarded_response_can_hold_an_error(void **state)
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(apis); i++) {
         struct stele_response response;
-        struct stele_route route = stele_route_of(&(struct stele_request){.header.api = apis[i]});
+        struct stele_request request = {.header.api = apis[i]};
+        if (apis[i] == STELE_API_INIT_PRODUCER_ID)
+            request.body.init_producer_id.wants_block = true;
+        struct stele_route route = stele_route_of(&request);
         stele_response_set_error(&response, apis[i], STELE_NOT_CONTROLLER, "");
         assert_int_equal(stele_response_error(&response, apis[i]),
                          route.is_for_controller ? STELE_NOT_CONTROLLER : STELE_OK);

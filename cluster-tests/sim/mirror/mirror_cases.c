@@ -319,14 +319,16 @@ static void upset_the_copy(struct mirror_run *run, enum upset upset)
     mirror_faults_end(run);
 }
 
-/* The first producer of each cluster gets the same id, and both send the same sequences. The leader that takes the
- * second one has led, followed or replayed the promotion, with or without a batch after it. */
+/* The first producer of each cluster has the same id, and both send the same sequences. The leader that takes the
+ * second one has led, followed or replayed the promotion, with or without a batch after it. Which id a producer gets
+ * depends on its node's block, so the case gives them one that neither cluster reaches. */
 static void play_collision(struct mirror_run *run)
 {
     const enum upset upset = (enum upset)(run->world.seed % UPSET_COUNT);
     const int upset_before = (int)(run->world.seed / UPSET_COUNT % 2);
     struct mirror_writer writer;
     (void)mirror_topic_create(run, &(struct mirror_topic){.name = "plain", .partition_count = 1}, MIRROR_NODES);
+    run->forced_producer_id = INT32_MAX;
     write_batches(run, 0, 0, 0, 3);
     mirror_create(run, 0);
     await_copied(run, 3);
@@ -343,6 +345,7 @@ static void play_collision(struct mirror_run *run)
         must_write(&writer, 0, 0, 1);
     }
     mirror_writer_close(&writer);
+    run->forced_producer_id = 0;
     if (run->records[3].offset != 3)
         sim_world_fail(&run->world, "MR5: the promotion has taken an offset");
     finish_era(run, 0, is_failover);

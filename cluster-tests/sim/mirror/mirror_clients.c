@@ -82,6 +82,8 @@ static struct stele_producer *producer_of(struct mirror_writer *writer, int topi
                         : stele_producer_new(writer->client, name, settings, delivered, writer, &result);
         if (*producer == NULL)
             mirror_retry(run, writer->sim, since_us, "a producer", result.text);
+        else if (run->forced_producer_id != 0)
+            sim_client_force_producer_id(*producer, run->forced_producer_id);
     }
     return *producer;
 }

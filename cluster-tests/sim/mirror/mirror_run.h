@@ -150,6 +150,7 @@ struct mirror_run {
     int64_t faults_until_us;
     bool may_stop, may_truncate; /* a mirrored partition may, because the case has made it diverge */
     bool may_skip;               /* the case deletes records that may not be copied yet */
+    int64_t forced_producer_id;  /* of the producers that start now; 0: they keep the one that they get */
     struct mirror_topic topics[MIRROR_TOPICS_MAX];
     int topic_count;
     struct mirror_record *records;

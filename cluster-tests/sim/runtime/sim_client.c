@@ -118,6 +118,13 @@ struct stele_uuid sim_client_writes(const struct stele_producer *producer)
     return producer->topic_id;
 }
 
+void sim_client_force_producer_id(struct stele_producer *producer, int64_t producer_id)
+{
+    producer->identity.producer_id = producer_id;
+    for (int32_t i = 0; i < producer->partitions; i++)
+        producer->queues[i]->identity = producer->identity;
+}
+
 struct stele_uuid sim_client_reads(const struct stele_consumer *consumer)
 {
     return consumer->topic_id;

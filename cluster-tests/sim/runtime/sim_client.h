@@ -40,6 +40,8 @@ void sim_client_pause(struct sim_client *client, int64_t us);
 struct stele_uuid sim_client_reads(const struct stele_consumer *consumer);
 /** The id of the topic that it writes to now. */
 struct stele_uuid sim_client_writes(const struct stele_producer *producer);
+/** Replaces the producer id of a producer that has sent nothing yet. */
+void sim_client_force_producer_id(struct stele_producer *producer, int64_t producer_id);
 /** How many partitions of its topic it knows. */
 int32_t sim_client_consumer_partitions(const struct stele_consumer *consumer);
 int32_t sim_client_producer_partitions(const struct stele_producer *producer);
