@@ -58,6 +58,8 @@ foreach(scenario
     "s73-cut-transactions 570 L13 1"
     "s74-stalled-transactions 0 - 2"
     "s81-unreachable 0 - 2"
+    "s83-newcomers 0 - 2"
+    "s84-newcomers-without-a-quorum 1530 L14 2"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2|D11")
     string(REPLACE " " ";" scenario ${scenario})

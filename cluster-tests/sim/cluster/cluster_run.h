@@ -397,6 +397,7 @@ struct cluster {
     struct cluster_kafka_clients *kafka; /* NULL: the run has none */
     struct cluster_shares *shares;       /* NULL: the run has no share group */
     struct cluster_tiers *tiers;         /* NULL: the run has no bucket */
+    struct cluster_newcomers *newcomers; /* NULL: the run has none */
     struct cluster_stalls *stalls;       /* NULL: the run does not measure gaps */
     bool is_calm, is_over, is_ending;    /* no faults any more; programs stop; nodes stop */
     bool is_checked;                     /* the last checks have passed */

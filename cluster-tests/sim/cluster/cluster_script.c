@@ -165,6 +165,8 @@ void cluster_plan_write(const struct cluster_plan *plan, FILE *file)
         (void)fprintf(file, "level %d\n", frame->level);
     if (frame->has_kafka)
         (void)fprintf(file, "kafka\n");
+    if (frame->has_newcomers)
+        (void)fprintf(file, "newcomers\n");
     if (frame->has_bucket)
         (void)fprintf(file, "bucket\n");
     if (frame->lingers)
@@ -465,6 +467,8 @@ static bool take_frame(struct words *words, struct cluster_frame *frame, bool *o
         frame->has_racks = true;
     } else if (take(words, "kafka")) {
         frame->has_kafka = true;
+    } else if (take(words, "newcomers")) {
+        frame->has_newcomers = true;
     } else if (take(words, "bucket")) {
         frame->has_bucket = true;
     } else if (take(words, "lingers")) {

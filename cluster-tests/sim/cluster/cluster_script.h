@@ -18,6 +18,7 @@
  *     level 6                              the cluster is formed with this feature level
  *     racks                                each node is in one of its own, and programs read in one of them
  *     kafka                                further clients speak Kafka's protocol; only with strict
+ *     newcomers                            new clients must work during the faults (cluster_newcomers.h)
  *     bucket                               the nodes have a bucket (cluster_tiers.h); only with strict
  *     lingers                              after a fatal error, a node runs on until it is killed
  *     strict                               faults keep to the budget (cluster_budget.h), and cluster_strict.h checks
@@ -141,9 +142,10 @@ struct cluster_frame {
     int level;       /* the feature level that the cluster is formed with; 0: the newest */
     uint32_t stalls; /* bits of cluster_stall_name */
     bool forces_nothing, has_racks, is_strict, lingers;
-    bool has_kafka;   /* clients of cluster_kafka_clients.h */
-    bool has_bucket;  /* cluster_tiers.h */
-    bool names_racks; /* a file said so, not the seed */
+    bool has_newcomers; /* the clients of cluster_newcomers.h */
+    bool has_kafka;     /* clients of cluster_kafka_clients.h */
+    bool has_bucket;    /* cluster_tiers.h */
+    bool names_racks;   /* a file said so, not the seed */
     struct cluster_setting topics[CLUSTER_SETTINGS_MAX], nodes[CLUSTER_SETTINGS_MAX];
     int topic_setting_count, node_setting_count;
 };

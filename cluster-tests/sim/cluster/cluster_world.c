@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_groups.h"
 #include "cluster-tests/sim/cluster/cluster_kafka_clients.h"
+#include "cluster-tests/sim/cluster/cluster_newcomers.h"
 #include "cluster-tests/sim/cluster/cluster_shares.h"
 #include "cluster-tests/sim/cluster/cluster_stalls.h"
 #include "cluster-tests/sim/cluster/cluster_tiers.h"
@@ -652,6 +653,7 @@ static void free_run(struct cluster *run, struct cluster_result *out_result)
     cluster_kafka_clients_free(run);
     cluster_shares_free(run);
     cluster_stalls_free(run);
+    cluster_newcomers_free(run);
     cluster_outcomes_free(run->outcomes);
     for (int i = 0; i < run->node_count; i++) {
         sim_event_cancel(&run->world, &run->nodes[i].up);
@@ -733,6 +735,7 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     cluster_kafka_clients_start(run);
     cluster_shares_start(run);
     cluster_stalls_start(run);
+    cluster_newcomers_start(run);
     cluster_faults_begin(run);
     cluster_reach(run, CLUSTER_POINT_SEED);
     if (run->node_count == 1)
@@ -746,6 +749,8 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     run->is_calm = true;
     cluster_faults_end(run);
     step_until(run, lasts_us > 0 ? run->world.now_us + CLUSTER_SHORT_LOAD_US : CLUSTER_LOAD_US);
+    while (!cluster_newcomers_have_stopped(run))
+        step_until(run, run->world.now_us + LOOK_US);
     check_recovery(run);
     run->is_checked = true;
     while (!run->operators[1].sim.is_done)
