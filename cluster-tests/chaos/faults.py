@@ -179,6 +179,41 @@ def long_partition(scene: Scene) -> Steps:
     yield from until_network_heals(scene)
 
 
+@fault(needs=Feature.NETWORK)
+def closed_port(scene: Scene) -> Steps:
+    """The node connects to the others, but nobody can connect to it. It must soon lead nothing."""
+    scene.cluster.network.close_port(scene.node.address)
+    wait_for(f"the handover of node {scene.node.id}", lambda: not has_successor(scene), interval=0.5)
+    yield from until_network_heals(scene)
+
+
+def has_successor(scene: Scene) -> bool:
+    """Whether the node leads a partition that another member of the ISR could lead."""
+    return any(row["leader"] == scene.node.id and len(row["isr"]) > 1 for row in scene.cluster.partitions().values())
+
+
+@fault(needs=Feature.NETWORK)
+def mtu_black_hole(scene: Scene) -> Steps:
+    both_ways = scene.rng.random() < 0.5
+    scene.detail = "both ways" if both_ways else "outgoing"
+    with scene.counting(scene.cluster.network.affected_packets):
+        scene.cluster.network.lose_large(scene.node.id, both_ways)
+        time.sleep(6)  # about as long as the others need to notice
+        yield
+    scene.cluster.network.heal()
+
+
+@fault(needs=Feature.NETWORK)
+def forgotten_connections(scene: Scene) -> Steps:
+    """The workload must make progress while the old connections are still dropped."""
+    scene.target = "all links"
+    with scene.counting(scene.cluster.network.affected_packets):
+        scene.cluster.network.forget_connections()
+        scene.workload.wait_for_progress(60)
+        yield
+    scene.cluster.network.heal()
+
+
 @fault(needs=Feature.NETWORK, overlaps=True)
 def packet_loss(scene: Scene) -> Steps:
     percent = scene.rng.choice([2, 5, 10])

@@ -1,10 +1,11 @@
 """Clients that write or commit one request after another, each in a thread, and note when a request succeeds."""
 
+import contextlib
 import importlib
 import itertools
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import confluent_kafka as kafka  # type: ignore
@@ -25,6 +26,19 @@ IMPATIENT = {
 GROUPS = ("a", "b", "c")
 
 Attempt = Callable[[], bool]
+_writes_large = threading.Event()
+
+
+@contextlib.contextmanager
+def large_records() -> Iterator[None]:
+    """Within the block, a record needs more than one packet."""
+    _writes_large.set()
+    yield
+    _writes_large.clear()
+
+
+def value() -> bytes:
+    return b"x" * (3000 if _writes_large.is_set() else 100)
 
 
 class Probe:
@@ -58,7 +72,7 @@ def kafka_writer(bootstrap: str, partition: int, settings: dict[str, int]) -> At
 
     def attempt() -> bool:
         errors: list[Any] = []
-        producer.produce(TOPIC, b"x" * 100, partition=partition, on_delivery=lambda error, _: errors.append(error))
+        producer.produce(TOPIC, value(), partition=partition, on_delivery=lambda error, _: errors.append(error))
         while not errors:
             producer.poll(1)
         return errors[0] is None
@@ -86,7 +100,7 @@ def native_writer(bootstrap: str, partition: int) -> Attempt:
     producer = native.Producer(bootstrap, "bench", TOPIC, lambda _, __, error: errors.append(error), None)
 
     def attempt() -> bool:
-        producer.send(0, "", partition, None, b"x" * 100)
+        producer.send(0, "", partition, None, value())
         while not errors:
             producer.poll(1)
         return errors.pop() is None

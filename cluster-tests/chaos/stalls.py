@@ -17,7 +17,7 @@ from pathlib import Path
 import stall_products as products
 from harness import Cluster, Failure, Feature, Node, Unavailable, sandbox, wait_for
 from harness.common import ROOT
-from stall_probes import TOPIC, Probe, start_probes
+from stall_probes import TOPIC, Probe, large_records, start_probes
 from workload import find_library
 
 PRODUCTS = ("Stele", "Kafka")
@@ -64,6 +64,25 @@ def isolate(scene: Scene) -> Steps:
 def isolate_controller(scene: Scene) -> Steps:
     """The controller is cut off from the other nodes"""
     scene.cluster.network.partition([scene.controller.id], [scene.a.id, scene.b.id])
+    yield
+
+
+def closed_port(scene: Scene) -> Steps:
+    """A node connects to the others, but nobody reaches its port"""
+    scene.cluster.network.close_port(scene.a.address)
+    yield
+
+
+def mtu(scene: Scene) -> Steps:
+    """A node's large packets to the other nodes are lost"""
+    scene.cluster.network.lose_large(scene.a.id)
+    with large_records():
+        yield
+
+
+def forgotten_connections(scene: Scene) -> Steps:
+    """A firewall forgets all connections between nodes"""
+    scene.cluster.network.forget_connections()
     yield
 
 
@@ -116,6 +135,7 @@ def by_name(*functions: Callable[[Scene], Steps]) -> dict[str, Callable[[Scene],
 
 
 USUAL = by_name(link, one_way_link, controller_link, isolate, isolate_controller, freeze, freeze_controller, slow_syncs)
+USUAL |= by_name(closed_port, mtu, forgotten_connections)
 FAULTS = USUAL | by_name(flap, busy)
 
 

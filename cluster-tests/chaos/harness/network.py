@@ -30,6 +30,9 @@ table ip chaos {
     chain lossy {
         type filter hook forward priority filter;
     }
+    chain firewall {
+        type filter hook postrouting priority filter;
+    }
     chain arriving {
         type filter hook prerouting priority mangle;
         ip saddr . ip daddr @blocked counter name dropped drop
@@ -148,8 +151,28 @@ class Network:
         """Drops that share of the packets between nodes, at random."""
         run("nft", f"add rule ip chaos lossy numgen random mod 100 < {percent} counter name dropped drop")
 
+    def lose_large(self, node: int, both_ways: bool = False) -> None:
+        """Drops the full-sized packets that the node sends to other nodes, as a wrong MTU does."""
+        for end in ["saddr", "daddr"] if both_ways else ["saddr"]:
+            run("nft", f"add rule ip chaos lossy ip {end} {host(node)} meta length > 1450 counter name dropped drop")
+
+    def close_port(self, address: str) -> None:
+        """Drops the packets of nodes and clients to a listener. Its node can still connect to the others."""
+        ip, port = address.split(":")
+        run("nft", f"add rule ip chaos firewall ip daddr {ip} tcp dport {port} counter name dropped drop")
+
+    def forget_connections(self) -> None:
+        """Drops the packets of every open connection between nodes, as a firewall that lost its state. New ones work."""
+        ends = []
+        for node in self._nodes:
+            sockets = run("nsenter", f"--net=/run/netns/node{node}", "ss", "-Htn4", "state", "established").stdout
+            ends += [" . ".join(line.replace(":", " ").split()[2:6]) for line in sockets.splitlines()]
+        match = f"ip saddr . tcp sport . ip daddr . tcp dport {{ {', '.join(ends)} }}"
+        run("nft", "-f", "-", stdin=f"add rule ip chaos lossy {match} counter name dropped drop")
+
     def heal(self) -> None:
-        run("nft", "flush set ip chaos blocked; flush set ip chaos delayed; flush chain ip chaos lossy")
+        run("nft", "flush set ip chaos blocked; flush set ip chaos delayed")
+        run("nft", "flush chain ip chaos lossy; flush chain ip chaos firewall")
 
     def close(self) -> None:
         """Removes the nodes' namespaces and the rules, so that another Network can be created."""
