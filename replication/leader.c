@@ -510,7 +510,8 @@ void stele_leader_step(struct stele_leader *leader, const struct stele_leader_ev
 bool stele_leader_is_stranded(const struct stele_leader *leader)
 {
     for (int32_t i = 0; i < leader->replicas.count && leader->standing == STELE_STANDING_ISOLATED; i++) {
-        if (leader->followers[i].status.is_silent && stele_leader_is_in_sync(leader, leader->replicas.ids[i])) {
+        const struct stele_node_status *status = &leader->followers[i].status;
+        if ((status->is_silent || status->is_unreachable) && stele_leader_is_in_sync(leader, leader->replicas.ids[i])) {
             return true;
         }
     }

@@ -247,7 +247,7 @@ void stele_leader_check(const struct stele_leader *leader);
 int32_t stele_leader_min_isr(const struct stele_leader *leader);
 
 /** Whether another node probably leads, and this one cannot learn it: it is deposed, or it is isolated and waits for a
- * silent follower. Writes with acks=all then get NOT_LEADER_OR_FOLLOWER, so that clients ask other nodes. */
+ * silent or unreachable follower. Writes with acks=all then get NOT_LEADER_OR_FOLLOWER, so that clients ask others. */
 bool stele_leader_is_stranded(const struct stele_leader *leader);
 
 /** Whether a produce may be appended. Errors: NOT_LEADER_OR_FOLLOWER, INVALID_REQUIRED_ACKS, NOT_ENOUGH_REPLICAS. */

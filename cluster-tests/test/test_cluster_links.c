@@ -243,6 +243,28 @@ static void test_a_leader_that_loses_large_packets_hands_over_to_its_only_follow
     end();
 }
 
+/* The new topic's records are too large for the old leader to fetch, so it does not learn of the handover. */
+static void test_a_leader_that_gets_no_large_packets_sends_writers_away(void **state)
+{
+    (void)state;
+    const struct stele_request create = {
+        .header.api = STELE_API_CREATE_TOPIC,
+        .body.create_topic = {.name = "wide", .partition_count = 40, .replication_factor = 1, .timeout_ms = 100}};
+    begin_with_default_lag(LED_BY_OTHER, 3, NULL);
+    lose_large(others[0], true);
+    sim_net_lose_large(&cluster.world, host_of(controller), host_of(others[0]), true);
+    (void)ask(&create);
+    assert_ok(put_sized(1, 1, 3000));
+    run_seconds(10);
+    assert_int_not_equal(partition()->leader_id, others[0]);
+    assert_int_equal(replica(others[0])->replica.role, STELE_REPLICA_LEADER);
+    assert_int_equal(put_to(&topic_id, others[0], -1, 1, 10), STELE_NOT_LEADER_OR_FOLLOWER);
+    lose_large(others[0], false);
+    sim_net_lose_large(&cluster.world, host_of(controller), host_of(others[0]), false);
+    cluster_nodes_until(&cluster, is_whole, "it is back");
+    end();
+}
+
 /* Neither node is to blame. */
 static void test_large_packets_lost_on_one_link_move_no_leader(void **state)
 {
@@ -376,6 +398,7 @@ int main(void)
         cmocka_unit_test(test_the_late_end_of_an_abandoned_connection_fences_no_node),
         cmocka_unit_test(test_a_node_that_accepts_no_connections_gets_no_new_partition),
         cmocka_unit_test(test_a_leader_that_loses_large_packets_hands_over_to_its_only_follower),
+        cmocka_unit_test(test_a_leader_that_gets_no_large_packets_sends_writers_away),
         cmocka_unit_test(test_large_packets_lost_on_one_link_move_no_leader),
         cmocka_unit_test(test_slow_followers_move_no_leader),
         cmocka_unit_test(test_a_throttled_follower_moves_no_leader),

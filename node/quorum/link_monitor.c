@@ -25,6 +25,7 @@ struct probed_link {
     struct stele_link_monitor *monitor;
     struct probe small, large; /* the large one is connected only while needs_large */
     bool needs_large;
+    bool has_greeted_large; /* its connection has opened since the last large response */
     int32_t node_id;
     int64_t node_epoch;
     int64_t contact_ms;
@@ -32,6 +33,7 @@ struct probed_link {
     int64_t returned_ms;     /* when its last silence ended; INT64_MIN: there was none */
     int64_t failing_from_ms; /* the last response that counts for invariant 4, moved on like quiet_from_ms */
     bool is_silent, is_unsteady, is_unreachable;
+    bool loses_large; /* it is unreachable, although connections to it open */
     /* From its last response. */
     int64_t responded_ms;
     struct stele_node_set unreached; /* a full set stands for all nodes */
@@ -105,6 +107,7 @@ static void take_response(const struct stele_link *from, const struct stele_hell
     if (hello->err != STELE_OK || hello->node_id != from->node_id)
         return;
     struct probe *probe = from == &link->small.link ? &link->small : &link->large;
+    link->has_greeted_large = link->needs_large && (link->has_greeted_large || probe == &link->large);
     link->responded_ms = now_of(link->monitor);
     note_contact(link, link->responded_ms);
     if (!link->needs_large || (link->is_silent && !link->is_unreachable))
@@ -256,13 +259,20 @@ static void judge_reach(struct probed_link *link, int64_t now_ms, int64_t limit_
     if (is_unreachable == link->is_unreachable)
         return;
     link->is_unreachable = is_unreachable;
+    link->loses_large = is_unreachable && !link->is_silent && link->has_greeted_large;
     link->monitor->changes++;
     if (is_unreachable && !link->is_silent)
         stele_trace(link->monitor->shard->env, STELE_TRACE_LINK_UNUSABLE, link->small.link.address,
-                    link->large.link.is_ready ? "large packets to or from it are lost: check the MTU of both nodes"
-                                              : "new connections to it fail: check its firewall and its advertised "
-                                                "address",
+                    link->loses_large ? "large packets to or from it are lost: check the MTU of both nodes"
+                                      : "new connections to it fail: check its firewall and its advertised "
+                                        "address",
                     link->node_id, 0, 0);
+}
+
+/* Without large packets, this node may not get the metadata that deposes it. */
+static bool is_missed(const struct probed_link *link)
+{
+    return link->is_silent || (link->loses_large && STELE_GUARD(1584));
 }
 
 static bool misses_a_broker(const struct stele_link_monitor *monitor)
@@ -270,7 +280,7 @@ static bool misses_a_broker(const struct stele_link_monitor *monitor)
     for (const struct stele_image_member *member = monitor->mlog->image.members; member != NULL;
          member = member->next) {
         const struct probed_link *link = find(monitor, member->node_id);
-        if (link != NULL && link->is_silent && !member->is_fenced &&
+        if (link != NULL && is_missed(link) && !member->is_fenced &&
             member->level_min != STELE_FEATURE_DEDICATED_CONTROLLER)
             return true;
     }
@@ -285,9 +295,9 @@ static bool is_isolated(const struct stele_link_monitor *monitor)
     int32_t reached = 0;
     for (int32_t i = 0; i < voters->count; i++) {
         const struct probed_link *link = find(monitor, voters->keys[i].node_id);
-        reached += link == NULL || !link->is_silent;
+        reached += link == NULL || !is_missed(link);
     }
-    return reached <= voters->count / 2 && (controller == NULL || controller->is_silent) && misses_a_broker(monitor);
+    return reached <= voters->count / 2 && (controller == NULL || is_missed(controller)) && misses_a_broker(monitor);
 }
 
 static enum stele_standing judge_standing(const struct stele_link_monitor *monitor)
