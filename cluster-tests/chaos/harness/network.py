@@ -105,7 +105,9 @@ class Network:
             run("nft", "-f", "-", stdin=RULES)
         except Failure as failure:
             raise Unavailable(f"needs nftables in the kernel: {failure}") from None
-        for name, value in {"ip_forward": 1, "conf/all/rp_filter": 0, "conf/default/rp_filter": 0}.items():
+        # With early demux, a packet for a client's socket would skip the delay line or be dropped on the way to it.
+        switches = {"ip_forward": 1, "ip_early_demux": 0, "conf/all/rp_filter": 0, "conf/default/rp_filter": 0}
+        for name, value in switches.items():
             Path("/proc/sys/net/ipv4", name).write_text(str(value))
 
     def attach(self, node: int) -> list[str]:
