@@ -114,7 +114,7 @@ def run(options: argparse.Namespace, out: Path) -> int:
 
     (out / "clients").mkdir(parents=True)
     workload = Workload(cluster, out / "clients", options.seed, options.rate, sorted(set(options.copiers)))
-    runner = Runner(cluster, workload, options.secure, has_bucket=not options.compose)
+    runner = Runner(cluster, workload, out / "clients", options.secure, has_bucket=not options.compose)
     events, now = workload.events, time.monotonic()
     events.append(history.Run(now, time.time(), options.seed, " ".join(sys.argv[1:]), options.faults))
     events += [Injection(now, now, None, name, "", "skipped", reason) for name, reason in skipped.items()]

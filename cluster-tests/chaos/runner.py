@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
+import newcomers
 import workers
 from faults import BUCKET_DIRECTORY, FAULTS, Scene
 from harness import Cluster, Failure, Node, Unavailable, wait_for
@@ -49,7 +50,10 @@ PATIENCE_S = 90  # for the clients, after the cluster is healthy
 
 
 class Runner:
-    def __init__(self, cluster: Cluster, workload: Workload, is_secure: bool, has_bucket: bool) -> None:
+    def __init__(
+        self, cluster: Cluster, workload: Workload, client_logs: Path, is_secure: bool, has_bucket: bool
+    ) -> None:
+        self._newcomers = newcomers.Newcomers(cluster, client_logs)
         self._cluster, self._workload, self._is_secure = cluster, workload, is_secure
         self._has_bucket = has_bucket
         self._events = workload.events
@@ -68,6 +72,7 @@ class Runner:
                 if self._has_bucket:
                     self._workload.wait_for_uploads()
         finally:
+            self._newcomers.close()
             self._workload.close()
         self._judge_exits()
         with self._reporting("unavailable"):
@@ -123,6 +128,7 @@ class Runner:
                 self._cluster.stele("cluster", "level", FEATURE_LEVEL)
         for topic in self._workload.topics[1:]:
             self._workload.create_topic(topic)
+        self._newcomers.create_topic()
         workers.create_group(self._cluster)
         for _ in range(MEMBERS):
             self._workload.start_worker()
@@ -145,6 +151,8 @@ class Runner:
         for name in self._workload.copiers.names:
             resources += [f"--topic={name}", f"--group={name}", f"--transactional-id={name}"]
         stele("acl", "add", "--allow", user, "--producer", "--consumer", *resources)
+        prefixes = [f"--topic={newcomers.TOPIC}", f"--group={newcomers.GROUP_PREFIX}", "--prefixed"]
+        stele("acl", "add", "--allow", user, "--producer", "--consumer", *prefixes)
         stele("quota", "set", "--user", user, "--produce", "10MiB", "--consume", "10MiB")
         for node in self._cluster.nodes:
             wait_for(f"the user at {node}", lambda: self._cluster.json("quota", "list", via=node.address)["quotas"])
@@ -184,7 +192,10 @@ class Runner:
                     active.enter_context(FAULTS[name].inject(scene))
                 except Unavailable as reason:
                     skipped[name] = str(reason)
+            self._newcomers.start(self._workload.client_properties)
             time.sleep(step.hold)
+            if newcomers.replicas_run({name: scene.detail for name, scene in scenes.items()}):
+                self._newcomers.wait(PATIENCE_S, f"during {step.fault}")
 
     @contextlib.contextmanager
     def _recording(self, describe: Callable[[float, float], list[Injection]]) -> Iterator[None]:
@@ -201,6 +212,7 @@ class Runner:
             self._judge_exits()
             self._cluster.start()
             self._workload.wait_for_progress(PATIENCE_S)
+            self._newcomers.wait(PATIENCE_S, "after the fault")
             self._judge_exits()
             if exited := self._workload.exited_clients():
                 raise Failure(", ".join(exited))
