@@ -130,9 +130,9 @@ def an_isolated_leader_sends_idle_consumers_on(cluster):
     wait_for("a reset", lambda: fetch_in_session(in_session, session, next(epochs))[1] == FETCH_SESSION_ID_NOT_FOUND)
     assert fetch_in_session(in_session, 0, 0)[1] == NOT_LEADER_OR_FOLLOWER
     producer = wait_for("a new connection", lambda: greeted(old.address))
-    send(producer, 22, 0, struct.pack(">hi", -1, 60000))  # InitProducerId: after an error it would ask this node again
-    with contextlib.suppress(ConnectionError):
-        assert producer.recv(1) == b""
+    send(producer, 22, 0, struct.pack(">hi", -1, 60000))  # InitProducerId: the node holds a block of ids
+    error, producer_id = struct.unpack_from(">hq", read_answer(producer)[-12:])
+    assert error == 0 and producer_id >= 0
     for node in cluster.others(old):
         node.resume()
 
