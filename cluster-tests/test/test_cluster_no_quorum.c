@@ -14,6 +14,7 @@ static struct sim_client sim;
 static struct cluster_kafka kafka;
 static struct stele_arena arena;
 static int32_t survivor;
+static struct stele_uuid wide_id;
 static char near_keys[2][KEY_BYTES], far_keys[2][KEY_BYTES]; /* by key type: coordinated by the survivor, or not */
 static void (*running)(void);
 
@@ -40,19 +41,34 @@ static void choose_key(int type, bool is_near, char out_key[KEY_BYTES])
     while ((coordinator_of(type, out_key) == survivor) != is_near);
 }
 
+/* The survivor leads it, and both other nodes follow. */
+static void create_wide_topic(void)
+{
+    const int32_t replicas[] = {survivor, controller, others[1]};
+    const struct stele_assigned_partition assigned = {.replicas = replicas, .replica_count = CLUSTER_NODES};
+    const struct stele_request request = {.header.api = STELE_API_CREATE_TOPIC,
+                                          .body.create_topic = {.name = "wide",
+                                                                .partition_count = 1,
+                                                                .replication_factor = -1,
+                                                                .timeout_ms = WAIT_MS,
+                                                                .assignments = &assigned,
+                                                                .assignment_count = 1}};
+    const struct stele_create_topic_response *created = &ask(&request)->body.create_topic;
+    assert_ok(created->err);
+    wide_id = created->topic_id;
+}
+
 static void begin_cluster(void)
 {
-    const struct stele_request wide = {
-        .header.api = STELE_API_CREATE_TOPIC,
-        .body.create_topic = {.name = "wide", .partition_count = 1, .replication_factor = 3, .timeout_ms = WAIT_MS}};
     begin_nodes(1, "group.initial.rebalance.delay.ms", "0");
+    cluster_nodes_set(&cluster, "replica.lag.time.max.ms", "30000");
     cluster_nodes_set(&cluster, "offsets.topic.num.partitions", "3");
     cluster_nodes_set(&cluster, "offsets.topic.replication.factor", "1");
     cluster_nodes_set(&cluster, "transaction.state.log.num.partitions", "3");
     cluster_nodes_set(&cluster, "transaction.state.log.replication.factor", "1");
     begin_topic((const int[]){1}, 1, NULL);
     survivor = others[0];
-    assert_ok(ask(&wide)->body.create_topic.err);
+    create_wide_topic();
     assert_ok(put(-1, RECORDS));
     for (int type = GROUP; type <= TRANSACTION; type++) {
         choose_key(type, true, near_keys[type]);
@@ -194,6 +210,41 @@ static void test_a_node_that_cannot_store_metadata_sends_clients_elsewhere(void 
     run_and_end(fill_the_disk_and_free_it);
 }
 
+static void lose_large_packets(bool is_on)
+{
+    const int host = sim_net_host(&cluster.world, cluster.nodes[survivor - 1].process.name);
+    for (int i = 0; i < CLUSTER_NODES; i++) {
+        const int other = sim_net_host(&cluster.world, cluster.nodes[i].process.name);
+        if (other != host) {
+            sim_net_lose_large(&cluster.world, host, other, is_on);
+            sim_net_lose_large(&cluster.world, other, host, is_on);
+        }
+    }
+}
+
+static void ask_behind_a_black_hole(void)
+{
+    connect_and_wait();
+    assert_true(gets_metadata("t"));
+    assert_false(gets_metadata("wide"));
+    lose_large_packets(false);
+}
+
+/* The node cannot fetch the records of the new topic, so its metadata stays as it is. */
+static void test_a_node_that_gets_no_large_packets_sends_clients_elsewhere(void **state)
+{
+    const struct stele_request create = {
+        .header.api = STELE_API_CREATE_TOPIC,
+        .body.create_topic = {.name = "large", .partition_count = 40, .replication_factor = 1, .timeout_ms = 100}};
+    (void)state;
+    begin_cluster();
+    lose_large_packets(true);
+    (void)ask(&create);
+    assert_ok(put_to(&wide_id, survivor, 1, 1, 3000));
+    cluster_nodes_run(&cluster, 20 * (int64_t)SECOND_US);
+    run_and_end(ask_behind_a_black_hole);
+}
+
 TEST(a_classic_group_forms)
 {
     struct kafka_join_group_request_protocols protocol = {.name = "range"};
@@ -291,6 +342,7 @@ int main(void)
         cmocka_unit_test(test_kafka_clients_find_what_runs),
         cmocka_unit_test(test_kafka_clients_ask_elsewhere_for_what_may_have_moved),
         cmocka_unit_test(test_a_node_that_cannot_store_metadata_sends_clients_elsewhere),
+        cmocka_unit_test(test_a_node_that_gets_no_large_packets_sends_clients_elsewhere),
         cmocka_unit_test(test_a_classic_group_forms),
         cmocka_unit_test(test_kafka_producers_get_ids_until_none_is_left),
         cmocka_unit_test(test_an_idempotent_producer_writes),

@@ -1,5 +1,6 @@
 #include "node/kafka/kafka_deposed.h"
 
+#include "base/guard.h"
 #include "node/core/context.h"
 #include "node/kafka/kafka_history.h"
 #include "node/metadata/metadata_view.h"
@@ -35,13 +36,19 @@ bool stele_kafka_should_send_consumer_away(struct stele_session *session, bool h
     return is_due;
 }
 
+bool stele_kafka_reaches_node(const struct stele_shard *shard, int32_t node_id)
+{
+    const struct stele_known_node *known = stele_nodes_find(shard->nodes, node_id);
+    return known == NULL || !(known->status.is_silent || (known->status.is_unreachable && STELE_GUARD(1541)));
+}
+
 bool stele_kafka_misses_isr_member(struct stele_shard *shard, const struct stele_uuid *topic_id, int32_t partition)
 {
     const struct stele_metadata_topic *topic = stele_metadata_view_topic_of(stele_shard_view(shard), topic_id);
     if (topic == NULL || partition < 0 || (size_t)partition >= topic->partition_count)
         return false;
     for (size_t i = 0; i < topic->partitions[partition].isr_count; i++) {
-        if (stele_nodes_is_silent(shard->nodes, topic->partitions[partition].isr[i]))
+        if (!stele_kafka_reaches_node(shard, topic->partitions[partition].isr[i]))
             return true;
     }
     return false;

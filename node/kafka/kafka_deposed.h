@@ -19,6 +19,8 @@ void stele_kafka_wait_for_deposal(struct kafka_call *kafka, void (*respond)(stru
  * read records before the isolation. Otherwise true for every second one, and for the next after an incremental one:
  * the rest of the cluster may be down, and a tool must still find the end of the log. */
 bool stele_kafka_should_send_consumer_away(struct stele_session *session, bool has_records, bool is_incremental);
+/** False if that node is silent, or takes no new connections or no large packets. */
+bool stele_kafka_reaches_node(const struct stele_shard *shard, int32_t node_id);
 /** Whether this node does not reach a member of the partition's ISR. */
 bool stele_kafka_misses_isr_member(struct stele_shard *shard, const struct stele_uuid *topic_id, int32_t partition);
 

@@ -3,6 +3,7 @@
 #include "base/guard.h"
 #include "coordinator/groups.h"
 #include "node/coordinator/internal_topic.h"
+#include "node/kafka/kafka_deposed.h"
 #include "node/kafka/kafka_groups.h"
 #include "node/metadata/metadata_view.h"
 
@@ -14,7 +15,7 @@ enum {
 static bool may_have_moved(const struct stele_shard *shard, const struct stele_metadata_partition *partition)
 {
     for (size_t i = 0; i < partition->isr_count; i++) {
-        if (stele_nodes_is_silent(shard->nodes, partition->isr[i]) && STELE_GUARD(1531))
+        if (!stele_kafka_reaches_node(shard, partition->isr[i]) && STELE_GUARD(1531))
             return true;
     }
     return partition->leader_id == STELE_NO_NODE;
@@ -34,7 +35,8 @@ static bool reaches_another_node(const struct stele_shard *shard)
 {
     for (int i = 0; i < shard->nodes->count; i++) {
         const struct stele_node_status *status = &shard->nodes->items[i].status;
-        if (status->node_id != shard->node->node_id && status->is_active && !status->is_silent)
+        if (status->node_id != shard->node->node_id && status->is_active &&
+            stele_kafka_reaches_node(shard, status->node_id))
             return true;
     }
     return false;

@@ -6,7 +6,8 @@
  *    sends every such request elsewhere.
  *  - An isolated node cannot tell whether the silent nodes run. A partition whose whole ISR it reaches works here, and
  *    the silent nodes can have no clean successor for it, so the node answers for that partition. It sends a request
- *    elsewhere if any partition in the response has no leader or a silent ISR member, or if a topic is unknown.
+ *    elsewhere if the response has an unknown topic, or a partition without a leader or with an ISR member that
+ *    it does not reach.
  * A new connection always gets metadata, because its client may know no other node. If that metadata may be outdated,
  * the connection is closed once it is idle. */
 #ifndef STELE_NODE_KAFKA_KAFKA_ELSEWHERE_H
