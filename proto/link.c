@@ -481,6 +481,7 @@ static void on_received(void *arg, size_t count)
     struct stele_link *link = arg;
     struct stele_frame_header header;
     note_activity(link);
+    link->heard_ms = link->active_ms;
     if (link->incoming != NULL) {
         struct stele_call *call = first_call(link);
         if (call != NULL && call->is_sent && call->may_trickle)
@@ -735,6 +736,14 @@ void stele_link_drop(struct stele_link *link)
 {
     if (link->conn != NULL)
         drop_link(link, STELE_CANCELLED);
+}
+
+void stele_link_expire(struct stele_link *link, int64_t since_ms)
+{
+    if (!link->is_ready || link->failure != STELE_OK || link->heard_ms >= since_ms)
+        return;
+    link->failure = STELE_REQUEST_TIMED_OUT;
+    schedule(link);
 }
 
 void stele_link_tick(struct stele_link *link, int64_t now_ms)

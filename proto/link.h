@@ -127,7 +127,7 @@ struct stele_link {
     bool is_ready;                     /* hello was answered, */
     bool is_unserved[STELE_API_COUNT]; /* and these APIs, in the order of api.def, are not served */
     bool may_refuse;                   /* one of the calls may be of another: looked for by the next tick */
-    enum stele_err failure;            /* of a send; the next tick ends the connection */
+    enum stele_err failure;            /* of a send, or see stele_link_expire; the next tick ends the connection */
     int64_t set_up_ms;                 /* when a connection that is not ready is given up */
     struct stele_backoff backoff;      /* no new connection before; reset by a hello that succeeds */
     char address[STELE_ADDRESS_BYTES]; /* of the connection */
@@ -139,7 +139,8 @@ struct stele_link {
     struct stele_list calls;           /* sent ones first, in order; then those that wait */
     int64_t due_ms;                    /* no call's deadline is sooner */
     int64_t active_ms;                 /* when bytes last came, or the link ceased to be idle */
-    uint64_t active_waits;             /* the group's `waits` then */
+    int64_t heard_ms;                  /* when bytes last came */
+    uint64_t active_waits;             /* the group's `waits` at active_ms */
     struct stele_link_scout *scout;    /* NULL: none */
     int64_t scout_ms;                  /* when the next scout of this connection attempt starts */
     int32_t scout_count;               /* how many it has had */
@@ -183,6 +184,9 @@ void stele_link_set_deadline(struct stele_link *link, struct stele_call *call, i
 void stele_link_cancel(struct stele_link *link, struct stele_call *call);
 /** Ends the connection, if there is one: calls that were sent fail with CLOSED. */
 void stele_link_drop(struct stele_link *link);
+/** If the link is ready and nothing has come since `since_ms`, the next tick ends the connection, and calls that were
+ * sent fail with REQUEST_TIMED_OUT. Further calls wait for the next connection. No callback runs inside. */
+void stele_link_expire(struct stele_link *link, int64_t since_ms);
 /** Does what is due: connects, gives up what is late. */
 void stele_link_tick(struct stele_link *link, int64_t now_ms);
 /** When tick has something to do; INT64_MAX: never. */

@@ -364,6 +364,25 @@ static void test_an_acl_range_is_not_forwarded_below_its_level(void **state)
     cluster_nodes_deinit(&nodes);
 }
 
+/* A firewall forgets the idle connection to the controller, and that of the probes. */
+static void test_a_change_avoids_a_forgotten_connection(void **state)
+{
+    (void)state;
+    begin(1);
+    const int32_t leader = cluster_nodes_leader(&nodes), asked = other_than(leader);
+    const struct stele_request request = alter("300000");
+    assert_ok(cluster_nodes_ask(&nodes, asked, &request)->body.alter_settings.err);
+    const int from = nodes.nodes[asked - 1].nets[0].host, to = nodes.nodes[leader - 1].nets[0].host;
+    int count = 0;
+    while (sim_net_silence(&nodes.world, from, to, 0, false))
+        count++;
+    assert_true(count > 0);
+    cluster_nodes_run(&nodes, 5 * SECOND_US);
+    assert_int_equal(cluster_nodes_leader(&nodes), leader);
+    assert_ok(cluster_nodes_ask(&nodes, asked, &request)->body.alter_settings.err);
+    cluster_nodes_deinit(&nodes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -377,6 +396,7 @@ int main(void)
         cmocka_unit_test(test_no_memory),
         cmocka_unit_test(test_producer_ids),
         cmocka_unit_test(test_leader_freezes),
+        cmocka_unit_test(test_a_change_avoids_a_forgotten_connection),
         cmocka_unit_test(test_an_acl_range_is_not_forwarded_below_its_level),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,7 @@
 #include "node/broker/forward.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/core/context.h"
 #include "node/core/route.h"
 
@@ -11,6 +12,7 @@ enum {
     GRACE_MS = 500,  /* the controller answers at the time-out; that has a way to go */
     REFUSED_MS = 50, /* until the next try */
     APPLY_MS = 5000, /* for the image to hold what was done */
+    CHECK_MS = 200,  /* between two checks of a connection on which a request waits */
     STOP_MS = 1000
 };
 
@@ -193,6 +195,13 @@ static void take_back(struct stele_forward *forward, int32_t leader_id)
     }
 }
 
+/* Also idle ones, so that no change is sent on a dead connection, and ends with an unknown outcome. */
+static void check_links(struct stele_forward *forward)
+{
+    for (int i = 0; i < STELE_FORWARD_LINKS && STELE_GUARD(1559); i++)
+        stele_peer_link_check(&forward->links[i].link);
+}
+
 static void finish_applied(struct stele_forward *forward, int64_t now_ms)
 {
     struct stele_list *at = forward->applying.next;
@@ -242,6 +251,10 @@ static void arm(struct stele_forward *forward)
             deadline_ms =
                 stele_min_i64(deadline_ms, STELE_CONTAINER_OF(at, struct stele_forward_ask, link)->deadline_ms);
     }
+    for (int i = 0; i < STELE_FORWARD_LINKS; i++) {
+        if (forward->links[i].ask != NULL)
+            deadline_ms = stele_min_i64(deadline_ms, now_ms_of(forward) + CHECK_MS);
+    }
     if (deadline_ms == INT64_MAX)
         stele_timer_cancel(forward->active->shard->wheel, &forward->timer);
     else
@@ -257,6 +270,7 @@ void stele_forward_look(struct stele_forward *forward)
     finish_applied(forward, now_ms);
     take_back(forward, leader_of(forward));
     finish_late(forward, now_ms);
+    check_links(forward);
     send_waiting(forward, now_ms);
     forward->is_looking = false;
     arm(forward);

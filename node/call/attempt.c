@@ -110,6 +110,7 @@ enum stele_err stele_attempt_begin(struct stele_routed_call *call, int32_t via_i
     if (attempt == NULL)
         return STELE_NO_MEMORY;
     *attempt = (struct stele_attempt){.call.done = ended, .connection = connection, .done = done, .arg = call};
+    stele_peer_link_check(&connection->link);
     call->request.header.is_relayed = via_id != call->node_id;
     call->request.header.relay_node_id = call->node_id;
     const enum stele_err err = stele_link_call(&connection->link, &attempt->call, &call->request, call->records);
@@ -137,6 +138,12 @@ void stele_attempt_abandon(struct stele_attempt *attempt)
         return;
     stele_link_cancel(&attempt->connection->link, &attempt->call);
     ended(&attempt->call, STELE_CANCELLED, NULL);
+}
+
+void stele_attempt_check(struct stele_attempt *attempt)
+{
+    if (attempt != NULL)
+        stele_peer_link_check(&attempt->connection->link);
 }
 
 int64_t stele_attempt_silence_ms(const struct stele_attempt *attempt)

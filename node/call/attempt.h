@@ -15,6 +15,8 @@ STELE_MUST_CHECK enum stele_err stele_attempt_begin(struct stele_routed_call *ca
                                                     stele_attempt_done *done, struct stele_attempt **out_attempt);
 /** `done` is not called. The connection stays open for the other attempts. NULL is fine. */
 void stele_attempt_abandon(struct stele_attempt *attempt);
+/** stele_peer_link_check for an attempt that waits. NULL is fine. */
+void stele_attempt_check(struct stele_attempt *attempt);
 /** For how long the attempt's node has owed this or earlier attempts a response, and has sent none. */
 int64_t stele_attempt_silence_ms(const struct stele_attempt *attempt);
 

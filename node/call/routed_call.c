@@ -221,6 +221,8 @@ static void advance(struct stele_routed_call *call)
     }
     if (call->direct != NULL)
         relay_if_silent(call);
+    stele_attempt_check(call->direct);
+    stele_attempt_check(call->relayed);
     poll_soon(call);
 }
 

@@ -1,5 +1,6 @@
 #include "node/core/peer_client.h"
 
+#include "base/guard.h"
 #include "node/core/context.h"
 
 #include <stdio.h>
@@ -54,10 +55,15 @@ struct stele_link_group *stele_peer_lane(struct stele_shard *shard, enum stele_p
     return group;
 }
 
+/* NULL: the link's node is not known. */
+static const struct stele_known_node *node_of(const struct stele_link *link)
+{
+    return stele_nodes_find(STELE_CONTAINER_OF(link->group, struct stele_lane, group)->shard->nodes, link->node_id);
+}
+
 static void known_address(struct stele_link *link, char out_address[STELE_ADDRESS_BYTES])
 {
-    const struct stele_shard *shard = STELE_CONTAINER_OF(link->group, struct stele_lane, group)->shard;
-    const struct stele_known_node *known = stele_nodes_find(shard->nodes, link->node_id);
+    const struct stele_known_node *known = node_of(link);
     (void)snprintf(out_address, STELE_ADDRESS_BYTES, "%s", known != NULL ? known->peer_address : "");
 }
 
@@ -67,6 +73,13 @@ void stele_peer_link_init(struct stele_link *link, struct stele_shard *shard, en
     stele_link_init(link, stele_peer_lane(shard, lane));
     link->node_id = node_id;
     link->next_address = known_address;
+}
+
+void stele_peer_link_check(struct stele_link *link)
+{
+    const struct stele_known_node *known = node_of(link);
+    if (known != NULL && STELE_GUARD(1558))
+        stele_link_expire(link, known->stale_ms);
 }
 
 void stele_peer_client_abandon(struct stele_shard *shard)

@@ -40,6 +40,10 @@ struct stele_link_group *stele_peer_lane(struct stele_shard *shard, enum stele_p
  * caller ends it with stele_link_close or stele_link_abandon. */
 void stele_peer_link_init(struct stele_link *link, struct stele_shard *shard, enum stele_peer_lane lane,
                           int32_t node_id);
+/** Has the link's connection replaced if it has been silent since a probe of its node was lost: a firewall forgets all
+ * connections at once, and each would otherwise cost a request its timeout. Call it before a request is sent, and while
+ * one waits. Not for STELE_LANE_QUORUM, where a close means that the node has exited. No callback runs inside. */
+void stele_peer_link_check(struct stele_link *link);
 /** When the node is freed, before any link ends: the connections went with the net. */
 void stele_peer_client_abandon(struct stele_shard *shard);
 /** After the last link has ended. */

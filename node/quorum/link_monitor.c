@@ -32,6 +32,7 @@ struct probed_link {
     int64_t quiet_from_ms;   /* contact_ms, plus the time since then in which this shard did not run */
     int64_t returned_ms;     /* when its last silence ended; INT64_MIN: there was none */
     int64_t failing_from_ms; /* the last response that counts for invariant 4, moved on like quiet_from_ms */
+    int64_t stale_ms;        /* invariant 7; 0: no probe was lost */
     bool is_silent, is_unsteady, is_unreachable;
     bool loses_large; /* it is unreachable, although connections to it open */
     /* From its last response. */
@@ -128,6 +129,12 @@ static void small_done(struct stele_call *call, enum stele_err err, const struct
     link->small.is_in_flight = false;
     if (err == STELE_OK)
         take_response(&link->small.link, &answer->response->body.hello);
+    if (err != STELE_REQUEST_TIMED_OUT || !call->is_sent)
+        return;
+    const int64_t now_ms = now_of(link->monitor);
+    link->stale_ms = now_ms - link->small.link.group->request_timeout_ms / 2; /* after the fault has begun */
+    link->monitor->changes++;
+    check_at(link->monitor, now_ms);
 }
 
 /* A node of release 0.6 passes with a small response. */
@@ -385,6 +392,12 @@ void stele_link_monitor_describe(const struct stele_link_monitor *monitor, struc
     status->is_unreachable = is_known && link->is_unreachable;
     status->is_unsteady = is_known && link->is_unsteady;
     status->standing = status->node_id == monitor->shard->node->node_id ? monitor->standing : STELE_STANDING_CONNECTED;
+}
+
+int64_t stele_link_monitor_stale_ms(const struct stele_link_monitor *monitor, int32_t node_id)
+{
+    const struct probed_link *link = find(monitor, node_id);
+    return link != NULL ? link->stale_ms : 0;
 }
 
 int64_t stele_link_monitor_contact_ms(const struct stele_link_monitor *monitor, int32_t node_id)

@@ -14,6 +14,8 @@
  *     unreachable if replication stops because it loses large packets or accepts no connections, and not if the cause
  *     is a slow disk, a throttle or load.
  *  6. A new broker epoch starts without a history.
+ *  7. When a probe gets no response on an open connection, the other connections to that node that were silent
+ *     meanwhile are stale, and stele_peer_link_check replaces them.
  * Everything here runs on the control shard. The data shards get the result with the node list (node/core/nodes.h). */
 #ifndef STELE_NODE_QUORUM_LINK_MONITOR_H
 #define STELE_NODE_QUORUM_LINK_MONITOR_H
@@ -46,6 +48,8 @@ void stele_link_monitor_check(struct stele_link_monitor *monitor);
 int64_t stele_link_monitor_limit_ms(const struct stele_link_monitor *monitor);
 /** Sets the link fields of a status that has its node id and broker epoch. */
 void stele_link_monitor_describe(const struct stele_link_monitor *monitor, struct stele_node_status *status);
+/** For `stale_ms` of node/core/nodes.h. */
+int64_t stele_link_monitor_stale_ms(const struct stele_link_monitor *monitor, int32_t node_id);
 /** The monotonic time of the last contact. INT64_MAX: the node is this one, or is not probed. */
 int64_t stele_link_monitor_contact_ms(const struct stele_link_monitor *monitor, int32_t node_id);
 /** Whether `from_id` was in contact within the last second, and did not then report `to_id` as silent. */

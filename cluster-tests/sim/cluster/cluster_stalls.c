@@ -412,6 +412,18 @@ static void silence_connections(struct cluster_stalls *stalls)
     hold_and_heal(stalls, BOUND_MS, 5000);
 }
 
+static void forget_connections(struct cluster_stalls *stalls)
+{
+    work(stalls, draw(stalls, 2000, 3000));
+    for (int a = 0; a < stalls->run->node_count; a++) {
+        for (int b = 0; b < a; b++) {
+            while (sim_net_silence(&stalls->run->world, a, b, 0, false)) {
+            }
+        }
+    }
+    hold_and_heal(stalls, BOUND_MS, 5000);
+}
+
 /* A partition without a replica on the controller. */
 static int partition_apart(struct cluster_stalls *stalls)
 {
@@ -604,6 +616,7 @@ static const struct {
     {"mtu-both-ways", mtu_both_ways},
     {"mtu-controller", mtu_controller},
     {"overload", overload},
+    {"forgotten-connections", forget_connections},
 };
 
 const char *cluster_stall_name(int bit)
