@@ -115,6 +115,7 @@ void stele_controller_deinit(struct stele_controller *control)
     /* A cancelled call fails the others on its connection. A failed heartbeat must not go on with a stop. */
     if (STELE_GUARD(1385))
         control->broker.life.is_begun = false;
+    stele_timer_cancel(control->shard->wheel, &control->ready_timer);
     stele_visit_deinit(&control->stop_visit);
     stele_broker_deinit(&control->broker);
     stele_growth_end(&control->growth);

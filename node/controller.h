@@ -14,7 +14,7 @@
 struct stele_controller {
     struct stele_node_context *node;
     struct stele_shard *shard;
-    bool wants_stop; /* stop came while starting */
+    bool wants_stop; /* stop came before `ready` */
     bool is_leaving; /* stop came; it serves on until the cluster lets it go */
     struct stele_metadata_log mlog;
     struct stele_formation formation;
@@ -42,6 +42,9 @@ struct stele_controller {
     struct stele_recovery_report report;
     bool is_formatted; /* the image was complete once */
     bool is_joining;   /* it waits for other nodes, and no job of the start is under way */
+    bool has_reported_ready;
+    struct stele_task ready_task;   /* the only voter has elected the leaders of its partitions */
+    struct stele_timer ready_timer; /* gives up waiting for that */
     bool has_told_stop, has_waited;
     int32_t traced_epoch;
 
@@ -57,7 +60,7 @@ STELE_MUST_CHECK enum stele_err stele_controller_init(struct stele_controller *c
 void stele_controller_deinit(struct stele_controller *control);
 void stele_controller_start(struct stele_controller *control);
 void stele_controller_stop(struct stele_controller *control);
-/** The cluster has let this node go, or there is none: goes on with stopping. */
+/** The cluster has let this node go: goes on with stopping. */
 void stele_controller_left(struct stele_broker *broker);
 /** Goes on with stopping when nothing is in its way any more. */
 void stele_controller_check_stopped(struct stele_controller *control);

@@ -29,6 +29,7 @@ static void start_failed(struct stele_controller *control, enum stele_err err)
     if (control->error.text[0] == 0)
         (void)stele_error_set(&control->error, err, "the node cannot start: %s", stele_err_text(err));
     control->error.err = err;
+    control->is_joining = false;
     control->node->phase = STELE_PHASE_FAILED;
     node->options.ready(node->options.arg, err, &control->error);
 }
@@ -39,6 +40,50 @@ static void look_at_services(struct stele_controller *control)
     stele_mirror_pollers_look(&control->services.mirror_pollers);
     stele_mirror_actions_look(&control->services.mirror_actions);
     stele_snapshot_uploader_look(&control->services.snapshot_uploader);
+}
+
+enum { ELECTIONS_WAIT_MS = 2000 };
+
+/* The only voter depends on no other node, so it reports that it is ready when its partitions have their leaders. */
+static bool awaits_own_elections(const struct stele_controller *control)
+{
+    const struct stele_image_member *self = stele_image_member_of(&control->mlog.image, control->node->node_id);
+    const bool is_online = stele_life_is_known(&control->broker.life) && !self->is_fenced;
+    const bool is_electing = control->mlog.image.tally.leaderless > 0 &&
+                             (control->active_nodes.wants_settling || control->active_nodes.is_settling);
+    return stele_quorum_voters(&control->mlog.quorum)->count == 1 && stele_quorum_is_voter(&control->mlog.quorum) &&
+           (!is_online || is_electing) && STELE_GUARD(1512);
+}
+
+static void report_ready(struct stele_controller *control)
+{
+    if (control->has_reported_ready)
+        return;
+    control->has_reported_ready = true;
+    stele_timer_cancel(control->shard->wheel, &control->ready_timer);
+    control->node->options.ready(control->node->options.arg, STELE_OK, NULL);
+    if (control->wants_stop)
+        stele_controller_stop(control);
+}
+
+static void elections_ended(struct stele_task *task)
+{
+    report_ready(STELE_CONTAINER_OF(task, struct stele_controller, ready_task));
+}
+
+static void elections_overdue(struct stele_timer *timer)
+{
+    report_ready(STELE_CONTAINER_OF(timer, struct stele_controller, ready_timer));
+}
+
+/* The task runs after the one that gives the partitions their states. */
+static void check_elections(struct stele_controller *control)
+{
+    struct stele_env *env = control->shard->env;
+    if (control->has_reported_ready || control->ready_task.run != NULL || awaits_own_elections(control))
+        return;
+    control->ready_task.run = elections_ended;
+    env->ops->post(env, &control->ready_task);
 }
 
 /* Step 5: everything that could be opened is open. */
@@ -63,9 +108,11 @@ static void serve(struct stele_controller *control)
     stele_moves_resume(&control->broker);
     stele_purger_look(&control->purger);
     look_at_services(control);
-    node->options.ready(node->options.arg, STELE_OK, NULL);
-    if (control->wants_stop)
-        stele_controller_stop(control);
+    if (awaits_own_elections(control))
+        stele_shard_arm(control->shard, &control->ready_timer,
+                        stele_env_mono_ms(control->shard->env) + ELECTIONS_WAIT_MS);
+    else
+        report_ready(control);
 }
 
 static void partitions_opened(struct stele_broker *broker, enum stele_err err)
@@ -164,6 +211,13 @@ static bool draw_ids(struct stele_controller *control, struct stele_uuid *out_di
     return true;
 }
 
+static void open_links(struct stele_controller *control)
+{
+    stele_peers_init(&control->peers, control->shard, &control->mlog, &control->formation.file.peers);
+    stele_isr_wishes_begin(&control->broker.wishes, &control->broker);
+    stele_forward_open(&control->forward, &control->active);
+}
+
 static void join_quorum(struct stele_controller *control)
 {
     const char *cluster_id = control->mlog.image.cluster_id;
@@ -175,7 +229,7 @@ static void join_quorum(struct stele_controller *control)
     if (stele_uuid_parse(cluster_id, strlen(cluster_id), &start.cluster_id) != STELE_OK)
         start.cluster_id = (struct stele_uuid){.bytes = {0}}; /* an id that is no uuid names no cluster */
     control->mlog.new_cluster_id = control->node->cluster_id;
-    stele_isr_wishes_begin(&control->broker.wishes, &control->broker);
+    open_links(control);
     stele_metadata_log_run(&control->mlog, &control->begin, &start);
 }
 
@@ -195,6 +249,7 @@ static void take_part(struct stele_controller *control)
         control->begin.history[control->begin.history_count++] =
             (struct stele_voters_at){.offset = -1, .voters = file->voters};
     control->mlog.new_cluster_id = control->node->cluster_id;
+    control->mlog.may_have_grown = file->voters.count == 0;
     stele_metadata_log_run(&control->mlog, &control->begin, &start);
 }
 
@@ -220,7 +275,6 @@ static void growth_refused(struct stele_growth *growth, const struct stele_error
 {
     struct stele_controller *control = STELE_CONTAINER_OF(growth, struct stele_controller, growth);
     control->error = *error;
-    control->is_joining = false;
     start_failed(control, error->err);
 }
 
@@ -315,10 +369,8 @@ static void join_cluster(struct stele_controller *control)
         start_failed(control, err);
         return;
     }
-    node->is_clustered = true;
-    stele_peers_init(&control->peers, control->shard, &control->mlog, &control->formation.file.peers);
-    stele_isr_wishes_begin(&control->broker.wishes, &control->broker);
-    stele_forward_open(&control->forward, &control->active);
+    node->has_peers = true;
+    open_links(control);
     control->peers.changed = peer_changed;
     control->peers.group->greeted = peer_greeted;
     if (node->options.open != NULL)
@@ -335,8 +387,7 @@ static void join_cluster(struct stele_controller *control)
 static void trace_leader(struct stele_controller *control)
 {
     const struct stele_election_state *election = &control->mlog.quorum.election;
-    if (!control->mlog.is_running || !control->node->is_clustered || election->leader_id == STELE_NO_NODE ||
-        control->traced_epoch == election->epoch)
+    if (!control->mlog.is_running || election->leader_id == STELE_NO_NODE || control->traced_epoch == election->epoch)
         return;
     control->traced_epoch = election->epoch;
     stele_trace(control->shard->env, STELE_TRACE_QUORUM_LEADER, STELE_METADATA_TOPIC_NAME, NULL, election->leader_id,
@@ -360,6 +411,7 @@ void stele_controller_metadata_changed(struct stele_controller *control)
         stele_broker_take_new_settings(&control->broker);
         stele_link_monitor_check(&control->broker.links);
         stele_reconcile_stir(&control->broker.reconcile);
+        check_elections(control);
     }
     stele_purger_look(&control->purger);
     look_at_services(control);
@@ -542,7 +594,7 @@ static void stop_taken(struct stele_quorum_input *input, const struct stele_quor
 static void resign(struct stele_controller *control)
 {
     control->has_told_stop = true;
-    if (!control->node->is_clustered || !control->mlog.is_running)
+    if (!control->mlog.is_running)
         return;
     control->has_told_stop = false;
     control->stop_input = (struct stele_quorum_input){.event = {.kind = STELE_QUORUM_STOP}, .done = stop_taken};
@@ -552,9 +604,8 @@ static void resign(struct stele_controller *control)
 
 static bool has_resigned(const struct stele_controller *control)
 {
-    return control->has_told_stop &&
-           (control->has_waited || !control->node->is_clustered || control->mlog.quorum.role != STELE_QUORUM_RESIGNED ||
-            control->mlog.quorum.end_retry_ms == INT64_MAX);
+    return control->has_told_stop && (control->has_waited || control->mlog.quorum.role != STELE_QUORUM_RESIGNED ||
+                                      control->mlog.quorum.end_retry_ms == INT64_MAX);
 }
 
 static void shards_stopped(struct stele_visit *visit)
@@ -592,6 +643,7 @@ static void stop_shard(struct stele_visit *visit, struct stele_shard *shard)
 enum stele_err stele_controller_init_stop(struct stele_controller *control)
 {
     stele_timer_init(&control->stop_timer, stop_waited);
+    stele_timer_init(&control->ready_timer, elections_overdue);
     stele_list_init(&control->stop_input.link);
     control->stop_visit =
         (struct stele_visit){.home = control->shard, .each = stop_shard, .done = shards_stopped, .waits = true};
@@ -634,10 +686,9 @@ void stele_controller_check_stopped(struct stele_controller *control)
 void stele_controller_stop(struct stele_controller *control)
 {
     struct stele_node_context *node = control->node;
-    if (control->node->phase == STELE_PHASE_STARTING)
-        control->wants_stop = true;
+    control->wants_stop |= node->phase != STELE_PHASE_NEW;
     /* A start that waits for other nodes may be given up at any time, another at its end. */
-    if ((control->node->phase != STELE_PHASE_SERVING && !control->is_joining) || control->is_leaving)
+    if ((!control->has_reported_ready && !control->is_joining) || control->is_leaving)
         return;
     control->is_joining = false;
     control->is_leaving = true;

@@ -65,9 +65,10 @@ bool stele_node_is_serving(const struct stele_node *node, char out_why[STELE_ERR
         return false;
     switch (node->context.phase) {
     case STELE_PHASE_SERVING:
-        if (!node->context.is_disk_hung)
+        if (!node->context.is_disk_hung && control->has_reported_ready)
             return true;
-        why = "a disk operation has not returned within log.dir.io.timeout.ms";
+        why = control->has_reported_ready ? "a disk operation has not returned within log.dir.io.timeout.ms"
+                                          : "the node is starting: it is electing the leaders of its partitions";
         break;
     case STELE_PHASE_NEW:
         why = "the node has not started yet";
@@ -126,8 +127,6 @@ bool stele_node_is_in_sync(const struct stele_node *node, char out_why[STELE_ERR
     const int32_t id = node->context.node_id;
     if (!stele_node_is_serving(node, out_why))
         return false;
-    if (!node->context.is_clustered)
-        return true;
     const struct stele_image_member *self = stele_image_member_of(&control->mlog.image, id);
     const int64_t behind = count_replicas_out_of_isr(&control->mlog.image, id);
     /* Until the image has this incarnation's registration, its ISRs describe the previous one. */

@@ -39,6 +39,12 @@ static void hurry(struct stele_node_life *life, int64_t now_ms, int64_t wait_ms)
     life->send_ms = stele_min_i64(life->send_ms, now_ms + wait_ms);
 }
 
+/* The delay lets other events share the heartbeat. It would only slow the start of a node that is the controller. */
+static int64_t soon_ms(const struct stele_node_life *life)
+{
+    return life->controller_id == life->settings.node_id ? 0 : STELE_LIFE_SOON_MS;
+}
+
 /* Doubles, with 2 % more or less, so that nodes that lost one controller do not come back in step. */
 static void back_off(struct stele_node_life *life, const struct stele_life_event *event)
 {
@@ -119,7 +125,7 @@ static void registration_answered(struct stele_node_life *life, const struct ste
     if (event->err == STELE_OK) {
         life->node_epoch = event->node_epoch;
         life->backoff_ms = STELE_LIFE_BACKOFF_MS;
-        life->send_ms = event->now_ms + STELE_LIFE_SOON_MS;
+        life->send_ms = event->now_ms + soon_ms(life);
         state_set(life, STELE_LIFE_FENCED, update);
         return;
     }
@@ -184,7 +190,7 @@ static void metadata_applied(struct stele_node_life *life, const struct stele_li
     }
     life->metadata_offset = stele_max_i64(life->metadata_offset, event->metadata_offset);
     if (life->state == STELE_LIFE_FENCED && was_behind && life->metadata_offset >= life->node_epoch) {
-        hurry(life, event->now_ms, STELE_LIFE_SOON_MS); /* 4.3.4 */
+        hurry(life, event->now_ms, soon_ms(life)); /* 4.3.4 */
     }
 }
 
@@ -223,7 +229,7 @@ void stele_node_life_step(struct stele_node_life *life, const struct stele_life_
         break;
     case STELE_LIFE_EVENT_RECOVERED:
         life->is_recovered = true;
-        hurry(life, event->now_ms, STELE_LIFE_SOON_MS);
+        hurry(life, event->now_ms, soon_ms(life));
         break;
     case STELE_LIFE_EVENT_OFFLINE:
         if ((event->offline_directories & ~life->offline_directories) != 0) {

@@ -423,7 +423,7 @@ static void test_single_node_does_not_grow_beside_a_cluster(void **state)
     stop(2);
     start(1, "");
     cluster_nodes_until(&cluster, is_led, "it serves as before");
-    assert_false(server_of(1)->node->context.is_clustered);
+    assert_false(server_of(1)->node->context.has_peers);
     assert_int_equal(end_offset(1), RECORDS);
     end();
 }

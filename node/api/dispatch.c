@@ -51,7 +51,8 @@ static bool refuse_unenforced_acl(struct stele_server_call *call)
     const struct stele_node_context *node = call->shard->node;
     const struct stele_create_acls_request *request = &call->request.body.create_acls;
     const int32_t level = node->feature_level;
-    if (call->request.header.api != STELE_API_CREATE_ACLS || !node->is_clustered || level >= STELE_FEATURE_ACL_RANGES)
+    if (call->request.header.api != STELE_API_CREATE_ACLS || level >= STELE_FEATURE_ACL_RANGES ||
+        !stele_nodes_has_others(call->shard->nodes, node->node_id))
         return false;
     const struct stele_security_tables *tables = &stele_shard_view(call->shard)->security->tables;
     const char *message = NULL;
@@ -102,7 +103,7 @@ static void pass_on(struct stele_server_call *call, const struct stele_route *ro
         stele_server_call_done(call);
     else if (call->request.header.is_relayed)
         stele_relay(call);
-    else if (is_ready && route->is_for_controller && node->is_clustered)
+    else if (is_ready && route->is_for_controller)
         stele_forward_call(call, handle);
     else if (call->request.header.api == STELE_API_METADATA)
         stele_failover_wait(call, handle);

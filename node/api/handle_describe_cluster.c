@@ -72,38 +72,15 @@ static void fill_member(struct described *described, const struct stele_image_me
                        stele_node_is_only_controller(member)};
 }
 
-/* A node that is alone is not registered. */
-static void fill_self(struct described *described, struct stele_described_node *out)
-{
-    const struct stele_node_context *node = described->services->node;
-    const struct stele_disk_report *disks = &described->services->broker->disks.report;
-    struct stele_listener_address *listeners = array(described, (size_t)node->listeners.count, sizeof(*listeners));
-    for (int i = 0; i < node->listeners.count && listeners != NULL; i++)
-        listeners[i] = (struct stele_listener_address){.name = node->listeners.items[i].name,
-                                                       .host = node->listeners.items[i].told_host,
-                                                       .port = node->listeners.items[i].told_port};
-    *out = (struct stele_described_node){.node_id = node->node_id,
-                                         .node_epoch = -1,
-                                         .rack = "",
-                                         .listeners = listeners,
-                                         .listener_count = (size_t)node->listeners.count,
-                                         .software_version = STELE_VERSION,
-                                         .full_directory_count = disks->full_directory_count,
-                                         .is_disk_hung = disks->is_hung};
-}
-
 static void fill_nodes(struct described *described, struct stele_describe_cluster_response *response)
 {
     const struct stele_image *image = &described->services->mlog->image;
-    bool is_alone = !described->services->node->is_clustered;
-    size_t count = is_alone ? 1 : 0, at = 0;
+    size_t count = 0, at = 0;
     for (const struct stele_image_member *member = image->members; member != NULL; member = member->next)
         count++;
     struct stele_described_node *nodes = array(described, count, sizeof(*nodes));
     if (nodes == NULL)
         return;
-    if (is_alone)
-        fill_self(described, &nodes[at++]);
     for (const struct stele_image_member *member = image->members; member != NULL; member = member->next)
         fill_member(described, member, &nodes[at++]);
     response->nodes = nodes;

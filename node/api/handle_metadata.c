@@ -42,7 +42,7 @@ static bool fill_topics(const struct metadata *metadata, struct stele_metadata_r
     return true;
 }
 
-/* The unfenced nodes that have the client's listener. A node that is alone, or knows of none yet, names itself. */
+/* The unfenced nodes that have the client's listener. A node that knows of none names itself. */
 static bool fill_nodes(const struct metadata *metadata, struct stele_metadata_response *response)
 {
     struct stele_server_call *call = metadata->call;

@@ -1,5 +1,6 @@
 /* What nodes ask of the active controller about themselves, and a person about a node: to the control shard, there as
  * node/controller/active_nodes.h says, and back. */
+#include "base/guard.h"
 #include "node/api/services.h"
 
 #include <stdio.h>
@@ -115,6 +116,13 @@ static void arrived(struct stele_task *task)
     struct node_call *asked = STELE_CONTAINER_OF(task, struct node_call, task);
     asked->ask.done = answered;
     asked->ask.heartbeat.connection = asked->call->session->order;
+    if (!asked->services->node->has_peers && STELE_GUARD(1510)) {
+        asked->ask.err = STELE_NOT_CONTROLLER;
+        asked->ask.message = "this is a single node: it was started without --peers";
+        asked->ask.node_epoch = -1;
+        go_home(asked);
+        return;
+    }
     stele_active_nodes_ask(asked->services->active->nodes, &asked->ask);
 }
 

@@ -25,15 +25,11 @@ static struct reassign *reassign_of(struct stele_active_turn *turn)
 
 static bool list_nodes(struct reassign *reassign)
 {
-    const struct stele_active *active = reassign->base.services->active;
-    const struct stele_registry *registry = &active->registry;
+    const struct stele_registry *registry = &reassign->base.services->active->registry;
     reassign->nodes =
         stele_arena_array(&reassign->base.turn.arena, (size_t)registry->count + 1, sizeof(*reassign->nodes));
     if (reassign->nodes == NULL)
         return false;
-    if (!active->node->is_clustered && registry->count == 0) /* a single node does not register */
-        reassign->nodes[reassign->node_count++] =
-            (struct stele_placement_node){.node_id = active->node->node_id, .rack = ""};
     for (int32_t i = 0; i < registry->count; i++) {
         const struct stele_node_registration *node = stele_registry_at(registry, i);
         reassign->nodes[reassign->node_count++] =

@@ -517,22 +517,14 @@ static enum stele_err try_topic(const struct settings_call *settings, struct ste
     return stele_settings_overlay(settings->services->node->settings, names, values, count, out, error);
 }
 
-/* It is the cluster's or a topic's, never a node's (node/core/settings.h). */
-static bool is_shared(const struct settings_call *settings, const char *name)
-{
-    int at = 0;
-    while (stele_node_shared_setting(at) != NULL && strcmp(stele_node_shared_setting(at), name) != 0)
-        at++;
-    return settings->services->node->is_clustered && stele_node_shared_setting(at) != NULL;
-}
-
 static enum stele_err try_node(const struct settings_call *settings, struct stele_settings **out,
                                struct stele_error *error)
 {
     const struct stele_alter_settings_request *request = &settings->call->request.body.alter_settings;
     enum stele_err err = stele_settings_copy(settings->services->node->settings, settings->services->node->mem, out);
     for (size_t i = 0; i < request->setting_count && err == STELE_OK; i++) {
-        if (request->settings[i].value == NULL && is_shared(settings, request->settings[i].name))
+        if (request->settings[i].value == NULL &&
+            stele_node_ignores_start_value(settings->services->node, request->settings[i].name))
             stele_settings_unset(*out, request->settings[i].name);
         else if (request->settings[i].value != NULL)
             err = stele_settings_set(*out, request->settings[i].name, request->settings[i].value, "", error);
@@ -550,7 +542,8 @@ static enum stele_err check_shared(const struct settings_call *settings, struct 
 {
     const struct stele_alter_settings_request *request = &settings->call->request.body.alter_settings;
     for (size_t i = 0; i < request->setting_count; i++) {
-        if (settings->kind == STELE_SUBJECT_NODE && is_shared(settings, request->settings[i].name) &&
+        if (settings->kind == STELE_SUBJECT_NODE &&
+            stele_node_ignores_start_value(settings->services->node, request->settings[i].name) &&
             request->settings[i].value != NULL)
             return stele_error_set(error, STELE_INVALID_CONFIG,
                                    "%s is the same on all nodes: set it for the cluster, or for a topic",
@@ -662,7 +655,7 @@ static enum stele_err settle_topic(struct settings_call *settings, const struct 
     bool flushes = is_of_topic || !has_own(topic, FLUSH) ? settings->flushes : flushed;
     if (!is_of_topic && has_own(topic, MIN_ISR))
         settled.min_isr = stele_active_min_isr(active, topic);
-    settled.is_unsynced = flushes && !flushed && settings->services->node->is_clustered;
+    settled.is_unsynced = flushes && !flushed;
     return stele_active_settle(&settings->turn, topic, &settled);
 }
 

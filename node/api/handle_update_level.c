@@ -31,7 +31,7 @@ static enum stele_err check_voters(const struct level_call *level, struct stele_
 {
     const struct stele_metadata_log *mlog = level->services->mlog;
     const struct stele_voters *voters = stele_quorum_voters(&mlog->quorum);
-    for (int32_t i = 0; i < voters->count && level->services->node->is_clustered; i++) {
+    for (int32_t i = 0; i < voters->count; i++) {
         if (stele_image_member_of(&mlog->image, voters->keys[i].node_id) == NULL)
             return stele_error_set(error, STELE_FEATURE_UPDATE_FAILED,
                                    "voter %d has not registered, so its feature levels are unknown: start it, or "

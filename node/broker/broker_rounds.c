@@ -212,10 +212,9 @@ static void all_gathered(struct stele_visit *visit)
     }
     stele_points_name(&round->points[0], STELE_METADATA_TOPIC_NAME, 0, 0);
     stele_points_take(&round->points[0], broker->mlog->log);
-    if (broker->node->is_clustered) { /* what is not committed may yet be cut off */
-        round->points[0].recovery_point =
-            stele_min_i64(round->points[0].recovery_point, broker->mlog->quorum.high_watermark);
-    }
+    /* What is not committed may yet be truncated. */
+    round->points[0].recovery_point =
+        stele_min_i64(round->points[0].recovery_point, broker->mlog->quorum.high_watermark);
     round->points[0].topic_id = stele_metadata_topic_id();
     /* Without memory for it, the next start imports the log. */
     round->points[0].layout = stele_log_layout(broker->mlog->log, round->points[0].recovery_point);

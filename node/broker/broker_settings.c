@@ -31,7 +31,8 @@ static void tell_shared(const struct stele_broker *broker, const struct stele_se
     for (int i = 0; stele_node_shared_setting(i) != NULL; i++) {
         const char *name = stele_node_shared_setting(i);
         const char *holds = stele_settings_text(settings, name);
-        if (stele_settings_is_set(own, name) && strcmp(stele_settings_text(own, name), holds) != 0)
+        if (stele_node_ignores_start_value(broker->node, name) && stele_settings_is_set(own, name) &&
+            strcmp(stele_settings_text(own, name), holds) != 0)
             stele_trace(broker->shard->env, STELE_TRACE_SETTING_SHARED, name, holds, 0, 0, 0);
     }
 }
@@ -43,8 +44,10 @@ static enum stele_err make_settings(struct stele_broker *broker, struct stele_se
     char subject[16];
     (void)snprintf(subject, sizeof(subject), "%d", (int)broker->node->node_id);
     enum stele_err err = stele_settings_copy(broker->node->options.settings, broker->node->mem, &settings);
-    for (int i = 0; err == STELE_OK && broker->node->is_clustered && stele_node_shared_setting(i) != NULL; i++)
-        stele_settings_unset(settings, stele_node_shared_setting(i));
+    for (int i = 0; err == STELE_OK && stele_node_shared_setting(i) != NULL; i++) {
+        if (stele_node_ignores_start_value(broker->node, stele_node_shared_setting(i)))
+            stele_settings_unset(settings, stele_node_shared_setting(i));
+    }
     if (err == STELE_OK)
         err = lay_over(broker, settings, stele_image_settings_of(image, STELE_SUBJECT_CLUSTER, ""),
                        STELE_ORIGIN_OF_CLUSTER);
@@ -140,7 +143,7 @@ void stele_broker_take_settings(struct stele_broker *broker)
             stele_settings_free(node->settings);
         node->settings = settings;
         broker->log_config_of = NULL;
-        if (broker->node->phase == STELE_PHASE_STARTING && broker->node->is_clustered)
+        if (broker->node->phase == STELE_PHASE_STARTING)
             tell_shared(broker, settings);
         stele_node_limit_memory(settings, node->mem);
         stele_node_take_limits(node);

@@ -96,7 +96,7 @@ static enum stele_err update_nodes(struct stele_broker *broker)
 
 enum stele_err stele_broker_tell_nodes(struct stele_broker *broker)
 {
-    if (!broker->node->is_clustered || broker->reconcile.told_members == nodes_version(broker))
+    if (broker->reconcile.told_members == nodes_version(broker))
         return STELE_OK;
     enum stele_err err = update_nodes(broker);
     if (err != STELE_OK)
@@ -113,7 +113,7 @@ void stele_broker_publish_view(struct stele_broker *broker)
 {
     struct stele_node_context *node = broker->node;
     struct stele_metadata_log *mlog = broker->mlog;
-    int32_t controller_id = node->is_clustered ? mlog->quorum.election.leader_id : node->node_id;
+    int32_t controller_id = mlog->quorum.election.leader_id;
     struct stele_metadata_view *view = stele_shard_view(broker->shard);
     node->feature_level = mlog->image.level;
     node->marker_id = mlog->image.backup.marker_id;

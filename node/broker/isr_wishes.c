@@ -254,10 +254,8 @@ static enum stele_err ask(struct stele_isr_wishes *wishes, int64_t node_epoch)
         wishes->call = (struct stele_call){.done = call_done};
         err = stele_peers_call(wishes->peer, &wishes->call, &wishes->request);
     } else if (err == STELE_OK) {
-        wishes->alter = (struct stele_partition_alter){.request = &wishes->request.body.alter_partition,
-                                                       .arena = &wishes->arena,
-                                                       .is_of_single_node = !broker->node->is_clustered,
-                                                       .done = alter_done};
+        wishes->alter = (struct stele_partition_alter){
+            .request = &wishes->request.body.alter_partition, .arena = &wishes->arena, .done = alter_done};
         stele_partition_alter_take(broker->active, &wishes->alter);
     }
     if (err != STELE_OK) {
@@ -295,8 +293,7 @@ static void go_on(struct stele_isr_wishes *wishes)
     int64_t node_epoch = broker->node->node_epoch;
     bool is_self = leader_id == broker->node->node_id;
     wishes->peer = is_self ? NULL : stele_peers_find(broker->peers, leader_id);
-    if ((node_epoch < 0 && broker->node->is_clustered) || (!is_self && wishes->peer == NULL) ||
-        ask(wishes, node_epoch) != STELE_OK)
+    if (node_epoch < 0 || (!is_self && wishes->peer == NULL) || ask(wishes, node_epoch) != STELE_OK)
         try_later(wishes);
 }
 
@@ -315,11 +312,6 @@ static void go_on_later(struct stele_timer *timer)
 static void wish_came(void *arg, struct stele_isr_wish *wish)
 {
     struct stele_isr_wishes *wishes = &((struct stele_broker *)arg)->wishes;
-    if (!wishes->broker->node->is_clustered && !stele_is_mirror_report((int32_t)wish->report) &&
-        wish->report != STELE_REPORT_TIER) {
-        stele_isr_wish_answer(wish, &(struct stele_isr_answer){.err = STELE_NOT_CONTROLLER});
-        return;
-    }
     bool is_first = stele_list_is_empty(&wishes->waiting) && !wishes->is_asking;
     stele_list_push(&wishes->waiting, &wish->held);
     if (is_first) /* as a message: those that come at the same time go with it */
@@ -391,8 +383,6 @@ void stele_isr_wishes_begin(struct stele_isr_wishes *wishes, struct stele_broker
     wishes->tell_failed_ms = wishes->retry_ms = INT64_MIN;
     stele_timer_init(&wishes->timer, go_on_later);
     hooks->isr_wish = wish_came;
-    if (!broker->node->is_clustered)
-        return;
     hooks->partition_failed = partition_failed;
     hooks->partition_damaged = partition_damaged;
 }

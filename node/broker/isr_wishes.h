@@ -41,8 +41,7 @@ struct stele_isr_wishes {
     struct stele_partition_alter alter;
 };
 
-/** From now on this node's wishes go to the controller of its cluster. A single node sends only the reports of
- * mirrored partitions. */
+/** From now on this node's wishes go to the controller. */
 void stele_isr_wishes_begin(struct stele_isr_wishes *wishes, struct stele_broker *broker);
 /** The image has more: it may be that a failed replica is one of a partition only now. */
 void stele_isr_wishes_look(struct stele_isr_wishes *wishes);

@@ -250,8 +250,7 @@ bool stele_life_is_known(const struct stele_life *life)
 {
     const struct stele_broker *broker = life->broker;
     const struct stele_image_member *self = stele_image_member_of(&broker->mlog->image, broker->node->node_id);
-    return !broker->node->is_clustered ||
-           (life->machine.node_epoch >= 0 && self != NULL && self->node_epoch == life->machine.node_epoch);
+    return life->machine.node_epoch >= 0 && self != NULL && self->node_epoch == life->machine.node_epoch;
 }
 
 static void tell_known(struct stele_life *life)
@@ -418,12 +417,40 @@ void stele_life_shaken(struct stele_life *life, int32_t node_id)
         step(life, (struct stele_life_event){.kind = STELE_LIFE_EVENT_SHAKEN});
 }
 
+static void withdrawal_begin(struct stele_active_turn *turn)
+{
+    const struct stele_image *image = &turn->active->mlog->image;
+    const struct stele_metadata_record record = {.kind = STELE_METADATA_NODE_REMOVED,
+                                                 .u.node_removed = {.node_id = turn->active->node->node_id}};
+    /* Older releases elect no leader on a single node. Without memory, the turn stays empty. */
+    const bool is_due =
+        image->tally.leaderless == 0 && stele_image_member_of(image, turn->active->node->node_id) != NULL;
+    const enum stele_err ignored = is_due ? stele_active_add(turn, &record) : STELE_OK;
+    (void)ignored;
+    stele_active_write(turn);
+}
+
+static void withdrawal_done(struct stele_active_turn *turn, enum stele_err err)
+{
+    struct stele_life *life = STELE_CONTAINER_OF(turn, struct stele_life, withdrawal);
+    (void)err;
+    life->broker->left(life->broker);
+}
+
 void stele_life_leave(struct stele_life *life)
 {
-    if (!life->is_begun || life->machine.state == STELE_LIFE_STOPPED)
+    if (!life->is_begun || life->machine.state == STELE_LIFE_STOPPED) {
         life->broker->left(life->broker);
-    else
+    } else if (life->broker->node->has_peers) {
         step(life, (struct stele_life_event){.kind = STELE_LIFE_EVENT_LEAVE});
+    } else if (life->broker->mlog->image.level >= STELE_FEATURE_LASTING_REGISTRATION || !STELE_GUARD(1511)) {
+        life->is_begun = false;
+        life->broker->left(life->broker);
+    } else {
+        life->is_begun = false;
+        life->withdrawal = (struct stele_active_turn){.begin = withdrawal_begin, .done = withdrawal_done};
+        stele_active_take(life->broker->active, &life->withdrawal);
+    }
 }
 
 /* Begin and end. */
@@ -496,8 +523,6 @@ static void fill_registration(struct stele_life *life)
 void stele_life_begin(struct stele_life *life)
 {
     const struct stele_settings *settings = life->broker->node->settings;
-    if (!life->broker->node->is_clustered)
-        return;
     fill_registration(life);
     struct stele_life_settings of_life = {
         .node_id = life->broker->node->node_id,
@@ -535,6 +560,7 @@ static struct life_call *call_to_end(struct stele_life *life)
 void stele_life_end(struct stele_life *life)
 {
     life->is_begun = false;
+    stele_active_drop(&life->withdrawal);
     stele_timer_cancel(life->broker->shard->wheel, &life->timer);
     stele_timer_cancel(life->broker->shard->wheel, &life->mark_timer);
     for (struct life_call *call = call_to_end(life); call != NULL; call = call_to_end(life)) {

@@ -1,5 +1,9 @@
 /* This node's own life in its cluster: registers with the active controller, heartbeats, leaves in order
- * (replication/node_life.h decides). Belongs to the control shard. A node that is alone has none.
+ * (replication/node_life.h decides). Belongs to the control shard.
+ *
+ * A node without peers does the same, with itself as the controller. When it stops, no node could take over, so it
+ * stays the leader of its partitions. Below STELE_FEATURE_LASTING_REGISTRATION it then removes its registration: an
+ * older release may open the directory next, and would fence the node for good.
  *
  * Invariants
  *  1. A request lives until it is answered or dropped; its answer goes to the machine as a message of its own.
@@ -11,6 +15,7 @@
 
 #include "base/env.h"
 #include "base/timing_wheel.h"
+#include "node/controller/active.h"
 #include "replication/node_life.h"
 
 struct stele_broker;
@@ -31,10 +36,11 @@ struct stele_life {
     int64_t marking_epoch;
     bool is_marking, is_open; /* the logs */
     enum stele_err mark_err;
+    struct stele_active_turn withdrawal; /* the stop of a node without peers */
 };
 
 void stele_life_init(struct stele_life *life, struct stele_broker *broker);
-/** The cluster and the directories have their ids: registers. Nothing for a node that is alone. */
+/** The cluster and the directories have their ids: registers. */
 void stele_life_begin(struct stele_life *life);
 /** The logs are open. */
 void stele_life_serve(struct stele_life *life);
@@ -50,7 +56,7 @@ void stele_life_shaken(struct stele_life *life, int32_t node_id);
 void stele_life_leave(struct stele_life *life);
 /** Sends nothing any more; before the peers' end. */
 void stele_life_end(struct stele_life *life);
-/** What the image says of this node is about this life of it: it is registered. Always, when the node is alone. */
+/** What the image says of this node is about this life of it: it is registered. */
 bool stele_life_is_known(const struct stele_life *life);
 
 #endif

@@ -29,7 +29,6 @@ static enum stele_err delete_copy(struct stele_places *places, const struct stel
                                        .to = left->found->dir};
     memcpy(move.mark, left->mark, sizeof(move.mark));
     enum stele_err err = stele_log_dirs_condemn_copy(places->dirs, &move);
-    places->has_left = places->has_left || err != STELE_OK;
     return err == STELE_OK ? stele_log_dirs_delete_moved(places->env, stele_log_dirs_path(places->dirs, move.to), &move)
                            : err;
 }
@@ -54,7 +53,6 @@ static void delete_left(struct stele_places *places, const struct stele_place_le
             stele_trace(env, STELE_TRACE_PARTITION_MARKED_STRAY, found->topic, dir, found->partition, 0, 0);
         return;
     }
-    places->has_left = places->has_left || err != STELE_OK;
     if (err == STELE_OK)
         err = stele_log_dirs_delete(env, dir, found->topic, found->partition, &left->topic_id);
     stele_trace(env, err == STELE_OK ? STELE_TRACE_PARTITION_DELETED : STELE_TRACE_LOG_UNLINK_FAILED, found->topic,

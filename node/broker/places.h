@@ -46,7 +46,6 @@ struct stele_places {
     struct stele_place_left *left; /* renamed and deleted first */
     int left_count;
 
-    bool has_left; /* not all of those are gone */
     enum stele_err err;
 };
 

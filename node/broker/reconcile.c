@@ -397,16 +397,6 @@ static bool has_offline_dir(const struct stele_reconcile *reconcile)
     return false;
 }
 
-/* Nothing is left of removed topics where everything could be looked at. In a cluster other nodes may have some. */
-static void forget_removed(struct stele_reconcile *reconcile)
-{
-    struct stele_broker *broker = reconcile->broker;
-    struct stele_image *image = &broker->mlog->image;
-    reconcile->has_left = reconcile->has_left || has_offline_dir(reconcile);
-    while (!reconcile->has_left && !broker->node->is_clustered && !stele_list_is_empty(&image->removed))
-        stele_image_forget_removed(image, STELE_CONTAINER_OF(image->removed.next, struct stele_image_removed, link));
-}
-
 void stele_reconcile__begun(struct stele_reconcile *reconcile, enum stele_err err)
 {
     void (*begun)(struct stele_broker *, enum stele_err) = reconcile->begun;
@@ -415,17 +405,7 @@ void stele_reconcile__begun(struct stele_reconcile *reconcile, enum stele_err er
     if (begun == NULL || (err == STELE_OK && is_under_way))
         return;
     reconcile->begun = NULL;
-    if (err == STELE_OK)
-        forget_removed(reconcile);
     begun(reconcile->broker, err);
-}
-
-/* Whether a directory can be taken for that of the topic that has its name now. One without an id may be left of an
- * earlier topic of that name, and a replica's log must not agree with its leader's by chance. A node that is alone
- * keeps it all the same: nobody compares it with another log. */
-static bool may_be_of(const struct stele_reconcile *reconcile, const struct stele_found_log *found)
-{
-    return !reconcile->broker->node->is_clustered || !stele_uuid_is_zero(&found->topic_id);
 }
 
 /* No manifest may be left to show that the id in partition.metadata is corrupt. */
@@ -443,8 +423,8 @@ static bool is_left(const struct stele_reconcile *reconcile, const struct stele_
         topic != NULL && found->partition < topic->partition_count && topic->partitions[found->partition].is_known;
     if (is_known) { /* another node has it now, or nobody knows what it is; unless this is its twin */
         *out_topic_id = topic->topic_id;
-        return !may_be_of(reconcile, found) || !stele_node_set_has(&topic->partitions[found->partition].state.replicas,
-                                                                   reconcile->broker->node->node_id);
+        return !has_id || !stele_node_set_has(&topic->partitions[found->partition].state.replicas,
+                                              reconcile->broker->node->node_id);
     }
     /* Without an id its names were never synced, and nothing in it was acknowledged. */
     const struct stele_image_removed *removed = NULL;
@@ -533,7 +513,6 @@ static enum stele_err take_duplicate(struct stele_opener *opener, const struct s
     struct stele_error advice;
     if (STELE_GUARD(622)) /* no copy is recovered, so no clean marker may vouch for one */
         reconcile->broker->node->dirs[found->dir].has_failed_log = true;
-    reconcile->has_left = true; /* a removal deletes only one */
     if (stele_reconcile_find(reconcile, key) != NULL)
         return STELE_OK;
     if (stele_log_dirs_explain_duplicate(reconcile->places.dirs, found, &advice) != STELE_OK)
@@ -568,11 +547,15 @@ static enum stele_err take_found(struct stele_opener *opener, const struct stele
                                     "its partition.metadata could not be read; check the disk, and that the node's "
                                     "user owns the directory's files, then restart the node")
                        : ignore_found(reconcile, found);
-    const bool is_of_topic = is_wanted && (may_be_of(reconcile, found) || has_lost_id(reconcile, found, topic));
+    const bool is_of_topic =
+        is_wanted && (!stele_uuid_is_zero(&found->topic_id) || has_lost_id(reconcile, found, topic));
     if (is_of_topic && ((found->is_duplicate && STELE_GUARD(621)) ||
                         (found->is_ambiguous && topic->partitions[key.number].state.replicas.count == 1)))
         return take_duplicate(opener, found, &key);
-    if (is_wanted && !is_free && found->is_ambiguous) /* the one that has the place may be no better */
+    /* The one that has the place may be no better, and without another replica nothing could restore this one. */
+    if (is_wanted && !is_free &&
+        (found->is_ambiguous ||
+         (stele_uuid_is_zero(&found->topic_id) && topic->partitions[key.number].state.replicas.count == 1)))
         return ignore_found(reconcile, found);
     if (is_of_topic && is_free && !found->is_ambiguous)
         return open_found(opener, found, &key, NULL);

@@ -1,6 +1,6 @@
 /* Makes the partitions of this node what the image says, on every node: those that name it as a replica get a place and
  * are opened, they are handed each new state, and the others are removed with their directories. Belongs to the control
- * shard; the same code runs in a cluster and on a node that is alone.
+ * shard.
  *
  * Invariants
  *  1. Each partition that lies here, comes or goes has one entry in `locals`. Only what is OPENING, OPEN or LEAVING has
@@ -66,7 +66,6 @@ struct stele_reconcile {
     struct stele_list wanted, making; /* in order */
     struct stele_list removals;       /* node/broker/removal.h */
     int deleting_count;
-    bool has_left; /* directories of removed topics that are not gone */
     struct stele_list waits;
     struct stele_task task;
     bool is_posted;

@@ -145,7 +145,6 @@ static void end_batch(struct stele_reconcile *reconcile)
     stele_mem_free(mem, places->topics);
     stele_mem_free(mem, places->items);
     stele_mem_free(mem, places->left);
-    reconcile->has_left = reconcile->has_left || places->has_left;
     *places = (struct stele_places){.env = reconcile->broker->shard->env,
                                     .dirs = reconcile->broker->node->log_dirs,
                                     .is_start = reconcile->begun != NULL};

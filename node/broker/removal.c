@@ -20,7 +20,7 @@ struct stele_removal {
     } * parts;
     int part_count, part_capacity;
     int closing_count; /* partitions that their shards still have */
-    bool waits_for_round, is_condemned, is_complete, is_full;
+    bool waits_for_round, is_condemned, is_full;
     bool is_again; /* a directory of the same name and id may be waiting to be deleted */
     struct stele_job job;
     struct stele_timer timer;
@@ -115,32 +115,12 @@ void stele_removals_hurry(struct stele_broker *broker)
 
 /* Step 2: the directories are renamed, and it lasts. */
 
-static bool has_offline_dir(const struct stele_broker *broker)
-{
-    for (int i = 0; i < broker->node->dir_count; i++) {
-        if (stele_log_dirs_is_offline(broker->node->log_dirs, i))
-            return true;
-    }
-    return false;
-}
-
 static int directory_count(const struct stele_removal *removal)
 {
     int count = 0;
     for (int i = 0; i < removal->part_count; i++)
         count += removal->parts[i].dir >= 0;
     return count;
-}
-
-/* In a cluster other nodes may have directories of it still. */
-static void forget(struct stele_removal *removal)
-{
-    struct stele_broker *broker = removal->broker;
-    struct stele_image *image = &broker->mlog->image;
-    struct stele_image_removed *known = stele_image_removed_of(image, &removal->topic_id, NULL);
-    broker->reconcile.has_left = broker->reconcile.has_left || !removal->is_complete || has_offline_dir(broker);
-    if (known != NULL && !broker->node->is_clustered && !broker->reconcile.has_left)
-        stele_image_forget_removed(image, known);
 }
 
 static void condemned(struct stele_removal *removal)
@@ -155,8 +135,6 @@ static void condemned(struct stele_removal *removal)
                 NULL, count, 0, 0);
     for (int i = 0; i < removal->part_count; i++)
         stele_reconcile__gone(&broker->reconcile, removal->parts[i].local);
-    if (is_topic_gone)
-        forget(removal);
     int64_t delay_ms = stele_settings_int(broker->node->settings, "log.segment.delete.delay.ms");
     if (count == 0 || broker->node->phase != STELE_PHASE_SERVING)
         removal_free(removal);
@@ -185,7 +163,6 @@ static void see_result(struct stele_removal *removal, int dir, enum stele_err er
 {
     if (err == STELE_OK)
         return;
-    removal->is_complete = false;
     if (err == STELE_NO_SPACE) {
         removal->is_full = true;
     } else if (err != STELE_OFFLINE) {
@@ -211,7 +188,6 @@ static void condemn_work(struct stele_job *job)
     struct stele_removal *removal = STELE_CONTAINER_OF(job, struct stele_removal, job);
     struct stele_log_dirs *dirs = removal->broker->node->log_dirs;
     removal->err = STELE_OK;
-    removal->is_complete = true;
     removal->is_full = false;
     for (int i = 0; i < removal->part_count; i++) {
         const struct part *part = &removal->parts[i];

@@ -20,16 +20,6 @@ struct search {
     struct stele_setting_shadows found;
 };
 
-/* In a cluster, start-up values of shared settings are ignored. */
-static bool uses_start_value(const struct stele_broker *broker, const struct stele_setting_row *row)
-{
-    for (int i = 0; broker->node->is_clustered && stele_node_shared_setting(i) != NULL; i++) {
-        if (strcmp(stele_node_shared_setting(i), row->name) == 0)
-            return false;
-    }
-    return true;
-}
-
 static const char *stored_value(const struct stele_image_settings *settings, const char *name)
 {
     const struct stele_image_change *stored = settings != NULL ? stele_image_setting(settings, name) : NULL;
@@ -86,7 +76,7 @@ static bool search_name(struct search *search, int32_t node_id, const char *subj
             add(search, STELE_SETTING_OF_CLUSTER, subject, name, of_cluster, "");
         return true;
     }
-    if (!uses_start_value(search->broker, search->row))
+    if (stele_node_ignores_start_value(search->broker->node, search->row->name))
         return false;
     if (node_id != self->node_id) {
         add_unchecked(search, node_id);
@@ -200,7 +190,7 @@ void stele_setting_shadows_log(const struct stele_broker *broker)
     int count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
     for (int i = 0; i < count; i++) {
-        if (uses_start_value(broker, &rows[i]))
+        if (!stele_node_ignores_start_value(broker->node, rows[i].name))
             log_row(broker, &rows[i]);
     }
 }

@@ -411,10 +411,9 @@ static void settle_done(struct stele_active_turn *turn, enum stele_err err)
         settle_more(nodes);
 }
 
-/* A node that is alone is not registered, and nothing of its partitions is anybody's decision. */
 static void settle_more(struct stele_active_nodes *nodes)
 {
-    if (!nodes->active->node->is_clustered || !nodes->wants_settling || nodes->is_settling || !nodes->active->is_active)
+    if (!nodes->wants_settling || nodes->is_settling || !nodes->active->is_active)
         return;
     nodes->is_settling = true;
     nodes->settling = (struct stele_active_turn){.begin = settle_begin, .done = settle_done};
@@ -514,12 +513,6 @@ void stele_active_nodes_ask(struct stele_active_nodes *nodes, struct stele_node_
     ask->err = STELE_OK;
     ask->message = "";
     ask->node_epoch = -1;
-    if (!nodes->active->node->is_clustered) { /* a node that is alone has no others */
-        ask->err = STELE_NOT_CONTROLLER;
-        ask->message = "this is a single node: it was started without --peers";
-        ask->done(ask);
-        return;
-    }
     if (ask->kind == STELE_ASK_HEARTBEAT) /* heard now, whenever it is worked on */
         stele_registry_touch(&nodes->active->registry, ask->heartbeat.node_id, ask->heartbeat.node_epoch,
                              now_ms_of(nodes));

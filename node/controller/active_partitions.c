@@ -317,7 +317,7 @@ static enum stele_err work_out(struct stele_partition_alter *alter)
         return alter->response.err;
     if (!alter->is_admitted || alter->quorum_epoch != active->epoch)
         return STELE_NOT_CONTROLLER;
-    if (!alter->is_of_single_node && (sender == NULL || sender->node_epoch != request->node_epoch))
+    if (sender == NULL || sender->node_epoch != request->node_epoch)
         return STELE_STALE_BROKER_EPOCH;
     struct stele_alter_partition_result *results =
         stele_arena_array(alter->arena, request->partition_count, sizeof(*results));
@@ -359,9 +359,8 @@ void stele_partition_alter_take(struct stele_active *active, struct stele_partit
     /* Numbers are counted in one epoch of the quorum: what was meant for another may be an old copy. */
     if (active->is_active && active->registry.is_active &&
         (request->quorum_epoch == 0 || request->quorum_epoch == active->epoch)) {
-        if (!alter->is_of_single_node)
-            alter->response.err =
-                stele_registry_admit(&active->registry, request->node_id, request->node_epoch, request->request_number);
+        alter->response.err =
+            stele_registry_admit(&active->registry, request->node_id, request->node_epoch, request->request_number);
         alter->is_admitted = true;
         alter->quorum_epoch = active->epoch;
     }

@@ -9,7 +9,6 @@
 struct stele_partition_alter {
     const struct stele_alter_partition_request *request;
     struct stele_arena *arena; /* the asker's: gets the results */
-    bool is_of_single_node;    /* from this node, which is not in a cluster and therefore not registered */
     /* On the control shard, never from inside take. The response lives as long as the arena. NOT_CONTROLLER and errors
      * of resources in it: whether anything was changed is not known. */
     void (*done)(struct stele_partition_alter *alter);

@@ -42,7 +42,7 @@ enum stele_err stele_cordon_check_setting(const struct stele_active *active, enu
     if (strcmp(setting->value, "*") != 0)
         return stele_error_set(error, STELE_INVALID_CONFIG,
                                CORDON " can only be * or empty: a node is cordoned with all its log directories");
-    if (!active->node->is_clustered)
+    if (!active->node->has_peers)
         return stele_error_set(error, STELE_INVALID_CONFIG,
                                "a single node cannot be cordoned, because no other node could take new replicas");
     if (kind != STELE_SUBJECT_NODE)

@@ -148,9 +148,6 @@ void stele_log_inquiry_begin(struct stele_log_inquiry *inquiry)
         if (stele_registry_is_active_node(registry, node->node_id))
             ask_node(inquiry, node->node_id, node->node_epoch, 0);
     }
-    const struct stele_node_context *self = inquiry->active->node;
-    if (!self->is_clustered && stele_registry_find(registry, self->node_id) == NULL)
-        ask_node(inquiry, self->node_id, self->node_epoch, 0); /* a single node does not register */
     if (inquiry->calls.count == 0)
         inquiry->done(inquiry);
 }

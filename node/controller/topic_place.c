@@ -1,5 +1,4 @@
-/* Which nodes get the partitions of a topic: as the request says, or striped over those that are registered. On a node
- * that is alone: itself. */
+/* Which nodes get the partitions of a topic: as the request says, or striped over those that are registered. */
 #include "base/guard.h"
 #include "node/controller/cordon.h"
 #include "node/controller/mirror_states.h"
@@ -17,11 +16,6 @@ struct candidates {
     int32_t cordoned_count, cordoned_id; /* nodes that were left out for a cordon, and one of them */
     int32_t controller_count;            /* nodes that were left out as dedicated controllers */
 };
-
-static bool is_alone(const struct stele_topic_make *make)
-{
-    return !make->active->node->is_clustered;
-}
 
 static enum stele_err no_memory(struct stele_topic_make *make)
 {
@@ -56,11 +50,6 @@ static enum stele_err find_candidates(struct stele_topic_make *make, bool is_ass
         .nodes = stele_arena_array(&make->turn->arena, STELE_NODES_MAX, sizeof(struct stele_placement_node))};
     if (out->nodes == NULL)
         return no_memory(make);
-    if (is_alone(make)) {
-        out->nodes[out->count++] = (struct stele_placement_node){.node_id = make->active->node->node_id, .rack = ""};
-        out->active_count = 1;
-        return STELE_OK;
-    }
     const bool avoids_unfit = is_any_fit(make);
     for (; member != NULL && out->count < STELE_NODES_MAX; member = member->next) {
         if (!is_assigned && stele_node_is_only_controller(member)) {
@@ -102,12 +91,9 @@ static enum stele_err add_partition(struct stele_topic_make *make, int32_t numbe
                                     const struct stele_node_set *replicas)
 {
     struct stele_partition_view view = {.min_isr = min_isr_of(make)};
-    struct stele_partition_state state = {.leader_id = replicas->ids[0], .replicas = *replicas, .isr = *replicas};
-    enum stele_err err = STELE_OK;
-    if (!is_alone(make)) {
-        stele_registry_view(&make->active->registry, replicas, &view);
-        err = stele_partition_create(replicas, &view, &state);
-    }
+    struct stele_partition_state state;
+    stele_registry_view(&make->active->registry, replicas, &view);
+    enum stele_err err = stele_partition_create(replicas, &view, &state);
     if (err != STELE_OK)
         return stele_error_set(&make->error, err,
                                "partition %d: none of its replicas is online, so it would have no leader", (int)number);
@@ -212,7 +198,7 @@ static int32_t factor_of(const struct stele_topic_make *make, const struct stele
     int64_t configured = stele_settings_int(make->active->node->settings, "default.replication.factor");
     if (configured != -1 && !make->is_internal)
         return (int32_t)configured;
-    const int32_t voters = is_alone(make) ? 1 : count_voters(make);
+    const int32_t voters = count_voters(make);
     /* Nobody chooses the moment at which an internal topic is created: a voter may just be removed for a readmission.
      */
     const bool counts_nodes = make->is_internal && node_count > voters && STELE_GUARD(687);
@@ -224,7 +210,7 @@ static enum stele_err check_factor(struct stele_topic_make *make, const struct c
 {
     int32_t factor = make->replication_factor, voters = count_voters(make) - candidates->controller_count;
     const int32_t known = candidates->count + candidates->cordoned_count;
-    int32_t count = is_alone(make) || voters < known ? known : voters;
+    int32_t count = voters < known ? known : voters;
     if (make->source != NULL && make->source->may_lower_factor) {
         const int64_t most = stele_min_i64(count - candidates->cordoned_count, STELE_REPLICAS_MAX);
         make->replication_factor = factor = (int32_t)stele_max_i64(1, stele_min_i64(factor, most));

@@ -1,5 +1,7 @@
 #include "node/core/context.h"
 
+#include "node/core/settings.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -189,10 +191,19 @@ void stele_node_fatal(struct stele_node_context *node, enum stele_err err, const
     node->options.fatal(node->options.arg, STELE_EXIT_STORAGE, &error);
 }
 
+bool stele_node_ignores_start_value(const struct stele_node_context *node, const char *name)
+{
+    for (int i = 0; node->has_peers && stele_node_shared_setting(i) != NULL; i++) {
+        if (strcmp(stele_node_shared_setting(i), name) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool stele_node_is_control_blocked(const struct stele_node_context *node)
 {
     enum { BLOCKED_MS_MAX = 2000 };
-    return node->is_clustered && node->options.control_blocked_ms != NULL &&
+    return node->has_peers && node->options.control_blocked_ms != NULL &&
            node->options.control_blocked_ms(node->options.arg) > BLOCKED_MS_MAX;
 }
 

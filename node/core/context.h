@@ -25,6 +25,8 @@ enum { STELE_FEATURE_MIRRORS = 6 };
 /** From this feature level on, topics are tiered and backed up. */
 enum { STELE_FEATURE_TIERS = 7 };
 enum { STELE_FEATURE_SHARE_GROUPS = 7 };
+/* From this level, a node without peers stays registered after a clean stop (node/broker/life.h). */
+enum { STELE_FEATURE_LASTING_REGISTRATION = 8 };
 /** The lowest feature level that a node with process.roles=controller registers as supported: below it, a controller of
  * release 0.4 may take over and give it replicas. Every other node registers a lower one. */
 enum { STELE_FEATURE_DEDICATED_CONTROLLER = 6 };
@@ -165,7 +167,9 @@ struct stele_node_context {
     int64_t began_us;                                                 /* monotonic, when the node was created */
 
     /* Constant from `ready` on. */
-    bool is_clustered;               /* it has or waits for peers; set before the first connection is accepted */
+    /* It was given `peers`, now or at an earlier start, so other nodes may join it. Every node starts, registers, is
+     * elected and reports in one way; docs/dev/architecture.md lists what may depend on this. */
+    bool has_peers;
     struct stele_log_dirs *log_dirs; /* calls that touch the disk go through stele_node_dirs_job */
     struct stele_dir_state *dirs;
     char **dir_paths;
@@ -211,6 +215,8 @@ STELE_MUST_CHECK enum stele_err stele_node_context_init(struct stele_node_contex
                                                         const struct stele_root_hooks *root);
 void stele_node_context_deinit(struct stele_node_context *node);
 
+/** Whether `name` is a shared setting (node/core/settings.h) whose start-up value this node ignores. */
+bool stele_node_ignores_start_value(const struct stele_node_context *node, const char *name);
 /** On the control shard: applies the limits that may change at run time. */
 void stele_node_take_limits(struct stele_node_context *node);
 /** On the control shard: runs a job that uses `log_dirs`. Such jobs run one at a time, in order. */

@@ -153,3 +153,8 @@ void stele_nodes_add_hint(const struct stele_nodes *nodes, struct stele_arena *a
     hints->items[hints->count++] =
         (struct stele_metadata_node){.node_id = node_id, .host = host, .port = told->port, .rack = rack};
 }
+
+bool stele_nodes_has_others(const struct stele_nodes *nodes, int32_t node_id)
+{
+    return nodes != NULL && nodes->count > (stele_nodes_find(nodes, node_id) != NULL);
+}

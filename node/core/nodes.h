@@ -51,6 +51,8 @@ void stele_nodes_unref(struct stele_nodes *nodes);
 const struct stele_known_node *stele_nodes_find(const struct stele_nodes *nodes, int32_t node_id);
 /** Whether this node does not reach that one (node/quorum/link_monitor.h). `nodes` may be NULL, here and below. */
 bool stele_nodes_is_silent(const struct stele_nodes *nodes, int32_t node_id);
+/** Whether a node other than this one is registered. `nodes` may be NULL. */
+bool stele_nodes_has_others(const struct stele_nodes *nodes, int32_t node_id);
 /** From any shard: a round trip with that node has just succeeded. */
 void stele_nodes_note_contact(struct stele_nodes *nodes, int32_t node_id, int64_t now_ms);
 int64_t stele_nodes_contact_ms(const struct stele_nodes *nodes, int32_t node_id);

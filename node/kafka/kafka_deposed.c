@@ -19,7 +19,8 @@ bool stele_kafka_may_be_deposed(struct stele_shard *shard, const struct stele_uu
     const struct stele_metadata_topic *topic = stele_metadata_view_topic_of(stele_shard_view(shard), topic_id);
     const bool leads = topic != NULL && partition >= 0 && (size_t)partition < topic->partition_count &&
                        topic->partitions[partition].leader_id == node->node_id;
-    return node->is_clustered && (!leads || node->is_view_stale || node->quorum_loss.is_leaderless);
+    return stele_nodes_has_others(shard->nodes, node->node_id) &&
+           (!leads || node->is_view_stale || node->quorum_loss.is_leaderless);
 }
 
 bool stele_kafka_should_send_consumer_away(struct stele_session *session, bool has_records, bool is_incremental)
@@ -69,7 +70,9 @@ static void release(struct stele_server_call *call)
 void stele_kafka_wait_for_deposal(struct kafka_call *kafka, void (*respond)(struct kafka_call *kafka))
 {
     struct stele_shard *shard = kafka->call->shard;
-    struct kafka_deposal_wait *wait = shard->node->is_clustered ? stele_arena_alloc(kafka->arena, sizeof(*wait)) : NULL;
+    struct kafka_deposal_wait *wait = stele_nodes_has_others(shard->nodes, shard->node->node_id)
+                                          ? stele_arena_alloc(kafka->arena, sizeof(*wait))
+                                          : NULL;
     if (wait == NULL) {
         respond(kafka);
         return;

@@ -29,7 +29,7 @@ struct stele_clock_monitor {
     bool has_warned;
 };
 
-/** The metadata quorum must be running. Borrows `mlog` and `peers`, which is all zero on a node that is alone. */
+/** The metadata quorum must be running. Borrows `mlog` and `peers`. */
 void stele_clock_monitor_start(struct stele_clock_monitor *monitor, struct stele_metadata_log *mlog,
                                struct stele_peers *peers);
 /** Closes the connections. Call it before stele_peers_end. Does nothing if the monitor is not running. */

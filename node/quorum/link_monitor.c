@@ -375,7 +375,7 @@ static void timer_fired(struct stele_timer *timer)
 
 void stele_link_monitor_check(struct stele_link_monitor *monitor)
 {
-    if (!monitor->shard->node->is_clustered || monitor->is_ended)
+    if (monitor->is_ended)
         return;
     publish(monitor);
     if (monitor->member_records != monitor->mlog->image.member_records)

@@ -415,7 +415,7 @@ static bool waits_for_memory(struct stele_metadata_log *mlog, enum stele_err err
     const struct stele_node_context *node = mlog->shard->node;
     if (err == STELE_NO_MEMORY && node->phase == STELE_PHASE_STOPPING)
         return ++mlog->stop_retries <= STOP_RETRIES_MAX;
-    return err == STELE_NO_MEMORY && (node->is_clustered || node->phase != STELE_PHASE_STARTING);
+    return err == STELE_NO_MEMORY && (node->has_peers || node->phase != STELE_PHASE_STARTING);
 }
 
 void stele_metadata_log__sync(struct stele_metadata_log *mlog)

@@ -91,6 +91,7 @@ struct stele_metadata_log {
     struct stele_election_file persist_file;
     enum stele_err persist_err;
     const char *new_cluster_id; /* of the cluster that this node makes when it leads an empty log */
+    bool may_have_grown;        /* the node has peers, but was not among the voters that formed a cluster */
     int stop_retries;           /* for lack of memory, since the node began to stop */
     struct {
         int64_t end_offset, high_watermark;

@@ -99,7 +99,7 @@ static int add_shared_settings(const struct stele_metadata_log *mlog, struct ste
     const struct stele_node_context *node = mlog->shard->node;
     char subject[16];
     int count = 0;
-    if (!node->is_clustered)
+    if (!node->has_peers)
         return 0;
     (void)snprintf(subject, sizeof(subject), "%d", (int)node->node_id);
     const struct stele_image_settings *of_node = stele_image_settings_of(&mlog->image, STELE_SUBJECT_NODE, subject);
@@ -118,11 +118,12 @@ static int add_shared_settings(const struct stele_metadata_log *mlog, struct ste
     return count;
 }
 
-/* A single node does not register. With one voter, the image holds the whole log. */
-static bool has_been_single(const struct stele_metadata_log *mlog)
+/* No other node votes or is registered. With one voter, the image holds the whole log. */
+static bool is_only_node(const struct stele_metadata_log *mlog)
 {
-    return mlog->image.cluster_id != NULL && mlog->image.members == NULL &&
-           stele_quorum_voters(&mlog->quorum)->count == 1;
+    const struct stele_image_member *first = mlog->image.members;
+    return mlog->image.cluster_id != NULL && stele_quorum_voters(&mlog->quorum)->count == 1 &&
+           (first == NULL || (first->node_id == mlog->quorum.self.node_id && first->next == NULL));
 }
 
 /* The quorum's records need level 2, so a standalone node moves to it automatically. Later levels are left to the
@@ -133,7 +134,7 @@ enum { LEVEL_QUORUM = 2 };
  * (node/api/handle_update_level.c looks whether all know it). */
 static bool raises_level(const struct stele_metadata_log *mlog)
 {
-    return mlog->image.level < LEVEL_QUORUM && has_been_single(mlog);
+    return mlog->image.level < LEVEL_QUORUM && is_only_node(mlog);
 }
 
 static int32_t format_level(const struct stele_metadata_log *mlog)
@@ -165,7 +166,7 @@ static enum stele_err lead(struct stele_metadata_log *mlog)
         records[count++] =
             (struct stele_metadata_record){.kind = STELE_METADATA_LEVEL_CHANGE, .u.level = {.level = LEVEL_QUORUM}};
     }
-    if (stele_log_end_offset(mlog->log) == 0 || (has_been_single(mlog) && STELE_GUARD(108)))
+    if (stele_log_end_offset(mlog->log) == 0 || (mlog->may_have_grown && is_only_node(mlog) && STELE_GUARD(108)))
         count += add_shared_settings(mlog, records + count);
     records[count++] = (struct stele_metadata_record){.kind = STELE_METADATA_LEADER_CHANGE,
                                                       .u.leader_change = {.leader_id = mlog->quorum.self.node_id,

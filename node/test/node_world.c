@@ -571,6 +571,15 @@ void node_world_crash(struct node_world *world, enum sim_disk_crash_mode mode)
     sim_disk_crash(world->disk, mode);
 }
 
+void node_world_start_until_ready(struct node_world *world)
+{
+    assert_ok(node_world_begin(world));
+    while (!world->is_ready && node_world_step(world)) {
+    }
+    assert_true(world->is_ready);
+    assert_int_equal(world->ready, STELE_OK);
+}
+
 enum stele_err node_world_stop(struct node_world *world)
 {
     world->poster = STELE_SHARD_CONTROL;

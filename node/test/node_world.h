@@ -130,6 +130,8 @@ void node_world_set(struct node_world *world, const char *name, const char *valu
 /** Makes a node and asks it to start; NO_MEMORY. node_world_start also runs it until it serves. */
 enum stele_err node_world_begin(struct node_world *world);
 void node_world_start(struct node_world *world);
+/** As node_world_start, but nothing moves after the node has reported that it is ready. */
+void node_world_start_until_ready(struct node_world *world);
 /** Stops it, runs until it has stopped, frees it; the result of the stop. */
 enum stele_err node_world_stop(struct node_world *world);
 /** Drops connections and node where they stand, files too (mode), and checks that no memory and no file is left. */

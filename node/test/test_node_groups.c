@@ -338,9 +338,9 @@ static void test_nothing_is_served_while_loading(void **state)
         for (int64_t offset = 1; offset <= 60; offset++) /* several segments, so several jobs */
             assert_ok(commit("g", offset));
         node_world_crash(world, SIM_DISK_ADVERSARIAL);
-        node_world_start(world);
-        conn = node_world_greet(world, STELE_SHARD_DATA);
+        node_world_start_until_ready(world);
         world->holds_jobs = true;
+        conn = node_world_greet(world, STELE_SHARD_DATA);
         node_world_pass(world, 100);
         struct stele_offset_fetch_response response = call(fetch_request("g")).body.offset_fetch;
         refusals += response.err == STELE_COORDINATOR_LOAD_IN_PROGRESS;

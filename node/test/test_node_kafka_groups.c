@@ -193,7 +193,7 @@ static void test_a_loading_coordinator_sends_errors_that_clients_retry(void **st
         send_sync(conn, 0, generation, id, id);
         assert_ok(take(conn, KAFKA_SYNC_GROUP, 0).sync_group.error_code);
         node_world_crash(world, SIM_DISK_ADVERSARIAL);
-        node_world_start(world);
+        node_world_start_until_ready(world);
         world->holds_jobs = true;
         node_world_pass(world, 100);
         conn = node_world_connect(world, STELE_SHARD_DATA);
@@ -224,7 +224,7 @@ static void test_a_new_member_waits_for_a_starting_coordinator(void **state)
         send_sync(conn, 0, generation, id, id);
         assert_ok(take(conn, KAFKA_SYNC_GROUP, 0).sync_group.error_code);
         node_world_crash(world, SIM_DISK_ADVERSARIAL);
-        node_world_start(world);
+        node_world_start_until_ready(world);
         world->holds_jobs = true;
         node_world_pass(world, 100);
         conn = node_world_connect(world, STELE_SHARD_DATA);

@@ -906,7 +906,8 @@ static void test_failover_and_back(void **unused)
 
     assert_int_equal(truncate_listed(test.old, "a").partition_count, 1);
     const struct stele_image *image = &log_of(test.old)->image;
-    assert_true(image->lost_count == 1 && image->lost->first_offset == 3 && image->lost->end_offset == 5);
+    const size_t last = image->lost_count - 1; /* the others are of the kill */
+    assert_true(last == 5 && image->lost[last].first_offset == 3 && image->lost[last].end_offset == 5);
     world_pair_pass(test.pair, POLL_MS);
     assert_int_equal(end_of(test.old, "a", 0), end_of(test.new, "a", 0));
     assert_int_equal(topic_of(test.old, "b")->partition_count, 3);

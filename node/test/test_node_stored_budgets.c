@@ -227,7 +227,6 @@ static void stored_producers_shrink_to_a_lower_budget(void **state)
         assert_true(used(&f, STELE_BUDGET_PRODUCERS) > 10 * PRODUCER_BUDGET);
         if (way == AT_RUN_TIME) {
             assert_ok(set(&f, "", "memory.budget.producers", "32KiB"));
-            node_world_pass(f.world, 1000);
         } else {
             if (way == AFTER_STOP)
                 assert_ok(node_world_stop(f.world));
@@ -236,6 +235,7 @@ static void stored_producers_shrink_to_a_lower_budget(void **state)
             node_world_set(f.world, "memory.budget.producers", "32KiB");
             start(&f);
         }
+        node_world_pass(f.world, 1000);
         assert_in_range(used(&f, STELE_BUDGET_PRODUCERS), 1, PRODUCER_BUDGET);
         assert_int_equal(actions(&f, STELE_BUDGET_PRODUCERS, STELE_BUDGET_EVICTED) + known_producers(&f),
                          FLOOD + FLOOD / 4 + 1);

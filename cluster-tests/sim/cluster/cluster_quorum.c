@@ -150,9 +150,10 @@ void cluster_quorum_check(struct cluster_node *node)
     if (mlog == NULL)
         return;
     const char *cluster_id = node->server.node->context.cluster_id;
-    if (run->quorum.cluster_id[0] == 0)
+    const bool has_id = node->server.node->context.has_cluster_id; /* a node without peers has none until it serves */
+    if (has_id && run->quorum.cluster_id[0] == 0)
         (void)snprintf(run->quorum.cluster_id, sizeof(run->quorum.cluster_id), "%s", cluster_id);
-    if (strcmp(run->quorum.cluster_id, cluster_id) != 0)
+    if (has_id && strcmp(run->quorum.cluster_id, cluster_id) != 0)
         sim_world_fail(&run->world, "two clusters were formed");
     if (!mlog->is_carrying) /* before its election is on the disk it leads nobody, and may forget it */
         check_leader(node, &mlog->quorum);

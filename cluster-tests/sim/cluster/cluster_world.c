@@ -397,7 +397,8 @@ static void init_nodes(struct cluster *run, struct stele_prng *setup)
     for (int i = 0; i < run->node_count; i++) {
         struct cluster_node *node = &run->nodes[i];
         set_int(node, "node.id", i + 1);
-        set_text(node, "peers", run->peers);
+        if (run->node_count > 1 || run->plan.seed % 4 == 0) /* a single node mostly runs without peers */
+            set_text(node, "peers", run->peers);
         node->dir_count = has_dirs ? (int)stele_prng_range(&prng, 1, CLUSTER_DIRS_MAX) : 1;
         if (run->plan.frame.dir_count > 0)
             node->dir_count = run->plan.frame.dir_count;

@@ -496,6 +496,17 @@ static void scan_record(struct scan *scan, const struct stele_record *record)
     scan->end++;
 }
 
+/* D3: an offset that a power loss took is assigned again only in a higher leader epoch. */
+static void check_epoch(struct scan *scan, const struct stele_batch_header *header)
+{
+    struct run_partition *partition = scan->place.partition;
+    if (partition->cut_count > 0 && header->base_offset >= partition->cuts[partition->cut_count - 1].offset &&
+        header->partition_leader_epoch <= partition->cut_epoch)
+        sim_world_fail(&scan->run->world, "%s offset %lld was lost, and is assigned again in leader epoch %d",
+                       scan->place.name, (long long)header->base_offset, header->partition_leader_epoch);
+    partition->last_epoch = (int32_t)stele_max_i64(partition->last_epoch, header->partition_leader_epoch);
+}
+
 static void scan_batch(struct scan *scan, const struct stele_scanned *batch)
 {
     struct run *run = scan->run;
@@ -508,6 +519,7 @@ static void scan_batch(struct scan *scan, const struct stele_scanned *batch)
                        (long long)batch->header.base_offset,
                        sim_disk_is_durable(run->server.disk, scan->path, 0, 0) ? "the content" : "the name",
                        scan->path);
+    check_epoch(scan, &batch->header);
     enum stele_err err = stele_record_walker_init(&walker, &run->mem, batch->batch, (size_t)batch->bytes, 1 << 24);
     while (err == STELE_OK && (err = stele_record_next(&walker, &record)) == STELE_OK)
         scan_record(scan, &record);
@@ -796,6 +808,7 @@ static void cut(struct run *run, struct run_partition *partition, int64_t end)
         partition->cuts =
             sim_grow(partition->cuts, &partition->cut_capacity, partition->cut_count + 1, sizeof(*partition->cuts));
         partition->cuts[partition->cut_count++] = (struct run_cut){.offset = partition->count - 1, .tag = tag};
+        partition->cut_epoch = partition->last_epoch;
     }
 }
 

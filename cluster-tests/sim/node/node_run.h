@@ -121,6 +121,7 @@ struct run_partition {
     int64_t start_seen;              /* on the disk */
     struct run_cut *cuts;
     int64_t cut_count, cut_capacity;
+    int32_t last_epoch, cut_epoch; /* the highest leader epoch seen on the disk: so far, and at the last cut */
     struct run_rot *rots;
     int64_t rot_count, rot_capacity;
 };
