@@ -104,11 +104,10 @@ static void handle(struct kafka_call *kafka)
 
 void stele_kafka_dispatch(struct stele_server_call *call)
 {
-    if (stele_turn_away_if_unable(call))
-        return;
     struct kafka_call *kafka = stele_arena_alloc(&call->arena, sizeof(*kafka));
-    if (kafka == NULL) {
-        stele_server_call_fail(call, "memory ran out");
+    const char *why_not = kafka == NULL ? "memory ran out" : stele_turn_away_reason(call->session);
+    if (why_not != NULL) {
+        stele_server_call_fail(call, why_not);
         return;
     }
     kafka->call = call;

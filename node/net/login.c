@@ -185,6 +185,13 @@ void stele_login_refuse(struct stele_server_call *call, enum stele_err err, cons
     stele_shard_arm(shard, &login->timer, stele_env_mono_ms(shard->env) + shard->node->login.failure_delay_ms);
 }
 
+void stele_login__turn_away(struct stele_server_call *call, const char *detail)
+{
+    STELE_METRIC_ADD(call->shard->env->metrics, login_failures, 1);
+    stele_login_log(call->shard, call->session->conn, detail);
+    stele_server_call_fail(call, "the node cannot check its token now");
+}
+
 bool stele_login_identify(struct stele_server_call *call, const char *name, const char *legacy_name)
 {
     struct stele_session *session = call->session;
@@ -363,8 +370,8 @@ static void keys_polled(struct stele_timer *timer)
     } else if (ended < login->awaited_read && now_ms < call->came_us / 1000 + STELE_KEY_WAIT_MS) {
         stele_shard_arm(call->shard, timer, now_ms + STELE_KEY_POLL_MS);
     } else {
-        stele_turn_away_login(call, "the node has no keys to check a token with, and cannot read the identity "
-                                    "provider's key set now");
+        stele_login__turn_away(call, "the node has no keys to check a token with, and cannot read the identity "
+                                     "provider's key set now");
     }
 }
 

@@ -135,7 +135,7 @@ static void refuse_token(struct stele_server_call *call, const struct stele_toke
         return;
     }
     if (verdict->err == STELE_BROKER_NOT_AVAILABLE && call->session->is_kafka && STELE_GUARD(1554)) {
-        stele_turn_away_login(call, detail);
+        stele_login__turn_away(call, detail);
         return;
     }
     (void)snprintf(text, sizeof(text), "authentication failed: %s", verdict->reason);

@@ -30,6 +30,8 @@ void stele_login__hold(struct stele_server_call *call, stele_login_respond *resp
                        void (*hurry)(struct stele_server_call *call));
 /** A `hurry` for a call that waits for the login's timer: it ends without a response. */
 void stele_login__stop_waiting(struct stele_server_call *call);
+/** Ends a Kafka client's login that cannot be decided now, without a response (node/net/turn_away.h). Logs `detail`. */
+void stele_login__turn_away(struct stele_server_call *call, const char *detail);
 /** Gives the session its identity or renews it, frees the login, and ends the call with `token`. */
 void stele_login__accept(struct stele_server_call *call, const struct stele_login_proof *proof,
                          const struct stele_sasl_token *token, stele_login_respond *respond);

@@ -3,7 +3,6 @@
 #include "base/cursor.h"
 #include "base/guard.h"
 #include "node/core/context.h"
-#include "node/net/login.h"
 #include "proto/kafka/kafka_codec.h"
 
 /* A client reconnects at once to the node that has closed its connection, and tries no other while that works. Later
@@ -29,21 +28,11 @@ static const char *why_unable(const struct stele_session *session)
     return NULL;
 }
 
-bool stele_turn_away_if_unable(struct stele_server_call *call)
+const char *stele_turn_away_reason(struct stele_session *session)
 {
-    const char *why = call->session->is_greeted ? NULL : why_unable(call->session);
-    if (why != NULL)
-        stele_server_call_fail(call, why);
-    else
-        call->session->is_greeted = true;
-    return why != NULL;
-}
-
-void stele_turn_away_login(struct stele_server_call *call, const char *detail)
-{
-    STELE_METRIC_ADD(call->shard->env->metrics, login_failures, 1);
-    stele_login_log(call->shard, call->session->conn, detail);
-    stele_server_call_fail(call, "the node cannot check its token now");
+    const char *why = session->is_greeted ? NULL : why_unable(session);
+    session->is_greeted = why == NULL;
+    return why;
 }
 
 static void forgo_reset(struct stele_session *session)

@@ -12,11 +12,9 @@
 
 #include "node/net/session.h"
 
-/** For each request of a Kafka client, before it is decoded. True: the node cannot take the client now, and the call
- * has ended. Only a connection's first request is turned away. */
-STELE_MUST_CHECK bool stele_turn_away_if_unable(struct stele_server_call *call);
-/** Ends a Kafka client's login, which the node cannot decide now, without a response. `detail` is logged. */
-void stele_turn_away_login(struct stele_server_call *call, const char *detail);
+/** For each request of a Kafka client, before it is decoded. Not NULL: why the node cannot take the client now; the
+ * caller fails the call. Only a connection's first request is turned away. */
+STELE_MUST_CHECK const char *stele_turn_away_reason(struct stele_session *session);
 /** The connection will be closed for what its client sent, so it is closed in order. */
 void stele_turn_away_for_good(struct stele_session *session);
 /** For each call whose turn has come. It may end the time in which the connection is new. */
