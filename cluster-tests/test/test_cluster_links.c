@@ -207,6 +207,24 @@ static int create_led_by(const char *name, int32_t replication_factor, int32_t n
     return count;
 }
 
+/* The follower's connections work again three seconds before those to it. */
+static void test_a_short_cut_makes_no_node_unreachable(void **state)
+{
+    (void)state;
+    begin_with_default_lag(LED_BY_OTHER, 3, NULL);
+    sim_net_firewall(&cluster.world, host_of(others[1]), true);
+    cut(others[0], others[1], true);
+    cluster_nodes_run(&cluster, NOTICED_US);
+    cut(others[0], others[1], false);
+    for (int i = 0; i < 30; i++) {
+        assert_ok(put(-1, 1));
+        cluster_nodes_run(&cluster, SECOND_US / 10);
+    }
+    assert_int_equal(reported_silent(others[0], others[1]), 0);
+    sim_net_firewall(&cluster.world, host_of(others[1]), false);
+    end();
+}
+
 /* The node fetches all the time, so it is not silent. */
 static void test_a_node_that_accepts_no_connections_gets_no_new_partition(void **state)
 {
@@ -279,6 +297,23 @@ static void test_large_packets_lost_on_one_link_move_no_leader(void **state)
     assert_ok(put_sized(-1, 1, 3000));
     sim_net_lose_large(&cluster.world, host_of(others[0]), host_of(others[1]), false);
     cluster_nodes_until(&cluster, is_whole, "it is back");
+    end();
+}
+
+/* A follower waits twice as long after each connection that it replaces. */
+static void test_a_follower_is_impatient_again_after_a_black_hole(void **state)
+{
+    (void)state;
+    begin_with_default_lag(LED_BY_OTHER, 3, NULL);
+    sim_net_lose_large(&cluster.world, host_of(others[0]), host_of(others[1]), true);
+    assert_ok(put_sized(1, 1, 3000));
+    run_seconds(14);
+    sim_net_lose_large(&cluster.world, host_of(others[0]), host_of(others[1]), false);
+    cluster_nodes_until(&cluster, is_whole, "it is back");
+    const int64_t replaced = metric(others[1], "stele_replica_silent_connections_total");
+    stall_connections(others[0], others[1], 10);
+    run_seconds(3);
+    assert_int_equal(metric(others[1], "stele_replica_silent_connections_total"), replaced + 1);
     end();
 }
 
@@ -400,6 +435,8 @@ int main(void)
         cmocka_unit_test(test_a_leader_that_loses_large_packets_hands_over_to_its_only_follower),
         cmocka_unit_test(test_a_leader_that_gets_no_large_packets_sends_writers_away),
         cmocka_unit_test(test_large_packets_lost_on_one_link_move_no_leader),
+        cmocka_unit_test(test_a_follower_is_impatient_again_after_a_black_hole),
+        cmocka_unit_test(test_a_short_cut_makes_no_node_unreachable),
         cmocka_unit_test(test_slow_followers_move_no_leader),
         cmocka_unit_test(test_a_throttled_follower_moves_no_leader),
         cmocka_unit_test(test_a_pause_of_all_nodes_makes_none_unreachable),

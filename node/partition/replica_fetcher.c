@@ -98,13 +98,20 @@ static void silence_fired(struct stele_timer *timer)
     stele_link_drop(&fetcher->link);
 }
 
+static bool has_returned(const struct stele_known_node *before, const struct stele_known_node *now)
+{
+    return before != NULL && now != NULL &&
+           ((before->status.is_silent && !now->status.is_silent) ||
+            (before->status.is_unreachable && !now->status.is_unreachable && STELE_GUARD(1585)));
+}
+
 /* An attempt from the time of the silence may wait seconds for the kernel's next SYN. */
 void stele_replica_fetchers_reconnect(struct stele_shard *shard, const struct stele_nodes *nodes)
 {
     struct stele_list *all = &shard->fetchers.all;
     for (struct stele_list *at = all->next; at != all && !shard->fetchers.is_stopped; at = at->next) {
         struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(at, struct stele_replica_fetcher, all);
-        if (!stele_nodes_is_silent(shard->nodes, fetcher->node_id) || stele_nodes_is_silent(nodes, fetcher->node_id))
+        if (!has_returned(stele_nodes_find(shard->nodes, fetcher->node_id), stele_nodes_find(nodes, fetcher->node_id)))
             continue;
         fetcher->doublings = 0;
         if (!fetcher->link.is_ready) {

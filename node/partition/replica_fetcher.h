@@ -31,7 +31,8 @@ struct stele_replica_line {
 void stele_replica_fetchers_init(struct stele_shard *shard);
 /** No more questions. */
 void stele_replica_fetchers_stop(struct stele_shard *shard);
-/** Before `nodes` replaces the shard's list: connects at once to the leaders that are no longer silent. */
+/** Before `nodes` replaces the shard's list: connects at once to the leaders that are no longer silent or unreachable.
+ */
 void stele_replica_fetchers_reconnect(struct stele_shard *shard, const struct stele_nodes *nodes);
 /** At the end of the node. */
 void stele_replica_fetchers_free(struct stele_shard *shard);

@@ -34,6 +34,7 @@ struct probed_link {
     int64_t failing_from_ms; /* the last response that counts for invariant 4, moved on like quiet_from_ms */
     int64_t stale_ms;        /* invariant 7; 0: no probe was lost */
     bool is_silent, is_unsteady, is_unreachable;
+    bool was_excused; /* failing_from_ms was moved to the end of a silence */
     bool loses_large; /* it is unreachable, although connections to it open */
     /* From its last response. */
     int64_t responded_ms;
@@ -111,8 +112,10 @@ static void take_response(const struct stele_link *from, const struct stele_hell
     link->has_greeted_large = link->needs_large && (link->has_greeted_large || probe == &link->large);
     link->responded_ms = now_of(link->monitor);
     note_contact(link, link->responded_ms);
-    if (!link->needs_large || (link->is_silent && !link->is_unreachable))
+    if (!link->needs_large) {
         link->failing_from_ms = link->responded_ms;
+        link->was_excused = false;
+    }
     if (probe->is_in_flight) /* it is sent only now, and its time may have run since an earlier connection failed */
         stele_link_set_deadline(&probe->link, &probe->call, link->contact_ms + from->group->request_timeout_ms);
     if (link->is_silent || hello->fenced_offset != link->fenced_offset)
@@ -248,6 +251,11 @@ static void judge_link(struct probed_link *link, int64_t now_ms, int64_t limit_m
                     now_ms - link->contact_ms, 0);
     } else if (was_silent && !link->is_silent) {
         link->returned_ms = now_ms;
+        /* After a short cut, a fetch may get through seconds before a probe. Only once, because a node that fetches
+         * now and then would never be unreachable. */
+        if (!link->is_unreachable && !link->was_excused && STELE_GUARD(1586))
+            link->failing_from_ms = now_ms;
+        link->was_excused = true;
         stele_trace(link->monitor->shard->env, STELE_TRACE_LINK_RESTORED, link->small.link.address, NULL, link->node_id,
                     0, 0);
     } else if (!link->is_silent && link->returned_ms <= now_ms - STEADY_MS) {

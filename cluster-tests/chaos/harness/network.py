@@ -9,6 +9,7 @@ import functools
 import heapq
 import itertools
 import os
+import re
 import select
 import struct
 import threading
@@ -167,8 +168,9 @@ class Network:
         """Drops the packets of every open connection between nodes, as a firewall that lost its state. New ones work."""
         ends = []
         for node in self._nodes:
-            sockets = run("nsenter", f"--net=/run/netns/node{node}", "ss", "-Htn4", "state", "established").stdout
-            ends += [" . ".join(line.replace(":", " ").split()[2:6]) for line in sockets.splitlines()]
+            sockets = run("nsenter", f"--net=/run/netns/node{node}", "ss", "-Htn", "state", "established").stdout
+            pairs = re.findall(r"([\d.]+)]?:(\d+) +(?:\[::ffff:)?([\d.]+)]?:(\d+)", sockets)  # Java maps them to IPv6
+            ends += [" . ".join(pair) for pair in pairs]
         match = f"ip saddr . tcp sport . ip daddr . tcp dport {{ {', '.join(ends)} }}"
         run("nft", "-f", "-", stdin=f"add rule ip chaos lossy {match} counter name dropped drop")
 
