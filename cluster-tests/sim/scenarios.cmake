@@ -57,7 +57,7 @@ foreach(scenario
     "s72-cut-off-leader 0 -"
     "s73-cut-transactions 570 L13 1"
     "s74-stalled-transactions 0 - 2"
-    "s81-unreachable 0 - 2"
+    "s81-unreachable 1583 L13 2"
     "s83-newcomers 0 - 2"
     "s84-newcomers-without-a-quorum 1530 L14 2"
     "s85-forgotten-connections 1558 L13 1"
