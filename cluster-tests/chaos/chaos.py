@@ -23,7 +23,7 @@ from faults import FAULTS
 from harness import Cluster, Failure, Feature, Unavailable, sandbox
 from harness.common import ROOT
 from harness.compose import ComposeCluster
-from harness.release import RELEASE_0_3, build_steled
+from harness.release import RELEASES, build_steled
 from harness.testing import SKIPPED
 from history import Event, Injection
 from runner import AUTHORIZER, SETTINGS, Runner
@@ -46,7 +46,8 @@ def parse_arguments() -> argparse.Namespace:
     add("--copiers", nargs="*", choices=LIBRARIES, default=LIBRARIES, help="the exactly-once copiers to run (both)")
     add("--programs", type=Path, default=ROOT / "build/bin", metavar="DIR", help="of steled and stele (build/bin)")
     add("--steled", type=Path, metavar="FILE", help="run this steled instead")
-    add("--secure", action="store_true", help="with TLS, SCRAM, ACLs and a quota; the upgrade from 0.3.0 is left out")
+    add("--secure", action="store_true", help="with TLS, SCRAM, ACLs and a quota; the upgrade is left out")
+    add("--upgrade-from", choices=list(RELEASES), default="0.3", help="the release that `upgrade` begins with (0.3)")
     add("--compose", metavar="PROJECT", help="use the containers of this Compose project, and leave them stopped")
     add("--out", type=Path, metavar="DIR", help="a new directory for the results (under build/chaos)")
     add("--recheck", type=Path, metavar="DIR", help="only check the history of an earlier run, and rewrite its report")
@@ -98,7 +99,7 @@ def run(options: argparse.Namespace, out: Path) -> int:
     old_steled = None
     if UPGRADE in options.faults:
         try:
-            old_steled = build_steled(RELEASE_0_3)
+            old_steled = build_steled(RELEASES[options.upgrade_from])
         except Unavailable as reason:
             skipped[UPGRADE] = str(reason)
     faults = [name for name in options.faults if name != UPGRADE]
@@ -120,7 +121,8 @@ def run(options: argparse.Namespace, out: Path) -> int:
     events += [Injection(now, now, None, name, "", "skipped", reason) for name, reason in skipped.items()]
     with cluster:
         try:
-            runner.run(steps(options, [name for name in faults if name not in skipped]), old_steled)
+            chosen = steps(options, [name for name in faults if name not in skipped])
+            runner.run(chosen, old_steled, is_0_3=options.upgrade_from == "0.3")
         finally:
             runner.keep_logs(out)
             (out / "history.jsonl").write_bytes(history.encode(events))

@@ -45,7 +45,7 @@ BUCKET: dict[str, object] = {
     "remote.upload.interval.ms": 1000,
     "remote.delete.delay.ms": 5000,
 }
-FEATURE_LEVEL = 7
+FEATURE_LEVEL = 8
 PATIENCE_S = 90  # for the clients, after the cluster is healthy
 
 
@@ -60,11 +60,11 @@ class Runner:
         self._began = time.monotonic()
         self._allowed_exits: dict[int, int | None] = {}
 
-    def run(self, steps: Iterable[Step], old_steled: Path | None) -> None:
+    def run(self, steps: Iterable[Step], old_steled: Path | None, is_0_3: bool = False) -> None:
         """Ends at the first step after which the cluster does not recover. The logs are read in any case."""
         try:
             with self._reporting("unavailable"):
-                self._start(old_steled)
+                self._start(old_steled, is_0_3)
                 for step in steps:
                     self._carry_out(step)
                 self._workload.stop_producers(PATIENCE_S)
@@ -109,23 +109,28 @@ class Runner:
         self._workload.topics.append(TIERED)
         return settings
 
-    def _start(self, old_steled: Path | None) -> None:
+    def _upgrade(self, bucket: dict[str, object]) -> None:
+        with self._recording(
+            lambda start, healed: [Injection(start, healed, None, "upgrade", "all nodes", "injected", "")]
+        ):
+            self._cluster.upgrade(SETTINGS | bucket)
+            self._cluster.stele("cluster", "level", FEATURE_LEVEL)
+
+    def _start(self, old_steled: Path | None, is_0_3: bool) -> None:
+        """Release 0.3 serves only one of the clients. A later one is upgraded while all of them run."""
         bucket = self._add_bucket() if self._has_bucket else {}
         if old_steled:
             for node in self._cluster.nodes:
-                node.program, node.settings = old_steled, dict(SETTINGS_OF_0_3)
+                node.program = old_steled
+                node.settings = dict(SETTINGS_OF_0_3) if is_0_3 else node.settings
         self._cluster.start()
         if self._is_secure:
             self._create_user("app", "app-secret")
         self._workload.create_topic(EVENTS)
-        if old_steled:
+        if old_steled and is_0_3:
             self._workload.start_producer("native", EVENTS)
             self._workload.wait_for_progress(PATIENCE_S)
-            with self._recording(
-                lambda start, healed: [Injection(start, healed, None, "upgrade", "all nodes", "injected", "")]
-            ):
-                self._cluster.upgrade(SETTINGS | bucket)
-                self._cluster.stele("cluster", "level", FEATURE_LEVEL)
+            self._upgrade(bucket)
         for topic in self._workload.topics[1:]:
             self._workload.create_topic(topic)
         self._newcomers.create_topic()
@@ -137,9 +142,12 @@ class Runner:
                 self._workload.start_producer(library, topic)
             for _ in range(MEMBERS):
                 self._workload.start_consumer(library)
+        self._workload.copiers.start(self._workload.client_properties)
+        if old_steled and not is_0_3:
+            self._workload.wait_for_progress(PATIENCE_S)
+            self._upgrade(bucket)
         if not self._is_secure and isinstance(self._cluster, Cluster):  # Docker's proxy turns a reset into a close.
             self._workload.start_greeter()
-        self._workload.copiers.start(self._workload.client_properties)
         self._workload.wait_for_progress(PATIENCE_S)
 
     def _create_user(self, user: str, password: str) -> None:

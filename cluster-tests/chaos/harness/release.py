@@ -8,6 +8,7 @@ from pathlib import Path
 from .common import ROOT, Unavailable, require_programs, run
 
 RELEASE_0_3 = "8958355"
+RELEASES = {"0.3": RELEASE_0_3, "0.6": "3a83d58a"}
 
 
 def build_steled(commit: str) -> Path:
