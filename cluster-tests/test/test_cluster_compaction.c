@@ -2,6 +2,7 @@
 #include "base/test/support.h"
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/test/one_partition.h"
+#include "node/partition/replica_session.h"
 #include "node/test/keyed_log.h"
 #include "storage/log/log_compaction.h"
 
@@ -466,6 +467,44 @@ static void test_follower_reaches_the_end_of_a_log_that_ends_in_a_gap(void **unu
     end();
 }
 
+static void test_consumer_reaches_the_end_of_a_log_that_ends_in_a_gap(void **unused)
+{
+    (void)unused;
+    set_up(2);
+    write_many(FIRST_COLD, 5);
+    expect_compacted();
+    struct stele_log *log = replica(others[0])->log;
+    struct stele_compaction state = *stele_log_compaction(log);
+    const int64_t first = stele_log_end_offset(log);
+    state.gaps_below = first + 5;
+    assert_ok(stele_log_compaction_set(log, &state));
+    assert_ok(stele_log_skip_to(log, state.gaps_below));
+    stele_partition__advance(replica(others[0]));
+    stele_replica_watchers_wake(replica(others[0]));
+    expect_compacted();
+    for (int64_t offset = first; offset <= state.gaps_below; offset++) {
+        const struct stele_fetch_partition at = {.topic_id = topic_id,
+                                                 .current_leader_epoch = -1,
+                                                 .last_fetched_epoch = -1,
+                                                 .fetch_offset = offset,
+                                                 .max_bytes = 1000};
+        const struct stele_request request = {.header.api = STELE_API_FETCH,
+                                              .body.fetch = {.replica_id = -1,
+                                                             .max_bytes = 1000,
+                                                             .partitions = &at,
+                                                             .partition_count = 1,
+                                                             .cluster_id = "",
+                                                             .replica_epoch = -1,
+                                                             .session_epoch = -1,
+                                                             .rack = ""}};
+        const struct stele_fetch_result *result = cluster_nodes_ask(&cluster, others[0], &request)->body.fetch.results;
+        assert_ok(result->err);
+        assert_int_equal(result->high_watermark, state.gaps_below);
+        assert_int_equal(result->records_bytes, offset < state.gaps_below ? STELE_BATCH_HEADER_BYTES : 0);
+    }
+    end();
+}
+
 /* No checksum covers a base offset, and below gaps_below one that has grown looks like a gap. */
 static void test_corrupt_base_offset_is_not_copied_as_a_gap(void **unused)
 {
@@ -534,6 +573,7 @@ int main(void)
         cmocka_unit_test(test_half_filled_replica_is_elected),
         cmocka_unit_test(test_filled_leader_truncates_an_uncommitted_tail),
         cmocka_unit_test(test_follower_reaches_the_end_of_a_log_that_ends_in_a_gap),
+        cmocka_unit_test(test_consumer_reaches_the_end_of_a_log_that_ends_in_a_gap),
         cmocka_unit_test(test_filling_replica_frees_its_full_disk),
         cmocka_unit_test(test_corrupt_base_offset_is_not_copied_as_a_gap),
     };

@@ -88,6 +88,8 @@ static void release_read(struct lookup *lookup)
         stele_mem_free(lookup->shard->env->mem, read->prune);
     }
     read->aborted = NULL;
+    stele_buf_unref(read->remote);
+    read->remote = NULL;
     read->prune = NULL;
 }
 

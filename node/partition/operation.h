@@ -147,7 +147,8 @@ struct stele_read_op {
 
     struct stele_slice slice; /* to be released on the partition's shard */
     struct stele_file *file;  /* of the slice */
-    /* Unless NULL, the slice is a range of this buffer from the bucket instead of a file. The asker has a reference. */
+    /* Unless NULL, the slice is a range of this buffer instead of a file: bytes from the bucket, or an empty tail. The
+     * asker has a reference. */
     struct stele_buf *remote;
     /* Unless 0, it has no records because the bucket has not delivered them, with or without an error. If it is parked,
      * it wakes when the partition has seen this many loads. */

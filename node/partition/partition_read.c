@@ -262,11 +262,52 @@ static void drop_prune(struct stele_partition *partition, struct stele_read_op *
 
 static void start_pruning(struct stele_partition *partition, struct stele_read_op *read);
 
+/* `offset` is where the read began. It may have passed a gap at the end of the bucket's records since. */
+static bool is_in_trailing_gap(const struct stele_partition *partition, const struct stele_read_op *read,
+                               int64_t offset)
+{
+    return read->is_of_consumer && read->slice.bytes == 0 && read->remote_wait == 0 &&
+           offset < read_bound(partition, read) && read->offset >= stele_log_trailing_gap_start(partition->log) &&
+           STELE_GUARD(1513);
+}
+
+/* A restore or a salvage can leave a log that ends in a gap. Only a batch moves a consumer's position to the log's end,
+ * so it gets an empty one for the last offset, as at the end of a compacted log. */
+static enum stele_err make_empty_tail(struct stele_partition *partition, struct stele_read_op *read)
+{
+    const int64_t last = read_bound(partition, read) - 1;
+    const struct stele_batch_header header = {.base_offset = last,
+                                              .length = STELE_BATCH_HEADER_BYTES - STELE_BATCH_PREFIX_BYTES,
+                                              .partition_leader_epoch =
+                                                  stele_epoch_cache_epoch_at(stele_log_epochs(partition->log), last),
+                                              .magic = 2,
+                                              .base_timestamp = STELE_NO_TIMESTAMP,
+                                              .producer_id = -1,
+                                              .producer_epoch = -1,
+                                              .base_sequence = -1};
+    STELE_ASSERT(read->remote == NULL && read->file == NULL);
+    read->remote = stele_buf_new(partition->shard->env->mem, STELE_MEM_REQUEST, STELE_BATCH_HEADER_BYTES);
+    if (read->remote == NULL)
+        return STELE_NO_MEMORY;
+    read->remote->count = STELE_BATCH_HEADER_BYTES;
+    stele_batch_header_write(&header, read->remote->bytes);
+    stele_batch_restamp_time(read->remote->bytes, STELE_BATCH_HEADER_BYTES, 0, STELE_NO_TIMESTAMP);
+    read->slice = (struct stele_slice){.bytes = STELE_BATCH_HEADER_BYTES,
+                                       .base_offset = last,
+                                       .bound = last + 1,
+                                       .first_bytes = STELE_BATCH_HEADER_BYTES,
+                                       .readable_end = STELE_BATCH_HEADER_BYTES};
+    read->offset = stele_min_i64(read->offset, last); /* a parked read begins here again */
+    read->is_empty_tail = true;
+    return STELE_OK;
+}
+
 static void read_again(struct stele_op *op);
 
 static void read_hot(struct stele_partition *partition, struct stele_read_op *read)
 {
     struct lookups before = lookups_now(partition);
+    const int64_t offset = read->offset;
     int64_t check_base = -1;
     enum stele_err err = read_log(partition, read, &check_base);
     add_lookups(&read->op, &before);
@@ -288,6 +329,8 @@ static void read_hot(struct stele_partition *partition, struct stele_read_op *re
             return;
         }
     }
+    if (err == STELE_OK && is_in_trailing_gap(partition, read, offset))
+        err = make_empty_tail(partition, read);
     if (err != STELE_OK)
         stele_slice_release(&read->slice);
     if (err == STELE_DAMAGED_RANGE)
