@@ -292,6 +292,27 @@ static void test_level_of_others(void **state)
     }
 }
 
+/* One in ten allocations of the remaining voters fails, so some winner cannot write its first record. */
+static void test_a_winner_without_memory_resigns(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        begin(seed);
+        cluster_nodes_run(&nodes, SECOND_US);
+        const int32_t first = cluster_nodes_leader(&nodes);
+        struct sim_server *left[] = {&nodes.nodes[other_than(first) - 1],
+                                     &nodes.nodes[other_than(other_than(first)) - 1]};
+        sim_server_die(&nodes.nodes[first - 1], SIM_DEATH_KILL);
+        left[0]->process.no_memory = left[1]->process.no_memory = 100000;
+        cluster_nodes_run(&nodes, 10 * SECOND_US);
+        left[0]->process.no_memory = left[1]->process.no_memory = 0;
+        cluster_nodes_run(&nodes, 10 * SECOND_US);
+        assert_true(left[0]->state == SIM_SERVER_SERVING && left[1]->state == SIM_SERVER_SERVING);
+        change_something(other_than(first), "500000");
+        cluster_nodes_deinit(&nodes);
+    }
+}
+
 static struct stele_call second;
 static bool is_second_done;
 
@@ -504,12 +525,19 @@ static void test_real_disk_after_a_refused_backup(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_readmit),         cmocka_unit_test(test_remove_add),
-        cmocka_unit_test(test_remove_leader),   cmocka_unit_test(test_too_early),
-        cmocka_unit_test(test_describe),        cmocka_unit_test(test_level),
-        cmocka_unit_test(test_level_of_others), cmocka_unit_test(test_hurry),
-        cmocka_unit_test(test_wiped_majority),  cmocka_unit_test(test_crash_during_formation),
-        cmocka_unit_test(test_stale_disk),      cmocka_unit_test(test_real_disk_after_a_refused_backup),
+        cmocka_unit_test(test_readmit),
+        cmocka_unit_test(test_remove_add),
+        cmocka_unit_test(test_remove_leader),
+        cmocka_unit_test(test_too_early),
+        cmocka_unit_test(test_describe),
+        cmocka_unit_test(test_level),
+        cmocka_unit_test(test_level_of_others),
+        cmocka_unit_test(test_a_winner_without_memory_resigns),
+        cmocka_unit_test(test_hurry),
+        cmocka_unit_test(test_wiped_majority),
+        cmocka_unit_test(test_crash_during_formation),
+        cmocka_unit_test(test_stale_disk),
+        cmocka_unit_test(test_real_disk_after_a_refused_backup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

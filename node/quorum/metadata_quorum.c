@@ -233,6 +233,11 @@ static enum stele_err change_log(struct stele_metadata_log *mlog)
         break;
     case STELE_QUORUM_LOG_LEAD:
         err = lead(mlog);
+        /* Nothing was written, and another voter may have the memory. */
+        if (err == STELE_NO_MEMORY && stele_quorum_voters(&mlog->quorum)->count > 1 && STELE_GUARD(1514)) {
+            tell(mlog, &(struct stele_quorum_event){.kind = STELE_QUORUM_RESIGN});
+            return STELE_OK;
+        }
         break;
     case STELE_QUORUM_LOG_SNAPSHOT_WRITE:
     case STELE_QUORUM_LOG_SNAPSHOT_INSTALL:
