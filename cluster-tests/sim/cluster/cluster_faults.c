@@ -1,6 +1,7 @@
 /* Carries out the lines of a plan. One event walks through them, in script and seed alike, so that both go the same
  * way. What a line did ends with its own event, or when the calm begins. */
 #include "base/check.h"
+#include "cluster-tests/sim/cluster/cluster_newcomers.h"
 #include "cluster-tests/sim/cluster/cluster_tiers.h"
 
 #include <stdio.h>
@@ -547,6 +548,7 @@ void cluster_fault_strike(struct cluster *run, struct cluster_line *line)
     cluster_fault_text(&line->fault, run->node_count, text);
     sim_world_log(&run->world, "FAULT %s", text);
     run->faults[cluster_fault_class(line->fault.kind)]++;
+    cluster_newcomers_note_fault(run, &line->fault);
     if (cluster_class_is_call(cluster_fault_class(line->fault.kind))) {
         cluster_operators_order(run, &line->fault);
         return;

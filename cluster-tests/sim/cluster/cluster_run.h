@@ -134,6 +134,11 @@ enum {
     P(TXN_SHOWN, "committed records shown by read_committed")                                                          \
     P(TXN_HIDDEN, "aborted records hidden by read_committed")                                                          \
     P(TXN_FOLLOWER_VIEW, "read_committed fetches from followers")                                                      \
+    P(NEWCOMER_OWED, "rounds of new clients that had to succeed")                                                      \
+    P(NEWCOMER_GROUP, "such rounds with a new group")                                                                  \
+    P(NEWCOMER_IN_FAULT, "such rounds during a fault")                                                                 \
+    P(NEWCOMER_NO_QUORUM, "such rounds without a quorum")                                                              \
+    P(NEWCOMER_GIVEN_UP, "rounds of new clients given up")                                                             \
     /* From here on, only strict runs reach them. */                                                                   \
     P(POSTPONED, "faults that waited for the budget")                                                                  \
     P(INTACT_AGAIN, "nodes intact again")                                                                              \

@@ -165,8 +165,8 @@ void cluster_plan_write(const struct cluster_plan *plan, FILE *file)
         (void)fprintf(file, "level %d\n", frame->level);
     if (frame->has_kafka)
         (void)fprintf(file, "kafka\n");
-    if (frame->has_newcomers)
-        (void)fprintf(file, "newcomers\n");
+    if (frame->newcomers != CLUSTER_NEWCOMERS_NONE)
+        (void)fprintf(file, "newcomers%s\n", frame->newcomers == CLUSTER_NEWCOMERS_UNDISTURBED ? " undisturbed" : "");
     if (frame->has_bucket)
         (void)fprintf(file, "bucket\n");
     if (frame->lingers)
@@ -468,7 +468,7 @@ static bool take_frame(struct words *words, struct cluster_frame *frame, bool *o
     } else if (take(words, "kafka")) {
         frame->has_kafka = true;
     } else if (take(words, "newcomers")) {
-        frame->has_newcomers = true;
+        frame->newcomers = take(words, "undisturbed") ? CLUSTER_NEWCOMERS_UNDISTURBED : CLUSTER_NEWCOMERS_SCRIPTED;
     } else if (take(words, "bucket")) {
         frame->has_bucket = true;
     } else if (take(words, "lingers")) {

@@ -19,6 +19,7 @@
  *     racks                                each node is in one of its own, and programs read in one of them
  *     kafka                                further clients speak Kafka's protocol; only with strict
  *     newcomers                            new clients must work during the faults (cluster_newcomers.h)
+ *     newcomers undisturbed                the same, as in a seed: only on nodes that no fault names
  *     bucket                               the nodes have a bucket (cluster_tiers.h); only with strict
  *     lingers                              after a fatal error, a node runs on until it is killed
  *     strict                               faults keep to the budget (cluster_budget.h), and cluster_strict.h checks
@@ -134,6 +135,9 @@ struct cluster_setting {
 /** A setting whose value is a number. */
 struct cluster_setting cluster_setting_of(const char *name, int64_t value);
 
+/* cluster_newcomers.h */
+enum cluster_newcomers_mode { CLUSTER_NEWCOMERS_NONE, CLUSTER_NEWCOMERS_SCRIPTED, CLUSTER_NEWCOMERS_UNDISTURBED };
+
 /** What a script says of the run around its lines. */
 struct cluster_frame {
     int64_t lasts_us; /* 0: as long as any run */
@@ -142,10 +146,10 @@ struct cluster_frame {
     int level;       /* the feature level that the cluster is formed with; 0: the newest */
     uint32_t stalls; /* bits of cluster_stall_name */
     bool forces_nothing, has_racks, is_strict, lingers;
-    bool has_newcomers; /* the clients of cluster_newcomers.h */
-    bool has_kafka;     /* clients of cluster_kafka_clients.h */
-    bool has_bucket;    /* cluster_tiers.h */
-    bool names_racks;   /* a file said so, not the seed */
+    enum cluster_newcomers_mode newcomers;
+    bool has_kafka;   /* clients of cluster_kafka_clients.h */
+    bool has_bucket;  /* cluster_tiers.h */
+    bool names_racks; /* a file said so, not the seed */
     struct cluster_setting topics[CLUSTER_SETTINGS_MAX], nodes[CLUSTER_SETTINGS_MAX];
     int topic_setting_count, node_setting_count;
 };

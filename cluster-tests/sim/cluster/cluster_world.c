@@ -71,6 +71,7 @@ void cluster_plan_fill(struct cluster_plan *plan)
     stele_prng_init(&bucket, plan->seed, STREAM_BUCKET);
     if (plan->frame.is_strict && plan->frame.topic_count == 0 && sim_chance(&bucket, 1, 3))
         plan->frame.has_bucket = true;
+    cluster_newcomers_draw(plan);
     cluster_limits_draw_memory(plan);
     cluster_plan_make(plan, &frame);
 }
@@ -213,6 +214,8 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
 {
     struct cluster_node *node = server->arg;
     cluster_watch_traced(node->run, node->number, event);
+    if (cluster_newcomers_may_lose(node->run, event->subject))
+        return;
     bool is_metadata = event->subject != NULL && strstr(event->subject, "__cluster_metadata") != NULL;
     if (event->kind == STELE_TRACE_METADATA_SNAPSHOT_TAKEN)
         cluster_reach(node->run, CLUSTER_POINT_SNAPSHOT);
@@ -362,7 +365,7 @@ static void set_strict(struct cluster_node *node)
 static void set_drawn(struct cluster_node *node)
 {
     const struct cluster *run = node->run;
-    struct cluster_setting drawn[CLUSTER_TIMES_MAX + 6 * CLUSTER_SETTINGS_MAX];
+    struct cluster_setting drawn[CLUSTER_TIMES_MAX + 7 * CLUSTER_SETTINGS_MAX];
     int count = cluster_times_draw(&run->plan, drawn);
     if (run->has_retention) {
         drawn[count++] = cluster_setting_of("log.retention.check.interval.ms", 1000 + 1000 * node->number);
@@ -372,6 +375,7 @@ static void set_drawn(struct cluster_node *node)
     count += cluster_groups_draw_node(run, drawn + count);
     count += cluster_txns_draw_node(run, drawn + count);
     count += cluster_limits_draw_node(run, node->number, drawn + count);
+    count += cluster_newcomers_draw_node(run, drawn + count);
     count += cluster_tiers_draw_node(run, node->number, drawn + count);
     for (int i = 0; i < count; i++)
         set_text(node, drawn[i].name, drawn[i].value);
