@@ -231,18 +231,62 @@ static void ask_behind_a_black_hole(void)
 }
 
 /* The node cannot fetch the records of the new topic, so its metadata stays as it is. */
-static void test_a_node_that_gets_no_large_packets_sends_clients_elsewhere(void **state)
+static void lose_large_packets_and_metadata(void)
 {
     const struct stele_request create = {
         .header.api = STELE_API_CREATE_TOPIC,
         .body.create_topic = {.name = "large", .partition_count = 40, .replication_factor = 1, .timeout_ms = 100}};
-    (void)state;
-    begin_cluster();
     lose_large_packets(true);
     (void)ask(&create);
+}
+
+static void test_a_node_that_gets_no_large_packets_sends_clients_elsewhere(void **state)
+{
+    (void)state;
+    begin_cluster();
+    lose_large_packets_and_metadata();
     assert_ok(put_to(&wide_id, survivor, 1, 1, 3000));
     cluster_nodes_run(&cluster, 20 * (int64_t)SECOND_US);
     run_and_end(ask_behind_a_black_hole);
+}
+
+static void ask_a_follower_behind_a_black_hole(void)
+{
+    connect_and_wait();
+    assert_false(gets_metadata("t"));
+    connect_and_wait();
+    assert_false(gets_metadata("large"));
+    lose_large_packets(false);
+    sim_client_pause(&sim, 10 * (int64_t)SECOND_US);
+    connect_and_wait();
+    assert_true(gets_metadata("large"));
+    assert_int_equal(response.metadata.topics[0].error_code, 0);
+}
+
+/* No follower reports the node, and its own fetches fail with one leader at most. */
+static void cut_off_a_follower(bool has_writes)
+{
+    begin_nodes(1, "replica.lag.time.max.ms", "30000");
+    begin_topic((const int[]){0, 1, 2}, CLUSTER_NODES, NULL);
+    survivor = others[0];
+    assert_int_not_equal(partition()->leader_id, survivor);
+    lose_large_packets_and_metadata();
+    if (has_writes)
+        assert_ok(put_sized(1, 1, 3000));
+    cluster_nodes_run(&cluster, 15 * (int64_t)SECOND_US);
+    run_and_end(ask_a_follower_behind_a_black_hole);
+}
+
+static void test_a_follower_that_gets_no_large_packets_sends_clients_elsewhere(void **state)
+{
+    (void)state;
+    cut_off_a_follower(true);
+}
+
+static void test_an_idle_node_that_gets_no_large_packets_sends_clients_elsewhere(void **state)
+{
+    (void)state;
+    cut_off_a_follower(false);
 }
 
 TEST(a_classic_group_forms)
@@ -343,6 +387,8 @@ int main(void)
         cmocka_unit_test(test_kafka_clients_ask_elsewhere_for_what_may_have_moved),
         cmocka_unit_test(test_a_node_that_cannot_store_metadata_sends_clients_elsewhere),
         cmocka_unit_test(test_a_node_that_gets_no_large_packets_sends_clients_elsewhere),
+        cmocka_unit_test(test_a_follower_that_gets_no_large_packets_sends_clients_elsewhere),
+        cmocka_unit_test(test_an_idle_node_that_gets_no_large_packets_sends_clients_elsewhere),
         cmocka_unit_test(test_a_classic_group_forms),
         cmocka_unit_test(test_kafka_producers_get_ids_until_none_is_left),
         cmocka_unit_test(test_an_idempotent_producer_writes),

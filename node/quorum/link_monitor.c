@@ -351,6 +351,15 @@ static bool may_be_fenced_soon(const struct probed_link *link, int64_t now_ms, i
            stele_voters_find_node(stele_quorum_voters(&monitor->mlog->quorum), link->node_id) >= 0;
 }
 
+static bool loses_large_somewhere(const struct stele_link_monitor *monitor)
+{
+    for (struct stele_list *at = monitor->links.next; at != &monitor->links; at = at->next) {
+        if (link_at(at)->loses_large && !link_at(at)->is_silent)
+            return true;
+    }
+    return false;
+}
+
 /* All links are probed in one turn, so that an idle node wakes up once for them. */
 static void timer_fired(struct stele_timer *timer)
 {
@@ -360,13 +369,15 @@ static void timer_fired(struct stele_timer *timer)
     int64_t next_ms = now_ms + PROBE_MS;
     if (monitor->member_records != monitor->mlog->image.member_records)
         match_image(monitor);
+    const bool tests_all = loses_large_somewhere(monitor) && STELE_GUARD(1543);
     for (struct stele_list *at = monitor->links.next; at != &monitor->links; at = at->next) {
         struct probed_link *link = link_at(at);
         if (was_stalled && !link->is_silent)
             link->quiet_from_ms = stele_min_i64(link->quiet_from_ms + now_ms - monitor->due_ms, now_ms);
         if (was_stalled && !link->is_unreachable && STELE_GUARD(1580))
             link->failing_from_ms = stele_min_i64(link->failing_from_ms + now_ms - monitor->due_ms, now_ms);
-        if (stele_nodes_has_failed_fetch(monitor->shard->nodes, link->node_id, now_ms) && STELE_GUARD(1581))
+        if (tests_all ||
+            (stele_nodes_has_failed_fetch(monitor->shard->nodes, link->node_id, now_ms) && STELE_GUARD(1581)))
             link->needs_large = true;
         note_contact(link, stele_nodes_contact_ms(monitor->shard->nodes, link->node_id));
         judge_link(link, now_ms, limit_ms);
