@@ -12,7 +12,7 @@
     E(ROTTEN, "a corrupted batch differs")                                                                             \
     E(REFILLING, "a replica that lost files differs")                                                                  \
     E(REFETCH, "a damaged replica is truncated")                                                                       \
-    E(DISCARDED, "a compacted replica outside the ISR starts over")                                                    \
+    E(DISCARDED, "a replica with gaps outside the ISR starts over")                                                    \
     E(UNREPORTED, "a replica that lost data is still in the ISR")                                                      \
     E(UNSEEN, "only a damaged replica showed a record of an internal topic")                                           \
     E(NODE, "a node with a disk or memory fault fails to start or stop")
