@@ -379,7 +379,7 @@ static void remove_unreachable(struct stele_leader *leader, struct stele_node_se
     struct stele_node_set reached = {.count = 0};
     for (int32_t i = 0; i < isr->count; i++) {
         const struct stele_node_status *status = &stele_leader__replica(leader, isr->ids[i])->status;
-        if (!status->is_unreachable && !status->is_silent) {
+        if (!status->is_unreachable && (!status->is_silent || !STELE_GUARD(660))) {
             reached.ids[reached.count++] = isr->ids[i];
         }
     }

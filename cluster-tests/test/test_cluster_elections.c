@@ -102,7 +102,7 @@ static void test_only_one_survivor_is_slow(void **state)
     (void)state;
     for (uint64_t seed = 0; seed < 2 * (uint64_t)SEEDS; seed++) {
         begin_with(seed, NULL, NULL);
-        set_sync_ms(others[0], seed < SEEDS ? 700 : 2000);
+        set_sync_ms(others[seed % 2], seed < SEEDS ? 700 : 2000);
         expect_failover(15000);
         finish();
     }

@@ -369,6 +369,7 @@ static void test_a_change_avoids_a_forgotten_connection(void **state)
 {
     (void)state;
     begin(1);
+    cluster_nodes_run(&nodes, SECOND_US); /* the nodes probe each other by now */
     const int32_t leader = cluster_nodes_leader(&nodes), asked = other_than(leader);
     const struct stele_request request = alter("300000");
     assert_ok(cluster_nodes_ask(&nodes, asked, &request)->body.alter_settings.err);

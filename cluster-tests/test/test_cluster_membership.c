@@ -525,7 +525,11 @@ static void test_old_nodes_are_fenced(void **state)
         const int32_t id = controller;
         assert_survives_loss_of(id);
         assert_ok(put(-1, RECORDS));
-        const int64_t old_producer_id = new_producer_id();
+        stop(others[0]); /* at its next start it takes a block of ids that the survivor does not know */
+        start(others[0], ORIGINAL);
+        await_unfenced(others[0]);
+        cluster_nodes_run(&cluster, 5 * SECOND_US);
+        const int64_t old_producer_id = control_of(others[0])->mlog.image.next_producer_id - 1;
         const int32_t old_leader_epoch = partition()->leader_epoch;
         kill_all(SIM_DEATH_KILL);
         assert_ok(recover(id).err);

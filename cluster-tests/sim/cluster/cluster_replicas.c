@@ -575,15 +575,16 @@ static void check_refilled(struct look *look)
     }
 }
 
-/* A replica starts over if a gap, of compaction or of a salvage, may hide a tombstone or a marker that it has missed. It
- * must not be one that the partition relies on. */
+/* A replica starts over if a gap, of compaction or of a salvage, may hide a tombstone or a marker that it has missed.
+ * It must not be one that the partition relies on. */
 static bool is_discarded(const struct look *look)
 {
     const struct stele_partition_state *state = &look->partition->state;
     const int32_t id = look->node->number + 1;
     return cluster_excuse(look->run, CLUSTER_EXCUSE_DISCARDED,
-                          (look->topic->keys.count > 0 || look->partition->salvaged_to > 0) && look->node->refills > 0 &&
-                              !stele_node_set_has(&state->isr, id) && !stele_node_set_has(&state->elr, id));
+                          (look->topic->keys.count > 0 || look->partition->salvaged_to > 0) &&
+                              look->node->refills > 0 && !stele_node_set_has(&state->isr, id) &&
+                              !stele_node_set_has(&state->elr, id));
 }
 
 /* A truncation ends the divergence, unless it removed a whole leader epoch, after which the follower asks again. At the
