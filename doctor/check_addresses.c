@@ -47,6 +47,11 @@ static void report_unreachable(struct stele_survey *survey, const struct stele_m
                      member->node != NULL ? stele_rule_text(survey, "The node responds at %s.", member->node->address)
                                           : "The node runs, so either the address is wrong or a firewall blocks it.");
     stele_rule_subject(survey, finding, member->address);
+    if (member->node == NULL && !member->endpoint->was_accepted && stele_link_is_unreachable(survey, member))
+        stele_rule_fix(
+            survey, finding, STELE_FIX_ON_NODE,
+            "The other nodes do not reach it either. If the address is right, open its port in the firewall.",
+            "nft list ruleset");
     fix_advertised(survey, finding, member, member->node != NULL ? member->node->address : "HOST:PORT");
 }
 

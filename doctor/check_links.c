@@ -35,28 +35,54 @@ static void report_cut(struct stele_survey *survey, const struct stele_member *f
                    "stele -b HOST:PORT cluster status");
 }
 
-/* Whether two or more nodes, and most of the others, do not reach it. */
-static bool is_unreachable(const struct stele_survey *survey, const struct stele_member *to)
+static bool is_missed_by(const struct stele_survey *survey, const struct stele_member *to, size_t reports_min)
 {
     size_t others = 0, reports = 0;
-    for (size_t i = 0; i < survey->member_count && serves(to); i++) {
+    for (size_t i = 0; i < survey->member_count; i++) {
         const struct stele_member *from = &survey->members[i];
         if (from != to && serves(from)) {
             others++;
             reports += reports_silent(from, to);
         }
     }
-    return reports >= 2 && reports > others / 2;
+    return reports >= reports_min && reports > others / 2;
+}
+
+bool stele_link_is_missed(const struct stele_survey *survey, const struct stele_member *member)
+{
+    return is_missed_by(survey, member, 1);
+}
+
+bool stele_link_is_unreachable(const struct stele_survey *survey, const struct stele_member *member)
+{
+    const struct stele_doctor_node *node = member->node;
+    const bool is_starting_or_stopping =
+        node != NULL && (node->hello->is_starting || (node->err != STELE_OK && node->err != STELE_REQUEST_TIMED_OUT));
+    return stele_member_is_up(member) && !is_starting_or_stopping && is_missed_by(survey, member, 2);
+}
+
+/* What the doctor's own connection adds to the other nodes' reports. NULL: nothing. */
+static const char *own_evidence(const struct stele_member *member)
+{
+    const struct stele_doctor_endpoint *endpoint = member->endpoint;
+    if (member->node != NULL ? member->node->err != STELE_OK : stele_member_hangs(member))
+        return "It accepts the doctor's connection, which then stalls. So its large packets are probably lost, as with "
+               "a wrong MTU.";
+    if (member->node == NULL && endpoint != NULL && !endpoint->was_accepted)
+        return "It connects to the others, but the doctor cannot connect to it either. So a firewall probably closes "
+               "its port, or it advertises a wrong address.";
+    return NULL;
 }
 
 static void report_unreachable(struct stele_survey *survey, const struct stele_member *member)
 {
-    struct stele_finding *finding =
-        stele_rule_finding(survey, STELE_CHECK_NODES, "link_cut", STELE_SEVERITY_WARNING, member->id,
-                           "Most other nodes do not reach node %d", (int)member->id);
-    stele_rule_cause(survey, finding,
-                     "It runs, but their connections to it fail, or its large packets are lost. Other replicas take "
-                     "over its partitions, and it is left out of their ISRs.");
+    const char *evidence = own_evidence(member);
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_NODES, "link_cut", evidence != NULL ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING,
+        member->id, "Most other nodes do not reach node %d", (int)member->id);
+    stele_rule_cause(survey, finding, "%s Other replicas take over its partitions, and it is left out of their ISRs.",
+                     evidence != NULL ? evidence
+                                      : "It runs, but their connections to it fail, or its large packets are lost.");
     stele_rule_fix(
         survey, finding, STELE_FIX_ON_NODE,
         stele_rule_text(survey,
@@ -64,18 +90,22 @@ static void report_unreachable(struct stele_survey *survey, const struct stele_m
                         "other nodes. The events link_silent and link_unusable in their logs say what fails.",
                         (int)member->id),
         "ip link show");
+    if (evidence != NULL && (member->node != NULL || stele_member_hangs(member)))
+        stele_rule_fix_restart(survey, finding, member->id,
+                               "If the network is in order, an event loop is blocked. Check the disks and restart it.",
+                               "");
 }
 
 void stele_check_links(struct stele_survey *survey)
 {
     for (size_t i = 0; i < survey->member_count; i++) {
-        if (is_unreachable(survey, &survey->members[i])) {
+        if (stele_link_is_unreachable(survey, &survey->members[i])) {
             report_unreachable(survey, &survey->members[i]);
             continue;
         }
         for (size_t k = i + 1; k < survey->member_count; k++) {
             const struct stele_member *a = &survey->members[i], *b = &survey->members[k];
-            if (!serves(a) || !serves(b) || is_unreachable(survey, b))
+            if (!serves(a) || !serves(b) || stele_link_is_unreachable(survey, b))
                 continue;
             if (reports_silent(a, b))
                 report_cut(survey, a, b);

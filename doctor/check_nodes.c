@@ -36,16 +36,17 @@ void stele_check_no_response(struct stele_survey *survey)
 
 static void report_down(struct stele_survey *survey, const struct stele_member *member)
 {
-    if (member->endpoint == NULL && survey->facts->quorum == NULL) {
+    if (member->endpoint == NULL && survey->facts->quorum == NULL && !stele_link_is_missed(survey, member)) {
         stele_rule_skip(survey, STELE_CHECK_NODES, "node %d, because no address of it was tried", (int)member->id);
         return;
     }
     struct stele_finding *finding = stele_rule_finding(survey, STELE_CHECK_NODES, "down", STELE_SEVERITY_WARNING,
                                                        member->id, "Node %d does not respond", (int)member->id);
     stele_rule_cause(survey, finding, "%s%s%s",
-                     member->endpoint != NULL ? stele_rule_text(survey, "%s %s.", member->address,
-                                                                stele_rule_failure(survey, member->endpoint))
-                                              : "No address of it was tried.",
+                     member->endpoint != NULL               ? stele_rule_text(survey, "%s %s.", member->address,
+                                                                              stele_rule_failure(survey, member->endpoint))
+                     : stele_link_is_missed(survey, member) ? "The other nodes do not reach it."
+                                                            : "No address of it was tried.",
                      survey->facts->quorum != NULL ? " The quorum's leader does not hear from it either." : "",
                      member->registration != NULL && member->registration->is_fenced ? " It is fenced." : "");
     stele_rule_fix_start(survey, finding, member->id);
@@ -58,6 +59,8 @@ static void report_down(struct stele_survey *survey, const struct stele_member *
 static void report_unresponsive(struct stele_survey *survey, const struct stele_member *member)
 {
     const struct stele_doctor_node *node = member->node;
+    if (stele_link_is_unreachable(survey, member))
+        return;
     bool has_timed_out = node == NULL || node->err == STELE_REQUEST_TIMED_OUT;
     struct stele_finding *finding =
         stele_rule_finding(survey, STELE_CHECK_NODES, "stopped_responding",

@@ -2,7 +2,7 @@
 #include "doctor/rules.h"
 
 struct voters {
-    const char *missing, *wiped; /* lists for a sentence */
+    const char *missing, *untried, *wiped; /* lists for a sentence */
     size_t count, missing_count, wiped_count;
     int32_t first_missing;
 };
@@ -16,7 +16,7 @@ static bool has_lost_disk(const struct stele_member *member)
 
 static struct voters count_voters(struct stele_survey *survey)
 {
-    struct voters voters = {.missing = "", .wiped = ""};
+    struct voters voters = {.missing = "", .untried = "", .wiped = ""};
     for (size_t i = 0; i < survey->member_count; i++) {
         const struct stele_member *member = &survey->members[i];
         voters.count += member->is_voter;
@@ -26,7 +26,10 @@ static struct voters count_voters(struct stele_survey *survey)
         } else if (member->is_voter && !stele_member_is_up(member)) {
             const char *name =
                 stele_rule_text(survey, "%d (%s)", (int)member->id, member->address != NULL ? member->address : "?");
-            voters.missing = stele_rule_join(survey, voters.missing, name);
+            const bool is_known =
+                member->endpoint != NULL || survey->facts->quorum != NULL || stele_link_is_missed(survey, member);
+            const char **list = is_known ? &voters.missing : &voters.untried;
+            *list = stele_rule_join(survey, *list, name);
             if (voters.missing_count++ == 0)
                 voters.first_missing = member->id;
         }
@@ -37,8 +40,9 @@ static struct voters count_voters(struct stele_survey *survey)
 static const char *describe_voters(struct stele_survey *survey, const struct voters *voters)
 {
     return stele_rule_text(
-        survey, "A majority is %zu of %zu voters.%s%s", voters->count / 2 + 1, voters->count,
-        voters->missing_count > 0 ? stele_rule_text(survey, " Not responding: %s.", voters->missing) : "",
+        survey, "A majority is %zu of %zu voters.%s%s%s", voters->count / 2 + 1, voters->count,
+        voters->missing[0] != 0 ? stele_rule_text(survey, " Not responding: %s.", voters->missing) : "",
+        voters->untried[0] != 0 ? stele_rule_text(survey, " Not tried from this machine: %s.", voters->untried) : "",
         voters->wiped_count > 0 ? stele_rule_text(survey, " Running on a new disk, without a vote: %s.", voters->wiped)
                                 : "");
 }

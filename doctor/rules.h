@@ -147,6 +147,10 @@ void stele_check_rights(struct stele_survey *survey);
 void stele_check_quorum(struct stele_survey *survey);
 void stele_check_nodes(struct stele_survey *survey);
 void stele_check_links(struct stele_survey *survey);
+/** Whether some node responds, and most of those that do report that they do not reach this one. */
+bool stele_link_is_missed(const struct stele_survey *survey, const struct stele_member *member);
+/** Whether the node runs and is missed by two or more. stele_check_links reports it. */
+bool stele_link_is_unreachable(const struct stele_survey *survey, const struct stele_member *member);
 void stele_check_addresses(struct stele_survey *survey);
 void stele_check_disks(struct stele_survey *survey);
 /** Whether the node says so of itself. `node` may be NULL. */

@@ -374,6 +374,51 @@ static void test_a_node_that_most_do_not_reach_is_named(void **state)
     assert_contains(report.findings[0]->cause, "large packets");
 }
 
+static void miss_node_3(void)
+{
+    sample_set_metric(&sample.of[0], "stele_cluster_link_silent{node=\"3\"}", 1);
+    sample_set_metric(&sample.of[1], "stele_cluster_link_silent{node=\"3\"}", 1);
+}
+
+static void test_a_network_fault_that_also_hits_the_doctor(void **state)
+{
+    (void)state;
+    miss_node_3();
+    sample.nodes[2].err = STELE_REQUEST_TIMED_OUT;
+    expect("c:nodes.link_cut@3");
+    assert_contains(report.findings[0]->cause, "MTU");
+
+    sample_unreach(&sample, STELE_REQUEST_TIMED_OUT);
+    sample.endpoints[2].was_accepted = true; /* the TLS handshake is large */
+    expect("c:nodes.link_cut@3");
+    assert_contains(report.findings[0]->cause, "MTU");
+
+    sample.endpoints[2].was_accepted = false;
+    expect("c:nodes.link_cut@3 c:addresses.unreachable@3");
+    assert_contains(report.findings[0]->cause, "firewall");
+    assert_contains(report.findings[1]->fixes[0].text, "firewall");
+
+    sample.voters[2].last_fetch_ms = 5000;
+    expect("w:quorum.no_margin w:nodes.down@3");
+}
+
+/* As for a dedicated controller, which has no listener for clients. */
+static void test_a_voter_that_was_not_tried(void **state)
+{
+    (void)state;
+    sample_kill(&sample, STELE_UNREACHABLE);
+    sample.facts.endpoint_count--;
+    sample.facts.quorum = NULL;
+    expect("c:quorum.lost");
+    assert_contains(report.findings[0]->cause, "voters. Not tried from this machine: 3 (");
+    assert_skipped(STELE_CHECK_NODES, "no address of it was tried");
+
+    miss_node_3();
+    expect("c:quorum.lost w:nodes.down@3");
+    assert_contains(report.findings[0]->cause, "voters. Not responding: 3 (");
+    assert_string_equal(report.findings[1]->cause, "The other nodes do not reach it.");
+}
+
 static void test_hung_disk(void **state)
 {
     (void)state;
@@ -1362,6 +1407,8 @@ int main(void)
         TEST(test_recent_losses),
         TEST(test_cut_link),
         TEST(test_a_node_that_most_do_not_reach_is_named),
+        TEST(test_a_network_fault_that_also_hits_the_doctor),
+        TEST(test_a_voter_that_was_not_tried),
         TEST(test_hung_disk),
         TEST(test_slow_disk),
         TEST(test_kafka_before),
