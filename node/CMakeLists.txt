@@ -158,6 +158,7 @@ stele_module(node
         kafka/kafka_misdirected.c
         kafka/kafka_offsets.c
         kafka/kafka_partitions.c
+        kafka/kafka_peer_metadata.c
         kafka/kafka_produce.c
         kafka/kafka_quotas.c
         kafka/kafka_refetch.c

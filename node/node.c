@@ -29,6 +29,7 @@ static bool serve_call(struct stele_routed_call *call)
 static const struct stele_root_hooks root_hooks = {.check_stopped = check_stopped,
                                                    .check_shard_stopped = stele_controller_check_shard_stopped,
                                                    .drop_session = stele_session_drop,
+                                                   .check_silent_sessions = stele_sessions_check_silent,
                                                    .serve_call = serve_call,
                                                    .hurry_call = stele_own_call_hurry,
                                                    .release_call = stele_own_call_release};

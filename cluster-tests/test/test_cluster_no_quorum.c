@@ -3,6 +3,7 @@
 #include "base/test/support.h"
 #include "cluster-tests/sim/cluster/cluster_kafka.h"
 #include "cluster-tests/test/one_partition.h"
+#include "proto/acl.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -289,6 +290,157 @@ static void test_an_idle_node_that_gets_no_large_packets_sends_clients_elsewhere
     cut_off_a_follower(false);
 }
 
+static void assert_peer_metadata(const struct kafka_metadata_response_topics *wide)
+{
+    assert_true(wide->partitions[0].leader_id == controller || wide->partitions[0].leader_id == others[1]);
+    assert_int_equal(wide->partitions[0].isr_nodes_count, 2);
+    assert_int_equal(response.metadata.brokers_count, 2);
+}
+
+/* NULL: the last Metadata response does not have it. */
+static const struct kafka_metadata_response_topics *listed_topic(const char *name)
+{
+    for (size_t i = 0; i < response.metadata.topics_count; i++) {
+        if (strcmp(response.metadata.topics[i].name, name) == 0)
+            return &response.metadata.topics[i];
+    }
+    return NULL;
+}
+
+static void ask_a_deposed_node(void)
+{
+    connect_anew();
+    assert_true(gets_metadata("wide"));
+    assert_peer_metadata(listed_topic("wide"));
+    connect_anew();
+    assert_true(gets_metadata("late"));
+    assert_int_equal(listed_topic("late")->error_code, 0);
+    connect_anew();
+    assert_true(is_served(KAFKA_METADATA, 12, (union kafka_request){.metadata = {.topics = NULL}}));
+    assert_peer_metadata(listed_topic("wide"));
+    assert_non_null(listed_topic("late"));
+
+    cut(survivor, others[1], true); /* the peer does not respond, and later it is known to be silent */
+    for (int i = 0; i < 2; i++) {
+        connect_anew();
+        assert_true(gets_metadata("wide"));
+        assert_int_equal(listed_topic("wide")->partitions[0].leader_id, survivor);
+        sim_client_pause(&sim, 5 * (int64_t)SECOND_US);
+    }
+    cut(survivor, others[1], false);
+    cut(survivor, controller, false);
+}
+
+static void test_a_deposed_node_gives_new_clients_the_metadata_of_a_peer(void **state)
+{
+    const struct stele_request create = {
+        .header.api = STELE_API_CREATE_TOPIC,
+        .body.create_topic = {.name = "late", .partition_count = 1, .replication_factor = 1, .timeout_ms = WAIT_MS}};
+    (void)state;
+    begin_cluster();
+    cut(survivor, controller, true);
+    cluster_nodes_run(&cluster, 12 * (int64_t)SECOND_US);
+    assert_ok(ask(&create)->body.create_topic.err);
+    run_and_end(ask_a_deposed_node);
+}
+
+static void ask_for_a_hidden_topic(void)
+{
+    connect_anew();
+    assert_true(is_served(KAFKA_METADATA, 12, (union kafka_request){.metadata = {.topics = NULL}}));
+    assert_peer_metadata(listed_topic("wide"));
+    assert_null(listed_topic("t"));
+    connect_anew();
+    assert_true(gets_metadata("t"));
+    assert_int_equal(listed_topic("t")->error_code, STELE_TOPIC_AUTHORIZATION_FAILED);
+    cut(survivor, controller, false);
+}
+
+/* Everyone is anonymous here, and a super user only on the peer. */
+static void test_the_metadata_of_a_peer_is_filtered_by_the_acls(void **state)
+{
+    const struct stele_acl_binding acl = {
+        STELE_RESOURCE_TOPIC, "t", STELE_PATTERN_LITERAL, "User:*", "*", STELE_OPERATION_ALL, STELE_PERMISSION_DENY};
+    const struct stele_request deny = {.header.api = STELE_API_CREATE_ACLS, .body.create_acls = {&acl, 1}};
+    struct stele_error error = {.text = ""};
+    (void)state;
+    begin_nodes(1, "authorizer.class.name", STELE_AUTHORIZER_CLASS);
+    cluster_nodes_set(&cluster, "allow.everyone.if.no.acl.found", "true");
+    cluster_nodes_set(&cluster, "super.users", "User:ANONYMOUS");
+    begin_topic((const int[]){0}, 1, NULL);
+    survivor = others[0];
+    kill_node(survivor, SIM_DEATH_KILL);
+    assert_ok(stele_settings_set(cluster.nodes[survivor - 1].settings, "super.users", "User:admin", "run", &error));
+    cluster_nodes_start(&cluster);
+    create_wide_topic();
+    assert_ok(ask(&deny)->body.create_acls.err);
+    cluster_nodes_run(&cluster, SECOND_US);
+    cut(survivor, controller, true);
+    cluster_nodes_run(&cluster, 12 * (int64_t)SECOND_US);
+    (void)snprintf(near_keys[GROUP], KEY_BYTES, "unused");
+    run_and_end(ask_for_a_hidden_topic);
+}
+
+static bool is_closed_after(int seconds)
+{
+    sim_client_pause(&sim, seconds * (int64_t)SECOND_US);
+    return !is_served(KAFKA_API_VERSIONS, 2, (union kafka_request){0});
+}
+
+/* To the node, a client whose requests are lost is silent. */
+static void stay_silent_behind_a_black_hole(void)
+{
+    connect_anew();
+    assert_true(gets_metadata("t"));
+    assert_false(is_closed_after(5));
+    lose_large_packets(true);
+    struct stele_producer *producer = stele_producer_new(sim.client, "wide", NULL, NULL, NULL, NULL);
+    static const char value[3000];
+    const struct stele_message large = {.timestamp = -1, .value = value, .value_bytes = sizeof(value)};
+    assert_int_equal(stele_producer_send(producer, &large, 0).code, 0);
+    assert_int_equal(stele_producer_flush(producer, 2 * WAIT_MS).code, 0);
+    stele_producer_free(producer);
+    assert_true(is_closed_after(4));
+    connect_anew();
+    assert_true(is_served(KAFKA_API_VERSIONS, 2, (union kafka_request){0}));
+    assert_true(is_closed_after(4));
+    lose_large_packets(false);
+    sim_client_pause(&sim, 15 * (int64_t)SECOND_US);
+    connect_anew();
+    assert_true(gets_metadata("t"));
+    assert_false(is_closed_after(5));
+}
+
+static void test_an_unreachable_node_closes_silent_connections(void **state)
+{
+    (void)state;
+    begin_cluster();
+    run_and_end(stay_silent_behind_a_black_hole);
+}
+
+static bool is_stranded(int32_t node_id)
+{
+    return cluster_nodes_control(&cluster, node_id)->broker.links.is_stranded;
+}
+
+/* Its clients could not connect again, and no other node has the partition. */
+static void test_a_node_behind_a_firewall_keeps_its_connections_while_it_leads(void **state)
+{
+    (void)state;
+    begin(1, (const int[]){1}, 1, NULL);
+    const int host = sim_net_host(&cluster.world, cluster.nodes[others[0] - 1].process.name);
+    sim_net_firewall(&cluster.world, host, true);
+    cluster_nodes_run(&cluster, 10 * (int64_t)SECOND_US);
+    assert_false(is_stranded(others[0]));
+    const struct stele_request request = {.header.api = STELE_API_DELETE_TOPIC,
+                                          .body.delete_topic = {.name = "t", .timeout_ms = WAIT_MS}};
+    assert_ok(ask(&request)->body.delete_topic.err);
+    cluster_nodes_run(&cluster, 2 * (int64_t)SECOND_US);
+    assert_true(is_stranded(others[0]));
+    sim_net_firewall(&cluster.world, host, false);
+    end();
+}
+
 TEST(a_classic_group_forms)
 {
     struct kafka_join_group_request_protocols protocol = {.name = "range"};
@@ -389,6 +541,10 @@ int main(void)
         cmocka_unit_test(test_a_node_that_gets_no_large_packets_sends_clients_elsewhere),
         cmocka_unit_test(test_a_follower_that_gets_no_large_packets_sends_clients_elsewhere),
         cmocka_unit_test(test_an_idle_node_that_gets_no_large_packets_sends_clients_elsewhere),
+        cmocka_unit_test(test_a_deposed_node_gives_new_clients_the_metadata_of_a_peer),
+        cmocka_unit_test(test_the_metadata_of_a_peer_is_filtered_by_the_acls),
+        cmocka_unit_test(test_an_unreachable_node_closes_silent_connections),
+        cmocka_unit_test(test_a_node_behind_a_firewall_keeps_its_connections_while_it_leads),
         cmocka_unit_test(test_a_classic_group_forms),
         cmocka_unit_test(test_kafka_producers_get_ids_until_none_is_left),
         cmocka_unit_test(test_an_idempotent_producer_writes),

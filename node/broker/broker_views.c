@@ -51,6 +51,7 @@ static void fill(const struct stele_broker *broker, const struct stele_image_mem
                                            .listener_count = (int)member->listener_count};
     out_known->fetch_failed_ms = stele_nodes_fetch_failed_ms(broker->nodes, member->node_id);
     out_known->stale_ms = stele_link_monitor_stale_ms(&broker->links, member->node_id);
+    out_known->is_stranded = member->node_id == broker->node->node_id && broker->links.is_stranded;
     find_address(broker, member, out_known->peer_address);
     stele_link_monitor_describe(&broker->links, &out_known->status);
 }

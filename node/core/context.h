@@ -129,6 +129,7 @@ struct stele_root_hooks {
     void (*check_shard_stopped)(struct stele_shard *shard); /* see stele_shard_check_stopped */
     /** On `shard`: closes a connection and discards its unsent responses. False: there is no such connection. */
     bool (*drop_session)(struct stele_shard *shard, int64_t session_id, const char *why);
+    void (*check_silent_sessions)(struct stele_shard *shard); /* see stele_sessions_check_silent */
     /** Runs the handler of a routed call, and sets its `local`. False: no memory. */
     bool (*serve_call)(struct stele_routed_call *call);
     void (*hurry_call)(struct stele_server_call *local);

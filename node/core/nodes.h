@@ -28,6 +28,7 @@ struct stele_known_node {
     const char *rack;                       /* "": none */
     const struct stele_known_listener *listeners;
     int listener_count;
+    bool is_stranded;           /* only of this node: invariant 8 of node/quorum/link_monitor.h */
     int64_t stale_ms;           /* monotonic: a connection to it that has received nothing since then counts as dead */
     _Atomic int64_t contact_ms; /* monotonic: about when a data shard last had a round trip with it; 0: none has */
     _Atomic int64_t fetch_failed_ms; /* monotonic: when a replica fetch connection to it last failed; 0: none has */

@@ -102,12 +102,48 @@ static void handle(struct kafka_call *kafka)
     }
 }
 
+struct held_call {
+    struct stele_timer timer;
+    struct stele_server_call *call;
+};
+
+static void release_held(struct stele_server_call *call)
+{
+    stele_timer_cancel(call->shard->wheel, &((struct held_call *)call->state)->timer);
+}
+
+static void hold_ended(struct stele_timer *timer)
+{
+    struct stele_server_call *call = STELE_CONTAINER_OF(timer, struct held_call, timer)->call;
+    stele_server_call_fail(call, call->session->turned_away_why);
+}
+
+/* kafka-python drops a response if it reads the reset in the same turn. */
+static void hold_and_fail(struct stele_server_call *call)
+{
+    enum { HOLD_MS = 250 };
+    struct held_call *held = stele_arena_alloc(&call->arena, sizeof(*held));
+    if (held == NULL) {
+        stele_server_call_fail(call, call->session->turned_away_why);
+        return;
+    }
+    held->call = call;
+    call->state = held;
+    call->release = release_held;
+    stele_timer_init(&held->timer, hold_ended);
+    stele_shard_arm(call->shard, &held->timer, stele_env_mono_ms(call->shard->env) + HOLD_MS);
+}
+
 void stele_kafka_dispatch(struct stele_server_call *call)
 {
+    const enum stele_admission admission = stele_turn_away_admit(call);
+    if (admission == STELE_ADMISSION_FAIL_LATER) {
+        hold_and_fail(call);
+        return;
+    }
     struct kafka_call *kafka = stele_arena_alloc(&call->arena, sizeof(*kafka));
-    const char *why_not = kafka == NULL ? "memory ran out" : stele_turn_away_reason(call->session);
-    if (why_not != NULL) {
-        stele_server_call_fail(call, why_not);
+    if (kafka == NULL || admission == STELE_ADMISSION_FAIL) {
+        stele_server_call_fail(call, kafka == NULL ? "memory ran out" : call->session->turned_away_why);
         return;
     }
     kafka->call = call;
@@ -117,7 +153,9 @@ void stele_kafka_dispatch(struct stele_server_call *call)
                                                     &kafka->header, &kafka->request);
     call->request.header.client_id = kafka->header.client_id;
     stele_server_call_charge(call, 0);
-    if (err == STELE_OK)
+    if (err == STELE_OK && admission == STELE_ADMISSION_VERSIONS_ONLY)
+        stele_kafka_api_versions(kafka);
+    else if (err == STELE_OK)
         handle(kafka);
     else if (err == STELE_UNSUPPORTED_VERSION && kafka->header.api_key == KAFKA_API_VERSIONS)
         refuse_api_versions(kafka);

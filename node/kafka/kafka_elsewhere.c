@@ -82,12 +82,12 @@ static bool coordinator_may_have_moved(const struct kafka_call *kafka)
     return err != STELE_OK;
 }
 
-static bool may_know_less(const struct kafka_call *kafka, int64_t now_ms)
+bool stele_kafka_may_know_less(const struct kafka_call *kafka)
 {
     const struct stele_shard *shard = kafka->call->shard;
     const struct stele_known_node *self = stele_nodes_find(shard->nodes, shard->node->node_id);
     const int64_t behind_ms = shard->node->behind_ms;
-    if (behind_ms != 0 && now_ms < behind_ms + BEHIND_MS && STELE_GUARD(1540))
+    if (behind_ms != 0 && stele_env_mono_ms(shard->env) < behind_ms + BEHIND_MS && STELE_GUARD(1540))
         return true;
     if (self == NULL || self->status.standing == STELE_STANDING_CONNECTED)
         return false;
@@ -105,7 +105,7 @@ bool stele_kafka_should_ask_elsewhere(const struct kafka_call *kafka)
         return false;
     const int64_t now_ms = stele_env_mono_ms(kafka->call->shard->env);
     session->new_until_ms = stele_min_i64(session->new_until_ms, now_ms + AFTER_FIRST_MS);
-    if (!may_know_less(kafka, now_ms))
+    if (!stele_kafka_may_know_less(kafka))
         return false;
     /* Even a new connection gets no coordinator that may have moved: librdkafka would keep coming back to it. */
     if (!is_metadata || now_ms > session->new_until_ms)

@@ -9,12 +9,15 @@
  *    elsewhere if the response has an unknown topic, or a partition without a leader or with an ISR member that
  *    it does not reach.
  * A new connection always gets metadata, because its client may know no other node. If that metadata may be outdated,
- * the connection is closed once it is idle. */
+ * the node tries to get it from a peer (node/kafka/kafka_peer_metadata.h), and closes the connection once it is idle.
+ */
 #ifndef STELE_NODE_KAFKA_KAFKA_ELSEWHERE_H
 #define STELE_NODE_KAFKA_KAFKA_ELSEWHERE_H
 
 #include "node/kafka/kafka_call.h"
 
+/** For Metadata and FindCoordinator: whether another node can know better. */
+bool stele_kafka_may_know_less(const struct kafka_call *kafka);
 /** Call once for each decoded request, before its handler. True: close the connection instead of serving it. */
 bool stele_kafka_should_ask_elsewhere(const struct kafka_call *kafka);
 

@@ -1,6 +1,9 @@
 /* Metadata. */
+#include "base/guard.h"
 #include "node/kafka/kafka_call.h"
+#include "node/kafka/kafka_elsewhere.h"
 #include "node/kafka/kafka_misdirected.h"
+#include "node/kafka/kafka_peer_metadata.h"
 #include "node/metadata/metadata_view.h"
 #include "storage/files/checkpoint.h"
 
@@ -134,10 +137,18 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_metadata_
     return true;
 }
 
+static void respond(struct kafka_call *kafka, const struct stele_metadata_response *native)
+{
+    stele_kafka_respond(kafka, fill_response(kafka, native));
+}
+
 static void described(struct stele_server_call *call)
 {
-    stele_kafka_respond(call->state,
-                        fill_response(call->state, &stele_subcall_next(call, NULL)->response.body.metadata));
+    const struct stele_server_call *native = stele_subcall_next(call, NULL);
+    if (stele_kafka_may_know_less(call->state) && STELE_GUARD(1600))
+        stele_kafka_get_peer_metadata(call->state, native, respond);
+    else
+        respond(call->state, &native->response.body.metadata);
 }
 
 /* NULL: no memory. */

@@ -28,6 +28,7 @@ enum {
     CALL_BYTES_MAX = 32 << 20,       /* of their frames and memory; a larger one is taken alone */
     QUEUED_BYTES_MAX = 8 << 20,      /* that the peer has not taken, before no more is read */
     STALL_MS = 60000,                /* without a byte of a frame that has begun, before the connection is closed */
+    SILENT_MS = 3000,                /* without a byte, before a stranded node closes a Kafka connection */
     BACKLOG_MS = 5000,               /* after a pause, in which the requests that were sent during it are read */
     PIECE_BYTES = 256,               /* what a piece of a queued response takes beside its bytes */
     TLS_STAGED_BYTES = 128 << 10,    /* of file ranges that a TLS connection holds encrypted */
@@ -223,6 +224,29 @@ static bool has_served_its_purpose(const struct stele_session *session, int64_t 
            stele_list_is_empty(&session->calls) && !expects_bytes(session);
 }
 
+/* Its client may be waiting for the response to a request that cannot arrive, until its own timeout. */
+static bool may_lose_requests(const struct stele_session *session)
+{
+    const struct stele_known_node *self = stele_nodes_find(session->shard->nodes, session->shard->node->node_id);
+    return self != NULL && self->is_stranded && (session->is_kafka || !session->has_spoken);
+}
+
+static void check_silent_soon(struct stele_session *session)
+{
+    enum { CHECK_MS = 250 };
+    const int64_t due_ms =
+        stele_max_i64(session->active_ms + SILENT_MS, stele_env_mono_ms(session->shard->env) + CHECK_MS);
+    if (may_lose_requests(session) && stele_timer_is_armed(&session->idle_timer) &&
+        session->idle_timer.deadline_ms > due_ms)
+        stele_shard_arm(session->shard, &session->idle_timer, due_ms);
+}
+
+void stele_sessions_check_silent(struct stele_shard *shard)
+{
+    for (struct stele_list *at = shard->sessions.next; at != &shard->sessions; at = at->next)
+        check_silent_soon(STELE_CONTAINER_OF(at, struct stele_session, link));
+}
+
 static void idle_fired(struct stele_timer *timer)
 {
     struct stele_session *session = STELE_CONTAINER_OF(timer, struct stele_session, idle_timer);
@@ -237,8 +261,13 @@ static void idle_fired(struct stele_timer *timer)
         close_conn(session, "it only fetched metadata, and this node is cut off from the controller", true);
     else if (expects_bytes(session) && stalled_ms <= now_ms)
         close_conn(session, "it sent nothing for 60 s in the middle of a request", false);
-    else
+    else if (session->is_kafka && may_lose_requests(session) && session->active_ms + SILENT_MS <= now_ms &&
+             session->paused == 0 && stele_list_is_empty(&session->calls))
+        close_conn(session, "it is silent, and most other nodes do not reach this node", false);
+    else {
         stele_shard_arm(shard, timer, expects_bytes(session) ? stele_min_i64(due_ms, stalled_ms) : due_ms);
+        check_silent_soon(session);
+    }
 }
 
 /* Answers. */
@@ -734,6 +763,7 @@ enum stele_err stele_session_new(struct stele_shard *shard, struct stele_service
     stele_list_push(&shard->sessions, &session->link);
     shard->session_count++;
     stele_shard_arm(shard, &session->idle_timer, session->active_ms + shard->node->limits.idle_ms);
+    check_silent_soon(session);
     *out_handler = &session_handler;
     *out_arg = session;
     return STELE_OK;

@@ -95,6 +95,7 @@ struct stele_session {
     bool is_consumer;   /* it is in its shard's consumer_count */
     bool ends_in_order; /* it is no longer reset (node/net/turn_away.h) */
     const char *close_why;
+    const char *turned_away_why;           /* node/net/turn_away.h; NULL: it is not turned away */
     struct stele_replica_session *replica; /* of another node that follows partitions; NULL: none */
     /* The life of another node whose heartbeats come here (handle_nodes.c); STELE_NO_NODE: none do. */
     int32_t life_node_id;
@@ -148,6 +149,8 @@ bool stele_session_depart_consumer(struct stele_server_call *call, struct stele_
 void stele_departures_free(struct stele_shard *shard);
 /** After its identity is set or renewed: a fetch that waits ends with the identity. */
 void stele_session_watch_lifetime(struct stele_session *session);
+/** When the node has become stranded (node/core/nodes.h). Closes nothing inside this call. */
+void stele_sessions_check_silent(struct stele_shard *shard);
 /** Reads nothing any more, answers what is under way, then closes. */
 void stele_session_stop(struct stele_session *session);
 /** Closes the connection of a session of the shard, and what is queued for it is not sent. False: there is none. */

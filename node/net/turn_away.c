@@ -16,23 +16,39 @@ static bool sends_clients_away(const struct stele_shard *shard)
 /* NULL: the client is served. */
 static const char *why_unable(const struct stele_session *session)
 {
-    const struct stele_net_ops *ops = session->shard->net->ops;
     if (!session->shard->node->is_ready)
         return "the node is not ready to serve yet";
     if (stele_node_is_control_blocked(session->shard->node))
         return "the metadata log's disk hangs";
     if (sends_clients_away(session->shard))
         return "this node has just been cut off from the controller, so the client should try another";
-    if (ops->admit != NULL && session->conn != NULL && !ops->admit(session->conn, false))
-        return "no file descriptors are left for connections";
     return NULL;
 }
 
-const char *stele_turn_away_reason(struct stele_session *session)
+static bool is_version_probe(const struct stele_buf *frame)
 {
-    const char *why = session->is_greeted ? NULL : why_unable(session);
-    session->is_greeted = why == NULL;
-    return why;
+    enum { VERSION_AT = 2, CLIENT_ID_AT = 8 };
+    return frame->count > CLIENT_ID_AT + sizeof(int16_t) && stele_get_i16(frame->bytes) == KAFKA_API_VERSIONS &&
+           stele_get_i16(frame->bytes + VERSION_AT) == 0 && stele_get_i16(frame->bytes + CLIENT_ID_AT) > 0;
+}
+
+enum stele_admission stele_turn_away_admit(const struct stele_server_call *call)
+{
+    struct stele_session *session = call->session;
+    const struct stele_net_ops *ops = session->shard->net->ops;
+    if (session->is_greeted)
+        return STELE_ADMISSION_SERVE;
+    if (session->turned_away_why != NULL)
+        return STELE_GUARD(1603) ? STELE_ADMISSION_FAIL_LATER : STELE_ADMISSION_FAIL;
+    session->turned_away_why = why_unable(session);
+    if (session->turned_away_why != NULL && !(is_version_probe(call->frame) && STELE_GUARD(1602)))
+        return STELE_ADMISSION_FAIL;
+    if (ops->admit != NULL && session->conn != NULL && !ops->admit(session->conn, false)) {
+        session->turned_away_why = "no file descriptors are left for connections";
+        return STELE_ADMISSION_FAIL;
+    }
+    session->is_greeted = session->turned_away_why == NULL;
+    return session->is_greeted ? STELE_ADMISSION_SERVE : STELE_ADMISSION_VERSIONS_ONLY;
 }
 
 static void forgo_reset(struct stele_session *session)

@@ -151,6 +151,8 @@ void stele_shard_take_nodes(struct stele_shard *shard)
         shard->cut_off_ms = 0;
     else if (shard->cut_off_ms == 0)
         shard->cut_off_ms = stele_env_mono_ms(shard->env);
+    if (self != NULL && self->is_stranded)
+        shard->node->root->check_silent_sessions(shard);
     HASH_ITER(hh, shard->partitions, partition, next)
     {
         stele_replica__lead_nodes_changed(partition);

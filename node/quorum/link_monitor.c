@@ -328,6 +328,26 @@ static enum stele_standing judge_standing(const struct stele_link_monitor *monit
     return is_isolated(monitor) && STELE_GUARD(673) ? STELE_STANDING_ISOLATED : STELE_STANDING_CONNECTED;
 }
 
+static bool leads_a_partition(const struct stele_link_monitor *monitor)
+{
+    for (const struct stele_image_topic *topic = monitor->mlog->image.by_id; topic != NULL; topic = topic->by_id.next) {
+        for (int32_t i = 0; i < topic->partition_count; i++) {
+            if (topic->partitions[i].state.leader_id == monitor->shard->node->node_id)
+                return true;
+        }
+    }
+    return false;
+}
+
+static void judge_stranded(struct stele_link_monitor *monitor)
+{
+    const bool is_stranded =
+        stele_link_monitor_is_unreachable_for_most(monitor, monitor->shard->node->node_id) && STELE_GUARD(1604) &&
+        (monitor->standing == STELE_STANDING_ISOLATED || !leads_a_partition(monitor) || !STELE_GUARD(1605));
+    monitor->changes += is_stranded != monitor->is_stranded;
+    monitor->is_stranded = is_stranded;
+}
+
 static void publish(struct stele_link_monitor *monitor)
 {
     const enum stele_standing standing = judge_standing(monitor);
@@ -388,6 +408,7 @@ static void timer_fired(struct stele_timer *timer)
         if (may_be_fenced_soon(link, now_ms, limit_ms))
             next_ms = stele_min_i64(next_ms, now_ms + HURRY_MS);
     }
+    judge_stranded(monitor);
     publish(monitor);
     check_at(monitor, next_ms);
 }

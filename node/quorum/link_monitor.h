@@ -17,6 +17,9 @@
  *  6. A new broker epoch starts without a history.
  *  7. When a probe gets no response on an open connection, the other connections to that node that were silent
  *     meanwhile are stale, and stele_peer_link_check replaces them.
+ *  8. This node is stranded if most others report it as unreachable, so that its clients' requests may be lost too. It
+ *     then closes silent Kafka connections. A node that still leads a partition is stranded only if it is isolated,
+ *     which here means that it loses large packets: behind a firewall, its clients could not connect again.
  * Everything here runs on the control shard. The data shards get the result with the node list (node/core/nodes.h). */
 #ifndef STELE_NODE_QUORUM_LINK_MONITOR_H
 #define STELE_NODE_QUORUM_LINK_MONITOR_H
@@ -34,6 +37,7 @@ struct stele_link_monitor {
     struct stele_timer timer;
     int64_t due_ms; /* of the timer */
     enum stele_standing standing;
+    bool is_stranded;
     bool is_ended;
 };
 

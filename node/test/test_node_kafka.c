@@ -496,11 +496,37 @@ static void test_a_new_connection_is_reset_unless_it_is_refused(void **state)
     end();
 }
 
+/* kafka-python 2.0 fails unless it has read the response to its version probe before the reset. */
+static void test_a_version_probe_is_reset_only_after_its_response(void **state)
+{
+    (void)state;
+    begin(1);
+    struct node_conn *modern = node_world_connect(world, STELE_SHARD_DATA);
+    world->node->context.is_ready = false;
+    node_kafka_send(modern, KAFKA_API_VERSIONS, 2, &(union kafka_request){0});
+    struct node_conn *probe = after_api_versions(), *stopped = after_api_versions();
+    world->node->context.is_ready = true;
+    assert_true(modern->is_closed && modern->out_count == 0);
+
+    for (int i = 0; i < 2; i++) {
+        node_kafka_send(probe, KAFKA_METADATA, 1, &(union kafka_request){0});
+        node_kafka_send(stopped, KAFKA_METADATA, 1, &(union kafka_request){0});
+    }
+    node_world_pass(world, 100);
+    assert_false(probe->is_closed || stopped->is_closed);
+    stele_session_stop(stopped->arg);
+    node_world_pass(world, 200);
+    assert_true(stopped->is_closed && !stopped->ends_in_order);
+    assert_true(probe->is_closed && !probe->ends_in_order && probe->out_count == 0);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_produce_allocates_nothing_once_warm),
         cmocka_unit_test(test_a_new_connection_is_reset_unless_it_is_refused),
+        cmocka_unit_test(test_a_version_probe_is_reset_only_after_its_response),
         cmocka_unit_test(test_a_newer_api_versions_gets_the_range_in_version_0),
         cmocka_unit_test(test_every_version_produces_and_fetches),
         cmocka_unit_test(test_errors_are_per_partition),
