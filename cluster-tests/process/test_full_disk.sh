@@ -3,7 +3,7 @@
 # disk is a small one in memory, in a mount namespace of this script's own.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-bin=$root/build/bin
+bin=${BIN:-$root/build/bin}
 if [ -z "${STELE_FULL_DISK_INSIDE:-}" ]; then
     unshare --mount true 2>/dev/null || { echo "needs the right to mount"; exit 77; }
     STELE_FULL_DISK_INSIDE=1 exec unshare --mount "$0"
@@ -82,4 +82,27 @@ rm -r "$work/disk/others"
 wait $producer || die "the node did not go on with free inodes"
 await "the doctor still reports the inodes" doctor_says 'No problems found'
 stop -TERM
+
+# A restart without inodes serves reads, also where release 0.6 has left no broker epoch. The metadata quorum needs one
+# free inode for a moment, and a partition that waits for room then takes it.
+for files in "" "stele-served-epoch stele-manifest*"; do
+    rm -rf "$work/disk/data"
+    start
+    "$bin/stele" topic create t -p 1
+    echo first | "$bin/stele" produce t
+    mkdir "$work/disk/others"
+    touch "$work/disk/others/"{1..100} 2>/dev/null && die "the inodes have no end"
+    "$bin/stele" topic create waiting -p 8 2>/dev/null || true
+    stop -KILL
+    # shellcheck disable=SC2086
+    (cd "$work/disk/data" && rm -f $files)
+    touch "$work/disk/others/more"{1..100} 2>/dev/null && die "the inodes have no end"
+    rm "$work/disk/others/1"
+    start
+    [ "$(timeout 20 "$bin/stele" consume t --to end)" = first ] || die "reads after a start without inodes ($files)"
+    rm -r "$work/disk/others"
+    await "the broker epoch is not written" test -s "$work/disk/data/stele-served-epoch"
+    await "the doctor has a finding" doctor_says 'No problems found'
+    stop -TERM
+done
 echo "full disk: done"

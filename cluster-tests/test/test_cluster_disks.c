@@ -528,6 +528,42 @@ static void test_first_directory_fails_at_the_registration(void **unused)
     end();
 }
 
+static bool is_first_other_fenced(struct cluster_nodes *nodes)
+{
+    return stele_image_member_of(&cluster_nodes_control(nodes, controller)->mlog.image, others[0])->is_fenced;
+}
+
+static bool has_stored_its_epoch(void)
+{
+    const struct stele_shard *shard = replica(others[0])->shard;
+    int64_t epoch = -1;
+    assert_ok(stele_served_epoch_read(shard->env->vfs, shard->env->mem, "a", &epoch));
+    return epoch == shard->node->node_epoch;
+}
+
+/* Without inodes no file can be created, but one that exists can be overwritten. */
+static void test_restart_without_inodes(void **unused)
+{
+    static const int only[] = {1};
+    static const struct {
+        const char *refused;
+        bool is_fenced;
+    } cases[] = {{"*stele-served-epoch.tmp", false}, {"*stele-served-epoch*", true}};
+    (void)unused;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        begin_with(only, 1, "1", "a");
+        kill_node(others[0], SIM_DEATH_KILL);
+        sim_disk_break(disk_of(others[0]), cases[i].refused, SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
+        cluster_nodes_start(&cluster);
+        run_seconds(15);
+        assert_int_equal(is_first_other_fenced(&cluster), cases[i].is_fenced);
+        assert_true(cases[i].is_fenced || has_stored_its_epoch());
+        sim_disk_mend(disk_of(others[0]), cases[i].refused);
+        cluster_nodes_until(&cluster, is_whole, "it leads");
+        end();
+    }
+}
+
 static void test_timeout_is_a_setting(void **state)
 {
     (void)state;
@@ -565,6 +601,7 @@ int main(void)
         cmocka_unit_test(test_hung_leader_gives_up),
         cmocka_unit_test(test_slow_disk_or_pause_is_no_hang),
         cmocka_unit_test(test_first_directory_fails_at_the_registration),
+        cmocka_unit_test(test_restart_without_inodes),
         cmocka_unit_test(test_timeout_is_a_setting),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -269,7 +269,13 @@ static void mark(struct stele_life *life);
 static void mark_work(struct stele_job *job)
 {
     struct stele_life *life = STELE_CONTAINER_OF(job, struct stele_life, mark_job);
-    life->mark_err = stele_log_dirs_mark_served(life->broker->node->log_dirs, life->marking_epoch);
+    struct stele_log_dirs *dirs = life->broker->node->log_dirs;
+    life->mark_err = stele_log_dirs_mark_served(dirs, life->marking_epoch);
+    life->has_older_mark = false;
+    for (int i = 0; i < stele_log_dirs_count(dirs); i++) {
+        const int64_t epoch = stele_log_dirs_served_epoch(dirs, i);
+        life->has_older_mark |= !stele_log_dirs_is_offline(dirs, i) && epoch != 0 && epoch != life->marking_epoch;
+    }
 }
 
 static void mark_done(struct stele_job *job)
@@ -284,7 +290,11 @@ static void mark_done(struct stele_job *job)
         return;
     if (life->mark_err == STELE_NO_SPACE || life->mark_err == STELE_NO_MEMORY) {
         stele_shard_arm(broker->shard, &life->mark_timer, stele_env_mono_ms(env_of(life)) + MARK_RETRY_MS);
-        return;
+        /* A full directory that holds no epoch, as that of a single node of release 0.6, cannot look like an older
+         * copy. The node serves, and writes the epoch when there is room. */
+        if (life->mark_err == STELE_NO_MEMORY || (life->has_older_mark && STELE_GUARD(1611)) ||
+            life->marked_epoch == life->marking_epoch)
+            return;
     }
     life->marked_epoch = life->marking_epoch; /* in all that work */
     broker->shard->is_changed = true;         /* a manifest that could not take it gets it with the next round */
@@ -297,9 +307,10 @@ static void mark_done(struct stele_job *job)
 static void mark(struct stele_life *life)
 {
     int64_t epoch = life->machine.node_epoch;
-    if (!life->is_begun || life->is_marking || epoch < 0 || epoch == life->marked_epoch ||
+    if (!life->is_begun || life->is_marking || epoch < 0 || (epoch == life->marked_epoch && !life->is_retry_due) ||
         life->machine.state == STELE_LIFE_STOPPED)
         return;
+    life->is_retry_due = false;
     life->is_marking = true;
     life->marking_epoch = epoch;
     life->mark_job = (struct stele_job){.work = mark_work, .done = mark_done};
@@ -308,7 +319,9 @@ static void mark(struct stele_life *life)
 
 static void mark_again(struct stele_timer *timer)
 {
-    mark(STELE_CONTAINER_OF(timer, struct stele_life, mark_timer));
+    struct stele_life *life = STELE_CONTAINER_OF(timer, struct stele_life, mark_timer);
+    life->is_retry_due = true;
+    mark(life);
 }
 
 static void step(struct stele_life *life, struct stele_life_event event)

@@ -32,10 +32,12 @@ struct stele_life {
     enum stele_err told_err; /* that was traced */
     struct stele_job mark_job;
     struct stele_timer mark_timer; /* marks again when there was no room */
-    int64_t marked_epoch;          /* that the directories hold; -1: not one of this life */
+    int64_t marked_epoch;          /* that the directories hold, unless they hold none; -1: not one of this life */
     int64_t marking_epoch;
     bool is_marking, is_open; /* the logs */
+    bool is_retry_due;
     enum stele_err mark_err;
+    bool has_older_mark;                 /* after the job, a directory that works still holds another epoch */
     struct stele_active_turn withdrawal; /* the stop of a node without peers */
 };
 

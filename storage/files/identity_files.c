@@ -311,9 +311,28 @@ enum stele_err stele_served_epoch_read(struct stele_vfs *vfs, struct stele_mem *
     return STELE_OK;
 }
 
+/* The text fits in one sector, and a reader ignores what a longer one leaves behind it. NO_SPACE: there is no file. */
+static enum stele_err overwrite_served_epoch(struct stele_vfs *vfs, const char *dir, const char *text, size_t count)
+{
+    char path[STELE_PATH_BYTES];
+    struct stele_file *file = NULL;
+    enum stele_err err = stele_path_join(path, dir, STELE_SERVED_EPOCH_FILE);
+    if (err == STELE_OK)
+        err = vfs->ops->open(vfs, path, STELE_OPEN_WRITE, &file);
+    if (err != STELE_OK)
+        return err == STELE_NOT_FOUND ? STELE_NO_SPACE : err;
+    err = stele_file_write(file, text, count, 0);
+    if (err == STELE_OK)
+        err = vfs->ops->sync(file);
+    vfs->ops->close(file);
+    /* An earlier rename to this name may not be synced. */
+    return err == STELE_OK ? vfs->ops->sync_dir(vfs, dir) : err;
+}
+
 enum stele_err stele_served_epoch_write(struct stele_vfs *vfs, const char *dir, int64_t node_epoch)
 {
     char text[64];
     int count = snprintf(text, sizeof(text), "version: 0\nnode_epoch: %lld\n", (long long)node_epoch);
-    return stele_vfs_replace(vfs, dir, STELE_SERVED_EPOCH_FILE, text, (size_t)count);
+    const enum stele_err err = stele_vfs_replace(vfs, dir, STELE_SERVED_EPOCH_FILE, text, (size_t)count);
+    return err == STELE_NO_SPACE && STELE_GUARD(1610) ? overwrite_served_epoch(vfs, dir, text, (size_t)count) : err;
 }
