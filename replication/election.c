@@ -116,7 +116,9 @@ static void isr_settle(struct work *work)
     struct stele_node_set unfit = {.count = 0};
     struct stele_node_set isr = {.count = 0};
     set_take(&unfit, &work->change->lost_tail, &work->next.replicas, &none);
-    set_take(&unfit, &work->change->offline, &work->next.replicas, &none);
+    if (!work->change->is_offline_intact || (work->next.replicas.count > 1 && STELE_GUARD(1612))) {
+        set_take(&unfit, &work->change->offline, &work->next.replicas, &none);
+    }
     set_take(&isr, wanted, &work->next.replicas, &unfit);
     work->next.isr.count = 0;
     for (int32_t i = 0; i < isr.count; i++) {

@@ -70,6 +70,7 @@ struct stele_partition_change {
     struct stele_node_set
         lost_tail;                 /* lost memory that this partition rests on, or are gone for good (4.2.10, 4.3.14) */
     struct stele_node_set offline; /* replicas whose disk or log failed: what they had is lost, and they may not lead */
+    bool is_offline_intact;        /* they were never opened: a partition's only replica then stays eligible */
     enum stele_reassign reassign;
     struct stele_node_set target; /* REASSIGN_START: the new replicas, in order of preference */
     bool may_lose_isr;            /* although that leaves nobody eligible, or too few copies (4.9.4) */

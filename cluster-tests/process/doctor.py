@@ -201,6 +201,10 @@ def denied_files(cluster: Cluster) -> None:
             explained = cluster.stele("log", "explain", "t", check=False).stderr
             assert f"{path}, which {owner}" in explained and "disk" not in explained, explained
         apply(cluster, finding)
+        if rule == "segments.offline":
+            node.stop()
+            node.start()
+            expect(cluster)  # nothing was lost
     node.stop()
     node.start()
     assert cluster.stele("consume", "t", "--to", "end").stdout == "kept\n"

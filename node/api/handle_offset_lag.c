@@ -1,6 +1,7 @@
 /* OffsetLag: finds the high watermark of partitions that this node leads, and the time of the first record to consume
  * at an offset. Markers, aborted records and compacted gaps are passed over. It visits the data shards in turn and
- * reads one partition at a time, so its memory does not grow with the request. In the bucket, any record counts. */
+ * reads one partition at a time, so its memory does not grow with the request. In the bucket, any record counts.
+ * With a leader epoch, it also checks the offset for truncation, as a fetch does (KIP-320). */
 #include "base/guard.h"
 #include "node/api/services.h"
 #include "node/partition/operation.h"
@@ -26,6 +27,8 @@ struct lookup {
         int64_t offset; /* no record is left between the requested offset and this one */
         int reads;
         bool checks_aborts; /* the batch there is of a transaction that has ended */
+        bool is_epoch_checked, is_diverged;
+        int64_t epoch_end_offset;
     } at;
     bool is_submitting, is_reading;
     struct stele_read_op read;
@@ -143,9 +146,17 @@ static void read_done(struct stele_op *op)
     struct stele_offset_lag_result result = {.err = is_known ? STELE_OK : op->err,
                                              .high_watermark = is_known ? read->high_watermark : -1,
                                              .log_start_offset = is_known ? read->log_start_offset : -1,
-                                             .timestamp_ms = -1};
-    const bool is_in_bucket = op->err == STELE_OK && read->remote_wait != 0 && STELE_GUARD(1186);
-    if (op->err == STELE_OFFSET_OUT_OF_RANGE && read->offset < read->log_start_offset) {
+                                             .timestamp_ms = -1,
+                                             .is_diverged = lookup->at.is_diverged,
+                                             .epoch_end_offset = lookup->at.epoch_end_offset};
+    const bool is_diverged =
+        op->err == STELE_OK && read->last_fetched_epoch >= 0 && stele_epoch_end_is_known(&read->diverging);
+    const bool is_in_bucket = op->err == STELE_OK && !is_diverged && read->remote_wait != 0 && STELE_GUARD(1186);
+    lookup->at.is_epoch_checked = true;
+    if (is_diverged) { /* that read has no records */
+        lookup->at.is_diverged = read->diverging.end_offset < read->offset && STELE_GUARD(1615);
+        lookup->at.epoch_end_offset = lookup->at.is_diverged ? read->diverging.end_offset : 0;
+    } else if (op->err == STELE_OFFSET_OUT_OF_RANGE && read->offset < read->log_start_offset) {
         lookup->at.offset = read->log_start_offset;
     } else if (op->err != STELE_OK || is_in_bucket || take_batch(&lookup->at, read, &result)) {
         add_window(lookup, &result);
@@ -162,6 +173,7 @@ static void read_done(struct stele_op *op)
 static void read_one(struct lookup *lookup, const struct stele_offset_lag_partition *partition)
 {
     int64_t offset = partition->offset < 0 ? INT64_MAX : stele_max_i64(partition->offset, lookup->at.offset);
+    const bool checks_epoch = partition->checks_epoch && partition->offset >= 0 && !lookup->at.is_epoch_checked;
     lookup->read =
         (struct stele_read_op){.op = {.home = lookup->shard,
                                       .origin = lookup,
@@ -177,7 +189,7 @@ static void read_one(struct lookup *lookup, const struct stele_offset_lag_partit
                                .skips_remote = true,
                                .listener = "",
                                .rack = "",
-                               .last_fetched_epoch = -1,
+                               .last_fetched_epoch = checks_epoch ? partition->leader_epoch : -1,
                                .doubted_offset = -1};
     lookup->is_submitting = lookup->is_reading = true;
     stele_op_submit(&lookup->read.op);

@@ -113,7 +113,9 @@ static enum stele_err fill_failed(struct stele_isr_wishes *wishes)
         const struct stele_local *local = STELE_CONTAINER_OF(at, struct stele_local, failed_link);
         if (is_to_be_told(wishes, local) && request->offline_count < PARTITIONS_MAX)
             failed[request->offline_count++] =
-                (struct stele_offline_replica){.topic_id = local->key.topic_id, .partition = local->key.number};
+                (struct stele_offline_replica){.topic_id = local->key.topic_id,
+                                               .partition = local->key.number,
+                                               .is_intact = stele_partition_was_denied(local->partition)};
     }
     request->offline = failed;
     return STELE_OK;

@@ -115,14 +115,15 @@ static enum stele_err change_one(struct stele_partition_alter *alter, const stru
     return answer_of(alter, &answer, result);
 }
 
-/* A replica that failed: it leaves the ISR and the ELR, and leads no more. The node reports it until it sees it in its
- * image, so what is passed over here comes again. */
+/* A replica that failed: it leaves the ISR and the ELR, and leads no more. An only replica that is intact stays in the
+ * ELR. The node reports it until it sees it in its image, so what is passed over here comes again. */
 static enum stele_err take_offline(struct stele_partition_alter *alter, const struct stele_offline_replica *failed)
 {
     const struct stele_image *image = &alter->turn.active->mlog->image;
     const struct stele_image_topic *topic = stele_image_topic_of(image, &failed->topic_id);
     struct stele_image_partition *partition = stele_image_partition_of(topic, failed->partition);
-    struct stele_partition_change change = {.offline = {.ids = {alter->request->node_id}, .count = 1}};
+    struct stele_partition_change change = {.offline = {.ids = {alter->request->node_id}, .count = 1},
+                                            .is_offline_intact = failed->is_intact && STELE_GUARD(1613)};
     struct stele_partition_outcome outcome;
     if (partition == NULL || partition->is_in_turn)
         return STELE_OK;

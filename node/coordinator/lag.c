@@ -31,6 +31,8 @@ static void set_lag(struct stele_group_offset *offset, const struct stele_offset
     const int64_t finished = offset->share_count > 0 ? offset->shares->finished_records : 0;
     offset->lag_records = stele_max_i64(result->high_watermark - offset->offset - finished, 0);
     offset->is_caught_up = result->is_caught_up;
+    offset->is_diverged = result->is_diverged;
+    offset->epoch_end_offset = result->epoch_end_offset;
     if (result->is_caught_up || stele_max_i64(offset->offset, result->log_start_offset) >= result->high_watermark)
         offset->lag_ms = 0;
     else if (result->timestamp_ms >= 0)
@@ -84,8 +86,12 @@ static void begin_part(struct stele_shard *shard, struct stele_lag_query *query,
     part->entries = entries;
     for (size_t i = 0; i < count; i++) {
         const struct stele_group_offset *offset = &query->offsets[entries[i].at];
-        part->partitions[i] = (struct stele_offset_lag_partition){
-            .topic_id = offset->topic_id, .partition = offset->partition, .offset = offset->offset};
+        const bool has_epoch = offset->offset >= 0 && offset->leader_epoch >= 0 && entries->share_group_id == NULL;
+        part->partitions[i] = (struct stele_offset_lag_partition){.topic_id = offset->topic_id,
+                                                                  .partition = offset->partition,
+                                                                  .offset = offset->offset,
+                                                                  .checks_epoch = has_epoch,
+                                                                  .leader_epoch = has_epoch ? offset->leader_epoch : 0};
     }
     call->request.header.api = STELE_API_OFFSET_LAG;
     call->request.body.offset_lag = (struct stele_offset_lag_request){

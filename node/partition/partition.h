@@ -86,6 +86,8 @@ const char *stele_partition_topic(const struct stele_partition *partition);
 int stele_partition_dir(const struct stele_partition *partition);
 /** False: the replica is on a log directory that was offline when the node started. */
 bool stele_partition_has_dir(const struct stele_partition *partition);
+/** Of a partition that is offline: whether it was never open, because the node may not use its files. */
+bool stele_partition_was_denied(const struct stele_partition *partition);
 /** On the control shard: iterates over the node's partitions, oldest first. NULL starts and ends the iteration. */
 struct stele_partition *stele_partition_next(struct stele_node_context *node, const struct stele_partition *previous);
 

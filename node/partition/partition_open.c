@@ -130,9 +130,34 @@ static void start_opening(struct stele_partition *partition)
     open_next(partition->shard);
 }
 
+/* The host remembers the faults of only so many partitions. That of the log directory stands in for one that it has
+ * forgotten, unless the replica is offline without a failed file operation of its own. */
+static bool is_denied(const struct stele_partition *partition)
+{
+    const struct stele_node_options *options = &partition->shard->node->options;
+    const struct stele_disk_fault *faults = NULL;
+    struct stele_arena arena;
+    if (options->disk_faults == NULL || partition->dir < 0)
+        return false;
+    stele_arena_init(&arena, partition->shard->env->mem, STELE_MEM_NODE, 0);
+    size_t count = options->disk_faults(options->arg, partition->dir, partition->name, &arena, &faults);
+    if (count == 0 && partition->opening.error.err != STELE_OFFLINE)
+        count = options->disk_faults(options->arg, partition->dir, NULL, &arena, &faults);
+    const bool result = count > 0 && (faults[0].cause == STELE_DISK_DENIED || !STELE_GUARD(1614));
+    stele_arena_deinit(&arena);
+    return result;
+}
+
+bool stele_partition_was_denied(const struct stele_partition *partition)
+{
+    return partition->opening.was_denied;
+}
+
 static void open_failed(struct stele_partition *partition)
 {
     const struct stele_error *error = &partition->opening.error;
+    if (partition->state < STELE_PARTITION_OFFLINE && !partition->open.was_open && !partition->opening.has_lost_files)
+        partition->opening.was_denied = is_denied(partition);
     stele_trace(partition->shard->env, STELE_TRACE_LOG_FAILED, partition->name,
                 error->text[0] != 0 ? error->text : stele_err_text(error->err), 0, 0, error->err);
     stele_partition_fail(partition);

@@ -12,6 +12,7 @@ struct stele_opening {
     int repeats;              /* of that error in a row */
     struct stele_job job;
     bool is_told;        /* the control shard knows how the first try ended */
+    bool was_denied;     /* see stele_partition_was_denied; constant once the partition is offline */
     bool is_unmade;      /* there was no room for its directory yet */
     bool has_lost_files; /* the job restores its directory first */
     bool has_kept_cache; /* of its setup, until the log is first used */

@@ -79,7 +79,9 @@ struct stele_partition_change change_of_text(const char *text)
         case 'l':
             change.lost_tail = set_of_text(text + 1);
             break;
+        case 'X':
         case 'x':
+            change.is_offline_intact = *text == 'X';
             change.offline = set_of_text(text + 1);
             break;
         case 't':

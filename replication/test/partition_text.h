@@ -6,7 +6,7 @@
  *
  * A change, for instance "i123 R":
  *   i wanted ISR   R recovered   p preferred   u or u3 unclean   l lost their tail   x went offline   t new replicas c
- * cancel f may lose the ISR */
+ * cancel f may lose the ISR   X went offline, but is intact */
 #ifndef STELE_REPLICATION_TEST_PARTITION_TEXT_H
 #define STELE_REPLICATION_TEST_PARTITION_TEXT_H
 
