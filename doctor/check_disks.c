@@ -193,13 +193,14 @@ static void report_space(const struct disk *disk)
         survey, STELE_CHECK_DISKS, directory->is_full ? "full" : "nearly_full",
         directory->is_full ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING, disk->node->id, "%s on node %d is %s",
         directory->path, (int)disk->node->id, directory->is_full ? "full and takes no records" : "nearly full");
-    stele_rule_cause(survey, finding, "%s are free, and log.dir.reserve.bytes keeps %s back.%s%s",
-                     stele_rule_size(survey, directory->free_bytes), stele_rule_size(survey, directory->reserve_bytes),
-                     share.count == 0
-                         ? ""
+    stele_rule_cause(
+        survey, finding, "%s are free, and log.dir.reserve.bytes keeps %s back.%s%s",
+        stele_rule_size(survey, directory->free_bytes), stele_rule_size(survey, directory->reserve_bytes),
+        share.count == 0 ? ""
                          : stele_rule_text(survey, " The largest topic there is %s, with %s.",
                                            share.largest->health->topic, stele_rule_size(survey, whole(share.bytes))),
-                     directory->is_full ? " Partitions with enough other replicas continue without it." : "");
+        directory->is_full && survey->member_count > 1 ? " Partitions with enough other replicas continue without it."
+                                                       : "");
     add_fixes(disk, finding, &share, directory->is_full);
 }
 
@@ -263,7 +264,11 @@ static void report_offline(const struct disk *disk)
     else
         stele_rule_fix_restart(
             survey, finding, disk->node->id,
-            "Repair or replace the disk and restart the node. It refills its replicas from the others.", "");
+            survey->member_count > 1
+                ? "Repair or replace the disk and restart the node. It refills its replicas from the others."
+                : "Repair the disk and restart the node. No other node has its records, so copy them before you "
+                  "replace it.",
+            "");
 }
 
 bool stele_disk_hangs(const struct stele_doctor_node *node)

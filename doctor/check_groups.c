@@ -18,7 +18,9 @@ struct cache {
 struct reading {
     const char *group, *topic;
     bool is_share;
-    struct stele_subjects deleted, expiring, ahead, outside;
+    struct stele_subjects deleted, expiring, ahead, outside, diverged;
+    const char *resets;                        /* the arguments and further commands that reset the diverged offsets */
+    int64_t diverged_offset, truncated_offset; /* of the first of them */
     double lost_records;
     bool may_have_gaps; /* `lost_records` counts offsets, and some of them may have had no record */
     double worst;       /* the highest lag, as a part of a retention limit */
@@ -49,9 +51,47 @@ static bool note_limit(struct reading *reading, const char *setting, double lag,
     return true;
 }
 
-static void note_offset(struct stele_survey *survey, struct reading *reading, const struct stele_group_offset *offset,
-                        const struct stele_replica_health *log)
+/* Where the log was truncated below a committed offset since the commit; -1: it was not, or that is not known. Without
+ * a leader epoch the times decide, but only for an only replica, which reports its loss as soon as it leads again. */
+static int64_t truncated_at(const struct stele_survey *survey, const struct stele_described_topic *topic,
+                            const struct stele_group_offset *offset, const struct stele_doctor_node *leader)
 {
+    const struct stele_describe_cluster_response *cluster = survey->facts->cluster;
+    int64_t lowest = offset->offset;
+    if (offset->is_diverged)
+        return offset->epoch_end_offset;
+    if (offset->leader_epoch >= 0 || offset->commit_time_ms < 0 || !leader->has_clock ||
+        topic->partitions[offset->partition].replica_count != 1)
+        return -1;
+    for (size_t i = 0; cluster != NULL && i < cluster->loss_count; i++) {
+        const struct stele_recent_loss *loss = &cluster->losses[i];
+        if (loss->partition == offset->partition && stele_uuid_equal(&loss->topic_id, &topic->topic_id) &&
+            loss->first_offset >= 0 && loss->age_ms < leader->hello->wall_ms - offset->commit_time_ms)
+            lowest = stele_min_i64(lowest, loss->first_offset);
+    }
+    return lowest < offset->offset ? lowest : -1;
+}
+
+static void note_divergence(struct stele_survey *survey, struct reading *reading,
+                            const struct stele_group_offset *offset, int64_t truncated_offset)
+{
+    const char *reset = stele_rule_text(
+        survey, "group reset-offsets --to %lld %s%s %s", (long long)truncated_offset,
+        reading->group[0] == '-' || reading->topic[0] == '-' ? "-- " : "", stele_rule_quote(survey, reading->group),
+        stele_rule_quote(survey, stele_rule_text(survey, "%s/%d", offset->topic, (int)offset->partition)));
+    reading->resets =
+        reading->resets == NULL ? reset : stele_rule_text(survey, "%s && %s %s", reading->resets, survey->stele, reset);
+    if (stele_subjects_add(survey, &reading->diverged, offset->topic, offset->partition)) {
+        reading->diverged_offset = offset->offset;
+        reading->truncated_offset = truncated_offset;
+    }
+}
+
+static void note_offset(struct stele_survey *survey, struct reading *reading, const struct stele_described_topic *topic,
+                        const struct stele_group_offset *offset, const struct stele_survey_replica *leader)
+{
+    const struct stele_replica_health *log = leader->health;
+    const int64_t truncated_offset = reading->is_share ? -1 : truncated_at(survey, topic, offset, leader->node);
     const double records_end = (double)log->log_start_offset - (double)log->deleted_tail_offsets;
     if ((double)offset->offset < records_end) {
         reading->lost_records += records_end - (double)offset->offset;
@@ -60,6 +100,8 @@ static void note_offset(struct stele_survey *survey, struct reading *reading, co
     } else if (offset->offset < log->log_start_offset) {
         if (!offset->is_caught_up && offset->high_watermark > log->log_start_offset)
             stele_subjects_add(survey, &reading->outside, offset->topic, offset->partition);
+    } else if (truncated_offset >= 0) {
+        note_divergence(survey, reading, offset, truncated_offset);
     } else if (offset->high_watermark >= 0 &&
                offset->offset > stele_max_i64(offset->high_watermark, log->log_end_offset)) {
         stele_subjects_add(survey, &reading->ahead, offset->topic, offset->partition);
@@ -90,6 +132,22 @@ static void report_ahead(struct stele_survey *survey, const struct reading *read
                      "records that are written up to those offsets.");
     stele_rule_subjects(survey, finding, &reading->ahead);
     fix_by_clamping(survey, finding, reading, "Stop its consumers, and move those offsets to the end of the log.");
+}
+
+static void report_diverged(struct stele_survey *survey, const struct reading *reading)
+{
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_GROUPS, "offset_diverged", STELE_SEVERITY_WARNING, -1,
+                           "Group %s would skip new records of %s", reading->group, reading->topic);
+    stele_rule_cause(survey, finding,
+                     "It committed offset %lld of %s, and the log was then truncated to offset %lld. New records take "
+                     "the offsets in between, and a consumer that starts at the committed offset may skip them.",
+                     (long long)reading->diverged_offset, reading->diverged.names[0],
+                     (long long)reading->truncated_offset);
+    stele_rule_subjects(survey, finding, &reading->diverged);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                   "Stop its consumers, and move those offsets back to where the log was truncated.", "%s",
+                   reading->resets);
 }
 
 static void report_outside(struct stele_survey *survey, const struct reading *reading)
@@ -217,7 +275,7 @@ static bool check_group(struct stele_survey *survey, const struct stele_doctor_g
             struct cache *cache = &caches[leader->node - survey->facts->nodes];
             /* A copied offset is up to one poll old, and a commit here would keep the mirror from copying it. */
             if (topic->mirror == NULL || description->member_count > 0)
-                note_offset(survey, &reading, offset, leader->health);
+                note_offset(survey, &reading, topic, offset, leader);
             cache->unread_bytes += unread_bytes(offset, leader->health);
             cache->lag_ms = stele_max_i64(cache->lag_ms, offset->lag_ms);
         }
@@ -225,6 +283,8 @@ static bool check_group(struct stele_survey *survey, const struct stele_doctor_g
             report_deleted(survey, &reading);
         if (reading.outside.count > 0 && !description->is_share) /* its start offset follows the log's */
             report_outside(survey, &reading);
+        if (reading.diverged.count > 0)
+            report_diverged(survey, &reading);
         if (reading.ahead.count > 0)
             report_ahead(survey, &reading);
         if (reading.setting != NULL)

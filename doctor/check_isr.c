@@ -169,6 +169,14 @@ static void report_offline(struct stele_survey *survey, const struct affected *o
         else
             stele_rule_fix_start(survey, finding, id);
     }
+    if (partition->replica_count == 1 && has_running) { /* an unclean election has no other replica to choose */
+        stele_rule_cause(survey, finding, "The only replica of %s/%d leads as soon as node %d is not fenced.",
+                         offline->topic->name, (int)partition->partition, (int)partition->replicas[0]);
+        stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                       "Follow the findings about that node, and watch the partitions.",
+                       "topic describe --unavailable");
+        return;
+    }
     stele_rule_cause(survey, finding, "No available replica of %s/%d is known to have every acknowledged record%s%s.",
                      offline->topic->name, (int)partition->partition, down[0] != 0 ? ": " : "", down);
     if (down[0] == 0)

@@ -35,9 +35,31 @@ static struct stele_finding *report(struct stele_survey *survey, const struct lo
         stele_rule_finding(survey, STELE_CHECK_ISR, rule, STELE_SEVERITY_WARNING, -1, "%s %s in the last 24 hours",
                            stele_rule_count(survey, losses->partitions.count, "partition"), what);
     stele_rule_subjects(survey, finding, &losses->partitions);
-    stele_rule_fix(survey, finding, STELE_FIX_STELE, "See what is left, and produce the missing records again.",
+    stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                   "See what is left, and produce the missing records again. Before consumers start, reset each group "
+                   "that groups.offset_diverged or groups.offset_beyond_end names, or it skips new records.",
                    "topic offsets %s", stele_rule_argument(survey, losses->topic));
     return finding;
+}
+
+static void fix_redundancy(struct stele_survey *survey, struct stele_finding *finding)
+{
+    size_t brokers = 0; /* a dedicated controller is shown as cordoned */
+    for (size_t i = 0; i < survey->member_count; i++)
+        brokers += survey->members[i].registration != NULL && !survey->members[i].registration->is_cordoned;
+    if (brokers > 1) {
+        stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                       "To survive the next failure, give every partition a second replica.",
+                       "cluster rebalance --min-replicas 2");
+        return;
+    }
+    stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                   "To survive a power loss, sync records before they are acknowledged. Writes get slower.",
+                   "config set --cluster log.flush.before.ack=true");
+    stele_rule_fix(
+        survey, finding, STELE_FIX_ON_NODE,
+        "To survive the loss of the disk, grow the cluster to three nodes, or restart with a backup in a bucket.",
+        "steled USUAL_OPTIONS --set remote.storage.url=URL --set remote.backup.enable=true");
 }
 
 void stele_check_losses(struct stele_survey *survey)
@@ -70,7 +92,5 @@ void stele_check_losses(struct stele_survey *survey)
         "log.dirs, stop the node and bring the disk back. If it was replaced, all its records are lost; after a "
         "crash, those that were not synced.",
         unknown.topic, (int)unknown.latest->partition, stele_rule_span(survey, unknown.latest->age_ms));
-    stele_rule_fix(survey, finding, STELE_FIX_STELE,
-                   "To survive the next failure, give every partition a second replica.",
-                   "cluster rebalance --min-replicas 2");
+    fix_redundancy(survey, finding);
 }

@@ -102,6 +102,12 @@ static void report_fenced(struct stele_survey *survey, const struct stele_member
     struct stele_finding *finding =
         stele_rule_finding(survey, STELE_CHECK_NODES, "fenced", STELE_SEVERITY_WARNING, member->id,
                            "Node %d runs but is fenced, so it leads no partition", (int)member->id);
+    if (survey->facts->quorum->leader_id == member->id) { /* its heartbeats use no network */
+        stele_rule_cause(survey, finding, "It has just started or is stopping, or cannot write to a log directory.");
+        stele_rule_fix(survey, finding, STELE_FIX_STELE, "If this lasts, read its log, and check its log directories.",
+                       "node status --node %d", (int)member->id);
+        return;
+    }
     stele_rule_cause(survey, finding,
                      "It has just started or is stopping, or its heartbeats do not reach the controller.");
     stele_rule_fix(survey, finding, STELE_FIX_STELE,

@@ -69,6 +69,13 @@ static void report_lost(struct stele_survey *survey, const struct voters *voters
         stele_rule_finding(survey, STELE_CHECK_QUORUM, "lost", STELE_SEVERITY_CRITICAL, -1,
                            "The metadata quorum has no leader: metadata cannot change, and no partition fails over");
     size_t majority = voters->count / 2 + 1, available = voters->count - voters->missing_count - voters->wiped_count;
+    if (voters->count == 1 && available == 1) {
+        stele_rule_cause(survey, finding,
+                         "The only voter runs, and elects itself as soon as it can write its metadata log.");
+        stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                       "If this lasts, read its log, and check its first log directory.", "node status");
+        return;
+    }
     stele_rule_cause(survey, finding, "%s%s", describe_voters(survey, voters),
                      available >= majority ? " Enough voters respond here, so they cannot reach each other, or an "
                                              "election is under way."

@@ -326,6 +326,72 @@ static void test_isr(void **state)
     assert_skipped(STELE_CHECK_GROUPS, "1 group");
 }
 
+static void test_diverged_offsets(void **state)
+{
+    const struct stele_recent_loss loss = {
+        .topic_id = {.bytes = {7}}, .partition = 1, .first_offset = 2000, .end_offset = 3000, .age_ms = 5000};
+    (void)state;
+    for (int i = 0; i < 2; i++)
+        sample.offsets[i] = (struct stele_group_offset){
+            .topic = "orders", .partition = i, .offset = 3000, .is_diverged = true, .epoch_end_offset = 2000 + i};
+    expect("w:groups.offset_diverged");
+    assert_contains(report.findings[0]->cause,
+                    "offset 3000 of orders/0, and the log was then truncated to offset 2000");
+    assert_fix(
+        0, 0,
+        "stele group reset-offsets --to 2000 billing orders/0 && stele group reset-offsets --to 2001 billing orders/1");
+
+    /* A commit without a leader epoch counts if it is older than the loss of an only replica. */
+    sample.offsets[0].is_diverged = sample.offsets[1].is_diverged = false;
+    sample.offsets[1].leader_epoch = -1;
+    sample.offsets[1].commit_time_ms = 90000;
+    sample.of[1].hello.wall_ms = 100000;
+    sample.topics[SAMPLE_ORDERS].topic_id = loss.topic_id;
+    sample.cluster.losses = &loss;
+    sample.cluster.loss_count = 1;
+    expect("w:isr.records_lost");
+    assert_contains(report.findings[0]->fixes[0].text, "groups.offset_diverged");
+    sample.partitions[SAMPLE_ORDERS][1].replica_count = 1;
+    expect("w:isr.records_lost w:groups.offset_diverged");
+    assert_fix(1, 0, "stele group reset-offsets --to 2000 billing orders/1");
+    sample.offsets[1].commit_time_ms = 96000;
+    expect("w:isr.records_lost");
+}
+
+static void test_advice_for_a_single_node(void **state)
+{
+    static const int32_t only = 1;
+    static const char *const words[] = {"network",        "unclean ",   "rebalance",
+                                        "other replicas", "each other", "the others"};
+    const struct stele_recent_loss loss = {.topic_id = {.bytes = {7}}, .first_offset = -1, .end_offset = -1};
+    (void)state;
+    sample.facts.node_count = sample.facts.endpoint_count = sample.cluster.node_count = 1;
+    sample.quorum.voter_count = sample.of[0].quorum.voter_count = 1;
+    sample.facts.group_count = 0;
+    for (int i = 0; i < SAMPLE_TOPICS * SAMPLE_PARTITIONS; i++)
+        sample.partitions[i / SAMPLE_PARTITIONS][i % SAMPLE_PARTITIONS] = (struct stele_described_partition){
+            .partition = i % SAMPLE_PARTITIONS, .leader_id = -1, .replicas = &only, .replica_count = 1};
+    sample.members[0].is_fenced = sample.of[0].directories[0].is_full = true;
+    sample.topics[SAMPLE_ORDERS].topic_id = loss.topic_id;
+    sample.cluster.losses = &loss;
+    sample.cluster.loss_count = 1;
+    for (int round = 0; round < 2; round++) {
+        expect(round == 0 ? "c:disks.full@1 c:isr.offline w:nodes.fenced@1 w:isr.only_replica_lost"
+                          : "c:quorum.lost c:disks.offline@1 w:isr.only_replica_lost");
+        for (size_t i = 0; i < report.finding_count * STELE_ARRAY_LEN(words); i++) {
+            const struct stele_finding *finding = report.findings[i / STELE_ARRAY_LEN(words)];
+            const char *word = words[i % STELE_ARRAY_LEN(words)];
+            assert_null(strstr(finding->cause, word));
+            for (size_t k = 0; k < finding->fix_count; k++)
+                assert_true(strstr(finding->fixes[k].text, word) == NULL &&
+                            strstr(finding->fixes[k].command, word) == NULL);
+        }
+        sample.facts.quorum = NULL;
+        sample.of[0].directories[0].is_offline = true;
+    }
+    assert_fix(2, 1, "stele config set --cluster log.flush.before.ack=true");
+}
+
 static void test_recent_losses(void **state)
 {
     const struct stele_uuid id = {.bytes = {7}};
@@ -1405,6 +1471,8 @@ int main(void)
         TEST(test_a_stale_bootstrap_address),
         TEST(test_isr),
         TEST(test_recent_losses),
+        TEST(test_diverged_offsets),
+        TEST(test_advice_for_a_single_node),
         TEST(test_cut_link),
         TEST(test_a_node_that_most_do_not_reach_is_named),
         TEST(test_a_network_fault_that_also_hits_the_doctor),
