@@ -97,7 +97,6 @@ const struct stele_cli_option stele_cli_common_options[] = {
      .alias = "--output",
      .value = "table|json",
      .kind = STELE_CLI_CHOICE,
-     .repeat = STELE_CLI_REPEAT_OVERRIDES,
      .at = offsetof(struct stele_cli, output),
      .help = "the output format; JSON has exact numbers (table)"},
     {.name = "--exact",

@@ -7,19 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum stele_cli_repeat stele_cli_repeat_of(const struct stele_cli_option *option)
-{
-    static const char *const amounts[] = {"BYTES", "COUNT",   "FORMAT",   "MS",      "N",  "PARTITIONS",
-                                          "RATE",  "RECORDS", "REPLICAS", "SECONDS", "SEP"};
-    if (option->repeat != STELE_CLI_REPEAT_BY_VALUE)
-        return option->repeat;
-    for (size_t i = 0; i < STELE_ARRAY_LEN(amounts); i++) {
-        if (strcmp(option->value, amounts[i]) == 0)
-            return STELE_CLI_REPEAT_OVERRIDES;
-    }
-    return STELE_CLI_REPEAT_WARNS;
-}
-
 void stele_cli_repeats_warn(const char *name, const char *earlier, const char *value)
 {
     stele_format_line(stderr, "stele: warning: %s %s replaces the earlier %s %s", name, value, name, earlier);
@@ -28,7 +15,7 @@ void stele_cli_repeats_warn(const char *name, const char *earlier, const char *v
 bool stele_cli_repeats_note(struct stele_cli *cli, const struct stele_cli_option *option, const char *value,
                             char *out_problem, size_t problem_bytes)
 {
-    const enum stele_cli_repeat repeat = stele_cli_repeat_of(option);
+    const enum stele_cli_repeat repeat = option->repeat;
     struct stele_cli_given *earlier = NULL;
     size_t count = 0;
     for (struct stele_cli_given *given = cli->given; given < cli->given + cli->given_count; given++) {
@@ -44,9 +31,8 @@ bool stele_cli_repeats_note(struct stele_cli *cli, const struct stele_cli_option
                        option->name, earlier->value, value);
         return false;
     }
-    if (earlier != NULL && repeat != STELE_CLI_REPEAT_RUNS_AGAIN) {
-        if (repeat == STELE_CLI_REPEAT_WARNS)
-            stele_cli_repeats_warn(option->name, earlier->value, value);
+    if (earlier != NULL && repeat == STELE_CLI_REPEAT_WARNS) {
+        stele_cli_repeats_warn(option->name, earlier->value, value);
         earlier->value = value;
         return true;
     }

@@ -5,9 +5,6 @@
 
 #include "cli/common/cmd.h"
 
-/** What a second value of the option does; never STELE_CLI_REPEAT_BY_VALUE. Not for flags and lists. */
-enum stele_cli_repeat stele_cli_repeat_of(const struct stele_cli_option *option);
-
 /** Says on standard error that `value` of the option `name` replaces `earlier`. */
 void stele_cli_repeats_warn(const char *name, const char *earlier, const char *value);
 

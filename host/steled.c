@@ -222,6 +222,15 @@ static void check_repeat(struct steled *steled, char **argv, int at)
     }
 }
 
+/* Every file is read, which is not what a reader of the command line may expect. */
+static void check_repeated_file(struct steled *steled, const char *earlier, const char *path)
+{
+    if (earlier != NULL && strcmp(earlier, path) != 0)
+        stele_config_report(&steled->config, STELE_LEVEL_WARN, NULL,
+                            "--config %.300s is read after --config %.300s, and replaces the settings that both have",
+                            path, earlier);
+}
+
 static int print_example(struct steled *steled)
 {
     int count = 0;
@@ -261,6 +270,7 @@ static int run_special(struct steled *steled, const char *option)
  * it, so that the later ones win. */
 static int parse(struct steled *steled, int argc, char **argv)
 {
+    const char *file = NULL;
     for (int i = 1; i < argc; i++)
         steled->config.is_kafka_image |= strcmp(argv[i], "--kafka-image") == 0;
     for (int pass = 0; pass < 2; pass++) {
@@ -280,6 +290,10 @@ static int parse(struct steled *steled, int argc, char **argv)
                 return STELE_EXIT_USAGE;
             }
             bool is_file = strcmp(argv[i], "--config") == 0;
+            if (is_file && pass == 0) {
+                check_repeated_file(steled, file, argv[i + 1]);
+                file = argv[i + 1];
+            }
             if (is_file == (pass == 0))
                 take_option(steled, argv[i], argv[i + 1]);
             if (pass == 1)

@@ -327,7 +327,6 @@ static const struct stele_cli_option options[] = {
     {.name = "--shift-by",
      .value = "N",
      .kind = STELE_CLI_TEXT,
-     .repeat = STELE_CLI_REPEAT_WARNS,
      .at = offsetof(struct reset, shift_text),
      .help = "add N to each committed offset; a negative N rewinds"},
     {.name = "--all-topics",

@@ -36,10 +36,8 @@ enum stele_cli_kind {
 
 /* What a second, different value does to an option that is no list (cli/repeats.h). */
 enum stele_cli_repeat {
-    STELE_CLI_REPEAT_BY_VALUE,   /* OVERRIDES for an amount or a format, such as MS, COUNT or SEP; otherwise WARNS */
+    STELE_CLI_REPEAT_WARNS,      /* the default: the last one applies, with a warning */
     STELE_CLI_REPEAT_REFUSED,    /* wrong usage; only for an option that names what the command changes or deletes */
-    STELE_CLI_REPEAT_OVERRIDES,  /* the last one applies, so that a shell alias can set a default */
-    STELE_CLI_REPEAT_WARNS,      /* the same with a warning */
     STELE_CLI_REPEAT_RUNS_AGAIN, /* the command runs once for each value; TEXT or NODE, at most three per command */
 };
 

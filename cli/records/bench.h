@@ -114,13 +114,11 @@ void stele_bench_print(const struct stele_bench *bench, const struct stele_bench
         {.name = "--acks",                                                                                             \
          .value = "0|1|all",                                                                                           \
          .kind = STELE_CLI_CHOICE,                                                                                     \
-         .repeat = STELE_CLI_REPEAT_OVERRIDES,                                                                         \
          .at = offsetof(struct stele_bench, acks),                                                                     \
          .help = "acks of the producer (all)"},                                                                        \
     {                                                                                                                  \
         .name = "--compression", .alias = "-z", .value = "none|gzip|snappy|lz4|zstd", .kind = STELE_CLI_CHOICE,        \
-        .repeat = STELE_CLI_REPEAT_OVERRIDES, .at = offsetof(struct stele_bench, codec),                               \
-        .help = "the compression codec (none)"                                                                         \
+        .at = offsetof(struct stele_bench, codec), .help = "the compression codec (none)"                              \
     }
 
 #define STELE_BENCH_COMMON_OPTIONS                                                                                     \

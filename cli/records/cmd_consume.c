@@ -349,7 +349,6 @@ static const struct stele_cli_option options[] = {
     {.name = "--isolation-level",
      .value = "read_uncommitted|read_committed",
      .kind = STELE_CLI_CHOICE,
-     .repeat = STELE_CLI_REPEAT_OVERRIDES,
      .at = offsetof(struct stele_consume, isolation),
      .help =
          "read_committed skips aborted transactions, and a partition ends at its first open one (read_uncommitted)"},
@@ -398,7 +397,6 @@ static const struct stele_cli_option options[] = {
     {.name = "--assignor",
      .value = "uniform|range",
      .kind = STELE_CLI_CHOICE,
-     .repeat = STELE_CLI_REPEAT_OVERRIDES,
      .at = offsetof(struct stele_consume, assignor),
      .help = "the assignor that this member asks for (uniform)"},
     {.name = "--session-timeout",

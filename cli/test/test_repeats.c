@@ -88,19 +88,6 @@ static bool is_among(const char *name, const char *const *names)
     return *names != NULL;
 }
 
-/* Whether the option says how a command works, and names nothing that it works on. */
-static bool may_override_silently(const struct stele_cli_option *option)
-{
-    static const char *const amounts[] = {"BYTES",   "COUNT",    "MS",      "N", "PARTITIONS",
-                                          "RECORDS", "REPLICAS", "SECONDS", NULL};
-    static const char *const texts[] = {"BYTES", "FORMAT", "RATE", "SEP", NULL};
-    static const char *const modes[] = {"-o",         "--acks", "--compression", "--input", "--isolation-level",
-                                        "--assignor", NULL};
-    return option->kind == STELE_CLI_CHOICE
-               ? is_among(option->name, modes)
-               : is_among(option->value, option->kind == STELE_CLI_NUMBER ? amounts : texts);
-}
-
 /* Whether the option names what its command changes or deletes. */
 static bool must_refuse(const struct stele_cli_command *command, const struct stele_cli_option *option)
 {
@@ -164,8 +151,7 @@ static void check_option(const struct stele_cli_command *command, const struct s
     if (parsed.is_good == must_refuse(command, option))
         fail_msg("'%s' is %s: %s", text, parsed.is_good ? "accepted" : "refused", parsed.said);
     const bool tells = strstr(parsed.said, parsed.is_good ? "replaces the earlier" : "takes one value") != NULL;
-    if (!tells && !(parsed.is_good && (may_override_silently(option) ||
-                                       keeps_both(&parsed, option, is_common ? &parsed.cli : parsed.line, one, two))))
+    if (!tells && !(parsed.is_good && keeps_both(&parsed, option, is_common ? &parsed.cli : parsed.line, one, two)))
         fail_msg("'%s' drops a value: %s", text, parsed.said);
     release(&parsed);
 }
@@ -232,7 +218,8 @@ static void test_overriding_an_alias(void **state)
     (void)state;
     parse(&parsed, "-o table doctor --timeout 1s --timeout 2s -o JSON");
     assert_true(parsed.is_good);
-    assert_string_equal(parsed.said, "");
+    assert_string_equal(parsed.said, "stele: warning: --timeout 2s replaces the earlier --timeout 1s\n"
+                                     "stele: warning: -o json replaces the earlier -o table\n");
     assert_string_equal(parsed.cli.output, "json");
     release(&parsed);
     parse(&parsed, "-b a:1 topic list -b b:1");

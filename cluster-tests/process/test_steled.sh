@@ -37,6 +37,8 @@ exits 0 "replaces the earlier --listen 127.0.0.1:1;" "$bin/steled" --listen 127.
 [ -z "$("$bin/steled" --check --data a --data a 2>&1)" ] || die "the same --data twice is not accepted"
 [[ $("$bin/steled" --check --data a --set log.dirs=b 2>&1) == *"replaces the earlier --data a" ]] || die "--data is dropped"
 [[ $("$bin/steled" --check --node 1 --node 2 2>&1) == *"replaces the earlier --node 1"* ]] || die "--node is dropped"
+exits 0 "is read after --config /dev/null, and replaces" "$bin/steled" --check --config /dev/null --config <(echo num.partitions=4)
+refused "between" "$bin/steled" --check --config <(echo num.io.threads=0) --config /dev/null # the first file is read too
 for setting in group.share.max.size=0 controller.quorum.fetch.timeout.ms=x log.remote.copy.lag.ms=-5; do # as in 0.5
     exits 0 "; it is ignored" "$bin/steled" --check --set "$setting"
 done
