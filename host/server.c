@@ -537,6 +537,8 @@ static void node_space_measured(void *arg, int dir, const char *path, int64_t fr
     struct server *server = arg;
     if (dir < SPARES_MAX)
         stele_spare_space_adjust(&server->spares[dir], path, free_bytes, reserve_bytes);
+    if (dir == 0)
+        stele_spare_space_extend_metadata(&server->spares[0], path);
     stele_disk_faults_measure(server->options->faults, dir);
 }
 

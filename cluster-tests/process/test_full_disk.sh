@@ -61,6 +61,17 @@ start --set log.dir.reserve.bytes=0 --set log.segment.bytes=1048576
 "$bin/stele" consume t --from beginning --to end | sed -n "1,${acked}p" | cmp - <(head -n "$acked" "$work/big") || die "reads after a start on a full disk"
 stop -TERM
 
+# Another program takes every block while the node is stopped. The start still has to elect each partition's leader.
+rm -rf "$work/disk/data" "$work/disk/rest"
+start --set log.dir.reserve.bytes=4194304
+"$bin/stele" topic create t -p 200
+echo first | "$bin/stele" produce t
+stop -TERM
+cat /dev/zero >"$work/disk/rest" 2>/dev/null && die "the disk has no end"
+start --set log.dir.reserve.bytes=4194304
+[ "$(timeout 20 "$bin/stele" consume t --to end)" = first ] || die "reads after a start without a free block"
+stop -TERM
+
 # The inodes run out while bytes are free. The log and the doctor name them, for as long as it lasts.
 umount "$work/disk"
 mount -t tmpfs -o size=1g,nr_inodes=100 none "$work/disk"

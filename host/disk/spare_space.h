@@ -14,6 +14,7 @@
 struct stele_spare_space {
     void *map;
     int64_t bytes;
+    int calls_to_skip;   /* of stele_spare_space_extend_metadata */
     bool is_unsupported; /* by the file system, so it is not tried again */
 };
 
@@ -22,5 +23,10 @@ struct stele_spare_space {
 void stele_spare_space_adjust(struct stele_spare_space *spare, const char *dir, int64_t free_bytes,
                               int64_t reserve_bytes);
 void stele_spare_space_release(struct stele_spare_space *spare);
+
+/** Call about once a second for the first log directory. Once a minute it allocates blocks behind the end of the
+ * metadata log, without changing its size: as many as `spare` holds, at most 1 MiB. They outlast the process, so a node
+ * can register and elect leaders at a start after another program has filled the disk. May block. */
+void stele_spare_space_extend_metadata(struct stele_spare_space *spare, const char *dir);
 
 #endif
