@@ -240,15 +240,6 @@ static void check_internal_replicas(struct stele_survey *survey, const struct st
                    moves);
 }
 
-/* A dedicated controller is shown as cordoned too. */
-static bool has_cordon(const struct stele_member *member)
-{
-    const struct stele_described_setting *roles =
-        member->node != NULL ? stele_survey_setting(member->node, "process.roles") : NULL;
-    return member->registration != NULL && member->registration->is_cordoned && member->node != NULL &&
-           (roles == NULL || roles->value == NULL || strcmp(roles->value, "controller") != 0);
-}
-
 /* An internal topic is created at its first use. Kafka's clients wait for that without showing a cause. True: there
  * is a finding. */
 static bool check_cordon(struct stele_survey *survey, const char *topic, const char *setting, const char *user,
@@ -258,7 +249,7 @@ static bool check_cordon(struct stele_survey *survey, const char *topic, const c
     int64_t usable = 0, voters = 0;
     for (size_t i = 0; i < survey->member_count; i++) {
         const struct stele_member *member = &survey->members[i];
-        cordoned = has_cordon(member) ? member : cordoned;
+        cordoned = stele_member_has_cordon(member) ? member : cordoned;
         usable += member->registration != NULL && !member->registration->is_cordoned;
         voters += member->is_voter;
     }

@@ -1,6 +1,10 @@
 /* Whether the metadata quorum has a leader, and how many failures it can still bear. */
 #include "doctor/rules.h"
 
+#include <string.h>
+
+enum { VOTERS_FOR_ONE_FAILURE = 3 };
+
 struct voters {
     const char *missing, *untried, *wiped; /* lists for a sentence */
     size_t count, missing_count, wiped_count;
@@ -111,6 +115,43 @@ static void report_no_margin(struct stele_survey *survey, const struct voters *v
                    "quorum remove %d", (int)voters->first_missing);
 }
 
+/* A node that does not report its roles may be a broker only. One with a cordon is probably being removed. */
+static bool could_vote(const struct stele_member *member)
+{
+    if (member->is_voter || member->registration == NULL || member->registration->is_shutting_down ||
+        member->node == NULL || member->node->settings == NULL || stele_member_has_cordon(member))
+        return false;
+    const struct stele_described_setting *roles = stele_survey_setting(member->node, "process.roles");
+    return roles == NULL || roles->value == NULL || strstr(roles->value, "controller") != NULL;
+}
+
+static void check_voter_count(struct stele_survey *survey, const struct voters *voters)
+{
+    const char *observers = "", *command = "";
+    size_t count = voters->count;
+    for (size_t i = 0; i < survey->member_count && count < VOTERS_FOR_ONE_FAILURE; i++) {
+        const struct stele_member *member = &survey->members[i];
+        if (!could_vote(member))
+            continue;
+        observers = stele_rule_join(survey, observers, stele_rule_text(survey, "%d", (int)member->id));
+        if (count++ > voters->count)
+            command = stele_rule_text(survey, "%s && %s ", command, survey->stele);
+        command = stele_rule_text(survey, "%squorum add %d", command, (int)member->id);
+    }
+    if (voters->count >= VOTERS_FOR_ONE_FAILURE || count < VOTERS_FOR_ONE_FAILURE)
+        return;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_QUORUM, "too_few_voters", STELE_SEVERITY_WARNING, -1,
+                           "The metadata quorum has only %s, and is lost if %s fails",
+                           stele_rule_count(survey, voters->count, "voter"), voters->count == 1 ? "it" : "either");
+    stele_rule_cause(survey, finding,
+                     "A node that joins has no vote until it is added. Observers that could vote: %s. Without the "
+                     "quorum no partition fails over, however many replicas it has.",
+                     observers);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Make it three voters, which survive the failure of one.", "%s",
+                   command);
+}
+
 static void report_lost_disk(struct stele_survey *survey, const struct stele_member *member)
 {
     struct stele_finding *finding =
@@ -151,6 +192,7 @@ void stele_check_quorum(struct stele_survey *survey)
     }
     if (voters.missing_count > 0 && voters.count - voters.missing_count - voters.wiped_count <= voters.count / 2 + 1)
         report_no_margin(survey, &voters);
+    check_voter_count(survey, &voters);
     for (size_t i = 0; i < survey->member_count; i++) {
         const struct stele_member *member = &survey->members[i];
         if (member->node != NULL && member->node->hello->quorum_warning != NULL && !member->is_fetching)

@@ -52,6 +52,8 @@ const struct stele_member *stele_survey_member(const struct stele_survey *survey
 bool stele_member_is_up(const struct stele_member *member);
 /** Whether the node takes part in the quorum and accepts the doctor's connection, but responds at no address. */
 bool stele_member_hangs(const struct stele_member *member);
+/** Whether the node responds, and an operator has cordoned it. */
+bool stele_member_has_cordon(const struct stele_member *member);
 const struct stele_described_topic *stele_survey_topic(const struct stele_survey *survey, const char *name);
 /** The replica on that node; NULL: it reported none. */
 const struct stele_survey_replica *stele_survey_replica(const struct stele_survey *survey, const char *topic,

@@ -45,6 +45,15 @@ bool stele_member_hangs(const struct stele_member *member)
            member->endpoint->err == STELE_REQUEST_TIMED_OUT;
 }
 
+/* A dedicated controller is shown as cordoned too. */
+bool stele_member_has_cordon(const struct stele_member *member)
+{
+    const struct stele_described_setting *roles =
+        member->node != NULL ? stele_survey_setting(member->node, "process.roles") : NULL;
+    return member->registration != NULL && member->registration->is_cordoned && member->node != NULL &&
+           (roles == NULL || roles->value == NULL || strcmp(roles->value, "controller") != 0);
+}
+
 static struct stele_member *add_member(struct stele_survey *survey, int32_t id)
 {
     const struct stele_member *known = stele_survey_member(survey, id);

@@ -209,6 +209,34 @@ static void test_voters_that_run_but_do_not_vote(void **state)
     expect("c:quorum.isolated@3");
 }
 
+static void test_too_few_voters(void **state)
+{
+    (void)state;
+    sample.quorum.voter_count = 1;
+    sample.of[1].quorum.is_observer = sample.of[2].quorum.is_observer = 1;
+    bootstrap = "n1:7835";
+    expect("w:quorum.too_few_voters");
+    assert_fix(0, 0, "stele -b n1:7835 quorum add 2 && stele -b n1:7835 quorum add 3");
+    bootstrap = NULL;
+    sample_set_setting(&sample.of[2], "process.roles", "broker", STELE_SETTING_OF_START);
+    expect(""); /* two voters would survive no failure either */
+
+    sample.quorum.voter_count = 2;
+    sample.of[1].quorum.is_observer = 0;
+    expect("");
+    sample.of[2].setting_rows[0].value = "broker,controller";
+    expect("w:quorum.too_few_voters");
+    assert_fix(0, 0, "stele quorum add 3");
+    sample.nodes[2].settings = NULL;
+    expect(""); /* its roles are not known */
+    sample.nodes[2].settings = &sample.of[2].settings;
+
+    sample.members[2].is_cordoned = true; /* as while it is decommissioned */
+    expect("");
+    sample.of[2].setting_rows[0].value = "controller";
+    expect("w:quorum.too_few_voters");
+}
+
 static void test_node_states(void **state)
 {
     (void)state;
@@ -1464,6 +1492,7 @@ int main(void)
         TEST(test_no_node_responds),
         TEST(test_nodes_go_down),
         TEST(test_voters_that_run_but_do_not_vote),
+        TEST(test_too_few_voters),
         TEST(test_node_states),
         TEST(test_release_0_3_is_checked_in_part),
         TEST(test_advertised_addresses),
