@@ -119,56 +119,106 @@ static void fix_by_moving(const struct disk *disk, struct stele_finding *finding
                                                                (int)replica->partition, best->path)));
 }
 
+/* A low estimate of the bytes behind the oldest segment. Retention deletes that segment only if retention.bytes is no
+ * more than these. Nodes do not report each segment's size: the active one may be empty, the others may have rolled by
+ * time, and the oldest may be from before segment.bytes was lowered. */
+static double bytes_behind_oldest(const struct stele_replica_health *replica)
+{
+    const double bytes = (double)replica->bytes, limit = (double)replica->segment_bytes;
+    if (replica->segments < 3)
+        return 0;
+    return lower((replica->segments - 2) * limit * 3 / 4, bytes - lower(limit, 2 * bytes / (replica->segments - 1)));
+}
+
+/* The size to keep of each partition: at most half of what fits, and so little that the oldest segment is deleted at
+ * once or, on a disk that is only filling, before the room is used up. 0: no useful size does that. */
+static int64_t bytes_to_keep(const struct disk *disk, const struct share *share, bool is_filling)
+{
+    const double overshoot =
+        disk->directory->is_full ? 0 : share->bytes_per_ms * ((double)disk->check_ms + DELETE_DELAY_MS);
+    const double spare = ((double)disk->room_bytes - overshoot) / 2 / (double)share->count;
+    const double budget = share->bytes / 2 / (double)share->count + spare;
+    const double keep =
+        lower(budget, bytes_behind_oldest(share->largest->health) + (is_filling && spare > 0 ? spare : 0));
+    return keep < budget / 8 ? 0 : whole(keep);
+}
+
+static bool is_below(int64_t bytes, int64_t limit)
+{
+    return limit < 0 || bytes < limit;
+}
+
+/* A lower retention.bytes or a trim would empty the bucket too. */
+static void fix_tiered(struct stele_survey *survey, struct stele_finding *finding,
+                       const struct stele_replica_health *replica, int64_t keep)
+{
+    const bool is_stuck = stele_uploads_are_stuck(survey, replica);
+    const int64_t present = replica->tiers->local_retention_bytes;
+    if (is_stuck || present == 0) {
+        stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                       stele_rule_text(survey, "Topic %s keeps its segments until they are uploaded, so %s.",
+                                       replica->topic, is_stuck ? "repair the bucket first" : "see what they wait for"),
+                       "log explain %s", stele_rule_argument(survey, replica->topic));
+        return;
+    }
+    keep = is_below(keep, present) ? keep : 0; /* 0 deletes the active segment too */
+    stele_rule_fix(
+        survey, finding, STELE_FIX_STELE,
+        stele_rule_text(survey, "Keep only %s of each partition of %s locally. The bucket has the rest.",
+                        keep > 0 ? stele_rule_size(survey, keep) : "the part that is not uploaded", replica->topic),
+        "config set --topic %s local.retention.bytes=%lld", stele_rule_quote(survey, replica->topic), (long long)keep);
+}
+
+/* False: no change of the settings helps. */
+static bool fix_by_retention(struct stele_survey *survey, struct stele_finding *finding,
+                             const struct stele_replica_health *replica, int64_t keep, bool is_filling)
+{
+    const bool lowers_retention = is_below(keep, replica->retention_bytes);
+    const int64_t retained = lowers_retention ? keep : replica->retention_bytes;
+    const int64_t segment_bytes = stele_max_i64(retained / 4, 2 * STELE_MIB);
+    const bool lowers_segments = segment_bytes < replica->segment_bytes;
+    /* Smaller segments alone free nothing until more is written. */
+    if (keep == 0 || !(lowers_retention || (lowers_segments && is_filling)))
+        return false;
+    stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY,
+                   stele_rule_text(survey, "Keep only %s of each partition of %s.", stele_rule_size(survey, retained),
+                                   replica->topic),
+                   "config set --topic %s%s%s", stele_rule_quote(survey, replica->topic),
+                   lowers_retention ? stele_rule_text(survey, " retention.bytes=%lld", (long long)keep) : "",
+                   lowers_segments ? stele_rule_text(survey, " segment.bytes=%lld", (long long)segment_bytes) : "");
+    return true;
+}
+
 static void fix_by_deleting(const struct disk *disk, struct stele_finding *finding, const struct share *share,
-                            bool is_full)
+                            bool is_filling)
 {
     struct stele_survey *survey = disk->survey;
     const struct stele_replica_health *replica = share->largest->health;
-    double overshoot = is_full ? 0 : share->bytes_per_ms * ((double)disk->check_ms + DELETE_DELAY_MS);
-    int64_t budget = whole((share->bytes + (double)disk->room_bytes - overshoot) / 2 / (double)share->count);
-    int64_t segment_bytes = stele_max_i64(budget / 4, 2 * STELE_MIB);
-    if (!replica->is_deleting || replica->is_compacted || budget == 0)
+    if (!replica->is_deleting || replica->is_compacted)
         return;
     const struct stele_described_topic *topic = stele_survey_topic(survey, replica->topic);
-    if (replica->tier_count > 0 && replica->tiers->is_tiered && !stele_uploads_are_stuck(survey, replica))
-        stele_rule_fix(survey, finding, STELE_FIX_STELE,
-                       stele_rule_text(survey, "Keep only %s of each partition of %s locally. The bucket has the rest.",
-                                       stele_rule_size(survey, budget), replica->topic),
-                       "config set --topic %s local.retention.bytes=%lld", stele_rule_quote(survey, replica->topic),
-                       (long long)budget);
-    else if (replica->tier_count > 0 && replica->tiers->is_tiered) /* the other commands would empty the bucket too */
-        stele_rule_fix(survey, finding, STELE_FIX_STELE,
-                       stele_rule_text(survey,
-                                       "Topic %s keeps its segments until they are uploaded, so repair the "
-                                       "bucket first.",
-                                       replica->topic),
-                       "log explain %s", stele_rule_argument(survey, replica->topic));
-    else if (topic != NULL && topic->mirror != NULL) /* it refuses both of the other commands */
+    const int64_t keep = bytes_to_keep(disk, share, is_filling);
+    if (replica->tier_count > 0 && replica->tiers->is_tiered) {
+        fix_tiered(survey, finding, replica, keep);
+    } else if (topic != NULL && topic->mirror != NULL) { /* it refuses both of the other commands */
         stele_rule_fix(survey, finding, STELE_FIX_STELE,
                        stele_rule_text(survey,
                                        "Topic %s is mirrored, and has its source's retention. Lower that at the "
                                        "source, or exclude the topic and delete it here.",
                                        replica->topic),
                        "mirror status %s", stele_rule_argument(survey, topic->mirror));
-    else if (is_full && replica->segments < 3) /* retention.bytes would keep the segment */
-        stele_rule_fix(
-            survey, finding, STELE_FIX_STELE_LOSSY,
-            stele_rule_text(survey, "Delete all records of %s/%d, on every replica.", replica->topic,
-                            (int)replica->partition),
-            "topic trim --before end %s",
-            stele_rule_argument(survey, stele_rule_text(survey, "%s/%d", replica->topic, (int)replica->partition)));
-    else
+    } else {
+        const bool has_retention = fix_by_retention(survey, finding, replica, keep, is_filling);
+        const char *partition = stele_rule_text(survey, "%s/%d", replica->topic, (int)replica->partition);
         stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY,
-                       stele_rule_text(survey, "Keep only %s of each partition of %s.", stele_rule_size(survey, budget),
-                                       replica->topic),
-                       "config set --topic %s retention.bytes=%lld%s", stele_rule_quote(survey, replica->topic),
-                       (long long)budget,
-                       segment_bytes < replica->segment_bytes
-                           ? stele_rule_text(survey, " segment.bytes=%lld", (long long)segment_bytes)
-                           : "");
+                       stele_rule_text(survey, "%s all records of %s, on every replica.",
+                                       has_retention ? "If that frees too little, delete" : "Delete", partition),
+                       "topic trim --before end %s", stele_rule_argument(survey, partition));
+    }
 }
 
-static void add_fixes(const struct disk *disk, struct stele_finding *finding, const struct share *share, bool is_full)
+static void add_fixes(const struct disk *disk, struct stele_finding *finding, const struct share *share,
+                      bool is_filling)
 {
     struct stele_survey *survey = disk->survey;
     stele_rule_subject(survey, finding, disk->directory->path);
@@ -181,7 +231,7 @@ static void add_fixes(const struct disk *disk, struct stele_finding *finding, co
                                    (int)disk->node->id),
                    "df -h %s", stele_rule_argument(survey, disk->directory->path));
     if (share->count > 0)
-        fix_by_deleting(disk, finding, share, is_full);
+        fix_by_deleting(disk, finding, share, is_filling);
 }
 
 static void report_space(const struct disk *disk)
@@ -201,7 +251,7 @@ static void report_space(const struct disk *disk)
                                            share.largest->health->topic, stele_rule_size(survey, whole(share.bytes))),
         directory->is_full && survey->member_count > 1 ? " Partitions with enough other replicas continue without it."
                                                        : "");
-    add_fixes(disk, finding, &share, directory->is_full);
+    add_fixes(disk, finding, &share, false);
 }
 
 /* Advice about bytes cannot help here. */
@@ -244,7 +294,7 @@ static void report_filling(const struct disk *disk, int64_t ms)
                      stele_rule_size(survey, disk->room_bytes), share.largest->health->topic,
                      stele_rule_size(survey, whole(share.bytes_per_ms * 1000)),
                      stele_rule_span(survey, share.largest->measured_ms));
-    add_fixes(disk, finding, &share, false);
+    add_fixes(disk, finding, &share, true);
 }
 
 static void report_offline(const struct disk *disk)

@@ -546,6 +546,90 @@ static void test_full_and_offline_disks(void **state)
     assert_fix(0, 0, "df -h /data");
 }
 
+/* Node 1 has only orders/0, with the default settings, and `room_mib` above its reserve. */
+static struct stele_replica_health *keep_one_replica(int64_t mib, int32_t segments, int64_t room_mib)
+{
+    struct sample_node *node = &sample.of[0];
+    struct stele_replica_health *replica = &node->replicas[SAMPLE_PARTITIONS * SAMPLE_ORDERS];
+    node->health.replicas = replica;
+    node->health.replica_count = 1;
+    node->directories[0].free_bytes = (64 + room_mib) << 20;
+    node->directories[0].is_full = room_mib == 0;
+    replica->bytes = mib << 20;
+    replica->segments = segments;
+    return replica;
+}
+
+static void assert_only_a_trim(void)
+{
+    assert_int_equal(report.findings[0]->fix_count, 2);
+    assert_fix(0, 1, "stele topic trim --before end orders/0");
+    assert_true(report.findings[0]->fixes[1].loses_data);
+}
+
+static void test_retention_is_advised_only_if_it_deletes_a_segment(void **state)
+{
+    (void)state;
+    struct stele_replica_health *replica = keep_one_replica(80, 1, 28);
+    replica->recent_bytes = 0;
+    expect("w:disks.nearly_full@1");
+    assert_only_a_trim();
+
+    /* A segment of 80 MiB from before segment.bytes was lowered, and 28 MiB behind it. */
+    keep_one_replica(108, 4, 0);
+    replica->segment_bytes = 14 << 20;
+    replica->retention_bytes = 54 << 20;
+    expect("c:disks.full@1");
+    assert_fix(0, 1, "stele config set --topic orders retention.bytes=22020096 segment.bytes=5505024");
+    assert_fix(0, 2, "stele topic trim --before end orders/0");
+    replica->retention_bytes = 22020096;
+    expect("c:disks.full@1");
+    assert_only_a_trim();
+
+    /* Small segments that rolled by time. */
+    keep_one_replica(400, 41, 0);
+    replica->segment_bytes = SAMPLE_GIB;
+    replica->retention_bytes = -1;
+    expect("c:disks.full@1");
+    assert_fix(0, 1, "stele config set --topic orders retention.bytes=209715200 segment.bytes=52428800");
+}
+
+static void test_retention_for_a_disk_that_fills(void **state)
+{
+    (void)state;
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->recent_bytes = 100 << 20);
+    /* The segment of 600 MiB stays until retention.bytes more are written, and 210 MiB are left for those. */
+    struct stele_replica_health *log = keep_one_replica(600, 1, 210);
+    expect("w:disks.filling@1");
+    assert_contains(report.findings[0]->fixes[1].text, "only 100 MiB");
+    log->retention_bytes = 40 << 20;
+    expect("w:disks.filling@1");
+    assert_fix(0, 1, "stele config set --topic orders segment.bytes=10485760");
+
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->recent_bytes = 10 * SAMPLE_GIB);
+    expect("c:disks.filling@1 w:disks.filling@2 w:disks.filling@3"); /* node 1 before its next retention check */
+    assert_only_a_trim();
+}
+
+static void test_a_tiered_topic_is_never_trimmed(void **state)
+{
+    struct stele_tier_status tier = {
+        .is_tiered = true, .interval_ms = 300000, .message = "", .local_retention_bytes = -1, .local_retention_ms = -1};
+    (void)state;
+    struct stele_replica_health *replica = keep_one_replica(80, 1, 0);
+    replica->tiers = &tier;
+    replica->tier_count = 1;
+    expect("c:disks.full@1");
+    assert_fix(0, 1, "stele config set --topic orders local.retention.bytes=0");
+    assert_int_equal(report.findings[0]->fix_count, 2);
+    keep_one_replica(10240, 11, 0);
+    expect("c:disks.full@1");
+    assert_fix(0, 1, "stele config set --topic orders local.retention.bytes=5368709120");
+    tier.local_retention_bytes = 0;
+    expect("c:disks.full@1");
+    assert_fix(0, 1, "stele log explain orders");
+}
+
 static void test_a_disk_that_refuses_writes_with_free_bytes(void **state)
 {
     struct stele_disk_fault fault = {.cause = STELE_DISK_NO_INODES, .path = "", .total_inodes = 400};
@@ -1512,6 +1596,9 @@ int main(void)
         TEST(test_few_internal_replicas),
         TEST(test_a_cordon_that_blocks_an_internal_topic),
         TEST(test_full_and_offline_disks),
+        TEST(test_retention_is_advised_only_if_it_deletes_a_segment),
+        TEST(test_retention_for_a_disk_that_fills),
+        TEST(test_a_tiered_topic_is_never_trimmed),
         TEST(test_a_disk_that_refuses_writes_with_free_bytes),
         TEST(test_a_denied_file_is_no_failing_disk),
         TEST(test_time_until_full),
