@@ -264,14 +264,14 @@ def upgrade(cluster: Cluster) -> None:
 
 
 def full_disk(cluster: Cluster) -> None:
-    cluster.create_topic("orders", settings={"segment.bytes": 2 << 20})
+    cluster.create_topic("orders")
     cluster.stele("produce", "orders", stdin="\n".join(RECORDS * 24))
     leader = cluster.leader("orders")
     leader.volume.fill(leave_bytes=4 << 20)
     doctor_says(cluster, "disks.full")
     with procedure(cluster, "Freeing a full disk") as steps:
         assert "largest topic there is orders" in " ".join(steps.run("stele doctor", code=7).split())
-        steps.run("stele config set")
+        steps.run("stele topic trim")
     wait_for("free space", lambda: "[disks.full]" not in cluster.stele("doctor", check=False).stdout)
     cluster.stele("produce", "orders", stdin="there is room again")
 
