@@ -318,7 +318,8 @@ static void test_alter_elr(void **state)
 /* A node says which of its replicas failed: they lose lead and place, until another life of the node. */
 static void test_offline(void **state)
 {
-    struct stele_offline_replica offline[] = {{TOPIC_ID, 0}, {TOPIC_ID, 1}, {TOPIC_ID, PARTITIONS}, {TOPIC_ID, 0}};
+    struct stele_offline_replica offline[] = {
+        {TOPIC_ID, 0, false}, {TOPIC_ID, 1, false}, {TOPIC_ID, PARTITIONS, false}, {TOPIC_ID, 0, false}};
     struct stele_alter_partition_request request = {
         .node_id = 2, .node_epoch = epoch_of(2), .offline = offline, .offline_count = STELE_ARRAY_LEN(offline)};
     struct node_answer answer;
