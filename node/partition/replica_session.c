@@ -101,6 +101,18 @@ static void set_line(struct stele_replica_entry *entry, const struct stele_fetch
     stele_fetch_session_set(&entry->entry, line);
 }
 
+/* A fetch from a connection that the follower has closed may arrive after those of its next one, and the leader cannot
+ * tell which is the later. Nothing would correct it while the partition is idle, so the other session asks again. */
+static void recall_other_sessions(const struct stele_replica_part *part, struct stele_partition *partition)
+{
+    struct stele_list *watchers = &partition->replica.watchers;
+    for (struct stele_list *at = watchers->next; at != watchers && STELE_GUARD(1623); at = at->next) {
+        const struct stele_replica_entry *other = STELE_CONTAINER_OF(at, struct stele_replica_entry, entry.in_watchers);
+        if (other->part != part && other->part->node_id == part->node_id && other->is_counted)
+            stele_replica_watchers_recall(partition, part->node_id);
+    }
+}
+
 static enum stele_err take_line(struct stele_replica_part *part, const struct stele_fetch_partition *in)
 {
     struct stele_partition_key key = {.topic_id = in->topic_id, .number = in->partition};
@@ -137,6 +149,7 @@ static enum stele_err take_line(struct stele_replica_part *part, const struct st
     entry->entry.max_bytes = in->max_bytes;
     if (!STELE_GUARD(280)) /* invariant 1 of fetch_stream.h */
         line = predicted_line(entry);
+    recall_other_sessions(part, partition);
     const bool leads = stele_replica__leads(partition);
     entry->is_counted =
         leads && stele_replica__fetched(partition, part->question.node_id, part->question.node_epoch, &line);
