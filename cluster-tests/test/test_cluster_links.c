@@ -283,6 +283,85 @@ static void test_a_leader_that_gets_no_large_packets_sends_writers_away(void **s
     end();
 }
 
+static void lose_large_to(int32_t to_id, bool is_on)
+{
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+        if (id != to_id)
+            sim_net_lose_large(&cluster.world, host_of(id), host_of(to_id), is_on);
+    }
+}
+
+/* So many partitions that fetches and changes of ISRs need large packets. */
+static void begin_wide(void)
+{
+    const struct stele_request create = {
+        .header.api = STELE_API_CREATE_TOPIC,
+        .body.create_topic = {.name = "wide", .partition_count = 150, .replication_factor = 3, .timeout_ms = 10000}};
+    begin_with_default_lag(LED_BY_OTHER, 3, NULL);
+    assert_ok(ask(&create)->body.create_topic.err);
+    assert_ok(put(-1, 1));
+    run_seconds(2);
+}
+
+static int32_t quorum_epoch(void)
+{
+    return cluster_nodes_control(&cluster, others[0])->broker.mlog->quorum.election.epoch;
+}
+
+static void test_a_controller_that_gets_no_large_packets_resigns(void **state)
+{
+    (void)state;
+    begin_wide();
+    const int32_t epoch = quorum_epoch();
+    lose_large_to(controller, true);
+    assert_ok(put_sized(1, 1, 3000));
+    run_seconds(10);
+    assert_int_equal(quorum_epoch(), epoch + 1);
+    assert_false(stele_node_set_has(&partition()->isr, controller));
+    assert_ok(put_sized(-1, 1, 3000));
+    run_seconds(15);
+    assert_int_equal(quorum_epoch(), epoch + 1);
+    lose_large_to(controller, false);
+    cluster_nodes_until(&cluster, is_whole, "it is back");
+    end();
+}
+
+static void test_the_controller_stays_if_no_node_gets_large_packets(void **state)
+{
+    (void)state;
+    begin_with_default_lag(LED_BY_OTHER, 3, NULL);
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+        lose_large(id, true);
+    assert_ok(put_sized(1, 1, 3000));
+    run_seconds(15);
+    const int32_t epoch = quorum_epoch();
+    run_seconds(25);
+    assert_int_equal(quorum_epoch(), epoch);
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+        lose_large(id, false);
+    end();
+}
+
+/* The kernel goes on retransmitting what was sent on a connection that the follower has closed. */
+static void test_a_late_fetch_of_an_abandoned_connection_leaves_no_lag(void **state)
+{
+    (void)state;
+    begin(1, LED_BY_OTHER, 3, NULL);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.messages", NULL)); /* so that the next request acknowledges */
+    assert_ok(put(-1, 1));
+    cluster_nodes_run(&cluster, SECOND_US / 10);
+    stall_connections(others[1], others[0], 10);
+    assert_ok(put(1, 1));
+    run_seconds(7);
+    assert_ok(put(-1, 1));
+    run_seconds(30);
+    assert_true(is_whole(&cluster));
+    const struct stele_leader *leader = &replica(others[0])->replica.leader;
+    assert_int_equal(leader->replicas.ids[1], others[1]);
+    assert_int_equal(leader->followers[1].end_offset, 3);
+    end();
+}
+
 /* Neither node is to blame. */
 static void test_large_packets_lost_on_one_link_move_no_leader(void **state)
 {
@@ -434,6 +513,9 @@ int main(void)
         cmocka_unit_test(test_a_node_that_accepts_no_connections_gets_no_new_partition),
         cmocka_unit_test(test_a_leader_that_loses_large_packets_hands_over_to_its_only_follower),
         cmocka_unit_test(test_a_leader_that_gets_no_large_packets_sends_writers_away),
+        cmocka_unit_test(test_a_controller_that_gets_no_large_packets_resigns),
+        cmocka_unit_test(test_the_controller_stays_if_no_node_gets_large_packets),
+        cmocka_unit_test(test_a_late_fetch_of_an_abandoned_connection_leaves_no_lag),
         cmocka_unit_test(test_large_packets_lost_on_one_link_move_no_leader),
         cmocka_unit_test(test_a_follower_is_impatient_again_after_a_black_hole),
         cmocka_unit_test(test_a_short_cut_makes_no_node_unreachable),

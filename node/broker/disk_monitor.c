@@ -1,5 +1,6 @@
 #include "node/broker/disk_monitor.h"
 
+#include "base/guard.h"
 #include "node/broker/broker.h"
 #include "node/broker/removal.h"
 #include "node/partition/partitions.h"
@@ -98,23 +99,53 @@ static void check_hang(struct stele_disk_monitor *monitor)
     stele_life_report_disks(&broker->life, monitor->report);
 }
 
-/* The controller. One that cannot write, or whose connections are served by a blocked shard, elects no leaders. */
+/* The controller. One that cannot write, or whose connections are served by a blocked shard, elects no leaders. One
+ * that is unreachable gets no changes of ISRs. */
 
-static bool has_healthy_majority(const struct stele_disk_monitor *monitor)
+static bool is_unreachable(const struct stele_broker *broker, int32_t node_id)
+{
+    return stele_link_monitor_is_unreachable_for_most(&broker->links, node_id);
+}
+
+/* Whether the voter would do better as the controller than this node, and so would not hand the lead back. */
+static bool is_healthier(const struct stele_disk_monitor *monitor, int32_t node_id)
 {
     const struct stele_broker *broker = monitor->broker;
     const struct stele_registry *registry = &broker->active->registry;
-    const struct stele_voters *voters = stele_quorum_voters(&broker->mlog->quorum);
+    const struct stele_disk_report disks = stele_registry_disks(registry, node_id);
+    if (node_id == broker->node->node_id || disks.is_hung)
+        return false;
+    /* Heartbeats may wait behind a blocked shard, or behind a large request that is lost. */
+    if (monitor->report.is_hung)
+        return true;
+    if (disks.full_directory_count > 0 && broker->node->dirs[0].is_full)
+        return false;
+    if (is_unreachable(broker, node_id) && STELE_GUARD(1621))
+        return false;
+    return is_unreachable(broker, broker->node->node_id) ||
+           stele_registry_is_heard(registry, node_id, stele_env_mono_ms(broker->shard->env));
+}
+
+static bool has_healthy_majority(const struct stele_disk_monitor *monitor)
+{
+    const struct stele_voters *voters = stele_quorum_voters(&monitor->broker->mlog->quorum);
     int32_t healthy = 0;
-    for (int32_t i = 0; i < voters->count; i++) {
-        const int32_t node_id = voters->keys[i].node_id;
-        /* A blocked shard may keep heartbeats from arriving. */
-        const bool has_room = stele_registry_is_heard(registry, node_id, stele_env_mono_ms(broker->shard->env)) &&
-                              stele_registry_disks(registry, node_id).full_directory_count == 0;
-        healthy += node_id != broker->node->node_id && (monitor->report.is_hung || has_room) &&
-                   !stele_registry_disks(registry, node_id).is_hung;
-    }
+    for (int32_t i = 0; i < voters->count; i++)
+        healthy += is_healthier(monitor, voters->keys[i].node_id);
     return healthy > voters->count / 2;
+}
+
+/* NULL: there is none. */
+static const char *reason_to_resign(const struct stele_disk_monitor *monitor)
+{
+    const struct stele_broker *broker = monitor->broker;
+    if (monitor->report.is_hung)
+        return "its disk hangs";
+    if (broker->node->dirs[0].is_full)
+        return "the disk of its metadata log is full";
+    if (is_unreachable(broker, broker->node->node_id) && STELE_GUARD(1620))
+        return "most nodes cannot reach it: check its firewall and MTU";
+    return NULL;
 }
 
 static void resigned(struct stele_quorum_input *input, const struct stele_quorum_answer *answer)
@@ -127,11 +158,10 @@ static void check_controller(struct stele_disk_monitor *monitor)
 {
     struct stele_broker *broker = monitor->broker;
     const int64_t now_ms = stele_env_mono_ms(broker->shard->env);
-    if (!broker->active->is_active || (!monitor->report.is_hung && !broker->node->dirs[0].is_full) ||
-        monitor->is_resigning || now_ms < monitor->resign_after_ms || !has_healthy_majority(monitor))
+    const char *reason = broker->active->is_active ? reason_to_resign(monitor) : NULL;
+    if (reason == NULL || monitor->is_resigning || now_ms < monitor->resign_after_ms || !has_healthy_majority(monitor))
         return;
-    stele_trace(broker->shard->env, STELE_TRACE_CONTROLLER_RESIGNS, NULL,
-                monitor->report.is_hung ? "its disk hangs" : "the disk of its metadata log is full", 0, 0, 0);
+    stele_trace(broker->shard->env, STELE_TRACE_CONTROLLER_RESIGNS, NULL, reason, 0, 0, 0);
     monitor->is_resigning = true;
     monitor->resign_after_ms = now_ms + RESIGN_PAUSE_MS;
     monitor->resignation = (struct stele_quorum_input){.event.kind = STELE_QUORUM_RESIGN, .done = resigned};

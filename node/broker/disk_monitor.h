@@ -1,5 +1,6 @@
 /* Checks the node's disks once a second, and tells the partitions and the controller when one is full or hangs.
- * Belongs to the control shard.
+ * Makes this node resign as the controller if its own disk is at fault, or if most nodes cannot reach it. Belongs to
+ * the control shard.
  *
  * A disk hangs when one single operation has been in progress for log.dir.io.timeout.ms. The time is counted in checks,
  * so a pause of the whole process adds at most one. Many slow operations, or a long queue of jobs, are no hang. */

@@ -95,10 +95,13 @@ static struct stele_node_set set_of(const int32_t *ids, size_t count)
 static void take_failed_leaders(struct probed_link *follower, const struct stele_hello_response *hello)
 {
     for (size_t i = 0; i < hello->failed_leader_count && STELE_GUARD(1577); i++) {
-        const bool is_self = hello->failed_leaders[i] == follower->monitor->shard->node->node_id;
-        struct probed_link *link = is_self ? follower : find(follower->monitor, hello->failed_leaders[i]);
-        if (link != NULL)
-            link->needs_large = true;
+        struct probed_link *leader = find(follower->monitor, hello->failed_leaders[i]);
+        if (leader != NULL)
+            leader->needs_large = true;
+        /* The fault may be the follower's. That matters at once if it is the controller. */
+        if (hello->failed_leaders[i] == follower->monitor->shard->node->node_id ||
+            (follower->node_id == follower->monitor->mlog->quorum.election.leader_id && STELE_GUARD(1622)))
+            follower->needs_large = true;
     }
 }
 

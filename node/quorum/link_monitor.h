@@ -13,7 +13,8 @@
  *     Until a large probe gets through on a new connection, small ones do not count for invariant 4. So a node is
  *     unreachable if replication stops because it loses large packets or accepts no connections, and not if the cause
  *     is a slow disk, a throttle or load. A fetch of metadata that times out counts too. A node that loses large
- *     packets on one link tests all its links, because the fault may be its own.
+ *     packets on one link tests all its links, because the fault may be its own. If the follower is the controller,
+ *     every node tests it too.
  *  6. A new broker epoch starts without a history.
  *  7. When a probe gets no response on an open connection, the other connections to that node that were silent
  *     meanwhile are stale, and stele_peer_link_check replaces them.
