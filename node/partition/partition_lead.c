@@ -301,6 +301,11 @@ void stele_replica__lead_nodes_changed(struct stele_partition *partition)
             changed[event.node_count++] = now;
         if (now.is_silent && !known.is_silent && STELE_GUARD(672)) /* an idle partition is not fetched by itself */
             stele_replica_watchers_recall(partition, now.node_id);
+        /* A process that registers again keeps its fetch session, but only a fetch in its new broker epoch counts. */
+        const int64_t fetched_epoch = replica->leader.followers[i].node_epoch;
+        if (now.is_active && !is_same_status(&known, &now) && fetched_epoch >= 0 && fetched_epoch < now.node_epoch &&
+            STELE_GUARD(1515))
+            stele_replica_watchers_recall(partition, now.node_id);
     }
     struct stele_leader_update update;
     if (event.node_count > 0)
