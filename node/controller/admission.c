@@ -8,7 +8,7 @@
 
 /* Measured; node/test/test_node_stored_budgets.c compares the estimate with what a node holds. */
 enum {
-    SHARD_BYTES = 96 << 10,
+    SHARD_BYTES = 104 << 10,
     TOPIC_BYTES = 400,
     PARTITION_BYTES = 700,   /* in the image and the views, on every node */
     REPLICA_BYTES = 11500,   /* an open replica with one segment */
