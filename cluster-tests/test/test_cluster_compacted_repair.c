@@ -83,6 +83,12 @@ static void let_clean(int32_t node_id)
 
 /* Nothing is cleaned yet. A third of the first keys is deleted and a third updated, all in sealed segments. others[0]
  * leads; the victim follows, unless it is the only replica. */
+static bool is_victim_open(struct cluster_nodes *unused)
+{
+    (void)unused;
+    return replica(victim) != NULL;
+}
+
 static void set_up(size_t replica_count)
 {
     const int replicas[] = {1, 2, 0};
@@ -94,6 +100,7 @@ static void set_up(size_t replica_count)
     cluster_nodes_set(&cluster, "log.segment.bytes", "2000");
     begin_topic(replicas, replica_count, replica_count > 2 ? "2" : "1");
     victim = others[replica_count > 1];
+    cluster_nodes_until(&cluster, is_victim_open, "the replica is open");
     memset(traced, 0, sizeof(traced));
     for (int32_t id = 1; id <= CLUSTER_NODES; id++)
         server(id)->traced = count_traces;

@@ -110,6 +110,7 @@ static void test_it_lasts_until_it_is_removed(void **state)
     for (int32_t id = 1; id <= CLUSTER_NODES; id++)
         kill_node(id, SIM_DEATH_KILL);
     cluster_nodes_start(&cluster);
+    cluster_nodes_run(&cluster, SECOND_US); /* until then the registrations may be those from before the kill */
     cluster_nodes_until(&cluster, all_registered, "all are registered");
     assert_true(is_shown_as_cordoned());
     assert_ok(create_striped("before", 1));

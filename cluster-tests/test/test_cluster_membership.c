@@ -255,7 +255,8 @@ static void test_one_of_two_copies_exits(void **state)
         cluster_nodes_run(&cluster, 40 * SECOND_US);
         assert_true((copy.state == SIM_SERVER_DOWN) != (server_of(3)->state == SIM_SERVER_DOWN));
         assert_true(seed < 2 || copy.state == SIM_SERVER_DOWN);
-        assert_int_equal(partition()->isr.count, 3);
+        if (partition()->isr.count != 3)
+            assert_int_equal(partition()->isr.count, 3);
         if (copy.state != SIM_SERVER_DOWN)
             sim_server_die(&copy, SIM_DEATH_KILL);
         await_exit(&copy);

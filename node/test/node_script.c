@@ -3,7 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { IDLE_ROUNDS_MAX = 200, IDLE_MS = 10 };
+/* Without memory, a start waits 2 s for its elections, and the stop that follows 1 s for the metadata log. */
+enum { IDLE_ROUNDS_MAX = 400, IDLE_MS = 10 };
 
 static const char topic_name[] = "t";
 

@@ -311,6 +311,7 @@ static void test_acls_are_validated_limited_and_kept(void **state)
     assert_int_equal(ASK(fixture.admin, CREATE_ACLS, create_acls, acls, MANY + 1).err, STELE_POLICY_VIOLATION);
     acls[0].host = "::1";
     acls[MANY - 1].principal = "u";
+    acls[0].permission = acls[MANY - 1].permission = STELE_PERMISSION_DENY; /* an allow would only get a warning */
     const struct stele_create_acls_response created = ASK(fixture.admin, CREATE_ACLS, create_acls, acls, MANY);
     assert_true(created.results[0].err == STELE_INVALID_REQUEST &&
                 created.results[MANY - 1].err == STELE_INVALID_REQUEST);
