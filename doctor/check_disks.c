@@ -189,6 +189,16 @@ static bool fix_by_retention(struct stele_survey *survey, struct stele_finding *
     return true;
 }
 
+/* Whether deleting `bytes` is worth the records: at least 1 MiB, and a tenth of what is missing to end the finding or,
+ * on a disk that is filling, of the room that is left. */
+static bool frees_enough(const struct disk *disk, double bytes, bool is_filling)
+{
+    const struct stele_node_directory *directory = disk->directory;
+    const double wanted = (double)directory->reserve_bytes * (directory->is_full ? 1 : 2);
+    const double missing = is_filling ? (double)disk->room_bytes : wanted - (double)directory->free_bytes;
+    return bytes >= (double)STELE_MIB && bytes >= missing / 10;
+}
+
 static void fix_by_deleting(const struct disk *disk, struct stele_finding *finding, const struct share *share,
                             bool is_filling)
 {
@@ -208,7 +218,10 @@ static void fix_by_deleting(const struct disk *disk, struct stele_finding *findi
                                        replica->topic),
                        "mirror status %s", stele_rule_argument(survey, topic->mirror));
     } else {
-        const bool has_retention = fix_by_retention(survey, finding, replica, keep, is_filling);
+        const bool has_retention = (is_filling || frees_enough(disk, share->bytes, false)) &&
+                                   fix_by_retention(survey, finding, replica, keep, is_filling);
+        if (!frees_enough(disk, (double)replica->bytes, is_filling))
+            return;
         const char *partition = stele_rule_text(survey, "%s/%d", replica->topic, (int)replica->partition);
         stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY,
                        stele_rule_text(survey, "%s all records of %s, on every replica.",
@@ -234,6 +247,44 @@ static void add_fixes(const struct disk *disk, struct stele_finding *finding, co
         fix_by_deleting(disk, finding, share, is_filling);
 }
 
+/* False also if a replica's directory is not known. */
+static bool is_full_everywhere(const struct stele_survey *survey, const char *topic,
+                               const struct stele_described_partition *partition)
+{
+    for (size_t i = 0; i < partition->replica_count; i++) {
+        const struct stele_survey_replica *replica =
+            stele_survey_replica(survey, topic, partition->partition, partition->replicas[i]);
+        const struct stele_node_directory *directory = replica != NULL ? stele_survey_directory(replica) : NULL;
+        if (directory == NULL || !directory->is_full)
+            return false;
+    }
+    return true;
+}
+
+/* Extends the summary and the cause if this disk is one of those that keep a group coordinator from writing. */
+static void add_stopped_groups(const struct disk *disk, struct stele_finding *finding)
+{
+    struct stele_survey *survey = disk->survey;
+    const struct stele_described_topic *topic = stele_survey_topic(survey, STELE_OFFSETS_TOPIC_NAME);
+    size_t count = 0;
+    bool is_here = false;
+    for (size_t i = 0; topic != NULL && i < topic->partition_count; i++) {
+        if (!is_full_everywhere(survey, topic->name, &topic->partitions[i]))
+            continue;
+        const struct stele_survey_replica *replica =
+            stele_survey_replica(survey, topic->name, topic->partitions[i].partition, disk->node->id);
+        is_here = is_here || (replica != NULL && stele_survey_directory(replica) == disk->directory);
+        count++;
+    }
+    if (!is_here)
+        return;
+    finding->summary = stele_rule_text(survey, "%s, so %sgroups cannot join or commit", finding->summary,
+                                       count < topic->partition_count ? "some " : "");
+    finding->cause =
+        stele_rule_text(survey, "%s No replica has room in %s of %s. A consumer without a group can still read.",
+                        finding->cause, stele_rule_count(survey, count, "partition"), topic->name);
+}
+
 static void report_space(const struct disk *disk)
 {
     struct stele_survey *survey = disk->survey;
@@ -251,6 +302,7 @@ static void report_space(const struct disk *disk)
                                            share.largest->health->topic, stele_rule_size(survey, whole(share.bytes))),
         directory->is_full && survey->member_count > 1 ? " Partitions with enough other replicas continue without it."
                                                        : "");
+    add_stopped_groups(disk, finding);
     add_fixes(disk, finding, &share, false);
 }
 
@@ -273,6 +325,7 @@ static void report_refusal(const struct disk *disk, const struct stele_disk_faul
                          ? ""
                          : stele_rule_text(survey, " The partition with the most segments there is %s/%d, with %d.",
                                            most->topic, (int)most->partition, (int)most->segments));
+    add_stopped_groups(disk, finding);
     stele_rule_subject(survey, finding, directory->path);
     stele_fault_fix(survey, finding, disk->node->id, directory, fault);
 }

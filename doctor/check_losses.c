@@ -3,8 +3,8 @@
 
 struct losses {
     struct stele_subjects partitions;
-    const char *topic; /* of the latest */
-    const struct stele_recent_loss *latest;
+    const char *topic; /* of the first of `partitions` */
+    const struct stele_recent_loss *first;
 };
 
 /* NULL: the topic was deleted, or ACLs hide it. */
@@ -72,16 +72,17 @@ void stele_check_losses(struct stele_survey *survey)
         if (topic == NULL || has_later_of_its_kind(cluster, i))
             continue;
         struct losses *losses = loss->end_offset >= 0 ? &known : &unknown;
-        losses->topic = topic;
-        losses->latest = loss;
-        stele_subjects_add(survey, &losses->partitions, topic, loss->partition);
+        if (stele_subjects_add(survey, &losses->partitions, topic, loss->partition)) {
+            losses->topic = topic;
+            losses->first = loss;
+        }
     }
     if (known.topic != NULL)
         stele_rule_cause(survey, report(survey, &known, "records_lost", "lost records"),
                          "An unclean election or a mirror's truncation %s ago dropped offsets %lld to %lld of %s/%d. "
                          "The log of the controller names each range.",
-                         stele_rule_span(survey, known.latest->age_ms), (long long)known.latest->first_offset,
-                         (long long)known.latest->end_offset - 1, known.topic, (int)known.latest->partition);
+                         stele_rule_span(survey, known.first->age_ms), (long long)known.first->first_offset,
+                         (long long)known.first->end_offset - 1, known.topic, (int)known.first->partition);
     if (unknown.topic == NULL)
         return;
     struct stele_finding *finding =
@@ -91,6 +92,6 @@ void stele_check_losses(struct stele_survey *survey)
         "The only replica of %s/%d was elected uncleanly %s ago. If its disk is not mounted or is left out of "
         "log.dirs, stop the node and bring the disk back. If it was replaced, all its records are lost; after a "
         "crash, those that were not synced.",
-        unknown.topic, (int)unknown.latest->partition, stele_rule_span(survey, unknown.latest->age_ms));
+        unknown.topic, (int)unknown.first->partition, stele_rule_span(survey, unknown.first->age_ms));
     fix_redundancy(survey, finding);
 }

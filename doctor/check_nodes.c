@@ -2,6 +2,7 @@
 #include "doctor/rules.h"
 #include "proto/sasl.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 static bool has_rejected(const struct stele_doctor_endpoint *endpoint)
@@ -75,10 +76,49 @@ static void report_unresponsive(struct stele_survey *survey, const struct stele_
                            "");
 }
 
+/* A node that waits for its peers names their ids, and no other number, in the message of its Hello. */
+static bool is_awaited(const char *message, int32_t id)
+{
+    const char *at = message != NULL ? strstr(message, "waiting for node") : NULL;
+    while (at != NULL && (at = strpbrk(at, "0123456789")) != NULL) {
+        char *end;
+        if (strtoll(at, &end, 10) == id)
+            return true;
+        at = end;
+    }
+    return false;
+}
+
+/* The node that `waiting` waits for in vain, because it runs alone without --peers. NULL: there is none. */
+static const struct stele_doctor_node *awaited_single_node(const struct stele_survey *survey,
+                                                           const struct stele_doctor_node *waiting)
+{
+    for (size_t i = 0; i < survey->facts->node_count; i++) {
+        const struct stele_doctor_node *node = &survey->facts->nodes[i];
+        const struct stele_described_setting *peers = stele_survey_setting(node, "peers");
+        if (peers != NULL && peers->value != NULL && peers->value[0] == 0 && node->quorum != NULL &&
+            node->quorum->voter_count == 1 && is_awaited(waiting->hello->message, node->id))
+            return node;
+    }
+    return NULL;
+}
+
 static void report_starting(struct stele_survey *survey, const struct stele_doctor_node *node)
 {
     struct stele_finding *finding = stele_rule_finding(survey, STELE_CHECK_NODES, "starting", STELE_SEVERITY_WARNING,
                                                        node->id, "Node %d does not serve clients yet", (int)node->id);
+    const struct stele_doctor_node *single = node->quorum == NULL ? awaited_single_node(survey, node) : NULL;
+    if (single != NULL) {
+        stele_rule_cause(survey, finding,
+                         "It waits for node %d. Node %d runs as a single node, because it was started without --peers.",
+                         (int)single->id, (int)single->id);
+        stele_rule_fix_restart(survey, finding, single->id,
+                               stele_rule_text(survey,
+                                               "Restart node %d on its data directory, with the --peers of node %d.",
+                                               (int)single->id, (int)node->id),
+                               "--peers SAME_LIST");
+        return;
+    }
     if (node->quorum == NULL) {
         const char *message = node->hello->message;
         if (message != NULL && message[0] != 0)

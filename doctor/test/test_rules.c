@@ -1389,6 +1389,99 @@ static void test_every_fix_is_about_the_first_subject(void **state)
     assert_contains(report.findings[0]->cause, "damaged");
 }
 
+static void test_a_loss_is_explained_by_its_first_partition(void **state)
+{
+    const struct stele_uuid internal = {.bytes = {8}}, id = {.bytes = {7}};
+    struct stele_recent_loss losses[] = {{.topic_id = internal, .end_offset = 3},
+                                         {.topic_id = id, .first_offset = 10, .end_offset = 17},
+                                         {.topic_id = id, .partition = 1, .end_offset = 4},
+                                         {.topic_id = internal, .partition = 1, .end_offset = 5}};
+    (void)state;
+    make_logs_internal();
+    sample.topics[SAMPLE_LOGS].topic_id = internal;
+    sample.topics[SAMPLE_ORDERS].topic_id = id;
+    sample.cluster.losses = losses;
+    sample.cluster.loss_count = STELE_ARRAY_LEN(losses);
+    for (int round = 0; round < 2; round++) {
+        expect(round == 0 ? "w:isr.records_lost" : "w:isr.only_replica_lost");
+        assert_string_equal(report.findings[0]->subjects[0], "orders/0");
+        assert_contains(report.findings[0]->cause, round == 0 ? "10 to 16 of orders/0" : "replica of orders/0");
+        assert_fix(0, 0, "stele topic offsets orders");
+        for (size_t i = 0; i < STELE_ARRAY_LEN(losses); i++)
+            losses[i].first_offset = losses[i].end_offset = -1;
+    }
+}
+
+static void test_full_disks_that_stop_groups(void **state)
+{
+    const struct stele_disk_fault quota = {.cause = STELE_DISK_QUOTA, .path = ""};
+    (void)state;
+    make_logs_internal();
+    sample.of[0].directories[0].is_full = sample.of[1].directories[0].is_full = true;
+    sample.of[1].directories[0].faults = &quota;
+    sample.of[1].directories[0].fault_count = 1;
+    expect("c:disks.full@1 c:disks.full@2");
+    assert_null(strstr(report.findings[0]->summary, "groups"));
+    assert_null(strstr(report.findings[0]->cause, "group"));
+    sample.of[2].directories[0].is_full = true;
+    expect("c:disks.full@1 c:disks.full@2 c:disks.full@3");
+    for (int i = 0; i < SAMPLE_NODES; i++) {
+        assert_contains(report.findings[i]->summary, "takes no records, so groups cannot join or commit");
+        assert_contains(report.findings[i]->cause, "A consumer without a group can still read.");
+    }
+    sample.of[2].directories[1] = (struct stele_node_directory){.path = "/more", .free_bytes = 100 * SAMPLE_GIB};
+    sample.of[2].status.directory_count = 2;
+    sample.of[2].replicas[0].directory = 1;
+    expect("c:disks.full@1 c:disks.full@2 c:disks.full@3");
+    assert_contains(report.findings[0]->summary, "so some groups cannot");
+    assert_contains(report.findings[0]->cause, "1 partition of __consumer_offsets");
+}
+
+static void test_no_records_are_deleted_for_too_little_space(void **state)
+{
+    (void)state;
+    struct stele_replica_health *replica = keep_one_replica(3, 40, 28); /* 36 MiB are missing */
+    replica->recent_bytes = 0;
+    expect("w:disks.nearly_full@1");
+    assert_int_equal(report.findings[0]->fix_count, 1);
+    keep_one_replica(4, 1, 28);
+    expect("w:disks.nearly_full@1");
+    assert_only_a_trim();
+    keep_one_replica(4, 1, 0);
+    expect("c:disks.full@1");
+    assert_only_a_trim();
+    replica->bytes = 1100;
+    expect("c:disks.full@1");
+    assert_int_equal(report.findings[0]->fix_count, 1);
+    keep_one_replica(4, 1, 0);
+    sample.of[0].directories[0].free_bytes = 0;
+    expect("c:disks.full@1");
+    assert_int_equal(report.findings[0]->fix_count, 1);
+}
+
+static void test_an_awaited_node_that_runs_without_peers(void **state)
+{
+    (void)state;
+    sample.facts.node_count = sample.facts.endpoint_count = 2;
+    sample.cluster.node_count = sample.quorum.voter_count = sample.of[0].quorum.voter_count = 1;
+    sample.facts.topics = NULL;
+    sample.facts.group_count = 0;
+    sample.nodes[1] = (struct stele_doctor_node){.id = 2, .address = "n2:7835", .hello = &sample.of[1].hello};
+    sample.of[1].hello.is_starting = 1;
+    sample.of[1].hello.message = "this node is waiting for nodes 3, 1, because the first start needs every node";
+    sample_set_setting(&sample.of[0], "peers", "", STELE_SETTING_OF_DEFAULT);
+    expect("w:nodes.starting@2");
+    assert_contains(report.findings[0]->cause, "Node 1 runs as a single node");
+    assert_fix(0, 0, "steled --node 1 USUAL_OPTIONS --peers SAME_LIST");
+    sample.of[0].setting_rows[0].value = "n1:7835,n2:7835,n3:7835";
+    expect("w:nodes.starting@2");
+    assert_null(strstr(report.findings[0]->cause, "single"));
+    sample.of[0].setting_rows[0].value = "";
+    sample.of[1].hello.message = "this node is waiting for node 11, because the first start needs every node";
+    expect("w:nodes.starting@2");
+    assert_null(strstr(report.findings[0]->cause, "single"));
+}
+
 static void test_missing_files_are_no_corruption(void **state)
 {
     (void)state;
@@ -1628,6 +1721,10 @@ int main(void)
         TEST(test_segments_without_a_cause),
         TEST(test_segment_integrity),
         TEST(test_every_fix_is_about_the_first_subject),
+        TEST(test_a_loss_is_explained_by_its_first_partition),
+        TEST(test_full_disks_that_stop_groups),
+        TEST(test_no_records_are_deleted_for_too_little_space),
+        TEST(test_an_awaited_node_that_runs_without_peers),
         TEST(test_missing_files_are_no_corruption),
         TEST(test_a_partition_in_one_rack),
         TEST(test_a_follower_behind_a_damaged_leader_is_no_intact_copy),
