@@ -131,10 +131,11 @@ static void connect_anew(void)
     assert_true(cluster_kafka_connect(&kafka, cluster.nodes[survivor - 1].address, WAIT_MS));
 }
 
+/* The connection is no longer new after 2 s, and an unreachable node closes it after 3 s. */
 static void connect_and_wait(void)
 {
     connect_anew();
-    sim_client_pause(&sim, 3 * (int64_t)SECOND_US);
+    sim_client_pause(&sim, 5 * (int64_t)SECOND_US / 2);
 }
 
 /* False: the node has closed the connection. */
@@ -403,6 +404,8 @@ static void stay_silent_behind_a_black_hole(void)
     assert_true(is_closed_after(4));
     connect_anew();
     assert_true(is_served(KAFKA_API_VERSIONS, 2, (union kafka_request){0}));
+    assert_true(is_closed_after(4));
+    connect_anew(); /* even its first request is lost */
     assert_true(is_closed_after(4));
     lose_large_packets(false);
     sim_client_pause(&sim, 15 * (int64_t)SECOND_US);

@@ -224,11 +224,12 @@ static bool has_served_its_purpose(const struct stele_session *session, int64_t 
            stele_list_is_empty(&session->calls) && !expects_bytes(session);
 }
 
-/* Its client may be waiting for the response to a request that cannot arrive, until its own timeout. */
+/* Its client may be waiting for the response to a request that cannot arrive, until its own timeout. That may be
+ * the first request, which would show the protocol: KafkaJS can start a connection with a large Produce. */
 static bool may_lose_requests(const struct stele_session *session)
 {
     const struct stele_known_node *self = stele_nodes_find(session->shard->nodes, session->shard->node->node_id);
-    return self != NULL && self->is_stranded && (session->is_kafka || !session->has_spoken);
+    return self != NULL && self->is_stranded && (session->is_kafka || (!session->has_spoken && STELE_GUARD(1630)));
 }
 
 static void check_silent_soon(struct stele_session *session)
@@ -261,8 +262,8 @@ static void idle_fired(struct stele_timer *timer)
         close_conn(session, "it only fetched metadata, and this node is cut off from the controller", true);
     else if (expects_bytes(session) && stalled_ms <= now_ms)
         close_conn(session, "it sent nothing for 60 s in the middle of a request", false);
-    else if (session->is_kafka && may_lose_requests(session) && session->active_ms + SILENT_MS <= now_ms &&
-             session->paused == 0 && stele_list_is_empty(&session->calls))
+    else if (may_lose_requests(session) && session->active_ms + SILENT_MS <= now_ms && session->paused == 0 &&
+             stele_list_is_empty(&session->calls))
         close_conn(session, "it is silent, and most other nodes do not reach this node", false);
     else {
         stele_shard_arm(shard, timer, expects_bytes(session) ? stele_min_i64(due_ms, stalled_ms) : due_ms);
