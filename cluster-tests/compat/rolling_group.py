@@ -49,6 +49,7 @@ class Member(threading.Thread):
                 "range" if ASSIGNOR == "eager" else "cooperative-sticky"
             )
         self.consumer = Consumer(config)
+        self.is_classic = protocol == "classic"
         self.is_stopping = False
         self.begun: set[int] = set()  # partitions read since they were assigned
         self.start()
@@ -71,7 +72,22 @@ class Member(threading.Thread):
             read_ends[record.partition()] = record.offset() + 1
             self.begun.add(record.partition())
         self.commit()
-        self.consumer.close()
+        if self.is_classic and MEMBERSHIP == "static":
+            self.destroy()
+        else:
+            self.consumer.close()
+
+    def destroy(self) -> None:
+        """Ends the consumer without callbacks. The coordinator sees no difference from close(),
+        in which a static classic member sends nothing either.
+
+        close() can hang for good if an eager revocation has arrived since the last poll:
+        https://github.com/confluentinc/librdkafka/issues/4884
+        """
+        for partition, owner in list(owners.items()):
+            if owner is self:
+                del owners[partition]
+        del self.consumer  # the only reference
 
     def explain(self, record: Message) -> str:
         """`commit` has checked that all that earlier owners read was committed."""
