@@ -50,7 +50,8 @@ class Member(threading.Thread):
             )
         self.consumer = Consumer(config)
         self.is_classic = protocol == "classic"
-        self.is_stopping = False
+        self.is_stopping = False  # set by the main thread, possibly during a poll
+        self.is_closing = False  # the last commit is done
         self.begun: set[int] = set()  # partitions read since they were assigned
         self.start()
 
@@ -72,6 +73,7 @@ class Member(threading.Thread):
             read_ends[record.partition()] = record.offset() + 1
             self.begun.add(record.partition())
         self.commit()
+        self.is_closing = True
         if self.is_classic and MEMBERSHIP == "static":
             self.destroy()
         else:
@@ -132,7 +134,7 @@ class Member(threading.Thread):
             owners[it.partition] = self
 
     def on_revoke(self, _: Consumer, partitions: list) -> None:
-        if not self.is_stopping:
+        if not self.is_closing:
             self.commit()
         for it in partitions:
             del owners[it.partition]
