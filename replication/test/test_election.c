@@ -4,6 +4,8 @@
 #include "replication/test/partition_rules.h"
 #include "replication/test/partition_text.h"
 
+#include <stdio.h>
+
 struct change_case {
     const char *name, *before, *change, *active; /* active: "12 o3", with 3 offline */
     const char *after;                           /* or an error */
@@ -490,12 +492,13 @@ static void test_an_unreachable_node_leads_only_as_a_last_resort(void **state)
 int main(void)
 {
     struct CMUnitTest tests[2 * STELE_ARRAY_LEN(CASES) + STELE_ARRAY_LEN(ELECTIONS) + 7];
+    static char settles[STELE_ARRAY_LEN(CASES)][160];
     size_t count = 0;
     for (size_t i = 0; i < STELE_ARRAY_LEN(CASES); i++) {
         void *initial = (void *)(uintptr_t)&CASES[i];
         tests[count++] = (struct CMUnitTest){.name = CASES[i].name, .test_func = test_change, .initial_state = initial};
-        tests[count++] =
-            (struct CMUnitTest){.name = CASES[i].name, .test_func = test_settles, .initial_state = initial};
+        (void)snprintf(settles[i], sizeof(settles[i]), "%s: it settles", CASES[i].name); /* a mutation names one test */
+        tests[count++] = (struct CMUnitTest){.name = settles[i], .test_func = test_settles, .initial_state = initial};
     }
     for (size_t i = 0; i < STELE_ARRAY_LEN(ELECTIONS); i++) {
         tests[count++] = (struct CMUnitTest){
