@@ -9,7 +9,7 @@
  *  1. A request lives until it is answered or dropped; its answer goes to the machine as a message of its own.
  *  2. Nothing is begun before the directories have their ids.
  *  3. It asks not to be fenced only when every directory that works holds the node epoch of this life: an older copy of
- *     one is known by it. */
+ *     one is known by it. The exception is a full directory that holds no epoch at all. */
 #ifndef STELE_NODE_LIFE_H
 #define STELE_NODE_LIFE_H
 
