@@ -2,7 +2,7 @@
 #include "doctor/rules.h"
 #include "proto/sasl.h"
 
-#include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 
 static bool has_rejected(const struct stele_doctor_endpoint *endpoint)
@@ -80,11 +80,13 @@ static void report_unresponsive(struct stele_survey *survey, const struct stele_
 static bool is_awaited(const char *message, int32_t id)
 {
     const char *at = message != NULL ? strstr(message, "waiting for node") : NULL;
+    char wanted[16];
+    const size_t count = (size_t)snprintf(wanted, sizeof(wanted), "%d", (int)id);
     while (at != NULL && (at = strpbrk(at, "0123456789")) != NULL) {
-        char *end;
-        if (strtoll(at, &end, 10) == id)
+        const size_t digits = strspn(at, "0123456789");
+        if (digits == count && strncmp(at, wanted, count) == 0)
             return true;
-        at = end;
+        at += digits;
     }
     return false;
 }
