@@ -117,12 +117,52 @@ static void a_held_call_ends_by_cancel_timeout_or_death(void **state)
     assert_true(done_count == 2 && bucket.count == 0);
 }
 
+static void a_full_bucket_takes_puts_after_a_delete(void **state)
+{
+    (void)state;
+    struct stele_bucket_call call = {.op = STELE_BUCKET_PUT};
+    bucket.faults.quota_bytes = 12;
+    assert_int_equal(run(&call, STELE_BUCKET_PUT, "a"), STELE_BUCKET_OK);
+    assert_int_equal(run(&call, STELE_BUCKET_PUT, "b"), STELE_BUCKET_OK);
+    assert_int_equal(run(&call, STELE_BUCKET_PUT, "c"), STELE_BUCKET_FULL);
+    assert_int_equal(run(&call, STELE_BUCKET_PUT, "b"), STELE_BUCKET_FULL);
+    assert_int_equal(sim_bucket_bytes(&bucket), 12);
+    assert_int_equal(run(&call, STELE_BUCKET_DELETE, "a"), STELE_BUCKET_OK);
+    assert_int_equal(run(&call, STELE_BUCKET_PUT, "c"), STELE_BUCKET_OK);
+}
+
+static void pages_may_be_short_slow_or_empty(void **state)
+{
+    (void)state;
+    struct stele_bucket_entry entries[4];
+    struct stele_bucket_call call = {.list = {.entries = entries, .capacity = 4}};
+    const char *const keys[] = {"a", "b", "c", "d"};
+    size_t listed = 0;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(keys); i++)
+        assert_int_equal(run(&call, STELE_BUCKET_PUT, keys[i]), STELE_BUCKET_OK);
+    bucket.faults = (struct sim_bucket_faults){
+        .short_pages = 1000, .false_more = 1000, .slow_pages = 1000, .slow_page_us = 60000000};
+    while (listed < STELE_ARRAY_LEN(keys)) {
+        const int64_t began_us = world.now_us;
+        assert_int_equal(run(&call, STELE_BUCKET_LIST, ""), STELE_BUCKET_OK);
+        assert_true(world.now_us - began_us >= 30000000 && call.list.has_more);
+        assert_in_range(call.list.count, 1, 3);
+        for (int i = 0; i < call.list.count; i++)
+            assert_string_equal(entries[i].key, keys[listed++]);
+        memcpy(call.list.after, entries[call.list.count - 1].key, sizeof(call.list.after));
+    }
+    assert_int_equal(run(&call, STELE_BUCKET_LIST, ""), STELE_BUCKET_OK);
+    assert_true(call.list.count == 0 && !call.list.has_more);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(stores_reads_lists_and_deletes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_failed_put_may_take_effect, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_held_call_ends_by_cancel_timeout_or_death, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_full_bucket_takes_puts_after_a_delete, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(pages_may_be_short_slow_or_empty, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -59,6 +59,22 @@ void sim_bucket_remove(struct sim_bucket *bucket, const char *key)
     memmove(object, object + 1, (size_t)(bucket->objects + bucket->count - object) * sizeof(*object));
 }
 
+size_t sim_bucket_bytes(const struct sim_bucket *bucket)
+{
+    size_t total = 0;
+    for (size_t i = 0; i < bucket->count; i++)
+        total += bucket->objects[i].count;
+    return total;
+}
+
+static bool exceeds_quota(struct sim_bucket *bucket, enum stele_bucket_op op, size_t bytes)
+{
+    const size_t quota = bucket->faults.quota_bytes;
+    const bool exceeds = op == STELE_BUCKET_PUT && quota > 0 && sim_bucket_bytes(bucket) + bytes > quota;
+    bucket->over_quota += exceeds;
+    return exceeds;
+}
+
 /* A PUT stores a copy of `object`. */
 static void change(struct sim_bucket *bucket, enum stele_bucket_op op, const struct sim_object *object)
 {
@@ -83,13 +99,19 @@ static void change(struct sim_bucket *bucket, enum stele_bucket_op op, const str
 
 /* Calls without faults. */
 
+static size_t body_bytes(const struct stele_bucket_call *call)
+{
+    size_t total = 0;
+    for (int i = 0; call->op == STELE_BUCKET_PUT && i < call->put.part_count; i++)
+        total += call->put.parts[i].count;
+    return total;
+}
+
 /* Collects the key and the body of a PUT or DELETE. The caller frees the bytes. False: the call has failed. */
 static bool take_object(struct stele_bucket_call *call, struct sim_object *out)
 {
     const int part_count = call->op == STELE_BUCKET_PUT ? call->put.part_count : 0;
-    size_t total = 0;
-    for (int i = 0; i < part_count; i++)
-        total += call->put.parts[i].count;
+    const size_t total = body_bytes(call);
     memcpy(out->key, call->key, sizeof(out->key));
     out->bytes = checked(malloc(total + 1));
     out->count = 0;
@@ -212,7 +234,8 @@ static int64_t one_way_us(struct sim_bucket *bucket)
 static void run_repeat(struct sim_event *event)
 {
     struct flight *flight = STELE_CONTAINER_OF(event, struct flight, event);
-    if (!flight->only_if_absent || sim_bucket_find(flight->bucket, flight->object.key) == NULL)
+    if ((!flight->only_if_absent || sim_bucket_find(flight->bucket, flight->object.key) == NULL) &&
+        !exceeds_quota(flight->bucket, flight->op, flight->object.count))
         change(flight->bucket, flight->op, &flight->object);
     flight_free(flight);
 }
@@ -238,6 +261,24 @@ static void corrupt(struct sim_bucket *bucket, struct stele_bucket_call *call)
         call->get.into[at] ^= (uint8_t)(1 << stele_prng_below(&bucket->prng, 8));
 }
 
+static void shorten(struct sim_bucket *bucket, struct stele_bucket_call *call)
+{
+    if (call->list.count > 1 && happens(bucket, bucket->faults.short_pages, &bucket->shortened)) {
+        call->list.count = 1 + (int)stele_prng_below(&bucket->prng, (uint64_t)call->list.count - 1);
+        call->list.has_more = true;
+    }
+    if (call->list.count > 0 && !call->list.has_more)
+        call->list.has_more = happens(bucket, bucket->faults.false_more, &bucket->shortened);
+}
+
+static int64_t return_us(struct sim_bucket *bucket, const struct stele_bucket_call *call)
+{
+    const int64_t usual_us = one_way_us(bucket);
+    if (call->op != STELE_BUCKET_LIST || !happens(bucket, bucket->faults.slow_pages, &bucket->slowed))
+        return usual_us;
+    return usual_us + stele_prng_range(&bucket->prng, bucket->faults.slow_page_us / 2, bucket->faults.slow_page_us + 1);
+}
+
 static void serve(struct sim_bucket *bucket, struct stele_bucket_call *call, bool is_cancelled)
 {
     const struct sim_bucket_faults *faults = &bucket->faults;
@@ -253,6 +294,8 @@ static void serve(struct sim_bucket *bucket, struct stele_bucket_call *call, boo
     if (call->op == STELE_BUCKET_GET && call->cause == STELE_BUCKET_OK && call->get.got > 0 &&
         happens(bucket, faults->corruptions, &bucket->corrupted))
         corrupt(bucket, call);
+    if (call->op == STELE_BUCKET_LIST && call->cause == STELE_BUCKET_OK)
+        shorten(bucket, call);
 }
 
 static void run_done(struct sim_event *event)
@@ -287,13 +330,16 @@ static void run_arrival(struct sim_event *event)
         (void)stele_bucket_fail(call, STELE_BUCKET_UNREACHABLE, "the bucket does not respond");
     else if ((faults->refused_ops & 1u << call->op) != 0)
         (void)stele_bucket_fail(call, faults->cause, "an injected outage: %s", stele_bucket_cause_name(faults->cause));
+    else if (exceeds_quota(bucket, call->op, body_bytes(call)))
+        (void)stele_bucket_fail(call, STELE_BUCKET_FULL, "the bucket's quota of %zu bytes is reached",
+                                faults->quota_bytes);
     else
         serve(bucket, call, flight->is_cancelled);
     if (flight->is_cancelled)
         (void)stele_bucket_fail(call, STELE_BUCKET_CANCELLED, "the call was cancelled");
     flight->has_arrived = true;
     sim_event_init(event, "bucket done", env, run_done);
-    sim_event_after(bucket->world, event, flight->is_cancelled ? 1 : one_way_us(bucket));
+    sim_event_after(bucket->world, event, flight->is_cancelled ? 1 : return_us(bucket, call));
     if (env->after != NULL)
         env->after(env);
 }

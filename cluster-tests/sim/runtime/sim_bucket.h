@@ -23,7 +23,13 @@ struct sim_bucket_faults {
     uint32_t lost_responses;     /* it takes effect and fails */
     uint32_t repeats;            /* a PUT or DELETE takes effect again, or only then, up to `repeat_us` later */
     uint32_t corruptions;        /* a GET returns a wrong bit or too few bytes */
-    int64_t repeat_us;
+    uint32_t short_pages;        /* a LIST returns fewer entries than fit, but at least one, and sets `has_more` */
+    uint32_t false_more;         /* a LIST that has returned the last entry sets `has_more`: the next page is empty */
+    uint32_t slow_pages;         /* the result of a LIST takes up to `slow_page_us` longer to return */
+    int64_t repeat_us, slow_page_us;
+    /* A PUT fails with FULL, and a repeat is dropped, if the objects would then have more bytes. An object that it
+     * replaces still counts, as in MinIO. 0: no quota. */
+    size_t quota_bytes;
     /* An outage: the calls whose bit, 1 << op, is in `refused_ops` fail with `cause`. Those in `held_ops` wait, and
      * fail after `timeout_us` unless that is 0. */
     unsigned refused_ops, held_ops;
@@ -42,7 +48,7 @@ struct sim_bucket {
     size_t count, capacity;
     struct stele_list calls; /* under way, with the repeats that are still to come */
     int64_t started[SIM_BUCKET_OPS], got_bytes;
-    int64_t failed, lost, repeated, corrupted;
+    int64_t failed, lost, repeated, corrupted, shortened, slowed, over_quota;
     /* Before a PUT or DELETE takes effect; a DELETE has only the key. May be NULL. */
     void (*changing)(struct sim_bucket *bucket, enum stele_bucket_op op, const struct sim_object *object);
     /* When a call has started. May be NULL. */
@@ -60,6 +66,8 @@ void sim_bucket_forget(struct sim_bucket *bucket, const struct sim_process *proc
 /** Valid until the next change. NULL: there is none. */
 struct sim_object *sim_bucket_find(struct sim_bucket *bucket, const char *key);
 void sim_bucket_remove(struct sim_bucket *bucket, const char *key);
+/** The bytes of all objects, as the quota counts them. */
+size_t sim_bucket_bytes(const struct sim_bucket *bucket);
 /** Executes a call at once and without faults, for a program outside the world. It does not call `done`. */
 void sim_bucket_execute(struct sim_bucket *bucket, struct stele_bucket_call *call);
 
