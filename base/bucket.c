@@ -39,6 +39,8 @@ const char *stele_bucket_cause_name(enum stele_bucket_cause cause)
         [STELE_BUCKET_LOCAL] = "local",
         [STELE_BUCKET_CORRUPT] = "corrupt",
         [STELE_BUCKET_OTHER] = "other",
+        [STELE_BUCKET_OTHER_WRITER] = "other_writer",
+        [STELE_BUCKET_UNCLAIMED] = "unclaimed",
     };
     return names[(size_t)cause < STELE_ARRAY_LEN(names) ? cause : STELE_BUCKET_OTHER];
 }

@@ -12,7 +12,8 @@
  *  6. Nothing here vouches for the bytes that a GET returns. The caller verifies their CRC.
  *
  * A key is relative to the prefix in remote.storage.url. Every key that a cluster writes or deletes begins with its own
- * cluster id and a slash, so two clusters never write under one prefix, even if they are given the same URL. */
+ * id and a slash, so two clusters never write under one prefix, even if they are given the same URL. Copies of one
+ * cluster have the same id: see node/core/bucket_claim.h. */
 #ifndef STELE_BASE_BUCKET_H
 #define STELE_BASE_BUCKET_H
 
@@ -31,20 +32,22 @@ enum stele_bucket_op { STELE_BUCKET_PUT, STELE_BUCKET_GET, STELE_BUCKET_LIST, ST
 enum stele_bucket_cause {
     STELE_BUCKET_OK = 0,
     STELE_BUCKET_CANCELLED = 1,
-    STELE_BUCKET_UNREACHABLE = 2, /* no connection, a broken one, or a timeout */
-    STELE_BUCKET_BUSY = 3,        /* the store throttles or has an internal error */
-    STELE_BUCKET_FULL = 4,        /* no space, or a quota */
-    STELE_BUCKET_CREDENTIALS = 5, /* none were found, or they are wrong or expired */
-    STELE_BUCKET_CLOCK = 6,       /* this machine's clock is too far from the store's */
-    STELE_BUCKET_REGION = 7,      /* the bucket is in another region */
-    STELE_BUCKET_DENIED = 8,      /* the credentials lack a right */
-    STELE_BUCKET_NO_BUCKET = 9,   /* the bucket or directory does not exist */
-    STELE_BUCKET_NO_OBJECT = 10,  /* GET only */
-    STELE_BUCKET_EXISTS = 11,     /* PUT with `only_if_absent` */
-    STELE_BUCKET_SETUP = 12,      /* libcurl is missing, the certificate is not trusted, or the endpoint is invalid */
-    STELE_BUCKET_LOCAL = 13,      /* a part's file could not be read, or memory ran out */
-    STELE_BUCKET_CORRUPT = 14,    /* set by the caller: an object has a CRC mismatch or another size than recorded */
-    STELE_BUCKET_OTHER = 15,      /* an unexpected response */
+    STELE_BUCKET_UNREACHABLE = 2,   /* no connection, a broken one, or a timeout */
+    STELE_BUCKET_BUSY = 3,          /* the store throttles or has an internal error */
+    STELE_BUCKET_FULL = 4,          /* no space, or a quota */
+    STELE_BUCKET_CREDENTIALS = 5,   /* none were found, or they are wrong or expired */
+    STELE_BUCKET_CLOCK = 6,         /* this machine's clock is too far from the store's */
+    STELE_BUCKET_REGION = 7,        /* the bucket is in another region */
+    STELE_BUCKET_DENIED = 8,        /* the credentials lack a right */
+    STELE_BUCKET_NO_BUCKET = 9,     /* the bucket or directory does not exist */
+    STELE_BUCKET_NO_OBJECT = 10,    /* GET only */
+    STELE_BUCKET_EXISTS = 11,       /* PUT with `only_if_absent` */
+    STELE_BUCKET_SETUP = 12,        /* libcurl is missing, the certificate is not trusted, or the endpoint is invalid */
+    STELE_BUCKET_LOCAL = 13,        /* a part's file could not be read, or memory ran out */
+    STELE_BUCKET_CORRUPT = 14,      /* set by the caller: an object has a CRC mismatch or another size than recorded */
+    STELE_BUCKET_OTHER = 15,        /* an unexpected response */
+    STELE_BUCKET_OTHER_WRITER = 16, /* set by the caller: a copy of this cluster has used the bucket */
+    STELE_BUCKET_UNCLAIMED = 17,    /* set by the caller: it is not known yet whether one has */
 };
 
 /** A stretch of an object to upload: bytes in memory, or else a range of an open file, which another thread reads. */

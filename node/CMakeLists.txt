@@ -62,11 +62,13 @@ stele_module(node
         backup/backup_io.c
         backup/backup_names.c
         backup/backup_source.c
+        backup/bucket_round.c
         backup/chain_walk.c
         backup/predecessor.c
         backup/restored_dir.c
         backup/restored_log.c
         backup/restored_offsets.c
+        backup/snapshot_history.c
         backup/snapshot_uploader.c
         broker/broker.c
         broker/broker_rounds.c
@@ -115,6 +117,7 @@ stele_module(node
         coordinator/txn_request.c
         coordinator/txn_service.c
         coordinator/txn_spare_ids.c
+        core/bucket_claim.c
         core/bucket_marker.c
         core/context.c
         core/fixed_configs.c
@@ -328,10 +331,12 @@ stele_module(node
         tier/tier_time.c
         upload/bucket_task.c
         upload/chain_change.c
+        upload/last_upload.c
         upload/purger.c
         upload/sweep.c
         upload/upload_garbage.c
         upload/upload_plan.c
+        upload/upload_signals.c
         upload/upload_turns.c
         upload/uploader.c
     DEPS stele::storage stele::replication stele::coordinator)

@@ -75,6 +75,11 @@ static void formation_failed(struct stele_formation *formation, enum stele_err e
     stele_controller_formation_failed(STELE_CONTAINER_OF(formation, struct stele_controller, formation), err);
 }
 
+static void backed_up(struct stele_last_upload *upload)
+{
+    stele_life_leave(&STELE_CONTAINER_OF(upload, struct stele_controller, last_upload)->broker.life);
+}
+
 enum stele_err stele_controller_init(struct stele_controller *control, struct stele_node_context *node)
 {
     *control = (struct stele_controller){.node = node, .shard = &node->shards[STELE_SHARD_CONTROL]};
@@ -92,6 +97,8 @@ enum stele_err stele_controller_init(struct stele_controller *control, struct st
     stele_active_scan_init(&control->scan, &control->active);
     stele_active_recovery_init(&control->recovery, &control->active);
     stele_purger_init(&control->purger, &control->active);
+    stele_upload_signals_init(&control->upload_signals, control->shard);
+    stele_last_upload_init(&control->last_upload, &control->mlog, backed_up);
     stele_active_nodes_init(&control->active_nodes, &control->active);
     control->mlog.idle = log_idle;
     control->mlog.stirred = log_stirred;
@@ -116,6 +123,7 @@ void stele_controller_deinit(struct stele_controller *control)
     if (STELE_GUARD(1385))
         control->broker.life.is_begun = false;
     stele_timer_cancel(control->shard->wheel, &control->ready_timer);
+    stele_last_upload_deinit(&control->last_upload);
     stele_visit_deinit(&control->stop_visit);
     stele_broker_deinit(&control->broker);
     stele_growth_end(&control->growth);

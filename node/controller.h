@@ -9,7 +9,9 @@
 #include "node/quorum/clock_monitor.h"
 #include "node/quorum/growth.h"
 #include "node/quorum/leader_search.h"
+#include "node/upload/last_upload.h"
 #include "node/upload/purger.h"
+#include "node/upload/upload_signals.h"
 
 struct stele_controller {
     struct stele_node_context *node;
@@ -26,6 +28,8 @@ struct stele_controller {
     struct stele_active_scan scan;
     struct stele_active_recovery recovery;
     struct stele_purger purger;
+    struct stele_upload_signals upload_signals;
+    struct stele_last_upload last_upload;
     struct stele_forward forward;
     struct stele_active_nodes active_nodes;
     struct stele_broker broker;

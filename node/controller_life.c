@@ -40,6 +40,8 @@ static void look_at_services(struct stele_controller *control)
     stele_mirror_pollers_look(&control->services.mirror_pollers);
     stele_mirror_actions_look(&control->services.mirror_actions);
     stele_snapshot_uploader_look(&control->services.snapshot_uploader);
+    if (control->node->phase == STELE_PHASE_SERVING)
+        stele_upload_signals_look(&control->upload_signals, &control->mlog.image.backup);
 }
 
 enum { ELECTIONS_WAIT_MS = 2000 };
@@ -629,6 +631,7 @@ static void stop_shard(struct stele_visit *visit, struct stele_shard *shard)
     struct stele_pending telling = {.is_awaited = true}; /* no log closes before everybody has been told */
     shard->stop_visit = visit;
     stele_pending_add(shard, &telling);
+    stele_last_upload_report(shard);
     stele_pending_stop_all(shard);
     stele_partitions_stop(shard);
     struct stele_list *at = shard->sessions.next;
@@ -695,7 +698,7 @@ void stele_controller_stop(struct stele_controller *control)
     stele_growth_end(&control->growth);
     stele_formation_end(&control->formation);
     stele_trace(control->shard->env, STELE_TRACE_NODE_STOPPING, NULL, "a shutdown was requested", node->node_id, 0, 0);
-    stele_life_leave(&control->broker.life);
+    stele_last_upload_begin(&control->last_upload);
 }
 
 void stele_controller_left(struct stele_broker *broker)

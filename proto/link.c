@@ -404,7 +404,8 @@ static void on_space(void *arg, uint8_t **out_at, size_t *out_bytes)
 }
 
 /* The flags of proto/api.def. Only one matters here. */
-enum { PEER_ONLY = 0, EARLY = 0, HAS_RECORDS = 0, CHANGES = 0, LEVEL_5 = 0, LEVEL_6 = 0, LEVEL_7 = 0, UNORDERED = 1 };
+enum { PEER_ONLY = 0, EARLY = 0, HAS_RECORDS = 0, CHANGES = 0, UNORDERED = 1 };
+enum { LEVEL_5 = 0, LEVEL_6 = 0, LEVEL_7 = 0, LEVEL_8 = 0 };
 #define UNLESS(field, flags) 0
 #define IF_METADATA_LOG(flags) 0
 

@@ -154,10 +154,14 @@ def nested_field(field: Descriptor, notes: Annotations, earlier: dict[str, Messa
         raise notes.error(f"{nested} must have a generated struct and be declared before this message")
     stem, ours, theirs = snake_case(nested), f"&plain->{name}", f"message->{name}"
     empty = f"&(Stele__Wire__{nested})STELE__WIRE__{stem.upper()}__INIT"
+    put = f"{theirs} = stele_arena_alloc(arena, sizeof *{theirs});\n    " + unless_failed(
+        f"{theirs} == NULL ? STELE_NO_MEMORY : {stem}_put(arena, {ours}, {theirs})"
+    )
+    if member := notes.take_value("omit_without"):
+        put = f"if (plain->{name}.{member} != 0) {{\n    {put}\n    }}"
     return Field(
         [f"{earlier[nested].struct} {name}"],
-        f"{theirs} = stele_arena_alloc(arena, sizeof *{theirs});\n    "
-        + unless_failed(f"{theirs} == NULL ? STELE_NO_MEMORY : {stem}_put(arena, {ours}, {theirs})"),
+        put,
         unless_failed(f"{stem}_get(arena, {theirs} != NULL ? {theirs} : {empty}, {ours})"),
     )
 
@@ -194,9 +198,10 @@ def optional_field(field: Descriptor, notes: Annotations, enums: dict[str, list[
         if enum not in enums:
             raise notes.error(f"@enum({enum}) names no enum of this file")
         c_type = f"enum stele_{snake_case(enum)}"
+        is_present = f"{ours} != 0" if notes.take("omit_zero") else "1"
         return Field(
             [f"{c_type} {name}"],
-            f"{has} = 1, {theirs} = (int32_t){ours};",
+            f"{has} = {is_present}, {theirs} = (int32_t){ours};",
             f"if ({theirs} < 0 || {theirs} > {enums[enum][-1]})\n        status = STELE_MALFORMED;\n"
             f"    {ours} = ({c_type}){theirs};",
         )

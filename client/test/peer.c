@@ -741,6 +741,7 @@ static void on_request(struct stele_conn *conn, const struct stele_request *requ
     case STELE_API_DESCRIBE_MIRROR_SOURCE:
     case STELE_API_FETCH_MIRROR_SOURCE:
     case STELE_API_DESCRIBE_BACKUP:
+    case STELE_API_ALTER_BACKUP:
         if (peer->admin == NULL)
             fail_msg("the peer has no script for api %d", (int)request->header.api);
         peer->last_admin_node = conn->node == NULL ? -1 : conn->node->id;

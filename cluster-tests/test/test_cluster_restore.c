@@ -222,7 +222,7 @@ static struct sim_object *upload_image(struct stele_image *image, const struct s
     for (int i = 0; i < snapshot.count; used += snapshot.batches[i++]->count)
         memcpy(bytes + used, snapshot.batches[i]->bytes, snapshot.batches[i]->count);
     stele_metadata_snapshot_free(&snapshot);
-    stele_backup_snapshot_key(text, &at, key);
+    stele_backup_snapshot_key(text, &(struct stele_backup_point){.at = at}, key);
     put(key, bytes, used);
     return sim_bucket_find(&world.store, key);
 }

@@ -99,6 +99,8 @@ static void pass_on(struct stele_server_call *call, const struct stele_route *ro
         refuse_below_level(call, "this needs feature level 6; upgrade every node, then run: stele cluster level 6");
     else if ((route->flags & STELE_ROUTE_LEVEL_7) != 0 && node->feature_level < STELE_FEATURE_TIERS)
         refuse_below_level(call, "this needs feature level 7; upgrade every node, then run: stele cluster level 7");
+    else if ((route->flags & STELE_ROUTE_LEVEL_8) != 0 && node->feature_level < STELE_FEATURE_BACKUP_HISTORY)
+        refuse_below_level(call, "this needs feature level 8; upgrade every node, then run: stele cluster level 8");
     else if (refuse_unenforced_acl(call) || refuse_acl_without_groups(call))
         stele_server_call_done(call);
     else if (call->request.header.is_relayed)

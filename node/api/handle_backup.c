@@ -1,6 +1,8 @@
-/* DescribeBackup: the call goes to the control shard of the active controller, and comes back. */
+/* DescribeBackup and AlterBackup: the call goes to the control shard of the active controller, and comes back. */
 #include "node/access/access.h"
-#include "node/api/services.h"
+#include "node/api/turn_call.h"
+
+#include <string.h>
 
 struct backup_call {
     struct stele_task task;
@@ -54,4 +56,48 @@ void stele_handle_describe_backup(struct stele_server_call *call)
     struct stele_services *services = STELE_CONTAINER_OF(call->session->service, struct stele_services, service);
     *state = (struct backup_call){.task.run = arrived, .call = call, .services = services};
     stele_shard_send(call->shard, state->services->shard, &state->task);
+}
+
+static void respond(struct stele_turn_call *turn_call, enum stele_err err, const char *message)
+{
+    struct stele_server_call *call = turn_call->call;
+    const char *copy = stele_arena_string(&call->arena, message, strlen(message));
+    call->response.body.alter_backup.err = err;
+    call->response.body.alter_backup.message = copy != NULL ? copy : "";
+    stele_turn_call_home(turn_call);
+}
+
+static void begin(struct stele_active_turn *turn)
+{
+    struct stele_turn_call *turn_call = stele_turn_call_of(turn);
+    struct stele_server_call *call = turn_call->call;
+    struct stele_metadata_record record = {.kind = STELE_METADATA_BACKUP};
+    struct stele_error error = {.text = ""};
+    enum stele_err err = stele_snapshot_uploader_alter(
+        &turn_call->services->snapshot_uploader, call->request.body.alter_backup.action, &record.u.backup, &error);
+    call->response.body.alter_backup.metadata_offset = turn_call->services->mlog->applied_offset;
+    if (err == STELE_OK)
+        err = stele_active_add(turn, &record);
+    if (err == STELE_OK) {
+        stele_active_write(turn);
+        return;
+    }
+    stele_active_end(turn);
+    respond(turn_call, err, error.text[0] != 0 ? error.text : stele_metadata_log_why(err));
+}
+
+static void done(struct stele_active_turn *turn, enum stele_err err)
+{
+    respond(stele_turn_call_of(turn), err, err == STELE_OK ? "" : stele_metadata_log_why(err));
+}
+
+void stele_handle_alter_backup(struct stele_server_call *call)
+{
+    struct stele_turn_call *turn_call = stele_arena_alloc(&call->arena, sizeof(*turn_call));
+    if (turn_call == NULL) {
+        stele_server_call_fail(call, "memory ran out");
+        return;
+    }
+    turn_call->turn = (struct stele_active_turn){.begin = begin, .done = done};
+    stele_turn_call_begin(turn_call, call);
 }

@@ -4,36 +4,51 @@
 
 #include <stdio.h>
 
-enum { OFFSET_DIGITS = 20, EPOCH_DIGITS = 10, CLUSTER_BYTES = 4, DERIVED_BYTES = 8 };
+enum { CLUSTER_BYTES = 4, DERIVED_BYTES = 8 };
 
-void stele_backup_snapshot_key(const char *cluster_id, const struct stele_metadata_point *at,
+void stele_backup_snapshot_key(const char *home, const struct stele_backup_point *point,
                                char out_key[STELE_BUCKET_KEY_BYTES])
 {
-    char name[STELE_METADATA_SNAPSHOT_NAME_BYTES] = "";
-    if (at != NULL)
-        stele_metadata_snapshot_name(at, "", name);
-    (void)snprintf(out_key, STELE_BUCKET_KEY_BYTES, "%.64s/metadata/%s", cluster_id, name);
+    char name[2 * STELE_METADATA_SNAPSHOT_NAME_BYTES - 16] = "";
+    if (point != NULL && point->is_dated)
+        (void)snprintf(name, sizeof(name), "g%010d-%020lld-%010d-%013lld-%010u%s.checkpoint", (int)point->generation,
+                       (long long)point->at.end_offset, (int)point->at.epoch, (long long)point->time_ms,
+                       (unsigned)point->random, point->follows_deletion ? "-d" : "");
+    else if (point != NULL)
+        stele_metadata_snapshot_name(&point->at, "", name);
+    (void)snprintf(out_key, STELE_BUCKET_KEY_BYTES, "%.64s/metadata/%s", home, name);
 }
 
-/* The result may have wrapped around. */
-static uint64_t number_at(const char *text, int digits)
+/* Reads the digits at `*inout_text`, and a hyphen after them. The result may have wrapped around. */
+static uint64_t take_number(const char **inout_text)
 {
+    const char *text = *inout_text;
     uint64_t number = 0;
-    for (int i = 0; i < digits; i++)
-        number = number * 10 + (uint8_t)(text[i] - '0');
+    for (; *text >= '0' && *text <= '9'; text++)
+        number = number * 10 + (uint64_t)(*text - '0');
+    *inout_text = text + (*text == '-');
     return number;
 }
 
-bool stele_backup_snapshot_key_parse(const char *cluster_id, const char *key, struct stele_metadata_point *out_at)
+bool stele_backup_snapshot_key_parse(const char *home, const char *key, struct stele_backup_point *out_point)
 {
     char canonical[STELE_BUCKET_KEY_BYTES];
-    const char *slash = strrchr(key, '/');
-    if (slash == NULL || strlen(slash + 1) <= OFFSET_DIGITS + EPOCH_DIGITS)
+    const char *text = strrchr(key, '/');
+    if (text++ == NULL)
         return false;
-    *out_at = (struct stele_metadata_point){
-        .end_offset = (int64_t)(number_at(slash + 1, OFFSET_DIGITS) & (INT64_MAX >> 1)),
-        .epoch = (int32_t)(number_at(slash + 2 + OFFSET_DIGITS, EPOCH_DIGITS) & INT32_MAX)};
-    stele_backup_snapshot_key(cluster_id, out_at, canonical);
+    *out_point = (struct stele_backup_point){.is_dated = *text == 'g'};
+    if (out_point->is_dated) {
+        text++;
+        out_point->generation = (int32_t)(take_number(&text) & INT32_MAX);
+    }
+    out_point->at.end_offset = (int64_t)(take_number(&text) & (INT64_MAX >> 1));
+    out_point->at.epoch = (int32_t)(take_number(&text) & INT32_MAX);
+    if (out_point->is_dated) {
+        out_point->time_ms = (int64_t)(take_number(&text) % (STELE_BACKUP_TIME_MS_MAX + 1));
+        out_point->random = (uint32_t)take_number(&text);
+        out_point->follows_deletion = *text == 'd';
+    }
+    stele_backup_snapshot_key(home, out_point, canonical);
     return strcmp(key, canonical) == 0;
 }
 

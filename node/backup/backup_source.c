@@ -1,6 +1,7 @@
 #include "node/backup/backup_source.h"
 
 #include "base/check.h"
+#include "node/core/bucket_claim.h"
 #include "proto/record_batch.h"
 
 #include <stdio.h>
@@ -38,8 +39,10 @@ static enum stele_err apply(struct stele_backup_source *source, struct stele_err
     stele_uuid_text(&source->cluster.id, id);
     stele_metadata_replay_init(&replay, source->io->env, &source->image, call->key, error);
     enum stele_err err = stele_metadata_replay_bytes(&replay, source->bytes, call->get.got, &used);
-    if (err == STELE_OK && (used < call->get.got || !replay.is_whole || source->image.cluster_id == NULL ||
-                            strcmp(source->image.cluster_id, id) != 0))
+    char home[STELE_BUCKET_HOME_BYTES] = "";
+    if (source->image.cluster_id != NULL)
+        stele_bucket_home(source->image.cluster_id, source->image.backup.fork_id, home);
+    if (err == STELE_OK && (used < call->get.got || !replay.is_whole || strcmp(home, id) != 0))
         err = stele_metadata_replay_fail(&replay, STELE_CORRUPT, "the snapshot is incomplete or another cluster's");
     stele_metadata_replay_deinit(&replay);
     if (err == STELE_OK)
@@ -87,7 +90,7 @@ static void load(struct stele_backup_source *source)
     const struct stele_backup_snapshot *snapshot = &source->cluster.snapshots[source->corrupt_count];
     const size_t bytes = (size_t)stele_min_i64(snapshot->bytes, SNAPSHOT_BYTES_MAX) + 1;
     char id[STELE_UUID_TEXT_BYTES];
-    source->at = snapshot->at;
+    source->at = snapshot->point.at;
     source->bytes = stele_mem_raw(source->io->env->mem, STELE_MEM_TOOL, bytes);
     if (source->bytes == NULL) {
         stele_backup_io_fail(source->io, STELE_NO_MEMORY, "no memory is left for the metadata snapshot");
@@ -96,7 +99,7 @@ static void load(struct stele_backup_source *source)
     source->call = (struct stele_backup_call){
         .call = {.op = STELE_BUCKET_GET, .get = {.count = bytes, .into = source->bytes}}, .done = loaded};
     stele_uuid_text(&source->cluster.id, id);
-    stele_backup_snapshot_key(id, &snapshot->at, source->call.call.key);
+    stele_backup_snapshot_key(id, &snapshot->point, source->call.call.key);
     stele_backup_io_start(source->io, &source->call);
 }
 
@@ -109,10 +112,10 @@ static bool is_passed_over(const struct stele_backup_source *source, const struc
     for (int i = 0; i < source->cluster_count; i++) {
         const struct stele_backup_cluster *other = &source->clusters[i];
         const struct stele_backup_snapshot *others = &other->snapshots[0];
-        if (stele_backup_is_restored_from(&other->id, &cluster->id, own->at.end_offset))
+        if (stele_backup_is_restored_from(&other->id, &cluster->id, own->point.at.end_offset))
             return true;
         if (stele_backup_is_restored_from(&cluster->id, &other->id, -1) && others->modified_ms > own->modified_ms &&
-            !stele_backup_is_restored_from(&cluster->id, &other->id, others->at.end_offset))
+            !stele_backup_is_restored_from(&cluster->id, &other->id, others->point.at.end_offset))
             return true;
     }
     return false;
@@ -188,7 +191,7 @@ static void snapshots_listed(struct stele_backup_call *call)
     for (int i = 0; i < call->call.list.count; i++) {
         const struct stele_bucket_entry *entry = &source->entries[i];
         struct stele_backup_snapshot snapshot = {.bytes = entry->bytes, .modified_ms = entry->modified_ms};
-        if (!stele_backup_snapshot_key_parse(id, entry->key, &snapshot.at))
+        if (!stele_backup_snapshot_key_parse(id, entry->key, &snapshot.point))
             continue;
         memmove(cluster->snapshots + 1, cluster->snapshots, sizeof(cluster->snapshots) - sizeof(snapshot));
         cluster->snapshots[0] = snapshot;

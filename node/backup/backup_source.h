@@ -14,7 +14,7 @@ struct stele_backup_cluster {
     struct stele_uuid id;
     int count; /* at least 1 */
     struct stele_backup_snapshot {
-        struct stele_metadata_point at;
+        struct stele_backup_point point;
         int64_t bytes, modified_ms;
     } snapshots[STELE_BACKUP_SNAPSHOTS_KEPT]; /* the newest first */
 };

@@ -1,9 +1,8 @@
 #include "node/backup/snapshot_uploader.h"
 
-#include "base/check.h"
-#include "base/guard.h"
 #include "node/backup/backup_ends.h"
-#include "node/backup/backup_names.h"
+#include "node/backup/snapshot_history.h"
+#include "node/core/bucket_claim.h"
 #include "node/core/bucket_marker.h"
 
 #include <stdio.h>
@@ -13,45 +12,14 @@ enum {
     CHANGE_WAIT_MAX_MS = 30000,
     REFRESH_MIN_MS = 1000,
     BACKOFF_MIN_MS = 100,
-    LIST_CAPACITY = 16,
+    HURRY_MS = 10000, /* after BACKUP_UPLOAD */
+    HURRIED_WAIT_MS = 200,
+    HURRIED_ROUND_PARTS = 3, /* meanwhile, rounds take at most this fraction of the time */
 };
 
-struct stele_backup_round {
-    struct stele_snapshot_uploader *uploader;
-    struct stele_pending pending; /* listed while the bucket has the call */
-    bool is_calling;
-    int64_t marker_id;
-    uint8_t marker;
-    struct stele_bucket_call call;
-    struct stele_active_turn turn;
-    struct stele_metadata_snapshot snapshot; /* until it is uploaded, like the next two */
-    struct stele_bucket_part *parts;
-    struct stele_backup_ends *ends;
-    char key[STELE_BUCKET_KEY_BYTES];
-    struct stele_bucket_entry old[LIST_CAPACITY];
-    int old_count, deleted_count;
-};
-
-static struct stele_env *env_of(const struct stele_snapshot_uploader *uploader)
+static int64_t now_of(const struct stele_snapshot_uploader *uploader)
 {
-    return uploader->active->shard->env;
-}
-
-static bool is_enabled(const struct stele_active *active)
-{
-    return active->mlog->image.level >= STELE_FEATURE_TIERS &&
-           stele_settings_bool(active->node->settings, "remote.backup.enable");
-}
-
-static bool needs_marker(const struct stele_active *active)
-{
-    return active->mlog->image.level >= STELE_FEATURE_TIERS && active->mlog->image.backup.snapshot_offset == 0;
-}
-
-static bool is_wanted(const struct stele_active *active)
-{
-    return active->node->options.bucket != NULL && active->is_active && active->node->phase == STELE_PHASE_SERVING &&
-           (is_enabled(active) || needs_marker(active));
+    return stele_env_mono_ms(uploader->rounds.active->shard->env);
 }
 
 static int64_t interval_ms(const struct stele_active *active)
@@ -64,292 +32,169 @@ static int64_t change_wait_ms(const struct stele_active *active)
     return stele_min_i64(interval_ms(active) / CHANGE_PARTS, CHANGE_WAIT_MAX_MS);
 }
 
-/* A round. */
-
-static void free_round(struct stele_snapshot_uploader *uploader)
+/* Another writer is a failure even if the last round did all that it may. */
+static struct stele_bucket_call failure_of(const struct stele_active *active, enum stele_bucket_cause cause,
+                                           const char *text)
 {
-    struct stele_backup_round *round = uploader->round;
-    struct stele_mem *mem = env_of(uploader)->mem;
-    if (round == NULL)
-        return;
-    STELE_ASSERT(round->pending.shard == NULL);
-    stele_metadata_snapshot_free(&round->snapshot);
-    stele_mem_free(mem, round->parts);
-    stele_mem_free(mem, round->ends);
-    stele_mem_free(mem, round);
-    uploader->round = NULL;
+    struct stele_bucket_call failure = {.cause = cause};
+    (void)snprintf(failure.text, sizeof(failure.text), "%s", text);
+    if (active->mlog->image.backup.writer_state >= STELE_WRITER_CONTESTED)
+        stele_bucket_refuse(&failure, active->mlog->image.backup.writer_state);
+    return failure;
 }
 
-static void end_round(struct stele_snapshot_uploader *uploader, enum stele_bucket_cause cause, const char *text)
+static void round_ended(struct stele_bucket_rounds *rounds, enum stele_bucket_cause cause, const char *text,
+                        bool has_committed)
 {
-    struct stele_env *env = env_of(uploader);
+    struct stele_snapshot_uploader *uploader = STELE_CONTAINER_OF(rounds, struct stele_snapshot_uploader, rounds);
+    struct stele_round_schedule *last = &uploader->last;
+    struct stele_env *env = rounds->active->shard->env;
+    const struct stele_bucket_call failure = failure_of(rounds->active, cause, text);
+    last->took_ms = now_of(uploader) - last->began_ms;
+    if (has_committed)
+        last->backoff_ms = 0;
     if (cause != STELE_BUCKET_CANCELLED) {
         STELE_METRIC_ADD(env->metrics, backup_errors, cause != STELE_BUCKET_OK);
-        if (cause != STELE_BUCKET_OK && cause != uploader->cause)
+        if (failure.cause != STELE_BUCKET_OK && failure.cause != last->cause)
             stele_trace(env, STELE_TRACE_TIER_FAILED,
-                        needs_marker(uploader->active) ? "the first write to the bucket" : "the backup of the metadata",
-                        text, 0, 0, 0);
-        uploader->cause = cause;
-        (void)snprintf(uploader->failure, sizeof(uploader->failure), "%s", text);
+                        stele_bucket_round_needs_marker(rounds->active) ? "the first write to the bucket"
+                        : last->was_enabled                             ? "the backup of the metadata"
+                                                                        : "the controller's claim of the bucket",
+                        failure.text, 0, 0, 0);
+        last->cause = failure.cause;
+        memcpy(last->failure, failure.text, sizeof(last->failure));
     }
-    free_round(uploader);
     stele_snapshot_uploader_look(uploader);
-}
-
-static void cancel_call(struct stele_pending *pending)
-{
-    struct stele_backup_round *round = STELE_CONTAINER_OF(pending, struct stele_backup_round, pending);
-    struct stele_bucket *bucket = round->uploader->active->node->options.bucket;
-    if (round->is_calling)
-        bucket->cancel(bucket, &round->call);
-}
-
-static void drop_call(struct stele_pending *pending)
-{
-    struct stele_backup_round *round = STELE_CONTAINER_OF(pending, struct stele_backup_round, pending);
-    stele_active_drop(&round->turn);
-    free_round(round->uploader);
-}
-
-static void call_done(struct stele_bucket_call *call);
-
-static void start_call(struct stele_backup_round *round, const char *key, struct stele_bucket_call call)
-{
-    struct stele_active *active = round->uploader->active;
-    if (!is_wanted(active)) {
-        end_round(round->uploader, STELE_BUCKET_CANCELLED, "");
-        return;
-    }
-    STELE_ASSERT(!round->is_calling && round->uploader->round == round);
-    STELE_ASSERT(call.op != STELE_BUCKET_DELETE || strcmp(key, round->key) < 0); /* invariant 2 */
-    round->call = call;
-    round->call.done = call_done;
-    (void)snprintf(round->call.key, sizeof(round->call.key), "%s", key);
-    round->is_calling = true;
-    round->pending = (struct stele_pending){.stop = cancel_call, .drop = drop_call, .is_awaited = true};
-    stele_pending_add(active->shard, &round->pending);
-    active->node->options.bucket->start(active->node->options.bucket, active->shard->env, &round->call);
-}
-
-static void call_marker(struct stele_backup_round *round, struct stele_bucket_call call)
-{
-    start_call(round, call.key, call);
-}
-
-static void delete_next(struct stele_backup_round *round)
-{
-    STELE_ASSERT(round->ends == NULL); /* its own snapshot is committed */
-    if (round->old_count - round->deleted_count < STELE_BACKUP_SNAPSHOTS_KEPT)
-        end_round(round->uploader, STELE_BUCKET_OK, "");
-    else
-        start_call(round, round->old[round->deleted_count++].key,
-                   (struct stele_bucket_call){.op = STELE_BUCKET_DELETE});
-}
-
-static void keep_older(struct stele_backup_round *round)
-{
-    const char *cluster_id = round->uploader->active->node->cluster_id;
-    struct stele_metadata_point at;
-    for (int i = 0; i < round->call.list.count; i++) {
-        if (stele_backup_snapshot_key_parse(cluster_id, round->old[i].key, &at) &&
-            strcmp(round->old[i].key, round->key) < 0)
-            round->old[round->old_count++] = round->old[i];
-    }
-}
-
-static void committed(struct stele_active_turn *turn, enum stele_err err)
-{
-    struct stele_backup_round *round = STELE_CONTAINER_OF(turn, struct stele_backup_round, turn);
-    struct stele_snapshot_uploader *uploader = round->uploader;
-    char prefix[STELE_BUCKET_KEY_BYTES];
-    if (err != STELE_OK) {
-        end_round(uploader, err == STELE_NOT_CONTROLLER ? STELE_BUCKET_CANCELLED : STELE_BUCKET_LOCAL,
-                  stele_err_text(err));
-        return;
-    }
-    uploader->backoff_ms = 0;
-    if (round->ends == NULL) { /* it has put the marker */
-        end_round(uploader, STELE_BUCKET_OK, "");
-        return;
-    }
-    stele_mem_free(env_of(uploader)->mem, uploader->uploaded);
-    uploader->uploaded = round->ends;
-    round->ends = NULL;
-    uploader->covered_offset = uploader->uploaded->snapshot.snapshot_offset + 1; /* with the record itself */
-    STELE_METRIC_ADD(env_of(uploader)->metrics, backup_snapshots, 1);
-    stele_backup_snapshot_key(uploader->active->node->cluster_id, NULL, prefix);
-    start_call(round, prefix,
-               (struct stele_bucket_call){.op = STELE_BUCKET_LIST,
-                                          .list = {.entries = round->old, .capacity = LIST_CAPACITY}});
-}
-
-static void commit(struct stele_active_turn *turn)
-{
-    struct stele_backup_round *round = STELE_CONTAINER_OF(turn, struct stele_backup_round, turn);
-    const struct stele_backup_record *last = &turn->active->mlog->image.backup;
-    const struct stele_backup_record marked = {.snapshot_offset = STELE_MARKER_ONLY_OFFSET,
-                                               .marker_id = round->marker_id};
-    const struct stele_metadata_record record = {.kind = STELE_METADATA_BACKUP,
-                                                 .u.backup = round->ends != NULL ? round->ends->snapshot : marked};
-    STELE_ASSERT(round->call.op == STELE_BUCKET_PUT && round->call.cause == STELE_BUCKET_OK); /* invariant 1 */
-    /* This node may have lost the quorum and won it again since the upload. */
-    const bool is_stale = record.u.backup.snapshot_offset < last->snapshot_offset ||
-                          (last->snapshot_offset > 0 && record.u.backup.marker_id != last->marker_id);
-    const enum stele_err err = is_stale ? STELE_NOT_CONTROLLER : stele_active_add(turn, &record);
-    if (err == STELE_OK) {
-        stele_active_write(turn);
-        return;
-    }
-    stele_active_end(turn);
-    committed(turn, err);
-}
-
-static void put_snapshot(struct stele_backup_round *round);
-
-static void call_done(struct stele_bucket_call *call)
-{
-    struct stele_backup_round *round = STELE_CONTAINER_OF(call, struct stele_backup_round, call);
-    struct stele_active *active = round->uploader->active;
-    STELE_ASSERT(round->is_calling);
-    round->is_calling = false;
-    stele_pending_end(&round->pending);
-    stele_metadata_snapshot_free(&round->snapshot);
-    stele_bucket_marker_explain(active->node, call);
-    if (!is_wanted(active)) {
-        end_round(round->uploader, STELE_BUCKET_CANCELLED, "");
-    } else if (call->cause != STELE_BUCKET_OK && STELE_GUARD(964)) {
-        end_round(round->uploader, call->cause, call->text);
-    } else if (call->op == STELE_BUCKET_GET) {
-        put_snapshot(round);
-    } else if (call->op == STELE_BUCKET_PUT) {
-        round->turn = (struct stele_active_turn){.begin = commit, .done = committed};
-        stele_active_take(active, &round->turn);
-    } else {
-        if (call->op == STELE_BUCKET_LIST)
-            keep_older(round);
-        delete_next(round);
-    }
-}
-
-static enum stele_err take_snapshot(struct stele_backup_round *round)
-{
-    STELE_ASSERT(round->ends == NULL && round->parts == NULL);
-    const struct stele_active *active = round->uploader->active;
-    struct stele_env *env = active->shard->env;
-    const struct stele_metadata_log *mlog = active->mlog;
-    const struct stele_metadata_point at = {.end_offset = mlog->applied_offset, .epoch = active->epoch};
-    if (mlog->replay.done > 0) /* memory ran out in the middle of a batch */
-        return STELE_NO_MEMORY;
-    const enum stele_err err = stele_metadata_snapshot_make(env, &mlog->image, &at, &round->snapshot);
-    if (err != STELE_OK)
-        return err;
-    const struct stele_backup_record record = {
-        .snapshot_offset = at.end_offset, .snapshot_ms = stele_env_wall_ms(env), .marker_id = round->marker_id};
-    round->ends = stele_backup_ends_new(&mlog->image, &record);
-    round->parts = stele_mem_array(env->mem, STELE_MEM_METADATA, (size_t)round->snapshot.count, sizeof(*round->parts));
-    if (round->ends == NULL || round->parts == NULL)
-        return STELE_NO_MEMORY;
-    for (int i = 0; i < round->snapshot.count; i++) {
-        const struct stele_buf *batch = round->snapshot.batches[i];
-        round->parts[i] = (struct stele_bucket_part){.bytes = batch->bytes, .count = batch->count};
-    }
-    stele_backup_snapshot_key(active->node->cluster_id, &at, round->key);
-    return stele_bucket_key_is_valid(round->key) ? STELE_OK : STELE_INCONSISTENT_CLUSTER_ID;
-}
-
-static void put_snapshot(struct stele_backup_round *round)
-{
-    const enum stele_err err = take_snapshot(round);
-    if (err != STELE_OK)
-        end_round(round->uploader, STELE_BUCKET_LOCAL, stele_err_text(err));
-    else
-        start_call(round, round->key,
-                   (struct stele_bucket_call){.op = STELE_BUCKET_PUT,
-                                              .put = {.parts = round->parts, .part_count = round->snapshot.count}});
-}
-
-/* The id is the time of this controller's first attempt. A single node could repeat its epoch after a restart. */
-static void put_marker(struct stele_backup_round *round)
-{
-    struct stele_snapshot_uploader *uploader = round->uploader;
-    if (uploader->marker_id == 0)
-        uploader->marker_id = stele_max_i64(stele_env_wall_ms(env_of(uploader)), 1);
-    round->marker_id = uploader->marker_id;
-    call_marker(round, stele_bucket_marker_write(uploader->active->node, round->marker_id));
 }
 
 static void begin_round(struct stele_timer *timer)
 {
     struct stele_snapshot_uploader *uploader = STELE_CONTAINER_OF(timer, struct stele_snapshot_uploader, timer);
-    struct stele_env *env = env_of(uploader);
-    STELE_ASSERT(uploader->round == NULL);
-    if (!is_wanted(uploader->active))
+    struct stele_round_schedule *last = &uploader->last;
+    const struct stele_active *active = uploader->rounds.active;
+    const struct stele_image *image = &active->mlog->image;
+    if (!stele_bucket_round_is_wanted(active))
         return;
-    const int64_t backoff_max_ms = stele_max_i64(change_wait_ms(uploader->active), REFRESH_MIN_MS);
-    uploader->began_ms = stele_env_mono_ms(env);
-    uploader->backoff_ms = stele_min_i64(stele_max_i64(2 * uploader->backoff_ms, BACKOFF_MIN_MS), backoff_max_ms);
-    struct stele_backup_round *round = stele_mem_alloc(env->mem, STELE_MEM_METADATA, sizeof(*round));
-    uploader->round = round;
-    if (round == NULL) {
-        end_round(uploader, STELE_BUCKET_LOCAL, stele_err_text(STELE_NO_MEMORY));
-        return;
-    }
-    round->uploader = uploader;
-    round->marker_id = uploader->active->mlog->image.backup.marker_id;
-    if (needs_marker(uploader->active))
-        put_marker(round);
-    else if (STELE_GUARD(1280))
-        call_marker(round, stele_bucket_marker_read(uploader->active->node, round->marker_id, &round->marker));
-    else
-        put_snapshot(round);
+    last->began_ms = now_of(uploader);
+    if (!last->has_begun || last->change_count != image->change_count)
+        last->changed_offset = active->mlog->applied_offset;
+    if (last->has_begun && last->upload_offset != image->backup.upload_offset)
+        last->hurried_until_ms = last->began_ms + HURRY_MS;
+    last->has_begun = true;
+    last->was_enabled = stele_bucket_round_backs_up(active);
+    last->change_count = image->change_count;
+    last->upload_offset = image->backup.upload_offset;
+    last->backoff_ms = stele_min_i64(stele_max_i64(2 * last->backoff_ms, BACKOFF_MIN_MS),
+                                     stele_max_i64(change_wait_ms(active), REFRESH_MIN_MS));
+    stele_bucket_round_begin(&uploader->rounds);
 }
 
-/* When a round is due. */
+/* A history that is shorter than the interval gets a round of its own, so that deletions do not wait for longer. */
+static int64_t idle_wait_ms(const struct stele_snapshot_uploader *uploader)
+{
+    const struct stele_active *active = uploader->rounds.active;
+    const struct stele_backup_record *record = &active->mlog->image.backup;
+    const bool holds_deletions = record->history_offset > 0 && record->history_offset < uploader->last.changed_offset &&
+                                 record->writer_state == STELE_WRITER_SOLE && uploader->last.cause == STELE_BUCKET_OK &&
+                                 stele_node_clock(active->node, active->shard->env).is_trusted;
+    const int64_t history_ms = holds_deletions ? stele_history_ms(active->node->settings) : INT64_MAX;
+    return stele_max_i64(stele_min_i64(interval_ms(active), history_ms), REFRESH_MIN_MS);
+}
+
+/* When the next round is due. */
+static int64_t due_ms(const struct stele_snapshot_uploader *uploader)
+{
+    const struct stele_round_schedule *last = &uploader->last;
+    const struct stele_active *active = uploader->rounds.active;
+    const struct stele_image *image = &active->mlog->image;
+    const bool needs_claim =
+        image->level >= STELE_FEATURE_BACKUP_HISTORY &&
+        (image->backup.claim_epoch != active->epoch || image->backup.writer_state == STELE_WRITER_UNCLAIMED);
+    const bool is_requested = last->upload_offset != image->backup.upload_offset;
+    const bool is_changed = last->change_count != image->change_count;
+    const int64_t hurried_ms =
+        stele_min_i64(stele_max_i64(HURRIED_WAIT_MS, HURRIED_ROUND_PARTS * last->took_ms), change_wait_ms(active));
+    if (!last->has_begun)
+        return now_of(uploader);
+    if (last->backoff_ms > 0)
+        return last->began_ms + (is_requested ? stele_min_i64(last->backoff_ms, REFRESH_MIN_MS) : last->backoff_ms);
+    if (needs_claim || last->was_enabled != stele_bucket_round_backs_up(active))
+        return last->began_ms;
+    if (is_requested || (is_changed && now_of(uploader) < last->hurried_until_ms))
+        return last->began_ms + hurried_ms;
+    return last->began_ms + (is_changed ? change_wait_ms(active) : idle_wait_ms(uploader));
+}
 
 static void forget(struct stele_snapshot_uploader *uploader)
 {
-    stele_timer_cancel(uploader->active->shard->wheel, &uploader->timer);
-    stele_mem_free(env_of(uploader)->mem, uploader->uploaded);
-    uploader->uploaded = NULL;
-    uploader->backoff_ms = uploader->marker_id = 0;
-    uploader->cause = STELE_BUCKET_OK;
-    uploader->failure[0] = '\0';
-}
-
-static int64_t wait_ms(const struct stele_snapshot_uploader *uploader)
-{
-    const struct stele_active *active = uploader->active;
-    if (uploader->backoff_ms > 0 || uploader->uploaded == NULL)
-        return uploader->backoff_ms;
-    return active->mlog->applied_offset > uploader->covered_offset ? change_wait_ms(active)
-                                                                   : stele_max_i64(interval_ms(active), REFRESH_MIN_MS);
+    struct stele_shard *shard = uploader->rounds.active->shard;
+    stele_timer_cancel(shard->wheel, &uploader->timer);
+    stele_mem_free(shard->env->mem, uploader->rounds.memory.uploaded);
+    uploader->rounds.memory = (struct stele_round_memory){.uploaded = NULL};
+    uploader->last = (struct stele_round_schedule){.has_begun = false};
 }
 
 void stele_snapshot_uploader_look(struct stele_snapshot_uploader *uploader)
 {
-    if (!is_wanted(uploader->active)) {
+    const struct stele_active *active = uploader->rounds.active;
+    const bool is_wanted = stele_bucket_round_is_wanted(active);
+    if (!is_wanted || uploader->epoch != active->epoch || uploader->fork_id != active->mlog->image.backup.fork_id) {
         forget(uploader);
-        if (uploader->round != NULL)
-            cancel_call(&uploader->round->pending);
-    } else if (uploader->round == NULL) {
-        stele_shard_arm(uploader->active->shard, &uploader->timer, uploader->began_ms + wait_ms(uploader));
+        stele_bucket_round_cancel(&uploader->rounds);
+        uploader->epoch = active->epoch;
+        uploader->fork_id = active->mlog->image.backup.fork_id;
     }
+    if (is_wanted && uploader->rounds.round == NULL)
+        stele_shard_arm(active->shard, &uploader->timer, due_ms(uploader));
 }
 
 void stele_snapshot_uploader_init(struct stele_snapshot_uploader *uploader, struct stele_active *active)
 {
-    *uploader = (struct stele_snapshot_uploader){.active = active};
+    *uploader = (struct stele_snapshot_uploader){.rounds = {.active = active, .ended = round_ended}};
     stele_timer_init(&uploader->timer, begin_round);
 }
 
 void stele_snapshot_uploader_deinit(struct stele_snapshot_uploader *uploader)
 {
-    if (uploader->active == NULL)
+    if (uploader->rounds.active == NULL)
         return;
-    if (uploader->round != NULL)
-        stele_active_drop(&uploader->round->turn);
-    free_round(uploader);
+    stele_bucket_round_drop(&uploader->rounds);
     forget(uploader);
+}
+
+/* AlterBackup. */
+
+enum stele_err stele_snapshot_uploader_alter(const struct stele_snapshot_uploader *uploader,
+                                             enum stele_backup_action action, struct stele_backup_record *out_record,
+                                             struct stele_error *error)
+{
+    const struct stele_active *active = uploader->rounds.active;
+    struct stele_env *env = active->shard->env;
+    struct stele_bucket_call refusal;
+    *out_record = active->mlog->image.backup;
+    if (active->node->options.bucket == NULL)
+        return stele_error_set(error, STELE_INVALID_CONFIG,
+                               "the controller has no bucket: set remote.storage.url on every node and restart it");
+    if (action == STELE_BACKUP_NEW_IDENTITY) {
+        *out_record = (struct stele_backup_record){.fork_id = (int64_t)(env->ops->random(env) | 1)};
+    } else if (action == STELE_BACKUP_OTHER_WRITER_GONE) {
+        if (out_record->writer_state == STELE_WRITER_SOLE)
+            return STELE_OK;
+        out_record->writer_state = STELE_WRITER_UNCLAIMED;
+        if (out_record->history_offset > 0 || stele_bucket_round_backs_up(active)) /* the other's snapshots stay */
+            out_record->history_offset = STELE_HISTORY_KEEPS_ALL;
+        out_record->full_offset = 0;
+    } else if (out_record->writer_state == STELE_WRITER_STOPPED) {
+        stele_bucket_refuse(&refusal, STELE_WRITER_STOPPED);
+        return stele_error_set(error, STELE_INVALID_REQUEST, "%s", refusal.text);
+    } else if (action == STELE_BACKUP_UPLOAD && !stele_bucket_round_backs_up(active)) {
+        return stele_error_set(error, STELE_INVALID_CONFIG, "the cluster has no backup: set remote.backup.enable=true");
+    } else {
+        out_record->upload_offset = active->mlog->applied_offset;
+        if (action == STELE_BACKUP_CHECK)
+            out_record->check_offset = out_record->upload_offset;
+    }
+    return STELE_OK;
 }
 
 /* DescribeBackup. */
@@ -375,11 +220,17 @@ enum stele_err stele_snapshot_uploader_describe(const struct stele_snapshot_uplo
                                                 struct stele_arena *arena,
                                                 struct stele_describe_backup_response *out_response)
 {
-    const struct stele_node_context *node = uploader->active->node;
-    const struct stele_image *image = &uploader->active->mlog->image;
+    const struct stele_node_context *node = uploader->rounds.active->node;
+    const struct stele_image *image = &uploader->rounds.active->mlog->image;
     const struct stele_backup_record *snapshot =
-        uploader->uploaded != NULL ? &uploader->uploaded->snapshot : &image->backup;
+        uploader->rounds.memory.uploaded != NULL ? &uploader->rounds.memory.uploaded->snapshot : &image->backup;
     const bool has_snapshot = snapshot->snapshot_offset > STELE_MARKER_ONLY_OFFSET;
+    const enum stele_bucket_cause cause = uploader->last.cause;
+    const bool is_resolved = cause == STELE_BUCKET_OTHER_WRITER && image->level >= STELE_FEATURE_BACKUP_HISTORY;
+    const struct stele_bucket_call failure = failure_of(uploader->rounds.active, is_resolved ? STELE_BUCKET_OK : cause,
+                                                        is_resolved ? "" : uploader->last.failure);
+    char home[STELE_BUCKET_HOME_BYTES];
+    stele_bucket_home(node->cluster_id, image->backup.fork_id, home);
     struct stele_backed_up_topic *topics =
         stele_arena_array(arena, (size_t)stele_image_topic_count(image), sizeof(*topics));
     struct stele_describe_backup_response response = {
@@ -388,20 +239,26 @@ enum stele_err stele_snapshot_uploader_describe(const struct stele_snapshot_uplo
         .url = copy_text(arena, node->options.bucket != NULL ? node->options.bucket->url : ""),
         .endpoint = copy_text(arena, stele_settings_text(node->settings, "remote.storage.endpoint")),
         .region = copy_text(arena, stele_settings_text(node->settings, "remote.storage.region")),
-        .is_enabled = is_enabled(uploader->active),
-        .interval_ms = interval_ms(uploader->active),
+        .is_enabled = stele_bucket_round_backs_up(uploader->rounds.active),
+        .interval_ms = interval_ms(uploader->rounds.active),
         .snapshot_offset = has_snapshot ? snapshot->snapshot_offset : 0,
         .snapshot_ms = snapshot->snapshot_ms,
-        .has_end_offsets = uploader->uploaded != NULL || !has_snapshot,
-        .cause = (int32_t)uploader->cause,
-        .failure = copy_text(arena, uploader->failure),
-        .topics = topics};
-    bool is_whole = topics != NULL && response.cluster_id != NULL && response.url != NULL &&
-                    response.endpoint != NULL && response.region != NULL && response.failure != NULL;
+        .has_end_offsets = uploader->rounds.memory.uploaded != NULL || !has_snapshot,
+        .cause = (int32_t)failure.cause,
+        .failure = copy_text(arena, failure.text),
+        .topics = topics,
+        .bucket_id = copy_text(arena, home),
+        .writer_state = node->writer_state,
+        .other_writer_ms = image->backup.other_writer_ms,
+        .history_ms = image->level >= STELE_FEATURE_BACKUP_HISTORY ? stele_history_ms(node->settings) : 0,
+        .oldest_ms = uploader->rounds.memory.oldest_ms};
+    bool is_whole = topics != NULL && response.bucket_id != NULL && response.cluster_id != NULL &&
+                    response.url != NULL && response.endpoint != NULL && response.region != NULL &&
+                    response.failure != NULL;
     for (const struct stele_image_topic *topic = image->by_name; topic != NULL && is_whole;
          topic = topic->by_name.next) {
         if (!topic->is_internal || strcmp(topic->name, STELE_TXN_TOPIC_NAME) != 0)
-            is_whole = describe_topic(uploader->uploaded, topic, arena, &topics[response.topic_count++]);
+            is_whole = describe_topic(uploader->rounds.memory.uploaded, topic, arena, &topics[response.topic_count++]);
     }
     if (!is_whole)
         return STELE_NO_MEMORY;

@@ -1,5 +1,6 @@
 /* What the shards read of the metadata: the node list and the metadata view, both built from the image. */
 #include "node/broker/broker.h"
+#include "node/core/bucket_claim.h"
 #include "node/metadata/metadata_view.h"
 #include "node/partition/partitions.h"
 
@@ -117,8 +118,7 @@ void stele_broker_publish_view(struct stele_broker *broker)
     int32_t controller_id = mlog->quorum.election.leader_id;
     struct stele_metadata_view *view = stele_shard_view(broker->shard);
     node->feature_level = mlog->image.level;
-    node->marker_id = mlog->image.backup.marker_id;
-    node->backup_offset = mlog->image.backup.snapshot_offset;
+    stele_bucket_publish(node, &mlog->image.backup, mlog->quorum.election.epoch);
     if (view != NULL && view->offset == mlog->applied_offset && view->controller_id == controller_id) {
         node->is_view_stale = false;
         return;

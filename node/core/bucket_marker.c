@@ -2,19 +2,17 @@
 #include "node/core/bucket_marker.h"
 
 #include "base/guard.h"
+#include "node/core/bucket_claim.h"
 
 #include <stdio.h>
-#include <string.h>
 
 /* The cluster's id is spelled as in the keys of pieces. No controller writes the key of marker 0. */
 static struct stele_bucket_call call_of(const struct stele_node_context *node, int64_t marker_id,
                                         enum stele_bucket_op op)
 {
     struct stele_bucket_call call = {.op = op};
-    struct stele_uuid id;
+    const struct stele_uuid id = stele_bucket_piece_id(node->cluster_id, node->fork_id);
     char text[STELE_UUID_TEXT_BYTES];
-    if (stele_uuid_parse(node->cluster_id, strlen(node->cluster_id), &id) != STELE_OK)
-        id = (struct stele_uuid){.bytes = {0}};
     stele_uuid_text(&id, text);
     if (marker_id != 0 && STELE_GUARD(1362))
         (void)snprintf(call.key, sizeof(call.key), "%s/bucket-%lld", text, (long long)marker_id);

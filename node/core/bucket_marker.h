@@ -2,7 +2,7 @@
  * mount point, or another prefix. Only its existence counts, so an operator can create it.
  *
  * Invariants
- *  1. A controller writes it only until the first BackupRecord is committed (node/backup/snapshot_uploader.h).
+ *  1. A controller writes it only until the first BackupRecord is committed (node/backup/bucket_round.h).
  *     That record has its id. Each controller chooses another, so one that is deposed before the commit marks nothing.
  *  2. A piece is committed, a snapshot uploaded, a sweep finished and a footer given up only after a read of it. */
 #ifndef STELE_NODE_CORE_BUCKET_MARKER_H

@@ -27,6 +27,8 @@ enum { STELE_FEATURE_TIERS = 7 };
 enum { STELE_FEATURE_SHARE_GROUPS = 7 };
 /* From this level, a node without peers stays registered after a clean stop (node/broker/life.h). */
 enum { STELE_FEATURE_LASTING_REGISTRATION = 8 };
+/** Also the claims of the bucket, AlterBackup, and the missing objects in a partition's record. */
+enum { STELE_FEATURE_BACKUP_HISTORY = 8 };
 /** The lowest feature level that a node with process.roles=controller registers as supported: below it, a controller of
  * release 0.4 may take over and give it replicas. Every other node registers a lower one. */
 enum { STELE_FEATURE_DEDICATED_CONTROLLER = 6 };
@@ -190,6 +192,10 @@ struct stele_node_context {
     _Atomic int64_t behind_ms;     /* monotonic: when the disk last had no room for fetched metadata; 0: never */
     _Atomic int64_t backup_offset; /* the newest metadata snapshot in the bucket has the records below it */
     _Atomic int64_t marker_id;     /* node/core/bucket_marker.h; 0: none is committed */
+    /* More of the latest BackupRecord; stele_bucket_publish stores `fork_id` first. */
+    _Atomic int64_t fork_id, claim, history_offset, full_offset;
+    _Atomic int32_t generation;
+    _Atomic enum stele_writer_state writer_state; /* UNCLAIMED too until the present controller has read the claims */
 
     /* The voters' time, published by the clock monitor. The base is written first and read last. */
     _Atomic enum stele_clock_basis clock_basis;

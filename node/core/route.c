@@ -24,6 +24,7 @@ enum {
     LEVEL_5 = STELE_ROUTE_LEVEL_5,
     LEVEL_6 = STELE_ROUTE_LEVEL_6,
     LEVEL_7 = STELE_ROUTE_LEVEL_7,
+    LEVEL_8 = STELE_ROUTE_LEVEL_8,
     UNORDERED = STELE_ROUTE_UNORDERED,
 };
 #define UNLESS(field, flags) (body->field ? 0 : (flags))

@@ -14,6 +14,7 @@ enum {
     STELE_ROUTE_UNORDERED = 32,
     STELE_ROUTE_LEVEL_6 = 64,
     STELE_ROUTE_LEVEL_7 = 128,
+    STELE_ROUTE_LEVEL_8 = 256,
 };
 
 struct stele_route {

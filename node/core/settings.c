@@ -239,6 +239,11 @@ enum stele_err stele_node_setting_to_store(struct stele_arena *arena, int32_t le
         strcmp(row->name, "memory.budget.remote") == 0 || strcmp(row->name, "memory.budget.shares") == 0;
     if ((stele_is_tier_setting(row->name) || is_new_budget) && level < STELE_FEATURE_TIERS)
         return stele_tier_level_error(level, name, error);
+    if (strcmp(row->name, "remote.backup.history.ms") == 0 && level < STELE_FEATURE_BACKUP_HISTORY)
+        return stele_error_set(error, STELE_INVALID_CONFIG,
+                               "%s needs feature level 8, and the cluster is at level %d: upgrade every node and run "
+                               "stele cluster level 8",
+                               name, (int)level);
     const char *value = stele_setting_canonical(row, name, *inout_value, buffer);
     if (row->type == STELE_SETTING_RATIO && level < FEATURE_RATIO_EXPONENT) {
         char plain[STELE_RATIO_BYTES];

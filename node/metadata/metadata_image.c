@@ -444,10 +444,20 @@ static enum stele_err apply_producer_ids(struct stele_image *image, const struct
     return STELE_OK;
 }
 
+/* A changed setting may be a wrong retention. */
+static bool may_delete(const struct stele_metadata_record *record)
+{
+    return record->kind == STELE_METADATA_TOPIC_REMOVED || record->kind == STELE_METADATA_SETTING ||
+           record->kind == STELE_METADATA_ACL || record->kind == STELE_METADATA_SCRAM ||
+           (record->kind == STELE_METADATA_TIER && record->u.tier.follows_trim);
+}
+
 enum stele_err stele_image_apply(struct stele_image *image, const struct stele_metadata_record *record, int64_t time_ms)
 {
     if (image->cluster_id == NULL && record->kind != STELE_METADATA_FORMAT)
         return STELE_CORRUPT;
+    image->change_count += record->kind != STELE_METADATA_BACKUP;
+    image->deletion_count += may_delete(record);
     switch (record->kind) {
     case STELE_METADATA_FORMAT:
         return apply_format(image, record);

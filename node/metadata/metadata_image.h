@@ -168,6 +168,8 @@ struct stele_image {
     struct stele_retired_binding *retired; /* oldest first */
     struct stele_image_purge *purges;      /* oldest first */
     struct stele_backup_record backup;     /* the latest; zero: none */
+    int64_t change_count;                  /* records applied so far, but for those of `backup` */
+    int64_t deletion_count;                /* those of them after which an operator may want the state before */
 
     /* What was not looked at. */
     bool is_new; /* nothing was: the lists are not kept */

@@ -102,7 +102,8 @@ static enum stele_err add_tier(struct making *making, const struct stele_tier_re
 static enum stele_err add_bucket(struct making *making, const struct stele_image *image)
 {
     const struct stele_metadata_record backup = {.kind = STELE_METADATA_BACKUP, .u.backup = image->backup};
-    enum stele_err err = image->backup.snapshot_offset > 0 ? add(making, &backup, making->now_ms) : STELE_OK;
+    const bool has_record = image->backup.snapshot_offset > 0 || image->backup.fork_id != 0;
+    enum stele_err err = has_record ? add(making, &backup, making->now_ms) : STELE_OK;
     for (const struct stele_image_purge *at = image->purges; at != NULL && err == STELE_OK; at = at->next)
         err = add_tier(making, &at->record);
     return err;

@@ -45,7 +45,8 @@ static bool is_valid_piece(const struct stele_tier_piece *piece)
 bool stele_tier_is_valid(const struct stele_tier_record *tier)
 {
     if (tier->version <= 0 || tier->start_offset < 0 || tier->start_offset > tier->end_offset || tier->gaps_below < 0 ||
-        tier->tombstone_horizon < 0)
+        tier->tombstone_horizon < 0 || tier->lost_offset < 0 || tier->lost_offset > tier->lost_end_offset ||
+        (tier->previous.footer_bytes != 0 && !is_valid_piece(&tier->previous)))
         return false;
     if (tier->start_offset == tier->end_offset)
         return tier->head.footer_bytes == 0 && tier->first.footer_bytes == 0;
@@ -71,6 +72,8 @@ struct stele_tier_status stele_tier_status_of(const struct stele_tier_record *ti
                                       .superseded_offset = tier->superseded_offset,
                                       .superseded_end_offset = tier->superseded_end_offset,
                                       .superseded_until_ms = tier->superseded_until_ms,
+                                      .lost_offset = tier->lost_offset,
+                                      .lost_end_offset = tier->lost_end_offset,
                                       .message = ""};
 }
 

@@ -89,6 +89,7 @@ static void take_cluster(struct stele_views *views, const struct stele_image *im
 {
     views->topics = stele_image_topic_count(image);
     views->backup_time = image->backup.snapshot_ms * 1000;
+    views->other_writer = image->backup.writer_state >= STELE_WRITER_CONTESTED;
     views->cluster_partitions = image->tally.known;
     views->cluster_offline = image->tally.leaderless;
     views->cluster_reassigning = image->tally.reassigning;

@@ -91,7 +91,9 @@ bool stele_partition__is_tiered(const struct stele_partition *partition)
 void stele_partition__hold_tier(struct stele_partition *partition)
 {
     const struct stele_tier_record *tier = stele_partition__tier(partition);
-    stele_log_set_tiered(partition->log, stele_partition__is_tiered(partition), tier->is_tiered ? tier->end_offset : 0);
+    const bool has_lost_records = tier->lost_end_offset > stele_log_start_offset(partition->log) && STELE_GUARD(1651);
+    const int64_t saved_end = has_lost_records ? tier->lost_offset : tier->end_offset;
+    stele_log_set_tiered(partition->log, stele_partition__is_tiered(partition), tier->is_tiered ? saved_end : 0);
 }
 
 enum stele_err stele_partition__delete_to(struct stele_partition *partition, int64_t offset)
@@ -99,6 +101,7 @@ enum stele_err stele_partition__delete_to(struct stele_partition *partition, int
     const bool is_later = stele_partition__is_tiered(partition) && STELE_GUARD(996);
     if (is_later)
         partition->tier.lead.wanted_start = stele_max_i64(partition->tier.lead.wanted_start, offset);
+    partition->tier.lead.trimmed_offset = stele_max_i64(partition->tier.lead.trimmed_offset, offset);
     stele_partition__wake_uploader(partition);
     return is_later ? STELE_OK : stele_log_set_start_offset(partition->log, offset);
 }
@@ -179,6 +182,15 @@ bool stele_partition__tier_status(const struct stele_partition *partition, struc
     if (lead->cause == 0 && read != NULL && stele_env_mono_ms(partition->shard->env) - read->at_ms < READ_FAILURE_MS) {
         out_status->cause = (int32_t)read->cause;
         out_status->message = read->text;
+    }
+    if (out_status->cause == 0 && tier->lost_end_offset > 0) {
+        out_status->cause = STELE_BUCKET_NO_OBJECT;
+        out_status->message =
+            tier->is_tiered && stele_max_i64(tier->lost_offset, tier->start_offset) < out_status->local_start_offset
+                ? "the bucket lacks objects whose records are no longer on the disk: put them back, or give up their "
+                  "records with stele topic trim; stele backup verify lists them"
+                : "the bucket lacks objects, whose records are now uploaded again; remove any lifecycle rule that "
+                  "deletes objects under the prefix";
     }
     if (partition->shard->node->options.bucket == NULL && tier->is_tiered &&
         tier->start_offset < out_status->local_start_offset) {

@@ -20,6 +20,7 @@ struct stele_tier_lead {
     bool has_diverged;                        /* the backup has records that the log has lost */
     bool is_watched;                          /* the uploader waits for the last stable offset to move */
     int64_t wanted_start;                     /* the records below it are to be deleted from both tiers */
+    int64_t trimmed_offset;                   /* of the last DeleteRecords */
     int64_t waiting_ms;                       /* monotonic, since when an upload has been pending; 0: none is */
     int64_t tombstones_held_ms;               /* see stele_uploaded_hold_tombstones */
     int64_t superseded_offset;                /* with the next, for the record that outdates the backup */
@@ -31,6 +32,7 @@ struct stele_tier_lead {
 struct stele_tier_part {
     const struct stele_tier_record *record; /* holds a reference; NULL: none. Read it with stele_partition__tier. */
     struct stele_tier_lead lead;
+    int64_t stop_offset;    /* a stopping node waits until the backup has the records below it */
     bool is_reporting;      /* a record is on its way to the controller */
     enum stele_err refusal; /* of the last report */
 };

@@ -71,6 +71,7 @@ struct stele_uploaded_log stele_uploaded_log_of(struct stele_partition *partitio
         .start_offset = stele_log_start_offset(log),
         .stable_offset = stable_offset,
         .high_watermark = stele_log_high_watermark(log),
+        .end_offset = stele_log_end_offset(log),
         .bytes = stele_log_bytes(log),
         .waiting_bytes = stele_log_bytes_from(log, from) - stele_log_bytes_from(log, stable_offset),
         .least_waiting_bytes = stele_log_bytes_within(log, from, stable_offset),
@@ -80,6 +81,7 @@ struct stele_uploaded_log stele_uploaded_log_of(struct stele_partition *partitio
         .truncated_end =
             partition->mirror.state == STELE_MIRROR_TRUNCATING ? stele_partition__truncated_tier_end(partition) : -1,
         .wanted_start = partition->tier.lead.wanted_start,
+        .trimmed_offset = partition->tier.lead.trimmed_offset,
         .expiry_ms = clock.is_trusted ? clock.expiry_ms : -1,
         .is_clock_ahead = clock.skew_ms > STELE_CLOCK_TOLERANCE_MS && clock.timestamp_ms > clock.expiry_ms,
         .lagged_offset = INT64_MAX};
@@ -137,6 +139,33 @@ void stele_uploaded_set_failure(struct stele_partition *partition, int32_t cause
     stele_mem_free(mem, lead->failure);
     lead->failure = cause != 0 ? stele_mem_string(mem, STELE_MEM_REPLICATION, text) : NULL;
     lead->cause = cause;
+}
+
+/* An open transaction holds back all later records, for longer than a stop should wait. */
+static int64_t uploadable_end(const struct stele_log *log)
+{
+    const int64_t stable_offset = stele_log_last_stable_offset(log);
+    return stable_offset < stele_log_high_watermark(log) ? stable_offset : stele_log_end_offset(log);
+}
+
+struct stele_unsaved stele_uploaded_count_unsaved(struct stele_shard *shard, bool is_first)
+{
+    struct stele_unsaved unsaved = {.count = 0};
+    for (struct stele_partition *partition = shard->partitions; partition != NULL; partition = partition->hh.next) {
+        const struct stele_tier_record *tier = stele_partition__tier(partition);
+        if (partition->state != STELE_PARTITION_OPEN || !stele_partition__is_backed_up(partition))
+            continue;
+        if (is_first)
+            partition->tier.stop_offset = uploadable_end(partition->log);
+        const int64_t saved_end =
+            stele_max_i64(tier->is_outdated ? 0 : tier->end_offset, stele_log_start_offset(partition->log));
+        if (saved_end < partition->tier.stop_offset ||
+            (stele_tier_has_pieces(tier) && tier->metadata_offset >= shard->node->backup_offset)) {
+            unsaved.count++;
+            unsaved.name = partition->name;
+        }
+    }
+    return unsaved;
 }
 
 enum stele_err stele_uploaded_export_begin(struct stele_partition *partition, struct stele_log_export *step)

@@ -29,16 +29,17 @@ struct stele_uploaded_log {
 
     int64_t superseded_offset, superseded_until_ms; /* for the record of a divergence; 0: no objects are to be kept */
 
-    int64_t start_offset, stable_offset, high_watermark; /* of the local log */
-    int64_t bytes;                                       /* of the local log */
+    int64_t start_offset, stable_offset, high_watermark, end_offset; /* of the local log */
+    int64_t bytes;                                                   /* of the local log */
     int64_t waiting_bytes;       /* an estimate for its part from tier->end_offset to stable_offset */
     int64_t least_waiting_bytes; /* a lower bound for that part, by which retention may delete */
     int64_t gaps_below, tombstone_horizon;
-    int64_t sealed_end;    /* of the segment that holds tier->end_offset; INT64_MAX: it is the active one */
-    int64_t truncated_end; /* a mirror's truncation gives up the records from here on; -1: there is none */
-    int64_t wanted_start;  /* DeleteRecords or a mirror's source has deleted the records below it */
-    int64_t expiry_ms;     /* the wall time for retention.ms; -1: the clock is not trusted */
-    bool is_clock_ahead;   /* of the reference time, and no majority of the voters says which of the two is right */
+    int64_t sealed_end;     /* of the segment that holds tier->end_offset; INT64_MAX: it is the active one */
+    int64_t truncated_end;  /* a mirror's truncation gives up the records from here on; -1: there is none */
+    int64_t wanted_start;   /* DeleteRecords or a mirror's source has deleted the records below it */
+    int64_t trimmed_offset; /* the same, also for a log that is not tiered */
+    int64_t expiry_ms;      /* the wall time for retention.ms; -1: the clock is not trusted */
+    bool is_clock_ahead;    /* of the reference time, and no majority of the voters says which of the two is right */
 
     /* Only for a tiered log. Below each of these, whole segments ... */
     int64_t expired_offset; /* ... have passed the retention of both tiers; only while the bucket has no piece */
@@ -67,6 +68,14 @@ void stele_uploaded_hold_tombstones(struct stele_partition *partition, int64_t u
 /** What the partition's status shows: since when records wait (monotonic; 0: none do), and the last failure. */
 void stele_uploaded_set_waiting(struct stele_partition *partition, int64_t since_ms);
 void stele_uploaded_set_failure(struct stele_partition *partition, int32_t cause, const char *text);
+
+/** The shard's replicas, led or not, whose records are not all in the newest snapshot. */
+struct stele_unsaved {
+    int64_t count;
+    const char *name; /* of one of them, borrowed for this turn of the loop */
+};
+/** With `is_first`, judges by the records that they have now. Otherwise by those at the last such call. */
+struct stele_unsaved stele_uploaded_count_unsaved(struct stele_shard *shard, bool is_first);
 
 /** A step of storage/log/log_export.h, unless the log is busy. After OK the partition stays until the step has ended.
  * OPERATION_NOT_ATTEMPTED, from either, means to try again in a moment. */

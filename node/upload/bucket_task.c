@@ -2,9 +2,8 @@
 
 #include "base/check.h"
 #include "base/guard.h"
+#include "node/core/bucket_claim.h"
 #include "node/core/bucket_marker.h"
-
-#include <string.h>
 
 static void release(struct stele_bucket_task *task)
 {
@@ -33,13 +32,12 @@ struct stele_bucket_task *stele_bucket_task_new(struct stele_shard *shard, const
 {
     STELE_ASSERT(shard->node->options.bucket != NULL && !stele_shard_is_stopped(shard));
     struct stele_bucket_task *task = stele_mem_alloc(shard->env->mem, STELE_MEM_REPLICATION, bytes);
-    const char *cluster_id = shard->node->cluster_id;
     if (task == NULL)
         return NULL;
     task->shard = shard;
     task->owner = (struct stele_piece_owner){.topic_id = key->topic_id, .partition = key->number};
-    if (stele_uuid_parse(cluster_id, strlen(cluster_id), &task->cluster_id) != STELE_OK)
-        task->cluster_id = (struct stele_uuid){.bytes = {0}};
+    task->fork_id = shard->node->fork_id;
+    task->cluster_id = stele_bucket_piece_id(shard->node->cluster_id, task->fork_id);
     task->pending = (struct stele_pending){.stop = stop, .drop = drop, .is_awaited = true};
     stele_pending_add(shard, &task->pending);
     return task;
@@ -62,6 +60,12 @@ void stele_bucket_task_end(struct stele_bucket_task *task)
     stele_mem_free(task->shard->env->mem, task);
 }
 
+void stele_bucket_task_refuse(struct stele_bucket_task *task, enum stele_writer_state state)
+{
+    stele_bucket_refuse(&task->call, state);
+    stele_bucket_task_end(task);
+}
+
 static void miss_footer(struct stele_bucket_task *task)
 {
     task->has_lost_footer = true;
@@ -82,7 +86,7 @@ static void called(struct stele_bucket_call *call)
     }
     if (call->get.into == &task->marker)
         stele_bucket_marker_explain(task->shard->node, call);
-    if (task->is_cancelled)
+    if (task->is_cancelled || task->fork_id != task->shard->node->fork_id)
         (void)stele_bucket_fail(call, STELE_BUCKET_CANCELLED, "cancelled");
     if (call->cause == STELE_BUCKET_OK)
         task->next(task);

@@ -12,7 +12,8 @@ typedef void stele_bucket_step(struct stele_bucket_task *task);
 /** The first member of a block of the shard's memory, which is freed after `done`. */
 struct stele_bucket_task {
     struct stele_shard *shard;
-    struct stele_uuid cluster_id; /* of this cluster */
+    int64_t fork_id;
+    struct stele_uuid cluster_id; /* in the keys of this cluster's pieces */
     struct stele_piece_owner owner;
     struct stele_bucket_call call; /* its cause and text are the task's result */
     bool is_cancelled;
@@ -45,8 +46,11 @@ void stele_bucket_task_cancel(struct stele_bucket_task *task);
 
 /** Starts `call`. A failure ends the task. */
 void stele_bucket_task_call(struct stele_bucket_task *task, stele_bucket_step *next);
-/** Fails with NO_BUCKET unless the node's bucket is the cluster's (node/core/bucket_marker.h). */
+/** Fails with NO_BUCKET unless the node's bucket is the cluster's (node/core/bucket_marker.h), and with
+ * CANCELLED if the cluster has taken a new identity since the task began. */
 void stele_bucket_task_check(struct stele_bucket_task *task, stele_bucket_step *next);
+/** Ends it with the cause and the way out for a state other than SOLE. */
+void stele_bucket_task_refuse(struct stele_bucket_task *task, enum stele_writer_state state);
 /** Reads the head's footer, unless it has it. */
 void stele_bucket_task_load_head(struct stele_bucket_task *task, stele_bucket_step *next);
 /** Ends it with the cause that `call` has. */

@@ -267,6 +267,11 @@ static void begin_piece(struct stele_bucket_task *task)
 {
     struct stele_chain_change *change = change_of(task);
     struct stele_uploaded_log log;
+    const enum stele_writer_state state = task->shard->node->writer_state;
+    if ((state == STELE_WRITER_UNCLAIMED || state == STELE_WRITER_STOPPED) && STELE_GUARD(1647)) {
+        stele_bucket_task_refuse(task, state); /* after a call, so that a failure of the bucket shows its own cause */
+        return;
+    }
     if (find(change, &log) == NULL)
         return;
     STELE_ASSERT((task->head != NULL) == stele_tier_has_pieces(&change->next));

@@ -58,6 +58,10 @@ static void swept(struct stele_bucket_task *task)
     purger->sweep = NULL;
     if (stele_shard_is_stopped(task->shard))
         return;
+    if (task->call.cause == STELE_BUCKET_UNCLAIMED || task->call.cause == STELE_BUCKET_CANCELLED) {
+        look_later(purger, true);
+        return;
+    }
     if (task->call.cause != STELE_BUCKET_OK) {
         STELE_METRIC_ADD(task->shard->env->metrics, tier_upload_errors, 1);
         stele_trace(task->shard->env, STELE_TRACE_TIER_FAILED, "deleting the objects of a removed topic",
@@ -124,11 +128,13 @@ void stele_purger_look(struct stele_purger *purger)
         stele_shard_arm(active->shard, &purger->timer, purger->ripe_ms);
         return;
     }
-    if (!stele_sweep_is_allowed(node, stele_settings_bool(node->settings, "remote.backup.enable"), &next->record))
+    const enum stele_sweep_scope scope = stele_sweep_scope_of(
+        node, stele_settings_bool(node->settings, "remote.backup.enable"), next->record.metadata_offset);
+    if (scope == STELE_SWEEP_NOTHING)
         return; /* the next backup changes the image */
     STELE_ASSERT(next->record.partition == -1);
     purger->topic_id = next->record.topic_id;
-    purger->sweep = stele_sweep_new(active->shard, &(struct stele_sweep_order){.tier = next->record});
+    purger->sweep = stele_sweep_new(active->shard, &(struct stele_sweep_order){.tier = next->record, .scope = scope});
     if (purger->sweep == NULL) {
         look_later(purger, true);
         return;

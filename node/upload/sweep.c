@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/guard.h"
-#include "node/upload/upload_plan.h"
+#include "node/core/bucket_claim.h"
 
 #include <string.h>
 
@@ -13,9 +13,13 @@ struct sweep {
     struct stele_sweep_order order;
     struct stele_piece_ref object; /* of the entry `at`, while the chain is searched for it */
     struct stele_piece_target target;
-    int64_t found_end, gap_end; /* of the last piece of the chain that was listed, and of the last gap before one */
+    struct stele_tier_piece found; /* the last piece of the chain that was listed */
+    int64_t found_end;             /* where it ends; -1: the chain's pieces so far may be an earlier cluster's */
+    struct stele_chain_loss loss;
     int at, count;
     bool has_more;
+    bool is_sole_writer; /* as the claims have shown after this page was listed */
+    struct stele_claim_listing claims;
     struct stele_bucket_entry entries[PAGE_ENTRIES];
 };
 
@@ -32,18 +36,78 @@ static void deleted(struct stele_bucket_task *task)
     go_on(task);
 }
 
+/* A claim that this node has yet to learn of is the controller's to judge. */
+static void claims_listed(struct stele_bucket_task *task)
+{
+    struct sweep *sweep = sweep_of(task);
+    const struct stele_node_context *node = task->shard->node;
+    if (stele_claim_take_page(&sweep->claims, node->claim, &task->call)) {
+        stele_bucket_task_call(task, claims_listed);
+        return;
+    }
+    const enum stele_writer_state state = node->writer_state;
+    sweep->is_sole_writer = state == STELE_WRITER_SOLE &&
+                            stele_claim_judge(&sweep->claims, node->claim, node->generation) == STELE_WRITER_SOLE &&
+                            node->fork_id == task->fork_id;
+    if (sweep->is_sole_writer)
+        go_on(task);
+    else if (state != STELE_WRITER_SOLE || node->feature_level >= STELE_FEATURE_BACKUP_HISTORY)
+        stele_bucket_task_refuse(task, state != STELE_WRITER_SOLE ? state : STELE_WRITER_UNCLAIMED);
+    else
+        stele_bucket_task_refuse(task, STELE_WRITER_STOPPED);
+}
+
+static void list_claims(struct sweep *sweep)
+{
+    char home[STELE_BUCKET_HOME_BYTES];
+    stele_bucket_home(sweep->task.shard->node->cluster_id, sweep->task.fork_id, home);
+    memset(&sweep->claims, 0, sizeof(sweep->claims));
+    sweep->task.call = stele_claim_list(home, &sweep->claims);
+    stele_bucket_task_call(&sweep->task, claims_listed);
+}
+
+/* A key has only the base offset. The next one shows where the piece ends, unless it begins a new chain. */
+static bool has_only_deleted_records(const struct sweep *sweep)
+{
+    const struct stele_tier_record *tier = &sweep->order.tier;
+    struct stele_piece_owner owner;
+    struct stele_piece_ref next;
+    if (tier->partition < 0 || !stele_tier_has_pieces(tier) || !STELE_GUARD(1648))
+        return true;
+    return sweep->at + 1 < sweep->count && stele_piece_key_parse(sweep->entries[sweep->at + 1].key, &owner, &next) &&
+           sweep->object.base_offset < next.base_offset && next.base_offset <= tier->start_offset;
+}
+
 /* True: the object is kept. Otherwise a call is under way. */
 static bool discard_entry(struct sweep *sweep)
 {
-    if (stele_tier_keeps_superseded(&sweep->order.tier, &sweep->object) && STELE_GUARD(1361)) {
+    const enum stele_sweep_scope scope = sweep->order.scope;
+    if ((stele_tier_keeps_superseded(&sweep->order.tier, &sweep->object) && STELE_GUARD(1361)) ||
+        scope == STELE_SWEEP_NOTHING || (scope == STELE_SWEEP_DELETED && !has_only_deleted_records(sweep))) {
         sweep->at++;
         return true;
+    }
+    if (!sweep->is_sole_writer && STELE_GUARD(1649)) {
+        list_claims(sweep);
+        return false;
     }
     STELE_ASSERT(stele_uuid_equal(&sweep->object.cluster_id, &sweep->task.cluster_id));
     sweep->task.call = (struct stele_bucket_call){.op = STELE_BUCKET_DELETE};
     memcpy(sweep->task.call.key, sweep->entries[sweep->at++].key, STELE_BUCKET_KEY_BYTES);
     stele_bucket_task_call(&sweep->task, deleted);
     return false;
+}
+
+static void note_gap(struct sweep *sweep, int64_t end_offset)
+{
+    struct stele_chain_loss *loss = &sweep->loss;
+    if (end_offset <= sweep->found_end)
+        return;
+    if (loss->end_offset == 0)
+        loss->offset = sweep->found_end;
+    loss->end_offset = end_offset;
+    if (loss->base.footer_bytes == 0 && sweep->found_end >= sweep->order.local_start_offset)
+        loss->base = sweep->found;
 }
 
 static void look_up_again(struct stele_bucket_task *task);
@@ -55,8 +119,9 @@ static bool look_up(struct sweep *sweep)
     struct stele_piece_entry entry;
     const enum stele_piece_step step = stele_bucket_task_find(&sweep->task, &sweep->target, &entry, look_up_again);
     if (step == STELE_PIECE_FOUND && stele_piece_is_same(&entry.ref, &sweep->object) && STELE_GUARD(1005)) {
-        if (entry.ref.base_offset > sweep->found_end)
-            sweep->gap_end = entry.ref.base_offset;
+        if (sweep->found_end >= 0)
+            note_gap(sweep, entry.ref.base_offset);
+        sweep->found = stele_tier_piece_of(&entry);
         sweep->found_end = entry.ref.end_offset;
         sweep->at++;
         return true;
@@ -77,6 +142,7 @@ static void listed(struct stele_bucket_task *task)
     sweep->at = 0;
     sweep->count = task->call.list.count;
     sweep->has_more = task->call.list.has_more;
+    sweep->is_sole_writer = false;
     go_on(task);
 }
 
@@ -89,6 +155,18 @@ void stele_sweep_start(struct stele_bucket_task *task)
     if (sweep->count > 0)
         memcpy(task->call.list.after, sweep->entries[sweep->count - 1].key, STELE_BUCKET_KEY_BYTES);
     stele_bucket_task_call(task, listed);
+}
+
+static enum stele_object_fate fate_of(const struct stele_sweep_order *order, const struct stele_piece_ref *object)
+{
+    const struct stele_tier_record *tier = &order->tier;
+    if (tier->partition < 0)
+        return STELE_OBJECT_GARBAGE;
+    if (!order->is_resumed)
+        return stele_upload_fate(tier, order->leader_epoch, object);
+    const bool is_below = object->leader_epoch < tier->sweep_epoch ||
+                          (object->leader_epoch == tier->sweep_epoch && object->nonce < tier->sweep_nonce);
+    return is_below ? STELE_OBJECT_GARBAGE : STELE_OBJECT_OPEN;
 }
 
 static void go_on(struct stele_bucket_task *task)
@@ -104,9 +182,7 @@ static void go_on(struct stele_bucket_task *task)
         /* The bucket's backend refuses a listing with a key outside the prefix. */
         STELE_ASSERT(stele_uuid_equal(&owner.topic_id, &task->owner.topic_id) &&
                      (task->owner.partition < 0 || owner.partition == task->owner.partition));
-        const enum stele_object_fate fate = order->tier.partition < 0
-                                                ? STELE_OBJECT_GARBAGE
-                                                : stele_upload_fate(&order->tier, order->leader_epoch, &sweep->object);
+        const enum stele_object_fate fate = fate_of(order, &sweep->object);
         if (fate == STELE_OBJECT_GARBAGE) {
             if (discard_entry(sweep))
                 continue;
@@ -136,24 +212,58 @@ struct stele_bucket_task *stele_sweep_new(struct stele_shard *shard, const struc
     if (task == NULL)
         return NULL;
     sweep_of(task)->order = *order;
-    sweep_of(task)->found_end = stele_max_i64(order->tier.start_offset, order->tier.first.base_offset);
+    sweep_of(task)->found_end = stele_uuid_equal(&order->tier.first.cluster_id, &task->cluster_id)
+                                    ? stele_max_i64(order->tier.start_offset, order->tier.first.base_offset)
+                                    : -1;
     task->head_ref = stele_tier_piece_ref(&order->tier.head);
     return task;
 }
 
-int64_t stele_sweep_lost_end(struct stele_bucket_task *task)
+/* Without a footer that leads to others, the rest of the chain cannot be read. */
+bool stele_sweep_loss(struct stele_bucket_task *task, struct stele_chain_loss *out_loss)
 {
-    const struct sweep *sweep = sweep_of(task);
+    struct sweep *sweep = sweep_of(task);
     const struct stele_tier_record *tier = &sweep->order.tier;
-    const bool has_ended = task->call.cause == STELE_BUCKET_OK || task->has_lost_footer;
-    if (!sweep->order.is_audit || !has_ended || !stele_tier_has_pieces(tier) ||
-        !stele_uuid_equal(&tier->first.cluster_id, &task->cluster_id))
-        return 0;
-    return sweep->found_end < tier->end_offset ? tier->end_offset : sweep->gap_end;
+    if (!sweep->order.is_audit || (task->call.cause != STELE_BUCKET_OK && !task->has_lost_footer))
+        return false;
+    if (stele_tier_has_pieces(tier) && stele_uuid_equal(&tier->head.cluster_id, &task->cluster_id)) {
+        if (sweep->found_end < 0)
+            sweep->found_end = tier->start_offset;
+        note_gap(sweep, tier->end_offset);
+        if (task->head == NULL && tier->previous.end_offset == tier->head.base_offset)
+            sweep->loss.base = tier->previous;
+    }
+    *out_loss = sweep->loss;
+    return true;
 }
 
-bool stele_sweep_is_allowed(const struct stele_node_context *node, bool has_backup,
-                            const struct stele_tier_record *tier)
+enum stele_sweep_scope stele_sweep_scope_of(const struct stele_node_context *node, bool has_backup,
+                                            int64_t metadata_offset)
 {
-    return !has_backup || node->backup_offset > tier->metadata_offset || !STELE_GUARD(1006);
+    const int64_t history_offset = STELE_GUARD(1650) ? node->history_offset : 0;
+    if (node->writer_state != STELE_WRITER_SOLE)
+        return STELE_SWEEP_NOTHING;
+    if (history_offset > 0 ? history_offset > metadata_offset : !has_backup || node->backup_offset > metadata_offset)
+        return STELE_SWEEP_ALL;
+    if (!STELE_GUARD(1006))
+        return STELE_SWEEP_ALL;
+    return node->full_offset > metadata_offset ? STELE_SWEEP_DELETED : STELE_SWEEP_NOTHING;
+}
+
+void stele_sweep_note(const struct stele_sweep_order *order, struct stele_tier_record *next)
+{
+    const struct stele_tier_record *tier = order != NULL ? &order->tier : stele_tier_or_none(NULL);
+    const bool has_pieces = stele_tier_has_pieces(tier);
+    if (order == NULL || order->is_resumed) {
+        next->sweep_offset = tier->sweep_offset;
+        next->sweep_epoch = tier->sweep_epoch;
+        next->sweep_nonce = tier->sweep_nonce;
+    } else if (tier->superseded_version > 0) {
+        next->sweep_offset = next->sweep_epoch = 0;
+        next->sweep_nonce = 0;
+    } else {
+        next->sweep_offset = tier->metadata_offset;
+        next->sweep_epoch = has_pieces ? tier->first.leader_epoch : order->leader_epoch;
+        next->sweep_nonce = has_pieces ? tier->first.nonce : stele_upload_nonce(tier->version, 0);
+    }
 }

@@ -132,6 +132,39 @@ void stele_upload_keep_superseded(const struct stele_uploaded_log *log, struct s
     next->superseded_version = tier->version;
 }
 
+static bool lacks_pieces(const struct stele_tier_record *tier, int64_t offset, int64_t end_offset)
+{
+    return end_offset > tier->start_offset && offset < tier->end_offset;
+}
+
+static bool is_broken(const struct stele_uploaded_log *log, const struct stele_upload_memory *memory)
+{
+    return memory->is_broken || (memory->loss != NULL && STELE_GUARD(1250) &&
+                                 lacks_pieces(log->tier, memory->loss->offset, memory->loss->end_offset));
+}
+
+static bool changes_loss(const struct stele_uploaded_log *log, const struct stele_upload_memory *memory,
+                         struct stele_tier_record *next)
+{
+    const struct stele_chain_loss *loss = memory->loss;
+    if (loss == NULL || !memory->may_record_loss)
+        return false;
+    const bool is_lacking = lacks_pieces(log->tier, loss->offset, loss->end_offset);
+    next->lost_offset = is_lacking ? loss->offset : 0;
+    next->lost_end_offset = is_lacking ? loss->end_offset : 0;
+    return next->lost_offset != log->tier->lost_offset || next->lost_end_offset != log->tier->lost_end_offset;
+}
+
+void stele_upload_finish_record(const struct stele_uploaded_log *log, bool has_level_8, struct stele_tier_record *next)
+{
+    next->follows_trim =
+        has_level_8 && next->start_offset > log->tier->start_offset && log->trimmed_offset > log->tier->start_offset;
+    if (!lacks_pieces(next, next->lost_offset, next->lost_end_offset))
+        next->lost_offset = next->lost_end_offset = 0;
+    if (!has_level_8 || !next->is_tiered || next->previous.end_offset <= next->start_offset)
+        next->previous = (struct stele_tier_piece){.footer_bytes = 0};
+}
+
 static bool plan_commit(const struct stele_uploaded_log *log, const struct stele_upload_memory *memory,
                         struct stele_tier_record *out_next)
 {
@@ -149,7 +182,7 @@ static bool plan_commit(const struct stele_uploaded_log *log, const struct stele
     if (changes_mode(log, memory, out_next) || (tier->version > 0 && changes_start(log, out_next)))
         return true;
     *out_next = *tier;
-    return changes_superseded(log) ||
+    return changes_loss(log, memory, out_next) || changes_superseded(log) ||
            (memory->has_lost_draft && STELE_GUARD(1286)); /* a new version makes its pieces garbage */
 }
 
@@ -178,6 +211,18 @@ static void plan_seek(const struct stele_uploaded_log *log, struct stele_upload_
         plan->seek = STELE_SEEK_FIRST;
 }
 
+/* The piece on which the repair of a tiered chain builds, if the log no longer has all the chain's records. */
+static const struct stele_tier_piece *repair_base(const struct stele_uploaded_log *log,
+                                                  const struct stele_upload_memory *memory)
+{
+    const struct stele_tier_piece *base = memory->loss != NULL ? &memory->loss->base : NULL;
+    return log->tier->is_tiered && log->start_offset > log->tier->start_offset && base != NULL &&
+                   base->footer_bytes > 0 && base->end_offset >= log->start_offset &&
+                   base->end_offset < log->tier->end_offset
+               ? base
+               : NULL;
+}
+
 static bool needs_new_chain(const struct stele_uploaded_log *log, const struct stele_upload_memory *memory)
 {
     const struct stele_tier_record *tier = log->tier;
@@ -186,10 +231,12 @@ static bool needs_new_chain(const struct stele_uploaded_log *log, const struct s
     if (memory->draft != NULL)
         return true;
     if (tier->is_tiered)
-        return memory->is_broken && log->start_offset <= tier->start_offset && log->stable_offset >= tier->end_offset;
+        return is_broken(log, memory) &&
+               (log->start_offset <= tier->start_offset || repair_base(log, memory) != NULL) &&
+               log->stable_offset >= tier->end_offset;
     const bool is_bloated = log->gaps_below > log->start_offset && stele_tier_bytes(tier) > 2 * log->bytes;
     const bool is_inherited = memory->is_inherited && STELE_GUARD(1306);
-    return memory->is_broken || !is_current(log) ||
+    return is_broken(log, memory) || !is_current(log) ||
            ((is_bloated || is_inherited) && log->stable_offset >= tier->end_offset);
 }
 
@@ -207,11 +254,19 @@ bool stele_upload_keeps_draft(const struct stele_uploaded_log *log, const struct
            stele_upload_may_go_on(log, draft, draft->end_offset);
 }
 
-static struct stele_tier_record new_chain(const struct stele_uploaded_log *log, const struct stele_tier_record *draft)
+static struct stele_tier_record new_chain(const struct stele_uploaded_log *log,
+                                          const struct stele_upload_memory *memory)
 {
     const int64_t start = log->tier->is_tiered ? log->tier->start_offset : log->start_offset;
-    if (draft != NULL)
-        return starting_at(draft, start);
+    const struct stele_tier_piece *base = repair_base(log, memory);
+    if (memory->draft != NULL)
+        return starting_at(memory->draft, start);
+    if (base != NULL) {
+        struct stele_tier_record kept = ending_at(log->tier, base->end_offset);
+        kept.head = *base;
+        kept.lost_end_offset = kept.lost_offset < base->end_offset ? base->end_offset : 0;
+        return kept;
+    }
     struct stele_tier_record next = empty_at(log->tier, start);
     next.tombstone_horizon = log->tombstone_horizon;
     return next;
@@ -219,8 +274,8 @@ static struct stele_tier_record new_chain(const struct stele_uploaded_log *log, 
 
 static bool appends_first(const struct stele_uploaded_log *log, const struct stele_upload_memory *memory)
 {
-    return memory->is_overdue && memory->may_append && !memory->is_broken && !log->tier->is_tiered && is_current(log) &&
-           log->stable_offset > log->tier->end_offset && STELE_GUARD(1287);
+    return memory->is_overdue && memory->may_append && !is_broken(log, memory) && !log->tier->is_tiered &&
+           is_current(log) && log->stable_offset > log->tier->end_offset && STELE_GUARD(1287);
 }
 
 static void plan_upload(const struct stele_uploaded_log *log, const struct stele_upload_memory *memory,
@@ -232,7 +287,7 @@ static void plan_upload(const struct stele_uploaded_log *log, const struct stele
     plan->is_replacing = needs_new_chain(log, memory);
     plan->is_new_chain = plan->is_replacing && !appends_first(log, memory);
     if (plan->is_new_chain)
-        plan->next = new_chain(log, memory->draft);
+        plan->next = new_chain(log, memory);
     plan->from = plan->is_new_chain ? plan->next.end_offset : tier->end_offset;
     plan->bound = STELE_GUARD(1002) ? log->stable_offset : log->high_watermark;
     if (!plan->is_new_chain)
@@ -310,6 +365,8 @@ void stele_upload_add(const struct stele_uploaded_log *log, const struct stele_p
     STELE_ASSERT(piece->level == 0 && piece->ref.base_offset == next->end_offset); /* invariant 3 */
     if (!stele_tier_has_pieces(next))
         next->first = stele_tier_piece_of(piece);
+    next->previous = next->head;
+    next->previous.end_offset = stele_min_i64(next->head.end_offset, next->end_offset);
     next->head = stele_tier_piece_of(piece);
     next->end_offset = piece->ref.end_offset;
     next->gaps_below = stele_max_i64(next->gaps_below, stele_min_i64(log->gaps_below, next->end_offset));
@@ -321,7 +378,8 @@ bool stele_upload_is_complete(const struct stele_uploaded_log *log, const struct
 {
     const struct stele_tier_record *tier = log->tier;
     const bool is_new_chain = stele_tier_has_pieces(tier) && (next->first.nonce != tier->first.nonce ||
-                                                              next->first.leader_epoch != tier->first.leader_epoch);
+                                                              next->first.leader_epoch != tier->first.leader_epoch ||
+                                                              next->end_offset < tier->end_offset);
     const int64_t goal = stele_min_i64(stele_max_i64(tier->end_offset, log->gaps_below), log->stable_offset);
     return !is_new_chain || next->end_offset >= goal || !STELE_GUARD(1003);
 }

@@ -10,11 +10,19 @@
  *  5. What needs no request to the bucket is committed first, so that it also works during an outage.
  *  6. A divergence is in the leader's first record, because no later leader looks behind that record's epoch.
  *  7. From that record on, the superseded objects are kept, until their time is over or their offsets are deleted.
- *     Only a trusted clock starts that time. */
+ *     Only a trusted clock starts that time.
+ *  8. A tiered chain that lacks pieces is uploaded again as a draft, from the last piece before a gap that the local
+ * log can fill. The loss is committed first, so that no replica deletes those records meanwhile. */
 #ifndef STELE_NODE_UPLOAD_UPLOAD_PLAN_H
 #define STELE_NODE_UPLOAD_UPLOAD_PLAN_H
 
 #include "node/partition/uploaded_log.h"
+
+/** The pieces of a chain that an audit did not find. */
+struct stele_chain_loss {
+    int64_t offset, end_offset;   /* from the first to the last; both 0: none */
+    struct stele_tier_piece base; /* the piece before the first gap whose records the local log has; may be none */
+};
 
 /** What the uploader itself knows of a partition. */
 struct stele_upload_memory {
@@ -25,7 +33,9 @@ struct stele_upload_memory {
     bool has_orphan;                       /* an upload on top of the present record may have left an object behind */
     bool may_append;                       /* it is the old chain's turn, if a new one is due too */
     const struct stele_tier_record *draft; /* NULL: none. It must pass stele_upload_keeps_draft. */
-    bool has_lost_draft; /* one was given up, and the present record is no newer than its last piece */
+    bool has_lost_draft;                 /* one was given up, and the present record is no newer than its last piece */
+    const struct stele_chain_loss *loss; /* of the present chain; NULL: not known */
+    bool may_record_loss;                /* the feature level allows it */
 };
 
 enum stele_seek_kind {
@@ -70,6 +80,8 @@ bool stele_upload_is_complete(const struct stele_uploaded_log *log, const struct
 
 /** Sets what `next` says of superseded objects. Every record passes through this before it is proposed. */
 void stele_upload_keep_superseded(const struct stele_uploaded_log *log, struct stele_tier_record *next);
+/** The same for what it says of a trim, of missing pieces and of the previous head. */
+void stele_upload_finish_record(const struct stele_uploaded_log *log, bool has_level_8, struct stele_tier_record *next);
 
 /** The nonce of a piece that is uploaded on top of the record of `version`. `serial` must rise with each piece. */
 uint64_t stele_upload_nonce(int32_t version, uint32_t serial);

@@ -26,11 +26,12 @@ static int32_t longer(int32_t backoff_ms, enum stele_upload_lane lane)
     return (int32_t)stele_min_i64(stele_max_i64(2 * (int64_t)backoff_ms, BACKOFF_MS_MIN), lanes[lane].backoff_ms_max);
 }
 
-/* A new cluster's first uploads can overtake the bucket's marker. That is a failure only if it lasts. */
+/* Uploads can overtake the bucket's marker, or a new controller's claim. That is a failure only if it lasts. */
 static bool awaits_marker(const struct stele_uploader *uploader, enum stele_upload_lane lane,
                           enum stele_bucket_cause cause)
 {
-    return cause == STELE_BUCKET_NO_BUCKET && uploader->shard->node->backup_offset == 0 &&
+    return (cause == STELE_BUCKET_UNCLAIMED ||
+            (cause == STELE_BUCKET_NO_BUCKET && uploader->shard->node->backup_offset == 0)) &&
            uploader->queues[lane].backoff_ms < lanes[lane].backoff_ms_max;
 }
 

@@ -2,6 +2,7 @@
 #include "node/upload/uploader.h"
 
 #include "base/check.h"
+#include "node/core/bucket_claim.h"
 #include "node/upload/uploader_struct.h"
 
 #include <string.h>
@@ -22,7 +23,12 @@ static void propose(struct stele_upload_entry *entry, struct stele_partition *pa
 {
     const struct stele_tier_record *tier = log->tier;
     STELE_ASSERT(!log->is_proposing && log->leader_epoch == entry->leader_epoch); /* invariant 1 */
+    const struct stele_node_context *node = entry->uploader->shard->node;
     stele_upload_keep_superseded(log, &next);
+    stele_upload_finish_record(log, node->feature_level >= STELE_FEATURE_BACKUP_HISTORY, &next);
+    stele_sweep_note(entry->garbage.has_order && node->history_offset > 0 ? &entry->garbage.order : NULL, &next);
+    if (next.end_offset < tier->end_offset)
+        stele_upload__forget_loss(entry);
     if (stele_tier_has_pieces(&next) && (next.end_offset != tier->end_offset || next.head.nonce != tier->head.nonce))
         next.last_epoch = stele_uploaded_epoch_before(partition, next.end_offset);
     entry->proposed_version = tier->version + 1;
@@ -72,6 +78,8 @@ static void changed(struct stele_bucket_task *task)
         const struct stele_uploaded_log log = stele_uploaded_log_of(partition);
         is_proposed = log.leader_epoch == change->leader_epoch && log.tier->version == change->base_version &&
                       !log.is_proposing && finishes(entry, partition, &log, change);
+        if (is_proposed && is_of_draft)
+            stele_upload__forget_loss(entry);
         if (is_proposed)
             propose(entry, partition, &log, change->next);
         if (is_proposed && task->head != NULL)
@@ -82,6 +90,8 @@ static void changed(struct stele_bucket_task *task)
     if (!task->is_cancelled)
         entry->grace_ms = GRACE_MS_MIN;
     entry->prefers_upload = is_seek; /* neither starves the other, whichever fails */
+    if (task->has_lost_footer && !is_of_draft && !entry->is_broken && change->next.is_tiered)
+        entry->garbage.check_ms = stele_upload__now(entry);
     entry->is_broken = (task->has_lost_footer && !is_of_draft) || (entry->is_broken && !is_proposed);
     if (task->has_lost_footer && is_of_draft)
         entry->draft.chain = (struct stele_tier_record){.version = 0};
@@ -111,9 +121,8 @@ static void note_waiting(struct stele_upload_entry *entry, struct stele_partitio
 
 static bool is_inherited(const struct stele_node_context *node, const struct stele_tier_record *tier)
 {
-    struct stele_uuid own;
-    return stele_uuid_parse(node->cluster_id, strlen(node->cluster_id), &own) == STELE_OK &&
-           !stele_uuid_equal(&tier->first.cluster_id, &own);
+    const struct stele_uuid own = stele_bucket_piece_id(node->cluster_id, node->fork_id);
+    return !stele_uuid_equal(&tier->first.cluster_id, &own);
 }
 
 static struct stele_upload_plan plan_for(struct stele_upload_entry *entry, const struct stele_uploaded_log *log)
@@ -123,16 +132,19 @@ static struct stele_upload_plan plan_for(struct stele_upload_entry *entry, const
     if (draft->generation != log->generation || !stele_upload_keeps_draft(log, &draft->chain))
         draft->chain = (struct stele_tier_record){.version = 0};
     const bool has_draft = stele_tier_has_pieces(&draft->chain);
-    const bool is_broken = entry->is_broken || stele_upload__lacks_piece(entry, log->tier);
-    const struct stele_upload_memory memory = {.has_bucket = entry->uploader->shard->node->options.bucket != NULL,
-                                               .is_overdue = entry->is_catching_up ||
-                                                             waited_ms >= log->config->upload_interval_ms,
-                                               .is_broken = is_broken,
-                                               .is_inherited = is_inherited(entry->uploader->shard->node, log->tier),
-                                               .has_orphan = entry->garbage.orphan_version > log->tier->version,
-                                               .may_append = draft->owed_pieces == 0,
-                                               .draft = has_draft ? &draft->chain : NULL,
-                                               .has_lost_draft = !has_draft && draft->version > log->tier->version};
+    const struct stele_node_context *node = entry->uploader->shard->node;
+    const struct stele_upload_memory memory = {
+        .has_bucket = node->options.bucket != NULL,
+        .is_overdue = entry->is_catching_up || waited_ms >= log->config->upload_interval_ms ||
+                      (log->is_backed_up && log->tier->end_offset < entry->hurried_offset),
+        .is_broken = entry->is_broken,
+        .is_inherited = is_inherited(node, log->tier),
+        .has_orphan = entry->garbage.orphan_version > log->tier->version,
+        .may_append = draft->owed_pieces == 0,
+        .draft = has_draft ? &draft->chain : NULL,
+        .has_lost_draft = !has_draft && draft->version > log->tier->version,
+        .loss = entry->garbage.has_loss ? &entry->garbage.loss : NULL,
+        .may_record_loss = node->feature_level >= STELE_FEATURE_BACKUP_HISTORY};
     return stele_upload_plan(log, &memory);
 }
 
@@ -274,16 +286,16 @@ static bool end_leadership(struct stele_upload_entry *entry)
     return is_idle;
 }
 
-static void begin_leadership(struct stele_upload_entry *entry, int32_t leader_epoch)
+static void begin_leadership(struct stele_upload_entry *entry, const struct stele_uploaded_log *log)
 {
     STELE_ASSERT(entry->turns[STELE_LANE_CHANGES].task == NULL && entry->turns[STELE_LANE_SWEEPS].task == NULL);
-    entry->leader_epoch = leader_epoch;
+    entry->leader_epoch = log->leader_epoch;
     entry->proposed_version = 0;
     entry->is_catching_up = true;
     entry->mark_ms = 0;
     entry->grace_ms = GRACE_MS_MIN;
-    entry->garbage.audit_ms = entry->garbage.audit_gap_ms = 0;
-    entry->garbage.orphan_version = 0;
+    entry->hurried_offset = 0;
+    stele_upload__begin_garbage(entry, log);
     entry->draft = (struct stele_upload_draft){.version = 0};
 }
 
@@ -302,8 +314,11 @@ static void look(struct stele_upload_entry *entry)
     if (log.leader_epoch != entry->leader_epoch) {
         if (!end_leadership(entry))
             return;
-        begin_leadership(entry, log.leader_epoch);
+        begin_leadership(entry, &log);
     }
+    if (entry->is_hurried)
+        entry->hurried_offset = log.end_offset;
+    entry->is_hurried = false;
     stele_timer_cancel(shard->wheel, &entry->timer);
     int64_t look_ms = stele_upload__look_at_garbage(entry, partition, &log);
     look_ms = stele_min_i64(look_ms, look_at_chain(entry, partition, &log));
@@ -327,7 +342,7 @@ static void partition_changed(struct stele_shard_service *service, const struct 
         if (entry == NULL)
             return;
         *entry = (struct stele_upload_entry){.key = *key, .uploader = uploader, .leader_epoch = -1};
-        entry->serial = (uint32_t)(env->ops->random(env) >> 33); /* a single node keeps its leader epoch at a restart */
+        entry->serial = (uint32_t)(env->ops->random(env) >> 33); /* a copy of this node may reach the same epoch */
         stele_timer_init(&entry->timer, entry_fired);
         for (int lane = 0; lane < STELE_UPLOAD_LANES; lane++)
             stele_list_init(&entry->turns[lane].link);
@@ -388,6 +403,30 @@ enum stele_err stele_uploader_new(struct stele_shard *shard)
     stele_timer_init(&uploader->timer, give_turns);
     stele_shard_add_service(shard, &uploader->service);
     return STELE_OK;
+}
+
+void stele_uploader_signal(struct stele_shard *shard, unsigned signals)
+{
+    struct stele_shard_service *service = stele_shard_service(shard, &stele_upload_service_kind);
+    if (service == NULL || stele_shard_is_stopped(shard))
+        return;
+    struct stele_uploader *uploader = STELE_CONTAINER_OF(service, struct stele_uploader, service);
+    const bool retries = (signals & STELE_SIGNAL_RETRY) != 0 && uploader->queues[STELE_LANE_CHANGES].backoff_ms > 0;
+    if (retries) {
+        uploader->queues[STELE_LANE_CHANGES].open_ms = 0;
+        stele_shard_arm(shard, &uploader->timer, stele_env_mono_ms(shard->env));
+    }
+    for (struct stele_upload_entry *entry = uploader->entries; entry != NULL; entry = entry->hh.next) {
+        struct stele_upload_turn *turn = &entry->turns[STELE_LANE_CHANGES];
+        if ((signals & (STELE_SIGNAL_UPLOAD | STELE_SIGNAL_CHECK)) != 0 || (retries && turn->backoff_ms > 0) ||
+            ((signals & STELE_SIGNAL_SWEEP) != 0 && entry->garbage.is_waiting))
+            stele_upload__wake(entry);
+        entry->is_hurried = entry->is_hurried || (signals & STELE_SIGNAL_UPLOAD) != 0;
+        if ((signals & STELE_SIGNAL_CHECK) != 0)
+            entry->garbage.check_ms = 0;
+        if (retries)
+            turn->retry_ms = 0;
+    }
 }
 
 void stele_uploader_free(struct stele_shard *shard)

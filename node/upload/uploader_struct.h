@@ -45,8 +45,12 @@ struct stele_upload_garbage {
     bool has_order;
     int64_t ordered_ms;
     struct stele_sweep_order order;
-    int64_t lost_end;         /* an audit missed a piece that ends here; 0: none */
-    uint64_t lost_head_nonce; /* of the chain that it audited */
+    bool is_waiting;             /* for a change of the BackupRecord, which allows `order` */
+    bool is_partial;             /* a sweep has spared objects because the bucket was full */
+    int64_t check_ms;            /* when to look for missing pieces; INT64_MAX: not before the next audit */
+    bool runs_order, runs_check; /* what the last task does: either or both */
+    bool has_loss;               /* `loss` is of the present chain */
+    struct stele_chain_loss loss;
 };
 
 /** A new chain that is not committed yet: invariant 4 of upload_plan.h. */
@@ -69,6 +73,8 @@ struct stele_upload_entry {
     int32_t proposed_version; /* 0: none */
     int64_t propose_ms;       /* that version is not proposed again before */
     bool is_catching_up;      /* what the previous leader left is overdue */
+    bool is_hurried;          /* BACKUP_UPLOAD came since the last look */
+    int64_t hurried_offset;   /* the records below it are overdue */
     bool is_broken, prefers_upload;
     int64_t waiting_ms;           /* since when records have waited; 0: none do */
     int64_t mark_offset, mark_ms; /* the records from this offset on came after this time */
@@ -106,8 +112,10 @@ struct stele_upload_entry *stele_upload__next_turn(struct stele_uploader *upload
 
 /* Garbage (upload_garbage.c). */
 
-/** Whether the backup that `tier` names still needs a piece that an audit has missed. */
-bool stele_upload__lacks_piece(const struct stele_upload_entry *entry, const struct stele_tier_record *tier);
+/** At the start of a leadership. */
+void stele_upload__begin_garbage(struct stele_upload_entry *entry, const struct stele_uploaded_log *log);
+/** The chain may be another from now on, so what audits have found no longer counts. */
+void stele_upload__forget_loss(struct stele_upload_entry *entry);
 /** Returns when to look again. */
 int64_t stele_upload__look_at_garbage(struct stele_upload_entry *entry, struct stele_partition *partition,
                                       const struct stele_uploaded_log *log);
