@@ -82,6 +82,8 @@ stele_module(host
         reference.c
         remote/aws_credentials.c
         remote/aws_environment.c
+        remote/aws_profile.c
+        remote/aws_signature.c
         remote/aws_sources.c
         remote/aws_text.c
         remote/bucket.c
@@ -90,7 +92,9 @@ stele_module(host
         remote/directory_backend.c
         remote/http_client.c
         remote/s3_backend.c
+        remote/s3_listing.c
         remote/s3_location.c
+        remote/s3_request.c
         remote/s3_response.c
         remote/transfer.c
         remote/transfer_pool.c
@@ -121,6 +125,7 @@ target_link_libraries(stele_host_test PRIVATE stele_flags PUBLIC stele::host ste
 
 stele_test(test/test_bucket_directory.c DEPS stele_host_test)
 stele_test(test/test_bucket_s3.c DEPS stele_host_test)
+target_link_options(host_bucket_s3 PRIVATE -Wl,--wrap=EVP_md5)
 stele_test(test/test_cache_id.c DEPS stele::host)
 target_link_options(host_cache_id PRIVATE -Wl,--wrap=statx)
 stele_test(test/test_client_thread.c DEPS stele::host ARGS $<TARGET_FILE:steled>)

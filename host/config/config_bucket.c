@@ -10,6 +10,8 @@ struct stele_bucket_options stele_config_bucket_options(const struct stele_setti
         .region = stele_settings_text(settings, "remote.storage.region"),
         .addressing_style = stele_settings_text(settings, "remote.storage.addressing.style"),
         .ca_file = stele_settings_text(settings, "remote.storage.ca.location"),
+        .sse_algorithm = stele_settings_text(settings, "remote.storage.sse.algorithm"),
+        .sse_kms_key_id = stele_settings_text(settings, "remote.storage.sse.kms.key.id"),
         .instance_endpoint = stele_settings_text(settings, "remote.storage.instance.metadata.endpoint")};
 }
 

@@ -17,22 +17,30 @@ const char *stele_aws_variable(const char *name)
     return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
-const char *stele_aws_profile(void)
+/* NULL in the commercial regions and in GovCloud. */
+static const char *own_domain(const char *region)
 {
-    const char *profile = stele_aws_variable("AWS_PROFILE");
-    return profile != NULL ? profile : "default";
+    static const char *const domains[][2] = {{"cn-", "amazonaws.com.cn"},    {"eusc-", "amazonaws.eu"},
+                                             {"us-iso-", "c2s.ic.gov"},      {"us-isob-", "sc2s.sgov.gov"},
+                                             {"us-isof-", "csp.hci.ic.gov"}, {"eu-isoe-", "cloud.adc-e.uk"}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(domains); i++) {
+        if (strncmp(region, domains[i][0], strlen(domains[i][0])) == 0)
+            return domains[i][1];
+    }
+    return NULL;
 }
 
-void stele_aws_config_section(char out_section[STELE_AWS_SECTION_BYTES])
+void stele_aws_host(const char *service, const char *region, struct stele_aws_variant variant, char *out_host,
+                    size_t bytes)
 {
-    const char *profile = stele_aws_profile();
-    (void)snprintf(out_section, STELE_AWS_SECTION_BYTES, "%s%s", strcmp(profile, "default") == 0 ? "" : "profile ",
-                   profile);
-}
-
-const char *stele_aws_domain(const char *region)
-{
-    return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+    const bool is_s3 = strcmp(service, "s3") == 0;
+    const char *domain = own_domain(region);
+    if (domain == NULL)
+        domain = !is_s3 && variant.is_dual_stack ? "api.aws" : "amazonaws.com";
+    /* GovCloud's ordinary host for STS is its FIPS host. */
+    const bool names_fips = variant.is_fips && (is_s3 || variant.is_dual_stack || strncmp(region, "us-gov-", 7) != 0);
+    (void)snprintf(out_host, bytes, "%s%s%s.%s.%s", service, names_fips ? "-fips" : "",
+                   is_s3 && variant.is_dual_stack ? ".dualstack" : "", region, domain);
 }
 
 /* Returns an errno value. */

@@ -4,15 +4,15 @@
 
 #include "base/buf.h"
 
+struct stele_aws_variant {
+    bool is_fips, is_dual_stack;
+};
+
 /** NULL if the variable is unset or empty. */
 const char *stele_aws_variable(const char *name);
-/** AWS_PROFILE, or "default". */
-const char *stele_aws_profile(void);
-enum { STELE_AWS_SECTION_BYTES = 512 };
-/** The section of that profile in the config file. */
-void stele_aws_config_section(char out_section[STELE_AWS_SECTION_BYTES]);
-/** amazonaws.com, or what takes its place in that region. */
-const char *stele_aws_domain(const char *region);
+/** The host name of "s3" or "sts" in a region, which is a word of aws_text.h. */
+void stele_aws_host(const char *service, const char *region, struct stele_aws_variant variant, char *out_host,
+                    size_t bytes);
 
 /** A file of at most 1 MiB, without white space at its end and followed by a NUL. It is wiped when it is freed. NULL,
  * with errno set, if it cannot be read. */

@@ -4,6 +4,7 @@
 #include "base/address.h"
 #include "base/guard.h"
 #include "host/remote/aws_environment.h"
+#include "host/remote/aws_profile.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -19,6 +20,8 @@ struct search {
     struct stele_aws_keys *keys;
     struct stele_error *error;
     struct stele_buf *body; /* of the last response */
+    const char *secret;     /* of the request to STS, whose error messages are shown; otherwise NULL */
+    const char *profile;    /* its name, once the shared files were read */
     bool lacks_named_file;
 };
 
@@ -37,7 +40,6 @@ static enum stele_err request(struct search *search, struct stele_transfer trans
 {
     struct stele_http_response response;
     transfer.request.headers = (const char *const[]){header, NULL};
-    transfer.request.ca_file = search->sources->ca_file;
     transfer.request.timeout_ms = TIMEOUT_MS;
     transfer.request.max_response_bytes = RESPONSE_BYTES_MAX;
     const enum stele_err err = stele_transfer_run(search->session, search->sources->mem, &transfer, &response);
@@ -46,14 +48,25 @@ static enum stele_err request(struct search *search, struct stele_transfer trans
     *search->error = response.error;
     if (err != STELE_OK || response.status == 200)
         return err;
-    const struct stele_aws_error refusal = stele_aws_error_read(response.body->bytes, response.body->count);
-    return stele_error_set(search->error, STELE_INVALID_CONFIG, "the response has status %d%s%s", response.status,
-                           refusal.code[0] != '\0' ? " " : "", refusal.code);
+    struct stele_aws_error refusal = stele_aws_error_read(response.body->bytes, response.body->count);
+    char text[sizeof(refusal)];
+    if (search->secret != NULL)
+        stele_aws_error_hide(&refusal, search->secret);
+    else
+        refusal.message[0] = '\0';
+    stele_aws_error_write(&refusal, response.status, text, sizeof(text));
+    return stele_error_set(search->error, STELE_INVALID_CONFIG, "the response has %s", text);
+}
+
+static struct stele_transfer direct(const struct search *search, const char *method, const char *url)
+{
+    return (struct stele_transfer){.request = {.method = method, .url = url, .ca_file = search->sources->ca_file},
+                                   .is_direct = true};
 }
 
 static enum stele_err request_json_keys(struct search *search, const char *url, const char *header)
 {
-    const enum stele_err err = request(search, (struct stele_transfer){.request.url = url, .is_direct = true}, header);
+    const enum stele_err err = request(search, direct(search, "GET", url), header);
     if (err == STELE_OK && !stele_aws_keys_from_json((const char *)search->body->bytes, search->keys))
         return invalid(search, "the response has no valid credentials");
     return err;
@@ -72,9 +85,7 @@ static enum stele_err from_environment(struct search *search)
 static enum stele_err assume_role(struct search *search, const char *role, const char *token)
 {
     const char *name = stele_aws_variable("AWS_ROLE_SESSION_NAME"), *url = stele_aws_variable("AWS_ENDPOINT_URL_STS");
-    const char *region = search->sources->region;
-    char regional[URL_BYTES];
-    (void)snprintf(regional, sizeof(regional), "https://sts.%s.%s/", region, stele_aws_domain(region));
+    const struct stele_aws_sources *sources = search->sources;
     url = url != NULL ? url : stele_aws_variable("AWS_ENDPOINT_URL");
     name = name != NULL ? name : "stele";
     struct stele_buf *form =
@@ -87,9 +98,14 @@ static enum stele_err assume_role(struct search *search, const char *role, const
     end = stele_aws_encode(name, stpcpy(end, "&RoleSessionName="));
     end = stele_aws_encode(token, stpcpy(end, "&WebIdentityToken="));
     const struct stele_transfer transfer = {
-        .request = {
-            .method = "POST", .url = url != NULL ? url : regional, .body = start, .body_bytes = (size_t)(end - start)}};
+        .request = {.method = "POST",
+                    .url = url != NULL ? url : sources->sts_url,
+                    .ca_file = url != NULL ? sources->ca_file : sources->sts_ca_file,
+                    .body = start,
+                    .body_bytes = (size_t)(end - start)}};
+    search->secret = token;
     const enum stele_err err = request(search, transfer, "Content-Type: application/x-www-form-urlencoded");
+    search->secret = NULL;
     stele_buf_unref(form);
     if (err == STELE_OK && !stele_aws_keys_from_sts((const char *)search->body->bytes, search->keys))
         return invalid(search, "the response of STS has no valid credentials");
@@ -111,12 +127,7 @@ static enum stele_err from_web_identity(struct search *search)
     return err;
 }
 
-/* A profile's part of the credentials file or of the config file. */
-struct profile {
-    const char *text, *section;
-};
-
-static enum stele_err keys_of(struct search *search, struct profile profile)
+static enum stele_err keys_of(struct search *search, struct stele_aws_profile_part profile)
 {
     static const char id[] = "aws_access_key_id", secret[] = "aws_secret_access_key";
     struct stele_aws_keys found = {.id = ""};
@@ -130,7 +141,7 @@ static enum stele_err keys_of(struct search *search, struct profile profile)
         return STELE_NOT_FOUND;
     if (is_valid)
         return STELE_OK;
-    return stele_error_set(search->error, STELE_INVALID_CONFIG, "the profile '%.64s' has %s%s", stele_aws_profile(),
+    return stele_error_set(search->error, STELE_INVALID_CONFIG, "the profile '%.64s' has %s%s", search->profile,
                            has_id && has_secret ? "a key or token that is not ASCII" : "no valid ",
                            !has_id       ? id
                            : !has_secret ? secret
@@ -138,45 +149,49 @@ static enum stele_err keys_of(struct search *search, struct profile profile)
 }
 
 /* To go on would sign with another identity than AWS's tools do. */
-static enum stele_err refuse_if_set(struct search *search, const struct profile parts[2], const char *name)
+static enum stele_err refuse_if_set(struct search *search, const struct stele_aws_profile *profile, const char *name)
 {
-    if (!stele_aws_profile_has(parts[0].text, parts[0].section, name) &&
-        !stele_aws_profile_has(parts[1].text, parts[1].section, name))
+    bool is_set = false;
+    for (int i = 0; i < STELE_AWS_PROFILE_PARTS; i++)
+        is_set = is_set || stele_aws_profile_has(profile->parts[i].text, profile->parts[i].section, name);
+    if (!is_set)
         return STELE_NOT_FOUND;
     return stele_error_set(search->error, STELE_INVALID_CONFIG,
                            "the profile '%.64s' uses %s, which is not supported; name a profile with keys in "
                            "AWS_PROFILE, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
-                           stele_aws_profile(), name);
+                           profile->name, name);
 }
 
-static enum stele_err from_profile(struct search *search, const struct profile parts[2])
+static enum stele_err from_profile(struct search *search, const struct stele_aws_profile *profile)
 {
     static const char *const programs[] = {"credential_process", "sso_session", "sso_start_url"};
-    enum stele_err err = refuse_if_set(search, parts, "role_arn");
-    for (int i = 0; i < 2 && err == STELE_NOT_FOUND; i++)
-        err = keys_of(search, parts[i]);
+    const int failure = profile->credentials_errno;
+    const bool is_named = stele_aws_variable("AWS_SHARED_CREDENTIALS_FILE") != NULL;
+    errno = failure;
+    /* A service may have inherited the HOME of another user. */
+    if (failure != 0 && failure != ENOENT && failure != ENOTDIR && (failure != EACCES || is_named))
+        return unreadable(search, "the file");
+    search->lacks_named_file = failure != 0 && is_named;
+    if (strcmp(profile->name, "default") != 0 && !stele_aws_profile_exists(profile) && STELE_GUARD(1704))
+        return stele_error_set(search->error, STELE_INVALID_CONFIG,
+                               "the profile '%.64s' is in neither the credentials file nor the config file; add it, or "
+                               "correct or unset AWS_PROFILE and AWS_DEFAULT_PROFILE",
+                               profile->name);
+    enum stele_err err = refuse_if_set(search, profile, "role_arn");
+    for (int i = 0; i < STELE_AWS_PROFILE_PARTS && err == STELE_NOT_FOUND; i++)
+        err = keys_of(search, profile->parts[i]);
     for (size_t i = 0; i < STELE_ARRAY_LEN(programs) && err == STELE_NOT_FOUND; i++)
-        err = refuse_if_set(search, parts, programs[i]);
+        err = refuse_if_set(search, profile, programs[i]);
     return err;
 }
 
 static enum stele_err from_shared_file(struct search *search)
 {
-    struct stele_mem *mem = search->sources->mem;
-    struct stele_buf *file = stele_aws_shared_file_read(mem, "AWS_SHARED_CREDENTIALS_FILE", "credentials");
-    const bool is_named = stele_aws_variable("AWS_SHARED_CREDENTIALS_FILE") != NULL;
-    /* A service may have inherited the HOME of another user. */
-    if (file == NULL && errno != ENOENT && errno != ENOTDIR && (errno != EACCES || is_named))
-        return unreadable(search, "the file");
-    search->lacks_named_file = file == NULL && is_named;
-    struct stele_buf *config = stele_aws_shared_file_read(mem, "AWS_CONFIG_FILE", "config");
-    char section[STELE_AWS_SECTION_BYTES];
-    stele_aws_config_section(section);
-    const struct profile parts[2] = {{file != NULL ? (const char *)file->bytes : "", stele_aws_profile()},
-                                     {config != NULL ? (const char *)config->bytes : "", section}};
-    const enum stele_err err = from_profile(search, parts);
-    stele_buf_unref(file);
-    stele_buf_unref(config);
+    struct stele_aws_profile profile;
+    stele_aws_profile_open(&profile, search->sources->mem);
+    search->profile = profile.name;
+    const enum stele_err err = from_profile(search, &profile);
+    stele_aws_profile_close(&profile);
     return err;
 }
 
@@ -225,14 +240,12 @@ static enum stele_err from_instance(struct search *search)
         return STELE_NOT_FOUND;
     const int base = (int)stele_min_size(strlen(endpoint) - (strchr(endpoint, '\0')[-1] == '/'), URL_BYTES / 2);
     (void)snprintf(url, sizeof(url), "%.*s/latest/api/token", base, endpoint);
-    enum stele_err err =
-        request(search, (struct stele_transfer){.request = {.method = "PUT", .url = url}, .is_direct = true},
-                "X-aws-ec2-metadata-token-ttl-seconds: 60");
+    enum stele_err err = request(search, direct(search, "PUT", url), "X-aws-ec2-metadata-token-ttl-seconds: 60");
     if (err != STELE_OK)
         return err;
     (void)snprintf(header, sizeof(header), "X-aws-ec2-metadata-token: %s", (const char *)search->body->bytes);
     const int used = snprintf(url, sizeof(url), "%.*s/latest/meta-data/iam/security-credentials/", base, endpoint);
-    err = request(search, (struct stele_transfer){.request.url = url, .is_direct = true}, header);
+    err = request(search, direct(search, "GET", url), header);
     if (err != STELE_OK)
         return err;
     const char *role = (const char *)search->body->bytes;
@@ -253,7 +266,7 @@ enum stele_err stele_aws_sources_fetch(const struct stele_aws_sources *sources, 
                  {"the container's endpoint", from_container},
                  {"the instance's endpoint", from_instance}};
     struct stele_error why = {.text = ""};
-    struct search search = {.sources = sources, .session = session, .keys = out_keys, .error = &why};
+    struct search search = {.sources = sources, .session = session, .keys = out_keys, .error = &why, .profile = ""};
     enum stele_err err = STELE_NOT_FOUND;
     out_keys->expiry_ms = 0;
     for (size_t i = 0; i < STELE_ARRAY_LEN(order) && err == STELE_NOT_FOUND; i++) {
@@ -270,7 +283,7 @@ enum stele_err stele_aws_sources_fetch(const struct stele_aws_sources *sources, 
                                "no credentials were found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add the "
                                "profile '%.64s' to the shared credentials file. For an EC2 instance's role, set "
                                "AWS_EC2_METADATA_SERVICE_ENDPOINT",
-                               stele_aws_profile());
+                               search.profile);
     return err == STELE_OK
                ? err
                : stele_error_set(error, err, "cannot get credentials from %s: %.400s", *out_source, why.text);

@@ -9,9 +9,9 @@
 
 struct stele_aws_sources {
     struct stele_mem *mem;
-    const char *region;
-    const char *ca_file;           /* may be NULL */
-    const char *instance_endpoint; /* NULL: AWS_EC2_METADATA_SERVICE_ENDPOINT, or none */
+    const char *ca_file;               /* for the endpoints that variables name; may be NULL */
+    const char *sts_url, *sts_ca_file; /* AWS's own STS; the second may be NULL */
+    const char *instance_endpoint;     /* NULL: AWS_EC2_METADATA_SERVICE_ENDPOINT, or none */
 };
 
 /** Blocks on files and requests. `*out_source` is a static text for messages. Errors: INVALID_CONFIG, CANCELLED, and

@@ -1,6 +1,7 @@
 #include "host/remote/aws_text.h"
 
 #include "base/crypto.h"
+#include "base/guard.h"
 
 #include <cjson/cJSON.h>
 #include <stddef.h>
@@ -149,28 +150,48 @@ static struct span value_of(const char *at, const char *end)
     return quote != NULL && quote + 1 == value.end ? (struct span){value.at + 1, quote} : value;
 }
 
-/* Empty if it is missing. With `parent`, the name must be indented below that one. */
+static bool is_heading_of(struct span line, const char *section)
+{
+    const char *close = memchr(line.at, ']', (size_t)(line.end - line.at));
+    if (close == NULL)
+        return false;
+    const struct span heading = trimmed(line.at + 1, close);
+    const ptrdiff_t kind_bytes = (ptrdiff_t)strcspn(section, " ");
+    if (spells(heading, section, strncmp))
+        return true;
+    return section[kind_bytes] == ' ' && heading.end - heading.at > kind_bytes &&
+           strncmp(heading.at, section, (size_t)kind_bytes) == 0 && strchr(" \t", heading.at[kind_bytes]) != NULL &&
+           spells(value_of(heading.at + kind_bytes, heading.end), section + kind_bytes + 1, strncmp);
+}
+
+/* Empty if it is missing. A name without a value opens a block of the lines that are indented below it. `name` must be
+ * in the block of `parent`, or in none if that is NULL. Without a `name`, the result is the section's heading. */
 static struct span find_value(const char *text, const char *section, const char *parent, const char *name)
 {
-    bool is_in_section = false;
-    ptrdiff_t parent_indent = PTRDIFF_MAX;
+    bool is_in_section = false, is_parent = false;
+    ptrdiff_t block_indent = PTRDIFF_MAX;
     text += strncmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
     for (const char *end = text; *text != '\0'; text = end + (*end != '\0')) {
         end = text + strcspn(text, "\r\n");
         const struct span line = trimmed(text, end);
-        const bool is_heading = line.at < line.end && *line.at == '[';
-        const char *mark = memchr(line.at, is_heading ? ']' : '=', (size_t)(line.end - line.at));
-        if (is_heading) {
-            is_in_section = mark != NULL && spells(trimmed(line.at + 1, mark), section, strncmp);
-            parent_indent = PTRDIFF_MAX;
-        }
-        if (is_heading || !is_in_section || mark == NULL || strchr("#;", *line.at) != NULL)
+        if (line.at < line.end && *line.at == '[') {
+            is_in_section = is_heading_of(line, section);
+            block_indent = PTRDIFF_MAX;
+            if (is_in_section && name == NULL)
+                return line;
             continue;
-        const struct span key = trimmed(line.at, mark);
-        if (parent != NULL && line.at - text <= parent_indent)
-            parent_indent = spells(key, parent, strncasecmp) ? line.at - text : PTRDIFF_MAX;
-        else if (spells(key, name, strncasecmp))
-            return value_of(mark + 1, line.end);
+        }
+        const char *mark = memchr(line.at, '=', (size_t)(line.end - line.at));
+        if (!is_in_section || mark == NULL || strchr("#;", *line.at) != NULL)
+            continue;
+        const struct span key = trimmed(line.at, mark), value = value_of(mark + 1, line.end);
+        const bool is_nested = line.at - text > block_indent;
+        if (!is_nested) {
+            is_parent = parent != NULL && spells(key, parent, strncasecmp);
+            block_indent = is_parent || mark + 1 == line.end ? line.at - text : PTRDIFF_MAX;
+        }
+        if ((is_nested ? is_parent : parent == NULL) && name != NULL && spells(key, name, strncasecmp))
+            return value;
     }
     return (struct span){text, text};
 }
@@ -196,20 +217,34 @@ bool stele_aws_profile_has(const char *text, const char *section, const char *na
     return value.at < value.end;
 }
 
-bool stele_aws_s3_endpoint(const char *text, const char *section, char *out_value, size_t bytes)
+bool stele_aws_has_section(const char *text, const char *section)
 {
-    char services[STELE_AWS_KEY_BYTES] = "services ";
-    const size_t used = strlen(services);
-    return (stele_aws_profile_value(text, section, "services", services + used, sizeof(services) - used) &&
-            copy_span(find_value(text, services, "s3", "endpoint_url"), out_value, bytes)) ||
-           stele_aws_profile_value(text, section, "endpoint_url", out_value, bytes);
+    return stele_aws_profile_has(text, section, NULL);
+}
+
+bool stele_aws_s3_endpoint(const char *text, const char *services, char *out_value, size_t bytes)
+{
+    char section[STELE_AWS_KEY_BYTES + 16];
+    (void)snprintf(section, sizeof(section), "services %s", services);
+    return copy_span(find_value(text, section, "s3", "endpoint_url"), out_value, bytes);
 }
 
 /* Errors. */
 
+static void copy_message(const char *text, struct stele_aws_error *error)
+{
+    (void)snprintf(error->message, sizeof(error->message), "%s", text + strspn(text, " \t\r\n"));
+    for (char *at = error->message; *at != '\0'; at++) {
+        if ((uint8_t)*at < ' ' || (uint8_t)*at > '~')
+            *at = (uint8_t)*at < ' ' ? ' ' : '?';
+    }
+}
+
 static void on_error_element(void *arg, const char *path, const char *text)
 {
     struct stele_aws_error *error = arg;
+    if (strcmp(path, "/Error/Message") == 0 || strcmp(path, "/ErrorResponse/Error/Message") == 0)
+        copy_message(text, error);
     if (!stele_aws_is_word(text))
         return;
     if (strcmp(path, "/Error/Code") == 0 || strcmp(path, "/ErrorResponse/Error/Code") == 0)
@@ -222,4 +257,21 @@ struct stele_aws_error stele_aws_error_read(const void *bytes, size_t count)
 {
     struct stele_aws_error error = {.code = ""};
     return stele_xml_read(bytes, count, on_error_element, &error) ? error : (struct stele_aws_error){.code = ""};
+}
+
+void stele_aws_error_hide(struct stele_aws_error *error, const char *secret)
+{
+    const struct stele_aws_error seen = *error;
+    const size_t secret_bytes = strlen(secret), window = stele_min_size(secret_bytes, 8);
+    const size_t message_bytes = strlen(seen.message);
+    for (size_t at = 0; window > 0 && at + window <= message_bytes; at++) {
+        if (memmem(secret, secret_bytes, seen.message + at, window) != NULL && STELE_GUARD(1703))
+            memset(error->message + at, '*', window);
+    }
+}
+
+void stele_aws_error_write(const struct stele_aws_error *error, int status, char *out_text, size_t bytes)
+{
+    (void)snprintf(out_text, bytes, "status %d%s%s%s%s", status, error->code[0] != '\0' ? " " : "", error->code,
+                   error->message[0] != '\0' ? ": " : "", error->message);
 }

@@ -22,18 +22,26 @@ STELE_MUST_CHECK bool stele_aws_keys_from_json(const char *text, struct stele_aw
 STELE_MUST_CHECK bool stele_aws_keys_from_sts(const char *text, struct stele_aws_keys *out_keys);
 
 /** Finds `name` in `[section]` of a credentials or config file, and drops the quotes around its value and a comment
- * behind it. False if it is missing, empty or too long. */
+ * behind it. The heading may quote its last word. A name that is nested below another does not count. False if it is
+ * missing, empty or too long. */
 bool stele_aws_profile_value(const char *text, const char *section, const char *name, char *out_value, size_t bytes);
 bool stele_aws_profile_has(const char *text, const char *section, const char *name);
-/** The same for the endpoint of S3 in a config file: that of the profile's `services` section, or else its own. */
-bool stele_aws_s3_endpoint(const char *text, const char *section, char *out_value, size_t bytes);
+bool stele_aws_has_section(const char *text, const char *section);
+/** The same for the endpoint of S3 in the section `[services NAME]` of a config file. */
+bool stele_aws_s3_endpoint(const char *text, const char *services, char *out_value, size_t bytes);
 
-/** What an error response of S3 or STS says. Its message is left out, because it may quote the request. */
+/** What an error response of S3 or STS says. */
 struct stele_aws_error {
     char code[STELE_AWS_WORD_BYTES], region[STELE_AWS_WORD_BYTES]; /* empty unless they are words */
+    char message[320];                                             /* its start, in printable ASCII */
 };
 
 struct stele_aws_error stele_aws_error_read(const void *bytes, size_t count);
+/** A message may quote the request, so call this for each of its secrets. It overwrites `secret`, and any 8 bytes in a
+ * row of it, with asterisks. */
+void stele_aws_error_hide(struct stele_aws_error *error, const char *secret);
+/** Writes "status 403 CODE: MESSAGE", without the parts that are empty. */
+void stele_aws_error_write(const struct stele_aws_error *error, int status, char *out_text, size_t bytes);
 
 /** Whether `text` fits STELE_AWS_WORD_BYTES, is not empty, and has only ASCII letters, digits and `-_.`. */
 bool stele_aws_is_word(const char *text);

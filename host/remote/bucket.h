@@ -14,6 +14,8 @@ struct stele_bucket_options {
     const char *addressing_style; /* auto, path or virtual */
     const char *ca_file;
     const char *instance_endpoint;
+    const char *sse_algorithm; /* none, AES256 or aws:kms */
+    const char *sse_kms_key_id;
     void (*log)(void *arg, const char *text); /* on any thread */
     void *log_arg;
 };

@@ -2,6 +2,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
+#include "base/guard.h"
 #include "host/remote/curl_library.h"
 
 #include <stdio.h>
@@ -183,8 +184,6 @@ static bool set_security(struct exchange *exchange)
 #endif
     if (request->user != NULL)
         is_ok = is_ok && SET(USERNAME, request->user) && SET(PASSWORD, request->password);
-    if (transfer->signature != NULL)
-        is_ok = is_ok && SET(AWS_SIGV4, transfer->signature);
     if (transfer->is_direct || stele_host_is_loopback(exchange->server.host))
         is_ok = is_ok && SET(NOPROXY, "*");
     return is_ok;
@@ -251,6 +250,14 @@ static CURLcode perform(struct stele_transfer_session *session, struct exchange 
     return code;
 }
 
+/* libcurl has one code for a handshake that the server refused and for a connection that was lost during it. Only the
+ * text tells them apart. These are the words of OpenSSL and GnuTLS. */
+static bool is_tls_refusal(const char *reason)
+{
+    return (strstr(reason, "SSL routines") != NULL && strstr(reason, "unexpected eof") == NULL) ||
+           strstr(reason, "TLS packet") != NULL || strstr(reason, "alert") != NULL;
+}
+
 static enum stele_err explain(const struct exchange *exchange, CURLcode code, struct stele_error *error)
 {
     const char *server = exchange->server.address;
@@ -262,6 +269,12 @@ static enum stele_err explain(const struct exchange *exchange, CURLcode code, st
         return stele_error_set(error, STELE_IO, "cannot read the data to send to %s", server);
     if (exchange->callback_err == STELE_NO_MEMORY || code == CURLE_OUT_OF_MEMORY)
         return stele_error_set(error, STELE_NO_MEMORY, "no memory is left for a request to %s", server);
+    /* libcurl quotes the whole URL of a proxy that it cannot use, with its password. */
+    if (strncmp(reason, "Unsupported proxy", strlen("Unsupported proxy")) == 0 && STELE_GUARD(1705))
+        return stele_error_set(error, STELE_INVALID_CONFIG,
+                               "invalid proxy for %s: write http://[USER:PASSWORD@]HOST:PORT in https_proxy, "
+                               "http_proxy or all_proxy, and percent-encode the password",
+                               server);
     if (code == CURLE_OPERATION_TIMEDOUT)
         return stele_error_set(error, STELE_REQUEST_TIMED_OUT, "the request to %s timed out: %s", server, reason);
     if (code == CURLE_URL_MALFORMAT)
@@ -273,6 +286,9 @@ static enum stele_err explain(const struct exchange *exchange, CURLcode code, st
         return stele_error_set(error, STELE_TLS_FAILED,
                                "the certificate of %s is not trusted (%s); check the host name and the CA file", server,
                                reason);
+    if (code == CURLE_SSL_CONNECT_ERROR && !is_tls_refusal(reason))
+        return stele_error_set(error, STELE_UNREACHABLE, "the connection to %s was lost during the TLS handshake: %s",
+                               server, reason);
     if (code == CURLE_SSL_CONNECT_ERROR)
         return stele_error_set(
             error, STELE_TLS_FAILED,

@@ -20,9 +20,8 @@ void stele_transfer_session_close(struct stele_transfer_session *session);
 
 struct stele_transfer {
     struct stele_http_request request;
-    bool is_direct;        /* no proxy is used */
-    const char *signature; /* as CURLOPT_AWS_SIGV4; the request's user and password are the keys. NULL: none */
-    int stall_seconds;     /* it times out when less than 1 KiB/s has moved for so long; 0: never */
+    bool is_direct;    /* no proxy is used */
+    int stall_seconds; /* it times out when less than 1 KiB/s has moved for so long; 0: never */
     /* Supplies the request's `body_bytes` instead of its `body`. False fails the transfer with IO. May be NULL. */
     bool (*read)(struct stele_transfer *transfer, int64_t pos, void *out, size_t count);
     /* Takes the body of a 2xx response, which then counts against no limit and leaves the response's `body` empty.

@@ -25,8 +25,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
         check_keys(&keys);
     if (stele_aws_profile_value(text, "default", "region", value, sizeof(value)))
         STELE_ASSERT(value[0] != '\0' && strchr(value, '\n') == NULL && strstr(text, value) != NULL);
-    if (stele_aws_s3_endpoint(text, "default", value, sizeof(value)))
+    if (stele_aws_s3_endpoint(text, "local", value, sizeof(value)))
         STELE_ASSERT(value[0] != '\0' && strpbrk(value, "\r\n") == NULL && strstr(text, value) != NULL);
+    if (stele_aws_profile_has(text, "profile p", "region"))
+        STELE_ASSERT(stele_aws_has_section(text, "profile p"));
     if (stele_url_server(text, &server))
         STELE_ASSERT(strstr(server.address, server.host) != NULL && strpbrk(server.address, "@/?# ") == NULL);
     (void)stele_aws_encode(text, encoded);

@@ -27,6 +27,7 @@ struct stele_mock_server {
     pthread_t thread;
     struct connection connections[CONNECTIONS_MAX];
     int connection_count;
+    _Atomic bool drops_connections;
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t arrived;
     struct stele_mock_request requests[REQUESTS_MAX];
@@ -90,8 +91,8 @@ static bool serve_request(const struct connection *connection)
 static void *serve(void *arg)
 {
     struct connection *connection = arg;
-    bool is_open = true;
-    if (connection->server->tls != NULL) {
+    bool is_open = !connection->server->drops_connections;
+    if (is_open && connection->server->tls != NULL) {
         connection->tls = SSL_new(connection->server->tls);
         is_open = SSL_set_fd(connection->tls, connection->fd) == 1 && SSL_accept(connection->tls) == 1;
     }
@@ -173,6 +174,11 @@ void stele_mock_server_respond(struct stele_mock_server *server, int status, con
     STELE_ASSERT(server->response_count < REQUESTS_MAX);
     server->responses[server->response_count++] = response;
     pthread_mutex_unlock(&server->lock);
+}
+
+void stele_mock_server_drop_connections(struct stele_mock_server *server)
+{
+    server->drops_connections = true;
 }
 
 const struct stele_mock_request *stele_mock_server_request(struct stele_mock_server *server, int number)

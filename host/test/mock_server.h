@@ -21,6 +21,8 @@ const char *stele_mock_server_url(const struct stele_mock_server *server);
 /** Queues the response to a later request. `headers` has lines that end in \r\n. A status of 0 closes the connection
  * instead. A request for which none is queued never gets a response. */
 void stele_mock_server_respond(struct stele_mock_server *server, int status, const char *headers, const char *body);
+/** From now on it closes each new connection at once, as a proxy does whose server is down. */
+void stele_mock_server_drop_connections(struct stele_mock_server *server);
 /** Waits for the request with that number, from 0. Valid until the server is freed. */
 const struct stele_mock_request *stele_mock_server_request(struct stele_mock_server *server, int number);
 int stele_mock_server_request_count(struct stele_mock_server *server);

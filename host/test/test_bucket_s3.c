@@ -1,11 +1,13 @@
 /* The S3 bucket and its credentials against one server of the test's own, on loopback. It stands for the store, for
  * STS, and for the endpoints of a container and an instance. */
 #include "host/remote/aws_credentials.h"
+#include "host/remote/aws_signature.h"
 #include "host/remote/s3_location.h"
 #include "host/system/clock.h"
 #include "host/test/bucket_calls.h"
 #include "host/test/mock_server.h"
 
+#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -15,6 +17,8 @@
 #define PAGE(more, objects)                                                                                            \
     "<ListBucketResult xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><IsTruncated>" more "</IsTruncated>" objects  \
     "</ListBucketResult>"
+#define TOKEN(token) "<NextContinuationToken>" token "</NextContinuationToken>"
+#define SAYS(code, message) "<Error><Code>" code "</Code><Message>" message "</Message></Error>"
 #define OBJECT(key)                                                                                                    \
     "<Contents><Key>" key "</Key><LastModified>2024-05-01T12:00:00.000Z</LastModified><Size>7</Size></Contents>"
 #define JSON_KEYS                                                                                                      \
@@ -24,6 +28,22 @@
 static struct stele_test_bucket test;
 static struct stele_mock_server *server;
 static struct stele_bucket_options options;
+
+static bool lacks_md5;
+static char logged[1024];
+
+const EVP_MD *real_md5(void) __asm__("__real_EVP_md5");
+const EVP_MD *wrapped_md5(void) __asm__("__wrap_EVP_md5");
+const EVP_MD *wrapped_md5(void)
+{
+    return lacks_md5 ? NULL : real_md5();
+}
+
+static void keep_log(void *arg, const char *text)
+{
+    (void)arg;
+    (void)snprintf(logged + strlen(logged), sizeof(logged) - strlen(logged), "%s\n", text);
+}
 
 static void set(const char *name, const char *value)
 {
@@ -36,7 +56,9 @@ static int setup_without_keys(void **state)
     stele_test_bucket_init(&test);
     server = stele_mock_server_new(NULL);
     set("AWS_ENDPOINT_URL", stele_mock_server_url(server));
-    options = (struct stele_bucket_options){.url = "s3://logs/prod/", .region = "eu-west-1"};
+    options = (struct stele_bucket_options){.url = "s3://logs/prod/", .region = "eu-west-1", .log = keep_log};
+    logged[0] = '\0';
+    lacks_md5 = false;
     stele_test_bucket_open(&test, &options);
     return 0;
 }
@@ -96,6 +118,70 @@ static void test_put(void **state)
     assert_int_equal(stele_test_bucket_put(&test, "c/a.log", "hello", false), STELE_BUCKET_OTHER);
 }
 
+/* The example "GET Object" of AWS's documentation of Signature Version 4. */
+static void test_signature(void **state)
+{
+    static const char *const headers[] = {
+        "Range:  bytes=0-9 ", "x-amz-date: 20130524T000000Z", "Host: examplebucket.s3.amazonaws.com",
+        "x-amz-content-sha256: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855", NULL};
+    static const struct stele_aws_keys keys = {.id = "ID", .secret = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"};
+    char time[STELE_AWS_TIME_BYTES], header[STELE_AWS_AUTHORIZATION_BYTES];
+    (void)state;
+    stele_aws_time_write(1369353600000, time);
+    assert_true(stele_aws_sign(&(struct stele_aws_request){.method = "GET",
+                                                           .target = "/test.txt",
+                                                           .headers = headers,
+                                                           .time = time,
+                                                           .payload_hash = strchr(headers[3], ' ') + 1,
+                                                           .region = "us-east-1"},
+                               &keys, header));
+    assert_string_equal(header, "Authorization: AWS4-HMAC-SHA256 Credential=ID/20130524/us-east-1/s3/aws4_request, "
+                                "SignedHeaders=host;range;x-amz-content-sha256;x-amz-date, "
+                                "Signature=f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41");
+}
+
+static void test_put_without_md5(void **state)
+{
+    (void)state;
+    lacks_md5 = true;
+    respond(200, ETAG, "");
+    assert_ok(stele_test_bucket_put(&test, "c/a", "hello", false));
+    assert_has(head(0), "x-amz-checksum-sha256: LPJNul+wow4m6DsqxbninhsWHlwfp0JecwQzYpOLmCQ=\r\n");
+    assert_has(head(0), "x-amz-content-sha256: 2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824\r\n");
+}
+
+static void test_encryption(void **state)
+{
+    struct stele_bucket *refused = NULL;
+    (void)state;
+    respond(403, "", ERROR("AccessDenied"));
+    assert_int_equal(stele_test_bucket_put(&test, "c/a", "a", false), STELE_BUCKET_DENIED);
+    assert_has(test.call.text, "remote.storage.sse.algorithm");
+    assert_null(strstr(head(0), "encryption"));
+    options.sse_algorithm = "AES256";
+    stele_test_bucket_open(&test, &options);
+    respond(200, ETAG "x-amz-server-side-encryption: AES256\r\n", "");
+    assert_ok(stele_test_bucket_put(&test, "c/a", "a", false));
+    assert_has(head(1), "x-amz-server-side-encryption: AES256\r\n");
+    assert_null(strstr(logged, "unencrypted"));
+
+    options.sse_kms_key_id = "alias/logs";
+    assert_int_equal(stele_bucket_new(&test.mem.mem, &options, &refused, NULL), STELE_INVALID_CONFIG);
+    options.sse_algorithm = "aws:kms";
+    stele_test_bucket_open(&test, &options);
+    respond(200, ETAG, "");
+    assert_ok(stele_test_bucket_put(&test, "c/a", "a", false));
+    assert_has(head(2), "x-amz-server-side-encryption: aws:kms\r\n");
+    assert_has(head(2), "x-amz-server-side-encryption-aws-kms-key-id: alias/logs\r\n");
+    assert_has(head(2), ";x-amz-server-side-encryption;x-amz-server-side-encryption-aws-kms-key-id,");
+    assert_has(logged, "unencrypted");
+    respond(200, "", "a");
+    assert_ok(stele_test_bucket_get(&test, "c/a", 0, 1));
+    assert_null(strstr(head(3), "encryption"));
+    options.sse_kms_key_id = "a\r\nb: c";
+    assert_int_equal(stele_bucket_new(&test.mem.mem, &options, &refused, NULL), STELE_INVALID_CONFIG);
+}
+
 static void test_large_put(void **state)
 {
     enum { BYTES = 3 << 20 };
@@ -145,19 +231,98 @@ static void test_get(void **state)
     assert_int_equal(test.got[3], 0);
 }
 
+static void assert_lists(const char *after, int capacity, const char *entries, bool has_more)
+{
+    assert_ok(stele_test_bucket_list(&test, "c/", after, capacity));
+    assert_string_equal(test.got, entries);
+    assert_int_equal(test.call.list.has_more, has_more);
+}
+
+/* The store shows that it lists by key. Three requests. */
+static void trust_the_store(void)
+{
+    respond(200, "", PAGE("true", TOKEN("t") OBJECT("prod/c/0") OBJECT("prod/c/1")));
+    respond(200, "", PAGE("true", TOKEN("u") OBJECT("prod/c/2")));
+    respond(200, "", PAGE("false", OBJECT("prod/c/6")));
+    assert_lists("c/5", 2, "c/6:7 ", false);
+    assert_has(head(0), "GET /logs?list-type=2&max-keys=1000&prefix=prod%2Fc%2F HTTP");
+    assert_has(head(1), "GET /logs?list-type=2&max-keys=1&prefix=prod%2Fc%2F&start-after=prod%2Fc%2F1%21 ");
+    assert_has(head(2), "GET /logs?list-type=2&max-keys=1000&prefix=prod%2Fc%2F&start-after=prod%2Fc%2F5 ");
+}
+
+/* This store gives no tokens. */
 static void test_list(void **state)
 {
     (void)state;
+    trust_the_store();
     respond(200, "", PAGE("true", OBJECT("prod/c/a b&amp;c") OBJECT("prod/c/d/")));
     respond(200, "", PAGE("true", OBJECT("prod/c/d/1") OBJECT("prod/c/d/2")));
-    assert_ok(stele_test_bucket_list(&test, "c/", "c/0", 2));
-    assert_has(head(0), "GET /logs?list-type=2&max-keys=2&prefix=prod%2Fc%2F&start-after=prod%2Fc%2F0 ");
-    assert_has(head(1), "&start-after=prod%2Fc%2Fd%2F ");
-    assert_string_equal(test.got, "c/d/1:7 c/d/2:7 ");
-    assert_true(test.call.list.has_more);
+    assert_lists("c/0", 2, "c/d/1:7 c/d/2:7 ", true);
+    assert_has(head(3), "&start-after=prod%2Fc%2F0 ");
+    assert_has(head(4), "&start-after=prod%2Fc%2Fd%2F ");
     respond(200, "", PAGE("false", ""));
     assert_ok(stele_test_bucket_list(&test, "", "", 2));
     assert_false(test.call.list.has_more);
+}
+
+static void test_empty_pages_are_followed(void **state)
+{
+    (void)state;
+    respond(200, "", PAGE("true", TOKEN("1/+=")));
+    respond(200, "", PAGE("true", TOKEN("2") OBJECT("prod/c/a")));
+    respond(200, "", PAGE("true", TOKEN("the probe's")));
+    respond(200, "", PAGE("true", TOKEN("3")));
+    respond(200, "", PAGE("false", OBJECT("prod/c/b")));
+    assert_lists("", 2, "c/a:7 c/b:7 ", false);
+    assert_has(head(1), "GET /logs?continuation-token=1%2F%2B%3D&list-type=2&max-keys=1000&prefix=prod%2Fc%2F HTTP");
+    assert_has(head(3), "?continuation-token=2&");
+}
+
+static void test_unsorted_pages_are_read_to_the_end(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        respond(200, "", PAGE("true", TOKEN("t") OBJECT("prod/c/d") OBJECT("prod/c/b") OBJECT("prod/c/c")));
+        respond(200, "", PAGE("false", OBJECT("prod/c/d") OBJECT("prod/c/a")));
+    }
+    assert_lists("", 2, "c/a:7 c/b:7 ", true);
+    assert_lists("c/b", 2, "c/c:7 c/d:7 ", false);
+    assert_null(strstr(head(4), "start-after"));
+    assert_has(logged, "whole prefix");
+}
+
+/* As rclone's, it lists by time, and starts at the front unless start-after is a key that it has. */
+static void test_a_sorted_page_proves_no_order(void **state)
+{
+    (void)state;
+    respond(200, "", PAGE("true", TOKEN("t") OBJECT("prod/c/b") OBJECT("prod/c/c")));
+    respond(200, "", PAGE("true", TOKEN("u") OBJECT("prod/c/b")));
+    respond(200, "", PAGE("false", OBJECT("prod/c/a")));
+    respond(200, "", PAGE("false", OBJECT("prod/c/b") OBJECT("prod/c/c") OBJECT("prod/c/a")));
+    assert_lists("", 1, "c/a:7 ", true);
+    assert_has(head(2), "?continuation-token=t&");
+}
+
+/* The keys a and c have the same time, and change places between the first two requests. */
+static void test_a_key_that_shifts_is_not_missed(void **state)
+{
+    (void)state;
+    respond(200, "", PAGE("true", TOKEN("c") OBJECT("prod/c/d") OBJECT("prod/c/c")));
+    respond(200, "", PAGE("false", OBJECT("prod/c/b")));
+    respond(200, "", PAGE("true", TOKEN("d") OBJECT("prod/c/d")));
+    respond(200, "", PAGE("false", OBJECT("prod/c/a") OBJECT("prod/c/c") OBJECT("prod/c/b")));
+    assert_lists("", 4, "c/a:7 c/b:7 c/c:7 c/d:7 ", false);
+    assert_has(head(2), "GET /logs?list-type=2&max-keys=500&prefix=prod%2Fc%2F HTTP");
+}
+
+static void test_a_key_out_of_order_ends_the_trust(void **state)
+{
+    (void)state;
+    trust_the_store();
+    respond(200, "", PAGE("false", OBJECT("prod/c/d") OBJECT("prod/c/c")));
+    respond(200, "", PAGE("false", OBJECT("prod/c/b") OBJECT("prod/c/a") OBJECT("prod/c/d") OBJECT("prod/c/c")));
+    assert_lists("c/a", 3, "c/b:7 c/c:7 c/d:7 ", false);
+    assert_null(strstr(head(4), "start-after"));
 }
 
 static void test_bad_listings(void **state)
@@ -165,9 +330,7 @@ static void test_bad_listings(void **state)
     static const char *const pages[] = {
         PAGE("false", OBJECT("prod/other/a")),
         PAGE("false", OBJECT("test/c/a")),
-        PAGE("false", OBJECT("prod/c/b") OBJECT("prod/c/a")),
-        PAGE("false", OBJECT("prod/c/0")),
-        PAGE("false", OBJECT("prod/c/a") OBJECT("prod/c/b") OBJECT("prod/c/c")),
+        PAGE("true", OBJECT("prod/c/b") OBJECT("prod/c/a")),
         PAGE("false", "<Contents><Key>prod/c/a</Key></Contents>"),
         PAGE("true", ""),
         "<!DOCTYPE a [<!ENTITY b \"c\">]>" PAGE("false", ""),
@@ -180,6 +343,10 @@ static void test_bad_listings(void **state)
         respond(200, "", pages[i]);
         assert_int_equal(stele_test_bucket_list(&test, "c/", "c/0", 2), STELE_BUCKET_OTHER);
     }
+    respond(200, "", PAGE("true", TOKEN("same")));
+    respond(200, "", PAGE("true", TOKEN("same")));
+    assert_int_equal(stele_test_bucket_list(&test, "c/", "", 2), STELE_BUCKET_OTHER);
+    assert_has(test.call.text, "no new continuation token");
 }
 
 static void test_causes(void **state)
@@ -204,7 +371,17 @@ static void test_causes(void **state)
         {404, STELE_BUCKET_OTHER, "", "Not Found", "check the endpoint"},
         {503, STELE_BUCKET_BUSY, "", ERROR("SlowDown"), "overloaded"},
         {507, STELE_BUCKET_FULL, "", "", "full"},
-        {400, STELE_BUCKET_OTHER, "", ERROR("hush&#10;\xc3\xbc"), "(status 400)"},
+        {400, STELE_BUCKET_OTHER, "", ERROR("hush&#10;\xc3\xbc"), "(status 400: ****)"},
+        {403, STELE_BUCKET_CREDENTIALS, "", SAYS("AccessDenied", "Forbidden: Invalid signature"), "replace"},
+        {400, STELE_BUCKET_BUSY, "", ERROR("ThrottlingException"), "overloaded"},
+        {429, STELE_BUCKET_BUSY, "", SAYS("Busy", "Request quota exceeded"), "overloaded"},
+        {400, STELE_BUCKET_FULL, "", ERROR("XMinioAdminBucketQuotaExceeded"), "quota"},
+        {403, STELE_BUCKET_FULL, "", ERROR("ObjectQuotaExceeded"), "quota"},
+        {403, STELE_BUCKET_FULL, "", SAYS("AccessDenied", "Forbidden: Bucket size quota is reached"), "free space"},
+        {403, STELE_BUCKET_FULL, "", SAYS("AccessDenied", "Cannot upload files, storage cap exceeded."), "free space"},
+        {503, STELE_BUCKET_FULL, "", SAYS("ServiceUnavailable", "No space left on device"), "free space"},
+        {403, STELE_BUCKET_DENIED, "", SAYS("AccessDenied", "may not perform: kms:Decrypt"), "grant kms:"},
+        {400, STELE_BUCKET_OTHER, "", SAYS("Odd", "a&#10;b&#x9b;2J"), "(status 400 Odd: a b??2J)"},
     };
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
@@ -218,6 +395,56 @@ static void test_causes(void **state)
     respond(403, "", ERROR("AccessDenied"));
     assert_int_equal(stele_test_bucket_delete(&test, "c/a"), STELE_BUCKET_DENIED);
     assert_has(test.call.text, "s3:DeleteObject");
+}
+
+static void test_a_message_keeps_no_secret(void **state)
+{
+    (void)state;
+    set("AWS_SESSION_TOKEN", "first-half/second-half");
+    respond(400, "", SAYS("InvalidToken", "bad token first-half%2Fsecond-half for hush"));
+    assert_int_equal(stele_test_bucket_delete(&test, "c/a"), STELE_BUCKET_CREDENTIALS);
+    assert_has(test.call.text, "InvalidToken: bad token **********%2F*********** for ****)");
+}
+
+/* libcurl refuses each proxy before it contacts anything. */
+static void test_a_proxy_keeps_its_password(void **state)
+{
+    static const char *const proxies[] = {"odd://user:hush@127.0.0.1:1", "http://user:hush@127.0.0.1:port"};
+    (void)state;
+    options.endpoint = "https://store.test";
+    stele_test_bucket_open(&test, &options);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(proxies); i++) {
+        set("https_proxy", proxies[i]);
+        assert_int_equal(stele_test_bucket_delete(&test, "c/a"), STELE_BUCKET_SETUP);
+        assert_has(test.call.text, "https_proxy");
+    }
+}
+
+/* The server is the proxy, so it sees the requests to any host. */
+static void test_the_signed_host_has_no_default_port(void **state)
+{
+    static const char *const hosts[][2] = {{"http://store.test:80", "\r\nHost: store.test\r\n"},
+                                           {"http://store.test:443/a:80/", "\r\nHost: store.test:443\r\n"}};
+    (void)state;
+    set("http_proxy", stele_mock_server_url(server));
+    for (size_t i = 0; i < STELE_ARRAY_LEN(hosts); i++) {
+        options.endpoint = hosts[i][0];
+        stele_test_bucket_open(&test, &options);
+        respond(204, "", "");
+        assert_ok(stele_test_bucket_delete(&test, "c/a"));
+        assert_has(head(-1), hosts[i][1]);
+    }
+}
+
+static void test_a_lost_handshake_is_an_outage(void **state)
+{
+    char endpoint[64];
+    (void)state;
+    (void)snprintf(endpoint, sizeof(endpoint), "https%s", strchr(stele_mock_server_url(server), ':'));
+    options.endpoint = endpoint;
+    stele_test_bucket_open(&test, &options);
+    stele_mock_server_drop_connections(server);
+    assert_int_equal(stele_test_bucket_delete(&test, "c/a"), STELE_BUCKET_UNREACHABLE);
 }
 
 static void test_cancel(void **state)
@@ -283,6 +510,52 @@ static void test_the_endpoint_of_a_services_section(void **state)
     assert_base(given, "http://s3.test/logs");
     set("AWS_PROFILE", "p");
     assert_base(given, "http://p.test/logs");
+}
+
+static void test_the_forms_of_a_profile(void **state)
+{
+    static const char *const forms[][3] = {
+        {"AWS_DEFAULT_PROFILE", "", "[default]\nregion = a\n[profile p]\nregion = b"},
+        {"UNUSED", "", "[profile default]\nregion = b"},
+        {"AWS_PROFILE", "[p]\nregion = b", "[profile p]\nregion = a"},
+        {"AWS_PROFILE", "", "[p]\nregion = a\n[profilep]\nregion = a\n[profile  \"p\"]\nregion = b"},
+        {"AWS_PROFILE", "", "[profile p]\ns3 =\n  region = a\nregion = b"},
+        {"AWS_PROFILE", "", "[profile p]\n  output = json\n    region = b"}};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(forms); i++) {
+        stele_test_clear_environment();
+        set(forms[i][0], "p");
+        set("AWS_SHARED_CREDENTIALS_FILE", stele_test_bucket_file(&test, "keys", forms[i][1]));
+        set("AWS_CONFIG_FILE", stele_test_bucket_file(&test, "config", forms[i][2]));
+        assert_base((struct stele_bucket_options){.url = "s3://logs"}, "https://logs.s3.b.amazonaws.com");
+    }
+    set("AWS_SHARED_CREDENTIALS_FILE", stele_test_bucket_file(&test, "keys", "[p]\nendpoint_url = http://p.test"));
+    assert_base((struct stele_bucket_options){.url = "s3://logs"}, "http://p.test/logs");
+}
+
+static void test_the_hosts_of_aws(void **state)
+{
+    typedef struct stele_bucket_options given;
+    given own = {.url = "s3://logs", .region = "us-west-2", .ca_file = "/store.pem"};
+    struct stele_s3_location location;
+    (void)state;
+    stele_test_clear_environment();
+    assert_base((given){.url = "s3://a", .region = "eusc-de-east-1"}, "https://a.s3.eusc-de-east-1.amazonaws.eu");
+    assert_base((given){.url = "s3://a", .region = "us-isob-east-1"}, "https://a.s3.us-isob-east-1.sc2s.sgov.gov");
+    assert_base((given){.url = "s3://logs--usw2-az1--x-s3"}, NULL);
+    set("AWS_REGION", "us-east-2");
+    set("AWS_USE_FIPS_ENDPOINT", "True");
+    assert_base(own, "https://logs.s3-fips.us-west-2.amazonaws.com");
+    assert_ok(stele_s3_locate(&test.mem.mem, &own, &location, NULL));
+    assert_string_equal(location.sts_url, "https://sts-fips.us-east-2.amazonaws.com/");
+    assert_string_equal(location.sts_ca_file, "/store.pem");
+    set("AWS_CONFIG_FILE",
+        stele_test_bucket_file(&test, "config", "[default]\nuse_dualstack_endpoint = true\nca_bundle = /all.pem"));
+    assert_base(own, "https://logs.s3-fips.dualstack.us-west-2.amazonaws.com");
+    own.endpoint = "https://store.test";
+    assert_ok(stele_s3_locate(&test.mem.mem, &own, &location, NULL));
+    assert_string_equal(location.ca_file, "/store.pem");
+    assert_string_equal(location.sts_ca_file, "/all.pem");
 }
 
 static void test_container_hosts(void **state)
@@ -361,9 +634,9 @@ static void test_sources(void **state)
     stele_test_bucket_open(&test, &options);
     respond(400, "",
             "<ErrorResponse>"
-            "<Error><Code>InvalidIdentityToken</Code></Error></ErrorResponse>");
+            "<Error><Code>InvalidIdentityToken</Code><Message>bad: a.b+c</Message></Error></ErrorResponse>");
     assert_int_equal(stele_test_bucket_delete(&test, "c/a"), STELE_BUCKET_CREDENTIALS);
-    assert_has(test.call.text, "from the web identity: the response has status 400 InvalidIdentityToken");
+    assert_has(test.call.text, "from the web identity: the response has status 400 InvalidIdentityToken: bad: *****");
 
     stele_test_bucket_open(&test, &options);
     set("AWS_ACCESS_KEY_ID", "ID");
@@ -425,6 +698,22 @@ static void test_an_unusable_profile_is_named(void **state)
     assert_int_equal(stele_mock_server_request_count(server), 0);
 }
 
+static void test_a_missing_profile_is_refused(void **state)
+{
+    (void)state;
+    set("AWS_PROFILE", "prdo");
+    set("AWS_CONTAINER_CREDENTIALS_FULL_URI", stele_mock_server_url(server));
+    respond(200, "", JSON_KEYS);
+    respond(204, "", "");
+    use_files("[prod]\naws_access_key_id=ID\naws_secret_access_key=hush", "[profile role]");
+    assert_int_equal(stele_test_bucket_delete(&test, "c/a"), STELE_BUCKET_CREDENTIALS);
+    assert_has(test.call.text, "'prdo' is in neither");
+    set("AWS_PROFILE", "role");
+    stele_test_bucket_open(&test, &options);
+    assert_ok(stele_test_bucket_delete(&test, "c/a"));
+    assert_has(head(1), "Credential=ROLE/");
+}
+
 static int64_t minutes;
 
 static int64_t mono_us(void)
@@ -463,7 +752,7 @@ static void test_renewal(void **state)
     struct stele_aws_credentials credentials;
     (void)state;
     set("AWS_CONTAINER_CREDENTIALS_FULL_URI", stele_mock_server_url(server));
-    stele_aws_credentials_init(&credentials, &(struct stele_aws_sources){.mem = &test.mem.mem, .region = "r"});
+    stele_aws_credentials_init(&credentials, &(struct stele_aws_sources){.mem = &test.mem.mem});
     credentials.mono_us = mono_us;
     respond_for_an_hour("A");
     respond(500, "", "");
@@ -487,20 +776,35 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_put, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_signature, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_put_without_md5, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_encryption, setup, teardown),
         cmocka_unit_test_setup_teardown(test_large_put, setup, teardown),
         cmocka_unit_test_setup_teardown(test_put_is_sent_again, setup, teardown),
         cmocka_unit_test_setup_teardown(test_get, setup, teardown),
         cmocka_unit_test_setup_teardown(test_list, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_empty_pages_are_followed, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_unsorted_pages_are_read_to_the_end, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_sorted_page_proves_no_order, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_key_that_shifts_is_not_missed, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_key_out_of_order_ends_the_trust, setup, teardown),
         cmocka_unit_test_setup_teardown(test_bad_listings, setup, teardown),
         cmocka_unit_test_setup_teardown(test_causes, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_message_keeps_no_secret, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_proxy_keeps_its_password, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_signed_host_has_no_default_port, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_lost_handshake_is_an_outage, setup, teardown),
         cmocka_unit_test_setup_teardown(test_cancel, setup, teardown),
         cmocka_unit_test_setup_teardown(test_locations, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_endpoint_of_a_services_section, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_forms_of_a_profile, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_hosts_of_aws, setup, teardown),
         cmocka_unit_test(test_container_hosts),
         cmocka_unit_test_setup_teardown(test_no_credentials_contact_nothing, setup_without_keys, teardown),
         cmocka_unit_test_setup_teardown(test_sources, setup_without_keys, teardown),
         cmocka_unit_test_setup_teardown(test_profiles_as_people_write_them, setup_without_keys, teardown),
         cmocka_unit_test_setup_teardown(test_an_unusable_profile_is_named, setup_without_keys, teardown),
+        cmocka_unit_test_setup_teardown(test_a_missing_profile_is_refused, setup_without_keys, teardown),
         cmocka_unit_test_setup_teardown(test_renewal, setup_without_keys, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

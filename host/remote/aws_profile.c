@@ -1,0 +1,62 @@
+#include "host/remote/aws_profile.h"
+
+#include "host/remote/aws_environment.h"
+#include "host/remote/aws_text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+static const char *text_of(const struct stele_buf *file)
+{
+    return file != NULL ? (const char *)file->bytes : "";
+}
+
+void stele_aws_profile_open(struct stele_aws_profile *profile, struct stele_mem *mem)
+{
+    const char *name = stele_aws_variable("AWS_PROFILE");
+    name = name != NULL ? name : stele_aws_variable("AWS_DEFAULT_PROFILE");
+    profile->name = name != NULL ? name : "default";
+    profile->credentials = stele_aws_shared_file_read(mem, "AWS_SHARED_CREDENTIALS_FILE", "credentials");
+    profile->credentials_errno = profile->credentials == NULL ? errno : 0;
+    profile->config = stele_aws_shared_file_read(mem, "AWS_CONFIG_FILE", "config");
+    (void)snprintf(profile->section, sizeof(profile->section), "profile %s", profile->name);
+    const bool is_default = strcmp(profile->name, "default") == 0;
+    profile->parts[0] = (struct stele_aws_profile_part){text_of(profile->credentials), profile->name};
+    profile->parts[1] = (struct stele_aws_profile_part){is_default ? text_of(profile->config) : "", "default"};
+    profile->parts[2] = (struct stele_aws_profile_part){text_of(profile->config), profile->section};
+}
+
+void stele_aws_profile_close(struct stele_aws_profile *profile)
+{
+    stele_buf_unref(profile->credentials);
+    stele_buf_unref(profile->config);
+}
+
+bool stele_aws_profile_exists(const struct stele_aws_profile *profile)
+{
+    for (int i = 0; i < STELE_AWS_PROFILE_PARTS; i++) {
+        if (stele_aws_has_section(profile->parts[i].text, profile->parts[i].section))
+            return true;
+    }
+    return false;
+}
+
+const char *stele_aws_profile_get(const struct stele_aws_profile *profile, const char *name, char *out_value,
+                                  size_t bytes)
+{
+    for (int i = 0; i < STELE_AWS_PROFILE_PARTS; i++) {
+        if (stele_aws_profile_value(profile->parts[i].text, profile->parts[i].section, name, out_value, bytes))
+            return out_value;
+    }
+    return NULL;
+}
+
+const char *stele_aws_profile_s3_endpoint(const struct stele_aws_profile *profile, char *out_value, size_t bytes)
+{
+    char services[STELE_AWS_KEY_BYTES];
+    if (stele_aws_profile_get(profile, "services", services, sizeof(services)) != NULL &&
+        stele_aws_s3_endpoint(text_of(profile->config), services, out_value, bytes))
+        return out_value;
+    return stele_aws_profile_get(profile, "endpoint_url", out_value, bytes);
+}

@@ -1,0 +1,32 @@
+/* The chosen profile in AWS's shared files. As in AWS's tools, the credentials file wins over the config file. */
+#ifndef STELE_HOST_REMOTE_AWS_PROFILE_H
+#define STELE_HOST_REMOTE_AWS_PROFILE_H
+
+#include "base/buf.h"
+
+enum { STELE_AWS_PROFILE_PARTS = 3 };
+
+/** Do not copy it. */
+struct stele_aws_profile {
+    const char *name;      /* AWS_PROFILE, AWS_DEFAULT_PROFILE or "default" */
+    int credentials_errno; /* why the credentials file could not be read, or 0 */
+    /* The sections that may hold the profile, for the functions of aws_text.h. The first one wins. */
+    struct stele_aws_profile_part {
+        const char *text, *section;
+    } parts[STELE_AWS_PROFILE_PARTS];
+    struct stele_buf *credentials, *config;
+    char section[512];
+};
+
+/** A file that cannot be read counts as empty. */
+void stele_aws_profile_open(struct stele_aws_profile *profile, struct stele_mem *mem);
+void stele_aws_profile_close(struct stele_aws_profile *profile);
+/** Whether a file has a section for it. */
+bool stele_aws_profile_exists(const struct stele_aws_profile *profile);
+/** Returns `out_value`, or NULL if `name` is missing, empty or too long. */
+const char *stele_aws_profile_get(const struct stele_aws_profile *profile, const char *name, char *out_value,
+                                  size_t bytes);
+/** The same for the endpoint of S3: that of the profile's `services` section, or else its own. */
+const char *stele_aws_profile_s3_endpoint(const struct stele_aws_profile *profile, char *out_value, size_t bytes);
+
+#endif
