@@ -1,9 +1,10 @@
-"""Runs inside seaweedfs.sh."""
+"""Runs inside seaweedfs.sh or s3_store.sh. STORE names the server."""
 
 import json
 import os
 import random
 import subprocess
+from pathlib import Path
 
 from harness import Cluster, run_test, wait_for
 
@@ -16,7 +17,16 @@ SETTINGS = {
     "log.retention.check.interval.ms": 100,
     "default.replication.factor": 1,
 }
-VIRTUAL = os.environ["AWS_ENDPOINT_URL"].replace("127.0.0.1", "localhost")
+STORE = os.environ["STORE"]
+ENDPOINT = os.environ["AWS_ENDPOINT_URL"]
+SECRET = os.environ["AWS_SECRET_ACCESS_KEY"]
+READER = {"seaweedfs": "reader", "garage": os.environ.get("READER")}.get(STORE)
+# rclone serves only one style.
+OTHER_ENDPOINT, OTHER_STYLE = (
+    (ENDPOINT, "path") if STORE == "rclone" else (ENDPOINT.replace("127.0.0.1", "localhost"), "virtual")
+)
+if STORE == "minio":
+    SETTINGS |= {"remote.storage.sse.algorithm": "aws:kms", "remote.storage.sse.kms.key.id": "stele"}
 
 
 def verify(cluster: Cluster, *words: str, **variables: str) -> subprocess.CompletedProcess[str]:
@@ -29,6 +39,25 @@ def metric(cluster: Cluster, name: str) -> float:
     return float(cluster[1].get("/metrics")[1].split(f"\n{name} ")[1].split()[0])
 
 
+def add_foreign_objects() -> None:
+    """A page of keys that Stele leaves out, and one of keys that it lists, both before any cluster's."""
+    keys = f"{os.environ['AWS_ACCESS_KEY_ID']}:{SECRET}"
+    command = ["curl", "-fsS", "--fail-early", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", keys]
+    command += ["-X", "PUT", "-d", "x", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "--parallel"]
+    command += ["--parallel-max", "4", "-H", "Content-Type: text/plain", "--no-progress-meter"]
+    subprocess.run([*command, f"{ENDPOINT}/logs/team/prod/{{.other,0}}/[0-1000]"], check=True, timeout=300)
+
+
+def check_full_bucket(cluster: Cluster) -> None:
+    node = cluster[1]
+    node.kill()
+    node.wipe()
+    node.environment = {"no_proxy": "*"}
+    node.settings |= {"remote.storage.url": "s3://small"}
+    cluster.start()
+    wait_for("the quota", lambda: "the store is full" in node.log_text() and "quota is reached, max" in node.log_text())
+
+
 def check_refusals(cluster: Cluster) -> None:
     for words, variables, text in (
         ([], {"AWS_SECRET_ACCESS_KEY": "not-for-logs-either"}, "rejects the credentials"),
@@ -37,7 +66,8 @@ def check_refusals(cluster: Cluster) -> None:
         (["s3://logs/other"], {}, "has no backup"),
     ):
         done = verify(cluster, *words, **variables)
-        assert done.returncode != 0 and text in done.stderr and "not-for-logs" not in done.stderr, done
+        assert done.returncode != 0 and text in done.stderr, done
+        assert "not-for-logs" not in done.stderr and SECRET not in done.stderr, done
 
 
 def tier_and_restore(cluster: Cluster) -> None:
@@ -54,22 +84,34 @@ def tier_and_restore(cluster: Cluster) -> None:
     wait_for("deletions", lambda: metric(cluster, "stele_tier_deleted_objects_total") > 0)
     assert metric(cluster, "stele_tier_upload_errors_total") == 0
     assert metric(cluster, "stele_backup_snapshot_errors_total") == 0
+    assert "unencrypted" not in node.log_text()
 
-    for words in [], ["--endpoint", VIRTUAL, "--addressing-style", "virtual"]:
-        done = verify(cluster, "-o", "json", *words, AWS_ACCESS_KEY_ID="reader")
+    add_foreign_objects()
+    reader = {"AWS_ACCESS_KEY_ID": READER} if READER else {}
+    old_libcurl = {"LD_LIBRARY_PATH": os.environ["OLD_LIBCURL"]} if "OLD_LIBCURL" in os.environ else {}
+    for words in [], ["--endpoint", OTHER_ENDPOINT, "--addressing-style", OTHER_STYLE]:
+        done = verify(cluster, "-o", "json", *words, **reader)
         assert done.returncode == 0 and json.loads(done.stdout)["bytes_read"] > 2 * len(lines), done
     check_refusals(cluster)
 
     node.kill()
     node.wipe()
     cluster.stele("backup", "restore", URL, "--to", node.data, "--yes")
-    node.environment = {"AWS_ACCESS_KEY_ID": "reader", "no_proxy": "*"}
-    node.settings |= {"remote.storage.endpoint": VIRTUAL, "remote.storage.addressing.style": "virtual"}
+    node.environment = {"no_proxy": "*"} | reader | old_libcurl
+    if not old_libcurl:  # which cannot resolve logs.localhost
+        node.settings |= {"remote.storage.endpoint": OTHER_ENDPOINT, "remote.storage.addressing.style": OTHER_STYLE}
     cluster.start()
     for topic in "clicks", "orders":
         assert cluster.stele("consume", topic, "--from", "beginning", "--to", "end").stdout == lines
-    wait_for("the missing right", lambda: "s3:PutObject" in cluster.stele("backup", "status", check=False).stderr)
-    assert "come from the environment" in node.log_text() and "not-for-logs" not in node.log_text()
+    if READER:
+        wait_for("the missing right", lambda: "s3:PutObject" in cluster.stele("backup", "status", check=False).stderr)
+    else:
+        wait_for("the new backup", lambda: metric(cluster, "stele_tier_uploaded_bytes_total") > len(lines))
+    for directory in old_libcurl.values():
+        assert f"{directory}/libcurl" in Path(f"/proc/{node.pid}/maps").read_text()
+    assert "come from the environment" in node.log_text() and SECRET not in node.log_text()
+    if STORE == "garage":
+        check_full_bucket(cluster)
 
 
 run_test(tier_and_restore, size=1, settings=SETTINGS)
