@@ -57,9 +57,10 @@ static void test_snapshots_follow_the_uploads(void **state)
     assert_int_equal(describe().topics[0].end_offsets[0], 8);
 
     const int64_t puts = bucket.started[STELE_BUCKET_PUT];
+    const int count = snapshot_count();
     cluster_nodes_run(&cluster, 10 * SECOND_US);
-    assert_int_equal(bucket.started[STELE_BUCKET_PUT] - puts, 5);
-    assert_in_range(snapshot_count(), 3, 4);
+    assert_int_equal(bucket.started[STELE_BUCKET_PUT] - puts, 2 * 5); /* a claim and a snapshot */
+    assert_int_equal(snapshot_count() - count, 5);
 }
 
 static void test_an_outage_claims_no_snapshot(void **state)

@@ -174,13 +174,13 @@ static void test_a_hanging_bucket_delays_no_other_partition(void **state)
 static void assert_fails(struct reader *reader, enum stele_bucket_cause cause)
 {
     struct stele_tier_status status;
-    const int64_t offset = reader->offset, gets = bucket.started[STELE_BUCKET_GET];
+    const int64_t offset = reader->offset, gets = bucket.started_for_pieces[STELE_BUCKET_GET];
     for (int i = 0; i < 4; i++) {
         assert_int_equal(fetch(reader, -1, 1000)->err, STELE_KAFKA_STORAGE_ERROR);
         assert_true(waited_us(reader) >= SECOND_US - 2000); /* or the consumer would spin */
     }
     assert_int_equal(reader->offset, offset);
-    assert_in_range(bucket.started[STELE_BUCKET_GET] - gets, 2, 10);
+    assert_in_range(bucket.started_for_pieces[STELE_BUCKET_GET] - gets, 2, 10);
     assert_true(stele_partition__tier_status(leader(), &status));
     assert_int_equal(status.cause, cause);
 }

@@ -12,13 +12,6 @@
 
 enum { PUTS = 1 << STELE_BUCKET_PUT, DELETES = 1 << STELE_BUCKET_DELETE };
 
-/* Batches of two records and about 300 bytes, so three fit a segment. */
-static void put_batches(int count)
-{
-    for (int i = 0; i < count; i++)
-        assert_ok(put_sized(-1, 2, 110));
-}
-
 static void begin_tiered(size_t replica_count)
 {
     begin_with_bucket(replica_count);
@@ -30,23 +23,6 @@ static void begin_tiered(size_t replica_count)
 static int64_t local_start(int32_t node_id)
 {
     return stele_log_start_offset(replica(node_id)->log);
-}
-
-static struct stele_tier_status status(void)
-{
-    struct stele_tier_status of_leader;
-    assert_true(stele_partition__tier_status(leader(), &of_leader));
-    return of_leader;
-}
-
-static struct stele_delete_records_result trim(int64_t offset)
-{
-    const struct stele_delete_records_partition part = {
-        .topic_id = topic_id, .current_leader_epoch = -1, .offset = offset};
-    const struct stele_request request = {
-        .header.api = STELE_API_DELETE_RECORDS,
-        .body.delete_records = {.partitions = &part, .partition_count = 1, .timeout_ms = 5000}};
-    return cluster_nodes_ask(&cluster, partition()->leader_id, &request)->body.delete_records.results[0];
 }
 
 static void take_out(int32_t node_id)
@@ -125,11 +101,12 @@ static void test_an_idle_partition_makes_few_requests(void **state)
     put_batches(2);
     await_uploads();
     const int32_t version = tier()->version;
-    const int64_t puts = bucket.started[STELE_BUCKET_PUT];
+    const int64_t puts = bucket.started_for_pieces[STELE_BUCKET_PUT];
     run_ms(20000);
     assert_int_equal(tier()->version, version);
-    assert_int_equal(bucket.started[STELE_BUCKET_PUT], puts);
-    assert_in_range(bucket.started[STELE_BUCKET_LIST], 1, 3); /* the audits after 1, 5 and 21 times the delay */
+    assert_int_equal(bucket.started_for_pieces[STELE_BUCKET_PUT], puts);
+    assert_in_range(bucket.started_for_pieces[STELE_BUCKET_LIST], 1,
+                    3); /* the audits after 1, 5 and 21 times the delay */
     end_with_bucket();
 }
 
@@ -1278,7 +1255,8 @@ static void test_a_deposed_controller_marks_no_bucket(void **state)
     for (int i = 0; i < 2; i++)
         sim_server_start(&cluster.nodes[others[i] - 1]);
     run_ms(10000);
-    assert_int_equal(bucket.count, 1);
+    assert_non_null(strstr(bucket.objects[0].key, "/bucket-"));
+    assert_non_null(strstr(bucket.objects[1].key, "/writers/"));
     cluster_nodes_start(&cluster);
     cluster_nodes_until(&cluster, is_whole, "the first controller leads the partition");
     set_topic("remote.storage.enable", "true");

@@ -81,6 +81,60 @@ struct stele_partition *leader(void)
     return replica(partition()->leader_id);
 }
 
+void put_batches(int count)
+{
+    for (int i = 0; i < count; i++)
+        assert_ok(put_sized(-1, 2, 110));
+}
+
+struct stele_tier_status status(void)
+{
+    struct stele_tier_status of_leader;
+    assert_true(stele_partition__tier_status(leader(), &of_leader));
+    return of_leader;
+}
+
+struct stele_delete_records_result trim(int64_t offset)
+{
+    const struct stele_delete_records_partition part = {
+        .topic_id = topic_id, .current_leader_epoch = -1, .offset = offset};
+    const struct stele_request request = {
+        .header.api = STELE_API_DELETE_RECORDS,
+        .body.delete_records = {.partitions = &part, .partition_count = 1, .timeout_ms = 5000}};
+    return cluster_nodes_ask(&cluster, partition()->leader_id, &request)->body.delete_records.results[0];
+}
+
+enum stele_err alter_backup(enum stele_backup_action action)
+{
+    return ask(&(struct stele_request){.header.api = STELE_API_ALTER_BACKUP, .body.alter_backup = {action}})
+        ->body.alter_backup.err;
+}
+
+void kill_all(void)
+{
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+        kill_node(id, SIM_DEATH_KILL);
+}
+
+void start_all(void)
+{
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_whole, "the partition is whole");
+}
+
+const struct stele_backup_record *backup_record(void)
+{
+    return &cluster_nodes_control(&cluster, cluster_nodes_leader(&cluster))->mlog.image.backup;
+}
+
+size_t count_objects(const char *text)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < bucket.count; i++)
+        count += strstr(bucket.objects[i].key, text) != NULL;
+    return count;
+}
+
 static bool is_uploaded(struct cluster_nodes *nodes)
 {
     return is_led(nodes) && !tier()->is_outdated && tier()->end_offset == stele_log_end_offset(leader()->log) &&

@@ -19,6 +19,21 @@ void set_cluster(const char *name, const char *value);
 /** `ops` has the bit 1 << op of each call that fails from now on. */
 void refuse(unsigned ops, enum stele_bucket_cause cause);
 
+/** Batches of two records and about 300 bytes, so three fit a segment. */
+void put_batches(int count);
+struct stele_delete_records_result trim(int64_t offset);
+enum stele_err alter_backup(enum stele_backup_action action);
+/** Kills every node, without starting any. */
+void kill_all(void);
+/** Starts the nodes that are down, and runs until the partition is whole. */
+void start_all(void);
+/** The controller's. */
+const struct stele_backup_record *backup_record(void);
+/** The objects whose key has that text. */
+size_t count_objects(const char *text);
+/** The leader's. */
+struct stele_tier_status status(void);
+
 /** The controller's record; never NULL. */
 const struct stele_tier_record *tier(void);
 struct stele_partition *leader(void);

@@ -200,11 +200,11 @@ static void test_a_deletion_waits_for_the_next_metadata_backup(void **state)
 {
     static struct stele_node_context node;
     (void)state;
-    node.backup_offset = tier.metadata_offset = 70;
-    assert_true(stele_sweep_is_allowed(&node, false, &tier));
-    assert_false(stele_sweep_is_allowed(&node, true, &tier));
+    node.backup_offset = 70;
+    assert_int_equal(stele_sweep_scope_of(&node, false, 70), STELE_SWEEP_ALL);
+    assert_int_equal(stele_sweep_scope_of(&node, true, 70), STELE_SWEEP_NOTHING);
     node.backup_offset++;
-    assert_true(stele_sweep_is_allowed(&node, true, &tier));
+    assert_int_equal(stele_sweep_scope_of(&node, true, 70), STELE_SWEEP_ALL);
 }
 
 static void test_a_backup_of_an_earlier_cluster_is_replaced(void **state)

@@ -66,6 +66,18 @@ static void note_loss(struct stele_upload_entry *entry, const struct stele_chain
         stele_trace(entry->uploader->shard->env, STELE_TRACE_TIER_FAILED, log.name, text, 0, 0, 0);
 }
 
+/* After a resumed order, a new record notes the next one, which the following leader would otherwise never learn of. */
+static void renew_note(struct stele_upload_entry *entry)
+{
+    struct stele_upload_garbage *garbage = &entry->garbage;
+    struct stele_partition *partition = stele_uploaded_find(entry->uploader->shard, &entry->key);
+    if (!garbage->order.is_resumed || partition == NULL)
+        return;
+    const struct stele_tier_record *tier = stele_uploaded_log_of(partition).tier;
+    if (stele_tier_has_pieces(tier) && tier->first.nonce != garbage->order.tier.sweep_nonce)
+        garbage->orphan_version = tier->version + 1;
+}
+
 static void swept(struct stele_bucket_task *task)
 {
     struct stele_upload_entry *entry = task->arg;
@@ -80,6 +92,7 @@ static void swept(struct stele_bucket_task *task)
     if (garbage->runs_order && (task->call.cause == STELE_BUCKET_OK || task->has_lost_footer)) {
         garbage->has_order = false;
         garbage->is_partial = garbage->is_partial || garbage->order.scope != STELE_SWEEP_ALL;
+        renew_note(entry);
     }
     stele_upload__end_turn(entry, STELE_LANE_SWEEPS);
 }

@@ -353,6 +353,9 @@ static void start(struct stele_bucket *base, struct stele_env *env, struct stele
     call->env = env;
     call->pending = flight;
     bucket->started[call->op]++;
+    bucket->started_for_pieces[call->op] += strstr(call->key, "/bucket") == NULL &&
+                                            strstr(call->key, "/writers/") == NULL &&
+                                            strstr(call->key, "/metadata/") == NULL;
     sim_event_after(bucket->world, &flight->event, one_way_us(bucket));
     if (bucket->called != NULL)
         bucket->called(bucket, call);

@@ -48,6 +48,7 @@ struct sim_bucket {
     size_t count, capacity;
     struct stele_list calls; /* under way, with the repeats that are still to come */
     int64_t started[SIM_BUCKET_OPS], got_bytes;
+    int64_t started_for_pieces[SIM_BUCKET_OPS]; /* without those for a marker, a claim or a snapshot */
     int64_t failed, lost, repeated, corrupted, shortened, slowed, over_quota;
     /* Before a PUT or DELETE takes effect; a DELETE has only the key. May be NULL. */
     void (*changing)(struct sim_bucket *bucket, enum stele_bucket_op op, const struct sim_object *object);

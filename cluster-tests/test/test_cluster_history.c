@@ -1,0 +1,314 @@
+/* What a backup keeps and when it is complete: the history, a full bucket, missing objects, and uploads on request. */
+#include "base/test/support.h"
+#include "cluster-tests/test/uploaded_partition.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static void upload_batches(int count)
+{
+    for (int i = 0; i < count; i++) {
+        put_batches(1);
+        await_uploads();
+    }
+}
+
+static void begin_backed_up(const char *history_ms, size_t replica_count)
+{
+    begin_with_bucket(replica_count);
+    set_cluster("remote.backup.history.ms", history_ms);
+    set_cluster("remote.backup.enable", "true");
+}
+
+static int64_t saved_end(void)
+{
+    return ask(&(struct stele_request){.header.api = STELE_API_DESCRIBE_BACKUP})
+        ->body.describe_backup.topics[0]
+        .end_offsets[0];
+}
+
+static void delete_topic(void)
+{
+    const struct stele_request request = {.header.api = STELE_API_DELETE_TOPIC, .body.delete_topic.name = "t"};
+    assert_ok(ask(&request)->body.delete_topic.err);
+}
+
+static int64_t local_start(int32_t node_id)
+{
+    return stele_log_start_offset(replica(node_id)->log);
+}
+
+/* The history. */
+
+static void test_deleted_records_and_topics_stay_for_the_history(void **state)
+{
+    (void)state;
+    begin_backed_up("20000", 1);
+    upload_batches(3);
+    run_ms(1000);
+    const struct stele_tier_record before = *tier();
+    const size_t marked = count_objects("-d.checkpoint");
+    assert_ok(trim(4).err);
+    run_ms(10000);
+    assert_int_equal(count_objects("-d.checkpoint"), marked + 1);
+    delete_topic();
+    run_ms(9000);
+    assert_int_equal(chain_of(&before).record_count, 6);
+    run_ms(15000);
+    assert_int_equal(piece_count(), 0);
+    assert_in_range(count_objects("/metadata/"), 20, 23);
+    end_with_bucket();
+}
+
+static void test_the_history_outlasts_the_backup(void **state)
+{
+    (void)state;
+    begin_backed_up("10000", 1);
+    upload_batches(2);
+    run_ms(1000);
+    set_cluster("remote.backup.enable", "false");
+    assert_ok(trim(4).err);
+    run_ms(8000);
+    assert_int_equal(piece_count(), 2);
+    run_ms(8000);
+    assert_true(piece_count() == 0 && count_objects("/metadata/") == 1 && backup_record()->history_offset == 0);
+    end_with_bucket();
+}
+
+static void test_leaders_that_change_within_the_history_still_delete(void **state)
+{
+    (void)state;
+    begin_backed_up("30000", 1);
+    for (int round = 0; round < 10; round++) {
+        upload_batches(1);
+        assert_ok(trim(2 * round + 1).err);
+        run_ms(10000);
+        kill_node(partition()->leader_id, SIM_DEATH_KILL);
+        start_all();
+    }
+    assert_in_range(piece_count(), 3, 7);
+    end_with_bucket();
+}
+
+/* A full bucket. */
+
+static void fill_bucket(void)
+{
+    run_ms(500);
+    bucket.faults.quota_bytes = sim_bucket_bytes(&bucket) / 2;
+    run_ms(3000);
+}
+
+static void test_a_full_bucket_is_freed_once_the_history_has_passed(void **state)
+{
+    (void)state;
+    begin_backed_up("3600000", 1);
+    set_topic("segment.bytes", "1000000");
+    for (int i = 0; i < 6; i++) {
+        assert_ok(put_sized(-1, 2, 60000));
+        await_uploads();
+    }
+    fill_bucket();
+    assert_ok(trim(10).err);
+    put_batches(1);
+    run_ms(10000);
+    assert_true(piece_count() == 6 && status().cause == STELE_BUCKET_FULL);
+    set_cluster("remote.backup.history.ms", "0");
+    await_uploads();
+    expect_no_garbage();
+    run_ms(2000);
+    assert_true(saved_end() == 14 && backup_record()->full_offset == 0);
+    end_with_bucket();
+}
+
+static void test_a_full_bucket_is_freed_by_deleting_a_topic(void **state)
+{
+    (void)state;
+    begin_backed_up("2000", 1);
+    set_topic("segment.bytes", "1000000");
+    assert_ok(put_sized(-1, 2, 60000));
+    await_uploads();
+    fill_bucket();
+    delete_topic();
+    run_ms(15000);
+    assert_true(piece_count() == 0 && backup_record()->full_offset == 0);
+    end_with_bucket();
+}
+
+static void refuse_snapshots(struct sim_bucket *called, const struct stele_bucket_call *call)
+{
+    called->faults.cause = STELE_BUCKET_FULL;
+    called->faults.refused_ops = strstr(call->key, "/metadata/") != NULL ? 1 << STELE_BUCKET_PUT : 0;
+}
+
+static void remove_piece(size_t index)
+{
+    for (size_t i = 0; i < bucket.count; i++) {
+        if (strstr(bucket.objects[i].key, ".log") != NULL && index-- == 0) {
+            char key[STELE_BUCKET_KEY_BYTES];
+            memcpy(key, bucket.objects[i].key, sizeof(key));
+            sim_bucket_remove(&bucket, key);
+            return;
+        }
+    }
+    fail();
+}
+
+/* The newest snapshot names the old chain, and there is no room for one that names its replacement. */
+static void test_a_full_bucket_keeps_the_records_of_its_newest_snapshot(void **state)
+{
+    (void)state;
+    begin_backed_up("0", 1);
+    upload_batches(3);
+    run_ms(2000);
+    const uint64_t first = tier()->first.nonce;
+    bucket.called = refuse_snapshots;
+    remove_piece(1);
+    assert_ok(alter_backup(STELE_BACKUP_CHECK));
+    run_ms(20000);
+    assert_true(tier()->first.nonce != first && backup_record()->full_offset > tier()->metadata_offset);
+    assert_int_equal(piece_count(), 2 + chain_of(tier()).piece_count);
+    bucket.called = NULL;
+    refuse(0, STELE_BUCKET_OK);
+    expect_no_garbage();
+    end_with_bucket();
+}
+
+/* Missing objects. Six pieces are only in the bucket, and the next four are on the disks too. */
+
+static void begin_half_local(void)
+{
+    begin_backed_up("3600000", 3);
+    set_topic("remote.storage.enable", "true");
+    set_topic("local.retention.bytes", "0");
+    upload_batches(6);
+    run_ms(1000);
+    set_topic("local.retention.bytes", "-2");
+    upload_batches(4);
+    assert_int_equal(local_start(partition()->leader_id), 12);
+}
+
+static void expect_repair_of(size_t index)
+{
+    begin_half_local();
+    remove_piece(index);
+    refuse(1 << STELE_BUCKET_PUT, STELE_BUCKET_BUSY);
+    assert_ok(alter_backup(STELE_BACKUP_CHECK));
+    run_ms(1000);
+    assert_true(tier()->lost_end_offset >= 2 * (int64_t)index + 2 && status().cause != STELE_BUCKET_OK);
+    set_topic("local.retention.bytes", "0");
+    kill_node(partition()->leader_id, SIM_DEATH_KILL);
+    start_all();
+    run_ms(3000);
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+        assert_int_equal(local_start(id), 12);
+    refuse(0, STELE_BUCKET_OK);
+    run_ms(10000);
+    assert_true(chain_of(tier()).record_count == 20 && tier()->lost_end_offset == 0);
+    assert_true(status().cause == STELE_BUCKET_OK && local_start(partition()->leader_id) == 20);
+    end_with_bucket();
+}
+
+static void test_a_missing_piece_is_uploaded_again_before_local_retention(void **state)
+{
+    (void)state;
+    expect_repair_of(7);
+}
+
+static void test_a_missing_head_is_uploaded_again(void **state)
+{
+    (void)state;
+    expect_repair_of(9);
+}
+
+static void test_a_piece_that_no_disk_has_is_reported_until_it_is_given_up(void **state)
+{
+    (void)state;
+    begin_half_local();
+    remove_piece(8);
+    remove_piece(2);
+    kill_node(partition()->leader_id, SIM_DEATH_KILL);
+    start_all();
+    run_ms(10000);
+    assert_true(tier()->lost_offset == 4 && tier()->lost_end_offset == 6);
+    assert_non_null(strstr(status().message, "no longer on the disk"));
+    assert_ok(trim(6).err);
+    run_ms(1000);
+    assert_true(status().cause == STELE_BUCKET_OK && chain_of(tier()).record_count == 14);
+    end_with_bucket();
+}
+
+/* Uploads on request. */
+
+static void begin_with_long_interval(void)
+{
+    begin_with_bucket(3);
+    set_cluster("remote.upload.interval.ms", "3600000");
+    put_batches(1);
+    set_cluster("remote.backup.enable", "true");
+    run_ms(1000);
+}
+
+static void test_turning_the_backup_on_and_a_request_upload_at_once(void **state)
+{
+    (void)state;
+    begin_with_long_interval();
+    assert_int_equal(saved_end(), 2);
+    put_batches(1);
+    run_ms(20000);
+    assert_int_equal(saved_end(), 2);
+    assert_ok(alter_backup(STELE_BACKUP_UPLOAD));
+    run_ms(1000);
+    assert_int_equal(saved_end(), 4);
+    end_with_bucket();
+}
+
+static int64_t warnings;
+
+static void count_warning(struct sim_server *server, const struct stele_trace_event *event)
+{
+    (void)server;
+    warnings += event->kind == STELE_TRACE_BACKUP_LEFT;
+}
+
+static void stop_with_waiting_records(void)
+{
+    run_ms(20000);
+    put_batches(2);
+    warnings = 0;
+    for (int i = 0; i < CLUSTER_NODES; i++)
+        cluster.nodes[i].traced = count_warning;
+    cluster_nodes_stop(&cluster);
+}
+
+static void test_nodes_that_stop_together_upload_what_waits(void **state)
+{
+    (void)state;
+    begin_with_long_interval();
+    stop_with_waiting_records();
+    assert_true(piece_count() == 2 && warnings == 0);
+    refuse(SIM_BUCKET_ALL_OPS, STELE_BUCKET_BUSY);
+    start_all();
+    assert_true(tier()->end_offset == 6 && backup_record()->snapshot_offset > tier()->metadata_offset);
+    stop_with_waiting_records();
+    assert_int_equal(warnings, CLUSTER_NODES);
+    end_with_bucket();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_deleted_records_and_topics_stay_for_the_history),
+        cmocka_unit_test(test_the_history_outlasts_the_backup),
+        cmocka_unit_test(test_leaders_that_change_within_the_history_still_delete),
+        cmocka_unit_test(test_a_full_bucket_is_freed_once_the_history_has_passed),
+        cmocka_unit_test(test_a_full_bucket_is_freed_by_deleting_a_topic),
+        cmocka_unit_test(test_a_full_bucket_keeps_the_records_of_its_newest_snapshot),
+        cmocka_unit_test(test_a_missing_piece_is_uploaded_again_before_local_retention),
+        cmocka_unit_test(test_a_missing_head_is_uploaded_again),
+        cmocka_unit_test(test_a_piece_that_no_disk_has_is_reported_until_it_is_given_up),
+        cmocka_unit_test(test_turning_the_backup_on_and_a_request_upload_at_once),
+        cmocka_unit_test(test_nodes_that_stop_together_upload_what_waits),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
