@@ -354,6 +354,8 @@ struct stele_tier_description {
      * That backup's objects are kept until the Unix time superseded_until_ms, which is INT64_MAX while no confirmed
      * clock has set it. All are 0 if none are kept. */
     int64_t superseded_offset, superseded_end_offset, superseded_until_ms;
+    int64_t lost_offset, lost_end_offset; /* objects are missing between these offsets; both are 0 if none are known */
+    const char *cause;                    /* of `failure`, as one word such as "denied" or "full"; "ok": none */
 };
 
 struct stele_log_description {
@@ -619,12 +621,33 @@ struct stele_backup_description {
     int32_t hidden_count;                 /* topics that the user may not describe */
     size_t topic_count;
     const struct stele_backup_topic *const *topics; /* in the order of their names */
+    const char *bucket_id; /* the first name in the keys of its snapshots: cluster_id, until it takes a new identity */
+    /* "sole": no copy of this cluster is known to use the bucket. "unclaimed": the controller has yet to check, so
+     * nothing is uploaded or deleted. "contested": a copy has used it, so nothing is deleted. "stopped": it has writes
+     * that this cluster does not know, so nothing is uploaded or deleted. */
+    const char *writer_state;
+    int64_t other_writer_ms; /* when the other writer was first seen to write; -1: none, or not known */
+    int64_t history_ms;      /* for how long earlier states stay restorable; 0 below feature level 8 */
+    int64_t oldest_ms;       /* the time of the oldest snapshot; -1: not known */
 };
 
 /** What the controller has uploaded. Needs Describe on the cluster. */
 STELE_EXPORT struct stele_result stele_backup_describe(struct stele_client *client,
                                                        struct stele_backup_description **out_backup);
 STELE_EXPORT void stele_backup_description_free(struct stele_backup_description *backup);
+
+enum stele_backup_change {
+    STELE_ALTER_BACKUP_UPLOAD = 0,            /* the leaders upload what waits, and snapshots follow for 10 seconds */
+    STELE_ALTER_BACKUP_CHECK = 1,             /* the same, and they look for missing objects; also without a backup */
+    STELE_ALTER_BACKUP_OTHER_WRITER_GONE = 2, /* ends "contested" or "stopped"; the other's objects go in time */
+    STELE_ALTER_BACKUP_NEW_IDENTITY = 3,      /* continues under a new bucket_id, and leaves the old objects alone */
+};
+
+/** Returns when the work has begun; stele_backup_describe shows its progress. A snapshot_offset above
+ * *out_metadata_offset, which may be NULL, has all metadata from before the call. The last two changes are not sent
+ * again after a lost response. Needs Alter on the cluster, and feature level 8. */
+STELE_EXPORT struct stele_result stele_backup_alter(struct stele_client *client, enum stele_backup_change change,
+                                                    int64_t *out_metadata_offset);
 
 /* Client quotas. They need feature level 5. */
 

@@ -1,4 +1,4 @@
-/* Describes the cluster's backup. */
+/* Describes and alters the cluster's backup. */
 #include "client/admin/admin_internal.h"
 
 #include "base/bucket.h"
@@ -23,11 +23,20 @@ static int compare_topics(const void *a, const void *b)
     return strcmp(left->name, right->name);
 }
 
+static const char *writer_state_name(enum stele_writer_state state)
+{
+    return state == STELE_WRITER_SOLE        ? "sole"
+           : state == STELE_WRITER_UNCLAIMED ? "unclaimed"
+           : state == STELE_WRITER_CONTESTED ? "contested"
+                                             : "stopped";
+}
+
 static void take_backup(struct stele_waited *waited, const struct stele_response *response)
 {
     const struct stele_describe_backup_response *from = &response->body.describe_backup;
     struct stele_backup_description *to = waited->arg;
     struct stele_answer_memory *memory = stele_answer_of(to);
+    const char *bucket_id = from->bucket_id != NULL ? from->bucket_id : from->cluster_id;
     stele_waited_end(waited, from->err, from->message);
     *to = (struct stele_backup_description){.cluster_id = stele_answer_text(memory, from->cluster_id),
                                             .url = stele_answer_text(memory, from->url),
@@ -41,7 +50,12 @@ static void take_backup(struct stele_waited *waited, const struct stele_response
                                             .cause = stele_bucket_cause_name((enum stele_bucket_cause)from->cause),
                                             .failure = stele_answer_text(memory, from->failure),
                                             .hidden_count = from->hidden_count,
-                                            .topic_count = from->topic_count};
+                                            .topic_count = from->topic_count,
+                                            .bucket_id = stele_answer_text(memory, bucket_id),
+                                            .writer_state = writer_state_name(from->writer_state),
+                                            .other_writer_ms = from->other_writer_ms > 0 ? from->other_writer_ms : -1,
+                                            .history_ms = from->history_ms,
+                                            .oldest_ms = from->oldest_ms > 0 ? from->oldest_ms : -1};
     STELE_ANSWER_LIST(memory, to->topics, from->topic_count, from->topics, struct stele_backup_topic, make_topic);
     if (!memory->is_out_of_memory)
         stele_sort((void *)(uintptr_t)to->topics, to->topic_count, sizeof(void *), compare_topics);
@@ -63,4 +77,31 @@ struct stele_result stele_backup_describe(struct stele_client *client, struct st
 void stele_backup_description_free(struct stele_backup_description *backup)
 {
     stele_answer_free(backup);
+}
+
+static void take_altered(struct stele_waited *waited, const struct stele_response *response)
+{
+    const struct stele_alter_backup_response *from = &response->body.alter_backup;
+    stele_waited_end(waited, from->err, from->message);
+    if (from->err == STELE_OK && waited->arg != NULL)
+        *(int64_t *)waited->arg = from->metadata_offset;
+}
+
+struct stele_result stele_backup_alter(struct stele_client *client, enum stele_backup_change change,
+                                       int64_t *out_metadata_offset)
+{
+    static const enum stele_backup_action actions[] = {[STELE_ALTER_BACKUP_UPLOAD] = STELE_BACKUP_UPLOAD,
+                                                       [STELE_ALTER_BACKUP_CHECK] = STELE_BACKUP_CHECK,
+                                                       [STELE_ALTER_BACKUP_OTHER_WRITER_GONE] =
+                                                           STELE_BACKUP_OTHER_WRITER_GONE,
+                                                       [STELE_ALTER_BACKUP_NEW_IDENTITY] = STELE_BACKUP_NEW_IDENTITY};
+    if ((size_t)change >= STELE_ARRAY_LEN(actions))
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "%d is not a stele_backup_change", (int)change);
+    const bool resumes = change == STELE_ALTER_BACKUP_OTHER_WRITER_GONE || change == STELE_ALTER_BACKUP_NEW_IDENTITY;
+    struct stele_error error = {.text = ""};
+    struct stele_waited waited = {.take = take_altered, .error = &error, .is_change = resumes, .is_sent_once = resumes};
+    struct stele_request request = {.header.api = STELE_API_ALTER_BACKUP, .body.alter_backup.action = actions[change]};
+    waited.arg = out_metadata_offset;
+    const enum stele_err err = stele_client__wait_for(client, &waited, &request);
+    return stele_client__result(err, error.text);
 }

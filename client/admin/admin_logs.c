@@ -1,5 +1,6 @@
 /* The admin call on the logs of partitions: which there are by the metadata, then so many a request, to those who lead
  * them. */
+#include "base/bucket.h"
 #include "base/sort.h"
 #include "client/admin/admin_internal.h"
 #include "client/admin/admin_select.h"
@@ -208,7 +209,10 @@ static const struct stele_tier_description *make_tier(struct stele_answer_memory
                                               .failure = stele_answer_text(memory, from->message),
                                               .superseded_offset = from->superseded_offset,
                                               .superseded_end_offset = from->superseded_end_offset,
-                                              .superseded_until_ms = from->superseded_until_ms};
+                                              .superseded_until_ms = from->superseded_until_ms,
+                                              .lost_offset = from->lost_offset,
+                                              .lost_end_offset = from->lost_end_offset,
+                                              .cause = stele_bucket_cause_name((enum stele_bucket_cause)from->cause)};
     return to;
 }
 
