@@ -723,6 +723,7 @@ static const struct sample_record sample_records[] = {
                  .tombstone_horizon = 12,
                  .is_outdated = true}}},
     {"record_backup", {.kind = STELE_METADATA_BACKUP, .u.backup = {5000000000, 1700000000000}}},
+    SAMPLE_BACKUP_RECORDS,
 };
 
 #endif
