@@ -1,9 +1,9 @@
 /* Tiered and backed-up partitions whose calls to the bucket fail, by cause, uploads that lag without a failure,
- * superseded backups, and a controller that cannot back the metadata up. */
+ * missing objects, superseded backups, another writer, and a controller that cannot back the metadata up. */
 #include "base/bucket.h"
 #include "doctor/rules.h"
 
-enum { CAUSE_COUNT = STELE_BUCKET_OTHER + 1 };
+enum { CAUSE_COUNT = STELE_BUCKET_UNCLAIMED + 1 };
 
 /* A healthy upload begins one interval after its oldest record. */
 static const int64_t lag_margin_ms = 5 * STELE_MINUTE_MS;
@@ -15,7 +15,9 @@ static const struct {
                                   "Check the endpoint, and the network from the node to it."},
     [STELE_BUCKET_BUSY] = {"busy", "is throttled by the bucket",
                            "If it lasts, raise remote.upload.interval.ms, so that there are fewer requests."},
-    [STELE_BUCKET_FULL] = {"full", "finds the bucket full", "Give the bucket more space, or lower retention."},
+    [STELE_BUCKET_FULL] = {"full", "finds the bucket full",
+                           "Give the bucket more space. To free some, first lower remote.backup.history.ms, for which "
+                           "deleted records are kept, and then lower a retention or delete a topic."},
     [STELE_BUCKET_CREDENTIALS] = {"credentials", "has no valid credentials for the bucket",
                                   "Give the node valid credentials; its log names the source that it uses."},
     [STELE_BUCKET_CLOCK] = {"clock", "has a clock that the bucket refuses", "Correct the machine's clock."},
@@ -32,6 +34,12 @@ static const struct {
     [STELE_BUCKET_LOCAL] = {"local", "cannot read its own log for an upload", "Correct what the cause names."},
     [STELE_BUCKET_CORRUPT] = {"object_corrupt", "finds an object corrupt", "Put a valid copy of the object back."},
     [STELE_BUCKET_OTHER] = {"error", "gets an unexpected response from the bucket", "Correct what the cause names."},
+    [STELE_BUCKET_OTHER_WRITER] =
+        {"other_writer", "finds another writer in the bucket",
+         "Find out which copy of the cluster is to keep the id, and run stele backup resume."},
+    [STELE_BUCKET_UNCLAIMED] =
+        {"unclaimed", "waits for the controller to check the bucket",
+         "If it lasts, give the controller the same remote.storage.url and the right s3:ListBucket."},
 };
 
 struct affected {
@@ -92,8 +100,9 @@ static void fix_by_looking(struct stele_survey *survey, struct stele_finding *fi
 static void report_failure(struct stele_survey *survey, int32_t node_id, int cause, const struct affected *affected)
 {
     const bool is_lost = affected->has_tiered && (cause == STELE_BUCKET_NO_OBJECT || cause == STELE_BUCKET_CORRUPT);
+    const bool is_critical = is_lost || cause == STELE_BUCKET_OTHER_WRITER;
     struct stele_finding *finding = stele_rule_finding(survey, STELE_CHECK_BUCKET, causes[cause].rule,
-                                                       is_lost ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING,
+                                                       is_critical ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING,
                                                        node_id, "Node %d %s, in %s", (int)node_id, causes[cause].what,
                                                        stele_rule_count(survey, affected->subjects.count, "partition"));
     stele_rule_cause(survey, finding, "The last failure: %s.%s",
@@ -134,27 +143,74 @@ static void report_superseded(struct stele_survey *survey, int32_t node_id, cons
                    "backup status");
 }
 
+static int64_t missing_offset_of(const struct stele_tier_status *tier)
+{
+    return stele_max_i64(tier->lost_offset, tier->start_offset);
+}
+
+/* `is_gone`: the leader's disk lacks some of their records too. */
+static void report_missing(struct stele_survey *survey, int32_t node_id, const struct affected *affected, bool is_gone)
+{
+    const struct stele_replica_health *first = affected->first;
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_BUCKET, "object_missing", is_gone ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING,
+        node_id, "The bucket lacks objects of %s that node %d leads",
+        stele_rule_count(survey, affected->subjects.count, "partition"), (int)node_id);
+    stele_rule_cause(survey, finding, "Someone has deleted them, in %s/%d between the offsets %lld and %lld. %s",
+                     stele_rule_prose(survey, first->topic), (int)first->partition,
+                     (long long)missing_offset_of(first->tiers), (long long)first->tiers->lost_end_offset - 1,
+                     is_gone ? "The leader's disk no longer has all their records, so consumers cannot read those."
+                             : "The leader's disk has their records, and it uploads them again. Until then a restore "
+                               "would lack them.");
+    fix_by_looking(survey, finding, affected,
+                   is_gone ? "Put the objects back, or give up their records with stele topic trim. Remove any "
+                             "lifecycle rule that deletes objects under the prefix."
+                           : "Remove any lifecycle rule that deletes objects under the prefix.");
+}
+
+static bool has_other_writer(const struct stele_survey *survey)
+{
+    const struct stele_describe_backup_response *backup = survey->facts->backup;
+    return backup != NULL && survey->facts->quorum != NULL &&
+           (backup->writer_state >= STELE_WRITER_CONTESTED || backup->cause == STELE_BUCKET_OTHER_WRITER);
+}
+
 static void check_node(struct stele_survey *survey, int32_t node_id)
 {
     struct affected failing[CAUSE_COUNT] = {{.first = NULL}}, lagging = {.first = NULL}, superseded = {.first = NULL};
+    struct affected repairable = {.first = NULL}, gone = {.first = NULL};
     for (size_t i = 0; i < survey->replica_count; i++) {
         const struct stele_replica_health *replica = survey->replicas[i].health;
         if (survey->replicas[i].node->id != node_id || replica->tier_count == 0)
             continue;
         const int32_t cause = replica->tiers->cause;
-        if (cause != 0)
+        const bool is_leader = replica->tiers->local_start_offset >= 0;
+        const bool has_missing = is_leader && replica->tiers->lost_end_offset > 0;
+        const bool has_own_finding = (cause == STELE_BUCKET_NO_OBJECT && has_missing) ||
+                                     (cause == STELE_BUCKET_OTHER_WRITER && has_other_writer(survey));
+        if (cause != 0 && !has_own_finding)
             add(survey,
                 &failing[cause > 0 && cause < CAUSE_COUNT && causes[cause].rule != NULL ? cause : STELE_BUCKET_OTHER],
                 replica);
-        else if (lags(replica->tiers))
+        else if (cause == 0 && lags(replica->tiers))
             add(survey, &lagging, replica);
-        if (replica->tiers->superseded_end_offset > 0 && replica->tiers->local_start_offset >= 0) /* of the leader */
+        if (has_missing)
+            add(survey,
+                replica->tiers->is_tiered && missing_offset_of(replica->tiers) < replica->tiers->local_start_offset
+                    ? &gone
+                    : &repairable,
+                replica);
+        if (replica->tiers->superseded_end_offset > 0 && is_leader)
             add(survey, &superseded, replica);
     }
     for (int cause = 0; cause < CAUSE_COUNT; cause++) {
         if (failing[cause].first != NULL)
             report_failure(survey, node_id, cause, &failing[cause]);
     }
+    if (gone.first != NULL)
+        report_missing(survey, node_id, &gone, true);
+    if (repairable.first != NULL)
+        report_missing(survey, node_id, &repairable, false);
     if (lagging.first != NULL)
         report_lag(survey, node_id, &lagging);
     if (superseded.first != NULL)
@@ -166,7 +222,9 @@ static void report_first_write(struct stele_survey *survey, int32_t node_id, int
     struct stele_finding *finding =
         stele_rule_finding(survey, STELE_CHECK_BUCKET, causes[cause].rule, STELE_SEVERITY_WARNING, node_id,
                            "The controller, node %d, %s", (int)node_id, causes[cause].what);
-    stele_rule_cause(survey, finding, "The last failure: %s. No node uploads before the controller has written to it.",
+    stele_rule_cause(survey, finding,
+                     "The last failure: %s. No node uploads before a new controller has reached the bucket, and "
+                     "another writer would go unnoticed.",
                      stele_rule_prose(survey, failure));
     stele_rule_fix(survey, finding, STELE_FIX_STELE,
                    stele_rule_text(survey, "%s Then check again.", causes[cause].remedy), "doctor");
@@ -193,10 +251,32 @@ static void check_snapshots(struct stele_survey *survey, const struct stele_desc
                    "backup status");
 }
 
+static void report_other_writer(struct stele_survey *survey, const struct stele_describe_backup_response *backup)
+{
+    const bool is_contested = backup->writer_state == STELE_WRITER_CONTESTED;
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_BUCKET, "other_writer", STELE_SEVERITY_CRITICAL, survey->facts->quorum->leader_id, "%s",
+        is_contested ? "A copy of this cluster has used its bucket"
+                     : "The bucket has writes that this cluster does not know");
+    stele_rule_cause(survey, finding, "The controller reports: %s. %s", stele_rule_prose(survey, backup->failure),
+                     is_contested ? "Uploads continue, and the bucket grows."
+                                  : "The backup grows old, and tiered topics fill the local disks.");
+    if (!is_contested)
+        stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                       "If the other copy is still in use, or you want to keep what it wrote, continue under a new id.",
+                       "backup resume --new-identity");
+    stele_rule_fix(
+        survey, finding, STELE_FIX_STELE_LOSSY,
+        "Only if no other copy will use this id again: keep it. The other copy's objects are deleted in time.",
+        "backup resume --other-writer-gone");
+}
+
 void stele_check_uploads(struct stele_survey *survey)
 {
     for (size_t i = 0; i < survey->member_count; i++)
         check_node(survey, survey->members[i].id);
-    if (survey->facts->backup != NULL && survey->facts->quorum != NULL)
+    if (has_other_writer(survey))
+        report_other_writer(survey, survey->facts->backup);
+    else if (survey->facts->backup != NULL && survey->facts->quorum != NULL)
         check_snapshots(survey, survey->facts->backup);
 }

@@ -71,7 +71,7 @@ struct stele_doctor_facts {
     const struct stele_describe_cluster_response *cluster; /* the most recent of the nodes' views */
     const struct stele_describe_topic_response *topics;    /* from the same node */
     const struct stele_describe_mirrors_response *mirrors;
-    const struct stele_describe_backup_response *backup; /* if the controller has remote.backup.enable */
+    const struct stele_describe_backup_response *backup; /* if the controller has a bucket or a backup */
     const struct stele_describe_acls_response *acls;     /* all of them; also kept if it is an error */
 };
 

@@ -235,6 +235,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use the bucket in {{ $value }} partitions."
           description: Tiered topics fill the local disks meanwhile, and backups grow old. stele doctor names the cause.
+      - alert: SteleBucketOtherWriter
+        expr: max by (job) (stele_tier_other_writer) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A copy of {{ $labels.job }}, from a cloned or rolled-back disk, has used its bucket."
+          description: Nothing is deleted there, and uploads may have stopped. stele doctor names the way out.
       # Three times the default remote.upload.interval.ms.
       - alert: SteleUploadsLag
         expr: stele_tier_upload_lag_seconds > 900 unless stele_tier_failing_partitions > 0

@@ -379,6 +379,21 @@ tests:
             value: 1
           - labels: 'ALERTS{alertname="SteleUploadsLag", alertstate="firing", severity="warning", job="stele", instance="c"}'
             value: 1
+  # Two nodes of one cluster report another writer from minute 5 on.
+  - interval: 1m
+    input_series:
+      - series: stele_tier_other_writer{job="stele", instance="a"}
+        values: 0x4 1x10
+      - series: stele_tier_other_writer{job="stele", instance="b"}
+        values: 0x4 1x10
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleBucketOtherWriter", alertstate="firing", severity="critical", job="stele"}'
+            value: 1
   # One upload of a snapshot fails early, and from minute 15 on all do.
   - interval: 1m
     input_series:

@@ -119,6 +119,58 @@ static void test_uploads(void **state)
     expect("w:bucket.error@1");
 }
 
+static void test_another_writer(void **state)
+{
+    struct stele_describe_backup_response backup = {.url = "s3://logs", .failure = "a\033b"};
+    struct stele_tier_status tier = {.is_tiered = true, .cause = STELE_BUCKET_UNCLAIMED, .message = ""};
+    struct stele_replica_health *leader = &sample.of[0].replicas[SAMPLE_PARTITIONS * SAMPLE_ORDERS];
+    (void)state;
+    leader->tiers = &tier;
+    leader->tier_count = 1;
+    expect("w:bucket.unclaimed@1");
+    tier.cause = STELE_BUCKET_OTHER_WRITER;
+    expect("c:bucket.other_writer@1");
+    sample.facts.backup = &backup;
+    backup.writer_state = STELE_WRITER_CONTESTED;
+    expect("c:bucket.other_writer@1");
+    assert_null(strchr(report.findings[0]->cause, '\033'));
+    assert_fix(0, 0, "stele backup resume --other-writer-gone");
+    tier.cause = STELE_BUCKET_OK;
+    backup.is_enabled = true;
+    backup.cause = STELE_BUCKET_OTHER_WRITER;
+    backup.writer_state = STELE_WRITER_STOPPED;
+    expect("c:bucket.other_writer@1");
+    assert_fix(0, 0, "stele backup resume --new-identity");
+    backup.writer_state = STELE_WRITER_SOLE; /* below feature level 8 */
+    expect("c:bucket.other_writer@1");
+}
+
+static void test_missing_objects(void **state)
+{
+    struct stele_tier_status tier = {
+        .is_tiered = true, .cause = STELE_BUCKET_NO_OBJECT, .message = "", .lost_offset = 4, .lost_end_offset = 10};
+    struct stele_replica_health *leader = &sample.of[0].replicas[SAMPLE_PARTITIONS * SAMPLE_ORDERS];
+    (void)state;
+    leader->tiers = &tier;
+    leader->tier_count = 1;
+    tier.local_start_offset = 4;
+    expect("w:bucket.object_missing@1");
+    assert_contains(report.findings[0]->cause, "orders/0 between the offsets 4 and 9");
+    tier.local_start_offset = 5;
+    expect("c:bucket.object_missing@1");
+    tier.cause = STELE_BUCKET_FULL;
+    expect("c:bucket.object_missing@1 w:bucket.full@1");
+    tier.cause = STELE_BUCKET_NO_OBJECT;
+    tier.start_offset = 5;
+    expect("w:bucket.object_missing@1");
+    tier.start_offset = 0;
+    tier.is_tiered = false;
+    expect("w:bucket.object_missing@1");
+    tier.cause = STELE_BUCKET_OK;
+    tier.local_start_offset = -1; /* a follower */
+    expect("");
+}
+
 static void test_acls_that_are_not_enforced(void **state)
 {
     struct stele_acl_binding acl = {STELE_RESOURCE_TOPIC, "orders",     STELE_PATTERN_LITERAL,
@@ -1729,6 +1781,8 @@ int main(void)
         TEST(test_a_partition_in_one_rack),
         TEST(test_a_follower_behind_a_damaged_leader_is_no_intact_copy),
         TEST(test_backup),
+        TEST(test_another_writer),
+        TEST(test_missing_objects),
         TEST(test_uploads),
         TEST(test_many_partitions_give_one_finding),
         TEST(test_each_allocation_may_fail),
