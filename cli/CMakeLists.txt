@@ -17,10 +17,15 @@ stele_module(cli
         admin/setting_risks.c
         admin/shadows.c
         backup/backup_session.c
+        backup/backup_wait.c
+        backup/cmd_backup_now.c
         backup/cmd_backup_restore.c
+        backup/cmd_backup_resume.c
         backup/cmd_backup_status.c
         backup/cmd_backup_verify.c
+        backup/missing_objects.c
         backup/superseded.c
+        backup/undo_notice.c
         cluster/cluster_layout.c
         cluster/cmd_cluster.c
         cluster/cmd_drained.c

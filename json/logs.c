@@ -92,6 +92,8 @@ static void add_tier(struct stele_document *document, cJSON *row, const struct s
     stele_document_known(document, to, "local_start_offset", from->local_start_offset);
     stele_document_number(document, to, "waiting_offsets", from->waiting_offsets);
     stele_document_number(document, to, "waiting_bytes", from->waiting_bytes);
+    stele_document_known(document, to, "missing_offset", from->lost_end_offset > 0 ? from->lost_offset : -1);
+    stele_document_known(document, to, "missing_end_offset", from->lost_end_offset > 0 ? from->lost_end_offset : -1);
     stele_document_text(document, to, "failure", from->failure[0] != 0 ? from->failure : NULL);
 }
 

@@ -1,6 +1,7 @@
 /* topic: create, list, alter, delete. */
 #include "base/err.h"
 #include "cli/admin/setting_risks.h"
+#include "cli/backup/undo_notice.h"
 #include "cli/common/document.h"
 #include "cli/common/options.h"
 #include "cli/common/pairs.h"
@@ -252,15 +253,21 @@ static int run_delete(const struct stele_cli *cli, void *line)
         return status;
     stele_document_init(&document);
     cJSON *list = stele_document_list(&document, document.root, "topics");
+    struct stele_undo_notice notice;
+    stele_undo_notice_init(&notice, cli);
     for (int i = 0; i < names->words.count; i++) {
+        stele_undo_notice_look(&notice, names->words.items[i]);
         struct stele_result result = stele_topic_delete(client, names->words.items[i]);
         bool was_gone = names->if_there && stele_cli_exit_of(result.code) == STELE_CLI_MISSING;
         int one = was_gone ? STELE_CLI_DONE : stele_cli_report(cli, &result);
         cJSON *row = stele_document_row(&document, list);
         stele_document_text(&document, row, "name", names->words.items[i]);
         stele_document_flag(&document, row, "deleted", result.code == 0);
+        if (result.code == 0)
+            stele_undo_notice_tell(&notice, cli, names->words.items[i], &document, row);
         status = one != STELE_CLI_DONE ? one : status;
     }
+    stele_undo_notice_deinit(&notice);
     stele_client_free(client);
     (void)stele_document_print(&document, cli, &status);
     stele_document_deinit(&document);
@@ -282,6 +289,9 @@ const struct stele_cli_command stele_cmd_topic_delete = {
     .words_min = 1,
     .words_max = STELE_CLI_LIST_MAX,
     .summary = "delete topics and all their records permanently",
+    .details =
+        "If the cluster has a backup with a history, it says until when the backup keeps each topic, and how many "
+        "of the newest records it lacks. Run 'stele backup now' first to have it lack none.",
     .options = delete_options,
     .line_bytes = sizeof(struct names),
     .run = run_delete,

@@ -1,7 +1,10 @@
 /* backup status: compares the newest snapshot in the bucket with the high watermarks. */
+#include "cli/backup/backup_wait.h"
+#include "cli/backup/missing_objects.h"
 #include "cli/backup/superseded.h"
-#include "cli/common/options.h"
 #include "host/system/clock.h"
+
+#include <string.h>
 
 struct line {
     struct stele_cli_words words;
@@ -12,12 +15,14 @@ struct command {
     struct stele_client *client;
     struct stele_backup_description *backup;
     struct stele_document document;
-    cJSON *superseded;
+    cJSON *superseded, *missing;
     const cJSON *accepted;               /* the list of --accept-loss; NULL: none */
     int64_t unaccepted_count;            /* superseded backups that it lacks */
     int64_t lost_offsets, unknown_count; /* the latter counts partitions */
     int64_t failing_count;               /* partitions whose leader reports a failure */
     char failure[800];                   /* of the first of them */
+    int64_t missing_count;               /* partitions with missing objects */
+    char first_missing[900];
 };
 
 /* -1: not known. */
@@ -41,9 +46,27 @@ static void add_superseded(struct command *command, const struct stele_log_descr
     command->unaccepted_count += !is_accepted;
 }
 
-/* The controller knows only of its own requests to the bucket. Returns how many partitions fail; -1: not known. */
-static int64_t ask_leaders(struct command *command, const char *topic)
+/* Returns how many of the offsets that the snapshot names are in missing objects. */
+static int64_t add_missing(struct command *command, const struct stele_log_description *log,
+                           const struct stele_backup_topic *topic)
 {
+    const struct stele_missing_range range = stele_missing_range_of(log);
+    if (!stele_missing_add(&command->document, command->missing, log))
+        return 0;
+    if (command->missing_count++ == 0)
+        (void)snprintf(command->first_missing, sizeof(command->first_missing), "%s-%d, offsets %lld to %lld: %s",
+                       topic->name, (int)log->partition, (long long)range.offset, (long long)range.end_offset - 1,
+                       log->tier->failure);
+    const int64_t saved_end = (size_t)log->partition < topic->partition_count ? topic->end_offsets[log->partition] : 0;
+    return stele_max_i64(
+        stele_min_i64(range.end_offset, saved_end) - stele_max_i64(range.offset, log->log_start_offset), 0);
+}
+
+/* The controller knows only of its own requests to the bucket. Returns how many partitions fail; -1: not known. */
+static int64_t ask_leaders(struct command *command, const struct stele_backup_topic *saved, int64_t *inout_missing)
+{
+    const char *topic = saved->name;
+    bool is_known = true;
     struct stele_log_descriptions *logs = NULL;
     int64_t count = 0;
     if (stele_topic_logs(command->client, topic, -1, 0, &logs).code != 0)
@@ -52,7 +75,9 @@ static int64_t ask_leaders(struct command *command, const char *topic)
         const struct stele_log_description *log = logs->logs[i];
         if (log->tier != NULL && log->tier->superseded_end_offset > 0)
             add_superseded(command, log, topic);
-        if (log->tier == NULL || log->tier->failure[0] == 0)
+        is_known = is_known && log->code == 0;
+        *inout_missing += add_missing(command, log, saved);
+        if (log->tier == NULL || (log->tier->failure[0] == 0 && log->tier->lost_end_offset == 0))
             continue;
         count++;
         if (command->failing_count++ == 0)
@@ -60,17 +85,17 @@ static int64_t ask_leaders(struct command *command, const char *topic)
                            log->tier->failure);
     }
     stele_log_descriptions_free(logs);
-    return count;
+    return count > 0 || is_known ? count : -1;
 }
 
 static void add_topic(struct command *command, cJSON *list, const struct stele_backup_topic *topic)
 {
     struct stele_document *document = &command->document;
     struct stele_offsets *starts = NULL, *ends = NULL;
-    int64_t saved = 0, lost = 0, unknown_count = 0;
+    int64_t saved = 0, lost = 0, missing = 0, unknown_count = 0;
     if (stele_topic_offsets(command->client, topic->name, STELE_OFFSET_EARLIEST, &starts).code == 0)
         (void)stele_topic_offsets(command->client, topic->name, STELE_OFFSET_LATEST, &ends);
-    const int64_t failing_count = ends != NULL ? ask_leaders(command, topic->name) : -1;
+    const int64_t failing_count = ends != NULL ? ask_leaders(command, topic, &missing) : -1;
     cJSON *row = stele_document_row(document, list);
     stele_document_text(document, row, "topic", topic->name);
     cJSON *ranges = stele_document_list(document, row, "ranges");
@@ -86,6 +111,9 @@ static void add_topic(struct command *command, cJSON *list, const struct stele_b
         lost += is_known ? end - saved_end : 0;
         unknown_count += !is_known;
     }
+    missing = stele_min_i64(missing, saved);
+    saved -= missing;
+    lost += missing;
     const bool is_new = command->backup->has_end_offsets && topic->partition_count > 0 && topic->end_offsets[0] < 0;
     stele_document_number(document, row, "partitions", (int64_t)topic->partition_count);
     stele_document_known(document, row, "saved_offsets", unknown_count == 0 ? saved : -1);
@@ -113,10 +141,16 @@ static void add_backup(struct command *command)
     stele_document_known(document, document->root, "snapshot_ms", backup->snapshot_ms);
     stele_document_known(document, document->root, "snapshot_age_ms",
                          backup->snapshot_ms >= 0 ? stele_max_i64(stele_clock_wall_ms() - backup->snapshot_ms, 0) : -1);
+    stele_document_text(document, document->root, "bucket_id", backup->bucket_id);
+    stele_document_known(document, document->root, "history_ms", backup->history_ms > 0 ? backup->history_ms : -1);
+    stele_document_known(document, document->root, "oldest_snapshot_ms", backup->oldest_ms);
+    stele_document_text(document, document->root, "writer_state", backup->writer_state);
+    stele_document_known(document, document->root, "other_writer_ms", backup->other_writer_ms);
     stele_document_text(document, document->root, "cause", backup->failure[0] != 0 ? backup->cause : NULL);
     stele_document_text(document, document->root, "failure", backup->failure[0] != 0 ? backup->failure : NULL);
     cJSON *list = stele_document_list(document, document->root, "topics");
     command->superseded = stele_document_list(document, document->root, "superseded");
+    command->missing = stele_document_list(document, document->root, "missing_objects");
     for (size_t i = 0; i < backup->topic_count; i++)
         add_topic(command, list, backup->topics[i]);
     stele_document_known(document, document->root, "lost_offsets",
@@ -127,9 +161,14 @@ static void view(const struct stele_cli *cli, const cJSON *root)
 {
     static const struct stele_view_column fields[] = {{"url", "bucket", STELE_VIEW_TEXT},
                                                       {"cluster_id", "cluster", STELE_VIEW_TEXT},
+                                                      {"bucket_id", "id in the bucket", STELE_VIEW_TEXT},
+                                                      {"writer_state", "writer", STELE_VIEW_TEXT},
+                                                      {"other_writer_ms", "other writer seen", STELE_VIEW_TIME},
                                                       {"interval_ms", "upload interval", STELE_VIEW_SPAN_MS},
                                                       {"snapshot_ms", "snapshot", STELE_VIEW_TIME},
                                                       {"snapshot_age_ms", "snapshot age", STELE_VIEW_SPAN_MS},
+                                                      {"history_ms", "history", STELE_VIEW_SPAN_MS},
+                                                      {"oldest_snapshot_ms", "reaches back to", STELE_VIEW_TIME},
                                                       {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column columns[] = {{"topic", "TOPIC", STELE_VIEW_TEXT},
                                                        {"partitions", "PARTITIONS", STELE_VIEW_COUNT},
@@ -140,22 +179,32 @@ static void view(const struct stele_cli *cli, const cJSON *root)
     stele_view_fields(stdout, root, fields, cli->is_exact);
     (void)puts("");
     stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "topics"), columns, cli->is_exact);
+    stele_missing_view(cli, root);
     stele_superseded_view(cli, root);
 }
 
 static int judge(const struct stele_cli *cli, const struct command *command)
 {
     const struct stele_backup_description *backup = command->backup;
+    if (stele_backup_has_other_writer(backup))
+        return stele_cli_fail(cli, STELE_CLI_FAILED, "the bucket has another writer: %s", backup->failure);
     if (!backup->is_enabled || backup->url[0] == 0)
         return stele_cli_fail(cli, STELE_CLI_FAILED,
                               "the cluster has no backup: set remote.storage.url and remote.backup.enable=true");
     if (backup->failure[0] != 0)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "the backup is failing: %s", backup->failure);
+    if (command->missing_count > 0)
+        return stele_cli_fail(cli, STELE_CLI_FAILED,
+                              "the backup is failing: objects are missing in %lld of the partitions, such as %s",
+                              (long long)command->missing_count, command->first_missing);
     if (command->failing_count > 0)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "the backup is failing in %lld of the partitions, such as %s",
                               (long long)command->failing_count, command->failure);
     if (backup->snapshot_ms < 0 || !backup->has_end_offsets)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "this controller has not uploaded a snapshot yet; try again");
+    if (strcmp(backup->writer_state, "sole") != 0)
+        return stele_cli_fail(cli, STELE_CLI_FAILED,
+                              "the controller has yet to check the bucket for another writer; try again");
     if (command->unknown_count > 0)
         return stele_cli_fail(cli, STELE_CLI_FAILED,
                               "the offsets of %lld partitions could not be read; see stele doctor",
@@ -214,8 +263,9 @@ const struct stele_cli_command stele_cmd_backup_status = {
     .arguments = "",
     .summary = "show what a restore would lose now, by topic",
     .details = "It compares the controller's last upload with the high watermarks, and counts offsets. A topic that is "
-               "'missing' is newer than that upload. It exits with 1 if the backup is off or failing, if a loss is "
-               "not known, or if a log that lacked backed-up records has superseded its backup. It does not read the "
+               "'missing' is newer than that upload. It exits with 1 if the backup is off or failing, if the bucket "
+               "has another writer or lacks objects, if a loss is not known, or if a log that lacked backed-up records "
+               "has superseded its backup. It does not read the "
                "bucket; 'stele backup verify' does.",
     .options = options,
     .line_bytes = sizeof(struct line),

@@ -1,0 +1,88 @@
+#include "cli/backup/undo_notice.h"
+
+#include "cli/backup/missing_objects.h"
+#include "cli/common/connection.h"
+#include "cli/common/format.h"
+#include "cli/common/options.h"
+#include "host/system/clock.h"
+
+#include <string.h>
+
+void stele_undo_notice_init(struct stele_undo_notice *notice, const struct stele_cli *cli)
+{
+    static const struct stele_setting settings[] = {
+        {"client.id", "stele"}, {"request.timeout.ms", "2000"}, {NULL, NULL}};
+    *notice = (struct stele_undo_notice){.client = stele_cli_side_client(cli, cli->bootstrap, settings)};
+    if (notice->client == NULL || stele_backup_describe(notice->client, &notice->backup).code != 0)
+        return;
+    if (!notice->backup->is_enabled || notice->backup->url[0] == 0 || notice->backup->history_ms <= 0) {
+        stele_backup_description_free(notice->backup);
+        notice->backup = NULL;
+    }
+}
+
+/* -1: not known. */
+static int64_t count_unsaved(struct stele_client *client, const struct stele_backup_topic *topic)
+{
+    struct stele_log_descriptions *logs = NULL;
+    int64_t count = 0;
+    if (stele_topic_logs(client, topic->name, -1, 0, &logs).code != 0)
+        return -1;
+    for (size_t i = 0; i < logs->log_count && count >= 0; i++) {
+        const struct stele_log_description *log = logs->logs[i];
+        const int64_t saved_end = i < topic->partition_count ? topic->end_offsets[i] : -1;
+        count = log->code != 0 || stele_missing_range_of(log).end_offset > 0
+                    ? -1
+                    : count + stele_max_i64(log->log_end_offset - stele_max_i64(saved_end, log->log_start_offset), 0);
+    }
+    stele_log_descriptions_free(logs);
+    return count;
+}
+
+void stele_undo_notice_look(struct stele_undo_notice *notice, const char *topic)
+{
+    const struct stele_backup_description *backup = notice->backup;
+    notice->is_listed = false;
+    for (size_t i = 0; backup != NULL && i < backup->topic_count; i++) {
+        const struct stele_backup_topic *saved = backup->topics[i];
+        if (strcmp(saved->name, topic) != 0 || saved->partition_count == 0)
+            continue;
+        notice->is_listed = true;
+        notice->is_in_backup = saved->end_offsets[0] >= 0;
+        notice->unsaved_offsets = notice->is_in_backup ? count_unsaved(notice->client, saved) : -1;
+    }
+}
+
+void stele_undo_notice_tell(const struct stele_undo_notice *notice, const struct stele_cli *cli, const char *topic,
+                            struct stele_document *document, cJSON *row)
+{
+    if (!notice->is_listed)
+        return;
+    const int64_t now_ms = stele_clock_wall_ms();
+    const int64_t until_ms = now_ms + stele_min_i64(notice->backup->history_ms, INT64_MAX / 2000 - now_ms);
+    char until[STELE_FORMAT_BYTES], lacks[100] = "";
+    stele_document_known(document, row, "undo_until_ms", notice->is_in_backup ? until_ms : -1);
+    stele_document_known(document, row, "unsaved_offsets", notice->unsaved_offsets);
+    if (!notice->is_in_backup) {
+        (void)stele_cli_fail(cli, STELE_CLI_DONE,
+                             notice->backup->has_end_offsets
+                                 ? "the backup lacks '%s', so its deletion cannot be undone"
+                                 : "the controller cannot tell yet whether the backup has '%s'; see stele backup list",
+                             topic);
+        return;
+    }
+    if (notice->unsaved_offsets > 0)
+        (void)snprintf(lacks, sizeof(lacks), ", but the backup lacks its newest records (%lld)",
+                       (long long)notice->unsaved_offsets);
+    stele_format_time(until_ms, until);
+    (void)stele_cli_fail(cli, STELE_CLI_DONE,
+                         "the deletion of '%s' can be undone until %s%s; see stele backup list, and \"Bringing one "
+                         "topic back\" in docs/restore.md",
+                         topic, until, notice->unsaved_offsets < 0 ? ", but the backup may lack records" : lacks);
+}
+
+void stele_undo_notice_deinit(struct stele_undo_notice *notice)
+{
+    stele_backup_description_free(notice->backup);
+    stele_client_free(notice->client);
+}
