@@ -177,6 +177,7 @@ static int begin(struct command *command)
     for (size_t i = 0; i < command->first->log_count; i++) {
         const struct stele_log_description *log = command->first->logs[i];
         command->goals[i] = log->code == 0 && command->backup->is_enabled ? log->log_end_offset : -1;
+        command->tally.has_missing = command->tally.has_missing || lacks_objects(log);
     }
     return request(command, command->line->checks, &command->metadata_offset);
 }
@@ -279,14 +280,14 @@ static int conclude(const struct command *command, bool is_late)
                              is_complete(tally) ? "warning: " : "", backup->failure);
     if (tally->waiting_count > 0)
         return stele_cli_fail(command->cli, STELE_CLI_FAILED,
-                              "%s: the bucket lacks records of %lld of the partitions; the cluster keeps trying",
+                              "%s: %lld of the partitions may lack records in the bucket; the cluster keeps trying",
                               ending, (long long)tally->waiting_count);
     if (!tally->has_snapshot)
         return stele_cli_fail(command->cli, STELE_CLI_FAILED, "%s: the controller has not %s; it keeps trying", ending,
                               backup->is_enabled ? "uploaded a new snapshot" : "checked the bucket for another writer");
     if (backup->hidden_count > 0)
         return stele_cli_fail(command->cli, STELE_CLI_FAILED,
-                              "it has not waited for %d topics that you may not describe; run it as a user who may",
+                              "it has not waited for topics that you may not describe (%d); run it as a user who may",
                               (int)backup->hidden_count);
     return STELE_CLI_DONE;
 }

@@ -163,6 +163,7 @@ def a_rolled_back_disk_with_tiering_alone(cluster: Cluster) -> None:
     produce(cluster, "clicks", range(10, 15))
     wait_until_only_in_bucket(cluster, "clicks", 15)
     assert read(cluster, "clicks") == list(range(15)) and findings(cluster) == []
+    assert "has not waited for uploads" in cluster.stele("backup", "now", "--check").stdout
     assert cluster.stele("topic", "delete", "clicks").stderr == ""
 
 
