@@ -16,13 +16,19 @@ stele_module(cli
         admin/rates.c
         admin/setting_risks.c
         admin/shadows.c
+        backup/backup_choice.c
+        backup/backup_find.c
+        backup/backup_lag.c
         backup/backup_session.c
         backup/backup_wait.c
+        backup/cmd_backup_list.c
         backup/cmd_backup_now.c
         backup/cmd_backup_restore.c
         backup/cmd_backup_resume.c
         backup/cmd_backup_status.c
         backup/cmd_backup_verify.c
+        backup/deletions.c
+        backup/leftovers.c
         backup/missing_objects.c
         backup/superseded.c
         backup/undo_notice.c

@@ -39,6 +39,7 @@ const struct stele_cli_command *const stele_cli_commands[] = {
     &stele_cmd_backup_now,
     &stele_cmd_backup_status,
     &stele_cmd_backup_verify,
+    &stele_cmd_backup_list,
     &stele_cmd_backup_restore,
     &stele_cmd_backup_resume,
     &stele_cmd_config_describe,

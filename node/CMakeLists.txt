@@ -60,15 +60,19 @@ stele_module(node
         backup/backup.c
         backup/backup_ends.c
         backup/backup_io.c
+        backup/backup_lineage.c
         backup/backup_names.c
         backup/backup_source.c
         backup/bucket_round.c
         backup/chain_walk.c
         backup/predecessor.c
+        backup/read_ahead.c
         backup/restored_dir.c
         backup/restored_log.c
         backup/restored_offsets.c
+        backup/restored_stash.c
         backup/snapshot_history.c
+        backup/snapshot_load.c
         backup/snapshot_uploader.c
         broker/broker.c
         broker/broker_rounds.c

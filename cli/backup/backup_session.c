@@ -1,10 +1,13 @@
 #include "cli/backup/backup_session.h"
 
+#include "cli/backup/backup_choice.h"
 #include "cli/backup/superseded.h"
 #include "cli/common/format.h"
 #include "cli/common/options.h"
 #include "cli/common/progress.h"
+#include "cli/common/time_mistakes.h"
 #include "host/disk/vfs_posix.h"
+#include "host/system/clock.h"
 #include "host/system/heap.h"
 #include "host/system/loop.h"
 
@@ -22,40 +25,71 @@ static void tick(void *io)
     stele_backup_io_tick(io);
 }
 
-static int run(struct stele_backup_session *session)
+static void show_progress(struct stele_progress *progress, const struct stele_backup *backup)
+{
+    const char *trouble = stele_backup_io_trouble(&backup->io);
+    char done[STELE_FORMAT_BYTES], due[STELE_FORMAT_BYTES];
+    stele_format_size(stele_backup_bytes_done(backup), done);
+    stele_format_size(stele_max_i64(backup->bytes_due, stele_backup_bytes_done(backup)), due);
+    stele_progress_show(progress, "%s of %s, %lld of %lld partitions%s", done, due, (long long)backup->partition_count,
+                        (long long)backup->source.image.tally.known, trouble != NULL ? "; retrying" : "");
+}
+
+/* A long wait for the store is announced once. */
+static void await(struct stele_backup_session *session)
 {
     const struct stele_backup *backup = session->backup;
-    const struct stele_error *error = &backup->io.error;
     struct stele_progress progress;
     stele_progress_init(&progress);
     while (stele_backup_io_is_busy(&backup->io)) {
         stele_loop_run_once(session->loop, WAIT_MS);
-        if (stele_progress_is_due(&progress))
-            stele_progress_show(&progress, "%lld of %lld partitions", (long long)backup->partition_count,
-                                (long long)backup->source.image.tally.known);
+        const char *trouble = stele_backup_io_trouble(&backup->io);
+        if (trouble != NULL && backup->io.has_worked && !session->is_quiet) {
+            session->is_quiet = true;
+            stele_progress_wipe(&progress);
+            (void)stele_cli_fail(session->cli, STELE_CLI_DONE, "warning: retrying for up to %lld s: %s",
+                                 (long long)backup->io.patience_ms / 1000, trouble);
+        }
+        if (stele_progress_is_due(&progress) && backup->bytes_due + backup->partition_count > 0)
+            show_progress(&progress, backup);
     }
     stele_progress_end(&progress);
+}
+
+static int run(struct stele_backup_session *session)
+{
+    const struct stele_error *error = &session->backup->io.error;
+    await(session);
     if (error->err == STELE_OK)
         return STELE_CLI_DONE;
     return stele_cli_fail(session->cli, error->err == STELE_NOT_FOUND ? STELE_CLI_MISSING : STELE_CLI_FAILED, "%s",
                           error->text);
 }
 
-static void list_clusters(const struct stele_backup_source *source)
+int stele_backup_session_load(struct stele_backup_session *session, int at, struct stele_image *image,
+                              enum stele_err *out_err)
 {
-    (void)fputs("Choose one with --cluster ID:\n", stderr);
-    for (int i = 0; i < source->cluster_count; i++) {
-        const struct stele_backup_cluster *cluster = &source->clusters[i];
-        char id[STELE_UUID_TEXT_BYTES], time[STELE_FORMAT_BYTES], original[STELE_UUID_TEXT_BYTES] = "";
-        stele_uuid_text(&cluster->id, id);
-        stele_format_time(cluster->snapshots[0].modified_ms, time);
-        for (int k = 0; k < source->cluster_count; k++) {
-            if (stele_backup_is_restored_from(&cluster->id, &source->clusters[k].id, -1))
-                stele_uuid_text(&source->clusters[k].id, original);
-        }
-        (void)fprintf(stderr, "  %s  last snapshot %s%s%s\n", id, time, original[0] != 0 ? ", restored from " : "",
-                      original);
-    }
+    struct stele_backup *backup = session->backup;
+    struct stele_snapshot_load load = {.io = &backup->io, .home = backup->source.home, .image = image};
+    stele_snapshot_load_begin(&load, &backup->source.snapshots[at]);
+    const int status = run(session);
+    stele_snapshot_load_deinit(&load);
+    *out_err = load.error.err;
+    return status;
+}
+
+static void called(struct stele_backup_call *call)
+{
+    (void)call;
+}
+
+int stele_backup_session_call(struct stele_backup_session *session, struct stele_bucket_call *inout_call)
+{
+    struct stele_backup_call call = {.call = *inout_call, .done = called};
+    stele_backup_io_start(&session->backup->io, &call);
+    const int status = run(session);
+    *inout_call = call.call;
+    return status;
 }
 
 /* The snapshot. */
@@ -104,13 +138,15 @@ static void add_superseded(struct stele_document *document, cJSON *list, const s
     }
 }
 
-static void add_snapshot(struct stele_backup_session *session)
+void stele_backup_session_describe(struct stele_backup_session *session)
 {
     const struct stele_backup_source *source = &session->backup->source;
     struct stele_document *document = &session->document;
-    stele_document_text(document, document->root, "url", session->bucket->url);
-    stele_document_text(document, document->root, "backup_cluster_id", source->image.cluster_id);
-    stele_document_number(document, document->root, "other_clusters", stele_max_i64(source->cluster_count - 1, 0));
+    const int later = stele_backup_source_before_deletion(source);
+    stele_document_flag(document, document->root, "newest",
+                        source->chosen + source->corrupt_count == source->snapshot_count - 1);
+    stele_document_known(document, document->root, "before_deletion_ms",
+                         later >= 0 ? stele_backup_snapshot_ms(&source->snapshots[later]) : -1);
     stele_document_number(document, document->root, "snapshot_offset", source->at.end_offset);
     stele_document_number(document, document->root, "snapshot_ms", source->snapshot_ms);
     stele_document_number(document, document->root, "corrupt_snapshots", source->corrupt_count);
@@ -137,44 +173,87 @@ void stele_backup_view_snapshot(const struct stele_cli *cli, const cJSON *root)
                                                        {"bytes", "SIZE", STELE_VIEW_SIZE},
                                                        {"newest_record_ms", "NEWEST RECORD", STELE_VIEW_TIME},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
+    const int64_t later_ms = stele_document_get(root, "before_deletion_ms", -1);
+    char later[STELE_FORMAT_BYTES];
     stele_view_fields(stdout, root, fields, cli->is_exact);
     (void)puts("");
     stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "topics"), columns, cli->is_exact);
     stele_superseded_view(cli, root);
-    if (stele_document_get(root, "other_clusters", 0) > 0)
-        (void)puts("\nThe bucket also has the backup of a predecessor or a rehearsal of this cluster; see --cluster.");
+    stele_backup_choice_view(root);
     if (stele_document_get(root, "corrupt_snapshots", 0) > 0)
         (void)puts("\nWARNING: the newest metadata snapshot is corrupt, so this is an older one.");
+    if (later_ms < 0)
+        return;
+    stele_format_time(later_ms, later);
+    (void)printf("\nThe later point %s is the last before a possible deletion, and may have more records;\n"
+                 "see 'stele backup list'.\n",
+                 later);
+}
+
+void stele_backup_session_try(struct stele_backup_session *session, const struct stele_cli *cli,
+                              const struct stele_backup_line *line, int64_t at_ms)
+{
+    *session = (struct stele_backup_session){.cli = cli, .is_quiet = line->patience_ms > 0};
+    stele_mem_init(&session->mem, stele_heap_source(), 0);
+    stele_document_init(&session->document);
+    const enum stele_err err = stele_bucket_new(&session->mem, &line->bucket, &session->bucket, &session->error);
+    session->error.err = err == STELE_OK ? STELE_OK : STELE_INVALID_CONFIG;
+    if (err != STELE_OK)
+        return;
+    session->vfs = stele_vfs_posix_new(&session->mem);
+    if (session->vfs != NULL)
+        session->loop = stele_loop_new(&(struct stele_loop_options){.mem = &session->mem, .vfs = session->vfs});
+    session->backup = session->loop != NULL ? malloc(sizeof(*session->backup)) : NULL;
+    if (session->backup == NULL) {
+        session->error = (struct stele_error){.err = STELE_NO_MEMORY, .text = "out of memory"};
+        return;
+    }
+    const struct stele_backup_choice choice = {.home = line->cluster_id, .must_find = line->must_find, .at_ms = at_ms};
+    stele_backup_open(session->backup, stele_loop_env(session->loop), session->bucket, &choice);
+    if (line->patience_ms > 0)
+        session->backup->io.patience_ms = line->patience_ms;
+    stele_loop_set_core(session->loop, &(struct stele_loop_core){deadline, tick, &session->backup->io});
+    await(session);
+    session->error = session->backup->io.error;
+}
+
+static int check_line(const struct stele_cli *cli, const struct stele_backup_line *line, int64_t *out_at_ms)
+{
+    const char *home = line->cluster_id;
+    int64_t ms = STELE_OFFSET_LATEST;
+    if (home != NULL &&
+        (strlen(home) >= STELE_BUCKET_HOME_BYTES || strchr(home, '/') != NULL || !stele_bucket_key_is_valid(home)))
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "'%.100s' is no cluster id", home);
+    if (line->at != NULL && !stele_cli_time(line->at, stele_clock_wall_ms(), &ms))
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "--at: '%.100s' is no time, such as -2h or 2027-01-31T09:30",
+                              line->at);
+    *out_at_ms = ms == STELE_OFFSET_LATEST     ? STELE_BACKUP_AT_NEWEST
+                 : ms == STELE_OFFSET_EARLIEST ? STELE_BACKUP_AT_OLDEST
+                                               : stele_max_i64(ms, 1);
+    return line->at != NULL && line->at[0] == '@' ? stele_time_check_unit(cli, "--at", ms, true) : STELE_CLI_DONE;
 }
 
 int stele_backup_session_open(struct stele_backup_session *session, const struct stele_cli *cli,
                               const struct stele_backup_line *line)
 {
-    struct stele_error error;
-    struct stele_uuid cluster_id;
+    int64_t at_ms = 0;
+    const int status = check_line(cli, line, &at_ms);
     *session = (struct stele_backup_session){.cli = cli};
-    stele_mem_init(&session->mem, stele_heap_source(), 0);
-    stele_document_init(&session->document);
-    if (line->cluster_id != NULL &&
-        stele_uuid_parse(line->cluster_id, strlen(line->cluster_id), &cluster_id) != STELE_OK)
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "'%.100s' is no cluster id", line->cluster_id);
-    if (stele_bucket_new(&session->mem, &line->bucket, &session->bucket, &error) != STELE_OK)
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "%s", error.text);
-    session->vfs = stele_vfs_posix_new(&session->mem);
-    if (session->vfs != NULL)
-        session->loop = stele_loop_new(&(struct stele_loop_options){.mem = &session->mem, .vfs = session->vfs});
-    session->backup = session->loop != NULL ? malloc(sizeof(*session->backup)) : NULL;
-    if (session->backup == NULL)
-        return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
-    stele_backup_open(session->backup, stele_loop_env(session->loop), session->bucket,
-                      line->cluster_id != NULL ? &cluster_id : NULL);
-    stele_loop_set_core(session->loop, &(struct stele_loop_core){deadline, tick, &session->backup->io});
-    const int status = run(session);
-    if (status == STELE_CLI_DONE)
-        add_snapshot(session);
-    else if (session->backup->io.error.err == STELE_INVALID_ARGUMENT)
-        list_clusters(&session->backup->source);
-    return status;
+    if (status != STELE_CLI_DONE)
+        return status;
+    stele_backup_session_try(session, cli, line, at_ms);
+    const enum stele_err err = session->error.err;
+    if (err == STELE_OK) {
+        stele_backup_choice_add(&session->document, &session->backup->source);
+        return STELE_CLI_DONE;
+    }
+    (void)stele_cli_fail(cli, err == STELE_INVALID_CONFIG ? STELE_CLI_USAGE : STELE_CLI_FAILED, "%s",
+                         session->error.text);
+    if (session->backup != NULL)
+        stele_backup_choice_explain(&session->backup->source, err);
+    return err == STELE_INVALID_CONFIG                                  ? STELE_CLI_USAGE
+           : err == STELE_NOT_FOUND || err == STELE_OFFSET_OUT_OF_RANGE ? STELE_CLI_MISSING
+                                                                        : STELE_CLI_FAILED;
 }
 
 /* The result. */

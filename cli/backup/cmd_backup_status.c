@@ -1,4 +1,5 @@
 /* backup status: compares the newest snapshot in the bucket with the high watermarks. */
+#include "cli/backup/backup_find.h"
 #include "cli/backup/backup_wait.h"
 #include "cli/backup/missing_objects.h"
 #include "cli/backup/superseded.h"
@@ -235,6 +236,8 @@ static int show(const struct stele_cli *cli, const cJSON *accepted)
     }
     if (status == STELE_CLI_DONE)
         status = judge(cli, &command);
+    if (status == STELE_CLI_DONE)
+        status = stele_backup_find_check(cli, command.backup);
     stele_backup_description_free(command.backup);
     stele_client_free(command.client);
     return status;
@@ -265,8 +268,8 @@ const struct stele_cli_command stele_cmd_backup_status = {
     .details = "It compares the controller's last upload with the high watermarks, and counts offsets. A topic that is "
                "'missing' is newer than that upload. It exits with 1 if the backup is off or failing, if the bucket "
                "has another writer or lacks objects, if a loss is not known, or if a log that lacked backed-up records "
-               "has superseded its backup. It does not read the "
-               "bucket; 'stele backup verify' does.",
+               "has superseded its backup. If it can read the bucket, it also fails unless a restore would find the "
+               "latest snapshot there; otherwise it warns. Only 'stele backup verify' reads the records.",
     .options = options,
     .line_bytes = sizeof(struct line),
     .run = run,

@@ -1,7 +1,8 @@
-"""stele backup status, verify and restore, with a directory as the bucket."""
+"""stele backup status, list, verify and restore, with a directory as the bucket."""
 
 import json
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -180,7 +181,7 @@ def refusals_and_damage(cluster: Cluster) -> None:
     for words in (), (url, "--quick"):
         done = cluster.stele("backup", "verify", *words, check=False)
         assert done.returncode == 1 and "orders-0, offsets 10 to " in done.stdout and "is missing" in done.stdout, done
-        assert "restart the partition's leader" in done.stdout, done
+        assert "stele backup now --check" in done.stdout, done
     old_id = cluster.json("backup", "status")["cluster_id"]
     cluster[1].kill()
     cluster[1].wipe()
@@ -250,6 +251,145 @@ def a_log_that_lacks_backed_up_records(cluster: Cluster) -> None:
     assert "superseded backup" in cluster.stele("backup", "restore", url, "--dry-run").stdout
 
 
+def printed_commands(heading: str, replacements: dict[str, object]) -> list[list[str]]:
+    """The commands of that section of the manual."""
+    page = (Path(__file__).parents[2] / "docs/restore.md").read_text()
+    text = "".join(re.findall(r"```sh\n(.*?)```", page.split(f"\n## {heading}\n")[1].split("\n## ")[0], re.DOTALL))
+    for old, new in replacements.items():
+        assert old in text, old
+        text = text.replace(old, str(new))
+    return [shlex.split(line) for line in text.splitlines()]
+
+
+def group_offsets(cluster: Cluster) -> dict[str, int]:
+    rows = cluster.json("group", "describe", "readers")["groups"][0]["partitions"]
+    return {row["topic"]: row["offset"] for row in rows}
+
+
+def bringing_topics_back(cluster: Cluster) -> None:
+    """Three topics are deleted, and the only disk of another is replaced."""
+    _, url = start_with_bucket(cluster)
+    tiered: dict[str, object] = {"remote.storage.enable": "true", "local.retention.ms": 1}
+    cluster.create_topic("plain")
+    cluster.create_topic("tiered", 1, tiered)
+    cluster.create_topic("compacted", 1, {"cleanup.policy": "compact"})
+    cluster.create_topic("other")
+    cluster.stele("topic", "create", "lone", "-p", 1, "-r", 1)
+    deleted, topics = ["plain", "tiered", "compacted"], ["plain", "tiered", "compacted", "lone"]
+    for topic in topics:
+        cluster.stele("produce", topic, "-K", ":", stdin="".join(f"{value}:{value}\n" for value in range(20)))
+        cluster.stele("group", "reset-offsets", "readers", topic, "--to", 7, "--create")
+    wait_for_backup(cluster)
+    before = cluster.json("backup", "list")["newest_ms"]
+    for topic in deleted:
+        cluster.stele("topic", "delete", topic)
+    cluster.replace_disk(cluster.leader("lone"))
+    produce(cluster, "lone", range(100, 103))
+
+    def listed() -> set[tuple[str, str]]:
+        spans = cluster.json("backup", "list", url)["deletions"]
+        return {(row["kind"], row["name"]) for span in spans for row in span["deleted"]}
+
+    wait_for("the list", lambda: listed() == {("topic", topic) for topic in deleted} | {("superseded", "lone")})
+    address, target = cluster.free_address(), cluster.work / "undo"
+    restore, start, delete, *mirror = printed_commands(
+        "Bringing one topic back",
+        {
+            "s3://logs/prod": url,
+            "/var/tmp/undo": target,
+            "2027-01-31T09:30": f"@{before}",
+            "10.0.0.9:7900": address,
+            "--topics orders": "--topics plain,lone,'.*ed'",
+            "delete orders": "delete lone",
+        },
+    )
+    assert "WARNING: tiered topics" in cluster.stele(*restore[1:]).stdout and not (target / "other-0").exists()
+    copy = cluster.spawn([cluster.steled, *start[1:]], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    assert copy.stdout is not None and b"ready" in copy.stdout.readline()
+    for words in delete, *mirror:
+        cluster.stele(*words[1:])
+    copy.kill()
+    for topic in topics:
+        cluster.stele("produce", topic, "-K", ":", stdin="20:20\n")
+        assert read(cluster, topic) == [(value, value) for value in range(21)], topic
+    assert group_offsets(cluster) == dict.fromkeys(topics, 7)
+    assert cluster.json("backup", "verify", url)["other_clusters"] == 0
+
+
+def history_and_choices(cluster: Cluster) -> None:
+    cluster[1].settings["log.retention.hours"] = 8760
+    bucket, url = start_with_bucket(cluster)
+
+    def backup(*words: object) -> subprocess.CompletedProcess[str]:
+        return cluster.stele("backup", *words, check=False)
+
+    for topic in "people", "ledger":
+        cluster.create_topic(topic, 1, {"remote.storage.enable": "true"})
+        produce(cluster, topic, range(10))
+    cluster.stele("user", "create", "alice", stdin="alice-secret\n")
+    cluster.stele("backup", "now")
+    cluster.stele("user", "delete", "alice")
+    cluster.stele("topic", "trim", "ledger/0", "--before", 4)
+    cluster.stele("config", "set", "--topic", "ledger", "retention.ms=30d")
+    expected = "user alice: credentials deleted", "ledger: 4 offsets trimmed", "retention.ms changed from the default"
+    wait_for("the list", lambda: all(text in backup("list").stdout for text in expected))
+    spans = cluster.json("backup", "list")["deletions"]
+    (trim,) = (span for span in spans if any(row["kind"] == "records" for row in span["deleted"]))
+    report = cluster.json("backup", "verify", "--at", f"@{trim['before_ms']}")
+    assert [row["offsets"] for row in report["topics"]] == [10, 10] and report["snapshot_ms"] == trim["before_ms"], report
+    done = backup("restore", url, "--dry-run", "--at", "-1d")
+    assert done.returncode == 3 and "oldest point is" in done.stderr, done
+    done = backup("restore", url, "--dry-run", "--topics", "people,legder")
+    assert done.returncode == 3 and "'legder'" in done.stderr, done
+    assert backup("verify", "--at", "noon").returncode == 2
+
+    old_id = cluster.json("backup", "status")["cluster_id"]
+    cluster[1].kill()
+    cluster[1].wipe()
+    del cluster[1].settings["log.retention.hours"]
+    report = cluster.json("backup", "restore", url, "--to", cluster[1].data, "--yes")
+    assert report["topic_defaults"] == {"log.retention.ms": "31536000000"}, report
+    cluster[1].settings["remote.backup.history.ms"] = 0
+    cluster.start()
+    wait_for_backup(cluster)
+    assert cluster.json("backup", "verify")["unneeded"] == []
+    cluster.stele("topic", "delete", "people")
+    (unneeded,) = wait_for("the advice", lambda: cluster.json("backup", "verify")["unneeded"])
+    assert unneeded["topic"] == "people" and unneeded["prefix"].startswith(f"{old_id}/"), unneeded
+    shutil.rmtree(bucket / unneeded["prefix"])
+    assert "needs --cluster" in cluster.stele("backup", "verify").stdout
+    assert "needs --cluster" in cluster.stele("backup", "status").stderr
+    done = backup("restore", url, "--dry-run")
+    assert done.returncode == 1 and "deleted in its restored copy" in done.stderr, done
+
+
+def a_backup_that_a_restore_could_not_use(cluster: Cluster) -> None:
+    """No upload is due, and the changes have no snapshot yet."""
+    cluster[1].settings["remote.upload.interval.ms"] = 3600000
+    bucket, _ = start_with_bucket(cluster)
+    wait_for("a snapshot", lambda: cluster.stele("backup", "status"))
+    cluster.create_topic("orders")
+    produce(cluster, "orders", range(10))
+    done = cluster.stele("backup", "verify", check=False)
+    assert done.returncode == 1 and "none of the cluster's records" in done.stderr, done
+    assert "10 offsets" in done.stdout and "can be restored" not in done.stdout, done
+    cluster.stele("backup", "now")
+    assert cluster.json("backup", "verify")["lacking"] == []
+
+    def fails_without_snapshots(command: str) -> bool:
+        for snapshot in bucket.glob("*/metadata/*.checkpoint"):
+            snapshot.unlink(missing_ok=True)
+        done = cluster.stele("backup", command, check=False)
+        return done.returncode != 0 and "a restore would not find" in done.stderr
+
+    for command in "status", "verify":  # snapshots follow `backup now` for some seconds
+        wait_for(f"the failure of {command}", lambda command=command: fails_without_snapshots(command))
+    bucket.rename(cluster.work / "aside")
+    wait_for("a warning", lambda: "did not check" in cluster.stele("backup", "status").stderr)
+
+
+run_test(bringing_topics_back, settings=SETTINGS, start=False)
+run_test(history_and_choices, a_backup_that_a_restore_could_not_use, size=1, settings=SETTINGS, start=False)
 run_test(a_log_that_lacks_backed_up_records, size=1, settings=SETTINGS, start=False)
 run_test(a_leader_without_the_bucket, size=1, settings=SETTINGS, start=False)
 run_test(lose_all_disks_under_a_copier, settings=SETTINGS, start=False)

@@ -2,7 +2,7 @@
  *
  * A log is spelled with one character for each offset: . is a plain record, 1 and 2 are records in transactions of
  * those producers, C commits that of 1, A aborts that of 2, and _ has no record. | ends a piece. A digit from 3 on is
- * a commit of that offset in __consumer_offsets. */
+ * a commit of that offset in __consumer_offsets. 0 is a batch without records. */
 #include "base/test/support.h"
 #include "cluster-tests/sim/runtime/sim_bucket.h"
 #include "cluster-tests/sim/runtime/sim_disk.h"
@@ -10,6 +10,7 @@
 #include "coordinator/share/window.h"
 #include "node/backup/backup.h"
 #include "node/backup/restored_offsets.h"
+#include "node/core/settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,14 +28,20 @@ static struct {
     struct stele_image image;
     struct stele_backup backup;
     bool is_open;
-    int failures, gets; /* calls that are still to fail, and GETs so far */
-    int64_t wall_ms;    /* of the store */
-    uint64_t nonce_gap; /* from a piece's base offset */
+    int failures, gets;              /* calls that are still to fail, and GETs so far */
+    enum stele_bucket_cause cause;   /* of those failures; OK: it is unreachable */
+    int last_get;                    /* later ones are refused; 0: none is */
+    int calls, most_calls;           /* under way */
+    struct stele_settings *settings; /* of the controller; may be NULL */
+    int fanout;                      /* of new catalogues */
+    int64_t wall_ms;                 /* of the store */
+    uint64_t nonce_gap;              /* from a piece's base offset */
 } world;
 
 static void deliver(struct stele_task *task)
 {
     struct stele_bucket_call *call = STELE_CONTAINER_OF(task, struct stele_bucket_call, task);
+    world.calls--;
     call->done(call);
 }
 
@@ -44,8 +51,12 @@ static void start_call(struct stele_bucket *bucket, struct stele_env *env, struc
     assert_true(call->op == STELE_BUCKET_GET || call->op == STELE_BUCKET_LIST);
     world.gets += call->op == STELE_BUCKET_GET;
     call->cause = STELE_BUCKET_OK;
+    world.most_calls = (int)stele_max_i64(world.most_calls, ++world.calls);
     if (world.failures-- > 0)
-        (void)stele_bucket_fail(call, STELE_BUCKET_UNREACHABLE, "it is down");
+        (void)stele_bucket_fail(call, world.cause != STELE_BUCKET_OK ? world.cause : STELE_BUCKET_UNREACHABLE,
+                                "it is down");
+    else if (world.last_get > 0 && world.gets > world.last_get)
+        (void)stele_bucket_fail(call, STELE_BUCKET_CREDENTIALS, "they have expired");
     else
         sim_bucket_execute(&world.store, call);
     call->task.run = deliver;
@@ -78,6 +89,7 @@ static int set_up(void **state)
 {
     (void)state;
     memset(&world, 0, sizeof(world));
+    world.fanout = 2;
     sim_world_init(&world.sim, 1);
     sim_bucket_init(&world.store, &world.sim);
     world.bucket = (struct stele_bucket){.start = start_call, .cancel = cancel_call, .url = "test"};
@@ -160,7 +172,8 @@ static void add_piece(struct stele_tier_record *tier, struct stele_piece_footer 
 {
     struct stele_mem *mem = world.env.env.mem;
     const struct stele_piece_plan plan = {
-        cluster_id, {tier->topic_id, 0}, EPOCH, (uint64_t)tier->end_offset + world.nonce_gap, tier->end_offset, 200, 2};
+        cluster_id, {tier->topic_id, 0}, EPOCH, (uint64_t)tier->end_offset + world.nonce_gap, tier->end_offset,
+        200,        world.fanout};
     const struct stele_aborted_txn aborted = {.producer_id = 2, .last_offset = 1000};
     struct stele_piece_writer *writer = stele_piece_writer_new(mem, STELE_MEM_LOG, &plan);
     struct stele_piece_footer *previous = *head;
@@ -208,23 +221,29 @@ static struct stele_metadata_record upload_topic(const char *name, const char *l
     return (struct stele_metadata_record){.kind = STELE_METADATA_TIER, .u.tier = tier};
 }
 
-static struct sim_object *upload_image(struct stele_image *image, const struct stele_uuid *id, int64_t offset)
+static struct sim_object *upload_point(struct stele_image *image, const char *home, struct stele_backup_point point)
 {
-    const struct stele_metadata_point at = {.end_offset = offset, .epoch = 3};
     struct stele_metadata_snapshot snapshot;
-    char text[STELE_UUID_TEXT_BYTES], key[STELE_BUCKET_KEY_BYTES];
+    char key[STELE_BUCKET_KEY_BYTES];
     uint8_t bytes[OBJECT_BYTES];
     size_t used = 0;
-    stele_uuid_text(id, text);
+    point.at.epoch = 3;
     stele_mem_free(image->mem, image->cluster_id);
-    image->cluster_id = stele_mem_string(image->mem, STELE_MEM_METADATA, text);
-    assert_ok(stele_metadata_snapshot_make(&world.env.env, image, &at, &snapshot));
+    image->cluster_id = stele_mem_string(image->mem, STELE_MEM_METADATA, home);
+    assert_ok(stele_metadata_snapshot_make_backup(&world.env.env, image, world.settings, &point.at, &snapshot));
     for (int i = 0; i < snapshot.count; used += snapshot.batches[i++]->count)
         memcpy(bytes + used, snapshot.batches[i]->bytes, snapshot.batches[i]->count);
     stele_metadata_snapshot_free(&snapshot);
-    stele_backup_snapshot_key(text, &(struct stele_backup_point){.at = at}, key);
+    stele_backup_snapshot_key(home, &point, key);
     put(key, bytes, used);
     return sim_bucket_find(&world.store, key);
+}
+
+static struct sim_object *upload_image(struct stele_image *image, const struct stele_uuid *id, int64_t offset)
+{
+    char home[STELE_UUID_TEXT_BYTES];
+    stele_uuid_text(id, home);
+    return upload_point(image, home, (struct stele_backup_point){.at.end_offset = offset});
 }
 
 static struct sim_object *upload_snapshot(const struct stele_uuid *id, int64_t offset)
@@ -256,13 +275,20 @@ static enum stele_err run(void)
     return io->error.err;
 }
 
-static enum stele_err open_backup(const struct stele_uuid *id)
+static enum stele_err open_backup(const struct stele_backup_choice *choice)
 {
     if (world.is_open)
         stele_backup_close(&world.backup);
     world.is_open = true;
-    stele_backup_open(&world.backup, &world.env.env, &world.bucket, id);
+    stele_backup_open(&world.backup, &world.env.env, &world.bucket, choice);
     return run();
+}
+
+static bool is_of(const struct stele_uuid *id)
+{
+    char home[STELE_UUID_TEXT_BYTES];
+    stele_uuid_text(id, home);
+    return strcmp(world.backup.source.home, home) == 0;
 }
 
 static int64_t verify(enum stele_walk_depth depth)
@@ -296,6 +322,8 @@ static char spell(const uint8_t *bytes, size_t count, bool is_commit)
     struct stele_record_walker walker;
     struct stele_record record;
     assert_ok(stele_batch_check(bytes, count, &header));
+    if (count == STELE_BATCH_HEADER_BYTES)
+        return '0';
     assert_ok(stele_record_walker_init(&walker, world.env.env.mem, bytes, count, count));
     assert_ok(stele_record_next(&walker, &record));
     stele_record_walker_deinit(&walker);
@@ -483,12 +511,12 @@ static void test_older_pieces_outlive_the_newest(void **state)
     struct sim_object *head = piece_at(11);
     head->bytes[head->count - 2] ^= 1;
     restore();
-    assert_log("t", "......2....A_");
+    assert_log("t", "......2....A0");
     assert_true(world.backup.damage_count == 1 && world.backup.damage[0].first_offset == 11);
 
     sim_bucket_remove(&world.store, piece_at(8)->key);
     restore();
-    assert_log("t", "......2.A____");
+    assert_log("t", "......2.A___0");
     assert_true(world.backup.damage_count == 1 && world.backup.damage[0].first_offset == 8);
 
     char key[STELE_PIECE_KEY_BYTES];
@@ -497,7 +525,7 @@ static void test_older_pieces_outlive_the_newest(void **state)
     stele_piece_key(&(struct stele_piece_owner){offsets->topic_id, 0}, &ref, key);
     sim_bucket_remove(&world.store, key);
     restore();
-    assert_log(STELE_OFFSETS_TOPIC_NAME, "34_");
+    assert_log(STELE_OFFSETS_TOPIC_NAME, "340");
 }
 
 /* Its first piece was uploaded between the last two of the committed chain. */
@@ -513,7 +541,7 @@ static void test_an_unfinished_chain_hides_no_piece(void **state)
     add_piece(&draft, &head, ".", 1);
     stele_mem_free(world.env.env.mem, head);
     restore();
-    assert_log("t", "....__");
+    assert_log("t", "...._0");
 }
 
 /* A failed upload has other records at the offsets of the piece before the lost one. */
@@ -531,7 +559,7 @@ static void test_a_piece_of_another_history_is_not_taken(void **state)
     sim_bucket_remove(&world.store, piece_at(2)->key);
     sim_bucket_remove(&world.store, piece_at(6)->key);
     restore();
-    assert_log("t", ".._____");
+    assert_log("t", "..____0");
     assert_true(world.backup.damage_count == 1 && world.backup.damage[0].first_offset == 2);
 }
 
@@ -632,14 +660,222 @@ static void test_which_snapshot_is_taken(void **state)
     const struct stele_uuid restored = stele_backup_restored_id(&cluster_id, 100, 7);
     (void)upload_snapshot(&restored, 102);
     assert_ok(open_backup(NULL));
-    assert_true(stele_uuid_equal(&world.backup.source.cluster_id, &restored));
+    assert_true(is_of(&restored));
     (void)upload_snapshot(&cluster_id, 101); /* so it was a rehearsal */
     assert_ok(open_backup(NULL));
-    assert_true(stele_uuid_equal(&world.backup.source.cluster_id, &cluster_id));
+    assert_true(is_of(&cluster_id));
     (void)upload_snapshot(&restored, 103); /* both go on */
     assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
-    assert_ok(open_backup(&cluster_id));
+    assert_ok(open_backup(&(struct stele_backup_choice){.home = "EAEAAAAAAAAAAAAAAAAAAA"}));
     assert_int_equal(world.backup.source.at.end_offset, 101);
+}
+
+/* Release 0.6 stored the snapshots below the id's text. */
+static void test_a_cluster_id_that_is_no_uuid(void **state)
+{
+    (void)state;
+    const char *home = "MkU3OEVBNTcwNTJENDM2Qk";
+    apply(upload_topic("t", "..|."));
+    (void)upload_point(&world.image, home, (struct stele_backup_point){.at.end_offset = SNAPSHOT_OFFSET});
+    assert_ok(open_backup(&(struct stele_backup_choice){.home = home, .must_find = true}));
+    assert_false(world.backup.source.needs_home || world.backup.source.has_notice);
+    assert_int_equal(open_backup(&(struct stele_backup_choice){.home = "other", .must_find = true}), STELE_NOT_FOUND);
+    assert_ok(try_restore());
+    assert_log("t", "...");
+
+    char restored[STELE_BUCKET_HOME_BYTES], key[STELE_BUCKET_KEY_BYTES];
+    (void)snprintf(restored, sizeof(restored), "%s", world.backup.source.image.cluster_id);
+    (void)upload_point(&world.backup.source.image, restored, (struct stele_backup_point){.at.end_offset = 60});
+    stele_claim_key(restored, &(struct stele_claim){.value = INT64_C(3) << 32, .is_notice = true}, key);
+    put(key, NULL, 0);
+    assert_ok(open_backup(NULL));
+    assert_string_equal(world.backup.source.home, restored);
+    assert_true(world.backup.source.has_notice);
+    assert_ok(open_backup(&(struct stele_backup_choice){.home = home, .must_find = true}));
+    assert_true(world.backup.source.needs_home && !world.backup.source.has_notice);
+}
+
+static void test_no_choice_loses_records(void **state)
+{
+    (void)state;
+    const struct stele_uuid restored = stele_backup_restored_id(&cluster_id, 100, 7);
+    struct stele_metadata_record record = upload_topic("t", "..|..|..");
+    record.u.tier.end_offset = 5;
+    apply(record);
+    (void)upload_snapshot(&cluster_id, 100);
+    record.u.tier.version++;
+    record.u.tier.start_offset = 1;
+    apply(record);
+    (void)upload_snapshot(&restored, 102); /* its retention was wrong */
+    assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
+
+    record.u.tier.version++;
+    record.u.tier.end_offset = 6;
+    record.u.tier.head.timestamp++;
+    apply(record);
+    (void)upload_snapshot(&restored, 103); /* it is in use */
+    assert_ok(open_backup(NULL));
+    const struct stele_backup_cluster *clusters = world.backup.source.clusters;
+    assert_true(is_of(&restored) && clusters[0].has_dropped_records != clusters[1].has_dropped_records);
+
+    record.u.tier.version++;
+    record.u.tier.end_offset = 5;
+    apply(record);
+    (void)upload_snapshot(&cluster_id, 101); /* somebody has started an old disk */
+    assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
+}
+
+static int64_t offset_at(int64_t at_ms)
+{
+    const enum stele_err err = open_backup(&(struct stele_backup_choice){.at_ms = at_ms});
+    assert_true(err == STELE_OK || err == STELE_OFFSET_OUT_OF_RANGE);
+    return err == STELE_OK ? world.backup.source.at.end_offset : -1;
+}
+
+/* The history does not protect the objects of a snapshot without a time. */
+static void test_going_back_in_time(void **state)
+{
+    (void)state;
+    (void)upload_point(&world.image, "a", (struct stele_backup_point){.at.end_offset = 5});
+    for (int64_t i = 10; i < 700; i++)
+        (void)upload_point(&world.image, "a",
+                           (struct stele_backup_point){
+                               .at.end_offset = i, .is_dated = true, .follows_deletion = i == 600, .time_ms = 10 * i});
+    assert_int_equal(offset_at(99), -1);
+    assert_int_equal(offset_at(100), 10);
+    assert_int_equal(offset_at(STELE_BACKUP_AT_OLDEST), 10);
+    assert_int_equal(offset_at(STELE_BACKUP_AT_NEWEST), 699);
+    assert_int_equal(offset_at(5989), 598);
+    assert_int_equal(stele_backup_source_before_deletion(&world.backup.source), world.backup.source.chosen + 1);
+    assert_int_equal(offset_at(5990), 599);
+    assert_int_equal(stele_backup_source_before_deletion(&world.backup.source), -1);
+}
+
+static void test_a_part_of_a_backup_is_no_successor(void **state)
+{
+    (void)state;
+    apply(upload_topic("t", ".."));
+    apply(upload_topic("u", ""));
+    apply((struct stele_metadata_record){.kind = STELE_METADATA_SETTING,
+                                         .u.setting = {STELE_SUBJECT_CLUSTER, "", "remote.backup.enable", "true"}});
+    (void)upload_snapshot(&cluster_id, SNAPSHOT_OFFSET);
+    assert_ok(open_backup(NULL));
+    struct stele_image *image = &world.backup.source.image;
+    assert_ok(stele_backup_leave_out(&world.backup, stele_image_topic_named(image, "u")));
+    stele_backup_restore(&world.backup, "data", 1);
+    assert_ok(run());
+    assert_log("t", "..");
+    assert_true(stele_image_topic_count(image) == 1 && image->cluster.count == 0);
+    const struct stele_uuid id = stele_lineage_id(image->cluster_id);
+    (void)upload_image(image, &id, SNAPSHOT_OFFSET + 5);
+    assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
+}
+
+static void test_the_defaults_of_the_files_are_carried(void **state)
+{
+    (void)state;
+    struct stele_error error;
+    int count = 0;
+    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    world.settings = stele_settings_new(world.env.env.mem, rows, count);
+    assert_ok(stele_settings_set(world.settings, "log.retention.hours", "2", "--set", &error));
+    assert_ok(stele_settings_set(world.settings, "min.insync.replicas", "2", "--set", &error));
+    assert_ok(stele_settings_set(world.settings, "log.retention.bytes", "9", STELE_ORIGIN_OF_NODE, &error));
+    restore();
+    stele_settings_free(world.settings);
+    const struct stele_image *image = &world.backup.source.image;
+    assert_int_equal(image->cluster.count, 1);
+    assert_string_equal(stele_image_setting(&image->cluster, "log.retention.ms")->value, "7200000");
+    assert_int_equal(stele_image_settings_of(image, STELE_SUBJECT_NODE, STELE_SNAPSHOT_DEFAULTS)->count, 0);
+}
+
+static void test_a_compacted_log_outlives_its_end(void **state)
+{
+    (void)state;
+    apply(upload_topic("t", "..|....|.."));
+    apply((struct stele_metadata_record){.kind = STELE_METADATA_SETTING,
+                                         .u.setting = {STELE_SUBJECT_TOPIC, "t", "cleanup.policy", "compact"}});
+    sim_bucket_remove(&world.store, piece_at(6)->key);
+    restore();
+    assert_log("t", "......_0");
+    assert_true(world.backup.damage_count == 1 && world.backup.damage[0].first_offset == 6);
+
+    piece_at(2)->bytes[300] ^= 1; /* in its last block */
+    restore();
+    assert_log("t", "....___0");
+    assert_true(world.backup.damage_count == 2 && world.backup.damage[0].first_offset == 4);
+}
+
+static void test_small_pieces_are_fetched_ahead(void **state)
+{
+    (void)state;
+    struct stele_metadata_record record = upload_topic("t", "");
+    struct stele_piece_footer *head = NULL;
+    world.fanout = 100;
+    for (int i = 0; i < 40; i++)
+        add_piece(&record.u.tier, &head, ".", 1);
+    stele_mem_free(world.env.env.mem, head);
+    apply(record);
+    restore();
+    assert_log("t", "........................................");
+    assert_int_equal(world.most_calls, STELE_READ_AHEAD_CALLS);
+    assert_int_equal(world.gets, 42); /* with the snapshot and the head's footer */
+}
+
+/* Leaves a restore that has failed after that many GETs. False if they were enough. */
+static bool interrupt(int gets)
+{
+    world.last_get = world.gets + gets;
+    const enum stele_err err = try_restore();
+    world.last_get = 0;
+    return err != STELE_OK;
+}
+
+static void test_a_restore_continues(void **state)
+{
+    (void)state;
+    int64_t second_bytes = 0; /* after the latest interruption */
+    apply(upload_topic("t", "1C|2._|.|A.|1|2."));
+    apply(upload_topic("u", ".2"));
+    apply(upload_topic(STELE_OFFSETS_TOPIC_NAME, "9|3"));
+    (void)upload_snapshot(&cluster_id, SNAPSHOT_OFFSET);
+    for (int gets = 1; new_disk(), interrupt(gets); gets++) {
+        if (gets % 2 == 0 || interrupt(gets))
+            assert_ok(try_restore());
+        sim_disk_crash(world.disk, SIM_DISK_ADVERSARIAL);
+        assert_log("t", "1C2._.A.12.CA");
+        assert_log("u", ".2A");
+        assert_true(world.backup.marker_count == 3 && world.backup.damage_count == 0);
+        second_bytes = world.backup.bytes;
+    }
+    assert_true(second_bytes > 0 && second_bytes < world.backup.bytes * 2 / 3);
+}
+
+static void test_a_continued_restore_reports_every_loss(void **state)
+{
+    (void)state;
+    apply(upload_topic("t", ".|.|.|.|.|.|."));
+    (void)upload_snapshot(&cluster_id, SNAPSHOT_OFFSET);
+    piece_at(2)->bytes[70] ^= 1;
+    for (int gets = 1; new_disk(), interrupt(gets); gets++) {
+        assert_ok(try_restore());
+        assert_log("t", ".._....");
+        assert_int_equal(world.backup.damage_count, 1);
+    }
+}
+
+static void test_only_the_same_restore_is_continued(void **state)
+{
+    (void)state;
+    struct stele_vfs *vfs = world.env.env.vfs;
+    apply(upload_topic("t", ".|.|."));
+    (void)upload_snapshot(&cluster_id, SNAPSHOT_OFFSET);
+    assert_true(interrupt(2));
+    assert_ok(vfs->ops->mkdir(vfs, "data/__cluster_metadata-0")); /* a node has run there */
+    assert_int_equal(try_restore(), STELE_EXISTS);
+    assert_ok(vfs->ops->rmdir(vfs, "data/__cluster_metadata-0"));
+    (void)upload_snapshot(&cluster_id, SNAPSHOT_OFFSET + 1);
+    assert_int_equal(try_restore(), STELE_EXISTS);
 }
 
 /* It is lost too, before it has uploaded any record. */
@@ -654,7 +890,7 @@ static void test_a_restored_cluster_keeps_the_backup(void **state)
     (void)upload_image(image, &id, SNAPSHOT_OFFSET + 5);
     new_disk();
     assert_ok(try_restore());
-    assert_true(stele_uuid_equal(&world.backup.source.cluster_id, &id) && world.backup.inherited_count == 2);
+    assert_true(is_of(&id) && world.backup.inherited_count == 2);
     assert_log("t", "...1C");
 }
 
@@ -688,6 +924,7 @@ static void test_outages(void **state)
     world.failures = 0;
     assert_ok(open_backup(NULL));
     world.failures = 20;
+    world.cause = STELE_BUCKET_SETUP; /* as when a proxy closes a TLS handshake */
     stele_backup_restore(&world.backup, "data", 1);
     assert_ok(run());
     assert_log("t", "....");
@@ -702,7 +939,7 @@ static bool has_snapshot(void)
                                         &stat) == STELE_OK;
 }
 
-/* A node starts only with the snapshot. */
+/* A node starts only with the snapshot. A second attempt continues, or refuses the directory. */
 static void test_a_crash_leaves_all_or_nothing(void **state)
 {
     (void)state;
@@ -717,6 +954,10 @@ static void test_a_crash_leaves_all_or_nothing(void **state)
         world.is_open = false;
         sim_disk_crash(world.disk, SIM_DISK_ADVERSARIAL);
         assert_true(err != STELE_OK || has_snapshot());
+        if (!has_snapshot()) {
+            const enum stele_err again = try_restore();
+            assert_true(again == STELE_OK || again == STELE_EXISTS);
+        }
         if (has_snapshot())
             assert_log("t", ".1_2CA");
         if (!has_struck)
@@ -768,6 +1009,16 @@ int main(void)
         TEST(test_offsets_that_no_catalogue_covers_are_lost),
         TEST(test_a_lost_piece_brings_back_no_deleted_key),
         TEST(test_which_snapshot_is_taken),
+        TEST(test_a_cluster_id_that_is_no_uuid),
+        TEST(test_no_choice_loses_records),
+        TEST(test_going_back_in_time),
+        TEST(test_a_part_of_a_backup_is_no_successor),
+        TEST(test_the_defaults_of_the_files_are_carried),
+        TEST(test_a_compacted_log_outlives_its_end),
+        TEST(test_small_pieces_are_fetched_ahead),
+        TEST(test_a_restore_continues),
+        TEST(test_a_continued_restore_reports_every_loss),
+        TEST(test_only_the_same_restore_is_continued),
         TEST(test_a_restored_cluster_keeps_the_backup),
         TEST(test_a_superseded_backup_is_not_inherited),
         TEST(test_outages),

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/guard.h"
 #include "node/backup/restored_offsets.h"
+#include "node/backup/restored_stash.h"
 
 #include <stdio.h>
 
@@ -34,6 +35,20 @@ static void check_written(struct stele_backup *backup, const struct stele_backup
 
 /* A walk's callbacks. */
 
+static void add_reason(struct stele_backup_damage *damage, const char *text)
+{
+    const size_t used = strlen(damage->why);
+    (void)snprintf(damage->why + used, sizeof(damage->why) - used, "; %s", text);
+}
+
+static void widen_damage(struct stele_backup_lane *lane)
+{
+    if (lane->damage == NULL)
+        return;
+    lane->damage->first_offset = stele_backup_range_of(partition_of(lane)).start_offset;
+    add_reason(lane->damage, "the records before it are left out, because it may delete or abort them");
+}
+
 static void take(struct stele_chain_walk *walk, uint8_t *bytes, size_t count)
 {
     struct stele_backup_lane *lane = lane_of(walk);
@@ -42,6 +57,8 @@ static void take(struct stele_chain_walk *walk, uint8_t *bytes, size_t count)
     enum stele_err err = STELE_OK;
     if (backup->path == NULL)
         return;
+    if (lane->log.is_stale)
+        widen_damage(lane);
     for (size_t at = 0, size = 0; has_commits && at < count && err == STELE_OK && STELE_GUARD(969); at += size) {
         size = (size_t)stele_batch_size(bytes + at);
         err = stele_restored_offsets_lower(&backup->source.image, bytes + at, size, &backup->lowered_count);
@@ -55,19 +72,27 @@ static void lost(struct stele_chain_walk *walk, int64_t first_offset, int64_t en
     struct stele_backup *backup = lane->backup;
     STELE_ASSERT(first_offset < end_offset && end_offset <= walk->tier->end_offset);
     bool drops_all = false;
+    if (backup->path != NULL && !lane->is_damaged)
+        check_written(backup, lane,
+                      stele_restored_stash_mark_lost(backup->io.env, backup->path, lane->topic, lane->number));
+    if (lane->resumed_offset > 0 && (first_offset < lane->resumed_offset || walk->taken == NULL))
+        stele_backup_io_fail(&backup->io, STELE_CORRUPT, "since the restore was interrupted, %s", why);
+    if (has_failed(backup))
+        return;
     lane->is_damaged = true;
+    lane->damage = backup->damage_count < STELE_BACKUP_DAMAGE_MAX ? &backup->damage[backup->damage_count] : NULL;
+    backup->damage_count++;
     if (backup->path != NULL)
         check_written(backup, lane, stele_restored_log_lose(&lane->log, end_offset, walk->taken, &drops_all));
-    if (backup->damage_count++ >= STELE_BACKUP_DAMAGE_MAX)
+    if (lane->damage == NULL)
         return;
-    struct stele_backup_damage *damage = &backup->damage[backup->damage_count - 1];
-    *damage = (struct stele_backup_damage){
-        .topic = lane->topic,
-        .partition = lane->number,
-        .first_offset = drops_all ? stele_backup_range_of(partition_of(lane)).start_offset : first_offset,
-        .end_offset = end_offset};
-    (void)snprintf(damage->why, sizeof(damage->why), "%s%s", why,
-                   drops_all ? "; the records before it are left out, because it may delete or abort them" : "");
+    *lane->damage = (struct stele_backup_damage){
+        .topic = lane->topic, .partition = lane->number, .first_offset = first_offset, .end_offset = end_offset};
+    (void)snprintf(lane->damage->why, sizeof(lane->damage->why), "%s", why);
+    if (drops_all)
+        widen_damage(lane);
+    else if (lane->log.is_stale && end_offset == walk->tier->end_offset && walk->tier->gaps_below > first_offset)
+        add_reason(lane->damage, "compaction may have removed the older values of their keys, so try an earlier time");
 }
 
 static void run_lane(struct stele_backup_lane *lane);
@@ -129,23 +154,31 @@ static bool begin_partition(struct stele_backup_lane *lane)
     const struct stele_tier_record *tier = stele_tier_or_none(partition_of(lane)->tier);
     const struct stele_backup_range range = stele_backup_range_of(partition_of(lane));
     STELE_ASSERT(lane->walk.io == NULL && lane->log.env == NULL);
+    int64_t offset = range.start_offset, resumed_bytes = 0;
+    bool is_old = false;
     lane->is_damaged = false;
+    lane->damage = NULL;
     if (backup->path != NULL) {
         lane->log = (struct stele_restored_log){
             .env = backup->io.env, .image = &backup->source.image, .topic = lane->topic, .number = lane->number};
-        check_written(backup, lane, stele_restored_dir_create(&backup->dir, lane->topic, lane->number, lane->log.dir));
+        check_written(backup, lane,
+                      stele_restored_dir_create(&backup->dir, lane->topic, lane->number, lane->log.dir, &is_old));
     }
+    if (is_old)
+        check_written(backup, lane, stele_restored_log_resume(&lane->log, &offset, &resumed_bytes));
+    lane->resumed_offset = resumed_bytes > 0 ? offset + 1 : 0;
+    backup->resumed_bytes += resumed_bytes;
     if (range.start_offset == range.end_offset || has_failed(backup))
         return false;
-    lane->walk =
-        (struct stele_chain_walk){.io = &backup->io,
-                                  .tier = tier,
-                                  .offset = range.start_offset,
-                                  .depth = backup->path != NULL && tier->is_tiered ? STELE_WALK_HEAD : backup->depth,
-                                  .take = take,
-                                  .lost = lost,
-                                  .done = walked,
-                                  .own_cluster_id = backup->source.cluster_id};
+    lane->walk = (struct stele_chain_walk){
+        .io = &backup->io,
+        .tier = tier,
+        .offset = offset,
+        .depth = backup->path != NULL && tier->is_tiered ? STELE_WALK_HEAD : backup->depth,
+        .take = take,
+        .lost = lost,
+        .done = walked,
+        .own_cluster_id = stele_bucket_piece_id(backup->source.image.cluster_id, backup->source.image.backup.fork_id)};
     stele_chain_walk_begin(&lane->walk);
     return true;
 }
@@ -217,6 +250,12 @@ void stele_backup_verify(struct stele_backup *backup, enum stele_walk_depth dept
     STELE_ASSERT(!stele_backup_io_is_busy(&backup->io) && backup->lanes[0].backup == NULL); /* once for each open */
     backup->depth = depth;
     backup->next_topic = backup->source.image.by_name;
+    for (const struct stele_image_topic *topic = backup->next_topic; topic != NULL; topic = topic->by_name.next) {
+        for (int32_t number = 0; number < topic->partition_count && depth == STELE_WALK_BATCHES; number++) {
+            const struct stele_tier_record *tier = stele_tier_or_none(topic->partitions[number].tier);
+            backup->bytes_due += backup->path != NULL && tier->is_tiered ? 0 : stele_tier_bytes(tier);
+        }
+    }
     backup->lane_count = STELE_BACKUP_LANES;
     for (int i = 0; i < STELE_BACKUP_LANES; i++) {
         backup->lanes[i].backup = backup;
@@ -224,14 +263,69 @@ void stele_backup_verify(struct stele_backup *backup, enum stele_walk_depth dept
     }
 }
 
+int64_t stele_backup_bytes_done(const struct stele_backup *backup)
+{
+    int64_t bytes = backup->bytes + backup->resumed_bytes;
+    for (int i = 0; i < STELE_BACKUP_LANES; i++)
+        bytes += backup->lanes[i].walk.bytes;
+    return bytes;
+}
+
+static enum stele_err set_for_cluster(struct stele_backup *backup, const char *name, const char *value)
+{
+    const struct stele_metadata_record record = {.kind = STELE_METADATA_SETTING,
+                                                 .u.setting = {STELE_SUBJECT_CLUSTER, "", name, value}};
+    return stele_image_apply(&backup->source.image, &record, stele_env_wall_ms(backup->io.env));
+}
+
+static enum stele_err adopt_defaults(struct stele_backup *backup)
+{
+    struct stele_image *image = &backup->source.image;
+    struct stele_image_node *node = image->nodes;
+    enum stele_err err = STELE_OK;
+    while (node != NULL && strcmp(node->subject, STELE_SNAPSHOT_DEFAULTS) != 0)
+        node = node->next;
+    if (node == NULL)
+        return STELE_OK;
+    for (int i = 0; i < node->settings.count && err == STELE_OK && STELE_GUARD(1726); i++)
+        err = set_for_cluster(backup, node->settings.names[i], node->settings.values[i]);
+    stele_image__settings_drop(image, &node->settings);
+    return err;
+}
+
+enum stele_err stele_backup_leave_out(struct stele_backup *backup, const struct stele_image_topic *topic)
+{
+    STELE_ASSERT(backup->lanes[0].backup == NULL && !topic->is_internal);
+    const struct stele_metadata_record record = {.kind = STELE_METADATA_TOPIC_REMOVED,
+                                                 .u.topic_removed = {.topic_id = topic->topic_id, .name = topic->name}};
+    const enum stele_err err = stele_image_apply(&backup->source.image, &record, 0);
+    const bool is_backed_up = stele_image_setting(&backup->source.image.cluster, "remote.backup.enable") != NULL;
+    backup->is_partial = true;
+    return err == STELE_OK && is_backed_up ? set_for_cluster(backup, "remote.backup.enable", NULL) : err;
+}
+
+void stele_backup_key(const struct stele_backup *backup, char out_key[STELE_BUCKET_KEY_BYTES])
+{
+    stele_backup_snapshot_key(backup->source.home, &backup->source.snapshots[backup->source.chosen].point, out_key);
+}
+
+/* No snapshot ends at offset 0, so an id that is derived from it continues no cluster. */
 void stele_backup_restore(struct stele_backup *backup, const char *path, int32_t node_id)
 {
     STELE_ASSERT(!stele_backup_io_is_busy(&backup->io) && backup->path == NULL);
     struct stele_env *env = backup->io.env;
+    const struct stele_backup_source *source = &backup->source;
+    const bool is_successor =
+        (!backup->is_partial && source->chosen == source->snapshot_count - 1) || !STELE_GUARD(1727);
+    const struct stele_uuid old_id = stele_lineage_id(source->home);
     const struct stele_uuid cluster_id =
-        stele_backup_restored_id(&backup->source.cluster_id, backup->source.at.end_offset, env->ops->random(env));
+        stele_backup_restored_id(&old_id, is_successor ? source->at.end_offset : 0, env->ops->random(env));
     struct stele_error error = {.text = "out of memory"};
-    const enum stele_err err = stele_restored_dir_open(&backup->dir, env, path, &cluster_id, node_id, &error);
+    char key[STELE_BUCKET_KEY_BYTES];
+    stele_backup_key(backup, key);
+    enum stele_err err = adopt_defaults(backup);
+    if (err == STELE_OK)
+        err = stele_restored_dir_open(&backup->dir, env, path, key, &cluster_id, node_id, &error);
     backup->path = path;
     if (err == STELE_OK)
         stele_backup_verify(backup, STELE_WALK_BATCHES);
@@ -240,11 +334,11 @@ void stele_backup_restore(struct stele_backup *backup, const char *path, int32_t
 }
 
 void stele_backup_open(struct stele_backup *backup, struct stele_env *env, struct stele_bucket *bucket,
-                       const struct stele_uuid *cluster_id)
+                       const struct stele_backup_choice *choice)
 {
     memset(backup, 0, sizeof(*backup));
     stele_backup_io_init(&backup->io, env, bucket);
-    stele_backup_source_open(&backup->source, &backup->io, cluster_id);
+    stele_backup_source_open(&backup->source, &backup->io, choice);
 }
 
 void stele_backup_close(struct stele_backup *backup)

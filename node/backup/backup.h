@@ -30,6 +30,8 @@ struct stele_backup_lane {
     struct stele_image_topic *topic;
     int32_t number;
     bool is_damaged;
+    struct stele_backup_damage *damage; /* its latest; NULL: none is listed */
+    int64_t resumed_offset;             /* the log had the records below it from an earlier attempt; 0: none */
     struct stele_chain_walk walk;
     struct stele_restored_log log;
 };
@@ -42,13 +44,17 @@ struct stele_backup {
     /* The results, which grow meanwhile. */
     int64_t partition_count;                      /* that are done */
     int64_t object_count, inherited_count, bytes; /* as in struct stele_chain_walk */
+    int64_t resumed_bytes;                        /* that an interrupted restore had downloaded */
     int64_t marker_count, lowered_count;          /* transactions that were ended, and commits that were lowered */
     int64_t damage_count;                         /* only the first ones are listed */
     struct stele_backup_damage damage[STELE_BACKUP_DAMAGE_MAX];
 
+    int64_t bytes_due; /* about what stele_backup_bytes_done will reach */
+
     /* Private. */
     enum stele_walk_depth depth;
     const char *path; /* NULL: it verifies */
+    bool is_partial;  /* topics were left out */
     struct stele_restored_dir dir;
     struct stele_image_topic *next_topic;
     int32_t next_number;
@@ -56,13 +62,22 @@ struct stele_backup {
     struct stele_backup_lane lanes[STELE_BACKUP_LANES];
 };
 
-/** Loads the newest snapshot. `cluster_id` may be NULL. Errors: as backup_source.h and backup_io.h say. */
+/** Loads a snapshot. `choice` may be NULL. Errors: as backup_source.h and backup_io.h say. */
 void stele_backup_open(struct stele_backup *backup, struct stele_env *env, struct stele_bucket *bucket,
-                       const struct stele_uuid *cluster_id);
+                       const struct stele_backup_choice *choice);
+/** The key of that snapshot. */
+void stele_backup_key(const struct stele_backup *backup, char out_key[STELE_BUCKET_KEY_BYTES]);
+/** Takes a topic of the image out of a restore that has not begun, and frees it. The new cluster then does not count as
+ * the old one's successor, and remote.backup.enable is unset in it. Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_backup_leave_out(struct stele_backup *backup,
+                                                       const struct stele_image_topic *topic);
 /** Reads every partition's chain to that depth. */
 void stele_backup_verify(struct stele_backup *backup, enum stele_walk_depth depth);
-/** Fills the log directory `path`, which is borrowed, for the node `node_id`. Errors: as restored_dir.h says. */
+/** Fills the log directory `path`, which is borrowed, for the node `node_id`, or continues an interrupted restore
+ * there. The topic defaults of the old controller's file become cluster settings. Errors: as restored_dir.h says. */
 void stele_backup_restore(struct stele_backup *backup, const char *path, int32_t node_id);
+/** The bytes of batches that are done, with those of the partitions under way. */
+int64_t stele_backup_bytes_done(const struct stele_backup *backup);
 /** When it is not busy. */
 void stele_backup_close(struct stele_backup *backup);
 

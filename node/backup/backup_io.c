@@ -14,7 +14,7 @@ static struct stele_backup_call *call_at(struct stele_list *link)
 
 void stele_backup_io_init(struct stele_backup_io *io, struct stele_env *env, struct stele_bucket *bucket)
 {
-    *io = (struct stele_backup_io){.env = env, .bucket = bucket};
+    *io = (struct stele_backup_io){.env = env, .bucket = bucket, .patience_ms = PATIENCE_MS};
     stele_list_init(&io->running);
     stele_list_init(&io->waiting);
 }
@@ -42,8 +42,9 @@ static void retry_or_fail(struct stele_backup_call *call)
     const bool is_outage = call->call.cause == STELE_BUCKET_UNREACHABLE || call->call.cause == STELE_BUCKET_BUSY;
     if (call->failures++ == 0)
         call->failing_ms = now_ms;
-    if (is_outage ? now_ms - call->failing_ms >= (io->has_worked ? PATIENCE_MS : FIRST_PATIENCE_MS)
-                  : call->failures >= REFUSALS_MAX) {
+    if (is_outage || io->has_worked
+            ? now_ms - call->failing_ms >= (io->has_worked ? io->patience_ms : FIRST_PATIENCE_MS)
+            : call->failures >= REFUSALS_MAX) {
         stele_backup_io_fail(io, is_outage ? STELE_UNREACHABLE : STELE_IO, "%s", call->call.text);
         return;
     }
@@ -89,6 +90,11 @@ void stele_backup_io_start(struct stele_backup_io *io, struct stele_backup_call 
 bool stele_backup_call_is_under_way(const struct stele_backup_call *call)
 {
     return call->link.next != NULL && !stele_list_is_empty(&call->link);
+}
+
+const char *stele_backup_io_trouble(const struct stele_backup_io *io)
+{
+    return stele_list_is_empty(&io->waiting) ? NULL : call_at(io->waiting.next)->call.text;
 }
 
 bool stele_backup_io_is_busy(const struct stele_backup_io *io)

@@ -11,7 +11,8 @@ struct stele_backup_io {
     struct stele_bucket *bucket;
     struct stele_error error; /* the first failure */
     struct stele_list running, waiting;
-    bool has_worked; /* the bucket has served a call */
+    bool has_worked;     /* the bucket has served a call */
+    int64_t patience_ms; /* for a failing call after that: a minute, unless the caller changes it */
 };
 
 struct stele_backup_call {
@@ -25,13 +26,17 @@ struct stele_backup_call {
 };
 
 void stele_backup_io_init(struct stele_backup_io *io, struct stele_env *env, struct stele_bucket *bucket);
-/** An outage is waited out for a minute, or for 3 s if the bucket has never responded. Then the work fails. */
+/** A call that fails is repeated for `patience_ms`, whatever the cause: a store that restarts gives all kinds. If the
+ * bucket has never served one, an outage gets 3 s and any other cause three attempts. Then the work fails, with
+ * UNREACHABLE or IO. */
 void stele_backup_io_start(struct stele_backup_io *io, struct stele_backup_call *call);
 /** Whether the bucket has the call, or it waits for a retry. False in its `done`, and for a zeroed one. */
 bool stele_backup_call_is_under_way(const struct stele_backup_call *call);
 /** Ends the work, unless it has failed already, and cancels the calls. */
 void stele_backup_io_fail(struct stele_backup_io *io, enum stele_err err, const char *format, ...) STELE_PRINTF(3, 4);
 
+/** Why a call waits for its next attempt; NULL: none does. */
+const char *stele_backup_io_trouble(const struct stele_backup_io *io);
 bool stele_backup_io_is_busy(const struct stele_backup_io *io);
 /** The monotonic ms at which tick is due; INT64_MAX: never. */
 int64_t stele_backup_io_deadline(const struct stele_backup_io *io);

@@ -1,50 +1,62 @@
-/* Finds the newest metadata snapshot in a bucket, and loads it. It only reads.
+/* Finds a metadata snapshot in a bucket, and loads it. It only reads.
  *
- * Several clusters may have used one URL. One whose last snapshot another was restored from is passed over, and so is a
- * restored one whose original went on for longer: a rehearsal. If more than one is left, the caller must choose. */
+ * Several clusters may have used one URL. Without a home, it takes the one that stele_lineage_pick gives, unless the
+ * newest snapshots show that this could lose records:
+ *  - The cluster has deleted records of one that it continues, and has no new ones: a first attempt that went wrong.
+ *  - What looks like a rehearsal has offsets that the cluster never reached. */
 #ifndef STELE_NODE_BACKUP_BACKUP_SOURCE_H
 #define STELE_NODE_BACKUP_BACKUP_SOURCE_H
 
-#include "node/backup/backup_io.h"
-#include "node/backup/backup_names.h"
+#include "node/backup/backup_lineage.h"
 
-enum { STELE_BACKUP_CLUSTERS_MAX = 100, STELE_BACKUP_SOURCE_LIST = 64 };
+enum { STELE_BACKUP_CLUSTERS_MAX = 100, STELE_BACKUP_SOURCE_LIST = 500 };
+enum { STELE_BACKUP_AT_NEWEST = 0, STELE_BACKUP_AT_OLDEST = -1 };
 
-struct stele_backup_cluster {
-    struct stele_uuid id;
-    int count; /* at least 1 */
-    struct stele_backup_snapshot {
-        struct stele_backup_point point;
-        int64_t bytes, modified_ms;
-    } snapshots[STELE_BACKUP_SNAPSHOTS_KEPT]; /* the newest first */
+/** Zeroed, it is the newest snapshot of the only cluster that can be meant. */
+struct stele_backup_choice {
+    const char *home; /* borrowed; as of stele_bucket_home. NULL: it is searched for. */
+    bool must_find;   /* `home` counts only if the search meets it */
+    int64_t at_ms;    /* the newest snapshot at or before this Unix time, or a STELE_BACKUP_AT_ value */
 };
 
 struct stele_backup_source {
-    /* The clusters that have a snapshot. Valid after INVALID_ARGUMENT too. */
+    /* What the search has met; none without a search. Valid after an error too, like the next group. */
     struct stele_backup_cluster clusters[STELE_BACKUP_CLUSTERS_MAX];
     int cluster_count;
+    bool needs_home; /* with `must_find`: a search alone would not take this cluster */
+
+    char home[STELE_BUCKET_HOME_BYTES];
+    struct stele_backup_snapshot *snapshots; /* of that home, the oldest first */
+    int snapshot_count;
+    int oldest; /* of those, the first that can be restored by its time */
+
     /* The result. */
-    struct stele_uuid cluster_id;
+    int chosen; /* in `snapshots` */
     struct stele_metadata_point at;
     int64_t snapshot_ms; /* Unix time at which it was taken */
-    int corrupt_count;   /* newer snapshots that could not be used */
+    int corrupt_count;   /* snapshots that would have come first, but could not be used */
+    bool has_notice;     /* two copies of the cluster have written (node/core/bucket_claim.h) */
     struct stele_image image;
 
     /* Private. */
     struct stele_backup_io *io;
+    struct stele_backup_choice choice;
     struct stele_backup_call call;
     struct stele_bucket_entry entries[STELE_BACKUP_SOURCE_LIST];
     char cursor[STELE_BUCKET_KEY_BYTES];
-    struct stele_backup_cluster cluster; /* that is being listed or loaded */
-    bool is_chosen;
-    int misses, mismatches;
-    uint8_t *bytes;
+    struct stele_snapshot_load load;
+    struct stele_image other; /* of the cluster that is compared */
+    int picked, compared;     /* in `clusters`; `picked` is -1 once no comparison is due */
+    int misses;
 };
 
-/** Has its result when `io` is no longer busy. `cluster_id` may be NULL. Errors in `io`: NOT_FOUND, INVALID_ARGUMENT
- * (there are several clusters), CORRUPT, UNSUPPORTED_VERSION, TOO_LARGE, NO_MEMORY. */
+/** Has its result when `io` is no longer busy. `choice` may be NULL. Errors in `io`: NOT_FOUND, INVALID_ARGUMENT (the
+ * caller must choose a cluster), OFFSET_OUT_OF_RANGE (no snapshot is that old), CORRUPT, UNSUPPORTED_VERSION,
+ * NO_MEMORY. */
 void stele_backup_source_open(struct stele_backup_source *source, struct stele_backup_io *io,
-                              const struct stele_uuid *cluster_id);
+                              const struct stele_backup_choice *choice);
+/** The first snapshot after the chosen one that is the last before a possible deletion; -1: there is none. */
+int stele_backup_source_before_deletion(const struct stele_backup_source *source);
 void stele_backup_source_close(struct stele_backup_source *source);
 
 #endif

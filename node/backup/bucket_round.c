@@ -399,7 +399,8 @@ static enum stele_err take_snapshot(struct stele_bucket_round *round)
     const struct stele_metadata_point at = {.end_offset = mlog->applied_offset, .epoch = round->epoch};
     if (mlog->replay.done > 0) /* memory ran out in the middle of a batch */
         return STELE_NO_MEMORY;
-    const enum stele_err err = stele_metadata_snapshot_make(env, &mlog->image, &at, &round->snapshot);
+    const enum stele_err err =
+        stele_metadata_snapshot_make_backup(env, &mlog->image, round->active->node->settings, &at, &round->snapshot);
     if (err != STELE_OK)
         return err;
     const struct stele_backup_record record = {.snapshot_offset = at.end_offset, .snapshot_ms = stele_env_wall_ms(env)};

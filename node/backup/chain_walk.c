@@ -26,6 +26,28 @@ static void drop(struct stele_chain_walk *walk, struct stele_piece_footer **slot
     *slot = NULL;
 }
 
+/* Only calls that have ended are served at once, so STELE_READ_AHEAD_CALLS bounds the depth of the recursion. */
+static void start_get(struct stele_chain_walk *walk)
+{
+    const enum stele_ahead_result result =
+        walk->mismatches == 0 ? stele_read_ahead_serve(&walk->ahead, &walk->call.call) : STELE_AHEAD_MISSED;
+    if (result == STELE_AHEAD_SERVED)
+        walk->call.done(&walk->call);
+    else if (result == STELE_AHEAD_PENDING)
+        walk->then = start_get;
+    else
+        stele_backup_io_start(walk->io, &walk->call);
+}
+
+static void arrived(struct stele_read_ahead *ahead)
+{
+    struct stele_chain_walk *walk = STELE_CONTAINER_OF(ahead, struct stele_chain_walk, ahead);
+    void (*then)(struct stele_chain_walk * walk) = walk->then;
+    walk->then = NULL;
+    if (then != NULL)
+        then(walk);
+}
+
 static void get(struct stele_chain_walk *walk, int64_t pos, size_t count, void (*done)(struct stele_backup_call *call))
 {
     const struct stele_piece_owner owner = owner_of(walk);
@@ -43,7 +65,7 @@ static void get(struct stele_chain_walk *walk, int64_t pos, size_t count, void (
     walk->call = (struct stele_backup_call){
         .call = {.op = STELE_BUCKET_GET, .get = {.pos = pos, .count = count, .into = walk->buffer}}, .done = done};
     stele_piece_key(&owner, &walk->ref, walk->call.call.key);
-    stele_backup_io_start(walk->io, &walk->call);
+    start_get(walk);
 }
 
 /* What is wrong with the object that the last call read; NULL: nothing so far. */
@@ -270,8 +292,18 @@ static bool find_piece(struct stele_chain_walk *walk)
              "names no piece for these offsets");
     if (step == STELE_PIECE_NONE || walk->offset >= walk->tier->end_offset)
         return false;
+    stele_read_ahead_fill(&walk->ahead, walk->index != NULL ? walk->index : walk->head, walk->offset,
+                          walk->tier->end_offset);
     read_footer(walk, &entry.ref, entry.end_position, step == STELE_PIECE_FOUND ? &walk->piece : &walk->index);
     return true;
+}
+
+static void finish(struct stele_chain_walk *walk)
+{
+    if (stele_read_ahead_is_busy(&walk->ahead))
+        walk->then = finish;
+    else
+        walk->done(walk);
 }
 
 static void advance(struct stele_chain_walk *walk)
@@ -285,13 +317,16 @@ static void advance(struct stele_chain_walk *walk)
     if (walk->depth != STELE_WALK_HEAD && walk->offset < walk->tier->end_offset && find_piece(walk))
         return;
     if (walk->io->error.err == STELE_OK)
-        walk->done(walk);
+        finish(walk);
 }
 
 void stele_chain_walk_begin(struct stele_chain_walk *walk)
 {
     STELE_ASSERT(stele_tier_has_pieces(walk->tier) && walk->offset < walk->tier->end_offset);
     const struct stele_piece_ref head = stele_tier_piece_ref(&walk->tier->head);
+    walk->ahead.io = walk->io;
+    walk->ahead.wants_batches = walk->depth == STELE_WALK_BATCHES;
+    walk->ahead.arrived = arrived;
     read_footer(walk, &head, walk->tier->head.end_position, &walk->head);
 }
 
@@ -301,6 +336,7 @@ void stele_chain_walk_deinit(struct stele_chain_walk *walk)
         return;
     STELE_ASSERT(!stele_backup_call_is_under_way(&walk->call));
     end_search(walk);
+    stele_read_ahead_deinit(&walk->ahead);
     drop(walk, &walk->head);
     drop(walk, &walk->index);
     drop(walk, &walk->piece);

@@ -1,10 +1,10 @@
 /* Reads a partition's chain of pieces in order, and accounts for every offset: it is either delivered after its CRC was
- * verified, absent from a valid piece, or reported as lost, as is one that no catalogue covers. One call is under way
- * at a time. */
+ * verified, absent from a valid piece, or reported as lost, as is one that no catalogue covers. */
 #ifndef STELE_NODE_BACKUP_CHAIN_WALK_H
 #define STELE_NODE_BACKUP_CHAIN_WALK_H
 
 #include "node/backup/predecessor.h"
+#include "node/backup/read_ahead.h"
 
 enum stele_walk_depth {
     STELE_WALK_HEAD,    /* only the footer of the newest valid piece, which becomes `taken` */
@@ -31,6 +31,8 @@ struct stele_chain_walk {
 
     /* Private. */
     struct stele_backup_call call;
+    struct stele_read_ahead ahead;
+    void (*then)(struct stele_chain_walk *walk); /* when the next call of `ahead` ends; NULL: nothing */
     struct stele_piece_footer *head, *index, *piece, *previous;
     struct stele_piece_footer **slot; /* for the footer that is being read */
     struct stele_piece_ref ref;       /* of the object that is being read */

@@ -1,7 +1,10 @@
 #include "node/backup/restored_dir.h"
 
 #include "base/check.h"
+#include "base/guard.h"
+#include "node/backup/backup_names.h"
 #include "node/backup/restored_log.h"
+#include "node/backup/restored_stash.h"
 #include "node/quorum/quorum_recovery.h"
 
 #include <stdio.h>
@@ -12,37 +15,81 @@ static enum stele_err refuse_name(void *arg, const char *name)
     return strcmp(name, "lost+found") == 0 || strcmp(name, STELE_LOCK_FILE) == 0 ? STELE_OK : STELE_EXISTS;
 }
 
-enum stele_err stele_restored_dir_check(struct stele_vfs *vfs, const char *path, struct stele_error *error)
+static enum stele_err refuse_other(const char *path, const char *key, struct stele_error *error)
 {
-    const enum stele_err err = vfs->ops->list(vfs, path, refuse_name, NULL);
+    char home[STELE_BUCKET_KEY_BYTES];
+    struct stele_backup_point point;
+    (void)snprintf(home, sizeof(home), "%.*s", (int)strcspn(key, "/"), key);
+    if (stele_backup_snapshot_key_parse(home, key, &point) && point.is_dated)
+        return stele_error_set(
+            error, STELE_EXISTS,
+            "%.200s has an interrupted restore of another snapshot: continue it with --cluster %.64s "
+            "--at @%lld, or empty the directory",
+            path, home, (long long)point.time_ms);
+    return stele_error_set(error, STELE_EXISTS,
+                           "%.200s has an interrupted restore of another snapshot, %s: empty the directory", path, key);
+}
+
+static enum stele_err look(struct stele_env *env, const char *path, const char *key, bool *out_is_continued,
+                           struct stele_error *error)
+{
+    char begun[STELE_BUCKET_KEY_BYTES];
+    enum stele_err err = env->vfs->ops->list(env->vfs, path, refuse_name, NULL);
+    *out_is_continued = false;
+    if (err == STELE_OK || err == STELE_NOT_FOUND)
+        return STELE_OK;
     if (err == STELE_EXISTS)
-        return stele_error_set(error, err, "%.300s is not empty: a restore needs an empty or new directory", path);
-    if (err != STELE_OK && err != STELE_NOT_FOUND)
+        err = stele_restored_stash_key(env, path, begun);
+    if (err == STELE_NOT_FOUND)
+        return stele_error_set(error, STELE_EXISTS, "%.300s is not empty: a restore needs an empty or new directory",
+                               path);
+    if (err != STELE_OK)
         return stele_error_set(error, err, "cannot list %.300s: %s", path, stele_err_text(err));
-    return STELE_OK;
+    *out_is_continued = strcmp(begun, key) == 0 || !STELE_GUARD(1725);
+    return *out_is_continued ? STELE_OK : refuse_other(path, begun, error);
+}
+
+enum stele_err stele_restored_dir_check(struct stele_env *env, const char *path, const char *key,
+                                        struct stele_error *error)
+{
+    bool is_continued = false;
+    return look(env, path, key, &is_continued, error);
 }
 
 enum stele_err stele_restored_dir_open(struct stele_restored_dir *dir, struct stele_env *env, const char *path,
-                                       const struct stele_uuid *cluster_id, int32_t node_id, struct stele_error *error)
+                                       const char *key, const struct stele_uuid *cluster_id, int32_t node_id,
+                                       struct stele_error *error)
 {
     const struct stele_log_dirs_options options = {.env = env, .paths = &path, .count = 1, .node_id = node_id};
     *dir = (struct stele_restored_dir){.env = env, .node_id = node_id};
     stele_uuid_text(cluster_id, dir->cluster_id);
-    enum stele_err err = stele_restored_dir_check(env->vfs, path, error);
-    if (err == STELE_OK)
-        err = stele_log_dirs_open(&options, &dir->dirs, error);
+    enum stele_err err = look(env, path, key, &dir->is_continued, error);
+    if (err != STELE_OK)
+        return err;
+    err = dir->is_continued ? stele_restored_stash_fill(env, path) : STELE_OK;
+    if (err != STELE_OK)
+        return stele_error_set(error, err, "cannot continue the restore in %.300s: %s", path, stele_err_text(err));
+    err = stele_log_dirs_open(&options, &dir->dirs, error);
     if (err == STELE_OK) /* again, now that it is locked */
-        err = stele_restored_dir_check(env->vfs, path, error);
+        err = look(env, path, key, &dir->is_continued, error);
     if (err != STELE_OK)
         return err;
     err = stele_log_dirs_format(dir->dirs, dir->cluster_id, node_id);
+    if (err == STELE_OK && !dir->is_continued)
+        err = stele_restored_stash_create(env, path, key);
     return err == STELE_OK ? err : stele_error_set(error, err, "cannot write to %.300s: %s", path, stele_err_text(err));
 }
 
 enum stele_err stele_restored_dir_create(struct stele_restored_dir *dir, const struct stele_image_topic *topic,
-                                         int32_t number, char out_path[STELE_PATH_BYTES])
+                                         int32_t number, char out_path[STELE_PATH_BYTES], bool *out_is_old)
 {
-    return stele_log_dirs_create(dir->dirs, 0, topic->name, number, &topic->topic_id, out_path);
+    const enum stele_err err =
+        dir->is_continued
+            ? stele_restored_stash_take(dir->env, stele_log_dirs_path(dir->dirs, 0), topic, number, out_path)
+            : STELE_NOT_FOUND;
+    *out_is_old = err == STELE_OK;
+    return err == STELE_NOT_FOUND ? stele_log_dirs_create(dir->dirs, 0, topic->name, number, &topic->topic_id, out_path)
+                                  : err;
 }
 
 static enum stele_err add_point(struct stele_restored_dir *dir, const char *topic, const struct stele_uuid *topic_id,
@@ -128,7 +175,9 @@ enum stele_err stele_restored_dir_finish(struct stele_restored_dir *dir, struct 
     const struct stele_uuid topic_id = stele_metadata_topic_id();
     struct stele_metadata_snapshot snapshot = {.mem = NULL};
     char path[STELE_PATH_BYTES];
-    enum stele_err err = stele_log_dirs_create(dir->dirs, 0, STELE_METADATA_TOPIC_NAME, 0, &topic_id, path);
+    enum stele_err err = stele_restored_stash_delete(dir->env, stele_log_dirs_path(dir->dirs, 0));
+    if (err == STELE_OK)
+        err = stele_log_dirs_create(dir->dirs, 0, STELE_METADATA_TOPIC_NAME, 0, &topic_id, path);
     if (err == STELE_OK)
         err = stele_restored_log_create_empty(dir->env, path, at->end_offset);
     if (err == STELE_OK)

@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "base/guard.h"
 #include "node/core/settings.h"
+#include "proto/record_batch.h"
+#include "storage/dirs/log_dirs.h"
 #include "storage/files/log_state.h"
 #include "storage/files/resync.h"
 #include "storage/log/log_compaction.h"
@@ -14,7 +16,6 @@ static const struct stele_image_partition *partition_of(const struct stele_resto
     return &restored->topic->partitions[restored->number];
 }
 
-/* The defaults in the lost nodes' own files are not known. */
 static struct stele_log_config config_of(const struct stele_restored_log *restored)
 {
     const struct stele_image_settings *own = &restored->topic->settings;
@@ -28,12 +29,13 @@ static struct stele_log_config config_of(const struct stele_restored_log *restor
     return config;
 }
 
-static enum stele_err open_new(struct stele_env *env, const char *dir, int64_t offset, struct stele_log **out_log)
+static enum stele_err open_log(struct stele_env *env, const char *dir, bool is_new, int64_t offset,
+                               struct stele_log **out_log)
 {
     struct stele_recovery_report report;
     struct stele_error error;
     struct stele_log_open open = {
-        .env = env, .dir = dir, .name = "restore", .is_new = true, .log_start_offset = offset, .high_watermark = -1};
+        .env = env, .dir = dir, .name = "restore", .is_new = is_new, .log_start_offset = offset, .high_watermark = -1};
     stele_log_config_default(&open.config);
     open.config.segment_bytes = INT32_MAX; /* so that no run of batches is too large; roll_if_full rolls */
     open.config.segment_ms = INT64_MAX / 4;
@@ -43,7 +45,7 @@ static enum stele_err open_new(struct stele_env *env, const char *dir, int64_t o
 enum stele_err stele_restored_log_create_empty(struct stele_env *env, const char *dir, int64_t offset)
 {
     struct stele_log *log = NULL;
-    const enum stele_err err = open_new(env, dir, offset, &log);
+    const enum stele_err err = open_log(env, dir, true, offset, &log);
     stele_log_free(log);
     return err;
 }
@@ -57,12 +59,13 @@ static enum stele_err allow_gaps(struct stele_restored_log *restored)
     return state.gaps_below > 0 ? stele_log_compaction_set(restored->log, &state) : STELE_OK;
 }
 
-static enum stele_err open_at(struct stele_restored_log *restored, int64_t offset)
+static enum stele_err open_at(struct stele_restored_log *restored, bool is_new, int64_t offset)
 {
     STELE_ASSERT(restored->log == NULL && restored->cache == NULL);
     restored->cache = stele_file_cache_new(restored->env, OPEN_FILES, MAP_BYTES);
-    const enum stele_err err =
-        restored->cache != NULL ? open_new(restored->env, restored->dir, offset, &restored->log) : STELE_NO_MEMORY;
+    const enum stele_err err = restored->cache != NULL
+                                   ? open_log(restored->env, restored->dir, is_new, offset, &restored->log)
+                                   : STELE_NO_MEMORY;
     if (err != STELE_OK)
         return err;
     stele_log_attach(restored->log, restored->cache);
@@ -97,7 +100,12 @@ enum stele_err stele_restored_log_append(struct stele_restored_log *restored, ui
     const int64_t start =
         stele_max_i64(stele_backup_range_of(partition_of(restored)).start_offset, restored->gaps_below);
     enum stele_err err =
-        restored->log == NULL ? open_at(restored, stele_min_i64(start, stele_get_i64(bytes))) : STELE_OK;
+        restored->log == NULL ? open_at(restored, true, stele_min_i64(start, stele_get_i64(bytes))) : STELE_OK;
+    if (err == STELE_OK && restored->is_stale)
+        err = stele_log_restart_at(restored->log, restored->gaps_below);
+    if (err == STELE_OK && restored->is_stale)
+        err = allow_gaps(restored);
+    restored->is_stale = false;
     if (err == STELE_OK)
         err = roll_if_full(restored, count);
     /* One append may take only the first of the batches. */
@@ -170,6 +178,32 @@ static bool has_open_transaction(const struct stele_log *log)
     return stele_producers_oldest_open(stele_log_producers(log), &open, &timestamp_ms);
 }
 
+/* The offsets topic is written anew, because its commits are counted as they are lowered. */
+enum stele_err stele_restored_log_resume(struct stele_restored_log *restored, int64_t *out_offset, int64_t *out_bytes)
+{
+    const struct stele_backup_range range = stele_backup_range_of(partition_of(restored));
+    const bool is_downloaded = range.start_offset < range.end_offset && !partition_of(restored)->tier->is_tiered;
+    const enum stele_err err =
+        is_downloaded && !stele_backup_has_commits(restored->topic) ? open_at(restored, false, 0) : STELE_CORRUPT;
+    struct stele_log *log = restored->log;
+    if (err != STELE_OK && err != STELE_CORRUPT)
+        return err;
+    const int64_t end = err == STELE_OK ? stele_log_end_offset(log) : 0;
+    if (end > range.start_offset && stele_log_bytes(log) > 0 && stele_log_start_offset(log) <= range.start_offset &&
+        stele_log_damaged_count(log) == 0 && stele_log_aside(log)->count == 0 &&
+        (end < range.end_offset || !has_open_transaction(log))) {
+        restored->marker_count = stele_max_i64(end - range.end_offset, 0);
+        *out_offset = stele_min_i64(end, range.end_offset) - 1;
+        *out_bytes = stele_log_bytes(log);
+        return STELE_OK;
+    }
+    stele_log_free(log);
+    stele_file_cache_free(restored->cache);
+    restored->log = NULL;
+    restored->cache = NULL;
+    return stele_log_dirs_empty_copy(restored->env, restored->dir);
+}
+
 enum stele_err stele_restored_log_lose(struct stele_restored_log *restored, int64_t end_offset,
                                        const struct stele_piece_footer *footer, bool *out_drops_all)
 {
@@ -180,15 +214,31 @@ enum stele_err stele_restored_log_lose(struct stele_restored_log *restored, int6
     if (log == NULL)
         return STELE_OK;
     const struct stele_tier_record *tier = partition_of(restored)->tier;
-    const bool keeps_commits = end_offset >= tier->end_offset && stele_backup_has_commits(restored->topic);
-    const bool is_compacted = (config_of(restored).cleanup_compact || tier->tombstone_horizon > 0) && !keeps_commits;
+    const bool is_compacted = config_of(restored).cleanup_compact || tier->tombstone_horizon > 0;
     enum stele_err err =
         end_transactions(restored, footer, end_offset, stele_epoch_cache_latest(stele_log_epochs(log)));
-    *out_drops_all = (is_compacted && STELE_GUARD(968)) || has_open_transaction(log);
+    *out_drops_all = has_open_transaction(log);
+    restored->is_stale = is_compacted && !*out_drops_all && STELE_GUARD(968);
     if (err == STELE_OK && *out_drops_all)
         err = stele_log_restart_at(log, end_offset);
     STELE_ASSERT(err != STELE_OK || !has_open_transaction(log)); /* invariant 1 */
     return err == STELE_OK ? allow_gaps(restored) : err;
+}
+
+/* As Kafka's cleaner leaves one. */
+static enum stele_err append_empty_batch(struct stele_restored_log *restored, int64_t offset)
+{
+    const int64_t timestamp = partition_of(restored)->tier->head.timestamp;
+    uint8_t batch[STELE_BATCH_HEADER_BYTES] = {0};
+    stele_put_i32(batch + sizeof(int64_t), STELE_BATCH_HEADER_BYTES - STELE_BATCH_PREFIX_BYTES);
+    batch[STELE_BATCH_POS_MAGIC] = 2;
+    stele_put_i64(batch + STELE_BATCH_POS_MAX_TIMESTAMP - sizeof(int64_t), -1);
+    stele_put_i64(batch + STELE_BATCH_POS_PRODUCER_ID, STELE_NO_PRODUCER_ID);
+    stele_put_i16(batch + STELE_BATCH_POS_PRODUCER_EPOCH, -1);
+    stele_put_i32(batch + STELE_BATCH_POS_BASE_SEQUENCE, STELE_NO_SEQUENCE);
+    stele_batch_restamp_time(batch, sizeof(batch), 0, timestamp);
+    stele_batch_stamp(batch, offset, stele_epoch_cache_latest(stele_log_epochs(restored->log)));
+    return append(restored, batch, sizeof(batch));
 }
 
 enum stele_err stele_restored_log_finish(struct stele_restored_log *restored, const struct stele_piece_footer *footer,
@@ -205,11 +255,14 @@ enum stele_err stele_restored_log_finish(struct stele_restored_log *restored, co
     *out_end_offset = end;
     if (restored->log == NULL && !has_tiered_txns)
         return stele_restored_log_create_empty(restored->env, restored->dir, end);
-    enum stele_err err = restored->log == NULL ? open_at(restored, end) : STELE_OK;
+    enum stele_err err = restored->log == NULL ? open_at(restored, true, end) : STELE_OK;
     if (err != STELE_OK)
         return err;
     struct stele_log *log = restored->log;
-    err = stele_log_end_offset(log) < end ? stele_log_skip_to(log, end) : STELE_OK;
+    if (stele_log_end_offset(log) < end)
+        err = restored->gaps_below >= end && appends_markers && stele_log_bytes(log) > 0
+                  ? append_empty_batch(restored, end - 1)
+                  : stele_log_skip_to(log, end);
     if (err == STELE_OK && appends_markers && footer != NULL)
         err = has_tiered_txns ? end_tiered_transactions(restored, footer, marker_epoch)
                               : end_transactions(restored, footer, INT64_MAX, marker_epoch);

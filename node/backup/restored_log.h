@@ -3,8 +3,9 @@
  * Invariants
  *  1. No transaction is left open. One whose marker the backup lacks gets the marker that the last piece's footer
  *     implies, because only decided transactions are uploaded. A mirror's copy gets it from its source instead.
- *  2. No deleted key comes back. If a compacted log loses a range, which may hold tombstones, all before it goes too.
- *     Only __consumer_offsets keeps what precedes a lost end, because a group without offsets may skip records.
+ *  2. A compacted log mixes no two states. If records follow a lost range, which may hold tombstones, all before it
+ *     goes too. If none do, the log is as it was before that range.
+ *  3. A log that has lost its end ends with an empty batch, so that consumers reach its end offset.
  * Errors of all calls: IO, NO_SPACE, NO_MEMORY, and those of stele_log_append. */
 #ifndef STELE_NODE_BACKUP_RESTORED_LOG_H
 #define STELE_NODE_BACKUP_RESTORED_LOG_H
@@ -18,9 +19,10 @@ struct stele_restored_log {
     const struct stele_image *image;
     const struct stele_image_topic *topic;
     int32_t number;
-    char dir[STELE_PATH_BYTES]; /* exists and is new */
+    char dir[STELE_PATH_BYTES]; /* exists, and is new unless the log is resumed */
 
     int64_t marker_count; /* appended so far */
+    bool is_stale;        /* the next append drops all that it has (invariant 2) */
 
     /* Private. */
     struct stele_file_cache *cache;
@@ -28,6 +30,11 @@ struct stele_restored_log {
     int64_t gaps_below;
 };
 
+/** Opens the log that an interrupted restore of the same snapshot has left without a loss, or else deletes its files.
+ * It has `*out_bytes`, and needs the batches from `*out_offset` on, which is its last one. Both stay if it is deleted.
+ */
+STELE_MUST_CHECK enum stele_err stele_restored_log_resume(struct stele_restored_log *restored, int64_t *out_offset,
+                                                          int64_t *out_bytes);
 /** Takes valid batches in order. Those that the log has already are left out. */
 STELE_MUST_CHECK enum stele_err stele_restored_log_append(struct stele_restored_log *restored, uint8_t *bytes,
                                                           size_t count);

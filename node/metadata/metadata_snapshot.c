@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/cursor.h"
+#include "node/core/settings.h"
 #include "proto/record_batch.h"
 #include "storage/segment/segment.h"
 
@@ -270,6 +271,27 @@ static enum stele_err add_all(struct making *making, const struct stele_image *i
     return err == STELE_OK ? add_changes(making, image) : err;
 }
 
+/* A restored cluster has one node, so what counts or names replicas is left out. */
+static enum stele_err add_defaults(struct making *making, const struct stele_settings *settings)
+{
+    int count = 0;
+    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    enum stele_err err = STELE_OK;
+    for (const struct stele_setting_row *row = rows; row < rows + count && err == STELE_OK; row++) {
+        char number[STELE_SETTING_NUMBER_BYTES];
+        const char *origin = NULL;
+        if (row->topic_name == NULL || strstr(row->name, ".replicas") != NULL)
+            continue;
+        const char *value = stele_settings_in_force(settings, row, number, &origin);
+        const struct stele_metadata_record record = {
+            .kind = STELE_METADATA_SETTING,
+            .u.setting = {STELE_SUBJECT_NODE, STELE_SNAPSHOT_DEFAULTS, row->name, value}};
+        if (origin != NULL && strcmp(origin, STELE_ORIGIN_OF_CLUSTER) != 0 && strcmp(origin, STELE_ORIGIN_OF_NODE) != 0)
+            err = add(making, &record, making->now_ms);
+    }
+    return err;
+}
+
 static enum stele_err add_footer(struct making *making)
 {
     static const uint8_t key[] = {0, 0, 0, STELE_CONTROL_SNAPSHOT_FOOTER}, value[] = {0, 0, 0};
@@ -288,6 +310,14 @@ enum stele_err stele_metadata_snapshot_make(struct stele_env *env, const struct 
                                             const struct stele_metadata_point *at,
                                             struct stele_metadata_snapshot *out_snapshot)
 {
+    return stele_metadata_snapshot_make_backup(env, image, NULL, at, out_snapshot);
+}
+
+enum stele_err stele_metadata_snapshot_make_backup(struct stele_env *env, const struct stele_image *image,
+                                                   const struct stele_settings *settings,
+                                                   const struct stele_metadata_point *at,
+                                                   struct stele_metadata_snapshot *out_snapshot)
+{
     struct stele_metadata_snapshot snapshot = {.mem = env->mem, .at = *at};
     struct making making = {.snapshot = &snapshot, .now_ms = stele_env_wall_ms(env), .level = image->level};
     struct stele_batch_options options = options_of(&making, 0);
@@ -296,6 +326,8 @@ enum stele_err stele_metadata_snapshot_make(struct stele_env *env, const struct 
         return STELE_NO_MEMORY;
     stele_arena_init(&making.arena, env->mem, STELE_MEM_METADATA, 0);
     enum stele_err err = add_all(&making, image);
+    if (err == STELE_OK && settings != NULL)
+        err = add_defaults(&making, settings);
     if (err == STELE_OK)
         err = add_footer(&making);
     stele_arena_deinit(&making.arena);

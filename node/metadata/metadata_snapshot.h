@@ -7,6 +7,7 @@
 #define STELE_NODE_METADATA_SNAPSHOT_H
 
 #include "base/buf.h"
+#include "base/settings.h"
 #include "node/metadata/metadata_replay.h"
 #include "storage/log/log.h"
 
@@ -32,6 +33,14 @@ void stele_metadata_snapshot_name(const struct stele_metadata_point *point, cons
 STELE_MUST_CHECK enum stele_err stele_metadata_snapshot_make(struct stele_env *env, const struct stele_image *image,
                                                              const struct stele_metadata_point *at,
                                                              struct stele_metadata_snapshot *out_snapshot);
+/** In the snapshot of a backup, the node with this name has the topic defaults of the controller's file. */
+#define STELE_SNAPSHOT_DEFAULTS "defaults"
+/** The same for a backup. `settings` are those that hold on this node. */
+STELE_MUST_CHECK enum stele_err stele_metadata_snapshot_make_backup(struct stele_env *env,
+                                                                    const struct stele_image *image,
+                                                                    const struct stele_settings *settings,
+                                                                    const struct stele_metadata_point *at,
+                                                                    struct stele_metadata_snapshot *out_snapshot);
 void stele_metadata_snapshot_free(struct stele_metadata_snapshot *snapshot);
 /** Applies a snapshot's file to an empty image. With `image` NULL, only verifies its batches and its footer. Errors:
  * CORRUPT, UNSUPPORTED_VERSION, FOREIGN, IO, NO_MEMORY. */

@@ -1,0 +1,202 @@
+/* backup list: the points to which a backup can be restored, and what was deleted between them. */
+#include "cli/backup/backup_choice.h"
+#include "cli/backup/backup_find.h"
+#include "cli/backup/deletions.h"
+#include "cli/common/format.h"
+#include "cli/common/options.h"
+
+/* Without --all. */
+enum { LOADS_MAX = 64, LOAD_BYTES_MAX = 256 << 20, SPANS_SHOWN = 10, ROWS_SHOWN = 8 };
+
+struct line {
+    struct stele_backup_line backup;
+    bool wants_all;
+};
+
+struct comparing {
+    struct stele_backup_session *session;
+    struct stele_image images[2];
+    const struct stele_image *after;
+    int after_at; /* in the source's snapshots */
+    cJSON *spans;
+    int64_t corrupt_count;
+};
+
+static int64_t time_of(const struct stele_backup_source *source, int at)
+{
+    return stele_backup_snapshot_ms(&source->snapshots[at]);
+}
+
+/* Compares that snapshot with the one that was loaded before it. One that the history has just dropped is left out. */
+static int compare(struct comparing *comparing, int at)
+{
+    const struct stele_backup_source *source = &comparing->session->backup->source;
+    struct stele_document *document = &comparing->session->document;
+    struct stele_image *before = &comparing->images[comparing->after == &comparing->images[0]];
+    enum stele_err err = STELE_OK;
+    const int status = stele_backup_session_load(comparing->session, at, before, &err);
+    comparing->corrupt_count += err == STELE_CORRUPT;
+    if (status != STELE_CLI_DONE || err != STELE_OK)
+        return status;
+    cJSON *span = stele_document_row(document, comparing->spans);
+    stele_document_number(document, span, "before_ms", time_of(source, at));
+    stele_document_number(document, span, "after_ms", time_of(source, comparing->after_at));
+    cJSON *rows = stele_document_list(document, span, "deleted");
+    stele_deletions_add(document, rows, before, comparing->after);
+    if (span != NULL && cJSON_GetArraySize(rows) == 0)
+        cJSON_Delete(cJSON_DetachItemViaPointer(comparing->spans, span));
+    comparing->after = before;
+    comparing->after_at = at;
+    return STELE_CLI_DONE;
+}
+
+/* From the newest back, the points on both sides of each mark, and the oldest. Retention sets no mark, so the spans
+ * between the marks count too. */
+static int add_deletions(struct stele_backup_session *session, bool wants_all)
+{
+    const struct stele_backup_source *source = &session->backup->source;
+    struct stele_document *document = &session->document;
+    struct comparing comparing = {.session = session,
+                                  .after = &source->image,
+                                  .after_at = source->chosen,
+                                  .spans = stele_document_list(document, document->root, "deletions"),
+                                  .corrupt_count = source->corrupt_count};
+    int64_t load_count = 0, bytes = 0, skipped_count = 0;
+    int status = STELE_CLI_DONE;
+    stele_image_init(&comparing.images[0], &session->mem);
+    stele_image_init(&comparing.images[1], &session->mem);
+    for (int at = source->chosen - 1; at >= source->oldest && status == STELE_CLI_DONE; at--) {
+        const struct stele_backup_snapshot *snapshot = &source->snapshots[at];
+        if (at > source->oldest && !snapshot[0].point.follows_deletion && !snapshot[1].point.follows_deletion)
+            continue;
+        bytes += snapshot->bytes;
+        if (at > source->oldest && !wants_all && (++load_count > LOADS_MAX || bytes > LOAD_BYTES_MAX))
+            skipped_count++;
+        else
+            status = compare(&comparing, at);
+    }
+    stele_document_number(document, document->root, "uncompared_points", skipped_count);
+    stele_document_number(document, document->root, "corrupt_snapshots", comparing.corrupt_count);
+    stele_image_deinit(&comparing.images[0]);
+    stele_image_deinit(&comparing.images[1]);
+    return status;
+}
+
+static void add_points(struct stele_document *document, const struct stele_backup_source *source)
+{
+    stele_document_number(document, document->root, "point_count", source->snapshot_count - source->oldest);
+    stele_document_number(document, document->root, "oldest_ms", time_of(source, source->oldest));
+    stele_document_number(document, document->root, "newest_ms", time_of(source, source->snapshot_count - 1));
+    cJSON *list = stele_document_list(document, document->root, "points");
+    for (int at = source->oldest; at < source->snapshot_count; at++) {
+        cJSON *row = stele_document_row(document, list);
+        stele_document_number(document, row, "time_ms", time_of(source, at));
+        stele_document_number(document, row, "snapshot_offset", source->snapshots[at].point.at.end_offset);
+        stele_document_number(document, row, "bytes", source->snapshots[at].bytes);
+    }
+}
+
+static void view_span(const cJSON *span, bool wants_all)
+{
+    char before[STELE_FORMAT_BYTES], after[STELE_FORMAT_BYTES];
+    const cJSON *row;
+    int count = 0;
+    stele_format_time(stele_document_get(span, "before_ms", 0), before);
+    stele_format_time(stele_document_get(span, "after_ms", 0), after);
+    (void)printf("\nGone by %s; to get it back, restore --at %s\n", after, before);
+    cJSON_ArrayForEach(row, cJSON_GetObjectItemCaseSensitive(span, "deleted"))
+    {
+        if (count++ < ROWS_SHOWN || wants_all)
+            stele_format_line(stdout, "  %s %s: %s",
+                              cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "kind")),
+                              cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "name")),
+                              cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "detail")));
+    }
+    if (count > ROWS_SHOWN && !wants_all)
+        (void)printf("  and %d more; see --all\n", count - ROWS_SHOWN);
+}
+
+static void view(const struct stele_cli *cli, const cJSON *root, bool wants_all)
+{
+    static const struct stele_view_column fields[] = {
+        {"url", "bucket", STELE_VIEW_TEXT},          {"backup_cluster_id", "cluster", STELE_VIEW_TEXT},
+        {"point_count", "points", STELE_VIEW_COUNT}, {"oldest_ms", "oldest", STELE_VIEW_TIME},
+        {"newest_ms", "newest", STELE_VIEW_TIME},    {NULL, NULL, STELE_VIEW_TEXT}};
+    static const struct stele_view_column columns[] = {{"time_ms", "POINT", STELE_VIEW_TIME},
+                                                       {"snapshot_offset", "METADATA OFFSET", STELE_VIEW_COUNT},
+                                                       {NULL, NULL, STELE_VIEW_TEXT}};
+    const int64_t skipped_count = stele_document_get(root, "uncompared_points", 0);
+    const cJSON *span;
+    int count = 0;
+    stele_view_fields(stdout, root, fields, cli->is_exact);
+    if (wants_all) {
+        (void)puts("");
+        stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "points"), columns, cli->is_exact);
+    }
+    cJSON_ArrayForEach(span, cJSON_GetObjectItemCaseSensitive(root, "deletions"))
+    {
+        if (count++ < SPANS_SHOWN || wants_all)
+            view_span(span, wants_all);
+    }
+    if (count == 0)
+        (void)puts("\nThe points that were compared show no deletion.");
+    if (count > SPANS_SHOWN && !wants_all)
+        (void)printf("\n%d earlier spans have deletions too; see --all.\n", count - SPANS_SHOWN);
+    if (skipped_count > 0)
+        (void)printf("\n%lld older points next to a possible deletion were not compared; --all downloads them too.\n",
+                     (long long)skipped_count);
+    stele_backup_choice_view(root);
+}
+
+static int list(const struct stele_cli *cli, const struct line *line)
+{
+    struct stele_backup_session session;
+    struct stele_document *document = &session.document;
+    int status = stele_backup_session_open(&session, cli, &line->backup);
+    if (status == STELE_CLI_DONE) {
+        add_points(document, &session.backup->source);
+        status = add_deletions(&session, line->wants_all);
+    }
+    if (status == STELE_CLI_DONE && !stele_document_print(document, cli, &status))
+        view(cli, document->root, line->wants_all);
+    const int64_t corrupt_count = stele_document_get(document->root, "corrupt_snapshots", 0);
+    if (status == STELE_CLI_DONE && corrupt_count > 0)
+        status = stele_cli_fail(cli, STELE_CLI_FAILED, "%lld of the points are corrupt, and cannot be restored",
+                                (long long)corrupt_count);
+    stele_backup_session_close(&session);
+    return status;
+}
+
+static int run(const struct stele_cli *cli, void *parsed)
+{
+    struct line *line = parsed;
+    struct stele_backup_found found;
+    int status = stele_backup_find(cli, &line->backup, &found);
+    if (status == STELE_CLI_DONE)
+        status = list(cli, line);
+    stele_backup_found_free(&found);
+    return status;
+}
+
+static const struct stele_cli_option options[] = {
+    STELE_BACKUP_OPTIONS,
+    {.name = "--all",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct line, wants_all),
+     .help = "print every point and deletion, however many snapshots that downloads"},
+    {.name = NULL},
+};
+
+const struct stele_cli_command stele_cmd_backup_list = {
+    .name = "backup list",
+    .arguments = "[URL]",
+    .words_max = 1,
+    .summary = "list the points that a backup can restore, and what was deleted between them",
+    .details =
+        "It compares metadata snapshots, the newest first, and shows deleted topics, records, users and ACLs, and "
+        "changed retention configs. Without --all it compares about 64 snapshots, and says so if there are more. "
+        "Without URL, it asks the cluster for its bucket. It reads the bucket itself, so it needs credentials.",
+    .options = options,
+    .line_bytes = sizeof(struct line),
+    .run = run,
+};
