@@ -63,11 +63,16 @@ static void test_snapshots_follow_the_uploads(void **state)
     assert_int_equal(snapshot_count() - count, 5);
 }
 
+static void refuse_snapshots(struct sim_bucket *called, const struct stele_bucket_call *call)
+{
+    called->faults.refused_ops = strstr(call->key, "/metadata/") != NULL ? 1 << STELE_BUCKET_PUT : 0;
+}
+
 static void test_an_outage_claims_no_snapshot(void **state)
 {
     (void)state;
     const int64_t offset = describe().snapshot_offset;
-    bucket.faults.refused_ops = 1 << STELE_BUCKET_PUT;
+    bucket.called = refuse_snapshots;
     bucket.faults.cause = STELE_BUCKET_CLOCK;
     cluster_nodes_run(&cluster, 5 * SECOND_US);
     assert_int_equal(describe().cause, STELE_BUCKET_CLOCK);
@@ -76,6 +81,7 @@ static void test_an_outage_claims_no_snapshot(void **state)
     kill_node(controller, SIM_DEATH_KILL);
     cluster_nodes_run(&cluster, 10 * SECOND_US);
     assert_false(describe().has_end_offsets);
+    bucket.called = NULL;
     bucket.faults.refused_ops = 0;
     cluster_nodes_run(&cluster, 2 * SECOND_US);
     const struct stele_describe_backup_response response = describe();

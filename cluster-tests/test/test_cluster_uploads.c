@@ -1218,11 +1218,13 @@ static void test_nothing_is_uploaded_to_another_bucket(void **state)
     set_topic("remote.storage.enable", "true");
     for (int64_t end_offset = 0; end_offset <= 2; end_offset += 2) { /* without a chain, and with one */
         const uint64_t first = tier()->first.nonce;
+        run_ms(100); /* the controller's round ends */
         unmount();
-        restart_with("log.dirs", "a");
+        if (end_offset > 0)
+            restart_with("log.dirs", "a");
         put_batches(1);
         run_ms(2000);
-        assert_true(bucket.count == 0 && tier()->end_offset == end_offset);
+        assert_true(piece_count() == 0 && tier()->end_offset == end_offset);
         assert_int_equal(status().cause, STELE_BUCKET_NO_BUCKET);
         mount();
         await_uploads();
