@@ -20,7 +20,10 @@ MODES = {
     "mirror": Mode(("--mirror", "faults"), 10),
     "tier": Mode(("--tier", "faults"), 10),
     "tier-mirror": Mode(("--tier", "mirror"), 4),
-    "tier-restore": Mode(("--tier", "restore"), 8),
+    "tier-restore": Mode(("--tier", "restore"), 3),
+    "tier-history": Mode(("--tier", "history"), 3),
+    "tier-clone": Mode(("--tier", "clone"), 1),
+    "tier-rollback": Mode(("--tier", "rollback"), 1),
     "one-node": Mode(("--one-node",), 8),
 }
 TWICE_EVERY = 20

@@ -74,6 +74,7 @@ add_library(sim_cluster_objects OBJECT
     sim/tier/tier_audit.c
     sim/tier/tier_bucket.c
     sim/tier/tier_cases.c
+    sim/tier/tier_copies.c
     sim/tier/tier_objects.c
     sim/tier/tier_restore.c)
 target_link_libraries(sim_cluster_objects PRIVATE stele_flags PUBLIC sim_strict_checker stele::sim_world stele::storage)

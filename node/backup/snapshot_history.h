@@ -5,7 +5,8 @@
  *  2. The snapshots on both sides of a deletion stay until the history has passed them. Of the others, the newest 128
  *     stay, and before them one in each sixteenth to thirty-second of their age.
  *  3. No object is deleted that a snapshot in the bucket names: sweeps go by BackupRecord.history_offset. So a snapshot
- *     from a time without such an offset cannot be trusted, and is deleted.
+ *     from a time without such an offset cannot be trusted, and is deleted. The only exception is a bucket that has
+ * been full for the whole history: the last snapshot before that can lack records which were deleted since.
  *  4. Only a trusted clock expires a snapshot. */
 #ifndef STELE_NODE_BACKUP_SNAPSHOT_HISTORY_H
 #define STELE_NODE_BACKUP_SNAPSHOT_HISTORY_H

@@ -168,6 +168,8 @@ struct mirror_run {
     struct mirror_node *uploader;                          /* whom `upset` hits */
     char cluster_ids[MIRROR_SIDES][STELE_UUID_TEXT_BYTES]; /* as the keys of their first PUTs begin */
     bool keeps_objects;                                    /* the bucket refuses every DELETE */
+    bool is_copy;                                          /* side 0 runs on old disks, and may change nothing */
+    bool is_newest_short; /* a full bucket has freed deleted records of the newest snapshot */
 };
 
 static inline int mirror_source_of(int era)

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/fault_filter.h"
 #include "cluster-tests/sim/tier/tier_objects.h"
+#include "node/node_struct.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -82,6 +83,11 @@ static void called(struct sim_bucket *bucket, const struct stele_bucket_call *ca
     const size_t id_bytes = STELE_UUID_TEXT_BYTES - 1;
     if (call->op != STELE_BUCKET_PUT && call->op != STELE_BUCKET_DELETE)
         return;
+    if (run->is_copy && strstr(call->key, "/writers/stopped-") == NULL)
+        sim_world_fail(&run->world, "TR11: %s runs on an old copy of its disk, and changes %s", node->server.address,
+                       call->key);
+    if (call->op == STELE_BUCKET_DELETE && node->server.node->context.full_offset > 0)
+        run->is_newest_short = true;
     if (own[0] == 0)
         memcpy(own, call->key, id_bytes);
     if (strncmp(call->key, own, id_bytes) != 0 || strcmp(own, run->cluster_ids[1 - node->side]) == 0)
@@ -98,6 +104,9 @@ static void changing(struct sim_bucket *bucket, enum stele_bucket_op op, const s
     struct mirror_run *run = bucket->arg;
     struct stele_piece_owner owner;
     struct stele_piece_ref ref;
+    if (op == STELE_BUCKET_PUT && strstr(object->key, "/metadata/") != NULL &&
+        sim_bucket_find(bucket, object->key) == NULL)
+        run->is_newest_short = false;
     if (!stele_piece_key_parse(object->key, &owner, &ref))
         return;
     run->reached[op == STELE_BUCKET_PUT ? MIRROR_POINT_PIECE : MIRROR_POINT_SWEPT]++;

@@ -2,7 +2,9 @@
 #include "cluster-tests/sim/tier/tier_run.h"
 
 #include "base/check.h"
+#include "cluster-tests/sim/runtime/sim_image.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -223,21 +225,18 @@ static int64_t let_backup_catch_up(struct mirror_run *run)
 }
 
 /* The cluster goes on until its writers have their outcomes, but deletes nothing, as if it had been lost at once. */
-static void play_restore(struct mirror_run *run)
+static void restore_and_go_on(struct mirror_run *run, int64_t at_ms, int64_t kept_tags, int64_t start_offset)
 {
-    create_topics(run);
-    pass(run, 4, 4); /* a snapshot has the topics */
-    mirror_writers_start(run, 0);
-    tier_reader_start(run);
-    run_rounds(run, mirror_draw(run, 1, ROUNDS));
-    const int64_t kept_tags = mirror_one_in(run, 3) ? let_backup_catch_up(run) : 0;
+    for (const int64_t since_us = run->world.now_us; run->is_newest_short;)
+        mirror_retry(run, &run->operator, since_us, "TR8: a snapshot", "the bucket was full");
     run->keeps_objects = true;
     run->bucket.faults.refused_ops |= 1 << STELE_BUCKET_DELETE;
-    tier_restore(run);
+    tier_restore(run, at_ms);
     tier_faults_end(run);
     mirror_watcher_stop(run);
     stop_writers(run);
     run->keeps_objects = false;
+    run->topics[PLAIN].partitions[0].start_offset = start_offset;
     tier_start_restored(run, kept_tags);
     tier_audit(run, 1);
     mirror_writers_start(run, 1);
@@ -245,6 +244,115 @@ static void play_restore(struct mirror_run *run)
     tier_faults_end(run);
     mirror_writers_stop(run, 1);
     finish(run, 1);
+}
+
+static void start_workload(struct mirror_run *run)
+{
+    create_topics(run);
+    pass(run, 4, 4); /* a snapshot has the topics */
+    mirror_writers_start(run, 0);
+    tier_reader_start(run);
+}
+
+static void play_restore(struct mirror_run *run)
+{
+    start_workload(run);
+    run_rounds(run, mirror_draw(run, 1, ROUNDS));
+    const int64_t kept_tags = mirror_one_in(run, 3) ? let_backup_catch_up(run) : 0;
+    restore_and_go_on(run, 0, kept_tags, run->topics[PLAIN].partitions[0].start_offset);
+}
+
+/* The restore goes back to a time after which records were deleted, and must have them. */
+static void play_history(struct mirror_run *run)
+{
+    start_workload(run);
+    run_rounds(run, mirror_draw(run, 1, ROUNDS));
+    const int64_t kept_tags = mirror_one_in(run, 2) ? let_backup_catch_up(run) : 0;
+    const int64_t at_ms = sim_wall_ms(&run->world, 0), start_offset = run->topics[PLAIN].partitions[0].start_offset;
+    delete_records(run);
+    for (int64_t end_ms = at_ms + mirror_draw(run, 0, TIER_HISTORY_MS - 5000); sim_wall_ms(&run->world, 0) < end_ms;) {
+        pass_with_faults(run, 1, 3);
+        tier_verify(run, -1);
+    }
+    restore_and_go_on(run, at_ms, kept_tags, start_offset);
+}
+
+/* Copies of the disks. */
+
+/* A copy of the disks runs for a test, while the original is down. It deletes records and a topic. */
+static void play_clone(struct mirror_run *run)
+{
+    start_workload(run);
+    run_rounds(run, mirror_draw(run, 0, 2));
+    tier_faults_end(run);
+    const struct tier_disks copy = tier_disks_copy(run);
+    run_rounds(run, mirror_draw(run, 0, 2));
+    tier_faults_end(run);
+    pass(run, 5, 5); /* the original renews its claim */
+    mirror_watcher_stop(run);
+    stop_writers(run);
+
+    const struct tier_disks original = tier_disks_swap(run, copy);
+    run->is_copy = true;
+    pass_with_faults(run, 2, 6);
+    (void)stele_topic_delete(run->admins[0], run->topics[mirror_draw(run, 0, run->topic_count - 1)].name);
+    pass_with_faults(run, 5, 15);
+    tier_faults_end(run);
+    pass(run, 5, 5); /* it leaves its notice */
+    tier_await_writer_state(run, "stopped");
+
+    tier_disks_free(tier_disks_swap(run, original));
+    run->is_copy = false;
+    tier_await_writer_state(run, "contested");
+    tier_audit(run, 0);
+    tier_resume(run, STELE_ALTER_BACKUP_OTHER_WRITER_GONE);
+    finish(run, 0);
+}
+
+/* The disks are put back from an archive. The operator goes on in either way. */
+static void play_rollback(struct mirror_run *run)
+{
+    const struct mirror_topic topic = {.name = "plain", .partition_count = 1, .settings = by_time};
+    (void)mirror_topic_create(run, &topic, MIRROR_NODES);
+    write_batches(run, 0, PLAIN, 0, mirror_draw(run, 1, 40));
+    pass(run, 0, 3);
+    const int64_t kept_tags = run->record_count;
+    const struct tier_disks archive = tier_disks_copy(run);
+    tier_faults_for(run, 5 * MIRROR_SECOND_US);
+    pass(run, 0, 5);
+    tier_faults_end(run);
+    write_batches(run, 0, PLAIN, 0, mirror_draw(run, 1, 40));
+    pass(run, 5, 5);
+
+    tier_disks_free(tier_disks_swap(run, archive));
+    run->is_copy = true;
+    for (int64_t tag = kept_tags; tag < run->record_count; tag++)
+        run->records[tag].is_given_up = true;
+    tier_faults_end(run);
+    write_batches(run, 0, PLAIN, 0, mirror_draw(run, 0, 10));
+    pass_with_faults(run, 4, 8);
+    tier_faults_end(run);
+    tier_await_writer_state(run, "stopped");
+    pass(run, 2, 2);
+    const bool is_gone = mirror_one_in(run, 2);
+    if (!is_gone)
+        run->cluster_ids[0][0] = '\0';
+    tier_resume(run, is_gone ? STELE_ALTER_BACKUP_OTHER_WRITER_GONE : STELE_ALTER_BACKUP_NEW_IDENTITY);
+    write_batches(run, 0, PLAIN, 0, mirror_draw(run, 1, 40));
+    pass_with_faults(run, 4, 12);
+    tier_faults_end(run);
+    tier_await_upload(run, 0, PLAIN, 0, true);
+    tier_audit(run, 0);
+    tier_delete_topics(run, 0);
+}
+
+static void prepare_history(struct mirror_run *run)
+{
+    char history[16];
+    (void)snprintf(history, sizeof(history), "%d", TIER_HISTORY_MS);
+    tier_bucket_init(run, true);
+    for (int i = 0; i < MIRROR_NODES; i++)
+        mirror_node_set(&run->nodes[0][i], "remote.backup.history.ms", history);
 }
 
 static void prepare_backup(struct mirror_run *run)
@@ -259,10 +367,11 @@ static void prepare(struct mirror_run *run)
 
 const struct mirror_case *tier_case_named(const char *name)
 {
-    static const struct mirror_case cases[] = {{"faults", play_faults, prepare, true},
-                                               {"unclean", play_unclean, prepare, true},
-                                               {"mirror", play_mirror, prepare, false},
-                                               {"restore", play_restore, prepare_backup, true}};
+    static const struct mirror_case cases[] = {
+        {"faults", play_faults, prepare, true},           {"unclean", play_unclean, prepare, true},
+        {"mirror", play_mirror, prepare, false},          {"restore", play_restore, prepare_backup, true},
+        {"history", play_history, prepare_history, true}, {"clone", play_clone, prepare, true},
+        {"rollback", play_rollback, prepare, true}};
     for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
         if (strcmp(cases[i].name, name) == 0)
             return &cases[i];

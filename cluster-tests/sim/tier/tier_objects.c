@@ -35,6 +35,9 @@ void tier_bucket_fail(struct sim_bucket *bucket, int kind, unsigned ops)
         faults->lost_responses = (uint32_t)draw(bucket, 0, 200);
         faults->repeats = (uint32_t)draw(bucket, 0, 200);
         faults->corruptions = (uint32_t)draw(bucket, 0, 200);
+        faults->short_pages = faults->false_more = 2 * faults->failures;
+        faults->slow_pages = faults->repeats;
+        faults->slow_page_us = 2000000;
     }
     sim_world_log(bucket->world, "FAULT of the bucket, kind %d, calls %x", kind, ops);
 }

@@ -61,23 +61,43 @@ static void note_ends(struct mirror_run *run, const struct stele_image *image)
     }
 }
 
-void tier_restore(struct mirror_run *run)
+static struct tool *open_tool(struct mirror_run *run, int64_t at_ms)
 {
     struct tool *tool = sim_alloc(sizeof(*tool));
     tool->bucket = (struct stele_bucket){.start = start_call, .cancel = cancel_call, .url = run->bucket.bucket.url};
     tool->run = run;
     sim_process_begin(&tool->process, &run->world, "restore");
     sim_env_init(&tool->env, &tool->process, "", sim_disk_vfs(run->nodes[1][0].server.disk));
-    stele_backup_open(&tool->backup, &tool->env.env, &tool->bucket, NULL);
+    stele_backup_open(&tool->backup, &tool->env.env, &tool->bucket, &(struct stele_backup_choice){.at_ms = at_ms});
     await_tool(tool);
-    note_ends(run, &tool->backup.source.image);
-    stele_backup_restore(&tool->backup, "a", 1);
+    if (at_ms > 0 && tool->backup.source.snapshot_ms > at_ms)
+        sim_world_fail(&run->world, "TR8: a restore takes a snapshot from after the time that it was given");
+    return tool;
+}
+
+static void close_tool(struct tool *tool)
+{
     await_tool(tool);
     stele_backup_close(&tool->backup);
     if (!stele_mem_is_empty(&tool->process.mem))
-        sim_world_fail(&run->world, "a restore that has ended holds memory");
+        sim_world_fail(&tool->run->world, "a restore that has ended holds memory");
     sim_process_end(&tool->process);
     free(tool);
+}
+
+void tier_verify(struct mirror_run *run, int64_t at_ms)
+{
+    struct tool *tool = open_tool(run, at_ms);
+    stele_backup_verify(&tool->backup, STELE_WALK_FOOTERS);
+    close_tool(tool);
+}
+
+void tier_restore(struct mirror_run *run, int64_t at_ms)
+{
+    struct tool *tool = open_tool(run, at_ms);
+    note_ends(run, &tool->backup.source.image);
+    stele_backup_restore(&tool->backup, "a", 1);
+    close_tool(tool);
     sim_disk_crash(run->nodes[1][0].server.disk, SIM_DISK_ADVERSARIAL); /* it has synced all that it needs */
     sim_disk_abandon(run->nodes[1][0].server.disk);
 }

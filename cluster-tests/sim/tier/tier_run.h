@@ -1,12 +1,12 @@
 /* stele-sim --tier CASE: a cluster with a bucket. It runs on the world, the writers and the ledger of mirror_run.h.
- * Side 0 is the cluster; side 1 starts only as its mirror or from its backup. The rules TR1 to TR8 are in
+ * Side 0 is the cluster; side 1 starts only as its mirror or from its backup. The rules TR1 to TR8 and TR11 are in
  * docs/dev/simulator.md. They use only what clients and the bucket show, and have no excuses. */
 #ifndef STELE_CLUSTER_TESTS_SIM_TIER_TIER_RUN_H
 #define STELE_CLUSTER_TESTS_SIM_TIER_TIER_RUN_H
 
 #include "cluster-tests/sim/mirror/mirror_run.h"
 
-enum { TIER_INTERVAL_MS_MAX = 1500, TIER_DELETE_DELAY_MS = 3000, TIER_RETENTION_MS = 12000 };
+enum { TIER_INTERVAL_MS_MAX = 1500, TIER_DELETE_DELAY_MS = 3000, TIER_RETENTION_MS = 12000, TIER_HISTORY_MS = 25000 };
 
 /** What the leader says of a partition. */
 struct tier_extent {
@@ -42,10 +42,29 @@ void tier_reader_start(struct mirror_run *run);
 /** Without faults and writers: checks TR1 to TR4 on every replica of a side. */
 void tier_audit(struct mirror_run *run, int side);
 
+/* tier_copies.c. All of it runs on the operator's stack. */
+
+struct tier_disks {
+    struct sim_disk *disks[MIRROR_NODES];
+};
+
+/** Copies side 0's disks at one moment, while its nodes run. */
+struct tier_disks tier_disks_copy(struct mirror_run *run);
+/** Kills side 0, and starts it on those disks. Returns the ones that it had. */
+struct tier_disks tier_disks_swap(struct mirror_run *run, struct tier_disks disks);
+void tier_disks_free(struct tier_disks disks);
+/** TR11: waits until side 0 has that writer_state of stele_backup_describe. */
+void tier_await_writer_state(struct mirror_run *run, const char *state);
+/** Without faults: sends the change, and waits until side 0 is the sole writer. */
+void tier_resume(struct mirror_run *run, enum stele_backup_change change);
+
 /* tier_restore.c */
 
-/** Restores the backup as it is now onto the disk of side 1's first node, and notes the ends as `own_offset`. */
-void tier_restore(struct mirror_run *run);
+/** Restores the backup onto the disk of side 1's first node, and notes the ends as `own_offset`. `at_ms` is a Unix
+ * time, or 0 for the newest snapshot. */
+void tier_restore(struct mirror_run *run, int64_t at_ms);
+/** TR8: the snapshot of that time, or with -1 the oldest, has all its objects. */
+void tier_verify(struct mirror_run *run, int64_t at_ms);
 /** Kills side 0 for good, and starts that node. The backup must have the acknowledged records with tags below
  * `kept_tags`, unless a transaction may have held them back, and each partition's `seen_commit`. */
 void tier_start_restored(struct mirror_run *run, int64_t kept_tags);
