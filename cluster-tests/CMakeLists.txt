@@ -104,7 +104,8 @@ foreach(arguments "faults --seeds 12 --reach-all" "unclean --seeds 6" "collision
 endforeach()
 
 # A cluster with a bucket.
-foreach(arguments "faults --seeds 20 --reach-all" "unclean --seeds 20" "mirror --seeds 4" "restore --seeds 12")
+foreach(arguments "faults --seeds 20 --reach-all" "unclean --seeds 20" "mirror --seeds 4" "restore --seeds 12"
+        "history --seeds 4" "clone --seeds 4" "rollback --seeds 8")
     string(REPLACE " " ";" arguments ${arguments})
     list(GET arguments 0 name)
     add_test(NAME sim_tier_${name} COMMAND sim_cluster --jobs 1 --tier ${arguments})
