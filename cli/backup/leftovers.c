@@ -130,7 +130,7 @@ void stele_leftovers_view(const cJSON *root)
         const char *topic = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "topic"));
         if (count == 0)
             (void)puts("\nThis cluster no longer needs these objects of an earlier one. If that cluster is gone for "
-                       "good,\ndelete these prefixes below the URL:");
+                       "good,\nand so are its other copies, delete these prefixes below the URL:");
         if (count++ < SHOWN_MAX)
             stele_format_line(stdout, "  %s  (%s)",
                               cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "prefix")),

@@ -317,7 +317,10 @@ def bringing_topics_back(cluster: Cluster) -> None:
 
 
 def history_and_choices(cluster: Cluster) -> None:
+    authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    cluster[1].settings |= {"authorizer.class.name": authorizer, "super.users": "User:ANONYMOUS"}
     cluster[1].settings["log.retention.hours"] = 8760
+    acl = "--allow", "User:alice", "--topic", "people", "--operation", "read"
     bucket, url = start_with_bucket(cluster)
 
     def backup(*words: object) -> subprocess.CompletedProcess[str]:
@@ -327,12 +330,15 @@ def history_and_choices(cluster: Cluster) -> None:
         cluster.create_topic(topic, 1, {"remote.storage.enable": "true"})
         produce(cluster, topic, range(10))
     cluster.stele("user", "create", "alice", stdin="alice-secret\n")
+    cluster.stele("acl", "add", *acl)
     cluster.stele("backup", "now")
+    cluster.stele("acl", "remove", *acl)
     cluster.stele("user", "delete", "alice")
     cluster.stele("topic", "trim", "ledger/0", "--before", 4)
     cluster.stele("config", "set", "--topic", "ledger", "retention.ms=30d")
     expected = "user alice: credentials deleted", "ledger: 4 offsets trimmed", "retention.ms changed from the default"
     wait_for("the list", lambda: all(text in backup("list").stdout for text in expected))
+    assert "acl User:alice: removed: allow " in backup("list").stdout
     spans = cluster.json("backup", "list")["deletions"]
     (trim,) = (span for span in spans if any(row["kind"] == "records" for row in span["deleted"]))
     report = cluster.json("backup", "verify", "--at", f"@{trim['before_ms']}")
@@ -361,6 +367,20 @@ def history_and_choices(cluster: Cluster) -> None:
     assert "needs --cluster" in cluster.stele("backup", "status").stderr
     done = backup("restore", url, "--dry-run")
     assert done.returncode == 1 and "deleted in its restored copy" in done.stderr, done
+
+    # A long history, in which every point is marked, and one is corrupt.
+    directory = bucket / old_id / "metadata"
+    newest = max(directory.glob("*.checkpoint"))
+    for number in range(200):
+        (directory / f"g{1:010}-{number:020}-{1:010}-{number + 1:013}-{0:010}-d.checkpoint").write_bytes(
+            newest.read_bytes() if number != 10 else b"corrupt"
+        )
+    (bucket / old_id / "writers" / f"stopped-{1:010}-{1:010}").touch()
+    done = backup("list", url, "--cluster", old_id)
+    assert done.returncode == 0 and "were not compared" in done.stdout and len(done.stdout.splitlines()) < 30, done
+    assert "two copies of this cluster have written" in done.stdout, done
+    done = backup("list", url, "--cluster", old_id, "--all")
+    assert done.returncode == 1 and "1 of the points are corrupt" in done.stderr and "credentials" in done.stdout, done
 
 
 def a_backup_that_a_restore_could_not_use(cluster: Cluster) -> None:
