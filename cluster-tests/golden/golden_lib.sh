@@ -60,6 +60,14 @@ configs() { # what feature levels 6 and 7 store
 tiers() { # where the bucket and the local log of the tiered topic begin
     "$bin/stele" topic describe tiered -o json | grep -oE '"(log_start_offset|local_start_offset|bucket_end_offset)":\s*[0-9]+'
 }
+writer() { # what the controller makes of the bucket's claims, once it has read them
+    local state=unclaimed deadline=$((SECONDS + 60))
+    while [ "$state" = unclaimed ] && [ $SECONDS -lt $deadline ]; do
+        state=$({ "$bin/stele" backup status -o json 2>/dev/null || true; } |
+            python3 -c 'import json, sys; print(json.load(sys.stdin)["writer_state"])')
+    done
+    echo "$state"
+}
 windows() { # what the share group has stored beside its offsets
     "$bin/stele" group describe workers -o json | python3 -c '
 import json, sys

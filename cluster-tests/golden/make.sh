@@ -21,6 +21,7 @@ expected() { # STATE
     transactions >"$work/expected/$1/transactions"
     mirrors >"$work/expected/$1/mirrors"
     tiers >"$work/expected/$1/tiers"
+    writer >"$work/expected/$1/writer"
     windows >"$work/expected/$1/windows"
 }
 # ACLs, SCRAM verifiers and quotas, and the removal of one of each.
@@ -135,6 +136,8 @@ tier() {
     done
     "$bin/stele" topic trim tiered/0 --before 150 >/dev/null
     "$bin/stele" topic delete untiered
+    # The request is stored in the metadata. The command fails, because a transaction is open.
+    "$bin/stele" backup now --check --timeout 100 >/dev/null 2>&1 || [ $? = 1 ]
     until "$bin/stele" backup status 2>/dev/null | grep -E '^tiered .* current' >/dev/null; do
         [ $SECONDS -lt $deadline ] || { echo "the backup lacks the tiered topic" >&2 && exit 1; }
         sleep 0.2

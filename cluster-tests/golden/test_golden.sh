@@ -33,6 +33,7 @@ for golden in "$root"/cluster-tests/golden/v*.tar.zst; do
         [ ! -f "$expected/transactions" ] || transactions | cmp - "$expected/transactions" || die "$version/$state: transactions"
         [ ! -f "$expected/mirrors" ] || mirrors | cmp - "$expected/mirrors" || die "$version/$state: mirrors"
         [ ! -f "$expected/tiers" ] || tiers | cmp - "$expected/tiers" || die "$version/$state: tiers"
+        [ ! -f "$expected/writer" ] || writer | cmp - "$expected/writer" || die "$version/$state: the bucket's claims"
         [ ! -f "$expected/windows" ] || windows | cmp - "$expected/windows" || die "$version/$state: share groups"
         echo more | "$bin/stele" produce many || die "$version/$state: produce"
         stop -TERM
