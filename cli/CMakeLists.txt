@@ -16,6 +16,7 @@ stele_module(cli
         admin/rates.c
         admin/setting_risks.c
         admin/shadows.c
+        admin/undo_notice.c
         backup/backup_choice.c
         backup/backup_find.c
         backup/backup_lag.c
@@ -29,9 +30,7 @@ stele_module(cli
         backup/cmd_backup_verify.c
         backup/deletions.c
         backup/leftovers.c
-        backup/missing_objects.c
         backup/superseded.c
-        backup/undo_notice.c
         cluster/cluster_layout.c
         cluster/cmd_cluster.c
         cluster/cmd_drained.c
@@ -55,6 +54,7 @@ stele_module(cli
         common/dead_letters.c
         common/document.c
         common/format.c
+        common/missing_objects.c
         common/option_hints.c
         common/options.c
         common/pairs.c

@@ -24,7 +24,7 @@ def totals(state: State, title: str, version: str | None, *, by_mode: bool = Tru
         return f"{failed} failed of {seeds} seeds, {asan or 'none'} under ASan, {cpu / 60:.1f} CPU minutes"
 
     return [f"{title}: {describe(*map(sum, zip(*rows.values())))}",
-            *(f"  {mode:<13}{describe(*rows[mode])}" for mode in MODES if by_mode and mode in rows)]
+            *(f"  {mode:<15}{describe(*rows[mode])}" for mode in MODES if by_mode and mode in rows)]
 
 
 def example(state: State, failure: Kept) -> list[str]:

@@ -1,7 +1,7 @@
 /* topic: create, list, alter, delete. */
 #include "base/err.h"
 #include "cli/admin/setting_risks.h"
-#include "cli/backup/undo_notice.h"
+#include "cli/admin/undo_notice.h"
 #include "cli/common/document.h"
 #include "cli/common/options.h"
 #include "cli/common/pairs.h"

@@ -1,7 +1,7 @@
 /* backup now: has the cluster upload what waits, and polls until a snapshot in the bucket has it. */
 #include "cli/backup/backup_wait.h"
-#include "cli/backup/missing_objects.h"
 #include "cli/common/format.h"
+#include "cli/common/missing_objects.h"
 #include "cli/common/progress.h"
 
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* backup status: compares the newest snapshot in the bucket with the high watermarks. */
 #include "cli/backup/backup_find.h"
 #include "cli/backup/backup_wait.h"
-#include "cli/backup/missing_objects.h"
 #include "cli/backup/superseded.h"
+#include "cli/common/missing_objects.h"
 #include "host/system/clock.h"
 
 #include <string.h>

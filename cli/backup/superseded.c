@@ -31,6 +31,7 @@ void stele_superseded_view(const struct stele_cli *cli, const cJSON *root)
         return;
     (void)puts("\nThese logs have lost records that only the objects of a superseded backup still hold:");
     stele_view_table(stdout, list, columns, cli->is_exact);
+    (void)puts("Within the backup's history, 'stele backup list' shows the time at which a restore has them.");
 }
 
 cJSON *stele_superseded_read(const struct stele_cli *cli, const char *path)

@@ -1077,6 +1077,16 @@ static struct stele_tier_record supersede_backup(const char *retention_ms, int64
     return old;
 }
 
+static void test_the_snapshot_before_a_superseded_backup_is_marked(void **state)
+{
+    (void)state;
+    (void)supersede_backup("-1", 0);
+    const size_t marked = count_objects("-d.checkpoint");
+    run_ms(400);
+    assert_int_equal(count_objects("-d.checkpoint"), marked + 1);
+    end_with_bucket();
+}
+
 static void test_a_leader_that_lacks_backed_up_records_warns(void **state)
 {
     (void)state;
@@ -1392,6 +1402,7 @@ int main(void)
         cmocka_unit_test(test_a_compacted_backup_stays_small),
         cmocka_unit_test(test_a_backup_advances_while_it_is_replaced),
         cmocka_unit_test(test_a_replacement_keeps_its_progress_through_outages),
+        cmocka_unit_test(test_the_snapshot_before_a_superseded_backup_is_marked),
         cmocka_unit_test(test_a_leader_that_lacks_backed_up_records_warns),
         cmocka_unit_test(test_a_superseded_backup_is_kept),
         cmocka_unit_test(test_clocks_that_are_behind_shorten_no_keeping),

@@ -219,8 +219,3 @@ void stele_services_deinit(struct stele_services *services)
     stele_mirror_pollers_deinit(&services->mirror_pollers);
     stele_producer_id_pool_deinit(&services->producer_ids);
 }
-
-struct stele_services *stele_services_of(const struct stele_session *session)
-{
-    return STELE_CONTAINER_OF(session->service, struct stele_services, service);
-}

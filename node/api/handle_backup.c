@@ -52,9 +52,7 @@ void stele_handle_describe_backup(struct stele_server_call *call)
         stele_server_call_fail(call, "memory ran out");
         return;
     }
-    /* Not through stele_services_of, which would put this file into the dispatcher's cycle of calls. */
-    struct stele_services *services = STELE_CONTAINER_OF(call->session->service, struct stele_services, service);
-    *state = (struct backup_call){.task.run = arrived, .call = call, .services = services};
+    *state = (struct backup_call){.task.run = arrived, .call = call, .services = stele_services_of(call->session)};
     stele_shard_send(call->shard, state->services->shard, &state->task);
 }
 

@@ -46,7 +46,10 @@ void stele_services_init(struct stele_services *services, struct stele_broker *b
 /** After all sessions are freed, and before the active controller is. */
 void stele_services_deinit(struct stele_services *services);
 /** From any shard. */
-struct stele_services *stele_services_of(const struct stele_session *session);
+static inline struct stele_services *stele_services_of(const struct stele_session *session)
+{
+    return STELE_CONTAINER_OF(session->service, struct stele_services, service);
+}
 
 /** On the control shard: the change of voters under way has ended. */
 void stele_voters_call_ended(struct stele_services *services, enum stele_err err);

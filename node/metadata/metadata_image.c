@@ -444,12 +444,12 @@ static enum stele_err apply_producer_ids(struct stele_image *image, const struct
     return STELE_OK;
 }
 
-/* A changed setting may be a wrong retention. */
+/* A changed setting may be a wrong retention, and an outdated backup has records that its log has lost. */
 static bool may_delete(const struct stele_metadata_record *record)
 {
     return record->kind == STELE_METADATA_TOPIC_REMOVED || record->kind == STELE_METADATA_SETTING ||
            record->kind == STELE_METADATA_ACL || record->kind == STELE_METADATA_SCRAM ||
-           (record->kind == STELE_METADATA_TIER && record->u.tier.follows_trim);
+           (record->kind == STELE_METADATA_TIER && (record->u.tier.follows_trim || record->u.tier.is_outdated));
 }
 
 enum stele_err stele_image_apply(struct stele_image *image, const struct stele_metadata_record *record, int64_t time_ms)

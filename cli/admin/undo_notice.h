@@ -1,6 +1,6 @@
 /* Tells someone who deletes topics what the backup's history keeps of them. It never fails the deletion. */
-#ifndef STELE_CLI_BACKUP_UNDO_NOTICE_H
-#define STELE_CLI_BACKUP_UNDO_NOTICE_H
+#ifndef STELE_CLI_ADMIN_UNDO_NOTICE_H
+#define STELE_CLI_ADMIN_UNDO_NOTICE_H
 
 #include "cli/common/document.h"
 #include "client/stele.h"

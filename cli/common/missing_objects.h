@@ -1,6 +1,6 @@
 /* The list "missing_objects" of the backup commands: partitions whose leader has found objects missing. */
-#ifndef STELE_CLI_BACKUP_MISSING_OBJECTS_H
-#define STELE_CLI_BACKUP_MISSING_OBJECTS_H
+#ifndef STELE_CLI_COMMON_MISSING_OBJECTS_H
+#define STELE_CLI_COMMON_MISSING_OBJECTS_H
 
 #include "cli/common/document.h"
 #include "client/stele.h"

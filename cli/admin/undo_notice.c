@@ -1,8 +1,8 @@
-#include "cli/backup/undo_notice.h"
+#include "cli/admin/undo_notice.h"
 
-#include "cli/backup/missing_objects.h"
 #include "cli/common/connection.h"
 #include "cli/common/format.h"
+#include "cli/common/missing_objects.h"
 #include "cli/common/options.h"
 #include "host/system/clock.h"
 

@@ -1,4 +1,4 @@
-#include "cli/backup/missing_objects.h"
+#include "cli/common/missing_objects.h"
 
 #include "base/types.h"
 
