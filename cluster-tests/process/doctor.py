@@ -157,11 +157,15 @@ def hung_disk(cluster: Cluster) -> None:
     producer = cluster.spawn(cluster.command("bench", "produce", "t", "-r", 20, "-s", 120, "--acks", 0))
     wait_for("the producer", lambda: cluster.partitions()["t", 0]["high_watermark"] > 1)
     leader.preload.hang_disk()
-    found = wait_for("a finding", lambda: examine(cluster))
+
+    def names_leader() -> bool:
+        found = examine(cluster)
+        assert "addresses.unreachable" not in found, found
+        return any(found[rule]["node"] == leader.id for rule in {"nodes.stopped_responding", "nodes.down"} & set(found))
+
+    wait_for("a finding that names the node", names_leader)
     leader.preload.heal_disk()
     producer.kill()
-    assert "addresses.unreachable" not in found, found
-    assert (found.get("nodes.stopped_responding") or found["nodes.down"])["node"] == leader.id, found
 
 
 def lagging_group(cluster: Cluster) -> None:
