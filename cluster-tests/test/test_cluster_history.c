@@ -238,6 +238,25 @@ static void test_a_piece_that_no_disk_has_is_reported_until_it_is_given_up(void 
     end_with_bucket();
 }
 
+/* The operator creates the marker in a new bucket, as the error says. No audit is due. */
+static void test_a_lost_bucket_is_filled_again(void **state)
+{
+    (void)state;
+    begin_backed_up("3600000", 1);
+    set_cluster("remote.delete.delay.ms", "3600000");
+    upload_batches(3);
+    run_ms(30500);
+    for (size_t i = bucket.count; i-- > 0;) {
+        char key[STELE_BUCKET_KEY_BYTES];
+        memcpy(key, bucket.objects[i].key, sizeof(key));
+        if (strstr(key, "/bucket-") == NULL)
+            sim_bucket_remove(&bucket, key);
+    }
+    run_ms(3000);
+    assert_int_equal(chain_of(tier()).record_count, 6);
+    end_with_bucket();
+}
+
 /* Uploads on request. */
 
 static void begin_with_long_interval(void)
@@ -307,6 +326,7 @@ int main(void)
         cmocka_unit_test(test_a_missing_piece_is_uploaded_again_before_local_retention),
         cmocka_unit_test(test_a_missing_head_is_uploaded_again),
         cmocka_unit_test(test_a_piece_that_no_disk_has_is_reported_until_it_is_given_up),
+        cmocka_unit_test(test_a_lost_bucket_is_filled_again),
         cmocka_unit_test(test_turning_the_backup_on_and_a_request_upload_at_once),
         cmocka_unit_test(test_nodes_that_stop_together_upload_what_waits),
     };

@@ -483,6 +483,8 @@ static bool edit_claim(struct stele_bucket_round *round, struct stele_backup_rec
     const struct stele_backup_record old = *record;
     *record = stele_claim_decide(&old, &round->claims, round->epoch, round->rounds->memory.stored_claim == old.claim,
                                  (uint32_t)env->ops->random(env));
+    if (old.claim != 0 && record->claim != old.claim && round->claims.highest[0].value == 0 && STELE_GUARD(1653))
+        record->check_offset = round->active->mlog->applied_offset; /* the bucket has lost its claims, and maybe more */
     return record->claim != old.claim || record->claim_epoch != old.claim_epoch ||
            record->writer_state != old.writer_state;
 }

@@ -47,7 +47,8 @@ void stele_bucket_marker_explain(const struct stele_node_context *node, struct s
         call, STELE_BUCKET_NO_BUCKET, "%.120s lacks the object %.50s%s", node->options.bucket->url, call->key,
         node->backup_offset > 0
             ? "; mount the bucket, correct remote.storage.url, or copy the old prefix there. If this is "
-              "the right bucket, or the old one is lost, create that object with one byte or more"
+              "the right bucket, or the old one is lost, create that object with one byte or more, and run "
+              "stele backup now --check"
             : ", which the controller writes first; give the controller the same "
               "remote.storage.url and the right s3:PutObject");
 }
