@@ -29,6 +29,7 @@ stele_module(cli
         backup/cmd_backup_status.c
         backup/cmd_backup_verify.c
         backup/deletions.c
+        backup/expiry.c
         backup/leftovers.c
         backup/superseded.c
         cluster/cluster_layout.c

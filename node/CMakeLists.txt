@@ -63,6 +63,7 @@ stele_module(node
         backup/backup_lineage.c
         backup/backup_names.c
         backup/backup_source.c
+        backup/broker_defaults.c
         backup/bucket_round.c
         backup/chain_walk.c
         backup/predecessor.c

@@ -145,6 +145,23 @@ static void format_work(struct stele_job *job)
     control->job_err = stele_log_dirs_format(control->node->log_dirs, node->cluster_id, node->node_id);
 }
 
+/* As after a restore. It would serve none of them, and its retention is not that of a broker. */
+static bool is_lone_controller_with_partitions(const struct stele_controller *control)
+{
+    const struct stele_image *image = &control->mlog.image;
+    const int32_t node_id = control->node->node_id;
+    if (strcmp(stele_settings_text(control->node->settings, "process.roles"), "controller") != 0 ||
+        (image->members != NULL && (image->members->node_id != node_id || image->members->next != NULL)))
+        return false;
+    for (const struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
+        for (int32_t i = 0; i < topic->partition_count; i++) {
+            if (stele_node_set_has(&topic->partitions[i].state.replicas, node_id))
+                return true;
+        }
+    }
+    return false;
+}
+
 /* Step 3: the image holds all that was ever committed, a FORMAT record at least. */
 static void formatted(struct stele_controller *control)
 {
@@ -158,6 +175,14 @@ static void formatted(struct stele_controller *control)
                                               "was put together from two; restore the one or the other from a copy",
                                               stele_log_dirs_path(control->node->log_dirs, 0), properties.cluster_id,
                                               cluster_id));
+        return;
+    }
+    if (is_lone_controller_with_partitions(control) && STELE_GUARD(1729)) {
+        start_failed(control, stele_error_set(&control->error, STELE_INVALID_CONFIG,
+                                              "this node is its cluster's only one and holds partitions, which "
+                                              "process.roles=controller cannot serve: start it with "
+                                              "process.roles=broker,controller and a broker's listeners and settings, "
+                                              "or run stele backup restore again with a broker's --node-id"));
         return;
     }
     if (strcmp(node->cluster_id, cluster_id) != 0) /* who forms a cluster tells it already, on every shard */

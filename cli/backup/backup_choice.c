@@ -1,21 +1,37 @@
 #include "cli/backup/backup_choice.h"
 
 #include "cli/common/format.h"
+#include "node/backup/backup_plan.h"
 
 #include <string.h>
+
+bool stele_backup_has_records(const struct stele_image *image)
+{
+    for (const struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
+        for (int32_t i = 0; i < topic->partition_count && !topic->is_internal; i++) {
+            const struct stele_backup_range range = stele_backup_range_of(&topic->partitions[i]);
+            if (range.start_offset < range.end_offset)
+                return true;
+        }
+    }
+    return false;
+}
 
 static void add_clusters(struct stele_document *document, const struct stele_backup_source *source)
 {
     cJSON *list = stele_document_list(document, document->root, "clusters");
     for (int i = 0; i < source->cluster_count; i++) {
         const struct stele_backup_cluster *cluster = &source->clusters[i];
-        const char *original = NULL;
-        for (int k = 0; k < source->cluster_count; k++)
+        const char *original = NULL, *owner = NULL;
+        for (int k = 0; k < source->cluster_count; k++) {
+            owner = stele_lineage_is_fork(cluster, &source->clusters[k]) ? source->clusters[k].home : owner;
             original = stele_lineage_is_copy(cluster, &source->clusters[k]) ? source->clusters[k].home : original;
+        }
         cJSON *row = stele_document_row(document, list);
         stele_document_text(document, row, "bucket_id", cluster->home);
         stele_document_number(document, row, "snapshot_ms", stele_backup_snapshot_ms(&cluster->newest));
         stele_document_text(document, row, "restored_from", original);
+        stele_document_text(document, row, "new_identity_of", owner);
         stele_document_flag(document, row, "has_dropped_records", cluster->has_dropped_records);
     }
 }
@@ -35,12 +51,13 @@ static void view_clusters(FILE *out, const cJSON *root)
     const cJSON *row;
     cJSON_ArrayForEach(row, cJSON_GetObjectItemCaseSensitive(root, "clusters"))
     {
-        const char *original = text_of(row, "restored_from");
+        const char *original = text_of(row, "restored_from"), *owner = text_of(row, "new_identity_of");
         char time[STELE_FORMAT_BYTES];
         stele_format_time(stele_document_get(row, "snapshot_ms", 0), time);
-        stele_format_line(out, "  %s  last snapshot %s%s%s%s", text_of(row, "bucket_id"), time,
+        stele_format_line(out, "  %s  last snapshot %s%s%s%s%s%s", text_of(row, "bucket_id"), time,
                           original != NULL ? ", restored from " : "", original != NULL ? original : "",
-                          flag_of(row, "has_dropped_records") ? ", has records that were deleted since" : "");
+                          owner != NULL ? ", a new identity of " : "", owner != NULL ? owner : "",
+                          flag_of(row, "has_dropped_records") ? ", has records or topics that were deleted since" : "");
     }
 }
 
@@ -52,15 +69,21 @@ void stele_backup_choice_add(struct stele_document *document, const struct stele
     stele_document_number(document, document->root, "other_clusters", stele_max_i64(source->cluster_count - 1, 0));
     stele_document_flag(document, document->root, "needs_cluster", source->needs_home);
     stele_document_flag(document, document->root, "other_writer", source->has_notice);
+    stele_document_flag(document, document->root, "has_records", stele_backup_has_records(&source->image));
     add_clusters(document, source);
 }
 
 void stele_backup_choice_view(const cJSON *root)
 {
     if (stele_document_get(root, "other_clusters", 0) > 0) {
-        stele_format_line(
-            stdout, "\nSeveral clusters have used this URL. This is the backup of %s; %s:", text_of(root, "bucket_id"),
-            flag_of(root, "needs_cluster") ? "a restore needs --cluster with that id" : "--cluster takes another");
+        const char *advice =
+            !flag_of(root, "has_records")
+                ? "it has no records, so restore a lost cluster with --cluster and one of the other ids"
+            : flag_of(root, "needs_cluster") ? "a restore needs --cluster with that id"
+                                             : "--cluster takes another";
+        (void)puts("");
+        stele_format_line(stdout, "Several clusters have used this URL. This is the backup of %s; %s:",
+                          text_of(root, "bucket_id"), advice);
         view_clusters(stdout, root);
     }
     if (flag_of(root, "other_writer"))

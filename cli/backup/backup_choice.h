@@ -5,6 +5,8 @@
 #include "cli/common/document.h"
 #include "node/backup/backup_source.h"
 
+/** Apart from internal topics. */
+bool stele_backup_has_records(const struct stele_image *image);
 /** For a source that was opened without an error. */
 void stele_backup_choice_add(struct stele_document *document, const struct stele_backup_source *source);
 /** Prints the other clusters, and the warnings. */

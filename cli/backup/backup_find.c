@@ -1,5 +1,6 @@
 #include "cli/backup/backup_find.h"
 
+#include "cli/backup/backup_choice.h"
 #include "cli/common/options.h"
 
 #include <stdlib.h>
@@ -77,7 +78,11 @@ static int judge(const struct stele_cli *cli, const struct stele_backup_session 
     const char *problem = stele_backup_find_problem(&session->backup->source, described);
     if (problem != NULL)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "%s", problem);
-    if (session->backup->source.needs_home)
+    if (session->backup->source.needs_home && !stele_backup_has_records(&session->backup->source.image))
+        (void)stele_cli_fail(cli, STELE_CLI_DONE,
+                             "warning: this backup has no records, and other clusters have used its URL, so a restore "
+                             "needs --cluster; stele backup list shows their ids");
+    else if (session->backup->source.needs_home)
         (void)stele_cli_fail(cli, STELE_CLI_DONE,
                              "warning: several clusters have used this URL, so a restore needs --cluster %s",
                              described->bucket_id);

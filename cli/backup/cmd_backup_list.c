@@ -2,8 +2,11 @@
 #include "cli/backup/backup_choice.h"
 #include "cli/backup/backup_find.h"
 #include "cli/backup/deletions.h"
+#include "cli/backup/expiry.h"
 #include "cli/common/format.h"
 #include "cli/common/options.h"
+
+#include <stdlib.h>
 
 /* Without --all. */
 enum { LOADS_MAX = 64, LOAD_BYTES_MAX = 256 << 20, SPANS_SHOWN = 10, ROWS_SHOWN = 8 };
@@ -13,18 +16,105 @@ struct line {
     bool wants_all;
 };
 
+/* A row of records that the retention of the point before them would delete again after a restore. */
+struct expired {
+    cJSON *span, *row; /* `row` is NULL once it has an earlier point */
+    struct stele_uuid topic_id;
+};
+
 struct comparing {
     struct stele_backup_session *session;
     struct stele_image images[2];
     const struct stele_image *after;
     int after_at; /* in the source's snapshots */
     cJSON *spans;
+    struct expired *expired; /* from realloc */
+    size_t expired_count;
     int64_t corrupt_count;
 };
 
 static int64_t time_of(const struct stele_backup_source *source, int at)
 {
     return stele_backup_snapshot_ms(&source->snapshots[at]);
+}
+
+static enum stele_err expiry_of(const struct stele_image *image, const struct stele_image_topic *topic,
+                                const cJSON *span, struct stele_expiry *out_expiry)
+{
+    *out_expiry = (struct stele_expiry){.has_records = false};
+    if (topic == NULL || topic->partition_count == 0)
+        return STELE_OK;
+    return stele_expiry_of(image, topic, topic->partitions[0].state.replicas.ids[0],
+                           stele_document_get(span, "after_ms", 0), out_expiry);
+}
+
+static enum stele_err note_expired(struct comparing *comparing, const struct stele_image *before, cJSON *span)
+{
+    cJSON *row;
+    cJSON_ArrayForEach(row, cJSON_GetObjectItemCaseSensitive(span, "deleted"))
+    {
+        const char *kind = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "kind"));
+        const char *name = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "name"));
+        struct stele_expiry expiry;
+        if (kind == NULL || name == NULL || strcmp(kind, "records") != 0)
+            continue;
+        const struct stele_image_topic *topic = stele_image_topic_named(before, name);
+        if (expiry_of(before, topic, span, &expiry) != STELE_OK)
+            return STELE_NO_MEMORY;
+        if (!expiry.deletes_some)
+            continue;
+        struct expired *all = realloc(comparing->expired, (comparing->expired_count + 1) * sizeof(*all));
+        if (all == NULL)
+            return STELE_NO_MEMORY;
+        all[comparing->expired_count++] = (struct expired){span, row, topic->topic_id};
+        comparing->expired = all;
+    }
+    return STELE_OK;
+}
+
+/* The row gets a span that begins at `before_ms`, which it shares with the others of its old one. */
+static void move_row(struct comparing *comparing, struct expired *expired, int64_t before_ms)
+{
+    struct stele_document *document = &comparing->session->document;
+    const int64_t last_ms = stele_document_get(expired->span, "before_ms", 0);
+    cJSON *rows = cJSON_GetObjectItemCaseSensitive(expired->span, "deleted");
+    cJSON *span = cJSON_GetArrayItem(comparing->spans, cJSON_GetArraySize(comparing->spans) - 1);
+    if (stele_document_get(span, "last_ms", -1) != last_ms || stele_document_get(span, "before_ms", -1) != before_ms) {
+        span = stele_document_row(document, comparing->spans);
+        stele_document_number(document, span, "before_ms", before_ms);
+        stele_document_number(document, span, "after_ms", stele_document_get(expired->span, "after_ms", 0));
+        stele_document_number(document, span, "last_ms", last_ms);
+        if (stele_document_list(document, span, "deleted") == NULL)
+            return;
+    }
+    (void)cJSON_AddItemToArray(cJSON_GetObjectItemCaseSensitive(span, "deleted"),
+                               cJSON_DetachItemViaPointer(rows, expired->row));
+    expired->row = NULL;
+}
+
+static bool is_longer(int64_t limit, int64_t other)
+{
+    return other >= 0 && (limit < 0 || limit > other);
+}
+
+/* Expired records are undone by the last point with a longer retention that would have kept them. */
+static enum stele_err move_expired(struct comparing *comparing, const struct stele_image *before, int64_t before_ms)
+{
+    const struct stele_image *after = comparing->after;
+    for (size_t i = 0; i < comparing->expired_count; i++) {
+        struct expired *expired = &comparing->expired[i];
+        struct stele_expiry old, now;
+        if (expired->row == NULL)
+            continue;
+        if (expiry_of(before, stele_image_topic_of(before, &expired->topic_id), expired->span, &old) != STELE_OK ||
+            expiry_of(after, stele_image_topic_of(after, &expired->topic_id), expired->span, &now) != STELE_OK)
+            return STELE_NO_MEMORY;
+        if (old.has_records && !old.deletes_all &&
+            (is_longer(old.retention_ms, now.retention_ms) ||
+             (!old.deletes_some && is_longer(old.retention_bytes, now.retention_bytes))))
+            move_row(comparing, expired, before_ms);
+    }
+    return STELE_OK;
 }
 
 /* Compares that snapshot with the one that was loaded before it. One that the history has just dropped is left out. */
@@ -43,11 +133,21 @@ static int compare(struct comparing *comparing, int at)
     stele_document_number(document, span, "after_ms", time_of(source, comparing->after_at));
     cJSON *rows = stele_document_list(document, span, "deleted");
     stele_deletions_add(document, rows, before, comparing->after);
-    if (span != NULL && cJSON_GetArraySize(rows) == 0)
-        cJSON_Delete(cJSON_DetachItemViaPointer(comparing->spans, span));
+    if (move_expired(comparing, before, time_of(source, at)) != STELE_OK ||
+        note_expired(comparing, before, span) != STELE_OK)
+        return stele_cli_fail(comparing->session->cli, STELE_CLI_FAILED, "out of memory");
     comparing->after = before;
     comparing->after_at = at;
     return STELE_CLI_DONE;
+}
+
+static void drop_empty(cJSON *spans)
+{
+    for (cJSON *span = spans != NULL ? spans->child : NULL, *next = NULL; span != NULL; span = next) {
+        next = span->next;
+        if (cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(span, "deleted")) == 0)
+            cJSON_Delete(cJSON_DetachItemViaPointer(spans, span));
+    }
 }
 
 /* From the newest back, the points on both sides of each mark, and the oldest. Retention sets no mark, so the spans
@@ -67,7 +167,8 @@ static int add_deletions(struct stele_backup_session *session, bool wants_all)
     stele_image_init(&comparing.images[1], &session->mem);
     for (int at = source->chosen - 1; at >= source->oldest && status == STELE_CLI_DONE; at--) {
         const struct stele_backup_snapshot *snapshot = &source->snapshots[at];
-        if (at > source->oldest && !snapshot[0].point.follows_deletion && !snapshot[1].point.follows_deletion)
+        if (at > source->oldest && !snapshot[0].point.follows_deletion && !snapshot[1].point.follows_deletion &&
+            snapshot[-1].point.generation == snapshot[1].point.generation)
             continue;
         bytes += snapshot->bytes;
         if (at > source->oldest && !wants_all && (++load_count > LOADS_MAX || bytes > LOAD_BYTES_MAX))
@@ -75,6 +176,8 @@ static int add_deletions(struct stele_backup_session *session, bool wants_all)
         else
             status = compare(&comparing, at);
     }
+    drop_empty(comparing.spans);
+    free(comparing.expired);
     stele_document_number(document, document->root, "uncompared_points", skipped_count);
     stele_document_number(document, document->root, "corrupt_snapshots", comparing.corrupt_count);
     stele_image_deinit(&comparing.images[0]);
@@ -114,6 +217,10 @@ static void view_span(const cJSON *span, bool wants_all)
     }
     if (count > ROWS_SHOWN && !wants_all)
         (void)printf("  and %d more; see --all\n", count - ROWS_SHOWN);
+    if (stele_document_get(span, "last_ms", -1) < 0)
+        return;
+    stele_format_time(stele_document_get(span, "last_ms", 0), before);
+    (void)printf("  That is before the retention changed. For later records too, use --keep-expired --at %s\n", before);
 }
 
 static void view(const struct stele_cli *cli, const cJSON *root, bool wants_all)

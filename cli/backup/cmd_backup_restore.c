@@ -1,10 +1,13 @@
 /* backup restore: builds the data directory of a new cluster from a bucket. */
 #include "cli/backup/backup_session.h"
+#include "cli/backup/expiry.h"
 #include "cli/common/format.h"
 #include "cli/common/options.h"
 #include "cli/mirror/mirror_lists.h"
 #include "coordinator/patterns/pattern.h"
+#include "host/system/clock.h"
 #include "node/backup/restored_stash.h"
+#include "node/controller/cordon.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -15,7 +18,7 @@ struct line {
     const char *dir;
     int64_t node_id;
     struct stele_cli_list topics;
-    bool is_dry_run, is_confirmed;
+    bool is_dry_run, is_confirmed, keeps_expired;
 };
 
 static bool has_tiered_topic(const cJSON *root)
@@ -41,14 +44,41 @@ static void add_defaults(struct stele_document *document, const struct stele_ima
 static void view_defaults(const cJSON *root)
 {
     const cJSON *defaults = cJSON_GetObjectItemCaseSensitive(root, "topic_defaults"), *item;
-    (void)puts(cJSON_GetArraySize(defaults) > 0
-                   ? "\nThese topic defaults were in the controller's file, and become cluster settings:"
-                   : "\nThe backup has no topic defaults from the nodes' files. If those set a retention or a cleanup\n"
-                     "policy, start the new node with the same, or it may delete restored records.");
+    (void)puts(
+        cJSON_GetArraySize(defaults) > 0
+            ? "\nThese topic defaults were in a broker's file, and become cluster settings:"
+            : "\nThe backup has no topic defaults: the brokers' files set none, or they are not known. If they set a\n"
+              "retention or a cleanup policy, start the new node with the same, or it may delete restored records.");
     cJSON_ArrayForEach(item, defaults)
     {
         stele_format_line(stdout, "  %s=%s", item->string, cJSON_GetStringValue(item));
     }
+}
+
+/* The restore removes the members from the image. */
+static void add_controllers(struct stele_document *document, const struct stele_image *image)
+{
+    int32_t broker_id = -1;
+    bool has_controller = false;
+    for (const struct stele_image_member *member = image->members; member != NULL; member = member->next) {
+        has_controller = has_controller || stele_node_is_only_controller(member);
+        if (broker_id < 0 && !stele_node_is_only_controller(member))
+            broker_id = member->node_id;
+    }
+    stele_document_flag(document, document->root, "dedicated_controllers", has_controller);
+    stele_document_known(document, document->root, "broker_id", broker_id);
+}
+
+static void view_controllers(const cJSON *root)
+{
+    const int64_t broker_id = stele_document_get(root, "broker_id", -1);
+    if (!cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "dedicated_controllers")))
+        return;
+    (void)puts("\nThe lost cluster had dedicated controllers, but the new node must have both roles. Start it with a\n"
+               "broker's settings, process.roles=broker,controller, and only itself in controller.quorum.voters.");
+    if (broker_id >= 0)
+        (void)printf("To keep the controllers' ids free, restore with a broker's id, such as --node-id %lld.\n",
+                     (long long)broker_id);
 }
 
 static bool is_earlier(const cJSON *root)
@@ -56,10 +86,12 @@ static bool is_earlier(const cJSON *root)
     return cJSON_IsFalse(cJSON_GetObjectItemCaseSensitive(root, "newest"));
 }
 
-static void view_plan(const struct stele_cli *cli, const cJSON *root)
+static void view_plan(const struct stele_cli *cli, const cJSON *root, const struct line *line)
 {
     stele_backup_view_snapshot(cli, root);
     view_defaults(root);
+    view_controllers(root);
+    stele_expiry_view(root, line->keeps_expired);
     if (has_tiered_topic(root) && is_earlier(root))
         (void)puts(
             "\nWARNING: tiered topics are not downloaded. If the old cluster still runs, it deletes the objects of\n"
@@ -120,6 +152,8 @@ static void view_result(const struct stele_backup_session *session, const struct
     else
         (void)puts("To grow it, start it and empty nodes with --peers, run 'stele quorum add NODE' for each, and then\n"
                    "'stele cluster rebalance --min-replicas 3'. Restart the clients.");
+    view_controllers(session->document.root);
+    stele_expiry_view(session->document.root, line->keeps_expired);
 }
 
 /* The node could not write to files that another user creates. */
@@ -198,6 +232,11 @@ static int plan(struct stele_backup_session *session, const struct line *line)
     free(text);
     stele_backup_session_describe(session);
     add_defaults(&session->document, &session->backup->source.image);
+    add_controllers(&session->document, &session->backup->source.image);
+    if (status == STELE_CLI_DONE &&
+        stele_expiry_add(&session->document, &session->backup->source.image, (int32_t)line->node_id,
+                         stele_clock_wall_ms(), line->keeps_expired) != STELE_OK)
+        return stele_cli_fail(session->cli, STELE_CLI_FAILED, "out of memory");
     return status;
 }
 
@@ -255,7 +294,7 @@ static int run(const struct stele_cli *cli, void *parsed)
     if (status == STELE_CLI_DONE && line->dir != NULL)
         status = check_dir(&session, line->dir);
     if (status == STELE_CLI_DONE && !stele_cli_is_json(cli))
-        view_plan(cli, session.document.root);
+        view_plan(cli, session.document.root, line);
     if (status == STELE_CLI_DONE && line->is_dry_run)
         (void)stele_document_print(&session.document, cli, &status);
     else if (status == STELE_CLI_DONE)
@@ -283,6 +322,10 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_SET,
      .at = offsetof(struct line, topics),
      .help = "only these topics, with their groups' offsets: names or patterns, with commas between them (all)"},
+    {.name = "--keep-expired",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct line, keeps_expired),
+     .help = "turn off the retention of topics whose restored records it would delete at once"},
     STELE_BACKUP_OPTIONS,
     {.name = "--dry-run",
      .kind = STELE_CLI_FLAG,

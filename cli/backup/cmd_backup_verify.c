@@ -1,4 +1,5 @@
 /* backup verify: reads a backup as a restore would, and also the tiered topics. */
+#include "cli/backup/backup_choice.h"
 #include "cli/backup/backup_find.h"
 #include "cli/backup/backup_lag.h"
 #include "cli/backup/leftovers.h"
@@ -9,18 +10,6 @@ struct line {
     struct stele_backup_line backup;
     bool is_quick;
 };
-
-static bool has_records(const struct stele_image *image)
-{
-    for (const struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
-        for (int32_t i = 0; i < topic->partition_count && !topic->is_internal; i++) {
-            const struct stele_backup_range range = stele_backup_range_of(&topic->partitions[i]);
-            if (range.start_offset < range.end_offset)
-                return true;
-        }
-    }
-    return false;
-}
 
 static void view_result(const struct stele_backup_session *session, const struct line *line, bool is_whole)
 {
@@ -40,7 +29,7 @@ static void view_result(const struct stele_backup_session *session, const struct
                      (long long)backup->inherited_count);
     stele_leftovers_view(root);
     stele_backup_lag_view(root);
-    if (is_whole && !has_records(&backup->source.image))
+    if (is_whole && !stele_backup_has_records(&backup->source.image))
         (void)puts("\nThe backup has no records: only its metadata can be restored.");
     else if (is_whole && line->is_quick)
         (void)printf("\nAll %lld objects exist and have valid footers. Their records were not read.\n",
@@ -57,7 +46,7 @@ static const char *compare(struct stele_backup_session *session, const struct st
     const char *problem = stele_backup_find_problem(source, found->described);
     const bool has_live_records = source->choice.at_ms == STELE_BACKUP_AT_NEWEST &&
                                   stele_backup_lag_add(&session->document, found->client, found->described, source);
-    return problem == NULL && has_live_records && !has_records(&source->image)
+    return problem == NULL && has_live_records && !stele_backup_has_records(&source->image)
                ? "the backup has none of the cluster's records yet; run stele backup now"
                : problem;
 }

@@ -115,6 +115,27 @@ static void compare_offsets(const struct comparison *comparison, const struct st
             (long long)offsets, (long long)partition_count, (int)before->partition_count);
 }
 
+/* A new generation goes on from its own disks, which may have been older than the backup. */
+static void compare_generations(const struct comparison *comparison, const struct stele_image_topic *before,
+                                const struct stele_image_topic *after)
+{
+    int64_t offsets = 0, changed_count = 0;
+    for (int32_t i = 0; i < before->partition_count; i++) {
+        const struct stele_tier_record *old = stele_tier_or_none(before->partitions[i].tier);
+        const struct stele_tier_record *tier =
+            stele_tier_or_none(i < after->partition_count ? after->partitions[i].tier : NULL);
+        offsets +=
+            offsets_below(&before->partitions[i], INT64_MAX) - offsets_below(&before->partitions[i], tier->end_offset);
+        changed_count += stele_tier_has_pieces(old) &&
+                         (old->head.nonce != tier->head.nonce || old->head.end_offset != tier->head.end_offset);
+    }
+    if (offsets > 0)
+        add(comparison, "abandoned", before->name, "at least %lld offsets, by stele backup resume", (long long)offsets);
+    else if (changed_count > 0)
+        add(comparison, "abandoned", before->name, "stele backup resume may have replaced records in %lld partitions",
+            (long long)changed_count);
+}
+
 void stele_deletions_add(struct stele_document *document, cJSON *list, const struct stele_image *before,
                          const struct stele_image *after)
 {
@@ -133,6 +154,8 @@ void stele_deletions_add(struct stele_document *document, cJSON *list, const str
     compare_security(&comparison);
     for (const struct stele_image_topic *topic = before->by_name; topic != NULL; topic = topic->by_name.next) {
         const struct stele_image_topic *same = stele_image_topic_of(after, &topic->topic_id);
+        if (same != NULL && !topic->is_internal && before->backup.generation != after->backup.generation)
+            compare_generations(&comparison, topic, same);
         if (same != NULL)
             compare_offsets(&comparison, topic, same);
     }

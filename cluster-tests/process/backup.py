@@ -187,6 +187,8 @@ def refusals_and_damage(cluster: Cluster) -> None:
     cluster[1].wipe()
     cluster.start()  # an empty cluster with the same URL
     wait_for_backup(cluster)
+    text = cluster.stele("backup", "verify").stdout
+    assert "\nSeveral clusters" in text and "one of the other ids" in text and old_id in text, text
     cluster[1].kill()
     cluster[1].wipe()
     done = restore("--to", cluster[1].data, "--yes")
@@ -408,6 +410,96 @@ def a_backup_that_a_restore_could_not_use(cluster: Cluster) -> None:
     wait_for("a warning", lambda: "did not check" in cluster.stele("backup", "status").stderr)
 
 
+def a_dedicated_controller(cluster: Cluster) -> None:
+    inside = cluster.free_address(), cluster.free_address()
+    for node, role, address in zip(cluster.nodes, ("controller", "broker"), inside, strict=True):
+        node.peers = lambda: ""
+        node.settings |= {
+            "process.roles": role,
+            "controller.quorum.voters": f"1@{inside[0]}",
+            "controller.listener.names": "CONTROLLER",
+            "listeners": (f"PLAINTEXT://{node.address}," if role == "broker" else "") + f"CONTROLLER://{address}",
+            "remote.storage.url": f"file://{cluster.work}/bucket",
+        }
+    controller, broker = cluster.nodes
+    controller.settings["log.retention.bytes"] = 1
+    broker.settings["log.retention.hours"] = 8760
+    (cluster.work / "bucket").mkdir()
+    controller.start()
+    broker.start()
+    cluster.nodes.remove(controller)
+    cluster.stele("topic", "create", "old", "-p", 1, "-r", 1)
+    cluster.stele("produce", "old", "--timestamp", "-30d", stdin="7\n")
+    cluster.stele("backup", "now")
+    for node in controller, broker:
+        node.kill()
+        node.wipe()
+    restore = "backup", "restore", broker.settings["remote.storage.url"], "--yes", "--to"
+    assert "--node-id 2" in cluster.stele(*restore, controller.data).stdout
+    controller.start(wait=False)
+    assert controller.wait_exit() != 0 and "process.roles=broker,controller" in controller.log_text()
+
+    report = cluster.json(*restore, broker.data, "--node-id", 2)
+    assert report["topic_defaults"] == {"log.retention.ms": "31536000000"} and report["expiring"] == [], report
+    broker.settings |= {"process.roles": "broker,controller", "controller.quorum.voters": f"2@{inside[1]}"}
+    broker.start()
+    assert read(cluster, "old") == [(0, 7)]
+
+
+def a_wrong_retention(cluster: Cluster) -> None:
+    cluster[1].settings["log.retention.check.interval.ms"] = 3600000
+    _, url = start_with_bucket(cluster)
+    cluster.create_topic("orders")
+    produce(cluster, "orders", range(10))
+    cluster.stele("backup", "now")
+    for retention in 7, 5:
+        cluster.stele("config", "set", "--topic", "orders", f"retention.ms={retention}")
+        cluster.stele("backup", "now")
+    cluster[1].stop()
+    cluster[1].settings["log.retention.check.interval.ms"] = 100
+    cluster.start()
+
+    def expired() -> list[dict[str, int]]:
+        spans = cluster.json("backup", "list")["deletions"]
+        return [span for span in spans if any(row["kind"] == "records" for row in span["deleted"])]
+
+    (span,) = wait_for("the expiry", expired)
+    cluster[1].kill()
+    cluster[1].wipe()
+    report = cluster.json("backup", "restore", url, "--dry-run", "--at", f"@{span['before_ms']}")
+    assert report["expiring"] == [] and report["topics"][0]["offsets"] == 10, report
+    restore = "backup", "restore", url, "--at", f"@{span['last_ms']}"
+    assert "orders: all records are beyond retention.ms=5" in cluster.stele(*restore, "--dry-run").stdout
+    cluster.stele(*restore, "--to", cluster[1].data, "--yes", "--keep-expired")
+    cluster.start()
+    wait_for_backup(cluster)
+    assert len(read(cluster, "orders")) == 10
+    new_id = cluster.json("backup", "status")["cluster_id"]
+    assert cluster.json("backup", "restore", url, "--dry-run", "--cluster", new_id)["expiring"] == []
+
+
+def a_rolled_back_disk(cluster: Cluster) -> None:
+    _, url = start_with_bucket(cluster)
+    cluster.create_topic("orders")
+    cluster[1].stop()
+    shutil.copytree(cluster[1].data, cluster.work / "archive")
+    cluster.start()
+    produce(cluster, "orders", range(10))
+    cluster.stele("backup", "now")
+    cluster[1].kill()
+    cluster[1].wipe()
+    (cluster.work / "archive").rename(cluster[1].data)
+    cluster.start()
+    wait_for("the other writer", lambda: "another writer" in cluster.stele("backup", "status", check=False).stderr)
+    cluster.stele("backup", "resume", "--other-writer-gone", "--yes")
+    cluster.stele("backup", "now")
+    (span,) = cluster.json("backup", "list")["deletions"]
+    assert [(row["kind"], row["name"]) for row in span["deleted"]] == [("abandoned", "orders")], span
+    assert cluster.json("backup", "verify", url, "--at", f"@{span['before_ms']}")["topics"][0]["offsets"] == 10
+
+
+run_test(a_dedicated_controller, size=2, settings=SETTINGS, start=False)
+run_test(a_wrong_retention, a_rolled_back_disk, size=1, settings=SETTINGS, start=False)
 run_test(bringing_topics_back, settings=SETTINGS, start=False)
 run_test(history_and_choices, a_backup_that_a_restore_could_not_use, size=1, settings=SETTINGS, start=False)
 run_test(a_log_that_lacks_backed_up_records, size=1, settings=SETTINGS, start=False)

@@ -130,6 +130,7 @@ def a_cloned_disk_takes_a_new_identity(cluster: Cluster) -> None:
         produce(clone, "clicks", range(10, 15))
         new_id = clone.json("backup", "now")["bucket_id"]
         assert new_id != old_id and new_id in done.stdout, done
+        assert f"a new identity of {old_id}" in clone.stele("backup", "list").stdout
         assert read(clone, "clicks") == list(range(15)) and findings(clone) == []
         assert restorable(clone, bucket, new_id) == {"clicks": 15, "orders": 10}
         assert set((bucket / old_id).rglob("*.log")) == pieces

@@ -713,15 +713,32 @@ static void test_no_choice_loses_records(void **state)
     record.u.tier.end_offset = 6;
     record.u.tier.head.timestamp++;
     apply(record);
-    (void)upload_snapshot(&restored, 103); /* it is in use */
-    assert_ok(open_backup(NULL));
+    (void)upload_snapshot(&restored, 103); /* it is in use, or a rehearsal got a test record */
+    assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
     const struct stele_backup_cluster *clusters = world.backup.source.clusters;
-    assert_true(is_of(&restored) && clusters[0].has_dropped_records != clusters[1].has_dropped_records);
+    assert_true(clusters[0].has_dropped_records != clusters[1].has_dropped_records);
 
     record.u.tier.version++;
     record.u.tier.end_offset = 5;
     apply(record);
     (void)upload_snapshot(&cluster_id, 101); /* somebody has started an old disk */
+    assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
+}
+
+static void test_a_claim_shows_a_rehearsal(void **state)
+{
+    (void)state;
+    const struct stele_uuid restored = stele_backup_restored_id(&cluster_id, 100, 7);
+    char key[STELE_BUCKET_KEY_BYTES];
+    (void)upload_snapshot(&cluster_id, 100);
+    (void)upload_snapshot(&restored, 102);
+    assert_ok(open_backup(NULL));
+    assert_true(is_of(&restored));
+    stele_claim_key("EAEAAAAAAAAAAAAAAAAAAA", &(struct stele_claim){.value = INT64_C(3) << 32}, key);
+    put(key, NULL, 0);
+    assert_ok(open_backup(NULL));
+    assert_true(is_of(&cluster_id));
+    (void)upload_snapshot(&restored, 103);
     assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
 }
 
@@ -1011,6 +1028,7 @@ int main(void)
         TEST(test_which_snapshot_is_taken),
         TEST(test_a_cluster_id_that_is_no_uuid),
         TEST(test_no_choice_loses_records),
+        TEST(test_a_claim_shows_a_rehearsal),
         TEST(test_going_back_in_time),
         TEST(test_a_part_of_a_backup_is_no_successor),
         TEST(test_the_defaults_of_the_files_are_carried),

@@ -74,7 +74,7 @@ STELE_MUST_CHECK enum stele_err stele_backup_leave_out(struct stele_backup *back
 /** Reads every partition's chain to that depth. */
 void stele_backup_verify(struct stele_backup *backup, enum stele_walk_depth depth);
 /** Fills the log directory `path`, which is borrowed, for the node `node_id`, or continues an interrupted restore
- * there. The topic defaults of the old controller's file become cluster settings. Errors: as restored_dir.h says. */
+ * there. The topic defaults of an old broker's file become cluster settings. Errors: as restored_dir.h says. */
 void stele_backup_restore(struct stele_backup *backup, const char *path, int32_t node_id);
 /** The bytes of batches that are done, with those of the partitions under way. */
 int64_t stele_backup_bytes_done(const struct stele_backup *backup);

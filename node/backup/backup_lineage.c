@@ -2,6 +2,7 @@
 
 #include "base/crc32c.h"
 #include "base/cursor.h"
+#include "base/guard.h"
 #include "node/backup/backup_plan.h"
 
 /* The derivation must never change. */
@@ -27,13 +28,35 @@ bool stele_lineage_is_copy(const struct stele_backup_cluster *cluster, const str
 
 bool stele_lineage_continues(const struct stele_backup_cluster *cluster, const struct stele_backup_cluster *original)
 {
-    return is_restored(cluster, original, original->newest.point.at.end_offset);
+    const bool ran_side_by_side = original->claimed_ms > cluster->began_ms && STELE_GUARD(1730);
+    return !ran_side_by_side && is_restored(cluster, original, original->newest.point.at.end_offset);
+}
+
+/* The lower half of a new identity is the fork id, but for the two bits of the UUID's variant. */
+bool stele_lineage_is_fork(const struct stele_backup_cluster *cluster, const struct stele_backup_cluster *original)
+{
+    const struct stele_uuid id = stele_lineage_id(cluster->home);
+    uint64_t low = 0;
+    for (int i = 8; i < 16; i++)
+        low = low << 8 | id.bytes[i];
+    for (uint64_t variant = 0; variant < 4 && cluster != original; variant++) {
+        char home[STELE_BUCKET_HOME_BYTES];
+        stele_bucket_home(original->home, (int64_t)(low ^ variant << 62), home);
+        if (strcmp(home, cluster->home) == 0)
+            return true;
+    }
+    return false;
+}
+
+static int64_t written_ms(const struct stele_backup_cluster *cluster)
+{
+    return stele_max_i64(cluster->newest.modified_ms, cluster->claimed_ms);
 }
 
 bool stele_lineage_is_rehearsal(const struct stele_backup_cluster *cluster, const struct stele_backup_cluster *original)
 {
     return stele_lineage_is_copy(cluster, original) && !stele_lineage_continues(cluster, original) &&
-           original->newest.modified_ms > cluster->newest.modified_ms;
+           written_ms(original) > written_ms(cluster);
 }
 
 int stele_lineage_pick(const struct stele_backup_cluster *clusters, int count)
@@ -57,10 +80,8 @@ static void add_partition(struct stele_lineage_surplus *surplus, const struct st
     const struct stele_backup_range range = stele_backup_range_of(own), others = stele_backup_range_of(other);
     if (range.start_offset == range.end_offset)
         return;
-    const bool is_later = range.end_offset > others.end_offset;
     surplus->has_earlier |= range.start_offset < others.start_offset;
-    surplus->has_later |= is_later;
-    surplus->has_newer |= is_later && own->tier->head.timestamp > stele_tier_or_none(other->tier)->head.timestamp;
+    surplus->has_later |= range.end_offset > others.end_offset;
 }
 
 struct stele_lineage_surplus stele_lineage_surplus(const struct stele_image *image, const struct stele_image *other)
@@ -70,6 +91,7 @@ struct stele_lineage_surplus stele_lineage_surplus(const struct stele_image *ima
     for (const struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
         const struct stele_image_topic *same = stele_image_topic_of(other, &topic->topic_id);
         const bool is_deleted = stele_image_removed_of(other, &topic->topic_id, NULL) != NULL;
+        surplus.has_topics |= same == NULL && !topic->is_internal;
         for (int32_t i = 0; i < topic->partition_count && !topic->is_internal; i++)
             add_partition(&surplus, &topic->partitions[i],
                           same != NULL && i < same->partition_count ? &same->partitions[i]

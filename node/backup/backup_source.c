@@ -127,12 +127,11 @@ static void other_loaded(struct stele_snapshot_load *ended)
     bool is_continued = false;
     for (int i = 0; i < source->cluster_count; i++)
         is_continued = is_continued || stele_lineage_continues(&source->clusters[i], other);
-    other->has_dropped_records = is_continued && others.has_earlier;
+    other->has_dropped_records = is_continued && (others.has_earlier || others.has_topics);
     if (others.has_later && STELE_GUARD(1720))
         refuse(source, other->home, "has later records than");
-    else if (other->has_dropped_records && !stele_lineage_surplus(&source->image, &source->other).has_newer &&
-             STELE_GUARD(1721))
-        refuse(source, other->home, "has records that were deleted in its restored copy");
+    else if (other->has_dropped_records && STELE_GUARD(1721))
+        refuse(source, other->home, "has records or topics that were deleted in its restored copy");
     stele_image_deinit(&source->other);
     if (source->io->error.err == STELE_OK)
         compare_next(source);
@@ -231,16 +230,8 @@ static void choose(struct stele_backup_source *source)
 
 static void top_listed(struct stele_backup_call *call);
 
-static void home_listed(struct stele_backup_call *call)
+static void search_on(struct stele_backup_source *source)
 {
-    struct stele_backup_source *source = source_of(call);
-    if (!take_snapshots(source))
-        return;
-    if (source->snapshot_count > 0 && source->cluster_count < STELE_BACKUP_CLUSTERS_MAX) {
-        struct stele_backup_cluster *cluster = &source->clusters[source->cluster_count++];
-        *cluster = (struct stele_backup_cluster){.newest = source->snapshots[source->snapshot_count - 1]};
-        memcpy(cluster->home, source->home, sizeof(cluster->home));
-    }
     source->needs_home = source->cluster_count == STELE_BACKUP_CLUSTERS_MAX;
     if (!source->needs_home)
         list(source, "", source->cursor, top_listed);
@@ -249,6 +240,40 @@ static void home_listed(struct stele_backup_call *call)
     else
         stele_backup_io_fail(source->io, STELE_INVALID_ARGUMENT, "%s has backups of %d or more clusters",
                              source->io->bucket->url, source->cluster_count);
+}
+
+static void claims_listed(struct stele_backup_call *call)
+{
+    struct stele_backup_source *source = source_of(call);
+    struct stele_backup_cluster *cluster = &source->clusters[source->cluster_count - 1];
+    struct stele_claim claim;
+    for (int i = 0; i < call->call.list.count; i++) {
+        if (stele_claim_key_parse(source->entries[i].key, &claim) && !claim.is_notice)
+            cluster->claimed_ms = stele_max_i64(cluster->claimed_ms, source->entries[i].modified_ms);
+    }
+    if (call->call.list.has_more)
+        list(source, call->call.key, source->entries[call->call.list.count - 1].key, claims_listed);
+    else
+        search_on(source);
+}
+
+static void home_listed(struct stele_backup_call *call)
+{
+    struct stele_backup_source *source = source_of(call);
+    struct stele_claim_listing unused;
+    if (!take_snapshots(source))
+        return;
+    if (source->snapshot_count == 0) {
+        search_on(source);
+        return;
+    }
+    STELE_ASSERT(source->cluster_count < STELE_BACKUP_CLUSTERS_MAX);
+    struct stele_backup_cluster *cluster = &source->clusters[source->cluster_count++];
+    *cluster = (struct stele_backup_cluster){.newest = source->snapshots[source->snapshot_count - 1],
+                                             .began_ms = source->snapshots[0].modified_ms};
+    memcpy(cluster->home, source->home, sizeof(cluster->home));
+    const struct stele_bucket_call claims = stele_claim_list(source->home, &unused);
+    list(source, claims.key, "", claims_listed);
 }
 
 /* Each name at the top is visited once: the cursor skips what lies below it, because '0' follows '/'. */

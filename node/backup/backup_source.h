@@ -2,7 +2,7 @@
  *
  * Several clusters may have used one URL. Without a home, it takes the one that stele_lineage_pick gives, unless the
  * newest snapshots show that this could lose records:
- *  - The cluster has deleted records of one that it continues, and has no new ones: a first attempt that went wrong.
+ *  - The cluster has deleted records or topics of one that it continues. It may be a rehearsal or a failed attempt.
  *  - What looks like a rehearsal has offsets that the cluster never reached. */
 #ifndef STELE_NODE_BACKUP_BACKUP_SOURCE_H
 #define STELE_NODE_BACKUP_BACKUP_SOURCE_H

@@ -399,8 +399,8 @@ static enum stele_err take_snapshot(struct stele_bucket_round *round)
     const struct stele_metadata_point at = {.end_offset = mlog->applied_offset, .epoch = round->epoch};
     if (mlog->replay.done > 0) /* memory ran out in the middle of a batch */
         return STELE_NO_MEMORY;
-    const enum stele_err err =
-        stele_metadata_snapshot_make_backup(env, &mlog->image, round->active->node->settings, &at, &round->snapshot);
+    const struct stele_settings *defaults = stele_broker_defaults_of(&round->rounds->defaults, round->active);
+    const enum stele_err err = stele_metadata_snapshot_make_backup(env, &mlog->image, defaults, &at, &round->snapshot);
     if (err != STELE_OK)
         return err;
     const struct stele_backup_record record = {.snapshot_offset = at.end_offset, .snapshot_ms = stele_env_wall_ms(env)};
@@ -425,7 +425,7 @@ static enum stele_err take_snapshot(struct stele_bucket_round *round)
     return STELE_OK;
 }
 
-static void put_snapshot(struct stele_bucket_round *round)
+static void upload_snapshot(struct stele_bucket_round *round)
 {
     if (!stele_bucket_round_backs_up(round->active)) {
         list_snapshots(round);
@@ -439,6 +439,22 @@ static void put_snapshot(struct stele_bucket_round *round)
         start_call(round, call, snapshot_put);
     else
         fail(round, err);
+}
+
+static void defaults_asked(struct stele_broker_defaults *defaults)
+{
+    struct stele_bucket_round *round = STELE_CONTAINER_OF(defaults, struct stele_bucket_rounds, defaults)->round;
+    if (is_current(round))
+        upload_snapshot(round);
+    else
+        fail(round, STELE_NOT_CONTROLLER);
+}
+
+static void put_snapshot(struct stele_bucket_round *round)
+{
+    if (!stele_bucket_round_backs_up(round->active) ||
+        !stele_broker_defaults_ask(&round->rounds->defaults, round->active, defaults_asked))
+        upload_snapshot(round);
 }
 
 /* The claim. */
@@ -570,12 +586,14 @@ void stele_bucket_round_begin(struct stele_bucket_rounds *rounds)
 void stele_bucket_round_cancel(struct stele_bucket_rounds *rounds)
 {
     struct stele_bucket *bucket = rounds->active->node->options.bucket;
+    stele_broker_defaults_hurry(&rounds->defaults);
     if (rounds->round != NULL && rounds->round->is_calling)
         bucket->cancel(bucket, &rounds->round->call);
 }
 
 void stele_bucket_round_drop(struct stele_bucket_rounds *rounds)
 {
+    stele_broker_defaults_deinit(&rounds->defaults);
     if (rounds->round == NULL)
         return;
     stele_active_drop(&rounds->round->turn);

@@ -16,7 +16,7 @@
 #define STELE_NODE_BACKUP_BUCKET_ROUND_H
 
 #include "base/bucket.h"
-#include "node/controller/active.h"
+#include "node/backup/broker_defaults.h"
 
 /** What a controller's rounds pass on to each other. Zeroed, it is that of a new controller. */
 struct stele_round_memory {
@@ -35,6 +35,7 @@ struct stele_bucket_rounds {
     void (*ended)(struct stele_bucket_rounds *rounds, enum stele_bucket_cause cause, const char *text,
                   bool has_committed);
     struct stele_round_memory memory;
+    struct stele_broker_defaults defaults;
     struct stele_bucket_round *round; /* under way; NULL: none */
 };
 

@@ -385,6 +385,25 @@ static void test_an_early_unlink_is_no_damage_without_the_state_file(void **stat
     lose_state_after_an_unlink(false);
 }
 
+static void test_a_lone_controller_with_partitions_does_not_start(void **state)
+{
+    (void)state;
+    struct node_world *alone = node_world_new(1, 1);
+    struct stele_uuid topic_id;
+    node_world_start(alone);
+    assert_ok(node_conn_create_topic(node_world_greet(alone, 1), "t", 1, &topic_id));
+    assert_ok(node_world_stop(alone));
+    node_world_set(alone, "process.roles", "controller");
+    assert_ok(node_world_begin(alone));
+    node_world_run(alone);
+    assert_true(alone->is_ready);
+    assert_int_equal(alone->ready, STELE_INVALID_CONFIG);
+    node_world_drop(alone);
+    node_world_set(alone, "process.roles", "broker,controller");
+    node_world_start(alone);
+    node_world_free(alone);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -394,6 +413,7 @@ int main(void)
         cmocka_unit_test(test_visible_under_names),
         cmocka_unit_test(test_flush_before_ack),
         cmocka_unit_test(test_listeners),
+        cmocka_unit_test(test_a_lone_controller_with_partitions_does_not_start),
         cmocka_unit_test(test_stop_does_not_sync_unwritten_logs),
         cmocka_unit_test(test_stop_syncs_six_times_per_written_log),
         cmocka_unit_test(test_stop_closes_logs_in_parallel),
