@@ -717,6 +717,10 @@ static void test_no_choice_loses_records(void **state)
     assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
     const struct stele_backup_cluster *clusters = world.backup.source.clusters;
     assert_true(clusters[0].has_dropped_records != clusters[1].has_dropped_records);
+    world.wall_ms += 24 * 3600 * 1000;
+    (void)upload_snapshot(&restored, 104);
+    assert_ok(open_backup(NULL));
+    assert_true(is_of(&restored));
 
     record.u.tier.version++;
     record.u.tier.end_offset = 5;

@@ -115,6 +115,14 @@ static void refuse(struct stele_backup_source *source, const char *other, const 
                              source->io->bucket->url, source->cluster_count, other, why, source->home);
 }
 
+/* No rehearsal or failed attempt takes new records for a day after its original has gone. */
+static bool has_taken_over(const struct stele_backup_source *source, const struct stele_backup_cluster *original)
+{
+    const int64_t day_ms = INT64_C(24) * 3600 * 1000;
+    return source->clusters[source->picked].newest.modified_ms - original->newest.modified_ms >= day_ms &&
+           stele_lineage_surplus(&source->image, &source->other).has_later;
+}
+
 static void other_loaded(struct stele_snapshot_load *ended)
 {
     struct stele_backup_source *source = STELE_CONTAINER_OF(ended, struct stele_backup_source, load);
@@ -130,7 +138,7 @@ static void other_loaded(struct stele_snapshot_load *ended)
     other->has_dropped_records = is_continued && (others.has_earlier || others.has_topics);
     if (others.has_later && STELE_GUARD(1720))
         refuse(source, other->home, "has later records than");
-    else if (other->has_dropped_records && STELE_GUARD(1721))
+    else if (other->has_dropped_records && !has_taken_over(source, other) && STELE_GUARD(1721))
         refuse(source, other->home, "has records or topics that were deleted in its restored copy");
     stele_image_deinit(&source->other);
     if (source->io->error.err == STELE_OK)

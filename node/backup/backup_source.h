@@ -2,7 +2,8 @@
  *
  * Several clusters may have used one URL. Without a home, it takes the one that stele_lineage_pick gives, unless the
  * newest snapshots show that this could lose records:
- *  - The cluster has deleted records or topics of one that it continues. It may be a rehearsal or a failed attempt.
+ *  - The cluster has deleted records or topics of one that it continues. It may be a rehearsal or a failed attempt,
+ *    unless it has new records and has outlived that one by a day.
  *  - What looks like a rehearsal has offsets that the cluster never reached. */
 #ifndef STELE_NODE_BACKUP_BACKUP_SOURCE_H
 #define STELE_NODE_BACKUP_BACKUP_SOURCE_H
