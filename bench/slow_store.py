@@ -1,22 +1,26 @@
 """A TCP proxy on the loopback interface that makes a local object store look distant, or down."""
 
 import multiprocessing
+import re
 import select
 import socket
 import threading
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
 
 BUFFER_BYTES = 1 << 20
+REQUEST = re.compile(rb"[A-Z]+ /\S*")
 
 
 class SlowStore:
     """Each response begins `delay_s` late, and then flows at full speed."""
 
-    def __init__(self, cleanup: ExitStack, store_port: int, delay_s: float) -> None:
+    def __init__(self, cleanup: ExitStack, store_port: int, delay_s: float, log: Path) -> None:
         context = multiprocessing.get_context("fork")
-        self.store_port, self.delay_s = store_port, delay_s
+        self.store_port, self.delay_s, self.log = store_port, delay_s, log
+        self.is_logging = context.Event()
         self.is_up = context.Event()
         self.is_up.set()
         with socket.create_server(("127.0.0.1", 0), backlog=1024) as listener:
@@ -36,6 +40,14 @@ class SlowStore:
         finally:
             self.is_up.set()
 
+    def requests_during(self, seconds: float) -> list[str]:
+        """The first line of each request."""
+        self.log.write_text("")
+        self.is_logging.set()
+        time.sleep(seconds)
+        self.is_logging.clear()
+        return self.log.read_text().splitlines()
+
     def serve(self, listener: socket.socket) -> None:
         while True:
             threading.Thread(target=self.forward, args=(listener.accept()[0],), daemon=True).start()
@@ -51,7 +63,10 @@ class SlowStore:
                 if has_request == (source is store):  # the direction changes
                     self.is_up.wait()
                     time.sleep(self.delay_s if source is store else 0)
-                has_request = source is client
+                begins_request, has_request = source is client and not has_request, source is client
                 if not (count := source.recv_into(buffer)):
                     return
+                if begins_request and self.is_logging.is_set() and (line := REQUEST.match(buffer[:count])):
+                    with self.log.open("ab") as log:
+                        log.write(line[0] + b"\n")
                 (store if source is client else client).sendall(buffer[:count])

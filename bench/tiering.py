@@ -13,9 +13,9 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
@@ -48,7 +48,7 @@ class Bench:
         self.work = Path(tempfile.mkdtemp(prefix="tiering.", dir=options.dir)).resolve()
         cleanup.callback(shutil.rmtree, self.work, ignore_errors=True)
         port = int(os.environ["AWS_ENDPOINT_URL"].rpartition(":")[2])
-        self.store = SlowStore(cleanup, port, options.delay_ms / 1000)
+        self.store = SlowStore(cleanup, port, options.delay_ms / 1000, self.work / "requests")
         os.environ["AWS_ENDPOINT_URL"] = self.store.url
         self.records = options.mb * 10**6 // 1024
         self.node_count = 0
@@ -304,13 +304,46 @@ def memory(bench: Bench) -> Iterator[Rows]:
             yield {"Memory of a new node without a bucket, MiB; the older program": (now.peak_mib(), before.peak_mib())}
 
 
-MEASURES = {"bulk": bulk, "latency": tail_latency, "restore": restore, "memory": memory}
+def count_requests(lines: list[str], topic_ids: dict[str, str]) -> Counter[tuple[str, str]]:
+    """By whose work they are, and by their kind."""
+    counts: Counter[tuple[str, str]] = Counter()
+    for line in lines:
+        kind = "LIST" if "list-type" in line else line.partition(" ")[0]
+        owner = next((name for name, topic_id in topic_ids.items() if topic_id in line), "controller")
+        counts["marker" if "/bucket-" in line else owner, kind] += 1
+    return counts
+
+
+def requests(bench: Bench) -> Iterator[Rows]:
+    """A day passes in 288 s, with all times divided by 300. Ten partitions are always written, and the others never."""
+    day_s, written = 288, 10
+    times = ["remote.delete.delay.ms=12000", f"remote.backup.history.ms={day_s * 1000}"]
+    with bench.node("remote.backup.enable=true", *times) as node:
+        node.fill("idle", 20 * bench.options.partitions, bench.options.partitions - written)
+        node.stele("topic", "create", "written", "-p", str(written), "-c", "retention.ms=12s", "-c", "segment.ms=1s")
+        topics = node.stele("topic", "describe", "idle", "written")["topics"]
+        topic_ids = {topic["name"]: topic["id"] for topic in topics}
+        producer = [str(BIN / "stele"), "-b", node.servers, "produce", "written", "--key-separator", ":"]
+        with subprocess.Popen(producer, stdin=subprocess.PIPE) as process, ThreadPoolExecutor(1) as thread:
+            days = thread.submit(lambda: [bench.store.requests_during(day_s) for _ in range(3)])
+            assert process.stdin is not None
+            while not wait([days], timeout=0.1).done:
+                process.stdin.write(b"".join(b"%d:value\n" % key for key in range(10 * written)))
+                process.stdin.flush()
+    first, second, third = (count_requests(lines, topic_ids) for lines in days.result())
+    yield {
+        f"{kind}s, {owner}: on the third day; on all three": (third[owner, kind], count)
+        for (owner, kind), count in sorted((first + second + third).items())
+    }
+
+
+MEASURES = {"bulk": bulk, "latency": tail_latency, "restore": restore, "memory": memory, "requests": requests}
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     add = parser.add_argument
-    add("--only", nargs="+", choices=MEASURES, default=list(MEASURES), help="what to measure")
+    add("--only", nargs="+", choices=MEASURES, default=list(MEASURES)[:-1], help="what to measure")
     add("--before", type=Path, metavar="STELED", help="compare the memory without a bucket with this older program")
     add("--rounds", type=int, default=3, help="measured rounds")
     add("--mb", type=int, default=500, help="size of the tiered topic, at most 1000")
