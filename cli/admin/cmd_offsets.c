@@ -367,8 +367,8 @@ const struct stele_cli_command stele_cmd_topic_trim = {
     .words_min = 1,
     .words_max = 1,
     .summary = "delete the oldest records of a topic or partition",
-    .details = "Raises the log start offset, like kafka-delete-records, and prints the new one. This cannot be undone. "
-               "Disk space is freed by whole segments. A partition that already starts later is left "
+    .details = "Raises the log start offset, like kafka-delete-records, and prints the new one. Only a backup can "
+               "undo it. Disk space is freed by whole segments. A partition that already starts later is left "
                "unchanged.\n\n" STELE_CLI_TIME_HELP,
     .options = trim_options,
     .line_bytes = sizeof(struct trim),

@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-enum { WAIT_MS = 250 };
+enum { CLOCK_SKEW_MS = 300000, WAIT_MS = 250 };
 
 static int64_t deadline(void *io)
 {
@@ -226,6 +226,11 @@ static int check_line(const struct stele_cli *cli, const struct stele_backup_lin
         return stele_cli_fail(cli, STELE_CLI_USAGE, "'%.100s' is no cluster id", home);
     if (line->at != NULL && !stele_cli_time(line->at, stele_clock_wall_ms(), &ms))
         return stele_cli_fail(cli, STELE_CLI_USAGE, "--at: '%.100s' is no time, such as -2h or 2027-01-31T09:30",
+                              line->at);
+    if (ms > stele_clock_wall_ms() + CLOCK_SKEW_MS && (line->at[0] != '@' || ms < STELE_BACKUP_TIME_MS_MAX))
+        return stele_cli_fail(cli, STELE_CLI_USAGE,
+                              "--at: '%.100s' is in the future; a time is in UTC unless it ends in an offset, such as "
+                              "+09:00",
                               line->at);
     *out_at_ms = ms == STELE_OFFSET_LATEST     ? STELE_BACKUP_AT_NEWEST
                  : ms == STELE_OFFSET_EARLIEST ? STELE_BACKUP_AT_OLDEST

@@ -180,7 +180,7 @@ static int check_dir(const struct stele_backup_session *session, const char *dir
 static enum stele_err match_topics(struct stele_backup *backup, struct stele_pattern *pattern, bool *out_matches,
                                    struct stele_error *error)
 {
-    enum stele_err err = STELE_OK;
+    enum stele_err err = stele_backup_make_partial(backup);
     for (struct stele_image_topic *topic = backup->source.image.by_name, *next = NULL; topic != NULL && err == STELE_OK;
          topic = next) {
         bool is_match = false;

@@ -350,6 +350,10 @@ def history_and_choices(cluster: Cluster) -> None:
     done = backup("restore", url, "--dry-run", "--topics", "people,legder")
     assert done.returncode == 3 and "'legder'" in done.stderr, done
     assert backup("verify", "--at", "noon").returncode == 2
+    assert "in the future" in backup("verify", "--at", "2200-01-01T09:30").stderr
+    report = cluster.json("backup", "restore", url, "--to", cluster.work / "all", "--topics", "people,ledger", "--yes")
+    whole = cluster.json("backup", "restore", url, "--to", cluster.work / "whole", "--yes")
+    assert report["cluster_id"][:10] != whole["cluster_id"][:10], "a copy of chosen topics counts as a successor"
 
     old_id = cluster.json("backup", "status")["cluster_id"]
     cluster[1].kill()

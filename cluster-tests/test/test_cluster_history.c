@@ -238,6 +238,30 @@ static void test_a_piece_that_no_disk_has_is_reported_until_it_is_given_up(void 
     end_with_bucket();
 }
 
+static void test_a_check_ends_the_alarm_of_a_read_once_the_object_is_back(void **state)
+{
+    (void)state;
+    begin_half_local();
+    set_cluster("remote.delete.delay.ms", "3600000");
+    run_ms(30000); /* the audits that were due */
+    struct sim_object *first = &bucket.objects[0];
+    while (strstr(first->key, ".log") == NULL)
+        first++;
+    first->key[strlen(first->key) - 1]++;
+    const struct stele_list_offsets_partition part = {.topic_id = topic_id, .current_leader_epoch = -1, .timestamp = 1};
+    const struct stele_request lookup = {.header.api = STELE_API_LIST_OFFSETS,
+                                         .body.list_offsets = {.partitions = &part, .partition_count = 1}};
+    (void)cluster_nodes_ask(&cluster, partition()->leader_id, &lookup);
+    assert_int_equal(status().cause, STELE_BUCKET_NO_OBJECT);
+    for (first = bucket.objects; strstr(first->key, ".loh") == NULL;)
+        first++;
+    first->key[strlen(first->key) - 1]--;
+    assert_ok(alter_backup(STELE_BACKUP_CHECK));
+    run_ms(500);
+    assert_int_equal(status().cause, STELE_BUCKET_OK);
+    end_with_bucket();
+}
+
 /* The operator creates the marker in a new bucket, as the error says. No audit is due. */
 static void test_a_lost_bucket_is_filled_again(void **state)
 {
@@ -326,6 +350,7 @@ int main(void)
         cmocka_unit_test(test_a_missing_piece_is_uploaded_again_before_local_retention),
         cmocka_unit_test(test_a_missing_head_is_uploaded_again),
         cmocka_unit_test(test_a_piece_that_no_disk_has_is_reported_until_it_is_given_up),
+        cmocka_unit_test(test_a_check_ends_the_alarm_of_a_read_once_the_object_is_back),
         cmocka_unit_test(test_a_lost_bucket_is_filled_again),
         cmocka_unit_test(test_turning_the_backup_on_and_a_request_upload_at_once),
         cmocka_unit_test(test_nodes_that_stop_together_upload_what_waits),

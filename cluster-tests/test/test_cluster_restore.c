@@ -469,6 +469,12 @@ static void test_a_tiered_topic_is_not_downloaded(void **state)
     assert_int_equal(world.gets, 2);
     assert_int_equal(world.backup.source.image.by_name->partitions[0].tier->end_offset, 6);
 
+    record.u.tier.version++;
+    record.u.tier.lost_end_offset = 2;
+    apply(record);
+    restore();
+    assert_true(world.backup.damage_count == 1 && world.backup.damage[0].end_offset == 2);
+
     sim_bucket_remove(&world.store, piece_at(4)->key);
     restore();
     assert_log("t", "______");
@@ -782,6 +788,7 @@ static void test_a_part_of_a_backup_is_no_successor(void **state)
     (void)upload_snapshot(&cluster_id, SNAPSHOT_OFFSET);
     assert_ok(open_backup(NULL));
     struct stele_image *image = &world.backup.source.image;
+    assert_ok(stele_backup_make_partial(&world.backup));
     assert_ok(stele_backup_leave_out(&world.backup, stele_image_topic_named(image, "u")));
     stele_backup_restore(&world.backup, "data", 1);
     assert_ok(run());

@@ -116,6 +116,22 @@ static enum stele_err shorten_tier(struct stele_backup_lane *lane)
     return stele_image_apply(&lane->backup->source.image, &record, 0);
 }
 
+/* A restore does not read the older pieces of a tiered partition, but the cluster may have found some missing. */
+static void list_known_loss(struct stele_backup_lane *lane)
+{
+    struct stele_backup *backup = lane->backup;
+    const struct stele_tier_record *tier = stele_tier_or_none(partition_of(lane)->tier);
+    if (!tier->is_tiered || tier->lost_end_offset == 0 || lane->is_damaged ||
+        backup->damage_count++ >= STELE_BACKUP_DAMAGE_MAX)
+        return;
+    backup->damage[backup->damage_count - 1] = (struct stele_backup_damage){
+        .topic = lane->topic,
+        .partition = lane->number,
+        .first_offset = stele_max_i64(tier->lost_offset, tier->start_offset),
+        .end_offset = tier->lost_end_offset,
+        .why = "the cluster had found objects missing in this range; stele backup verify lists them"};
+}
+
 static void end_partition(struct stele_backup_lane *lane)
 {
     struct stele_backup *backup = lane->backup;
@@ -126,6 +142,7 @@ static void end_partition(struct stele_backup_lane *lane)
         check_written(backup, lane,
                       err == STELE_OK ? stele_restored_dir_add(&backup->dir, lane->topic, lane->number, end_offset)
                                       : err);
+        list_known_loss(lane);
         if (lane->is_damaged && partition->tier->is_tiered)
             check_written(backup, lane, shorten_tier(lane));
     }
@@ -298,10 +315,15 @@ enum stele_err stele_backup_leave_out(struct stele_backup *backup, const struct 
     STELE_ASSERT(backup->lanes[0].backup == NULL && !topic->is_internal);
     const struct stele_metadata_record record = {.kind = STELE_METADATA_TOPIC_REMOVED,
                                                  .u.topic_removed = {.topic_id = topic->topic_id, .name = topic->name}};
-    const enum stele_err err = stele_image_apply(&backup->source.image, &record, 0);
+    STELE_ASSERT(backup->is_partial);
+    return stele_image_apply(&backup->source.image, &record, 0);
+}
+
+enum stele_err stele_backup_make_partial(struct stele_backup *backup)
+{
     const bool is_backed_up = stele_image_setting(&backup->source.image.cluster, "remote.backup.enable") != NULL;
     backup->is_partial = true;
-    return err == STELE_OK && is_backed_up ? set_for_cluster(backup, "remote.backup.enable", NULL) : err;
+    return is_backed_up ? set_for_cluster(backup, "remote.backup.enable", NULL) : STELE_OK;
 }
 
 void stele_backup_key(const struct stele_backup *backup, char out_key[STELE_BUCKET_KEY_BYTES])

@@ -67,8 +67,10 @@ void stele_backup_open(struct stele_backup *backup, struct stele_env *env, struc
                        const struct stele_backup_choice *choice);
 /** The key of that snapshot. */
 void stele_backup_key(const struct stele_backup *backup, char out_key[STELE_BUCKET_KEY_BYTES]);
-/** Takes a topic of the image out of a restore that has not begun, and frees it. The new cluster then does not count as
- * the old one's successor, and remote.backup.enable is unset in it. Errors: NO_MEMORY. */
+/** Before a restore of chosen topics, even if they are all. The new cluster then does not count as the old one's
+ * successor, and remote.backup.enable is unset in it. Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_backup_make_partial(struct stele_backup *backup);
+/** After that: takes a topic of the image out of the restore, and frees it. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_backup_leave_out(struct stele_backup *backup,
                                                        const struct stele_image_topic *topic);
 /** Reads every partition's chain to that depth. */

@@ -27,6 +27,13 @@ static void forget_failure(struct stele_partition *partition)
     partition->remote.failure = NULL;
 }
 
+void stele_partition__forget_missed_read(struct stele_partition *partition)
+{
+    const struct stele_remote_failure *failure = partition->remote.failure;
+    if (failure != NULL && (failure->cause == STELE_BUCKET_NO_OBJECT || failure->cause == STELE_BUCKET_NO_BUCKET))
+        forget_failure(partition);
+}
+
 void stele_partition__forget_hints(struct stele_partition *partition)
 {
     stele_mem_free(partition->shard->env->mem, partition->remote.hints);

@@ -35,6 +35,8 @@ void stele_partition__free_remote(struct stele_partition *partition);
 void stele_partition__note_head(struct stele_partition *partition, const struct stele_piece_footer *head);
 /** The bucket has given up records, whose offsets others will take. */
 void stele_partition__forget_hints(struct stele_partition *partition);
+/** The status no longer reports a read that found no object. */
+void stele_partition__forget_missed_read(struct stele_partition *partition);
 
 /** Whether a read at `offset` is for the bucket. */
 bool stele_partition__is_remote(const struct stele_partition *partition, int64_t offset);

@@ -117,6 +117,11 @@ void stele_uploaded_note_head(struct stele_partition *partition, const struct st
     stele_partition__note_head(partition, head);
 }
 
+void stele_uploaded_note_whole(struct stele_partition *partition)
+{
+    stele_partition__forget_missed_read(partition);
+}
+
 void stele_uploaded_watch(struct stele_partition *partition)
 {
     partition->tier.lead.is_watched = true;

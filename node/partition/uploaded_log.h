@@ -61,6 +61,8 @@ STELE_MUST_CHECK enum stele_err stele_uploaded_propose(struct stele_partition *p
                                                        const struct stele_tier_record *next);
 /** With a proposal: the footer that it names as the head. It is not kept. */
 void stele_uploaded_note_head(struct stele_partition *partition, const struct stele_piece_footer *head);
+/** An audit has found every piece. */
+void stele_uploaded_note_whole(struct stele_partition *partition);
 /** Has the uploader woken when the high watermark moves. */
 void stele_uploaded_watch(struct stele_partition *partition);
 /** Until then (monotonic), the leader's compaction removes no further tombstones, which would void a new chain. */

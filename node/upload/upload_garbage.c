@@ -53,8 +53,10 @@ static void note_loss(struct stele_upload_entry *entry, const struct stele_chain
     const bool is_news = loss->offset != garbage->loss.offset || loss->end_offset != garbage->loss.end_offset;
     garbage->loss = *loss;
     garbage->has_loss = true;
-    if (loss->end_offset <= log.tier->start_offset)
+    if (loss->end_offset <= log.tier->start_offset) {
+        stele_uploaded_note_whole(partition);
         return;
+    }
     garbage->check_ms =
         stele_upload__now(entry) +
         stele_min_i64(stele_max_i64(log.config->remote_delete_delay_ms, AUDIT_GAP_MS_MIN), RECHECK_MS_MAX);
