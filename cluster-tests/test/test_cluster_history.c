@@ -201,7 +201,7 @@ static void expect_repair_of(size_t index)
     start_all();
     run_ms(3000);
     for (int32_t id = 1; id <= CLUSTER_NODES; id++)
-        assert_int_equal(local_start(id), 12);
+        assert_in_range(local_start(id), 12, 2 * index);
     refuse(0, STELE_BUCKET_OK);
     run_ms(10000);
     assert_true(chain_of(tier()).record_count == 20 && tier()->lost_end_offset == 0);
@@ -238,28 +238,59 @@ static void test_a_piece_that_no_disk_has_is_reported_until_it_is_given_up(void 
     end_with_bucket();
 }
 
-static void test_a_check_ends_the_alarm_of_a_read_once_the_object_is_back(void **state)
+static enum stele_err fetch_at(int64_t offset)
+{
+    const struct stele_fetch_partition part = {STELE_FETCH_PARTITION_OF_CONSUMER, .topic_id = topic_id,
+                                               .fetch_offset = offset, .max_bytes = 1000};
+    const struct stele_request request = {.header.api = STELE_API_FETCH,
+                                          .body.fetch = {STELE_FETCH_OF_CONSUMER, .max_wait_ms = 500, .min_bytes = 1,
+                                                         .max_bytes = 1000, .partitions = &part, .partition_count = 1,
+                                                         .cluster_id = "", .rack = ""}};
+    const struct stele_fetch_result *result =
+        cluster_nodes_ask(&cluster, partition()->leader_id, &request)->body.fetch.results;
+    assert_true(result->err != STELE_OK || result->records_bytes > 0);
+    return result->err;
+}
+
+static void test_the_records_before_a_missing_head_stay_readable(void **state)
 {
     (void)state;
     begin_half_local();
-    set_cluster("remote.delete.delay.ms", "3600000");
-    run_ms(30000); /* the audits that were due */
-    struct sim_object *first = &bucket.objects[0];
-    while (strstr(first->key, ".log") == NULL)
-        first++;
-    first->key[strlen(first->key) - 1]++;
-    const struct stele_list_offsets_partition part = {.topic_id = topic_id, .current_leader_epoch = -1, .timestamp = 1};
-    const struct stele_request lookup = {.header.api = STELE_API_LIST_OFFSETS,
-                                         .body.list_offsets = {.partitions = &part, .partition_count = 1}};
-    (void)cluster_nodes_ask(&cluster, partition()->leader_id, &lookup);
-    assert_int_equal(status().cause, STELE_BUCKET_NO_OBJECT);
-    for (first = bucket.objects; strstr(first->key, ".loh") == NULL;)
-        first++;
-    first->key[strlen(first->key) - 1]--;
+    set_topic("local.retention.bytes", "0");
+    run_ms(1000);
+    remove_piece(9);
     assert_ok(alter_backup(STELE_BACKUP_CHECK));
-    run_ms(500);
-    assert_int_equal(status().cause, STELE_BUCKET_OK);
+    run_ms(1000);
+    assert_true(tier()->lost_offset == 18 && tier()->lost_end_offset == 20);
+    assert_ok(fetch_at(0));
+    assert_ok(fetch_at(16));
+    assert_int_equal(fetch_at(18), STELE_KAFKA_STORAGE_ERROR);
     end_with_bucket();
+}
+
+static void test_a_check_ends_the_alarm_of_a_read_only_if_it_has_seen_the_object(void **state)
+{
+    (void)state;
+    for (int is_inherited = 0; is_inherited < 2; is_inherited++) {
+        begin_half_local();
+        set_cluster("remote.delete.delay.ms", "3600000");
+        if (is_inherited)
+            assert_ok(alter_backup(STELE_BACKUP_NEW_IDENTITY));
+        run_ms(30000); /* the audits that were due */
+        struct sim_object *first = bucket.objects;
+        while (strstr(first->key, ".log") == NULL)
+            first++;
+        first->key[strlen(first->key) - 1]++;
+        assert_int_equal(fetch_at(0), STELE_KAFKA_STORAGE_ERROR);
+        for (first = bucket.objects; strstr(first->key, ".loh") == NULL;)
+            first++;
+        if (!is_inherited)
+            first->key[strlen(first->key) - 1]--;
+        assert_ok(alter_backup(STELE_BACKUP_CHECK));
+        run_ms(500);
+        assert_int_equal(status().cause, is_inherited ? STELE_BUCKET_NO_OBJECT : STELE_BUCKET_OK);
+        end_with_bucket();
+    }
 }
 
 /* The operator creates the marker in a new bucket, as the error says. No audit is due. */
@@ -350,7 +381,8 @@ int main(void)
         cmocka_unit_test(test_a_missing_piece_is_uploaded_again_before_local_retention),
         cmocka_unit_test(test_a_missing_head_is_uploaded_again),
         cmocka_unit_test(test_a_piece_that_no_disk_has_is_reported_until_it_is_given_up),
-        cmocka_unit_test(test_a_check_ends_the_alarm_of_a_read_once_the_object_is_back),
+        cmocka_unit_test(test_the_records_before_a_missing_head_stay_readable),
+        cmocka_unit_test(test_a_check_ends_the_alarm_of_a_read_only_if_it_has_seen_the_object),
         cmocka_unit_test(test_a_lost_bucket_is_filled_again),
         cmocka_unit_test(test_turning_the_backup_on_and_a_request_upload_at_once),
         cmocka_unit_test(test_nodes_that_stop_together_upload_what_waits),

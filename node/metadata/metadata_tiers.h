@@ -26,6 +26,12 @@ static inline bool stele_tier_has_pieces(const struct stele_tier_record *tier)
     return tier->head.footer_bytes > 0;
 }
 
+/** Whether `previous` is the piece just before the head, from which the older ones can be found too. */
+static inline bool stele_tier_has_previous(const struct stele_tier_record *tier)
+{
+    return tier->previous.footer_bytes > 0 && tier->previous.end_offset == tier->head.base_offset;
+}
+
 /** Whether the record keeps this object of its partition for a superseded backup, whatever its chain names. */
 static inline bool stele_tier_keeps_superseded(const struct stele_tier_record *tier,
                                                const struct stele_piece_ref *object)

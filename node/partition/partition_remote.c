@@ -130,6 +130,24 @@ bool stele_partition__may_be_remote(const struct stele_partition *partition, int
 
 /* Reads. */
 
+/* If the head is missing, the piece before it leads to the older records. */
+static enum stele_tier_outcome read_chain(struct stele_partition *partition, struct stele_tier_cache *cache,
+                                          const struct stele_tier_chain *chain, const struct stele_tier_read *wanted,
+                                          struct stele_tier_records *out_records)
+{
+    const struct stele_tier_record *tier = stele_partition__tier(partition);
+    struct stele_mem *mem = partition->shard->env->mem;
+    enum stele_tier_outcome outcome = STELE_TIER_NONE;
+    if (tier->lost_end_offset >= tier->end_offset && stele_tier_has_previous(tier) &&
+        wanted->offset < tier->previous.end_offset) {
+        struct stele_tier_chain older = *chain;
+        older.head = stele_tier_piece_ref(&tier->previous);
+        older.end_offset = stele_min_i64(chain->end_offset, tier->previous.end_offset);
+        outcome = stele_tier_read(cache, mem, &older, wanted, out_records);
+    }
+    return outcome != STELE_TIER_NONE ? outcome : stele_tier_read(cache, mem, chain, wanted, out_records);
+}
+
 enum stele_err stele_partition__read_remote(struct stele_partition *partition, struct stele_read_op *read,
                                             int64_t bound)
 {
@@ -149,8 +167,7 @@ enum stele_err stele_partition__read_remote(struct stele_partition *partition, s
     }
     struct stele_tier_cache *cache = stele_tier_cache_of(partition->shard, loaded);
     const enum stele_tier_outcome outcome =
-        cache != NULL ? stele_tier_read(cache, partition->shard->env->mem, &chain, &wanted, &records)
-                      : STELE_TIER_FAILED;
+        cache != NULL ? read_chain(partition, cache, &chain, &wanted, &records) : STELE_TIER_FAILED;
     if (outcome == STELE_TIER_NONE) {
         read->offset = chain.end_offset;
         return STELE_END;

@@ -66,13 +66,22 @@ void stele_bucket_task_refuse(struct stele_bucket_task *task, enum stele_writer_
     stele_bucket_task_end(task);
 }
 
+static void lose_footer(struct stele_bucket_task *task)
+{
+    stele_bucket_step *next = task->head == NULL ? task->lost_head : NULL;
+    task->lost_head = NULL;
+    task->has_lost_footer = next == NULL;
+    stele_mem_free(task->shard->env->mem, task->loaded);
+    task->loaded = NULL;
+    (next != NULL ? next : stele_bucket_task_end)(task);
+}
+
 static void miss_footer(struct stele_bucket_task *task)
 {
-    task->has_lost_footer = true;
     stele_piece_key(&task->owner, &task->loading, task->call.key);
     (void)stele_bucket_fail(&task->call, STELE_BUCKET_NO_OBJECT, "%.150s lacks the object %s",
                             task->shard->node->options.bucket->url, task->call.key);
-    stele_bucket_task_end(task);
+    lose_footer(task);
 }
 
 static void called(struct stele_bucket_call *call)
@@ -124,10 +133,9 @@ static void loaded(struct stele_bucket_task *task)
     stele_mem_free(mem, task->loaded);
     task->loaded = NULL;
     if (err != STELE_OK) {
-        task->has_lost_footer = err == STELE_CORRUPT;
         (void)stele_bucket_fail(&task->call, err == STELE_NO_MEMORY ? STELE_BUCKET_LOCAL : STELE_BUCKET_CORRUPT,
                                 "cannot read the footer of %s: %s", task->call.key, stele_err_text(err));
-        stele_bucket_task_end(task);
+        (err == STELE_CORRUPT ? lose_footer : stele_bucket_task_end)(task);
         return;
     }
     struct stele_piece_footer **place = task->head == NULL ? &task->head : &task->leaf;

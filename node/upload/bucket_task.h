@@ -24,6 +24,7 @@ struct stele_bucket_task {
 
     struct stele_piece_ref head_ref; /* of the chain that it searches */
     struct stele_piece_footer *head; /* NULL: not read yet */
+    stele_bucket_step *lost_head;    /* called once in place of the end, if that footer is lost; may be NULL */
 
     /* Private. */
     struct stele_piece_footer *leaf;

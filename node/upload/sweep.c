@@ -135,6 +135,15 @@ static void look_up_again(struct stele_bucket_task *task)
         go_on(task);
 }
 
+/* The older pieces are still found from the one before the head. What it does not name may be needed. */
+static void go_on_from_previous(struct stele_bucket_task *task)
+{
+    struct sweep *sweep = sweep_of(task);
+    sweep->order.scope = STELE_SWEEP_NOTHING;
+    task->head_ref = stele_tier_piece_ref(&sweep->order.tier.previous);
+    look_up_again(task);
+}
+
 static void listed(struct stele_bucket_task *task)
 {
     struct sweep *sweep = sweep_of(task);
@@ -216,6 +225,7 @@ struct stele_bucket_task *stele_sweep_new(struct stele_shard *shard, const struc
                                     ? stele_max_i64(order->tier.start_offset, order->tier.first.base_offset)
                                     : -1;
     task->head_ref = stele_tier_piece_ref(&order->tier.head);
+    task->lost_head = stele_tier_has_previous(&order->tier) ? go_on_from_previous : NULL;
     return task;
 }
 
@@ -230,8 +240,6 @@ bool stele_sweep_loss(struct stele_bucket_task *task, struct stele_chain_loss *o
         if (sweep->found_end < 0)
             sweep->found_end = tier->start_offset;
         note_gap(sweep, tier->end_offset);
-        if (task->head == NULL && tier->previous.end_offset == tier->head.base_offset)
-            sweep->loss.base = tier->previous;
     }
     *out_loss = sweep->loss;
     return true;

@@ -42,7 +42,8 @@ void stele_upload__forget_loss(struct stele_upload_entry *entry)
 }
 
 /* While pieces are missing, the check is repeated, because the operator may put them back. */
-static void note_loss(struct stele_upload_entry *entry, const struct stele_chain_loss *loss)
+static void note_loss(struct stele_upload_entry *entry, const struct stele_uuid *own_id,
+                      const struct stele_chain_loss *loss)
 {
     struct stele_upload_garbage *garbage = &entry->garbage;
     struct stele_partition *partition = stele_uploaded_find(entry->uploader->shard, &entry->key);
@@ -54,7 +55,8 @@ static void note_loss(struct stele_upload_entry *entry, const struct stele_chain
     garbage->loss = *loss;
     garbage->has_loss = true;
     if (loss->end_offset <= log.tier->start_offset) {
-        stele_uploaded_note_whole(partition);
+        if (stele_uuid_equal(&log.tier->first.cluster_id, own_id)) /* inherited pieces were not listed */
+            stele_uploaded_note_whole(partition);
         return;
     }
     garbage->check_ms =
@@ -87,7 +89,7 @@ static void swept(struct stele_bucket_task *task)
     struct stele_chain_loss loss;
     STELE_ASSERT(entry->turns[STELE_LANE_SWEEPS].task == task);
     if (garbage->runs_check && stele_sweep_loss(task, &loss))
-        note_loss(entry, &loss);
+        note_loss(entry, &task->cluster_id, &loss);
     else if (garbage->runs_check)
         garbage->check_ms = 0;
     /* An audit that cannot read the chain must not hold up later sweeps. */
