@@ -34,6 +34,8 @@ static const struct {
     {STELE_TRACE_KEY_SET_READ, 'a', "listener {subject} verifies OAuth tokens with 1 key"},
     {STELE_TRACE_KEY_SET_FAILED, 'a',
      "listener {subject} cannot read sasl.oauthbearer.jwks.endpoint.url: {text}; it keeps its 1 key and retries"},
+    {STELE_TRACE_KEY_SET_RESTORED, 'a',
+     "listener {subject} verifies OAuth tokens with the key that it stored {b} s ago, until it can read the key set"},
 };
 
 const char *stele_trace_name(enum stele_trace_kind kind)

@@ -19,6 +19,7 @@ stele_module(doctor
         check_throttles.c
         check_oauth.c
         check_tls.c
+        check_token_names.c
         check_transactions.c
         check_uploads.c
         disk_faults.c

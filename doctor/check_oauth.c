@@ -18,7 +18,8 @@ static void check_keys(struct stele_survey *survey, const struct stele_doctor_no
                                "The OAuth keys of node %d are %s old", (int)node->id, stele_rule_span(survey, age_ms));
         stele_rule_cause(survey, finding,
                          "It cannot read the identity provider's key set. Until it can, a new key is unknown and a "
-                         "revoked one still works. A restart would lose the keys.");
+                         "revoked one still works. A restart loses them once they are older than "
+                         "sasl.oauthbearer.jwks.cache.max.age.ms, or if they are from a file.");
     } else {
         return;
     }
@@ -35,4 +36,5 @@ void stele_check_oauth(struct stele_survey *survey)
         if (survey->members[i].node != NULL)
             check_keys(survey, survey->members[i].node);
     }
+    stele_check_token_names(survey);
 }

@@ -172,6 +172,7 @@ bool stele_uploads_are_stuck(const struct stele_survey *survey, const struct ste
 void stele_check_segments(struct stele_survey *survey);
 void stele_check_integrity(struct stele_survey *survey);
 void stele_check_oauth(struct stele_survey *survey);
+void stele_check_token_names(struct stele_survey *survey);
 void stele_check_tls(struct stele_survey *survey);
 
 #endif

@@ -660,6 +660,14 @@ static void warn_of_loopback_name(struct server *server, const char *what, const
     say(server, STELE_LEVEL_WARN, text);
 }
 
+static bool offers_oauth(const struct server *server)
+{
+    unsigned mechanisms = 0;
+    for (int i = 0; i < server->listeners.count; i++)
+        mechanisms |= stele_listener_mechanisms(server->options->settings, &server->listeners.items[i]);
+    return (mechanisms & 1U << STELE_SASL_OAUTHBEARER) != 0;
+}
+
 /* The port for machines that watch. What is wrong with it is told, and ends the start. */
 static bool start_http(struct server *server)
 {
@@ -681,6 +689,7 @@ static bool start_http(struct server *server)
     if (err == STELE_OK) {
         options.fd = server->http_sockets.fds[0];
         options.console = server->console;
+        options.takes_tokens = offers_oauth(server);
         options.tls = stele_node_tls_of(server->tls, STELE_NODE_TLS_HTTP);
         err = stele_http_new(&options, &server->http);
     }
@@ -748,14 +757,6 @@ static int data_shards(const struct stele_settings *settings)
 {
     int64_t wanted = stele_settings_int(settings, "num.network.threads");
     return (int)(wanted > 0 ? wanted : stele_min_i64(stele_container_limits().cpus, DATA_SHARDS_MAX));
-}
-
-static bool offers_oauth(const struct server *server)
-{
-    unsigned mechanisms = 0;
-    for (int i = 0; i < server->listeners.count; i++)
-        mechanisms |= stele_listener_mechanisms(server->options->settings, &server->listeners.items[i]);
-    return (mechanisms & 1U << STELE_SASL_OAUTHBEARER) != 0;
 }
 
 /* Chooses the number of shards. False, with a log line, when the descriptor limit is too low to run. */

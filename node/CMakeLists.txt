@@ -241,6 +241,7 @@ stele_module(node
         net/gate.c
         net/identity.c
         net/key_sets.c
+        net/key_store.c
         net/login.c
         net/login_exchange.c
         net/own_call.c
@@ -249,6 +250,7 @@ stele_module(node
         net/session.c
         net/subcall.c
         net/token_check.c
+        net/token_names.c
         net/turn_away.c
         net/users.c
         node.c

@@ -1,4 +1,6 @@
 /* Metrics and health, for the host's HTTP port. */
+#include "base/guard.h"
+#include "node/net/key_sets.h"
 #include "node/node_struct.h"
 #include "node/observe/observe.h"
 
@@ -65,10 +67,14 @@ bool stele_node_is_serving(const struct stele_node *node, char out_why[STELE_ERR
         return false;
     switch (node->context.phase) {
     case STELE_PHASE_SERVING:
-        if (!node->context.is_disk_hung && control->has_reported_ready)
+        if (!control->has_reported_ready)
+            why = "the node is starting: it is electing the leaders of its partitions";
+        else if (node->context.is_disk_hung)
+            why = "a disk operation has not returned within log.dir.io.timeout.ms";
+        else if (!stele_key_sets_have_keys(&node->context) && STELE_GUARD(1836))
+            why = "the node has no keys to verify OAuth tokens; its log says why";
+        else
             return true;
-        why = control->has_reported_ready ? "a disk operation has not returned within log.dir.io.timeout.ms"
-                                          : "the node is starting: it is electing the leaders of its partitions";
         break;
     case STELE_PHASE_NEW:
         why = "the node has not started yet";

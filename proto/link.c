@@ -165,7 +165,7 @@ static void conn_ended(struct stele_link *link, enum stele_err why)
     struct stele_net *net = link->group->net;
     const char *text = net->ops->failure != NULL ? net->ops->failure(net, link->conn, why) : NULL;
     if (stele_link_login__is_large(link))
-        text = "the node closed the connection; a token above 16 KiB needs a larger sasl.server.max.receive.size";
+        text = "the node closed the connection; a token above 16 KiB may need a larger sasl.server.max.receive.size";
     link_down_with(link, why, text != NULL ? text : stele_err_text(why));
 }
 

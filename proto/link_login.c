@@ -9,7 +9,7 @@ enum {
     LOG_INTERVAL_MS = 10000,
     RELOGIN_PERCENT = 85,
     RELOGIN_PAUSE_MS = 1100,        /* a node allows one re-authentication a second */
-    LARGE_BYTES = (16 << 10) - 256, /* the default of sasl.server.max.receive.size, less the request's other fields */
+    LARGE_BYTES = (16 << 10) - 256, /* sasl.server.max.receive.size of release 0.6, less the other fields */
 };
 
 struct bearer {

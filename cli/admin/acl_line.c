@@ -20,8 +20,8 @@ struct reading {
     int status;
 
     /* A filter without principals or hosts has one NULL. */
-    const char *principals[3 * STELE_CLI_LIST_MAX], *hosts[2 * STELE_CLI_LIST_MAX];
-    int permissions[3 * STELE_CLI_LIST_MAX];
+    const char *principals[6 * STELE_CLI_LIST_MAX], *hosts[2 * STELE_CLI_LIST_MAX];
+    int permissions[6 * STELE_CLI_LIST_MAX];
     size_t principal_count, host_count;
     unsigned operations; /* of --operation, as bits */
 };
@@ -45,14 +45,27 @@ static const char *keep(struct reading *reading, const char *prefix, const char 
     return kept;
 }
 
+static void add_principal(struct reading *reading, const char *principal, int permission)
+{
+    reading->permissions[reading->principal_count] = permission;
+    reading->principals[reading->principal_count++] = principal;
+}
+
+/* In system:serviceaccount:shop:billing, "system" is no type. Kafka stores ACLs of any type, though, so a list has both
+ * readings, and a command that changes ACLs takes the text as it is. */
 static void read_principals(struct reading *reading, const struct stele_cli_list *list, int permission)
 {
     for (size_t i = 0; i < list->count; i++) {
-        if (list->items[i][0] == 0)
+        const char *text = list->items[i];
+        const bool has_colon = strchr(text, ':') != NULL;
+        const bool has_type = strncmp(text, "User:", strlen("User:")) == 0 || stele_principal_is_group(text);
+        const bool is_query = reading->use == STELE_ACL_TO_LIST || reading->use == STELE_ACL_TO_EXPLAIN;
+        if (text[0] == 0)
             refuse(reading, "a principal is empty");
-        reading->permissions[reading->principal_count] = permission;
-        reading->principals[reading->principal_count++] =
-            keep(reading, strchr(list->items[i], ':') != NULL ? "" : "User:", list->items[i]);
+        if (!has_colon || (!has_type && is_query))
+            add_principal(reading, keep(reading, "User:", text), permission);
+        if (has_colon && (has_type || reading->use != STELE_ACL_TO_EXPLAIN))
+            add_principal(reading, text, permission);
     }
 }
 

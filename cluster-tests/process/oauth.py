@@ -96,6 +96,7 @@ def check_verdicts(cluster: Cluster, provider: Provider, token: str) -> None:
 def check_console(cluster: Cluster, provider: Provider, token: str) -> None:
     status, _, text = console(cluster, "Bearer " + token)
     assert status == 200 and '"shop.a"' in text and "payroll" not in text, text
+    assert console(cluster, "Bearer " + provider.token("zoë", more="x" * 20000))[0] == 200
     assert console(cluster, "Bearer " + token, "/api/doctor")[0] == 403
     assert console(cluster, "Bearer " + provider.token("root"), "/api/doctor")[0] == 200
     for wrong in provider.token("zoë", iss="other"), "a b", "":
@@ -111,6 +112,14 @@ def check_console(cluster: Cluster, provider: Provider, token: str) -> None:
         guesses = pool.map(guess, range(100))
         assert console(cluster, "Bearer " + token)[0] == 200
         assert set(guesses) <= {401, 429}
+
+
+def check_service_account(cluster: Cluster) -> None:
+    name, access = "system:serviceaccount:shop:billing", ("--operation", "Write", "--topic", "bills")
+    cluster.stele("acl", "add", "--allow", "User:" + name, "--allow", "Team:a", *access)
+    wait_for("the account's ACL", lambda: cluster.json("acl", "explain", "--principal", name, *access)["allowed"])
+    for given, stored in (name, "User:" + name), ("Team:a", "Team:a"):
+        wait_for("the list", lambda g=given, s=stored: s in cluster.stele("acl", "list", "--principal", g).stdout)
 
 
 def tokens_and_groups(cluster: Cluster) -> None:
@@ -137,6 +146,8 @@ def tokens_and_groups(cluster: Cluster) -> None:
     check_client_credentials(cluster, provider)
     check_verdicts(cluster, provider, token)
     check_console(cluster, provider, token)
+    check_service_account(cluster)
+    assert "oauth_super_users" in cluster.stele("doctor", "-o", "json", check=False).stdout
     assert not any("eyJ" in node.log_text() for node in cluster.nodes)
 
 
@@ -197,7 +208,27 @@ def the_console_finds_the_listener_for_tokens(cluster: Cluster) -> None:
     assert status == 403 and "needs a bearer token" in text, text
 
 
+def a_key_set_behind_a_bearer_token(cluster: Cluster) -> None:
+    """As Kubernetes serves it. Then the server redirects, which is an outage for the node."""
+    node, provider, token_file = cluster[1], Provider(cluster.work / "provider"), cluster.work / "reader"
+    provider.key_reader = "reader.token"
+    provider.serve(cluster.authority)
+    write_atomically(token_file, provider.key_reader + "\n")
+    node.settings |= provider.settings | {OAUTH + "jwks.endpoint.token.file": token_file}
+    cluster.start()
+    app = with_token(cluster.work / "token", provider.token("app"))
+    run(*command(cluster, app, "topic", "list"))
+    wait_for("the stored key set", lambda: any(cluster.work.rglob("stele-oauth-keys." + "?" * 8)))
+    node.stop()
+    provider.keys_moved_to = "/elsewhere"
+    node.start()
+    run(*command(cluster, app, "topic", "list"))
+    assert node.get("/readyz")[0] == 200 and set(provider.paths_read) == {"/jwks"}, provider.paths_read
+    assert "redirects are not followed" in node.log_text() and provider.key_reader not in node.log_text()
+
+
 SETTINGS: dict[str, object] = {"offsets.topic.num.partitions": 1, "group.initial.rebalance.delay.ms": 0}
 run_test(tokens_and_groups, size=2, features=[Feature.SASL], settings=SETTINGS, start=False)
 run_test(sessions_outlast_their_tokens, size=1, features=[Feature.SASL], settings=SETTINGS, start=False)
 run_test(the_console_finds_the_listener_for_tokens, size=1, start=False)
+run_test(a_key_set_behind_a_bearer_token, size=1, features=[Feature.SASL], start=False)

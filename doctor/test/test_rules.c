@@ -852,6 +852,18 @@ static void test_oauth_keys(void **state)
     expect("c:nodes.oauth_keys_missing@1 w:nodes.oauth_keys_old@2");
 }
 
+static void test_token_names(void **state)
+{
+    (void)state;
+    sample_set_metric(&sample.of[0], "stele_oauth_listeners_sharing_names", 0);
+    sample_set_metric(&sample.of[0], "stele_oauth_nameable_super_users", 0);
+    expect("");
+    sample_set_metric(&sample.of[1], "stele_oauth_listeners_sharing_names", 2);
+    sample_set_metric(&sample.of[2], "stele_oauth_listeners_sharing_names", 2);
+    sample_set_metric(&sample.of[2], "stele_oauth_nameable_super_users", 1);
+    expect("w:nodes.oauth_shared_names@2 w:nodes.oauth_super_users@3");
+}
+
 static void test_acls_for_groups(void **state)
 {
     const struct stele_acl_binding acl = {
@@ -1754,6 +1766,7 @@ int main(void)
         TEST(test_tls),
         TEST(test_acls_for_groups),
         TEST(test_oauth_keys),
+        TEST(test_token_names),
         TEST(test_groups_and_retention),
         TEST(test_groups_and_the_page_cache),
         TEST(test_share_groups_that_are_stuck),

@@ -38,6 +38,8 @@ static const struct {
     {"sasl.login.retry.backoff.*", {"*"}, NO_OWN_TOKEN},
     {"sasl.oauthbearer.assertion.*", {"*"}, NO_OWN_TOKEN},
     {"sasl.oauthbearer.client.credentials.*", {"*"}, NO_OWN_TOKEN},
+    {"sasl.oauthbearer.client.id", {"*"}, NO_OWN_TOKEN},
+    {"sasl.oauthbearer.client.secret", {"*"}, NO_OWN_TOKEN},
     {"sasl.oauthbearer.header.urlencode", {"*"}, NO_OWN_TOKEN},
     {"sasl.oauthbearer.jwt.retriever.class", {"*"}, NO_OWN_TOKEN},
     {"sasl.oauthbearer.scope", {"*"}, NO_OWN_TOKEN},
@@ -149,6 +151,11 @@ static void check_offer(struct stele_node_config *config, const struct stele_lis
         stele_config_report(config, STELE_LEVEL_WARN, NULL,
                             "listener %s reads its key set over plain HTTP, so anyone on the network path can forge "
                             "tokens: use https:// in sasl.oauthbearer.jwks.endpoint.url",
+                            listener->name);
+    if (source->token_file[0] != 0 && is_remote_plain_http(source->url) && STELE_GUARD(1838))
+        stele_config_report(config, STELE_LEVEL_ERROR, NULL,
+                            "listener %s would send the token of sasl.oauthbearer.jwks.endpoint.token.file "
+                            "unencrypted: use https:// in sasl.oauthbearer.jwks.endpoint.url",
                             listener->name);
     if (source->ca_file[0] != 0 && access(source->ca_file, R_OK) != 0)
         stele_config_report(config, STELE_LEVEL_ERROR, NULL,

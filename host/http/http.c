@@ -10,6 +10,7 @@
 #include "host/net/tcp.h"
 #include "host/system/clock.h"
 #include "node/node.h"
+#include "proto/bearer_client.h"
 #include "proto/frame.h"
 
 #include <event2/event.h>
@@ -40,6 +41,7 @@ struct stele_http {
     struct stele_list conns, questions;
     struct stele_conn_limits *limits;
     int conn_count, conns_max; /* conns is oldest first */
+    size_t head_bytes_max;
 };
 
 struct http_conn {
@@ -50,7 +52,7 @@ struct http_conn {
     bool is_head, is_for_console, has_token;
     int64_t deadline_us;
     size_t got;
-    char bytes[HEAD_BYTES_MAX];
+    char bytes[]; /* head_bytes_max of them */
 };
 
 /* Metrics that are being gathered, or a request that the console serves. */
@@ -240,7 +242,7 @@ static void conn_space(void *arg, uint8_t **out_at, size_t *out_bytes)
 {
     struct http_conn *conn = arg;
     *out_at = (uint8_t *)conn->bytes + conn->got;
-    *out_bytes = conn->question != NULL ? 0 : sizeof(conn->bytes) - conn->got;
+    *out_bytes = conn->question != NULL ? 0 : conn->http->head_bytes_max - conn->got;
 }
 
 static void conn_received(void *arg, size_t count)
@@ -254,7 +256,7 @@ static void conn_received(void *arg, size_t count)
         answer_text(conn, 400, "this is the HTTP port (http.listener); clients connect to one of listeners");
     else if (stele_http_head_read(conn->bytes, conn->got, &head))
         dispatch(conn, &head);
-    else if (conn->got == sizeof(conn->bytes))
+    else if (conn->got == conn->http->head_bytes_max)
         answer_text(conn, 431, reason_of(431));
 }
 
@@ -315,7 +317,7 @@ static enum stele_err accepted(void *arg, struct stele_conn *conn, const struct 
                                void **out_arg)
 {
     struct stele_http *http = arg;
-    struct http_conn *taken = stele_mem_alloc(http->mem, STELE_MEM_HOST, sizeof(*taken));
+    struct http_conn *taken = stele_mem_alloc(http->mem, STELE_MEM_HOST, sizeof(*taken) + http->head_bytes_max);
     if (taken == NULL)
         return STELE_NO_MEMORY;
     taken->http = http;
@@ -340,6 +342,7 @@ enum stele_err stele_http_new(const struct stele_http_options *options, struct s
     http->loop = options->loop;
     http->node = options->node;
     http->console = options->console;
+    http->head_bytes_max = HEAD_BYTES_MAX + (options->takes_tokens ? (size_t)STELE_BEARER_BYTES_MAX : 0);
     stele_list_init(&http->conns);
     stele_list_init(&http->questions);
     http->tcp = stele_tcp_new(options->loop);

@@ -22,6 +22,7 @@ struct stele_http_options {
     int fd;                  /* bound; stays the caller's */
     struct stele_node *node;
     struct stele_http_console *console; /* borrowed; NULL: there is no console */
+    bool takes_tokens;                  /* a head may also hold the largest OAuth token that the console can pass on */
 };
 
 /** Serves from now on, also while the node starts and stops. Errors: NO_MEMORY, IO. */

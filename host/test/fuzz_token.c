@@ -21,7 +21,7 @@ static void verify(const void *token, size_t bytes)
     static const char json[] = "{\"keys\":[{\"kid\":\"k\",\"kty\":\"EC\",\"crv\":\"P-256\","
                                "\"x\":\"f83OJ3D2xF1Bg8vub9tLe1gHMzV76e8Tus9uPHvRVEU\","
                                "\"y\":\"x_FEzRu9m36HLN_tue659LNpXW6pCyStikYjKIWI5a0\"}]}";
-    static const struct stele_token_rules rules = {"id", "a, b", "sub", "realm.roles", ",", 30000};
+    static const struct stele_token_rules rules = {"id", "a, b", "sub", "realm.roles", ",", 30000, "", "p/"};
     static struct stele_test_mem keys_memory;
     static struct stele_token_keys *keys;
     struct stele_token_verdict verdict;

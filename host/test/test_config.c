@@ -211,6 +211,7 @@ static void test_kafkas_oauth_settings(void **state)
                   "sasl.login.callback.handler.class=" OAUTH_PACKAGE "OAuthBearerLoginCallbackHandler\n" OF_CLIENT
                   "connections.max.reauth.ms=60000\nlistener.name.client.scram-sha-256.connections.max.reauth.ms=1\n"
                   "sasl.oauthbearer.token.endpoint.url=https://id/token\nsasl.oauthbearer.scope.claim.name=scp\n"
+                  "sasl.oauthbearer.client.id=broker\nsasl.oauthbearer.client.secret=hunter2\n"
                   "sasl.mechanism.controller.protocol=OAUTHBEARER\n"
                   "sasl.oauthbearer.allow.unverified.issuer=false\nsasl.mechanism.inter.broker.protocol=OAUTHBEARER",
                   NULL, NULL),
@@ -243,6 +244,10 @@ static void test_oauth_has_no_unsafe_mode(void **state)
          "sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.expected.issuer=a\n"
          "sasl.oauthbearer.expected.audience=b\nsasl.oauthbearer.jwks.endpoint.url=https://a:hunter2@id/",
          "without a user"},
+        {OAUTH OF_CLIENT "sasl.oauthbearer.jwks.endpoint.url=http://id/keys\n" OF_CLIENT
+                         "sasl.oauthbearer.jwks.endpoint.token.file=token",
+         "unencrypted"},
+        {OAUTH "sasl.oauthbearer.principal.prefix=CN=", "principal.prefix must have"},
         {OAUTH "sasl.oauthbearer.groups.claim.name=$.groups", "groups.claim.name takes no JSONPath"},
         {OAUTH "sasl.oauthbearer.groups.claim.name=roles[*]", "groups.claim.name takes no JSONPath"},
         {OAUTH OF_CLIENT "sasl.oauthbearer.sub.claim.name=[a].[b]", "sub.claim.name takes no JSONPath"},

@@ -36,7 +36,7 @@ static int set_up(void **state)
     (void)state;
     stele_test_mem_init(&memory);
     stele_arena_init(&arena, &memory.mem, STELE_MEM_REQUEST, 0);
-    rules = (struct stele_token_rules){"https://id/", "other, stele", "sub", "", ",", 30000};
+    rules = (struct stele_token_rules){"https://id/", "other, stele", "sub", "", ",", 30000, "", ""};
     now_ms = 1000000;
     keys = NULL;
     return load(signer_jwk(ed, "'kid':'k'")) != 1;
@@ -185,6 +185,46 @@ static void test_unusable_keys_are_skipped(void **state)
     EVP_PKEY_free(weak);
 }
 
+static void test_members_as_some_providers_write_them(void **state)
+{
+    char jwk[1024];
+    (void)state;
+    (void)snprintf(jwk, sizeof(jwk), "%s", signer_jwk(rsa, "'alg':null,'use':null,'key_ops':null"));
+    for (char *at = strstr(jwk, "\"n\":\"") + strlen("\"n\":\""); *at != '"'; at++)
+        *at = (char)(*at == '-' ? '+' : *at == '_' ? '/' : *at);
+    const char *wrong = signer_jwk(other, "'use':'sig'");
+    assert_int_equal(
+        load(signer_format("%s,%s,%s,%s,%s,%s", jwk, wrong, wrong, wrong, wrong, signer_jwk(ed, "'use':'sig'"))), 6);
+    assert_ok(verify(signer_token(rsa, "RS256", "{'alg':'RS256'}", "{" CLAIMS "}")));
+    assert_ok(verify(signer_token(ed, "EdDSA", "{'alg':'EdDSA'}", "{" CLAIMS "}")));
+}
+
+static void test_the_type_keeps_id_tokens_out(void **state)
+{
+    (void)state;
+    assert_ok(verify(with_claims(CLAIMS ",'typ':'ID'")));
+    rules.type = "at+jwt";
+    assert_ok(verify(signer_token(ed, "EdDSA", "{'alg':'EdDSA','typ':'application/AT+JWT'}", "{" CLAIMS "}")));
+    assert_refused(signer_token(ed, "EdDSA", "{'alg':'EdDSA','typ':'JWT'}", "{" CLAIMS "}"), "it is 'JWT'");
+    assert_refused(with_claims(CLAIMS), "expected.type");
+    rules.type = "Bearer";
+    assert_ok(verify(with_claims(CLAIMS ",'typ':'Bearer'")));
+    assert_refused(with_claims(CLAIMS ",'typ':'ID'"), "it is 'ID'");
+    rules.type = "access";
+    assert_ok(verify(with_claims(CLAIMS ",'token_use':'access'")));
+    assert_refused(with_claims(CLAIMS ",'token_use':'id'"), "it is 'id'");
+}
+
+static void test_a_prefix_counts_for_the_length(void **state)
+{
+    (void)state;
+    rules.prefix = "p/";
+    rules.groups_claim = "groups";
+    assert_ok(verify(with_claims(signer_format(ISSUED "'exp':2000,'sub':'%0253d','groups':'%0253d'", 0, 0))));
+    assert_refused(with_claims(signer_format(ISSUED "'exp':2000,'sub':'%0254d'", 0)), "user name");
+    assert_refused(with_claims(signer_format(CLAIMS ",'groups':'%0254d'", 0)), "group's name");
+}
+
 static void test_claims(void **state)
 {
 #define REST "'iat':1,'exp':2000,'sub':'a'"
@@ -310,6 +350,9 @@ int main(void)
                                        TEST(test_the_key_decides_the_algorithm),
                                        TEST(test_only_the_key_set_has_keys),
                                        TEST(test_unusable_keys_are_skipped),
+                                       TEST(test_members_as_some_providers_write_them),
+                                       TEST(test_the_type_keeps_id_tokens_out),
+                                       TEST(test_a_prefix_counts_for_the_length),
                                        TEST(test_claims),
                                        TEST(test_tokens_without_an_audience),
                                        TEST(test_ambiguous_text_is_refused),

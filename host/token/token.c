@@ -9,6 +9,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #define SECONDS_MAX 253402300799.0 /* the end of the year 9999 */
 
@@ -149,6 +150,30 @@ static bool check_audience(struct check *check)
                                             "aud is '%s', not '%.130s'", found, check->rules->audiences);
 }
 
+/* RFC 7515 compares typ as a media type, of which "application/" may be left out. */
+static const char *short_type(const char *type)
+{
+    static const char prefix[] = "application/";
+    return strncasecmp(type, prefix, strlen(prefix)) == 0 ? type + strlen(prefix) : type;
+}
+
+/* RFC 9068 marks an access token in its header, Keycloak in the claim typ, and Amazon Cognito in token_use. */
+static bool check_type(struct check *check)
+{
+    const char *expected = check->rules->type;
+    const char *const types[] = {stele_jose_string(check->header, "typ"), stele_jose_string(check->claims, "typ"),
+                                 stele_jose_string(check->claims, "token_use")};
+    const char *found = "";
+    for (size_t i = 0; i < STELE_ARRAY_LEN(types); i++) {
+        if (types[i] != NULL && strcasecmp(short_type(types[i]), short_type(expected)) == 0)
+            return true;
+        found = types[i] != NULL ? types[i] : found;
+    }
+    return expected[0] == 0 || !STELE_GUARD(1839) ||
+           refuse_with(check, "the token's type is not sasl.oauthbearer.expected.type", "it is '%.130s', not '%.130s'",
+                       found, expected);
+}
+
 /* False: the claim is missing, or is not a number. */
 static bool read_time(const struct check *check, const char *name, int64_t *out_ms)
 {
@@ -202,16 +227,27 @@ static bool is_usable_name(const char *name)
     return stele_user_problem(name) == NULL && name[0] != ' ' && name[strlen(name) - 1] != ' ';
 }
 
+/* `type`, the listener's prefix and `length` bytes of `name`. NULL: no memory. */
+static const char *qualify(const struct check *check, const char *type, const char *name, size_t length)
+{
+    const char *prefix = STELE_GUARD(1840) ? check->rules->prefix : "";
+    char *text = stele_arena_alloc(check->arena, strlen(type) + strlen(prefix) + length + 1);
+    if (text != NULL)
+        memcpy(stpcpy(stpcpy(text, type), prefix), name, length);
+    return text;
+}
+
 static bool take_name(struct check *check)
 {
     const char *claim = check->rules->name_claim, *name = cJSON_GetStringValue(find_claim(check->claims, claim));
     if (name == NULL)
         return refuse_with(check, "the token lacks the claim of sasl.oauthbearer.sub.claim.name",
                            "it has no string %.130s", claim);
-    if (!is_usable_name(name) && STELE_GUARD(925))
-        return refuse(check, "the token's user name must have 1 to 255 bytes of UTF-8, without control characters or "
-                             "blanks at its ends, and cannot be *");
-    check->verdict->name = stele_arena_string(check->arena, name, strlen(name));
+    if ((!is_usable_name(name) || strlen(check->rules->prefix) + strlen(name) > STELE_USER_BYTES_MAX) &&
+        STELE_GUARD(925))
+        return refuse(check, "the token's user name must have 1 to 255 bytes of UTF-8 with its prefix, without control "
+                             "characters or blanks at its ends, and cannot be *");
+    check->verdict->name = qualify(check, "", name, strlen(name));
     return check->verdict->name != NULL || lack_memory(check);
 }
 
@@ -224,10 +260,9 @@ static bool add_group(struct check *check, const char *name, size_t length)
         return true;
     if (verdict->group_count == STELE_TOKEN_GROUPS_MAX)
         return !STELE_GUARD(926) || refuse(check, "the token has more than 256 groups; let the provider filter them");
-    char *group = stele_arena_alloc(check->arena, prefix + length + 1);
+    const char *group = qualify(check, STELE_GROUP_PREFIX, name, length);
     if (group == NULL)
         return lack_memory(check);
-    memcpy(mempcpy(group, STELE_GROUP_PREFIX, prefix), name, length);
     verdict->groups[verdict->group_count++] = group;
     return stele_user_problem(group + prefix) == NULL ||
            refuse(check, "a group's name must have at most 255 bytes of UTF-8 without control characters, and cannot "
@@ -282,7 +317,8 @@ static bool take_groups(struct check *check)
 
 static bool check_claims(struct check *check)
 {
-    return take_name(check) && check_issuer(check) && check_audience(check) && check_times(check) && take_groups(check);
+    return take_name(check) && check_issuer(check) && check_audience(check) && check_type(check) &&
+           check_times(check) && take_groups(check);
 }
 
 static void judge(struct check *check, const struct stele_token_keys *keys)
@@ -293,6 +329,7 @@ static void judge(struct check *check, const struct stele_token_keys *keys)
         (void)check_claims(check);
         break;
     case STELE_SIGNATURE_WRONG:
+        check->verdict->may_have_new_key = check_claims(check);
         (void)refuse(check, stele_jose_member(check->header, "nonce") == NULL
                                 ? "the token's signature is wrong"
                                 : "the token's signature is wrong; with a nonce in its header it is probably for "

@@ -13,7 +13,7 @@
 
 enum {
     KEYS_MAX = 1000,
-    TRIES_MAX = 4, /* verifications for one token */
+    TRIES_MAX = 16, /* verifications for one token */
     RSA_BITS_MIN = 2048,
     EXPONENT_BYTES_MAX = 8,
     COORDINATE_BYTES_MAX = 66,
@@ -71,12 +71,25 @@ static bool has_value(const cJSON *object, const char *name, const char *expecte
     return value != NULL && strcmp(value, expected) == 0;
 }
 
-/* Returns the number of bytes; 0: it is missing or malformed. Some providers pad their keys. */
+/* Some providers write null for a member that they leave out. */
+static const cJSON *optional_member(const cJSON *jwk, const char *name)
+{
+    const cJSON *member = stele_jose_member(jwk, name);
+    return cJSON_IsNull(member) ? NULL : member;
+}
+
+/* Returns the number of bytes; 0: it is missing or malformed. Some providers pad their keys, or use plain Base64. */
 static size_t read_bytes(const cJSON *jwk, const char *name, uint8_t *out, size_t capacity)
 {
     const char *text = stele_jose_string(jwk, name);
+    char digits[2 * STELE_SIGNATURE_BYTES_MAX];
+    const size_t count = text != NULL ? strcspn(text, "=") : 0;
     size_t bytes = 0;
-    return text != NULL && stele_jose_decode(text, strcspn(text, "="), out, capacity, &bytes) ? bytes : 0;
+    if (count == 0 || count > sizeof(digits))
+        return 0;
+    for (size_t i = 0; i < count; i++)
+        digits[i] = (char)(text[i] == '+' ? '-' : text[i] == '/' ? '_' : text[i]);
+    return stele_jose_decode(digits, count, out, capacity, &bytes) ? bytes : 0;
 }
 
 static EVP_PKEY *public_key_of(const char *type, OSSL_PARAM *params)
@@ -143,11 +156,11 @@ static EVP_PKEY *read_point(const cJSON *jwk, const struct curve *curve)
 
 static bool is_for_verifying(const cJSON *jwk)
 {
-    const cJSON *operations = stele_jose_member(jwk, "key_ops");
+    const cJSON *operations = optional_member(jwk, "key_ops");
     bool may_verify = operations == NULL;
     for (const cJSON *each = operations != NULL ? operations->child : NULL; each != NULL; each = each->next)
         may_verify = may_verify || (cJSON_IsString(each) && strcmp(each->valuestring, "verify") == 0);
-    return may_verify && (stele_jose_member(jwk, "use") == NULL || has_value(jwk, "use", "sig"));
+    return may_verify && (optional_member(jwk, "use") == NULL || has_value(jwk, "use", "sig"));
 }
 
 /* False: no memory. */
@@ -155,7 +168,7 @@ static bool add_key(struct stele_token_keys *keys, const cJSON *jwk)
 {
     const char *id = stele_jose_string(jwk, "kid");
     struct key key = {.only = algorithm_of(stele_jose_string(jwk, "alg"))};
-    if ((!is_for_verifying(jwk) && STELE_GUARD(914)) || (key.only == NULL && stele_jose_member(jwk, "alg") != NULL))
+    if ((!is_for_verifying(jwk) && STELE_GUARD(914)) || (key.only == NULL && optional_member(jwk, "alg") != NULL))
         return true;
     for (size_t i = 0; i < STELE_ARRAY_LEN(curves); i++) {
         if (has_value(jwk, "kty", curves[i].type) && has_value(jwk, "crv", curves[i].name))

@@ -215,7 +215,7 @@ static enum stele_err load_naming(struct stele_certificate_naming *naming, struc
     const struct stele_settings *from = stele_settings_for(settings, listener->name, rules);
     struct stele_error cause = {.text = ""};
     naming->ignores_legacy_names = !stele_settings_bool(stele_settings_for(settings, listener->name, legacy), legacy);
-    if (!stele_settings_is_set(from, rules))
+    if (stele_settings_text(from, rules)[0] == 0 || strcmp(stele_settings_text(from, rules), "DEFAULT") == 0)
         return STELE_OK;
     if (from == settings)
         return stele_principal_mapping_new(mem, stele_settings_text(from, rules), &naming->mapping, error);

@@ -8,10 +8,12 @@
 
 /** Where a key set comes from, and how often it is read. */
 struct stele_key_source {
-    const char *url;     /* NULL: the listener does not offer OAUTHBEARER */
-    const char *path;    /* of a file: URL; otherwise NULL */
-    const char *ca_file; /* "": the system's certificates */
+    const char *url;        /* NULL: the listener does not offer OAUTHBEARER */
+    const char *path;       /* of a file: URL; otherwise NULL */
+    const char *ca_file;    /* "": the system's certificates */
+    const char *token_file; /* with the bearer token for `url`; "": none is sent */
     int64_t refresh_ms, backoff_ms, backoff_max_ms;
+    int64_t cache_age_max_ms; /* 0: no copy is kept on disk */
 };
 
 /** The set from which to read `name`: that of listener.name.LISTENER.MECHANISM.name, of listener.name.LISTENER.name, or

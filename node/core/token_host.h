@@ -18,6 +18,8 @@ struct stele_token_rules {
     const char *name_claim, *groups_claim; /* the latter may be "" */
     const char *group_delimiters;
     int64_t skew_ms;
+    const char *type;   /* "": any */
+    const char *prefix; /* of the user's name and of each group's; may be "" */
 };
 
 struct stele_token_verdict {
@@ -26,8 +28,10 @@ struct stele_token_verdict {
     const char *reason;                    /* a constant sentence that anyone may be told; "" with OK */
     char detail[STELE_ERROR_TEXT_BYTES];   /* the same with the values that decided; never the token; not escaped */
     char key_id[STELE_TOKEN_KEY_ID_BYTES]; /* "" if the token has none */
+    /* With SASL_AUTHENTICATION_FAILED: only the signature is wrong, as when a provider reuses a key id. */
+    bool may_have_new_key;
 
-    /* With OK. The texts are in the arena. */
+    /* With OK. The texts are in the arena, and have the rules' prefix. */
     const char *name;
     const char **groups; /* such as "Group:ops" */
     size_t group_count;

@@ -362,7 +362,7 @@ static void keys_polled(struct stele_timer *timer)
     struct stele_server_call *call = login->call;
     struct stele_key_set *set = key_set_of(login->session);
     const int64_t now_ms = stele_env_mono_ms(call->shard->env), ended = stele_key_set_ended(set);
-    if (stele_key_set_succeeded(set) > 0) {
+    if (stele_key_set_has_keys(set)) {
         login->call = NULL;
         stele_timer_init(timer, deadline_fired);
         restart_deadline(login);
@@ -370,7 +370,7 @@ static void keys_polled(struct stele_timer *timer)
     } else if (ended < login->awaited_read && now_ms < call->came_us / 1000 + STELE_KEY_WAIT_MS) {
         stele_shard_arm(call->shard, timer, now_ms + STELE_KEY_POLL_MS);
     } else {
-        stele_login__turn_away(call, "the node has no keys to check a token with, and cannot read the identity "
+        stele_login__turn_away(call, "the node has no keys to check a token with, and gets none from the identity "
                                      "provider's key set now");
     }
 }
@@ -387,10 +387,10 @@ static bool awaits_keys(struct stele_server_call *call, stele_login_respond *res
 {
     struct stele_login *login = call->session->login;
     struct stele_key_set *set = key_set_of(call->session);
-    if (login->mechanism != STELE_SASL_OAUTHBEARER || !call->session->is_kafka || stele_key_set_succeeded(set) > 0 ||
+    if (login->mechanism != STELE_SASL_OAUTHBEARER || !call->session->is_kafka || stele_key_set_has_keys(set) ||
         !STELE_GUARD(1553))
         return false;
-    login->awaited_read = stele_key_set_request(set, call->shard, NULL);
+    login->awaited_read = stele_key_set_request(set, call->shard, NULL, 0).awaited;
     stele_login__hold(call, respond, stele_login__stop_waiting);
     stele_timer_cancel(call->shard->wheel, &login->timer);
     stele_timer_init(&login->timer, keys_polled);

@@ -149,12 +149,13 @@ static void token_checked(struct stele_token_check *check)
     const struct stele_login *login = call->session->login;
     const struct stele_token_verdict *verdict = &check->verdict;
     const char *wanted = login->exchange->bearer.user;
+    const size_t prefix_bytes = strlen(check->listener->rules.prefix); /* which the client does not know */
     call->hurry = NULL;
     if (verdict->err == STELE_NO_MEMORY || verdict->err == STELE_CANCELLED) {
         stele_server_call_fail(call, verdict->reason);
     } else if (verdict->err != STELE_OK) {
         refuse_token(call, verdict, login->respond);
-    } else if (wanted[0] != 0 && strcmp(wanted, verdict->name) != 0 && STELE_GUARD(944)) {
+    } else if (wanted[0] != 0 && strcmp(wanted, verdict->name + prefix_bytes) != 0 && STELE_GUARD(944)) {
         stele_login_refuse(call, STELE_SASL_AUTHENTICATION_FAILED,
                            "authentication failed: the authorization id of the SASL message is not the token's user",
                            NULL, login->respond);

@@ -4,6 +4,7 @@
 #define STELE_NODE_NET_TOKEN_CHECK_H
 
 #include "node/core/context.h"
+#include "node/net/key_sets.h"
 #include "node/net/server_call.h"
 
 struct stele_token_check {
@@ -22,7 +23,9 @@ struct stele_token_check {
     /* Private. */
     struct stele_timer timer;
     const char *host;
-    int64_t awaited_read, seen_read, deadline_ms;
+    uint32_t key; /* a hash that stands for the key that the token needs */
+    struct stele_key_reads reads;
+    int64_t seen_read, deadline_ms;
 };
 
 /** `done` is called now or within 5 s. */

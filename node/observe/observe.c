@@ -6,6 +6,7 @@
 #include "node/core/route.h"
 #include "node/net/key_sets.h"
 #include "node/net/session.h"
+#include "node/net/token_names.h"
 #include "node/partition/partitions.h"
 #include "node/partition/scrubber.h"
 
@@ -254,6 +255,8 @@ static void take_host(struct stele_observation *observation, const struct stele_
     views->key_set_age = keys.age_ms * 1000;
     views->key_sets_failing = keys.failing;
     views->token_groups = node->login.has_groups;
+    views->token_shared_names = stele_token_names_shared(node);
+    views->token_super_users = stele_token_names_super_users(node);
     views->key_sets_empty = keys.keyless;
 }
 

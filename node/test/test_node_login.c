@@ -565,7 +565,7 @@ static void test_the_time_starts_again_with_the_mechanism(void **state)
 
 static void test_limits_before_authentication(void **state)
 {
-    static const uint8_t large[][8] = {{0, 0, 0x40, 1, 0, 0, 0x3f, 0xfd}, {0, 0, 0x40, 1, 0, 18, 0, 0}};
+    static const uint8_t large[][8] = {{0, 1, 0, 1, 0, 0, 0xff, 0xfd}, {0, 1, 0, 1, 0, 18, 0, 0}};
     (void)state;
     begin("max.unauthenticated.connections", "4"); /* two on each shard */
     for (size_t i = 0; i < STELE_ARRAY_LEN(large); i++) {

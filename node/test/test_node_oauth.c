@@ -1,4 +1,5 @@
 /* OAUTHBEARER on a node: the exchange in both protocols, key sets, re-authentication, and groups in ACLs. */
+#include "base/crc32c.h"
 #include "base/http.h"
 #include "base/settings_scope.h"
 #include "base/test/secret_watch.h"
@@ -7,6 +8,7 @@
 #include "node/access/access.h"
 #include "node/net/key_sets.h"
 #include "node/net/session.h"
+#include "node/net/token_names.h"
 #include "node/test/access_world.h"
 
 #include <stdio.h>
@@ -16,8 +18,8 @@
 #define OAUTH "sasl.oauthbearer."
 #define INVALID_TOKEN "{\"status\":\"invalid_token\"}"
 
-enum { PLAINTEXT, SASL_SSL };
-enum { SKEW_MS = 30000, REFRESH_MS = 300000 };
+enum { PLAINTEXT, SASL_SSL, LISTENER_B };
+enum { SKEW_MS = 30000, REFRESH_MS = 300000, DAY_MS = 86400000 };
 
 static struct access_world fixture;
 static struct node_world *world;
@@ -27,7 +29,7 @@ static EVP_PKEY *keys[2];
 
 static struct {
     struct stele_http_client client;
-    char body[1024];
+    char body[1024], authorization[64]; /* the latter of the last request */
     int status, requests;
     bool hangs;
 } provider;
@@ -46,6 +48,8 @@ static void start_request(struct stele_http_client *client, struct stele_env *en
 {
     (void)client;
     provider.requests++;
+    const char *header = call->request.headers[1];
+    (void)snprintf(provider.authorization, sizeof(provider.authorization), "%s", header != NULL ? header : "");
     call->task.run = deliver;
     if (!provider.hangs)
         env->ops->post(env, &call->task);
@@ -113,12 +117,9 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void start(void)
+static void load_logins(void)
 {
     struct stele_listeners listeners;
-    node_world_start(world);
-    fixture.admin = access_greet(&fixture, "admin");
-    assert_ok(node_conn_create_topic(fixture.admin, "t", 1, &fixture.topic_id));
     assert_ok(stele_listeners_read(world->settings, &listeners, NULL));
     stele_listeners_settle(&listeners, "machine");
     stele_node_set_listeners(world->node, &listeners);
@@ -127,9 +128,50 @@ static void start(void)
     world->listener = SASL_SSL;
 }
 
+static void start(void)
+{
+    node_world_start(world);
+    fixture.admin = access_greet(&fixture, "admin");
+    assert_ok(node_conn_create_topic(fixture.admin, "t", 1, &fixture.topic_id));
+    load_logins();
+}
+
+static void restart(void)
+{
+    assert_ok(node_world_stop(world));
+    world->listener = PLAINTEXT;
+    node_world_start(world);
+    fixture.admin = access_greet(&fixture, "admin");
+    load_logins();
+}
+
+static const struct stele_node_context *context(void)
+{
+    return ((struct stele_session *)fixture.admin->arg)->shard->node;
+}
+
 static struct stele_key_sets_health health(void)
 {
-    return stele_key_sets_health(((struct stele_session *)fixture.admin->arg)->shard->node);
+    return stele_key_sets_health(context());
+}
+
+static bool is_ready(void)
+{
+    char why[STELE_ERROR_TEXT_BYTES];
+    return stele_node_is_serving(world->node, why);
+}
+
+static void put_file(const char *dir, const char *name, const char *text)
+{
+    assert_ok(stele_vfs_replace(sim_disk_vfs(world->disk), dir, name, text, strlen(text)));
+}
+
+/* A third listener, B, with this setting of its own. */
+static void set_for_b(const char *name, const char *value)
+{
+    node_world_set(world, "listeners", "PLAINTEXT://:1,SASL_SSL://:2,B://:3");
+    node_world_set(world, "listener.security.protocol.map", "B:SASL_PLAINTEXT");
+    assert_ok(stele_settings_set(stele_settings_scope(world->settings, "b.oauthbearer"), name, value, "test", NULL));
 }
 
 /* A client. */
@@ -334,6 +376,63 @@ static void test_a_token_cannot_name_a_node(void **state)
     assert_int_equal(log_in(dial(), BEARER(.user = "ANONYMOUS")), STELE_SASL_AUTHENTICATION_FAILED);
 }
 
+static void start_with_certified_nodes(void)
+{
+    node_world_set(world, "listeners", "PLAINTEXT://:1,SASL_SSL://:2,SSL://:3");
+    node_world_set(world, "inter.broker.extra.listener.names", "SSL");
+    node_world_set(world, "super.users", "User:admin; User:CN=n2 ;User:n3;User:node;Group:root;");
+    start();
+}
+
+static void test_a_token_cannot_name_a_nodes_certificate(void **state)
+{
+    (void)state;
+    node_world_set(world, "ssl.principal.mapping.rules", "DEFAULT");
+    start_with_certified_nodes();
+    assert_int_equal(log_in(dial(), BEARER(.user = "CN=n2")), STELE_SASL_AUTHENTICATION_FAILED);
+    assert_ok(log_in(dial(), BEARER(.user = "CN=app")));
+    assert_ok(log_in(dial(), BEARER(.user = "n3")));
+    assert_int_equal(stele_token_names_super_users(context()), 2);
+
+    node_world_set(world, "ssl.principal.mapping.rules", "RULE:CN=(.*)/$1/");
+    restart();
+    assert_int_equal(log_in(dial(), BEARER(.user = "n3")), STELE_SASL_AUTHENTICATION_FAILED);
+    assert_ok(log_in(dial(), BEARER(.user = "app")));
+    assert_int_equal(stele_token_names_super_users(context()), 0);
+}
+
+static void test_a_prefix_keeps_issuers_apart(void **state)
+{
+    (void)state;
+    set_for_b(OAUTH "expected.issuer", "partner");
+    start();
+    assert_int_equal(stele_token_names_shared(context()), 2);
+
+    set_for_b(OAUTH "principal.prefix", "p/");
+    restart();
+    assert_int_equal(stele_token_names_shared(context()), 0);
+    assert_int_equal(log_in(dial(), BEARER(.user = "p/bob")), STELE_SASL_AUTHENTICATION_FAILED);
+    assert_int_equal(log_in(dial(), BEARER(.groups = "a,p/a")), STELE_SASL_AUTHENTICATION_FAILED);
+    world->listener = LISTENER_B;
+    struct node_conn *conn = dial();
+    assert_ok(log_in_kafka(conn, signer_format("n,a=admin,\1auth=Bearer %s\1\1",
+                                               TOKEN(.user = "admin", .groups = "a", .issuer = "partner"))));
+    const struct stele_identity *identity = ((struct stele_session *)conn->arg)->identity;
+    assert_string_equal(identity->principal, "User:p/admin");
+    assert_string_equal(identity->groups.names[0], "Group:p/a");
+}
+
+static void test_a_large_token_logs_in(void **state)
+{
+    (void)state;
+    start();
+    const char *claims = signer_format("{'iss':'id','aud':'stele','iat':1,'exp':1e11,'sub':'a','more':'%20000s'}", "");
+    struct node_conn *conn = dial();
+    assert_ok(log_in_kafka(conn, signer_format("n,,\1auth=Bearer %s\1\1",
+                                               signer_token(keys[0], "EdDSA", "{'alg':'EdDSA','kid':'0'}", claims))));
+    assert_true(is_served_kafka(conn));
+}
+
 static struct stele_check_token_response check(const char *token, const char *listener)
 {
     return access_ask(fixture.admin,
@@ -388,13 +487,161 @@ static void test_unknown_keys_do_not_flood_the_provider(void **state)
 {
     (void)state;
     start();
-    for (int i = 0; i < 50; i++)
-        assert_int_equal(log_in(dial(), BEARER(.key = 2 + i)), STELE_SASL_AUTHENTICATION_FAILED);
+    for (int i = 0; i < 50; i++) /* only a read proves that a key does not exist */
+        assert_int_equal(log_in(dial(), BEARER(.key = 2 + i)),
+                         i < 4 ? STELE_SASL_AUTHENTICATION_FAILED : STELE_BROKER_NOT_AVAILABLE);
     assert_in_range(provider.requests, 2, 6);
     publish(1);
     struct node_conn *honest = dial();
     honest->peer = "192.0.2.7:1";
     assert_ok(log_in(honest, BEARER(.key = 1)));
+}
+
+static void test_a_stale_token_does_not_block_a_rotation_at_its_address(void **state)
+{
+    (void)state;
+    start();
+    for (int i = 0; i < 20; i++)
+        assert_int_equal(log_in(dial(), BEARER(.key = 7)), STELE_SASL_AUTHENTICATION_FAILED);
+    assert_in_range(provider.requests, 2, 6);
+    publish(1);
+    assert_ok(log_in(dial(), BEARER(.key = 1)));
+}
+
+static void test_a_new_key_under_the_old_id(void **state)
+{
+    (void)state;
+    (void)snprintf(provider.body, sizeof(provider.body), "{\"keys\":[%s]}", signer_jwk(keys[1], "'kid':'0'"));
+    start();
+    for (int i = 0; i < 20; i++)
+        assert_int_equal(log_in(dial(), BEARER(.seconds = 100 + i)), STELE_SASL_AUTHENTICATION_FAILED);
+    assert_in_range(provider.requests, 2, 6);
+    publish(0);
+    struct node_conn *honest = dial();
+    honest->peer = "192.0.2.7:1";
+    assert_ok(log_in(honest, BEARER(.key = 0)));
+}
+
+static void test_a_restart_during_an_outage(void **state)
+{
+    (void)state;
+    start();
+    provider.status = 503;
+    world->wall_ms += DAY_MS - 60000;
+    restart();
+    assert_true(is_ready() && health().failing == 1 && health().age_ms >= DAY_MS - 60000);
+    struct node_conn *conn = dial();
+    assert_ok(log_in_kafka(conn, BEARER(.key = 0)));
+    assert_true(is_served_kafka(conn));
+    assert_int_equal(log_in(dial(), BEARER(.key = 1)), STELE_BROKER_NOT_AVAILABLE);
+
+    world->wall_ms += 60000;
+    restart();
+    assert_false(is_ready());
+    assert_int_equal(world->traces[STELE_TRACE_KEY_SET_NOT_RESTORED], 1);
+    assert_int_equal(log_in(dial(), BEARER(.key = 0)), STELE_BROKER_NOT_AVAILABLE);
+    provider.status = 200;
+    assert_ok(log_in(dial(), BEARER(.key = 0)));
+    assert_true(is_ready());
+
+    node_world_pass(world, DAY_MS / 24 + REFRESH_MS); /* the copy of an unchanged set gets a new time */
+    provider.status = 503;
+    world->wall_ms += DAY_MS - DAY_MS / 24;
+    restart();
+    assert_true(is_ready());
+    node_world_set(world, OAUTH "jwks.cache.max.age.ms", "0");
+    restart();
+    assert_false(is_ready());
+}
+
+static const char *copy_name(void)
+{
+    return signer_format("stele-oauth-keys.%08x", (unsigned)stele_crc32c(0, "SASL_SSL", strlen("SASL_SSL")));
+}
+
+static void test_a_copy_that_cannot_be_trusted(void **state)
+{
+    struct stele_vfs *vfs = sim_disk_vfs(world->disk);
+    uint8_t *file = NULL;
+    size_t count = 0;
+    (void)state;
+    start();
+    assert_ok(stele_vfs_read_whole(vfs, &world->own.mem, STELE_MEM_HOST, signer_format("a/%s", copy_name()), 4096,
+                                   &file, &count));
+    provider.status = 503;
+    node_world_set(world, OAUTH "jwks.endpoint.url", "https://id/key2");
+    restart();
+    assert_false(is_ready());
+    node_world_set(world, OAUTH "jwks.endpoint.url", "https://id/keys");
+    const size_t lengths[] = {0, 3, 12, 27, 28, count - 1, count};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(lengths); i++) {
+        assert_ok(stele_vfs_replace(vfs, "a", copy_name(), file, lengths[i]));
+        restart();
+        assert_int_equal(is_ready(), lengths[i] == count);
+    }
+    file[11] ^= 1; /* a millisecond */
+    assert_ok(stele_vfs_replace(vfs, "a", copy_name(), file, count));
+    stele_mem_free(&world->own.mem, file);
+    restart();
+    assert_false(is_ready());
+}
+
+static void test_a_revoked_key_does_not_return(void **state)
+{
+    struct stele_vfs *vfs = sim_disk_vfs(world->disk);
+    (void)state;
+    start();
+    publish(1);
+    restart();
+    provider.status = 503;
+    restart();
+    assert_int_equal(log_in(dial(), BEARER(.key = 0)), STELE_BROKER_NOT_AVAILABLE);
+    assert_ok(log_in(dial(), BEARER(.key = 1)));
+
+    assert_ok(vfs->ops->mkdir(vfs, signer_format("a/%s.tmp", copy_name()))); /* no write succeeds */
+    provider.status = 200;
+    restart();
+    provider.status = 503;
+    restart();
+    assert_true(is_ready() && world->traces[STELE_TRACE_KEY_SET_NOT_STORED] == 1);
+    provider.status = 200;
+    publish(0);
+    restart();
+    provider.status = 503;
+    restart();
+    assert_int_equal(log_in(dial(), BEARER(.key = 1)), STELE_BROKER_NOT_AVAILABLE);
+}
+
+static void test_an_empty_set_turns_clients_away(void **state)
+{
+    (void)state;
+    (void)snprintf(provider.body, sizeof(provider.body), "{\"keys\":[]}");
+    start();
+    assert_false(is_ready());
+    assert_int_equal(shake_hands(dial(), "OAUTHBEARER", 1), STELE_CLOSED);
+}
+
+static void test_a_key_set_that_needs_a_token(void **state)
+{
+    (void)state;
+    node_world_set(world, OAUTH "jwks.endpoint.token.file", "etc/token");
+    stele_test_watch_secret(&world->mem, "first.secret");
+    start();
+    put_file("etc", "token", "a\r\nHost: b");
+    node_world_pass(world, 1000);
+    assert_true(provider.requests == 0 && health().failing == 1);
+    put_file("etc", "token", "first.secret\n");
+    assert_ok(log_in(dial(), BEARER(.key = 0)));
+    assert_string_equal(provider.authorization, "Authorization: Bearer first.secret");
+    put_file("etc", "token", "second");
+    node_world_pass(world, REFRESH_MS + 1);
+    assert_string_equal(provider.authorization, "Authorization: Bearer second");
+
+    set_for_b(OAUTH "jwks.endpoint.url", "https://partner/keys");
+    restart();
+    world->listener = LISTENER_B;
+    assert_int_equal(log_in(dial(), BEARER(.key = 1)), STELE_SASL_AUTHENTICATION_FAILED);
+    assert_string_equal(provider.authorization, "");
 }
 
 static void test_an_outage(void **state)
@@ -507,6 +754,7 @@ static void test_what_a_reauthentication_cannot_do(void **state)
 {
     struct node_conn *conns[6];
     (void)state;
+    node_world_set(world, "sasl.server.max.receive.size", "16384");
     start();
     for (size_t i = 0; i < STELE_ARRAY_LEN(conns); i++)
         assert_ok(log_in_kafka(conns[i] = dial(), BEARER(.key = 0)));
@@ -765,9 +1013,19 @@ int main(void)
                                        TEST(test_a_refusal_after_handshake_version_0),
                                        TEST(test_a_refusal_has_its_reason_and_never_the_token),
                                        TEST(test_a_token_cannot_name_a_node),
+                                       TEST(test_a_token_cannot_name_a_nodes_certificate),
+                                       TEST(test_a_prefix_keeps_issuers_apart),
+                                       TEST(test_a_large_token_logs_in),
                                        TEST(test_check_token),
                                        TEST(test_a_rotation_fails_no_login),
                                        TEST(test_unknown_keys_do_not_flood_the_provider),
+                                       TEST(test_a_stale_token_does_not_block_a_rotation_at_its_address),
+                                       TEST(test_a_new_key_under_the_old_id),
+                                       TEST(test_a_restart_during_an_outage),
+                                       TEST(test_a_copy_that_cannot_be_trusted),
+                                       TEST(test_a_revoked_key_does_not_return),
+                                       TEST(test_an_empty_set_turns_clients_away),
+                                       TEST(test_a_key_set_that_needs_a_token),
                                        TEST(test_an_outage),
                                        TEST(test_a_kafka_client_is_reset_while_keys_are_missing),
                                        TEST(test_a_handshake_does_not_wait_for_a_provider_that_hangs),

@@ -30,6 +30,9 @@ class Provider:
         self.grants: list[dict[str, str]] = []  # the forms for which it has issued a token
         self.expires_in_s = 3600  # what it says of those tokens, which are valid for an hour
         self.url = ""  # set by serve
+        self.key_reader = ""  # the bearer token that reading the key set needs, if any
+        self.keys_moved_to = ""  # the path to which a read of the key set is redirected, if any
+        self.paths_read: list[str] = []
         self.settings: dict[str, object] = {
             "sasl.enabled.mechanisms": "SCRAM-SHA-512,OAUTHBEARER",
             "sasl.oauthbearer.jwks.endpoint.url": self.keys_file.as_uri(),
@@ -62,7 +65,13 @@ class Provider:
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:
-                self.respond(200, json.loads(provider.keys_file.read_text()))
+                provider.paths_read.append(self.path)
+                if provider.key_reader and self.headers["Authorization"] != f"Bearer {provider.key_reader}":
+                    self.respond(401, {})
+                elif provider.keys_moved_to and self.path != provider.keys_moved_to:
+                    self.respond(307, {})
+                else:
+                    self.respond(200, json.loads(provider.keys_file.read_text()))
 
             def do_POST(self) -> None:
                 form = self.rfile.read(int(self.headers["Content-Length"])).decode()
@@ -72,6 +81,8 @@ class Provider:
                 text = json.dumps(body).encode()
                 self.send_response(status)
                 self.send_header("Content-Length", str(len(text)))
+                if status == 307:
+                    self.send_header("Location", provider.url + provider.keys_moved_to)
                 self.end_headers()
                 self.wfile.write(text)
 
