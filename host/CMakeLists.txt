@@ -57,6 +57,7 @@ stele_module(host
         config/config_kafka.c
         config/config_kraft.c
         config/config_oauth.c
+        config/config_plain.c
         config/config_report.c
         config/config_sasl.c
         config/config_tls.c

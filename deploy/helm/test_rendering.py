@@ -122,11 +122,12 @@ def test_oauth():
     values = {"auth": {"secretName": "users"}, "oauth": oauth}
     text = render("config.listener.name.client.oauthbearer.sasl.oauthbearer.clock.skew.seconds=1", values=values).stdout
     settings = settings_files(text)["common.properties"]
-    for line in "PLAIN,OAUTHBEARER", "endpoint.url=https://idp/keys", "issuer=https://idp", "audience=a,b", "name=sub":
+    for line in "512,OAUTHBEARER", "endpoint.url=https://idp/keys", "issuer=https://idp", "audience=a,b", "name=sub":
         assert line + "\n" in settings, settings
     assert "/etc/stele/oauth" not in text and "groups.claim" not in text and "use the OAuth tokens" in text
     text = render("oauth.caSecretName=ca,oauth.groupsClaim=roles,tls.secretName=tls", values=values).stdout
     assert "groups.claim.name=roles\n" in settings_files(text)["common.properties"] and "use the OAuth tokens" not in text
+    assert "PLAIN,OAUTHBEARER\n" in settings_files(text)["common.properties"]
     assert "ca.location=/etc/stele/oauth/ca.crt" in text and "mountPath: /etc/stele/oauth" in text
     assert 'secretName: "ca"' in part(text, "statefulset")
 

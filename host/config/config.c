@@ -110,11 +110,13 @@ void stele_config_take(struct stele_node_config *config, const char *name, const
     char items[STELE_PROPERTY_VALUE_BYTES];
     if (strcmp(name, "broker.id") == 0 && strcmp(value, "-1") == 0) /* Kafka's default, which asks for a generated id */
         return;
+    if (strcmp(name, "sasl.enabled.mechanisms") == 0 && value[0] == 0) /* Strimzi's, whose listeners have their own */
+        return;
     if (is_kafka_list(name) && strncmp(origin, "--", 2) != 0)
         value = without_empty_items(value, items);
     const char *hint = syntax_hint(value);
     const bool is_tolerant = tolerates_bad_value(name, value);
-    if (stele_config__take_scoped(config, name, value, origin))
+    if (stele_config__take_plain(config, name, value, origin) || stele_config__take_scoped(config, name, value, origin))
         return;
     if (stele_config__row(name) == NULL)
         stele_config__take_foreign(config, name, value, origin);

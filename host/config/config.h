@@ -20,14 +20,15 @@ struct stele_node_config {
     /* Receives one printable line. The level is ERROR, WARN or INFO. */
     void (*report)(void *arg, enum stele_trace_level level, const char *text);
     void *arg;
-    bool is_kafka_image;        /* the settings were written for apache/kafka (docs/kafka-image.md) */
-    const char *image_root;     /* what precedes the paths of that image; NULL except in tests */
-    int errors;                 /* the node must not start unless it is 0 */
-    int lookup_errors;          /* those of them that a name lookup caused, so that another start may succeed */
-    bool is_check;              /* of --check: no node will start */
-    bool is_finishing;          /* the sources are read; further values are derived from them */
-    bool keeps_backslashes;     /* a file was read as release 0.3 read it */
-    char zookeeper_origin[256]; /* where zookeeper.connect was given; empty if it was not */
+    bool is_kafka_image;         /* the settings were written for apache/kafka (docs/kafka-image.md) */
+    const char *image_root;      /* what precedes the paths of that image; NULL except in tests */
+    int errors;                  /* the node must not start unless it is 0 */
+    int lookup_errors;           /* those of them that a name lookup caused, so that another start may succeed */
+    bool is_check;               /* of --check: no node will start */
+    bool is_finishing;           /* the sources are read; further values are derived from them */
+    bool keeps_backslashes;      /* a file was read as release 0.3 read it */
+    char zookeeper_origin[256];  /* where zookeeper.connect was given; empty if it was not */
+    char metadata_dir[PATH_MAX]; /* metadata.log.dir; empty if it was not given */
 };
 
 /** Sets one value over any earlier one. `origin` says where it was given, such as "--set" or "server.properties:12". */
@@ -70,6 +71,8 @@ const struct stele_listener *stele_config__controller_listener(const struct stel
 /** Reports a name that is none of Stele's settings: as ignored, as unsupported or as a typo. */
 void stele_config__take_foreign(struct stele_node_config *config, const char *name, const char *value,
                                 const char *origin);
+/** On a dedicated controller, unsets the settings that choose the brokers' listener, which it lacks. */
+void stele_config__drop_broker_listener(struct stele_node_config *config);
 /** Turns Kafka's KRaft settings into peers and the peer listener. */
 void stele_config__map_kraft(struct stele_node_config *config);
 /** Takes a listener's override, or the password of a key or a store. False: `name` is neither. */
@@ -79,6 +82,9 @@ bool stele_config__take_scoped(struct stele_node_config *config, const char *nam
 void stele_config__check_tls(struct stele_node_config *config);
 /** Reads the credentials file once, likewise. */
 void stele_config__check_sasl(struct stele_node_config *config);
+/** Takes the users of a listener's JAAS line for PLAIN. False: it is no such line. */
+bool stele_config__take_plain(struct stele_node_config *config, const char *name, const char *value,
+                              const char *origin);
 /** Whether it names SASL settings that a listener can override. */
 bool stele_config__is_listener_sasl(const char *name);
 /** False: the scope is not LISTENER.MECHANISM. Otherwise it reports the settings that a mechanism cannot override. */

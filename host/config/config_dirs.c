@@ -85,6 +85,27 @@ static bool is_in_takeover(const char *path)
     return access(inside, F_OK) == 0;
 }
 
+static size_t bytes_without_last_slashes(const char *path)
+{
+    size_t bytes = strlen(path);
+    while (bytes > 1 && path[bytes - 1] == '/')
+        bytes--;
+    return bytes;
+}
+
+static void check_metadata_dir(struct stele_node_config *config)
+{
+    const char *at = stele_settings_text(config->settings, "log.dirs"), *dir = config->metadata_dir;
+    const size_t bytes = bytes_without_last_slashes(dir);
+    char first[PATH_MAX];
+    if (bytes > 0 && stele_dir_list_next(&at, first) &&
+        (bytes != bytes_without_last_slashes(first) || strncmp(dir, first, bytes) != 0))
+        stele_config_report(config, STELE_LEVEL_ERROR, NULL,
+                            "metadata.log.dir can only be the first of log.dirs, which holds the metadata log: put "
+                            "%.300s first in log.dirs",
+                            dir);
+}
+
 void stele_config__check_dirs(struct stele_node_config *config)
 {
     const char *at = stele_settings_text(config->settings, "log.dirs");
@@ -93,6 +114,7 @@ void stele_config__check_dirs(struct stele_node_config *config)
     if (at[strspn(at, " ,")] == 0)
         stele_config_report(config, STELE_LEVEL_ERROR, origin,
                             "log.dirs (--data) names no directory: write a path, or several with commas between");
+    check_metadata_dir(config);
     /* A new disk may follow the one whose name shows that backslashes are meant literally. */
     bool doubts_backslashes = config->keeps_backslashes && !stele_config__has_backslash_dir(at);
     while (stele_dir_list_next(&at, path)) {

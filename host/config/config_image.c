@@ -140,7 +140,6 @@ static void fit_controller_listener(struct stele_node_config *config)
 
 void stele_config__fit_kafka_image(struct stele_node_config *config)
 {
-    const char *names = stele_settings_text(config->settings, "controller.listener.names");
     stele_config__choose_image_dir(config, has_any_setting(config));
     set_default(config, "default.replication.factor", "1");
     set_default(config, "offsets.topic.num.partitions", "3");
@@ -151,10 +150,6 @@ void stele_config__fit_kafka_image(struct stele_node_config *config)
             stele_config_take(config, "advertised.listeners", "PLAINTEXT://localhost:9092", ORIGIN);
         derive_listeners(config);
     }
-    /* Kafka's controllers often share their variables with the brokers, whose listeners they lack. */
-    if (!stele_config__has_role(config, "broker") && names[0] != 0) {
-        stele_settings_unset(config->settings, "inter.broker.listener.name");
-        stele_settings_unset(config->settings, "security.inter.broker.protocol");
-    }
+    stele_config__drop_broker_listener(config);
     fit_controller_listener(config);
 }

@@ -166,6 +166,24 @@ static bool is_empty_scram_login(const char *name, const char *value)
     return end > 0 && value[end] == 0 && fnmatch("listener.name.*.sasl.jaas.config", name, 0) == 0;
 }
 
+/* Generated files spell these out, also after a listener's prefix. */
+static bool is_java_default(const char *name, const char *value)
+{
+    static const char *const rows[][2] = {
+        {"*principal.builder.class", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"},
+        {"*ssl.keymanager.algorithm", "SunX509"},
+        {"*ssl.keymanager.algorithm", "PKIX"},
+        {"*ssl.trustmanager.algorithm", "PKIX"},
+        {"*ssl.secure.random.implementation", "SHA1PRNG"},
+        {"security.providers", ""},
+        {"zookeeper.metadata.migration.enable", "false"}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        if (fnmatch(rows[i][0], name, 0) == 0 && strcmp(value, rows[i][1]) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* These values only keep Java from offering TLS 1.3. */
 static bool is_older_tls_context(const char *name, const char *value)
 {
@@ -184,8 +202,12 @@ void stele_config__take_foreign(struct stele_node_config *config, const char *na
         take_confluent(config, name, value, origin);
     else if (strcmp(name, "zookeeper.connect") == 0)
         (void)snprintf(config->zookeeper_origin, sizeof(config->zookeeper_origin), "%s", value[0] != 0 ? origin : "");
+    else if (strcmp(name, "metadata.log.dir") == 0)
+        (void)snprintf(config->metadata_dir, sizeof(config->metadata_dir), "%s", value);
     else if (is_empty_scram_login(name, value))
         stele_config_report(config, STELE_LEVEL_INFO, origin, "%.150s is ignored: SCRAM needs no login module", name);
+    else if (is_java_default(name, value))
+        stele_config_report(config, STELE_LEVEL_INFO, origin, "%.150s is ignored: this value changes nothing", name);
     else if (known == end)
         refuse_unknown(config, name, origin);
     else if (known->only == NULL || is_older_tls_context(name, value))

@@ -233,9 +233,19 @@ static void check_dedicated_controller(struct stele_node_config *config, const s
                                   " names: remove the others, or add the role broker");
 }
 
+/* Kafka's controllers often share their settings with the brokers. */
+void stele_config__drop_broker_listener(struct stele_node_config *config)
+{
+    if (!stele_config__has_role(config, "broker") && is_given(config, CONTROLLER_NAMES)) {
+        stele_settings_unset(config->settings, PEER_NAME);
+        stele_settings_unset(config->settings, "security.inter.broker.protocol");
+    }
+}
+
 void stele_config__map_kraft(struct stele_node_config *config)
 {
     struct stele_listeners listeners;
+    stele_config__drop_broker_listener(config);
     bool has_listeners = stele_listeners_read(config->settings, &listeners, NULL) == STELE_OK; /* reported later */
     if (!stele_config__has_role(config, "broker") && has_listeners)
         check_dedicated_controller(config, &listeners);

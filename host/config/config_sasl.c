@@ -29,7 +29,7 @@ static void check_mechanism_overrides(struct stele_node_config *config, const ch
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
     for (const struct stele_setting_row *row = rows; row < rows + count; row++) {
         if (stele_settings_for(config->settings, scope, row->name) != config->settings &&
-            strcmp(row->name, "connections.max.reauth.ms") != 0 &&
+            strcmp(row->name, "connections.max.reauth.ms") != 0 && strcmp(row->name, STELE_PLAIN_USERS_SETTING) != 0 &&
             !(is_of_oauth(row->name) && mechanism == STELE_SASL_OAUTHBEARER))
             stele_config_report(config, STELE_LEVEL_ERROR, NULL,
                                 "listener.name.%s.%s: this mechanism cannot override the setting: leave its name out",
@@ -104,6 +104,22 @@ static void check_mode(struct stele_node_config *config)
                             (unsigned)(file.st_mode & 0777), (file.st_mode & S_IROTH) != 0 ? "read" : "replace", path);
 }
 
+static void check_plain(struct stele_node_config *config, const struct stele_listener *listener,
+                        const struct stele_listener_login *login)
+{
+    if (login->has_clear_plain)
+        stele_config_report(config, STELE_LEVEL_WARN, NULL,
+                            "listener %s offers PLAIN without TLS, so its passwords cross the network in the clear: "
+                            "use SASL_SSL, or remove PLAIN from sasl.enabled.mechanisms",
+                            listener->name);
+    else if (login->plain_user_count == 0 && stele_mechanism_settings(config->settings, listener, STELE_SASL_PLAIN,
+                                                                      STELE_PLAIN_USERS_SETTING) != config->settings)
+        stele_config_report(config, STELE_LEVEL_WARN, NULL,
+                            "listener %s does not offer PLAIN, so the users of its JAAS line cannot log in: give it a "
+                            "SASL protocol, and name PLAIN in sasl.enabled.mechanisms",
+                            listener->name);
+}
+
 void stele_config__check_sasl(struct stele_node_config *config)
 {
     static const struct stele_env_ops ops = {.secure_random = stele_openssl_random, .crypto = &stele_openssl_crypto};
@@ -122,6 +138,8 @@ void stele_config__check_sasl(struct stele_node_config *config)
         stele_config_report(config, STELE_LEVEL_WARN, NULL, "sasl.* is set, but no listener asks for a password: %s",
                             sasl_advice(config));
     check_mode(config);
+    for (int i = 0; i < listeners.count && config->errors == 0; i++)
+        check_plain(config, &listeners.items[i], &login.listeners[i]);
     if (config->errors == 0)
         stele_config__check_oauth(config, &listeners, &login);
     if (config->errors == 0)

@@ -49,6 +49,23 @@ bool stele_config__take_scoped(struct stele_node_config *config, const char *nam
     return true;
 }
 
+/* Whether the scope is of a listener in listener.security.protocol.map, alone or with a mechanism. */
+static bool is_mapped(const struct stele_node_config *config, const char *scope)
+{
+    char name[SCOPE_BYTES], start[SCOPE_BYTES];
+    for (const char *at = stele_settings_text(config->settings, "listener.security.protocol.map"); *at != 0;
+         at += strcspn(at, ",")) {
+        at += strspn(at, ", \t");
+        const int bytes = (int)strcspn(at, ":,");
+        (void)snprintf(name, sizeof(name), "%.*s", bytes, at);
+        (void)snprintf(start, sizeof(start), "%.*s", bytes, scope);
+        if (bytes > 0 && stele_settings_scope_equal(name, start) &&
+            (scope[strlen(start)] == 0 || scope[strlen(start)] == '.'))
+            return true;
+    }
+    return false;
+}
+
 /* A misspelt name would leave the listener without the protection that its override asks for. */
 static void check_scope(struct stele_node_config *config, const struct stele_listeners *listeners, const char *scope)
 {
@@ -60,6 +77,15 @@ static void check_scope(struct stele_node_config *config, const struct stele_lis
     }
     if (stele_config__check_mechanism_scope(config, listeners, scope))
         return;
+    char own[SCOPE_BYTES];
+    (void)snprintf(own, sizeof(own), "%.*s", (int)strlen(listeners->items[0].name), scope);
+    if (!stele_config__has_role(config, "broker") && is_mapped(config, scope) &&
+        !stele_settings_scope_equal(own, listeners->items[0].name)) {
+        stele_config_report(config, STELE_LEVEL_INFO, NULL,
+                            "listener.name.%s.* is ignored: a dedicated controller lacks the brokers' listeners",
+                            scope);
+        return;
+    }
     stele_config_report(config, STELE_LEVEL_ERROR, NULL,
                         "listener.name.%s.*: there is no such listener: use a name from listeners, or http", scope);
 }

@@ -149,7 +149,7 @@ static void test_kafka_settings(void **state)
     assert_refused("delete.topic.enable=false", "delete.topic.enable can only be true");
     assert_accepted("remote.log.storage.system.enable=true");
     assert_reported("remote.storage.url turns it on");
-    assert_refused("metadata.log.dir=/m", "can only be empty");
+    assert_refused("metadata.log.dir=/m", "can only be the first of log.dirs");
     assert_accepted("num.partitions=20000"); /* as release 0.5 did */
     assert_reported("WARN f:1: num.partitions=20000: the value must be between 1 and 10000");
     assert_value("num.partitions", "1");
@@ -599,6 +599,43 @@ static void test_security_settings_that_ask_for_nothing(void **state)
 #undef LOGIN
 }
 
+static void test_generated_lines_that_change_nothing(void **state)
+{
+#define CONTROLLER                                                                                                     \
+    "process.roles=controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:1\nlisteners=C://127.0.0.1:1\n"         \
+    "controller.listener.names=C\nlistener.security.protocol.map=C:PLAINTEXT,REPLICATION-9091:SSL\n"
+    (void)state;
+    assert_accepted("metadata.log.dir=m/\nlog.dirs=m,n");
+    assert_refused("metadata.log.dir=n\nlog.dirs=m,n", "can only be the first of log.dirs");
+    assert_accepted(
+        "sasl.enabled.mechanisms=\nssl.secure.random.implementation=SHA1PRNG\n"
+        "principal.builder.class=org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder");
+    assert_accepted(CONTROLLER "inter.broker.listener.name=REPLICATION-9091\n"
+                               "listener.name.replication-9091.ssl.client.auth=required");
+    assert_refused(CONTROLLER "listener.name.typo.ssl.client.auth=required", "there is no such listener");
+#undef CONTROLLER
+}
+
+static void test_a_jaas_line_for_plain(void **state)
+{
+#define LOGIN                                                                                                          \
+    "listeners=SASL_PLAINTEXT://:1\nlistener.name.sasl_plaintext.plain.sasl.jaas.config="                              \
+    "org.apache.kafka.common.security.plain.PlainLoginModule required "
+    (void)state;
+    assert_accepted("sasl.enabled.mechanisms=PLAIN\n" LOGIN "username=a password=b user_app=\"hunter2 \" user_b=c;");
+    assert_reported("WARN listener SASL_PLAINTEXT offers PLAIN without TLS");
+    assert_null(strstr(reports, "hunter2"));
+    assert_value("sasl.plain.jaas.users", "");
+    assert_string_equal(
+        stele_settings_text(stele_settings_scope(config.settings, "sasl_plaintext.plain"), "sasl.plain.jaas.users"),
+        "app=hunter2 \nb=c\n");
+    assert_int_not_equal(load(LOGIN "user_app=\"hunter2\\\\nroot=x\";"), 0);
+    assert_reported("a line break");
+    assert_null(strstr(reports, "hunter2"));
+    assert_refused("sasl.plain.jaas.users=a=hunter2", "cannot be set");
+#undef LOGIN
+}
+
 /* Creates the directories of `path`, and a file unless it ends with a slash. */
 static void create(const char *path)
 {
@@ -924,6 +961,8 @@ int main(void)
         cmocka_unit_test(test_empty_list_items),
         cmocka_unit_test(test_escapes_in_variables),
         cmocka_unit_test(test_security_settings_that_ask_for_nothing),
+        cmocka_unit_test(test_generated_lines_that_change_nothing),
+        cmocka_unit_test(test_a_jaas_line_for_plain),
         cmocka_unit_test_teardown(test_new_node_of_image_uses_the_mounted_volume, remove_root),
         cmocka_unit_test_teardown(test_image_finds_data_of_release_0_5, remove_root),
         cmocka_unit_test_teardown(test_image_warns_of_data_outside_the_mounted_volume, remove_root),

@@ -1,5 +1,6 @@
 #include "node/core/login_config.h"
 
+#include "base/guard.h"
 #include "base/settings_scope.h"
 
 #include <string.h>
@@ -97,7 +98,8 @@ static enum stele_err read_file(struct stele_login_config *config, struct stele_
 bool stele_login_config_offers(const struct stele_listener_login *listener, enum stele_sasl_mechanism mechanism,
                                bool is_encrypted)
 {
-    return (listener->mechanisms & 1u << mechanism) != 0 && (mechanism != STELE_SASL_PLAIN || is_encrypted);
+    return (listener->mechanisms & 1u << mechanism) != 0 &&
+           (mechanism != STELE_SASL_PLAIN || is_encrypted || listener->has_clear_plain);
 }
 
 unsigned stele_listener_mechanisms(const struct stele_settings *settings, const struct stele_listener *listener)
@@ -116,12 +118,14 @@ static enum stele_err load_listener(struct stele_listener_login *login, struct s
                                     const struct stele_settings *settings, const struct stele_listener *listener,
                                     struct stele_error *error)
 {
-    static const char reauth[] = "connections.max.reauth.ms";
+    static const char reauth[] = "connections.max.reauth.ms", enabled[] = "sasl.enabled.mechanisms";
     login->mechanisms = stele_listener_mechanisms(settings, listener);
-    if ((login->mechanisms & ~(listener->has_tls ? 0 : 1u << STELE_SASL_PLAIN)) == 0)
+    login->has_clear_plain =
+        !listener->has_tls && (login->mechanisms & 1u << STELE_SASL_PLAIN) != 0 &&
+        (stele_settings_is_set(stele_settings_for(settings, listener->name, enabled), enabled) || !STELE_GUARD(1800));
+    if (login->mechanisms == 0)
         return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "listener %s offers no SASL mechanism: add SCRAM-SHA-512 to sasl.enabled.mechanisms; "
-                               "PLAIN needs SASL_SSL",
+                               "listener %s offers no SASL mechanism: add SCRAM-SHA-512 to sasl.enabled.mechanisms",
                                listener->name);
     for (int i = STELE_SASL_SCRAM_SHA_256; i <= STELE_SASL_OAUTHBEARER; i++)
         login->reauth_ms[i] = stele_settings_int(
@@ -129,6 +133,32 @@ static enum stele_err load_listener(struct stele_listener_login *login, struct s
     if (!stele_login_config_offers(login, STELE_SASL_OAUTHBEARER, listener->has_tls))
         return STELE_OK;
     return stele_token_config_read(settings, listener, texts, &login->key_source, &login->rules, error);
+}
+
+/* host/config has checked the lines. */
+static enum stele_err load_plain_users(struct stele_listener_login *login, struct stele_env *env,
+                                       struct stele_arena *texts, const char *lines, struct stele_error *error)
+{
+    struct stele_credentials line = {.mechanism = STELE_SASL_NONE};
+    size_t count = 0;
+    for (const char *at = strchr(lines, '='); at != NULL; at = strchr(at + strcspn(at, "\n"), '='))
+        count++;
+    if (count == 0)
+        return STELE_OK;
+    login->plain_users = stele_arena_array(texts, count, sizeof(*login->plain_users));
+    bool is_made = login->plain_users != NULL;
+    for (const char *at = lines; *at != 0 && is_made; at += *at == '\n') {
+        const size_t bytes = strcspn(at, "\n");
+        if (stele_credentials_line(at, bytes, &line) == NULL && line.user[0] != 0) {
+            struct stele_plain_user *user = &login->plain_users[login->plain_user_count++];
+            memcpy(user->name, line.user, sizeof(user->name));
+            is_made =
+                stele_verifier_new(env, STELE_SASL_SCRAM_SHA_512, STELE_ITERATIONS_MIN, line.password, &user->verifier);
+        }
+        at += bytes;
+    }
+    stele_wipe(&line, sizeof(line));
+    return is_made ? STELE_OK : stele_error_set(error, STELE_NO_MEMORY, "out of memory");
 }
 
 static void read_limits(struct stele_login_config *config, const struct stele_settings *settings, int data_shards)
@@ -149,6 +179,16 @@ static enum stele_err take_own(struct stele_login_config *config, const struct s
     const char *user = stele_settings_text(settings, "sasl.inter.broker.username");
     const bool is_by_token = stele_sasl_mechanism_of(name) == STELE_SASL_OAUTHBEARER;
     const bool is_alone = stele_settings_text(settings, "peers")[0] == 0;
+    const enum stele_sasl_mechanism mechanism = stele_sasl_mechanism_of(name);
+    /* A node never sends its own password in the clear. */
+    const bool is_usable =
+        stele_login_config_offers(offer, mechanism, peer->has_tls) && (mechanism != STELE_SASL_PLAIN || peer->has_tls);
+    const bool has_only_plain_clients =
+        config->user_count == 0 ? offer->plain_user_count > 0 : offer->has_clear_plain && !is_usable;
+    if (is_alone && has_only_plain_clients) {
+        stele_wipe(&config->own, sizeof(config->own));
+        return STELE_OK;
+    }
     if (is_alone && offer->key_source.url != NULL &&
         (is_by_token || config->user_count == 0 || offer->mechanisms == 1u << STELE_SASL_OAUTHBEARER)) {
         stele_wipe(&config->own, sizeof(config->own));
@@ -169,11 +209,11 @@ static enum stele_err take_own(struct stele_login_config *config, const struct s
     if (config->own.user[0] == 0)
         return stele_error_set(error, STELE_INVALID_CONFIG,
                                "sasl.inter.broker.username: sasl.credentials.file has no user %.255s", user);
-    config->own.mechanism = stele_sasl_mechanism_of(name);
-    if (!stele_login_config_offers(offer, config->own.mechanism, peer->has_tls))
+    config->own.mechanism = mechanism;
+    if (!is_usable)
         return stele_error_set(error, STELE_INVALID_CONFIG,
                                "sasl.mechanism.inter.broker.protocol: listener %s does not offer %s; it must be in "
-                               "sasl.enabled.mechanisms, and PLAIN needs SASL_SSL",
+                               "sasl.enabled.mechanisms, and between nodes PLAIN needs SASL_SSL",
                                peer->name, name);
     return STELE_OK;
 }
@@ -185,12 +225,19 @@ static enum stele_err load_sasl(struct stele_login_config *config, struct stele_
     const struct stele_listener *peer = stele_listeners_peer(listeners);
     const char *path = stele_settings_text(settings, "sasl.credentials.file");
     stele_arena_init(&config->texts, env->mem, STELE_MEM_NODE, 0);
+    config->texts.is_secret = true;
     config->has_sasl = true;
     for (int i = 0; i < listeners->count; i++) {
         const struct stele_listener *listener = &listeners->items[i];
-        const enum stele_err err = listener->has_sasl
-                                       ? load_listener(&config->listeners[i], &config->texts, settings, listener, error)
-                                       : STELE_OK;
+        enum stele_err err = listener->has_sasl
+                                 ? load_listener(&config->listeners[i], &config->texts, settings, listener, error)
+                                 : STELE_OK;
+        if (err == STELE_OK && stele_login_config_offers(&config->listeners[i], STELE_SASL_PLAIN, listener->has_tls))
+            err = load_plain_users(&config->listeners[i], env, &config->texts,
+                                   stele_settings_text(stele_mechanism_settings(settings, listener, STELE_SASL_PLAIN,
+                                                                                STELE_PLAIN_USERS_SETTING),
+                                                       STELE_PLAIN_USERS_SETTING),
+                                   error);
         if (err != STELE_OK)
             return err;
         const char *claim = config->listeners[i].rules.groups_claim;

@@ -18,6 +18,15 @@ struct stele_file_user {
     struct stele_verifier sha_256, sha_512;
 };
 
+/** A user of a listener's JAAS line for PLAIN. */
+struct stele_plain_user {
+    char name[STELE_USER_BYTES_MAX + 1];
+    struct stele_verifier verifier;
+};
+
+/** In the scope LISTENER.plain, it holds those users in the form of the credentials file. */
+#define STELE_PLAIN_USERS_SETTING "sasl.plain.jaas.users"
+
 /** How one listener names the certificates of its clients. */
 struct stele_certificate_naming {
     struct stele_principal_mapping *mapping; /* NULL: DEFAULT */
@@ -38,6 +47,9 @@ struct stele_password_history {
 struct stele_listener_login {
     unsigned mechanisms;                           /* 1 << mechanism for each enabled one */
     int64_t reauth_ms[STELE_SASL_OAUTHBEARER + 1]; /* connections.max.reauth.ms, by mechanism */
+    bool has_clear_plain;                          /* no TLS, and the configuration names PLAIN */
+    struct stele_plain_user *plain_users;          /* in `texts` */
+    size_t plain_user_count;
     struct stele_token_rules rules;
     struct stele_key_source key_source;
     struct stele_key_set *keys; /* node/net/key_sets.h; NULL without OAUTHBEARER */
@@ -67,7 +79,7 @@ STELE_MUST_CHECK enum stele_err stele_login_config_load(struct stele_login_confi
                                                         struct stele_error *error);
 void stele_login_config_deinit(struct stele_login_config *config, struct stele_mem *mem);
 
-/** Whether the mechanism is offered on a connection. PLAIN needs encryption. */
+/** Whether the mechanism is offered on a connection. PLAIN needs encryption, or `has_clear_plain`. */
 bool stele_login_config_offers(const struct stele_listener_login *listener, enum stele_sasl_mechanism mechanism,
                                bool is_encrypted);
 /** The listener's sasl.enabled.mechanisms, with 1 << mechanism for each; 0 if it does not use SASL. */

@@ -2,6 +2,7 @@
 
 #include "base/cursor.h"
 #include "base/guard.h"
+#include "node/net/login.h"
 
 #include <string.h>
 
@@ -178,7 +179,9 @@ static void take_turn(struct stele_login_pool *pool, struct stele_password_check
     stele_list_remove(&check->link);
     if (has_closed(check->session) && STELE_GUARD(734)) {
         finish(check, STELE_CANCELLED);
-    } else if (!stele_user_find(shard, check->plain.user, STELE_SASL_PLAIN, &check->verifier, &check->origin) ||
+    } else if (!stele_user_find_plain(shard, stele_login_settings(shard->node, check->session->listener),
+                                      check->session->listener->accepts_peers, check->plain.user, &check->verifier,
+                                      &check->origin) ||
                !compute_tag(check)) {
         finish(check, STELE_NO_MEMORY);
     } else if (is_remembered(check) && STELE_GUARD(735)) {

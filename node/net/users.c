@@ -1,5 +1,6 @@
 #include "node/net/users.h"
 
+#include "base/guard.h"
 #include "node/metadata/metadata_security.h"
 #include "node/metadata/metadata_view.h"
 
@@ -57,6 +58,24 @@ bool stele_user_find(struct stele_shard *shard, const char *name, enum stele_sas
         memcpy(out_verifier->salt, record->salt, record->salt_bytes);
         memcpy(out_verifier->stored_key, record->stored_key, record->stored_key_bytes);
         memcpy(out_verifier->server_key, record->server_key, record->server_key_bytes);
+    }
+    return true;
+}
+
+bool stele_user_find_plain(struct stele_shard *shard, const struct stele_listener_login *listener, bool accepts_peers,
+                           const char *name, struct stele_verifier *out_verifier, enum stele_user_origin *out_origin)
+{
+    if (listener->plain_user_count == 0 || !STELE_GUARD(1801) ||
+        (accepts_peers && stele_login_config_user(&shard->node->login, name) != NULL))
+        return stele_user_find(shard, name, STELE_SASL_PLAIN, out_verifier, out_origin);
+    *out_origin = STELE_USER_UNKNOWN;
+    if (!make_decoy(shard, name, STELE_SASL_SCRAM_SHA_512, out_verifier))
+        return false;
+    for (size_t i = 0; i < listener->plain_user_count; i++) {
+        if (strcmp(listener->plain_users[i].name, name) == 0) {
+            *out_origin = STELE_USER_OF_LISTENER;
+            *out_verifier = listener->plain_users[i].verifier;
+        }
     }
     return true;
 }

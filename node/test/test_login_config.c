@@ -77,7 +77,11 @@ static void test_refusals(void **state)
     assert_refused(LOAD("", "sasl.credentials.file", ""), "set sasl.credentials.file");
     assert_refused(LOAD("", "sasl.credentials.file", "etc/other"), "cannot read etc/other: no such file");
     assert_refused(LOAD("a=b", "sasl.inter.broker.username", "c"), "has no user c");
-    assert_refused(LOAD("a=b", "sasl.enabled.mechanisms", "PLAIN"), "offers no SASL mechanism");
+    assert_ok(LOAD("a=b", "sasl.enabled.mechanisms", "PLAIN"));
+    assert_int_equal(loaded.own.mechanism, STELE_SASL_NONE);
+    assert_refused(LOAD("a=b", "sasl.enabled.mechanisms", "PLAIN", "sasl.mechanism.inter.broker.protocol", "PLAIN",
+                        "peers", "a:1,b:1"),
+                   "between nodes PLAIN needs SASL_SSL");
     assert_refused(LOAD("a=b", "sasl.enabled.mechanisms", "SCRAM-SHA-256"), "does not offer SCRAM-SHA-512");
     assert_refused(LOAD("a=b", "sasl.mechanism.inter.broker.protocol", "PLAIN"), "PLAIN needs SASL_SSL");
     assert_ok(LOAD("a=b", "sasl.mechanism.inter.broker.protocol", "PLAIN", "listeners", "SASL_SSL://:1"));

@@ -1,6 +1,8 @@
 /* SASL and client certificates on a node: both protocols, the limits before authentication, and managing users. */
 #include "base/cursor.h"
+#include "base/settings_scope.h"
 #include "base/test/secret_watch.h"
+#include "node/core/login_config.h"
 #include "node/net/session.h"
 #include "node/test/node_world_kafka.h"
 #include "proto/sasl_client.h"
@@ -18,6 +20,7 @@ enum { DELAY_MS = 100, TIMEOUT_MS = 10000, DERIVATION_MS = 16 };
 enum framing { NATIVE, KAFKA, KAFKA_RAW, FRAMINGS };
 
 static struct node_world *world;
+static const char *jaas_users;                               /* of the listener SASL_PLAINTEXT in the next world */
 static char message[STELE_ERROR_TEXT_BYTES], challenge[256]; /* of the last exchange */
 
 static void begin(const char *name, const char *value)
@@ -30,6 +33,9 @@ static void begin(const char *name, const char *value)
     node_world_set(world, "sasl.credentials.file", "etc/users");
     if (name != NULL)
         node_world_set(world, name, value);
+    if (jaas_users != NULL)
+        assert_ok(stele_settings_set(stele_settings_scope(world->settings, "sasl_plaintext.plain"),
+                                     STELE_PLAIN_USERS_SETTING, jaas_users, "test", NULL));
     assert_ok(sim_disk_vfs(world->disk)->ops->mkdir(sim_disk_vfs(world->disk), "etc"));
     assert_ok(stele_vfs_replace(sim_disk_vfs(world->disk), "etc", "users", file, strlen(file)));
     node_world_start(world);
@@ -245,14 +251,41 @@ static void test_a_failure_does_not_tell_whether_the_user_exists(void **state)
     node_world_free(world);
 }
 
+static void test_plain_without_tls_must_be_named(void **state)
+{
+    (void)state;
+    begin(NULL, NULL);
+    for (enum framing framing = NATIVE; framing < FRAMINGS; framing++)
+        assert_int_equal(LOG_IN(connect_to(SASL_PLAINTEXT), framing, PLAIN, "admin", PASSWORD),
+                         STELE_UNSUPPORTED_SASL_MECHANISM);
+    node_world_free(world);
+}
+
+static void test_the_users_of_a_jaas_line(void **state)
+{
+    (void)state;
+    jaas_users = "app=secret\nother=a=b\n";
+    begin("sasl.enabled.mechanisms", "SCRAM-SHA-512,PLAIN");
+    jaas_users = NULL;
+    struct node_conn *conn = connect_to(SASL_PLAINTEXT);
+    assert_ok(LOG_IN(conn, KAFKA, PLAIN, "app", "secret"));
+    assert_string_equal(principal_of(conn), "User:app");
+    assert_ok(LOG_IN(connect_to(SASL_PLAINTEXT), KAFKA, PLAIN, "other", "a=b"));
+    const enum stele_err failed = STELE_SASL_AUTHENTICATION_FAILED;
+    assert_int_equal(LOG_IN(connect_to(SASL_PLAINTEXT), KAFKA, PLAIN, "app", "a=b"), failed);
+    assert_int_equal(LOG_IN(connect_to(SASL_PLAINTEXT), KAFKA, PLAIN, "admin", PASSWORD), failed);
+    assert_int_equal(LOG_IN(connect_to(SASL_PLAINTEXT), KAFKA, SHA_512, "app", "secret"), failed);
+    assert_int_equal(LOG_IN(connect_to(SASL_SSL), KAFKA, PLAIN, "app", "secret"), failed);
+    node_world_free(world);
+}
+
 static void test_wrong_mechanisms_and_states(void **state)
 {
     (void)state;
     begin("sasl.enabled.mechanisms", "SCRAM-SHA-512,PLAIN");
     for (enum framing framing = NATIVE; framing < FRAMINGS; framing++) {
         struct node_conn *conn = connect_to(SASL_PLAINTEXT);
-        assert_int_equal(LOG_IN(connect_to(SASL_PLAINTEXT), framing, PLAIN, "admin", PASSWORD),
-                         STELE_UNSUPPORTED_SASL_MECHANISM);
+        assert_ok(LOG_IN(connect_to(SASL_PLAINTEXT), framing, PLAIN, "admin", PASSWORD));
         assert_int_equal(LOG_IN(connect_to(SASL_SSL), framing, SHA_256, "admin", PASSWORD),
                          STELE_UNSUPPORTED_SASL_MECHANISM);
         assert_int_equal(LOG_IN(connect_to(SSL), framing, PLAIN, "admin", PASSWORD), STELE_ILLEGAL_SASL_STATE);
@@ -262,8 +295,9 @@ static void test_wrong_mechanisms_and_states(void **state)
     }
     const union kafka_response *response = ask_kafka(connect_to(SASL_PLAINTEXT), KAFKA_SASL_HANDSHAKE, 1,
                                                      (union kafka_request){.sasl_handshake = {"GSSAPI"}});
-    assert_int_equal(response->sasl_handshake.mechanisms_count, 1);
+    assert_int_equal(response->sasl_handshake.mechanisms_count, 2);
     assert_string_equal(response->sasl_handshake.mechanisms[0], "SCRAM-SHA-512");
+    assert_string_equal(response->sasl_handshake.mechanisms[1], "PLAIN");
     assert_int_equal(send_token(connect_to(SASL_SSL), KAFKA, "", &(struct stele_sasl_token){4, "\0a\0b"}),
                      STELE_ILLEGAL_SASL_STATE);
     node_world_free(world);
@@ -760,6 +794,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_mechanism_and_framing),
         cmocka_unit_test(test_a_failure_does_not_tell_whether_the_user_exists),
+        cmocka_unit_test(test_plain_without_tls_must_be_named),
+        cmocka_unit_test(test_the_users_of_a_jaas_line),
         cmocka_unit_test(test_wrong_mechanisms_and_states),
         cmocka_unit_test(test_nothing_is_served_before_authentication),
         cmocka_unit_test(test_plain_is_checked_in_a_job),

@@ -33,7 +33,7 @@ Kafka's "never" or ends in zeros. Takes a list of the setting's name and the num
 {{- define "stele.oauthSettings" -}}
 {{- $oauth := .Values.oauth | default dict }}
 {{- if $oauth.jwksUrl }}
-sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,PLAIN,OAUTHBEARER
+sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,{{ if .Values.tls.secretName }}PLAIN,{{ end }}OAUTHBEARER
 {{- include "stele.properties" (list "sasl.oauthbearer." (dict
       "jwks.endpoint.url" $oauth.jwksUrl
       "jwks.endpoint.ca.location" (empty $oauth.caSecretName | ternary nil "/etc/stele/oauth/ca.crt")
