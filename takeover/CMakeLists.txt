@@ -1,8 +1,10 @@
 stele_module(takeover
     SOURCES
         apply.c
+        file_settings.c
         give_back.c
         internal_topics.c
+        kafka_configs.c
         kafka_record.c
         kafka_state.c
         log_dir.c

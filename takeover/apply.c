@@ -2,6 +2,7 @@
 #include "base/guard.h"
 #include "node/quorum/formation_file.h"
 #include "storage/files/election_file.h"
+#include "takeover/file_settings.h"
 #include "takeover/internal_topics.h"
 #include "takeover/log_dir.h"
 #include "takeover/metadata_dir.h"
@@ -78,14 +79,15 @@ static void check_node(struct applying *work)
                                       stele_takeover_kafka_dir(run, &work->dirs.items[i], STELE_META_PROPERTIES_FILE),
                                       node->node_id, work->plan.cluster_id);
     const struct takeover_path metadata = stele_takeover_path(run, parent, TAKEOVER_METADATA_DIR);
-    if (stele_kraft_state_version(&work->kafka) == KRAFT_3_3 && stele_takeover_has_writer(run, metadata.text))
+    if (!run->is_rehearsal && stele_kraft_state_version(&work->kafka) == KRAFT_3_3 &&
+        stele_takeover_has_writer(run, metadata.text))
         takeover_refuse(run, "%s is in use: stop Kafka on this node first", metadata.text);
     if (stele_takeover_is_steles(run, metadata.text))
         takeover_refuse(run, "%s is Stele's, and its takeover is finished", parent);
     if (!stele_takeover_is_ok(run))
         return;
     const struct stele_metadata_point end = stele_takeover_read_metadata(run, metadata.text, NULL, NULL);
-    if (stele_takeover_is_ahead(&end, &work->plan.source) && STELE_GUARD(818))
+    if (!run->is_rehearsal && stele_takeover_is_ahead(&end, &work->plan.source) && STELE_GUARD(818))
         takeover_refuse(run,
                         "the plan is stale: it ends at metadata offset %lld, and this node has newer metadata up to "
                         "%lld. Undo it on the other nodes, and make a new one from all controllers and this node",
@@ -97,6 +99,7 @@ static void check_node(struct applying *work)
             run,
             "this broker has min.insync.replicas=%d, and the plan %d: give stele takeover plan this file with --config",
             (int)node->min_isr, (int)work->plan.min_isr);
+    stele_takeover_check_defaults(&work->plan, &work->kafka, node);
     check_peers(work);
 }
 
@@ -241,7 +244,7 @@ static void survey_dir(struct applying *work, const struct takeover_dir *dir, st
                 survey_entry(work, content, parents[k], names.items[i]);
         }
     }
-    if ((!content->is_clean || content->may_be_short) && content->replicas.count > 0)
+    if ((!content->is_clean || content->may_be_short) && content->replicas.count > 0 && !run->is_rehearsal)
         stele_takeover_report(
             run, STELE_TAKEOVER_NOTE,
             "%s has no valid record of a clean stop: Stele compares the replicas before it elects leaders", dir->path);
@@ -268,12 +271,15 @@ static void move_aside(struct stele_takeover *run, const struct takeover_dir *di
 {
     stele_takeover_mkdir(run, dir->path, STELE_KAFKA_BEFORE_DIR);
     stele_takeover_sync_dir(run, dir->path);
-    stele_takeover_move(run, dir->path, dir->before, STELE_META_PROPERTIES_FILE);
+    if (!stele_takeover_exists(run, dir->before, STELE_META_PROPERTIES_FILE)) {
+        const struct stele_takeover_bytes identity = stele_takeover_read(run, dir->path, STELE_META_PROPERTIES_FILE);
+        stele_takeover_replace(run, dir->before, STELE_META_PROPERTIES_FILE, identity.bytes, identity.count);
+    }
     stele_takeover_sync_dir(run, dir->before);
-    stele_takeover_sync_dir(run, dir->path);
+    stele_takeover_bar_kafka(run, dir->path);
     const struct takeover_names names = stele_takeover_list(run, dir->path);
     for (size_t i = 0; i < names.count; i++) {
-        if (stele_takeover_is_data(names.items[i]))
+        if (stele_takeover_is_data(names.items[i]) && !stele_takeover_exists(run, dir->before, names.items[i]))
             stele_takeover_move(run, dir->path, dir->before, names.items[i]);
     }
     stele_takeover_sync_tree(run, dir->path);

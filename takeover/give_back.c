@@ -5,6 +5,7 @@
 #include "storage/files/log_state.h"
 #include "storage/files/manifest.h"
 #include "storage/segment/segment.h"
+#include "takeover/file_settings.h"
 #include "takeover/internal_topics.h"
 #include "takeover/log_dir.h"
 #include "takeover/metadata_dir.h"
@@ -184,6 +185,12 @@ static void check_node(struct returning *work)
         check_dir(work, &work->dirs.items[i]);
     KRAFT_EACH (entry, &work->kafka, KRAFT_PARTITION)
         check_partition(work, &entry->record);
+    if (stele_kraft_state_broker(&work->kafka, work->node->node_id) == NULL)
+        return;
+    stele_takeover_report_retention(&work->kafka, work->node);
+    stele_takeover_report(run, STELE_TAKEOVER_NOTE,
+                          "Kafka deletes records by the retention in its own server.properties: if you have raised it "
+                          "in Stele's file, raise it there before you start Kafka");
 }
 
 /* Changing. */
@@ -311,8 +318,7 @@ static void convert_all(struct returning *work)
     for (int i = 0; i < work->dirs.count; i++)
         keep_identity(work, &dirs[i]);
     stele_takeover_replace(run, dirs[0].before, RETURN_PLAN_FILE, work->plan_file.bytes, work->plan_file.count);
-    stele_takeover_remove(run, dirs[0].path, STELE_META_PROPERTIES_FILE);
-    stele_takeover_sync_dir(run, dirs[0].path);
+    stele_takeover_bar_kafka(run, dirs[0].path);
     write_metadata(work, dirs[0].path);
     for (int i = work->dirs.count - 1; i >= 0; i--) {
         convert(work, &dirs[i]);

@@ -47,6 +47,24 @@ static void read_stage(struct takeover_dirs *dirs, struct takeover_dir *dir, uns
     }
 }
 
+/* While Kafka's entries are in two places, one in both is from a Kafka that has started in between. */
+static void check_duplicates(struct stele_takeover *run, const struct takeover_dir *dir)
+{
+    if (dir->stage != TAKEOVER_MOVING && dir->stage != TAKEOVER_RESTORING)
+        return;
+    const struct takeover_names names = stele_takeover_list(run, dir->before);
+    for (size_t i = 0; i < names.count; i++) {
+        const char *name = names.items[i];
+        if (stele_takeover_stat(run, dir->before, name).is_dir && stele_takeover_exists(run, dir->path, name) &&
+            STELE_GUARD(1803))
+            takeover_refuse(
+                run,
+                "Kafka has created %s/%s after the interruption, and the original is in " STELE_KAFKA_BEFORE_DIR
+                ": keep Kafka stopped, and move the new one out of the log directory",
+                dir->path, name);
+    }
+}
+
 static bool check_path(struct stele_takeover *run, const char *path, bool is_dir)
 {
     if (run->host.may_change(run->host.arg, path, is_dir) || !STELE_GUARD(1060))
@@ -117,9 +135,10 @@ bool stele_takeover_dirs_open(struct takeover_dirs *dirs, struct stele_takeover 
         struct takeover_dir *dir = &dirs->items[dirs->count];
         dir->path = node->dirs[dirs->count];
         dir->before = stele_takeover_text(run, "%s/" STELE_KAFKA_BEFORE_DIR, dir->path);
-        if (locks)
+        if (locks && !run->is_rehearsal)
             lock(run, dir);
         read_stage(dirs, dir, allowed);
+        check_duplicates(run, dir);
     }
     if (dirs->count == 0)
         takeover_refuse(run, "log.dirs names no directory");
@@ -194,13 +213,22 @@ const char *stele_takeover_kafka_dir(struct stele_takeover *run, const struct ta
     return dir->has_before && (!is_split || stele_takeover_exists(run, dir->before, name)) ? dir->before : dir->path;
 }
 
+void stele_takeover_bar_kafka(struct stele_takeover *run, const char *dir)
+{
+    static const char text[] = "# A stele takeover command is at work here, or was interrupted: run it again.\n"
+                               "version=stele-takeover\n";
+    if (STELE_GUARD(1804))
+        stele_takeover_replace(run, dir, STELE_META_PROPERTIES_FILE, text, sizeof(text) - 1);
+    else
+        stele_takeover_remove(run, dir, STELE_META_PROPERTIES_FILE);
+}
+
 void stele_takeover_remove_data(struct stele_takeover *run, const struct takeover_dir *dir)
 {
-    stele_takeover_remove(run, dir->path, STELE_META_PROPERTIES_FILE);
-    stele_takeover_sync_dir(run, dir->path);
+    stele_takeover_bar_kafka(run, dir->path);
     const struct takeover_names names = stele_takeover_list(run, dir->path);
     for (size_t i = 0; i < names.count; i++) {
-        if (stele_takeover_is_data(names.items[i]))
+        if (stele_takeover_is_data(names.items[i]) && strcmp(names.items[i], STELE_META_PROPERTIES_FILE) != 0)
             stele_takeover_remove(run, dir->path, names.items[i]);
     }
     stele_takeover_sync_dir(run, dir->path);
@@ -212,11 +240,17 @@ bool stele_takeover_read_identity(struct stele_takeover *run, const char *dir,
     const struct stele_takeover_bytes file = stele_takeover_read(run, dir, STELE_META_PROPERTIES_FILE);
     const char *text = (const char *)file.bytes;
     struct stele_error error = {.text = ""};
+    const char *broker_id = strstr(text, "version=0") != NULL ? strstr(text, "broker.id=") : NULL;
+    if (broker_id != NULL) { /* the later lines win */
+        broker_id += strlen("broker.id=");
+        text =
+            stele_takeover_text(run, "%s\nversion=1\nnode.id=%.*s\n", text, (int)strcspn(broker_id, "\r\n"), broker_id);
+    }
     if (file.count == 0)
         takeover_refuse(run, "%s has no " STELE_META_PROPERTIES_FILE ": name a log directory that Kafka has used", dir);
-    else if (strstr(text, "version=0") != NULL)
+    else if (broker_id != NULL && strstr(text, "cluster.id=") == NULL)
         takeover_refuse(run, "%s is of a broker that uses ZooKeeper: migrate to KRaft first, or use a mirror", dir);
-    else if (stele_meta_properties_parse(text, file.count, out_properties, &error) != STELE_OK)
+    else if (stele_meta_properties_parse(text, strlen(text), out_properties, &error) != STELE_OK)
         takeover_refuse(run, "%s/" STELE_META_PROPERTIES_FILE " is not valid: %s", dir, error.text);
     else
         return true;

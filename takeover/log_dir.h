@@ -1,8 +1,9 @@
 /* A node's log directories during a command: their locks, their entries, and how far a command has come in each.
  *
  * The file stele-takeover holds the stage. A command marks every directory before it changes one, and removes the
- * marks when all are complete. Stele does not start meanwhile. Kafka does not start without meta.properties, so that
- * file is the first to go and the last to come. */
+ * marks when all are complete. Stele does not start meanwhile. Kafka does not start without a valid meta.properties, so
+ * that file is the first to go and the last to come. An invalid one takes its place, because Kafka's containers would
+ * format a directory without any. */
 #ifndef STELE_TAKEOVER_LOG_DIR_H
 #define STELE_TAKEOVER_LOG_DIR_H
 
@@ -64,9 +65,12 @@ bool stele_takeover_is_data(const char *name);
 bool stele_takeover_is_of_topic(struct stele_takeover *run, const char *path, const struct stele_uuid *topic_id);
 /** The directory that holds Kafka's entry `name` now, unless give-back has begun. */
 const char *stele_takeover_kafka_dir(struct stele_takeover *run, const struct takeover_dir *dir, const char *name);
-/** Deletes the data beside kafka-before, durably. */
+/** Replaces meta.properties, durably, by one with which Kafka neither starts nor formats the directory. */
+void stele_takeover_bar_kafka(struct stele_takeover *run, const char *dir);
+/** Bars Kafka, and deletes the other data beside kafka-before, durably. */
 void stele_takeover_remove_data(struct stele_takeover *run, const struct takeover_dir *dir);
-/** Reads meta.properties. False after a refusal, as for a broker that uses ZooKeeper. */
+/** Reads meta.properties, also in the version that a broker keeps after its migration from ZooKeeper. False after a
+ * refusal. */
 bool stele_takeover_read_identity(struct stele_takeover *run, const char *dir,
                                   struct stele_meta_properties *out_properties);
 /** Refuses a directory of another node or cluster. */

@@ -2,6 +2,7 @@
 #include "base/crc32c.h"
 #include "base/guard.h"
 #include "storage/files/election_file.h"
+#include "takeover/file_settings.h"
 #include "takeover/internal_topics.h"
 #include "takeover/log_dir.h"
 #include "takeover/metadata_dir.h"
@@ -18,6 +19,8 @@ struct planning {
     struct stele_node_set named; /* the first nodes whose directories were named */
     struct stele_node_set taken; /* those of them that still have the plan of their takeover */
     const char *taken_dir;       /* the metadata directory of one of those */
+    const struct stele_takeover_node *nodes;
+    int node_count;
     bool is_running;
     struct kraft_state kafka;
     struct takeover_buffer batches;
@@ -165,9 +168,12 @@ static void plan_takeover(struct planning *work)
     find_voters(work);
     if (!stele_takeover_is_ok(work->run))
         return;
+    stele_takeover_plan_settings(plan, &work->kafka, work->nodes, work->node_count);
     /* Nodes that apply different plans get different voters, and cannot form one quorum. */
     stele_put_u32(base.bytes, stele_crc32c(0, plan->batches.bytes, plan->batches.count));
     stele_put_i32(base.bytes + 4, plan->min_isr);
+    for (int i = 0; i < STELE_TAKEOVER_DEFAULTS; i++)
+        base = stele_takeover_derive_id(&base, i, plan->defaults[i]);
     plan->takeover_id = stele_takeover_derive_id(&base, plan->source.end_offset, plan->source.epoch);
     stele_takeover_to_stele(plan, &work->kafka, false, &work->image);
     report_settings(work);
@@ -231,26 +237,30 @@ static void plan_return(struct planning *work, bool needs_plan)
 }
 
 struct stele_takeover_bytes stele_takeover_plan(struct stele_takeover *run, const char *const *dirs, int count,
-                                                int32_t min_isr, bool needs_plan)
+                                                const struct stele_takeover_node *nodes, int node_count,
+                                                bool needs_plan)
 {
-    struct planning work = {.run = run, .plan.min_isr = min_isr > 0 ? min_isr : 1, .kafka.run = run};
+    struct planning work = {.run = run, .nodes = nodes, .node_count = node_count, .kafka.run = run};
     struct stele_takeover_bytes file = {.count = 0};
     stele_image_init(&work.image, run->env->mem);
     for (int i = 0; i < count; i++)
         look_at(&work, dirs[i]);
     if (work.best_dir == NULL && stele_takeover_is_ok(run))
         takeover_refuse(run, "no directory has " TAKEOVER_METADATA_DIR
-                             ": name metadata.log.dir, or else the first of log.dirs, of each controller");
+                             ": name metadata.log.dir, or else the first of log.dirs, of each controller. A cluster "
+                             "that uses ZooKeeper must migrate to KRaft first, or use a mirror");
     if (stele_takeover_is_ok(run) && work.plan.is_return)
         plan_return(&work, needs_plan);
     else if (stele_takeover_is_ok(run))
         plan_takeover(&work);
     for (int i = 0; i < count && work.best_dir != NULL && !work.plan.is_return; i++) {
-        if (!needs_plan)
+        if (!needs_plan) {
             stele_takeover_check_running_internal(run, dirs[i]);
-        else if (stele_kraft_state_version(&work.kafka) == KRAFT_3_3 &&
-                 stele_takeover_has_writer(run, stele_takeover_path(run, dirs[i], TAKEOVER_METADATA_DIR).text))
+            stele_takeover_check_formats(run, dirs[i]);
+        } else if (stele_kraft_state_version(&work.kafka) == KRAFT_3_3 &&
+                   stele_takeover_has_writer(run, stele_takeover_path(run, dirs[i], TAKEOVER_METADATA_DIR).text)) {
             work.is_running = true;
+        }
     }
     if (work.plan.voters.count > 0 && needs_plan)
         check_majority(&work);
@@ -262,4 +272,27 @@ struct stele_takeover_bytes stele_takeover_plan(struct stele_takeover *run, cons
     stele_kraft_state_deinit(&work.kafka);
     stele_image_deinit(&work.image);
     return file;
+}
+
+void stele_takeover_rehearse(struct stele_takeover *run, const struct stele_takeover_node *node)
+{
+    struct planning work = {.run = run, .nodes = node, .node_count = 1, .kafka.run = run};
+    struct stele_takeover_bytes file = {.count = 0};
+    run->is_rehearsal = true;
+    stele_image_init(&work.image, run->env->mem);
+    if (node->dir_count > 0)
+        look_at(&work, node->dirs[0]);
+    if (stele_takeover_is_ok(run) && work.best_dir == NULL)
+        takeover_refuse(run, "the first of log.dirs has no " TAKEOVER_METADATA_DIR ": put the directory of "
+                             "metadata.log.dir first. A broker that uses ZooKeeper must migrate to KRaft first");
+    else if (stele_takeover_is_ok(run) && work.plan.is_return)
+        takeover_refuse(run, "%s is Stele's already", node->dirs[0]);
+    if (stele_takeover_is_ok(run))
+        plan_takeover(&work);
+    if (stele_takeover_is_ok(run))
+        file = stele_takeover_plan_encode(run, &work.plan);
+    stele_kraft_state_deinit(&work.kafka);
+    stele_image_deinit(&work.image);
+    if (stele_takeover_is_ok(run))
+        stele_takeover_apply(run, node, file);
 }

@@ -5,9 +5,10 @@
 
 #include <string.h>
 
-#define MAGIC "STELETO1"
+#define MAGIC "STELETO2"
+#define MAGIC_0_6 "STELETO1"
 
-enum { MAGIC_BYTES = sizeof(MAGIC) - 1, BODY_POS = MAGIC_BYTES + 4, HEADER_BYTES_MAX = 256 };
+enum { MAGIC_BYTES = sizeof(MAGIC) - 1, BODY_POS = MAGIC_BYTES + 4, HEADER_BYTES_MAX = 320 };
 
 struct stele_takeover_bytes stele_takeover_plan_encode(struct stele_takeover *run, const struct takeover_plan *plan)
 {
@@ -16,7 +17,7 @@ struct stele_takeover_bytes stele_takeover_plan_encode(struct stele_takeover *ru
     if (bytes == NULL)
         return (struct stele_takeover_bytes){.count = 0};
     struct stele_writer out = stele_writer_of(bytes, capacity);
-    stele_write_bytes(&out, MAGIC, MAGIC_BYTES);
+    stele_write_bytes(&out, plan->is_of_0_6 ? MAGIC_0_6 : MAGIC, MAGIC_BYTES);
     stele_write_u32(&out, 0);
     stele_write_i8(&out, (int8_t)plan->is_return);
     stele_write_bytes(&out, plan->cluster_id, sizeof(plan->cluster_id));
@@ -26,6 +27,8 @@ struct stele_takeover_bytes stele_takeover_plan_encode(struct stele_takeover *ru
     stele_write_i64(&out, plan->target.end_offset);
     stele_write_i32(&out, plan->target.epoch);
     stele_write_i32(&out, plan->min_isr);
+    for (int i = 0; i < STELE_TAKEOVER_DEFAULTS && !plan->is_of_0_6; i++)
+        stele_write_i32(&out, plan->defaults[i]);
     stele_write_i32(&out, plan->voters.count);
     for (int32_t i = 0; i < plan->voters.count; i++)
         stele_write_i32(&out, plan->voters.ids[i]);
@@ -48,6 +51,8 @@ static bool read_header(struct stele_reader *in, struct takeover_plan *plan)
     plan->target.end_offset = stele_read_i64(in);
     plan->target.epoch = stele_read_i32(in);
     plan->min_isr = stele_read_i32(in);
+    for (int i = 0; i < STELE_TAKEOVER_DEFAULTS && !plan->is_of_0_6; i++)
+        plan->defaults[i] = stele_read_i32(in);
     for (int32_t count = stele_read_i32(in); count > 0 && !in->failed; count--)
         in->failed = !stele_node_set_add(&plan->voters, stele_read_i32(in)) || in->failed;
     return !in->failed && plan->target.end_offset > 0 && plan->target.epoch > 0;
@@ -71,8 +76,8 @@ bool stele_takeover_plan_decode(struct stele_takeover *run, struct stele_takeove
     struct stele_reader in = stele_reader_of(file.bytes, file.count);
     const uint8_t *magic = stele_read_bytes(&in, MAGIC_BYTES);
     const uint32_t crc = stele_read_u32(&in);
-    *out_plan = (struct takeover_plan){.is_return = false};
-    const bool is_valid = !in.failed && memcmp(magic, MAGIC, MAGIC_BYTES) == 0 &&
+    *out_plan = (struct takeover_plan){.is_of_0_6 = !in.failed && memcmp(magic, MAGIC_0_6, MAGIC_BYTES) == 0};
+    const bool is_valid = !in.failed && (out_plan->is_of_0_6 || memcmp(magic, MAGIC, MAGIC_BYTES) == 0) &&
                           (crc == stele_crc32c(0, in.at, stele_reader_left(&in)) || !STELE_GUARD(792)) &&
                           read_header(&in, out_plan);
     out_plan->batches = (struct stele_takeover_bytes){in.at, stele_reader_left(&in)};

@@ -107,6 +107,59 @@ static bool is_known_file(const char *name)
     return is_known;
 }
 
+/* Whether a record of format v0 or v1 is at `pos`. A file that a running Kafka has deleted has none. */
+static bool has_old_record(struct stele_takeover *run, const char *path, int64_t pos, int64_t first_offset)
+{
+    enum { LENGTH_POS = 8, LENGTH_END = 12, LENGTH_MIN = 14 };
+    struct stele_vfs *vfs = run->env->vfs;
+    struct stele_file *file = NULL;
+    uint8_t head[STELE_BATCH_POS_MAGIC + 1] = {0};
+    int64_t bytes = 0;
+    enum stele_err err =
+        stele_takeover_has_failed(run) ? STELE_NOT_FOUND : vfs->ops->open(vfs, path, STELE_OPEN_READ, &file);
+    if (err == STELE_NOT_FOUND || !stele_takeover_check(run, err, "open", path))
+        return false;
+    err = vfs->ops->size(file, &bytes);
+    if (err == STELE_OK && bytes - pos >= (int64_t)sizeof(head))
+        err = stele_file_read(file, head, sizeof(head), pos);
+    vfs->ops->close(file);
+    const int64_t offset = stele_get_i64(head), length = stele_get_i32(head + LENGTH_POS);
+    return stele_takeover_check(run, err, "read", path) && head[STELE_BATCH_POS_MAGIC] < 2 && length >= LENGTH_MIN &&
+           length <= bytes - pos - LENGTH_END && offset >= first_offset && offset - first_offset <= INT32_MAX;
+}
+
+static bool refuses_old_record(struct stele_takeover *run, const char *dir, const char *name, int64_t pos,
+                               int64_t first_offset)
+{
+    if (!has_old_record(run, stele_takeover_path(run, dir, name).text, pos, first_offset) || !STELE_GUARD(1805))
+        return false;
+    takeover_refuse(run,
+                    "%s/%s has records in a format before Kafka 0.11: use a mirror, or have Kafka delete all of that "
+                    "segment, with kafka-delete-records.sh or by retention",
+                    dir, name);
+    return true;
+}
+
+void stele_takeover_check_formats(struct stele_takeover *run, const char *log_dir)
+{
+    const struct takeover_names names = stele_takeover_list(run, log_dir);
+    for (size_t i = 0; i < names.count; i++) {
+        char topic[STELE_TOPIC_NAME_MAX + 1];
+        int32_t number = 0;
+        int64_t base_offset = 0;
+        enum stele_dir_kind kind;
+        if (stele_partition_dir_parse(names.items[i], topic, &number, &kind) != STELE_OK || kind != STELE_DIR_LIVE)
+            continue;
+        const struct takeover_path dir = stele_takeover_path(run, log_dir, names.items[i]);
+        const struct takeover_names files = stele_takeover_list(run, dir.text);
+        for (size_t k = files.count; k > 0; k--) { /* the last such segment says how much must go */
+            if (is_named(files.items[k - 1], ".log", &base_offset) &&
+                refuses_old_record(run, dir.text, files.items[k - 1], 0, base_offset))
+                break;
+        }
+    }
+}
+
 /* Kafka would truncate it too. With later records, it may be corruption rather than an interrupted write. */
 static void report_truncation(struct stele_takeover *run, const char *dir, const struct takeover_segment *segment,
                               bool has_later_records)
@@ -130,20 +183,23 @@ void stele_takeover_survey_replica(struct stele_takeover *run, const char *dir, 
         struct takeover_segment *segment = &replica->segments[i];
         const int64_t next = i + 1 < replica->segment_count ? segment[1].base_offset : INT64_MAX;
         measure(run, dir, segment, next <= replica->recovery_point && stele_takeover_ends_with(segment->name, ".log"));
+        const bool is_old =
+            segment->is_torn && refuses_old_record(run, dir, segment->name, segment->bytes, segment->end_offset);
         const bool is_corrupt =
             segment->end_offset > next ||
             (segment->is_torn && segment->end_offset < stele_min_i64(next, replica->recovery_point));
-        if (is_corrupt && STELE_GUARD(814))
+        if (is_corrupt && !is_old && STELE_GUARD(814))
             takeover_refuse(run,
-                            "%s/%s is corrupt at byte %lld, or has records in a format before Kafka 0.11: let Kafka "
+                            "%s/%s is corrupt at byte %lld: let Kafka "
                             "copy the replica again from another broker, or delete those records",
                             dir, segment->name, (long long)segment->bytes);
         replica->end_offset = segment->end_offset;
         replica->has_gap = replica->has_gap || segment->has_gap;
         if (segment->is_torn && segment->end_offset < next) {
             replica->segment_count = i + 1;
-            if (!is_corrupt)
-                report_truncation(run, dir, segment, segment->has_later_batch || next != INT64_MAX);
+            const bool has_later_records = segment->has_later_batch || next != INT64_MAX;
+            if (!is_corrupt && !is_old && (has_later_records || !run->is_rehearsal))
+                report_truncation(run, dir, segment, has_later_records);
         } else if (segment->end_offset < next && next != INT64_MAX) {
             replica->has_gap = true;
         }

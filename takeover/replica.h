@@ -34,6 +34,9 @@ struct takeover_replica {
 /** Finds the segments in `dir` as Kafka's recovery would. It reads those from the recovery point on, and only the last
  * batches of the others. Corruption below the recovery point is a refusal. */
 void stele_takeover_survey_replica(struct stele_takeover *run, const char *dir, struct takeover_replica *replica);
+/** Refuses the replicas of a log directory that have a segment which begins in a format before Kafka 0.11. Kafka may be
+ * running. */
+void stele_takeover_check_formats(struct stele_takeover *run, const char *log_dir);
 /** Builds the directory of a surveyed replica in `to_parent` from that in `from_parent`. It does not sync. */
 void stele_takeover_build_replica(struct stele_takeover *run, const struct takeover_replica *replica,
                                   const char *from_parent, const char *to_parent);

@@ -62,7 +62,7 @@ void stele_takeover_check_omissions(struct stele_takeover *run)
 
 bool stele_takeover_confirm(struct stele_takeover *run)
 {
-    run->has_changed = stele_takeover_is_ok(run) && run->host.confirm(run->host.arg);
+    run->has_changed = stele_takeover_is_ok(run) && !run->is_rehearsal && run->host.confirm(run->host.arg);
     return run->has_changed;
 }
 

@@ -48,8 +48,11 @@ struct stele_takeover {
     struct stele_error error;
     bool leaves_out;         /* set by the caller: plan and apply accept the findings LEFT_OUT */
     int refusals, omissions; /* the findings REFUSED and LEFT_OUT */
+    bool is_rehearsal;       /* Kafka may be running, and nothing is locked or changed */
     bool has_changed;        /* the operator confirmed, and files were changed */
 };
+
+enum { STELE_TAKEOVER_DEFAULTS = 9 };
 
 /** A node's configuration. */
 struct stele_takeover_node {
@@ -60,6 +63,9 @@ struct stele_takeover_node {
     const char *advertised_id; /* advertised.cluster.id */
     int32_t min_isr;           /* 0: not set */
     bool compacts;             /* by log.cleanup.policy */
+    bool is_controller_only;
+    int32_t defaults[STELE_TAKEOVER_DEFAULTS]; /* for new topics (takeover/file_settings.h); 0: not set */
+    int64_t retention_ms, retention_bytes;
 };
 
 struct stele_takeover_bytes {
@@ -73,11 +79,14 @@ void stele_takeover_deinit(struct stele_takeover *run);
 bool stele_takeover_is_ok(const struct stele_takeover *run);
 
 /** Reads the metadata directories of a majority of the controllers, and writes nothing. Kafka's give a plan for apply,
- * and Stele's one for give-back. `min_isr` is min.insync.replicas of the brokers' files, or 0. The plan is in the run's
+ * and Stele's one for give-back. `nodes` are the configurations that the operator has named. The plan is in the run's
  * arena. It is empty after a refusal, and without `needs_plan`: a check accepts one controller, which may run.
- * It also reads the internal topics in these directories. */
+ * It also reads the internal topics in these directories, and the start of each segment. */
 struct stele_takeover_bytes stele_takeover_plan(struct stele_takeover *run, const char *const *dirs, int count,
-                                                int32_t min_isr, bool needs_plan);
+                                                const struct stele_takeover_node *nodes, int node_count,
+                                                bool needs_plan);
+/** Makes the checks of plan and apply, with the node's own copy of the metadata. Kafka may be running. */
+void stele_takeover_rehearse(struct stele_takeover *run, const struct stele_takeover_node *node);
 /** Moves Kafka's files into kafka-before in each log directory, and builds Stele's from them. */
 void stele_takeover_apply(struct stele_takeover *run, const struct stele_takeover_node *node,
                           struct stele_takeover_bytes plan);

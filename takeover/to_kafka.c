@@ -3,12 +3,13 @@
 #include "base/guard.h"
 #include "base/shell_word.h"
 #include "node/core/fixed_configs.h"
-#include "node/core/settings.h"
 #include "proto/acl.h"
+#include "takeover/file_settings.h"
+#include "takeover/kafka_configs.h"
 
 #include <string.h>
 
-enum { BATCH_BYTES = 512 << 10, SEGMENT_BYTES_MIN = 1 << 20, OPERATION_TWO_PHASE_COMMIT = 15 };
+enum { BATCH_BYTES = 512 << 10, OPERATION_TWO_PHASE_COMMIT = 15 };
 
 struct conversion {
     struct stele_takeover *run;
@@ -98,65 +99,14 @@ static void add_left_out(struct conversion *work)
 
 /* Configs. */
 
-/* The metadata.version from which Kafka has a topic config; INT32_MAX if it has none of that name. */
-static int32_t first_version_of(const char *name)
-{
-    static const struct {
-        int32_t version;
-        const char *names;
-    } rows[] = {{KRAFT_3_3,
-                 " cleanup.policy compression.type delete.retention.ms file.delete.delay.ms flush.messages flush.ms"
-                 " follower.replication.throttled.replicas index.interval.bytes"
-                 " leader.replication.throttled.replicas max.compaction.lag.ms max.message.bytes"
-                 " message.timestamp.type min.cleanable.dirty.ratio min.compaction.lag.ms min.insync.replicas"
-                 " preallocate retention.bytes retention.ms segment.bytes segment.index.bytes segment.jitter.ms"
-                 " segment.ms unclean.leader.election.enable "},
-                {KRAFT_3_6, " message.timestamp.after.max.ms message.timestamp.before.max.ms "},
-                {KRAFT_3_8, " compression.gzip.level compression.lz4.level compression.zstd.level "}};
-    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
-        for (const char *at = rows[i].names + 1; *at != 0; at = strchr(at, ' ') + 1) {
-            if (stele_takeover_starts_with(at, name) && at[strlen(name)] == ' ')
-                return rows[i].version;
-        }
-    }
-    return INT32_MAX;
-}
-
-static bool holds_topic_config(const struct conversion *work, const char *name, const char *value)
-{
-    int count = 0;
-    int64_t number = 0;
-    struct stele_error error;
-    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
-    if (first_version_of(name) > work->version)
-        return false;
-    return strcmp(name, "segment.bytes") != 0 || work->version < KRAFT_4_0 ||
-           (stele_settings_topic_number(rows, count, name, value, &number, &error) == STELE_OK &&
-            number >= SEGMENT_BYTES_MIN);
-}
-
-static bool holds_broker_config(const struct conversion *work, const char *name, const char *value)
-{
-    static const char *const starts[] = {"max.connections", "log.cleaner.", "leader.replication.throttled.rate",
-                                         "follower.replication.throttled.rate",
-                                         "replica.alter.log.dirs.io.max.bytes.per.second"};
-    int count = 0;
-    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
-    const struct stele_setting_row *row = stele_settings_find(rows, count, name, false, NULL);
-    if (row != NULL && row->topic_name != NULL)
-        return holds_topic_config(work, row->topic_name, value);
-    for (size_t i = 0; i < STELE_ARRAY_LEN(starts); i++) {
-        if (stele_takeover_starts_with(name, starts[i]))
-            return true;
-    }
-    return false;
-}
-
 /* Whether the takeover stored it for the value of the brokers' files. */
 static bool is_from_files(const struct conversion *work, const struct kraft_record *config)
 {
-    return config->subject[0] == 0 && strcmp(config->name, "min.insync.replicas") == 0 &&
-           strcmp(config->value, stele_takeover_text(work->run, "%d", (int)work->applied->min_isr)) == 0;
+    int32_t stored = strcmp(config->name, "min.insync.replicas") == 0 ? work->applied->min_isr : 0;
+    for (int i = 0; i < STELE_TAKEOVER_DEFAULTS; i++)
+        stored = strcmp(config->name, stele_takeover_default_name(i)) == 0 ? work->applied->defaults[i] : stored;
+    return config->subject[0] == 0 && stored > 0 &&
+           strcmp(config->value, stele_takeover_text(work->run, "%d", (int)stored)) == 0;
 }
 
 static void add_configs(struct conversion *work, int32_t resource_type, const char *subject,
@@ -172,14 +122,15 @@ static void add_configs(struct conversion *work, int32_t resource_type, const ch
         if (before == NULL &&
             (is_from_files(work, &config) || (fixed != NULL && strcmp(value, fixed->default_text) == 0)))
             continue;
-        if ((before != NULL && (strcmp(before->record.value, value) == 0 || strstr(name, "segment.bytes") == NULL)) ||
-            (is_topic ? holds_topic_config(work, name, value) : holds_broker_config(work, name, value)) ||
-            !STELE_GUARD(801)) {
+        const char *problem =
+            stele_kafka_config_problem(work->run, work->version, &config, before != NULL ? before->record.value : NULL);
+        if (problem == NULL || !STELE_GUARD(801)) {
             add(work, &config);
             work->configs++;
             continue;
         }
-        takeover_refuse(work->run, "this Kafka cannot hold %s=%s: run stele config unset --%s%s %s", name, value,
+        takeover_refuse(work->run, "this Kafka cannot hold %s=%s (%s): run stele config unset --%s%s %s", name, value,
+                        problem,
                         is_topic          ? "topic "
                         : subject[0] != 0 ? "node "
                                           : "cluster",
@@ -265,11 +216,20 @@ static void add_topics(struct conversion *work)
 
 /* Security. */
 
+static bool is_kafkas_allow(const struct conversion *work, const struct stele_acl_binding *acl)
+{
+    KRAFT_EACH (entry, work->kafka, KRAFT_ACL) {
+        if (stele_acl_compare(&entry->record.acl, acl) == 0)
+            return acl->permission == STELE_PERMISSION_ALLOW;
+    }
+    return false;
+}
+
 static void add_acl(struct conversion *work, const struct stele_acl_binding *acl, size_t index)
 {
     const bool is_too_new = (stele_acl_host_is_range(acl->host) && work->version < KRAFT_4_4) ||
                             ((int)acl->operation >= OPERATION_TWO_PHASE_COMMIT && work->version < KRAFT_4_1);
-    if ((is_too_new || stele_principal_is_group(acl->principal)) && STELE_GUARD(805))
+    if ((is_too_new || stele_principal_is_group(acl->principal)) && !is_kafkas_allow(work, acl) && STELE_GUARD(805))
         takeover_refuse(work->run,
                         "this Kafka would not enforce the ACL of %s from %s for %s on %s: replace it with stele acl",
                         acl->principal, acl->host, stele_operation_name(acl->operation), acl->name);

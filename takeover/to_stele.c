@@ -8,6 +8,7 @@
 #include "node/core/settings.h"
 #include "proto/acl.h"
 #include "storage/files/checkpoint.h"
+#include "takeover/file_settings.h"
 
 #include <string.h>
 
@@ -249,8 +250,13 @@ static void add_broker_config(struct conversion *work, struct kraft_entry *entry
         return;
     }
     const bool is_shared = strcmp(config->name, "min.insync.replicas") == 0;
-    if (row != NULL && row->is_dynamic && (is_default || !is_shared) &&
-        stele_settings_set(scratch, config->name, config->value, "Kafka", &error) == STELE_OK)
+    if (row != NULL && row->topic_name != NULL && strcmp(row->name, config->name) != 0 && !work->plan->is_of_0_6 &&
+        STELE_GUARD(1806))
+        leave_out(work, entry,
+                  stele_takeover_text(work->run, "%s of %s: Kafka ignores it as a dynamic config, and only applies %s",
+                                      config->name, owner, row->name));
+    else if (row != NULL && row->is_dynamic && (is_default || !is_shared) &&
+             stele_settings_set(scratch, config->name, config->value, "Kafka", &error) == STELE_OK)
         add_setting(work, is_default ? STELE_SUBJECT_CLUSTER : STELE_SUBJECT_NODE, config->subject, config->name,
                     config->value);
     else if ((may_protect(config->name) || row != NULL) && STELE_GUARD(799))
@@ -310,6 +316,11 @@ static void add_configs(struct conversion *work)
     if (stele_image_setting(&work->image->cluster, "min.insync.replicas") == NULL)
         add_setting(work, STELE_SUBJECT_CLUSTER, "", "min.insync.replicas",
                     stele_takeover_text(work->run, "%d", (int)work->plan->min_isr));
+    for (int i = 0; i < STELE_TAKEOVER_DEFAULTS; i++) {
+        if (work->plan->defaults[i] > 0)
+            add_setting(work, STELE_SUBJECT_CLUSTER, "", stele_takeover_default_name(i),
+                        stele_takeover_text(work->run, "%d", (int)work->plan->defaults[i]));
+    }
 }
 
 static void add_acl(struct conversion *work, struct kraft_entry *entry)
@@ -320,16 +331,32 @@ static void add_acl(struct conversion *work, struct kraft_entry *entry)
                               : stele_acl_no_match_reason(acl);
     const char *what = stele_takeover_text(work->run, "the ACL of %s from %s on %s %s", acl->principal, acl->host,
                                            stele_resource_type_name(acl->resource_type), acl->name);
-    if (problem == NULL)
+    const bool allows = acl->permission == STELE_PERMISSION_ALLOW, is_current = !work->plan->is_of_0_6;
+    /* With allow.everyone.if.no.acl.found, an Allow that matches nobody may be what closes its resource. */
+    const bool is_kept =
+        problem == NULL || (allows && is_current && stele_acl_refusal(acl) == NULL && STELE_GUARD(1807));
+    if (is_kept && problem != NULL && !work->is_quiet)
+        stele_takeover_report(work->run, STELE_TAKEOVER_NOTE, "%s is kept, although it allowed nothing (%s)", what,
+                              problem);
+    if (allows && is_current && problem == NULL && stele_acl_host_is_range(acl->host) &&
+        stele_kraft_state_version(work->kafka) < KRAFT_4_4 && STELE_GUARD(1808))
+        takeover_refuse(work->run,
+                        "%s matches no client in this Kafka, and Stele would let that range in: replace it with "
+                        "kafka-acls.sh",
+                        what);
+    else if (is_kept)
         add(work, &(struct stele_metadata_record){.kind = STELE_METADATA_ACL, .u.acl = {.acls = acl, .acl_count = 1}},
             what);
-    else if (acl->permission != STELE_PERMISSION_ALLOW && STELE_GUARD(800))
+    else if (!allows && STELE_GUARD(800))
         takeover_refuse(work->run,
                         "Stele would not enforce %s, which denies access (%s): replace it with kafka-acls.sh", what,
                         problem);
-    else /* With allow.everyone.if.no.acl.found, even this one may be what closes its resource. */
+    else
         leave_out(work, entry,
-                  stele_takeover_text(work->run, "%s (%s); check that another ACL covers the resource", what, problem));
+                  stele_takeover_text(work->run,
+                                      "%s (%s); with allow.everyone.if.no.acl.found, the resource is open to everyone "
+                                      "unless another ACL covers it",
+                                      what, problem));
 }
 
 static void add_quota(struct conversion *work, struct kraft_entry *entry)

@@ -57,6 +57,8 @@ static bool has_stele_files(struct stele_takeover *run, const char *dir)
 
 static void restore(struct stele_takeover *run, const struct takeover_dir *dir)
 {
+    stele_takeover_remove(run, dir->before, STELE_META_PROPERTIES_FILE ".tmp");
+    stele_takeover_remove(run, dir->path, STELE_META_PROPERTIES_FILE ".tmp");
     const struct takeover_names names = stele_takeover_list(run, dir->before);
     for (size_t i = 0; i < names.count; i++) {
         if (strcmp(names.items[i], STELE_META_PROPERTIES_FILE) != 0)

@@ -1,5 +1,6 @@
 #include "cli/takeover/cmd_takeover.h"
 
+#include "base/settings_scope.h"
 #include "cli/common/document.h"
 #include "cli/common/options.h"
 #include "cli/takeover/posix_host.h"
@@ -8,7 +9,9 @@
 #include "host/disk/vfs_posix.h"
 #include "host/system/heap.h"
 #include "host/system/loop.h"
+#include "node/core/login_config.h"
 #include "node/core/settings.h"
+#include "takeover/file_settings.h"
 #include "takeover/run.h"
 
 #include <string.h>
@@ -90,9 +93,7 @@ static void take_node(struct command *command, const struct stele_settings *sett
                                          .dirs = command->dirs};
     node->advertised_id =
         stele_takeover_text(&command->run, "%s", stele_settings_text(settings, "advertised.cluster.id"));
-    node->compacts = strstr(stele_settings_text(settings, "log.cleanup.policy"), "compact") != NULL;
-    if (stele_settings_is_set(settings, "min.insync.replicas"))
-        node->min_isr = (int32_t)stele_settings_int(settings, "min.insync.replicas");
+    stele_takeover_read_settings(node, settings);
     if (stele_peer_list_parse(stele_settings_text(settings, "peers"), &node->peers, NULL) != STELE_OK)
         node->peers.count = 0;
     while (node->dir_count < DIRS_MAX && stele_dir_list_next(&at, path))
@@ -100,6 +101,40 @@ static void take_node(struct command *command, const struct stele_settings *sett
     if (!stele_settings_is_set(settings, "log.dirs") || stele_dir_list_next(&at, path))
         takeover_refuse(&command->run, "%s cannot be read, or does not set log.dirs to 1 to %d directories",
                         command->config_path, DIRS_MAX);
+}
+
+static void report_mechanisms(struct command *command, const struct stele_settings *settings,
+                              const struct stele_listener *listener)
+{
+    static const char enabled[] = "sasl.enabled.mechanisms";
+    struct stele_takeover *run = &command->run;
+    const struct stele_settings *own = stele_settings_for(settings, listener->name, enabled);
+    if (!stele_settings_is_set(own, enabled)) {
+        stele_takeover_report(run, STELE_TAKEOVER_NOTE,
+                              "%s: listener %s offers SCRAM, and PLAIN only over TLS. Kafka's default is GSSAPI, which "
+                              "Stele lacks: set %s",
+                              command->config_path, listener->name, enabled);
+        return;
+    }
+    stele_takeover_report(run, STELE_TAKEOVER_KEPT, "%s: listener %s offers %s", command->config_path, listener->name,
+                          stele_settings_text(own, enabled));
+    if ((stele_listener_mechanisms(settings, listener) & 1u << STELE_SASL_PLAIN) != 0 &&
+        stele_mechanism_settings(settings, listener, STELE_SASL_PLAIN, STELE_PLAIN_USERS_SETTING) == settings)
+        stele_takeover_report(run, STELE_TAKEOVER_NOTE,
+                              "%s: listener %s has no JAAS line for PLAIN, so it accepts the SCRAM users and those of "
+                              "sasl.credentials.file; the users of a JAAS file cannot log in",
+                              command->config_path, listener->name);
+}
+
+static void report_listeners(struct command *command, const struct stele_settings *settings)
+{
+    struct stele_listeners listeners;
+    if (!command->checks_config || stele_listeners_read(settings, &listeners, NULL) != STELE_OK)
+        return;
+    for (int i = 0; i < listeners.count; i++) {
+        if (listeners.items[i].has_sasl)
+            report_mechanisms(command, settings, &listeners.items[i]);
+    }
 }
 
 /* As steled reads it. */
@@ -117,6 +152,7 @@ static void read_config(struct command *command, const char *path)
         stele_config_read_environment(&config, environ);
         stele_config_finish(&config);
         take_node(command, config.settings);
+        report_listeners(command, config.settings);
     }
     stele_settings_free(config.settings);
 }
@@ -140,16 +176,19 @@ static void run_plan(struct command *command)
 {
     const struct line *line = command->line;
     struct stele_takeover *run = &command->run;
-    int32_t min_isr = 0;
+    struct stele_takeover_node *nodes = stele_takeover_alloc(run, line->configs.count, sizeof(*nodes));
+    if (nodes == NULL)
+        return;
     command->checks_config = true;
     for (size_t i = 0; i < line->configs.count; i++) {
         read_config(command, line->configs.items[i]);
-        min_isr = (int32_t)stele_max_i64(min_isr, command->node.min_isr);
+        nodes[i] = command->node;
     }
     const int config_refusals = run->refusals; /* they do not hide the other findings */
     run->refusals = 0;
-    const struct stele_takeover_bytes plan = stele_takeover_plan(run, (const char *const *)line->words.items,
-                                                                 line->words.count, min_isr, line->plan_path != NULL);
+    const struct stele_takeover_bytes plan =
+        stele_takeover_plan(run, (const char *const *)line->words.items, line->words.count, nodes,
+                            (int)line->configs.count, line->plan_path != NULL);
     run->refusals += config_refusals;
     command->idle = "The check passed. To write a plan, stop all nodes and add --to FILE.";
     command->done = "The plan is written. Copy it to every node; it holds password verifiers.";
@@ -182,6 +221,11 @@ static void run_command(struct command *command)
     command->idle = "This was already done. Nothing was changed.";
     if (which == &stele_cmd_takeover_plan) {
         run_plan(command);
+    } else if (which == &stele_cmd_takeover_apply && command->line->words.count == 0) {
+        command->checks_config = true;
+        command->idle = "The check passed. Nothing was changed.";
+        if (read_node(command))
+            stele_takeover_rehearse(&command->run, &command->node);
     } else if (which == &stele_cmd_takeover_apply) {
         command->checks_config = true;
         command->done = "This node is taken over. When all nodes are, start steled with the same --config.";
@@ -233,6 +277,8 @@ static int run(const struct stele_cli *cli, void *parsed)
     struct stele_mem mem;
     if (cli->command != &stele_cmd_takeover_plan && line->config == NULL)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "name the node's server.properties with --config");
+    if (cli->command == &stele_cmd_takeover_apply && line->words.count == 0 && !line->is_dry_run)
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "name the plan, or add --dry-run to check a running Kafka");
     if (line->config != NULL && stele_cli_is_json(cli) && !line->is_dry_run && !line->is_confirmed)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "JSON output cannot ask first: add --dry-run or --yes");
     stele_mem_init(&mem, stele_heap_source(), 0);
@@ -257,7 +303,7 @@ static const struct stele_cli_option plan_options[] = {
      .value = "FILE",
      .kind = STELE_CLI_SET,
      .at = offsetof(struct line, configs),
-     .help = "check a node's server.properties too, and take min.insync.replicas from it"},
+     .help = "check a node's server.properties too, and keep a broker's defaults for topics"},
     {.name = "--leave-out",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct line, leaves_out),
@@ -302,12 +348,12 @@ const struct stele_cli_command stele_cmd_takeover_plan = {
 
 const struct stele_cli_command stele_cmd_takeover_apply = {
     .name = "takeover apply",
-    .arguments = "PLAN",
-    .words_min = 1,
+    .arguments = "[PLAN]",
     .words_max = 1,
     .summary = "turn a stopped Kafka node's directories into Stele's",
     .details = "Run it on every node with the same plan. Kafka's files move unchanged into kafka-before in each log "
-               "directory, and Stele gets hard links to them. If it is interrupted, run it again or undo it.",
+               "directory, and Stele gets hard links to them. If it is interrupted, run it again or undo it.\n\n"
+               "With --dry-run and without PLAN, it checks a node on which Kafka may still be running.",
     .options = node_options,
     .line_bytes = sizeof(struct line),
     .run = run,

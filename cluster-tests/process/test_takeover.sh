@@ -46,6 +46,9 @@ for sample in "$root"/takeover/test/samples/*.tar.zst; do
     takeover plan node*/data --config node1/server.properties --to plan.bin --leave-out
     topics=$(sed -n 's/.* topics: \([0-9]*\),.*/\1/p' "$work/takeover.errors")
     is "$(stat -c %a plan.bin)" 600
+    takeover apply --dry-run --config node1/server.properties --leave-out
+    said 'replicas: '
+    refused 'name the plan' apply --config node1/server.properties --yes
     refused 'apply' apply plan.bin --config node1/server.properties --leave-out # nobody confirms
     ln -s ../data node1/more/linked-0
     refused 'symbolic link' apply plan.bin --config node1/server.properties --yes
@@ -73,6 +76,7 @@ for sample in "$root"/takeover/test/samples/*.tar.zst; do
     said interrupted
     rm node1/more/stele-takeover
     start
+    check_records # which waits for the leaders that a plan needs
     "$stele" topic create added -p 1 >/dev/null
     stop
     cp -a . "$work/copy"

@@ -2,6 +2,7 @@
 #include "storage/files/checkpoint.h"
 #include "storage/files/compaction_file.h"
 #include "storage/files/manifest.h"
+#include "takeover/file_settings.h"
 #include "takeover/test/world.h"
 
 #include <stdio.h>
@@ -664,6 +665,205 @@ static void test_a_cluster_id_that_is_no_uuid(void **state)
     world_free(world);
 }
 
+static struct stele_metadata_record setting(int32_t scope, const char *name, const char *value)
+{
+    return (struct stele_metadata_record){
+        .kind = STELE_METADATA_SETTING,
+        .u.setting = {scope, scope == STELE_SUBJECT_TOPIC ? "orders" : "", name, value}};
+}
+
+/* Node 1 is the only voter, and nodes 2 and 3 are only brokers. */
+static struct world *with_one_voter(int version)
+{
+    struct world *world = world_new(version);
+    disk_put_text(world->disk, METADATA "/quorum-state", ONE_VOTER);
+    world->plan_dirs = world->node.peers.count = 1;
+    return world;
+}
+
+static void test_only_kafkas_names_and_values_go_back(void **state)
+{
+    (void)state;
+    static const char *const rows[][3] = {{"log.retention.hours", "8760", "first set log.retention.ms"},
+                                          {"log.roll.hours", "1", "first set log.roll.ms"},
+                                          {"log.retention.ms", "0", "at least 1"},
+                                          {"log.segment.bytes", "1048575", "1048576"},
+                                          {"log.cleaner.threads", "64", "depend on Kafka's file"},
+                                          {"max.connections.per.ip", "0", "with overrides"},
+                                          {"leader.replication.throttled.replicas", "*", "no such dynamic config"}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++)
+        return_refuses(KRAFT_3_8, setting(STELE_SUBJECT_CLUSTER, rows[i][0], rows[i][1]), rows[i][2]);
+    struct world *world = with_one_voter(KRAFT_4_4);
+    world_add(world, CONFIG(KRAFT_RESOURCE_TOPIC, "orders", "compression.gzip.level", "1"));
+    run_ok(world, PLAN);
+    run_ok(world, APPLY);
+    struct stele_metadata_record change = setting(STELE_SUBJECT_CLUSTER, "log.retention.ms", "31536000000");
+    world_change_stele(world, &change);
+    run_ok(world, PLAN);
+    run_ok(world, CHECK);
+    assert_true(contains(world->plan, world->plan_bytes, "31536000000"));
+    change = setting(STELE_SUBJECT_TOPIC, "compression.gzip.level", "0");
+    world_change_stele(world, &change);
+    refused(world, PLAN, "unset --topic orders compression.gzip.level");
+}
+
+static void test_a_config_that_kafka_ignores_stays_without_effect(void **state)
+{
+    (void)state;
+    struct world *world = world_new(KRAFT_4_4);
+    struct stele_image image;
+    world_add(world, CONFIG(KRAFT_RESOURCE_BROKER, "", "log.retention.hours", "1"));
+    run_ok(world, PLAN);
+    run_ok(world, APPLY);
+    world_read_image(world, &image);
+    assert_null(stele_image_setting(&image.cluster, "log.retention.hours"));
+    stele_image_deinit(&image);
+    world_free(world);
+}
+
+static void test_the_brokers_defaults_carry_over(void **state)
+{
+    (void)state;
+    struct world *world = with_one_voter(KRAFT_4_4);
+    struct stele_image image;
+    assert_string_equal(stele_takeover_default_name(0), "default.replication.factor");
+    world->node.defaults[0] = 2;
+    world->declines = true;
+    run_ok(world, PLAN);
+    assert_non_null(strstr(world->findings, "N Stele takes num.partitions"));
+    run_ok(world, APPLY);
+    assert_non_null(strstr(world->findings, "N default.replication.factor=2 of this broker is not in the plan"));
+    world->declines = false;
+    world->plan_configs = 1;
+    run_ok(world, PLAN);
+    run_ok(world, APPLY);
+    world_read_image(world, &image);
+    assert_non_null(stele_image_setting(&image.cluster, "default.replication.factor"));
+    assert_string_equal(stele_image_setting(&image.cluster, "default.replication.factor")->value, "2");
+    assert_string_equal(stele_image_setting(&image.cluster, "offsets.topic.replication.factor")->value, "3");
+    stele_image_deinit(&image);
+    run_ok(world, PLAN);
+    assert_false(contains(world->plan, world->plan_bytes, "replication.factor"));
+    world_free(world);
+}
+
+/* Turns the plan into one of release 0.6. */
+static void age_plan(struct world *world)
+{
+    struct stele_takeover run;
+    struct takeover_plan plan;
+    stele_takeover_init(&run, &world->env.env, &(struct stele_takeover_host){.arg = NULL});
+    assert_true(
+        stele_takeover_plan_decode(&run, (struct stele_takeover_bytes){world->plan, world->plan_bytes}, &plan, NULL));
+    plan.is_of_0_6 = true;
+    const struct stele_takeover_bytes file = stele_takeover_plan_encode(&run, &plan);
+    memcpy(world->plan, file.bytes, file.count);
+    world->plan_bytes = file.count;
+    stele_takeover_deinit(&run);
+}
+
+static void test_an_allow_that_matches_nobody_closes_its_resource(void **state)
+{
+    (void)state;
+    struct stele_acl_binding acls[] = {deny("payroll.example"), deny_group(), deny("192.0.2.0/24")};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(acls); i++)
+        acls[i].permission = STELE_PERMISSION_ALLOW;
+    for (int is_of_0_6 = 0; is_of_0_6 < 2; is_of_0_6++) {
+        struct world *world = with_one_voter(KRAFT_4_4);
+        struct stele_image image;
+        world->keeps_all = true;
+        disk_put_text(world->disk, "/a/" STELE_CLEANER_OFFSET_FILE, "0\n1\norders 0 5\n");
+        world_add(world, (struct kraft_record){.type = KRAFT_ACL, .id = {{1}}, .acl = acls[0]});
+        world_add(world, (struct kraft_record){.type = KRAFT_ACL, .id = {{2}}, .acl = acls[1]});
+        run_ok(world, PLAN);
+        if (is_of_0_6)
+            age_plan(world);
+        run_ok(world, APPLY);
+        world_read_image(world, &image);
+        assert_int_equal(image.security.tables.acls.count, is_of_0_6 ? 0 : 2);
+        stele_image_deinit(&image);
+        run_ok(world, PLAN);
+        assert_true(contains(world->plan, world->plan_bytes, "payroll.example") &&
+                    contains(world->plan, world->plan_bytes, "Group:contractors"));
+        world_free(world);
+    }
+    struct world *world = world_new(KRAFT_4_0);
+    world_add(world, (struct kraft_record){.type = KRAFT_ACL, .acl = acls[2]});
+    refused(world, PLAN, "would let that range in");
+}
+
+static void test_a_running_broker_is_checked(void **state)
+{
+    (void)state;
+    struct world *world = world_new(KRAFT_3_3);
+    struct stele_vfs *vfs = sim_disk_vfs(world->disk);
+    struct stele_file *lock = NULL;
+    uint8_t old[64];
+    world->is_running = world->is_written = true;
+    assert_ok(vfs->ops->lock(vfs, "/b/.lock", &lock));
+    rename_file(world, "/b/" STELE_CLEAN_SHUTDOWN_FILE, "/marker");
+    const uint32_t before = world_digest(world, "/");
+    run_ok(world, REHEARSE);
+    assert_non_null(strstr(world->findings, "K replicas: 3"));
+    assert_int_equal(world_digest(world, "/"), before);
+    world->link = "/b/orders-1";
+    world_assert_refused(world, REHEARSE, "symbolic link");
+    world->link = NULL;
+    /* One record of format v1, after the recovery point. */
+    disk_put(
+        world->disk, "/b/orders-1" SEGMENT_0, old,
+        stele_test_hex("0000000000000000000000171234567801000000000000000001ffffffff000000016f", old, sizeof(old)));
+    world_assert_refused(world, REHEARSE, "orders-1" SEGMENT_0 " has records in a format before");
+    world_assert_refused(world, CHECK, "orders-1" SEGMENT_0 " has records in a format before");
+    vfs->ops->close(lock);
+    world_free(world);
+}
+
+static void test_a_broker_that_once_used_zookeeper(void **state)
+{
+    (void)state;
+    static const char identity[] = "#\nbroker.id=1\nversion=0\ncluster.id=5L6g3nShT-eMCtK--X86sw\n";
+    struct world *world = with_one_voter(KRAFT_3_8);
+    disk_put_text(world->disk, "/a/meta.properties", identity);
+    disk_put_text(world->disk, "/b/meta.properties", identity);
+    world_add_hex(world, "0115000300"); /* the migration is finished */
+    run_ok(world, PLAN);
+    run_ok(world, APPLY);
+    assert_int_equal(identity_of(world, "/b/meta.properties").node_id, 1);
+    run_ok(world, PLAN);
+    run_ok(world, GIVE_BACK);
+    disk_assert_text(world->disk, "/b/meta.properties", identity);
+    world_free(world);
+}
+
+/* Kafka's containers format a directory without meta.properties at each start. */
+static void test_an_interruption_leaves_nothing_to_format(void **state)
+{
+    (void)state;
+    struct world *world = planned(KRAFT_4_4);
+    struct sim_disk *start = world->disk;
+    sim_disk_commit_names(start);
+    for (int64_t operation = 1; !disk_has(world->disk, "/a/kafka-before/orders-0"); operation++) {
+        if (world->disk != start)
+            sim_disk_free(world->disk);
+        world->disk = sim_disk_copy(start);
+        sim_disk_arm(world->disk, operation, &(struct sim_disk_fault){.err = STELE_IO, .is_crash = true});
+        (void)world_run(world, APPLY);
+        sim_disk_crash(world->disk, SIM_DISK_KILL);
+        assert_true(disk_has(world->disk, "/a/meta.properties"));
+    }
+    sim_disk_free(start);
+    /* As after an interruption of release 0.6, and a start of Kafka. */
+    disk_put_text(world->disk, "/a/meta.properties", "version=1\nnode.id=1\ncluster.id=formatted\n");
+    disk_make_dir(world->disk, "/a/orders-0");
+    world_assert_refused(world, APPLY, "Kafka has created /a/orders-0");
+    world_assert_refused(world, UNDO, "Kafka has created /a/orders-0");
+    rename_file(world, "/a/orders-0", "/new");
+    run_ok(world, APPLY);
+    assert_string_equal(identity_of(world, "/a/kafka-before/meta.properties").cluster_id, "5L6g3nShT-eMCtK--X86sw");
+    world_free(world);
+}
+
 /* Kills the command at each file operation, with and without a loss of power, and then runs `next`. */
 static void kill_everywhere(struct world *world, enum command command, enum command next)
 {
@@ -745,6 +945,13 @@ int main(void)
         cmocka_unit_test(test_every_directory_must_be_named),
         cmocka_unit_test(test_refusals_name_the_way_out),
         cmocka_unit_test(test_a_cluster_id_that_is_no_uuid),
+        cmocka_unit_test(test_only_kafkas_names_and_values_go_back),
+        cmocka_unit_test(test_a_config_that_kafka_ignores_stays_without_effect),
+        cmocka_unit_test(test_the_brokers_defaults_carry_over),
+        cmocka_unit_test(test_an_allow_that_matches_nobody_closes_its_resource),
+        cmocka_unit_test(test_a_running_broker_is_checked),
+        cmocka_unit_test(test_a_broker_that_once_used_zookeeper),
+        cmocka_unit_test(test_an_interruption_leaves_nothing_to_format),
         cmocka_unit_test(test_apply_is_killed),
         cmocka_unit_test(test_give_back_is_killed),
         cmocka_unit_test(test_undo_and_finish_are_killed),

@@ -112,9 +112,12 @@ bool world_run(struct world *world, enum command command)
     world->findings[0] = 0;
     begin(world, &run);
     if (command == CHECK) {
-        assert_int_equal(stele_takeover_plan(&run, world->node.dirs, world->node.dir_count, 0, false).count, 0);
+        assert_int_equal(stele_takeover_plan(&run, world->node.dirs, world->node.dir_count, NULL, 0, false).count, 0);
+    } else if (command == REHEARSE) {
+        stele_takeover_rehearse(&run, &world->node);
     } else if (command == PLAN) {
-        plan = stele_takeover_plan(&run, dirs + 2 - world->plan_dirs, world->plan_dirs, 0, true);
+        plan = stele_takeover_plan(&run, dirs + 2 - world->plan_dirs, world->plan_dirs, &world->node,
+                                   world->plan_configs, true);
         assert_true(plan.count <= sizeof(world->plan));
         if (plan.count > 0)
             memcpy(world->plan, plan.bytes, plan.count);

@@ -12,7 +12,7 @@
 #define SEGMENT_0 "/00000000000000000000.log"
 #define ORDERS_ID "01010101010101010101010101010101"
 
-enum command { CHECK, PLAN, APPLY, UNDO, GIVE_BACK, FINISH };
+enum command { CHECK, REHEARSE, PLAN, APPLY, UNDO, GIVE_BACK, FINISH };
 
 struct world {
     struct sim_disk *disk;
@@ -22,6 +22,7 @@ struct world {
     bool is_running, is_written, declines, keeps_all; /* `keeps_all`: without --leave-out */
     const char *link;                                 /* the path of a symbolic link, or NULL */
     const char *foreign;                              /* a path that this user may not change, or NULL */
+    int plan_configs;                                 /* 1: a plan reads `node` */
     int64_t metadata_end;
     uint8_t plan[8192];
     size_t plan_bytes;
