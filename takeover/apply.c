@@ -142,6 +142,24 @@ static bool is_compacted(const struct applying *work, const struct stele_image_t
     return policy != NULL ? strstr(policy->value, "compact") != NULL : work->node->compacts;
 }
 
+/* A running Kafka may delete a segment after it was listed. The replica is then read anew. */
+static void read_replica(struct stele_takeover *run, const char *path, const struct stele_image_topic *topic,
+                         struct takeover_replica *replica)
+{
+    enum { READS_MAX = 5 };
+    const struct takeover_replica unread = *replica;
+    const bool may_repeat = run->is_rehearsal && !stele_takeover_has_failed(run);
+    for (int reads = 1;; reads++) {
+        stele_takeover_survey_replica(run, path, replica);
+        if (topic->is_internal)
+            stele_takeover_check_internal(run, stele_internal_kind_of(topic->name)->id, path, replica);
+        if (!may_repeat || run->error.err != STELE_NOT_FOUND || reads == READS_MAX)
+            return;
+        run->error = (struct stele_error){.err = STELE_OK};
+        *replica = unread;
+    }
+}
+
 static void survey_replica(struct applying *work, struct content *content, const char *path, const char *name,
                            struct stele_image_topic *topic, int32_t number)
 {
@@ -155,9 +173,7 @@ static void survey_replica(struct applying *work, struct content *content, const
     if (topic->partitions[number].is_in_turn)
         takeover_refuse(run, "%s is in two log directories: delete the older copy", name);
     topic->partitions[number].is_in_turn = true;
-    stele_takeover_survey_replica(run, path, &replica);
-    if (topic->is_internal)
-        stele_takeover_check_internal(run, stele_internal_kind_of(topic->name)->id, path, &replica);
+    read_replica(run, path, topic, &replica);
     if (replica.has_gap && !replica.is_compacted)
         stele_takeover_report(run, STELE_TAKEOVER_LEFT_OUT,
                               "some offsets that %s lacks: unless it was compacted once, it has lost records", path);

@@ -32,7 +32,7 @@ static int32_t first_version_of(const char *name)
 
 static bool is(const char *a, const char *b)
 {
-    return strcmp(a, b) == 0;
+    return a != NULL && strcmp(a, b) == 0;
 }
 
 /* Where Kafka's bounds are narrower than Stele's. The minimum of segment.bytes belongs to the programs of Kafka 4,
@@ -84,7 +84,7 @@ const char *stele_kafka_config_problem(struct stele_takeover *run, int32_t versi
     const char *topic_name = !is_of_broker ? config->name : row != NULL ? row->topic_name : NULL;
     if (row != NULL && topic_name != NULL && !is(row->name, config->name))
         return stele_takeover_text(run, "it would ignore that name, so first set %s instead", row->name);
-    if (before != NULL && is(before, config->value))
+    if (is(before, config->value))
         return NULL;
     if (is_of_broker && config->subject[0] != 0 && is(config->name, "min.insync.replicas"))
         return "Kafka 4 takes it only for the whole cluster";
