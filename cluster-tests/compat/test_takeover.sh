@@ -105,7 +105,8 @@ round_trip() { # VERSION
     run_applications kafka
     eventually is_compacted
     takeover plan "$KAFKA_NODES/node1/data"
-    takeover apply --dry-run --config "$KAFKA_NODES/node1/server.properties"
+    sed /^controlled.shutdown/d "$KAFKA_NODES/node1/server.properties" >"$work/for-stele.properties"
+    takeover apply --dry-run --config "$work/for-stele.properties"
     refused 'is running' plan "$KAFKA_NODES"/node?/data --to "$work/plan.bin"
     refused 'is in use' undo --config "$KAFKA_NODES/node1/server.properties" --yes
     stop $LIBRDKAFKA # its offsets are not in a transaction
