@@ -9,7 +9,7 @@
 
 enum {
     LOG_INTERVAL_MS = 10000,
-    POOL_PERCENT = 70,
+    POOL_PERCENT = 74,
     REQUESTS_PERCENT = 20, /* of the limit, which an ELASTIC kind leaves free */
 #define STELE_BUDGET(name, text, role, percent, tags, effect)                                                          \
     -(STELE_BUDGET_##role >= STELE_BUDGET_STORED ? (percent) : 0) /* NOLINT(bugprone-macro-parentheses) */

@@ -1,6 +1,6 @@
 /* A budget for each kind of memory that clients can make a node hold. A kind's use is the sum of its memory tags.
  *
- * Stored kinds draw on one pool, which is 70 % of the limit. Each is guaranteed its share, and borrows from the rest of
+ * Stored kinds draw on one pool, which is 74 % of the limit. Each is guaranteed its share, and borrows from the rest of
  * the pool, the common part. A kind may borrow seven eighths of what the others have left of that. So the kind that is
  * furthest above its share is refused first, and the budgets together never exceed the pool. A budget that is set
  * explicitly is fixed instead, and what it holds above its share counts as borrowed.

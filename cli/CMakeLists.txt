@@ -98,6 +98,7 @@ stele_module(cli
         records/outcomes.c
         records/output.c
         records/printer.c
+        records/process_group.c
         records/program.c
         records/record_parser.c
         records/sender.c

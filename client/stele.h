@@ -1075,6 +1075,7 @@ struct stele_window_description {
     const char *start_holder; /* the member that holds the record at start_offset; "": none */
     int64_t start_age_ms;     /* for how long that record has been unfinished since it was delivered */
     const char *text;         /* why dead letters cannot be written; "": they can */
+    int64_t deleted_records; /* since the group's offset was set: offsets that were deleted before they were finished */
 };
 
 struct stele_committed_offset {

@@ -38,6 +38,7 @@ stele_module(coordinator
         patterns/regex.c
         patterns/regex_class.c
         patterns/regex_compile.c
+        share/letter_fault.c
         share/window.c
         state/accounts.c
         state/emit.c

@@ -1,8 +1,9 @@
-/* Share groups whose window is blocked by one record, or whose dead letters cannot be written. */
+/* Share groups whose window is blocked by one record, whose dead letters cannot be written, or that lost records. */
 #include "doctor/check_shares.h"
 
 /* A window is also full for a moment whenever its members are the bottleneck. */
 enum { BLOCKED_MS = 10000 };
+enum { RECENT_LOSS_MS = 24 * 3600 * 1000 };
 
 #define LETTER_TOPIC_NEEDS                                                                                             \
     "The topic that this names must exist, have errors.deadletterqueue.group.enable=true and cleanup.policy=delete, "  \
@@ -111,8 +112,78 @@ static void check_letters(struct stele_survey *survey, const struct stele_doctor
                    "config describe --group=%s errors.deadletterqueue.topic.name", stele_rule_quote(survey, group->id));
 }
 
+static int64_t dropped_in(const struct stele_share_progress *window)
+{
+    return stele_max_i64(window->failed_records - window->dead_letters - window->archiving_records, 0);
+}
+
+static int64_t deleted_in(const struct stele_share_progress *window)
+{
+    return window->deleted_records;
+}
+
+/* The counts last until the group's offsets are set, so only a recent loss is a warning. NULL: nothing is counted. */
+static struct stele_finding *report_loss(struct stele_survey *survey, const struct stele_doctor_group *group,
+                                         int64_t (*count_in)(const struct stele_share_progress *window),
+                                         const char *name, const char *what)
+{
+    struct stele_subjects subjects = {.count = 0};
+    const struct stele_doctor_node *coordinator =
+        stele_doctor_node_of(survey->facts, group->description->coordinator_id);
+    const int64_t now_ms = coordinator != NULL ? stele_max_i64(coordinator->hello->wall_ms, 0) : 0;
+    int64_t count = 0;
+    bool is_recent = false;
+    for (size_t i = 0; i < group->description->offset_count; i++) {
+        const struct stele_group_offset *offset = &group->description->offsets[i];
+        const struct stele_share_progress *window = window_of(offset);
+        if (window == NULL || count_in(window) <= 0)
+            continue;
+        stele_subjects_add(survey, &subjects, offset->topic, offset->partition);
+        count += stele_min_i64(count_in(window), INT64_MAX - count);
+        is_recent |= window->lost_time_ms > stele_max_i64(now_ms - RECENT_LOSS_MS, 0);
+    }
+    if (count == 0)
+        return NULL;
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_GROUPS, name, is_recent ? STELE_SEVERITY_WARNING : STELE_SEVERITY_INFO, -1,
+        "Share group %s %s %lld record%s", group->id, what, (long long)count, count == 1 ? "" : "s");
+    stele_rule_subjects(survey, finding, &subjects);
+    return finding;
+}
+
+static void check_dropped(struct stele_survey *survey, const struct stele_doctor_group *group)
+{
+    struct stele_finding *finding = report_loss(survey, group, dropped_in, "share_records_dropped", "has dropped");
+    if (finding == NULL)
+        return;
+    stele_rule_cause(survey, finding,
+                     "They were rejected or reached the delivery limit while the group had no dead letter topic, and "
+                     "are not delivered again. The count starts when the group's offsets are set.");
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "To keep such records from now on, create a dead letter topic.",
+                   "topic create dlq.jobs -c errors.deadletterqueue.group.enable=true");
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Then give it to the group.",
+                   "config set --group=%s errors.deadletterqueue.topic.name=dlq.jobs "
+                   "errors.deadletterqueue.copy.record.enable=true",
+                   stele_rule_quote(survey, group->id));
+}
+
+static void check_deleted(struct stele_survey *survey, const struct stele_doctor_group *group)
+{
+    struct stele_finding *finding = report_loss(survey, group, deleted_in, "share_records_deleted", "has missed up to");
+    if (finding == NULL)
+        return;
+    stele_rule_cause(survey, finding,
+                     "Retention or a deletion removed them before the group finished them. They have no dead letters. "
+                     "The count starts when the group's offsets are set.");
+    stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                   "Run more workers, or raise the topic's retention. This shows the count for each partition.",
+                   "group describe %s", stele_rule_argument(survey, group->id));
+}
+
 void stele_check_share_group(struct stele_survey *survey, const struct stele_doctor_group *group)
 {
     check_blocked(survey, group);
     check_letters(survey, group);
+    check_dropped(survey, group);
+    check_deleted(survey, group);
 }

@@ -125,6 +125,7 @@ static void add_window(struct stele_document *document, cJSON *row, const struct
     stele_document_number(document, row, "archiving", window->archiving_records);
     stele_document_number(document, row, "failed", window->failed_records);
     stele_document_number(document, row, "dead_letters", window->dead_letters);
+    stele_document_number(document, row, "deleted", window->deleted_records);
     stele_document_known(document, row, "blocking_offset", is_blocked ? window->start_offset : -1);
     stele_document_known(document, row, "blocking_deliveries", is_blocked ? window->start_delivery_count : -1);
     stele_document_known(document, row, "blocking_ms", is_blocked ? window->start_age_ms : -1);

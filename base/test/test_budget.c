@@ -108,7 +108,7 @@ static void test_every_kind_keeps_its_share_and_its_reserve_in_a_full_pool(void 
                         (total == 0 ? 35 * PERCENT : stele_budget_scale(mem, kind) / 2));
             total += fill(mem, kind) + stele_budget_reserve(mem, kind);
         }
-        assert_in_range(total, 69 * PERCENT, 70 * PERCENT);
+        assert_in_range(total, 73 * PERCENT, 74 * PERCENT);
         for (enum stele_budget_kind kind = 0; kind < STELE_BUDGET_COUNT; kind++) {
             if (stele_budget_role_of(kind) == STELE_BUDGET_LEDGER)
                 assert_int_equal(fill(mem, kind), 0);

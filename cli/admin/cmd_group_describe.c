@@ -41,7 +41,8 @@ static void view_windows(const struct stele_cli *cli, const cJSON *group)
         const int partition = (int)stele_document_get(row, "partition", 0);
         const long long offset = stele_document_get(row, "blocking_offset", -1);
         const long long unwritten = stele_document_get(row, "archiving", 0);
-        if (offset < 0 && error == NULL && unwritten == 0)
+        const long long deleted = stele_document_get(row, "deleted", 0);
+        if (offset < 0 && error == NULL && unwritten == 0 && deleted == 0)
             continue;
         (void)fputs(gap, stdout);
         gap = "";
@@ -51,6 +52,9 @@ static void view_windows(const struct stele_cli *cli, const cJSON *group)
                 "%s/%d: the window is full behind offset %lld (delivery %d, unfinished for %lld ms, held by %s)", topic,
                 partition, offset, (int)stele_document_get(row, "blocking_deliveries", 0),
                 (long long)stele_document_get(row, "blocking_ms", 0), member != NULL ? member : "no member");
+        if (deleted > 0)
+            stele_format_line(stdout, "%s/%d: offsets that were deleted before the group finished them: %lld", topic,
+                              partition, deleted);
         if (error != NULL)
             stele_format_line(stdout, "%s/%d: cannot write dead letters: %s", topic, partition, error);
         else if (unwritten > 0)

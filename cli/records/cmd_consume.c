@@ -121,6 +121,8 @@ static int check_share_options(const struct stele_consume *consume)
                             consume->shows_null || consume->null_text != NULL || stele_cli_is_json(cli);
     if (consume->retry_backoff_ms >= 0 && consume->exec == NULL)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "--retry-backoff needs --exec");
+    if (consume->reject_code >= 0 && consume->exec == NULL)
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "--reject-code needs --exec");
     if (consume->share_group == NULL)
         return consume->exec == NULL ? STELE_CLI_DONE
                                      : stele_cli_fail(cli, STELE_CLI_USAGE, "--exec needs --share-group");
@@ -250,7 +252,8 @@ static const struct stele_consume initial = {.rack = "",
                                              .from = {.value = STELE_OFFSET_EARLIEST},
                                              .session_timeout_ms = -1,
                                              .commit_interval_ms = -1,
-                                             .retry_backoff_ms = -1};
+                                             .retry_backoff_ms = -1,
+                                             .reject_code = -1};
 
 static int run(const struct stele_cli *cli, void *line)
 {
@@ -383,8 +386,15 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_NUMBER,
      .at = offsetof(struct stele_consume, retry_backoff_ms),
      .max = INT32_MAX,
-     .help = "with --exec, the longest pause after failed runs in a row; it doubles from 100 ms, and 0 turns it off "
-             "(10000)"},
+     .help = "with --exec, the longest pause of a failed record; it grows fourfold from 1 s with each delivery, and 0 "
+             "turns it off (60000)"},
+    {.name = "--reject-code",
+     .value = "CODE",
+     .kind = STELE_CLI_NUMBER,
+     .at = offsetof(struct stele_consume, reject_code),
+     .min = 1,
+     .max = 255,
+     .help = "with --exec, the exit code that rejects a record, which is then not tried again"},
     {.name = "--no-group",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct stele_consume, has_no_group),

@@ -20,11 +20,12 @@ enum {
     NOTICE_MS = 3000, /* an ordinary failover is over sooner */
 };
 
-static volatile sig_atomic_t is_interrupted;
+static volatile sig_atomic_t is_interrupted, has_sigint;
 
 static void interrupt(int signal_number)
 {
-    (void)signal_number;
+    if (signal_number == SIGINT)
+        has_sigint = 1;
     is_interrupted = 1;
 }
 
@@ -46,6 +47,14 @@ void stele_consume_catch_signals(const struct stele_consume *consume)
 bool stele_consume_is_interrupted(void)
 {
     return is_interrupted != 0;
+}
+
+bool stele_consume_take_sigint(void)
+{
+    if (has_sigint == 0)
+        return false;
+    has_sigint = 0;
+    return true;
 }
 
 void stele_consume_count(struct stele_consume *consume, const char *topic, const struct stele_record_view *record)

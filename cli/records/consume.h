@@ -17,6 +17,7 @@ struct stele_consume {
     const char *share_group, *exec;                 /* likewise */
     int64_t session_timeout_ms, commit_interval_ms; /* -1: not given */
     int64_t retry_backoff_ms;                       /* likewise */
+    int64_t reject_code;                            /* likewise */
     int64_t idle_timeout_ms;                        /* 0: none */
 
     const struct stele_cli *cli;                /* own_cli */
@@ -43,6 +44,8 @@ struct stele_consume {
 /** From now on SIGINT and SIGTERM, and in a group SIGHUP, only make stele_consume_is_interrupted true. */
 void stele_consume_catch_signals(const struct stele_consume *consume);
 bool stele_consume_is_interrupted(void);
+/** Whether a SIGINT has come since the last call. */
+bool stele_consume_take_sigint(void);
 /** Counts a printed record and shows the progress. */
 void stele_consume_count(struct stele_consume *consume, const char *topic, const struct stele_record_view *record);
 /** Sets `has_timed_out` once `is_waiting` for a record has been true in every call for --idle-timeout, and for at

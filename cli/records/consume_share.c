@@ -9,11 +9,12 @@
 #include "cli/records/consume.h"
 #include "cli/records/output.h"
 #include "cli/records/program.h"
-#include "client/share/share_untried.h"
+#include "client/share/share_worker.h"
 #include "host/system/clock.h"
 
 #include <errno.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,9 +30,10 @@ enum {
     NOTICE_INTERVAL_MS = 5000,
     PRINTED_RECORDS_MAX = 500,
     RENEWALS_PER_LOCK = 3,
-    FIRST_BACKOFF_MS = 100,
-    DEFAULT_BACKOFF_MAX_MS = 10000,
+    RENEWAL_INTERVAL_MAX_MS = 1000, /* of a running job; a renewal is also how it learns that its lock is lost */
 };
+enum { FIRST_PAUSE_MS = 1000, PAUSE_FACTOR = 4, DEFAULT_PAUSE_MAX_MS = 60000 };      /* of a record */
+enum { FREE_FAILURES = 32, FIRST_BACKOFF_MS = 100, DEFAULT_BACKOFF_MAX_MS = 10000 }; /* of the worker */
 
 struct worker {
     struct stele_consume *consume;
@@ -40,11 +42,16 @@ struct worker {
     struct stele_program program;
     struct stele_consume_outage outage;
     struct stele_result failure;
+    const struct stele_share_record *running;                          /* NULL: no program runs */
+    enum { RENEWAL_WORKS, RENEWAL_FORBIDDEN, RENEWAL_FAILED } renewal; /* of its lock */
     int32_t lock_ms;
     int64_t renew_ms;        /* INT64_MAX: no record is held */
     int64_t quiet_until_ms;  /* no further warning before */
     int64_t unconfirmed;     /* acknowledgements that failed */
-    int64_t backoff_ms;      /* the last pause; 0: the last run succeeded */
+    int64_t abandoned;       /* runs that were ended because their lock was lost */
+    int64_t failures;        /* runs that failed since the last success */
+    int64_t backoff_ms;      /* the worker's last pause since then; 0: none */
+    int64_t retry_due_ms;    /* by then the pauses of the records that it released have ended */
     int64_t dropped;         /* records that failed for good without a dead letter */
     int64_t maybe_dropped;   /* the same, but their release was not confirmed */
     bool are_configs_hidden; /* ACLs refuse to describe the group's configs */
@@ -63,12 +70,25 @@ static bool may_warn(struct worker *worker)
     return true;
 }
 
+/* A node that refuses renewals names the config, and has checked before that the member still holds the record. */
+static void note_failed_renewal(struct worker *worker, const struct stele_share_outcome *outcome)
+{
+    const struct stele_share_record *running = worker->running;
+    if (running != NULL && outcome->offset == running->view.offset && outcome->partition == running->view.partition &&
+        strcmp(outcome->topic, running->topic) == 0)
+        worker->renewal =
+            strstr(outcome->text, "share.renew.acknowledge.enable") != NULL ? RENEWAL_FORBIDDEN : RENEWAL_FAILED;
+}
+
 static void on_outcome(void *arg, const struct stele_share_outcome *outcome)
 {
     struct worker *worker = arg;
     if (outcome->code == 0)
         return;
-    worker->unconfirmed += outcome->type != STELE_ACK_RENEW;
+    if (outcome->type == STELE_ACK_RENEW)
+        note_failed_renewal(worker, outcome);
+    else
+        worker->unconfirmed++;
     if (may_warn(worker))
         stele_consume_say(worker->consume, "warning: offset %lld of %s/%d may be delivered again: %s",
                           (long long)outcome->offset, outcome->topic, outcome->partition, outcome->text);
@@ -181,8 +201,8 @@ static void wait_for_program(struct worker *worker)
     (void)stele_client_poll(client, 0);
 }
 
-/* What becomes of a record whose release is confirmed. */
-enum fate { FATE_RELEASED, FATE_DEAD_LETTER, FATE_DROPPED };
+/* What becomes of a record whose release or rejection is confirmed. */
+enum fate { FATE_RELEASED, FATE_REJECTED, FATE_DEAD_LETTER, FATE_DROPPED };
 
 /* No response says that a delivery was the last, so the group's configs must. FATE_RELEASED if they are unknown. */
 static enum fate find_fate(struct worker *worker, int32_t delivery_count)
@@ -209,20 +229,43 @@ static enum fate find_fate(struct worker *worker, int32_t delivery_count)
     return !is_last ? FATE_RELEASED : has_letters ? FATE_DEAD_LETTER : FATE_DROPPED;
 }
 
-/* `status` is that of the program, as from waitpid. */
-static void release(struct worker *worker, const struct stele_share_record *record, int status)
+static int64_t pause_max_ms(const struct worker *worker, int64_t default_ms)
+{
+    return worker->consume->retry_backoff_ms >= 0 ? worker->consume->retry_backoff_ms : default_ms;
+}
+
+/* By default the four pauses between five deliveries add up to 81 seconds. */
+static int32_t record_pause_ms(const struct worker *worker, int32_t delivery_count)
+{
+    const int64_t most_ms = pause_max_ms(worker, DEFAULT_PAUSE_MAX_MS);
+    int64_t pause_ms = FIRST_PAUSE_MS;
+    for (int32_t i = 1; i < delivery_count && pause_ms < most_ms; i++)
+        pause_ms *= PAUSE_FACTOR;
+    return (int32_t)stele_min_i64(pause_ms, most_ms);
+}
+
+/* Releases or rejects a record whose program has ended with `status`, as from waitpid. */
+static void give_back(struct worker *worker, const struct stele_share_record *record, int status, bool rejects)
 {
     /* A lock that has expired counts as a release, but one that a new leader has forgotten does not. */
     static const char *const texts[][2] = {
         [FATE_RELEASED] = {"is released", "is released"},
+        [FATE_REJECTED] = {"may be rejected", "is rejected"},
         [FATE_DEAD_LETTER] = {"may go to the dead letter topic", "goes to the dead letter topic"},
         [FATE_DROPPED] = {"may have failed for good", "has failed for good"}};
     const struct stele_record_view *view = &record->view;
     const int64_t unconfirmed_before = worker->unconfirmed;
-    acknowledge(worker, record->topic, view->partition, view->offset, STELE_ACK_RELEASE);
+    const int32_t pause_ms = record_pause_ms(worker, record->delivery_count);
+    if (rejects || !stele_share__release_for(worker->consumer, record, pause_ms))
+        acknowledge(worker, record->topic, view->partition, view->offset,
+                    rejects ? STELE_ACK_REJECT : STELE_ACK_RELEASE);
     const bool has_ended = stele_share_consumer_commit(worker->consumer, -1).code != STELE_REQUEST_TIMED_OUT;
     const bool is_confirmed = has_ended && worker->unconfirmed == unconfirmed_before;
-    const enum fate fate = has_ended ? find_fate(worker, record->delivery_count) : FATE_RELEASED;
+    enum fate fate = has_ended ? find_fate(worker, rejects ? INT32_MAX : record->delivery_count) : FATE_RELEASED;
+    if (fate == FATE_RELEASED && rejects)
+        fate = FATE_REJECTED;
+    if (fate == FATE_RELEASED)
+        worker->retry_due_ms = stele_max_i64(worker->retry_due_ms, now_ms() + pause_ms);
     *(is_confirmed ? &worker->dropped : &worker->maybe_dropped) += fate == FATE_DROPPED;
     stele_consume_say(worker->consume, "offset %lld of %s/%d %s after delivery %d: %s %s %d", (long long)view->offset,
                       record->topic, view->partition, texts[fate][is_confirmed], record->delivery_count,
@@ -230,12 +273,18 @@ static void release(struct worker *worker, const struct stele_share_record *reco
                       WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
 }
 
-/* Without a pause, a program that fails at once would use up the deliveries of the whole backlog in seconds. */
-static void back_off(struct worker *worker)
+/* Some bad records must not delay the others, but a program that fails for all would use up the deliveries of the whole
+ * backlog. So the worker itself pauses after many failures in a row, or after each if the node pauses no records. */
+static void back_off(struct worker *worker, bool has_pauses)
 {
-    const int64_t given_ms = worker->consume->retry_backoff_ms;
+    if (++worker->failures <= FREE_FAILURES && has_pauses)
+        return;
     worker->backoff_ms = stele_min_i64(stele_max_i64(2 * worker->backoff_ms, FIRST_BACKOFF_MS),
-                                       given_ms >= 0 ? given_ms : DEFAULT_BACKOFF_MAX_MS);
+                                       pause_max_ms(worker, DEFAULT_BACKOFF_MAX_MS));
+    if (worker->failures == FREE_FAILURES + 1 && worker->backoff_ms > 0)
+        stele_consume_say(worker->consume,
+                          "%s has failed %d times in a row; this worker slows down until a run succeeds",
+                          worker->program.words[0], FREE_FAILURES + 1);
     const int64_t until_ms = now_ms() + worker->backoff_ms;
     for (int64_t left_ms; !should_stop(worker) && (left_ms = until_ms - now_ms()) > 0;)
         (void)stele_client_poll(worker->consume->client, (int)stele_min_i64(left_ms, WAIT_MS));
@@ -262,45 +311,89 @@ static bool check_output(struct worker *worker)
     return false;
 }
 
-static void run_program(struct worker *worker, const struct stele_share_record *record)
+/* Keeps the record's lock while its program runs. False: the lock is lost, and another worker may run the job. */
+static bool await_program(struct worker *worker, const struct stele_share_record *record, int *out_status)
 {
     const struct stele_record_view *view = &record->view;
-    const char *name = worker->program.words[0];
-    int status = 0;
     bool has_named_wait = false;
-    const int failure = stele_program_start(&worker->program, record);
-    if (failure != 0) {
-        worker->failure.code = STELE_IO;
-        (void)snprintf(worker->failure.text, sizeof(worker->failure.text), "cannot run %.300s: %s", name,
-                       strerror(failure));
-        return;
-    }
-    while (!stele_program_has_ended(&worker->program, &status)) {
-        if (is_renewal_due(worker))
+    worker->running = record;
+    worker->renewal = RENEWAL_WORKS;
+    worker->renew_ms = stele_min_i64(worker->renew_ms, now_ms() + RENEWAL_INTERVAL_MAX_MS);
+    while (!stele_program_has_ended(&worker->program, out_status)) {
+        const struct stele_share_lock lock = stele_share__lock_of(worker->consumer, record);
+        if (!lock.is_held || worker->renewal == RENEWAL_FAILED)
+            return false;
+        worker->lock_ms = lock.lock_ms;
+        if (worker->renewal == RENEWAL_WORKS && is_renewal_due(worker))
             acknowledge(worker, record->topic, view->partition, view->offset, STELE_ACK_RENEW);
+        /* The group's lock duration may have become shorter. */
+        worker->renew_ms = stele_min_i64(
+            worker->renew_ms, now_ms() + stele_min_i64(lock.lock_ms / RENEWALS_PER_LOCK, RENEWAL_INTERVAL_MAX_MS));
+        if (stele_consume_take_sigint()) /* a terminal's signal does not reach another process group */
+            (void)kill(-worker->program.group, SIGINT);
         const bool was_interrupted = stele_consume_is_interrupted();
         if (was_interrupted && !has_named_wait)
-            stele_consume_say(worker->consume, "waiting for %s (process %d) to finish offset %lld of %s/%d", name,
-                              (int)worker->program.pid, (long long)view->offset, record->topic, view->partition);
+            stele_consume_say(worker->consume, "waiting for %s (process %d) to finish offset %lld of %s/%d",
+                              worker->program.words[0], (int)worker->program.pid, (long long)view->offset,
+                              record->topic, view->partition);
         has_named_wait = was_interrupted;
         wait_for_program(worker);
     }
-    if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
+    return true;
+}
+
+static void abandon(struct worker *worker, const struct stele_share_record *record)
+{
+    const struct stele_record_view *view = &record->view;
+    stele_program_end(&worker->program);
+    stele_consume_say(worker->consume, "offset %lld of %s/%d has lost its lock in delivery %d, so %s was ended",
+                      (long long)view->offset, record->topic, view->partition, record->delivery_count,
+                      worker->program.words[0]);
+    /* The node may still hold it for this worker. */
+    (void)stele_share__release_for(worker->consumer, record, 0);
+    worker->abandoned++;
+    if (find_fate(worker, record->delivery_count) == FATE_DROPPED)
+        worker->maybe_dropped++;
+}
+
+static void run_program(struct worker *worker, const struct stele_share_record *record)
+{
+    const struct stele_record_view *view = &record->view;
+    const bool has_pauses = stele_share__lock_of(worker->consumer, record).has_pauses;
+    int status = 0;
+    const int failure = stele_program_start(&worker->program, record);
+    if (failure != 0) {
+        worker->failure.code = STELE_IO;
+        (void)snprintf(worker->failure.text, sizeof(worker->failure.text), "cannot run %.300s: %s",
+                       worker->program.words[0], strerror(failure));
+        return;
+    }
+    const bool has_ended = await_program(worker, record, &status);
+    worker->running = NULL;
+    if (!has_ended) {
+        abandon(worker, record);
+    } else if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
         acknowledge(worker, record->topic, view->partition, view->offset, STELE_ACK_ACCEPT);
-        worker->backoff_ms = 0;
+        worker->backoff_ms = worker->failures = 0;
+    } else if (stele_consume_is_interrupted()) { /* the signal is the likely cause; closing takes the record back */
+        stele_program_end(&worker->program);
+        stele_consume_say(worker->consume, "offset %lld of %s/%d stays in the queue, and this delivery does not count",
+                          (long long)view->offset, record->topic, view->partition);
     } else if (check_output(worker)) {
-        release(worker, record, status);
-        back_off(worker);
+        const bool rejects = WIFEXITED(status) && WEXITSTATUS(status) == worker->consume->reject_code;
+        give_back(worker, record, status, rejects);
+        if (!rejects)
+            back_off(worker, has_pauses);
     }
 }
 
 /* The command. */
 
-/* An outage must not look like the end of the records. */
+/* Neither an outage nor the pause of a record must look like the end of the records. */
 static void note_idle(struct worker *worker)
 {
     const struct stele_result status = stele_share_consumer_status(worker->consumer);
-    stele_consume_note_idle(worker->consume, true, status.code != 0 ? JOIN_PATIENCE_MS : 0);
+    stele_consume_note_idle(worker->consume, now_ms() >= worker->retry_due_ms, status.code != 0 ? JOIN_PATIENCE_MS : 0);
     if (worker->consume->has_timed_out)
         worker->failure = status;
     else if (stele_consume_outage_is_due(&worker->outage))
@@ -314,7 +407,7 @@ static void work(struct worker *worker)
     while (!should_stop(worker)) {
         worker->renew_ms = INT64_MAX;
         const struct stele_share_record *record = next_record(worker, WAIT_MS);
-        unconfirmed_before = worker->unconfirmed;
+        unconfirmed_before = worker->unconfirmed + worker->abandoned;
         if (record != NULL)
             (consume->exec != NULL ? run_program : print_records)(worker, record);
         if (record != NULL)
@@ -328,7 +421,7 @@ static void work(struct worker *worker)
     const struct stele_result closed =
         stele_share_consumer_close(worker->consumer, worker->failure.code == 0 ? -1 : DRAIN_MS);
     if (worker->failure.code == 0 &&
-        (closed.code == STELE_REQUEST_TIMED_OUT || worker->unconfirmed > unconfirmed_before)) {
+        (closed.code == STELE_REQUEST_TIMED_OUT || worker->unconfirmed + worker->abandoned > unconfirmed_before)) {
         worker->failure.code = closed.code != 0 ? closed.code : STELE_INVALID_RECORD_STATE;
         (void)snprintf(worker->failure.text, sizeof(worker->failure.text),
                        "the last records were not acknowledged, and may be delivered again: %.400s",

@@ -61,6 +61,7 @@ const char *stele_program_init(struct stele_program *program, const char *comman
 
 void stele_program_deinit(struct stele_program *program)
 {
+    stele_guardian_stop(&program->guardian);
     free(program->words);
     free(program->text);
 }
@@ -178,12 +179,14 @@ static void reset_signals(void)
     }
 }
 
-/* In the child. When the parent dies, its record goes to another worker. False: errno is set. */
-static bool prepare_child(pid_t parent, int input_fd, const sigset_t *mask)
+/* In the child. When the parent dies, its record goes to another worker. The signal is for when the guardian is killed
+ * with it. False: errno is set. */
+static bool prepare_child(const struct stele_guardian *guardian, pid_t parent, int input_fd, const sigset_t *mask)
 {
     reset_signals();
-    if (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0)
+    if (setpgid(0, 0) != 0 || prctl(PR_SET_PDEATHSIG, SIGTERM) != 0)
         return false;
+    stele_guardian_watch(guardian, getpid());
     if (getppid() != parent)
         _exit(EXIT_FAILURE);
     return (input_fd == STDIN_FILENO ? fcntl(input_fd, F_SETFD, 0) : dup2(input_fd, STDIN_FILENO)) >= 0 &&
@@ -217,7 +220,7 @@ static int spawn(struct stele_program *program, int input_fd, char *const *varia
     (void)pthread_sigmask(SIG_SETMASK, &all, &mask);
     program->pid = fork();
     if (program->pid == 0) {
-        if (prepare_child(parent, input_fd, &mask))
+        if (prepare_child(&program->guardian, parent, input_fd, &mask))
             (void)execve(path, program->words, variables);
         const int cause = errno;
         const ssize_t written = write(pipe_fds[1], &cause, sizeof(cause));
@@ -233,21 +236,31 @@ static int spawn(struct stele_program *program, int input_fd, char *const *varia
     return failure;
 }
 
+static void forget_run(struct stele_program *program)
+{
+    stele_guardian_watch(&program->guardian, 0);
+    if (program->pid_fd >= 0)
+        (void)close(program->pid_fd);
+    program->pid = 0;
+    program->pid_fd = -1;
+}
+
 int stele_program_start(struct stele_program *program, const struct stele_share_record *record)
 {
     struct variables own;
-    const int input_fd = open_value(&record->view);
+    (void)signal(SIGCHLD, SIG_DFL); /* if the parent ignores it, there would be no exit status */
+    const int input_fd = stele_guardian_start(&program->guardian) ? open_value(&record->view) : -1;
     if (input_fd < 0)
         return errno;
-    (void)signal(SIGCHLD, SIG_DFL); /* if the parent ignores it, there would be no exit status */
     char **variables = list_variables(record, &own);
     const int failure = variables != NULL ? spawn(program, input_fd, variables) : ENOMEM;
     free(variables);
     (void)close(input_fd);
     if (failure != 0)
-        program->pid = 0;
+        forget_run(program);
     else
         program->pid_fd = (int)syscall(SYS_pidfd_open, program->pid, 0);
+    program->group = program->pid;
     return failure;
 }
 
@@ -258,9 +271,18 @@ bool stele_program_has_ended(struct stele_program *program, int *out_status)
         return false;
     if (ended < 0)
         *out_status = W_EXITCODE(EXIT_FAILURE, 0);
-    if (program->pid_fd >= 0)
-        (void)close(program->pid_fd);
-    program->pid = 0;
-    program->pid_fd = -1;
+    forget_run(program);
     return true;
+}
+
+void stele_program_end(struct stele_program *program)
+{
+    if (program->group > 0)
+        stele_process_group_end(program->group);
+    if (program->pid > 0 && waitpid(program->pid, NULL, WNOHANG) == 0) { /* it is dying, or has left its group */
+        (void)kill(program->pid, SIGKILL);
+        (void)waitpid(program->pid, NULL, 0);
+    }
+    program->group = 0;
+    forget_run(program);
 }

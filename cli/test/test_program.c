@@ -132,8 +132,8 @@ static void test_a_failure_to_start_is_returned(void **state)
     assert_int_equal(stele_program_start(&program, &(struct stele_share_record){.topic = "t"}), ENOEXEC);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(stele_program_start(&program, &(struct stele_share_record){.topic = "t"}), ENOENT);
-    assert_int_equal(waitpid(-1, NULL, WNOHANG), -1);
     stele_program_deinit(&program);
+    assert_int_equal(waitpid(-1, NULL, WNOHANG), -1);
 }
 
 static void test_the_program_gets_sigterm_when_its_parent_is_killed(void **state)
@@ -153,6 +153,28 @@ static void test_the_program_gets_sigterm_when_its_parent_is_killed(void **state
     assert_int_equal(signals, 1 << SIGKILL | 1 << SIGTERM);
 }
 
+static void test_the_whole_group_is_ended_when_the_parent_is_killed(void **state)
+{
+    int status = 0, ended = 0, fds[2];
+    char byte = 0;
+    (void)state;
+    assert_int_equal(prctl(PR_SET_CHILD_SUBREAPER, 1), 0);
+    assert_int_equal(pipe(fds), 0);
+    if (fork() == 0) {
+        struct stele_program program;
+        (void)dup2(fds[1], STDOUT_FILENO);
+        if (stele_program_init(&program, "sh -c 'sleep 5 & echo; wait'") == NULL &&
+            stele_program_start(&program, &(struct stele_share_record){.topic = "t"}) == 0 &&
+            read(fds[0], &byte, 1) == 1)
+            (void)raise(SIGKILL);
+        _exit(1);
+    }
+    while (wait(&status) > 0)
+        ended += WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM;
+    assert_int_equal(ended, 2);
+    assert_true(close(fds[0]) == 0 && close(fds[1]) == 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -163,6 +185,7 @@ int main(void)
         cmocka_unit_test(test_the_program_gets_the_record),
         cmocka_unit_test(test_a_failure_to_start_is_returned),
         cmocka_unit_test(test_the_program_gets_sigterm_when_its_parent_is_killed),
+        cmocka_unit_test(test_the_whole_group_is_ended_when_the_parent_is_killed),
     };
     return cmocka_run_group_tests_name("program", tests, NULL, NULL);
 }

@@ -228,7 +228,8 @@ static const struct stele_window_description *make_window(struct stele_answer_me
                                                 .is_full = from->is_full,
                                                 .start_holder = stele_answer_text(memory, from->start_holder),
                                                 .start_age_ms = from->start_age_ms,
-                                                .text = stele_answer_text(memory, from->message)};
+                                                .text = stele_answer_text(memory, from->message),
+                                                .deleted_records = from->deleted_records};
     return to;
 }
 

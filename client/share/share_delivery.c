@@ -2,7 +2,7 @@
 #include "client/share/share_internal.h"
 
 #include "base/guard.h"
-#include "client/share/share_untried.h"
+#include "client/share/share_worker.h"
 
 #include <string.h>
 
@@ -305,8 +305,9 @@ bool stele_share__take(struct stele_share_consumer *consumer, int64_t now_ms)
 
 /* Acknowledgements. */
 
-bool stele_share__acknowledge(struct stele_share_consumer *consumer, const char *topic, int32_t partition,
-                              int64_t offset, enum stele_share_ack_type type)
+/* NULL: the application does not hold that record. */
+static struct share_slot *find_held(const struct stele_share_consumer *consumer, const char *topic, int32_t partition,
+                                    int64_t offset, struct share_delivery **out_delivery)
 {
     SHARE_EACH_DELIVERY(delivery, consumer)
     {
@@ -314,12 +315,46 @@ bool stele_share__acknowledge(struct stele_share_consumer *consumer, const char 
             delivery->held_count > 0 && delivery->partition == partition && strcmp(delivery->topic->name, topic) == 0
                 ? find_slot(delivery, offset)
                 : NULL;
-        if (slot != NULL && slot->state == SLOT_HELD) {
-            queue(delivery, slot, type, true);
-            return true;
-        }
+        *out_delivery = delivery;
+        if (slot != NULL && slot->state == SLOT_HELD)
+            return slot;
     }
-    return false;
+    return NULL;
+}
+
+bool stele_share__acknowledge(struct stele_share_consumer *consumer, const char *topic, int32_t partition,
+                              int64_t offset, enum stele_share_ack_type type)
+{
+    struct share_delivery *delivery = NULL;
+    struct share_slot *slot = find_held(consumer, topic, partition, offset, &delivery);
+    if (slot != NULL)
+        queue(delivery, slot, type, true);
+    return slot != NULL;
+}
+
+bool stele_share__release_for(struct stele_share_consumer *consumer, const struct stele_share_record *record,
+                              int32_t pause_ms)
+{
+    struct share_delivery *delivery = NULL;
+    struct share_slot *slot =
+        find_held(consumer, record->topic, record->view.partition, record->view.offset, &delivery);
+    if (slot == NULL)
+        return false;
+    queue(delivery, slot, STELE_SHARE_RELEASE, true);
+    slot->queued.pause_ms = pause_ms;
+    return true;
+}
+
+struct stele_share_lock stele_share__lock_of(const struct stele_share_consumer *consumer,
+                                             const struct stele_share_record *record)
+{
+    struct share_delivery *delivery = NULL;
+    const struct share_slot *slot =
+        find_held(consumer, record->topic, record->view.partition, record->view.offset, &delivery);
+    if (slot == NULL || stele_client__now_ms(consumer->client) >= slot->until_ms)
+        return (struct stele_share_lock){.is_held = false};
+    return (struct stele_share_lock){
+        .is_held = true, .has_pauses = delivery->session->has_pauses, .lock_ms = delivery->lock_ms};
 }
 
 static bool is_renewal(struct share_ack ack)
@@ -384,18 +419,28 @@ enum stele_err stele_share__send_acks(struct share_delivery *delivery, struct st
         slot->sent = slot->queued;
         slot->queued.is_set = false;
         delivery->queued_count--;
-        if (count > 0 && acks[count - 1].last_offset == slot->offset - 1 && acks[count - 1].types[0] == slot->sent.type)
+        if (count > 0 && acks[count - 1].last_offset == slot->offset - 1 &&
+            acks[count - 1].types[0] == slot->sent.type && acks[count - 1].pause_ms == slot->sent.pause_ms)
             acks[count - 1].last_offset++;
         else
             acks[count++] = (struct stele_share_ack){.first_offset = slot->offset,
                                                      .last_offset = slot->offset,
                                                      .types = &types[slot->sent.type],
-                                                     .types_bytes = 1};
+                                                     .types_bytes = 1,
+                                                     .pause_ms = slot->sent.pause_ms};
     }
     delivery->is_sent = true;
     *out_partition = (struct stele_share_partition){
         .topic_id = delivery->topic->topic_id, .partition = delivery->partition, .acks = acks, .ack_count = count};
     return STELE_OK;
+}
+
+void stele_share__set_lock(struct share_delivery *delivery, int32_t lock_ms)
+{
+    if (lock_ms <= 0 || lock_ms == delivery->lock_ms)
+        return;
+    delivery->lock_ms = lock_ms;
+    delivery->check_ms = 0;
 }
 
 void stele_share__acks_done(struct share_delivery *delivery, enum stele_err err, const char *text)
@@ -405,7 +450,7 @@ void stele_share__acks_done(struct share_delivery *delivery, enum stele_err err,
         const struct share_ack sent = slot->sent;
         slot->sent.is_set = false;
         if (is_renewal(sent) && err == STELE_OK)
-            slot->until_ms = stele_max_i64(slot->until_ms, delivery->session->sent_ms + delivery->lock_ms);
+            slot->until_ms = delivery->session->sent_ms + delivery->lock_ms;
         else if (is_renewal(sent))
             slot->is_unrenewable = true;
         report(delivery, slot, sent, err, text);

@@ -46,6 +46,7 @@ struct share_session {
     struct stele_call call, poke;
     bool is_calling, may_be_held; /* a request is pending; it is a fetch whose wait has not been ended */
     bool has_sent_acks;           /* that request has some */
+    bool has_pauses;              /* its node observes the pause of a release */
     bool must_drop;               /* the session has ended; the next tick closes its connection */
     int32_t epoch;                /* of the next request */
     int64_t sent_ms;
@@ -62,6 +63,7 @@ struct share_ack {
     uint8_t type; /* a ShareAckType */
     bool is_set;
     bool is_reported; /* it is the application's, not the library's */
+    int32_t pause_ms; /* of a release */
 };
 
 struct share_slot {
@@ -153,6 +155,8 @@ STELE_MUST_CHECK enum stele_err stele_share__send_acks(struct share_delivery *de
                                                        struct stele_share_partition *out_partition);
 /** Reports how the sent ones ended. `text` may be "". */
 void stele_share__acks_done(struct share_delivery *delivery, enum stele_err err, const char *text);
+/** Before stele_share__acks_done: the response says that renewed locks last `lock_ms`. */
+void stele_share__set_lock(struct share_delivery *delivery, int32_t lock_ms);
 /** The member holds none of its records any more. Its queued acknowledgements fail with `err`. */
 void stele_share__lose(struct share_delivery *delivery, enum stele_err err, const char *text);
 /** Renews the locks of waiting records, and frees the deliveries that have ended. */

@@ -58,6 +58,7 @@ struct results {
     size_t count;
     const struct stele_metadata_node *nodes;
     size_t node_count;
+    int32_t lock_ms;
 };
 
 /* After NOT_LEADER_OR_FOLLOWER the node has dropped the partition's window. */
@@ -94,6 +95,7 @@ static bool take_acks(struct share_session *session, const struct results *resul
             !stele_uuid_equal(&result->topic_id, &delivery->topic->topic_id))
             return false;
         const enum stele_err err = is_fetch ? result->ack_err : result->err;
+        stele_share__set_lock(delivery, results->lock_ms);
         stele_share__acks_done(delivery, err, is_fetch ? result->ack_message : result->message);
         if (err != STELE_OK)
             take_refusal(session, delivery->topic, result, err, results);
@@ -154,9 +156,10 @@ static void take_response(struct share_session *session, const struct stele_answ
 {
     const struct stele_share_fetch_response *fetched = &answer->response->body.share_fetch;
     const struct stele_share_acknowledge_response *acked = &answer->response->body.share_acknowledge;
-    const struct results results =
-        is_fetch ? (struct results){fetched->results, fetched->result_count, fetched->nodes, fetched->node_count}
-                 : (struct results){acked->results, acked->result_count, acked->nodes, acked->node_count};
+    const struct results results = is_fetch ? (struct results){fetched->results, fetched->result_count, fetched->nodes,
+                                                               fetched->node_count, fetched->lock_timeout_ms}
+                                            : (struct results){acked->results, acked->result_count, acked->nodes,
+                                                               acked->node_count, acked->lock_timeout_ms};
     enum stele_err err = is_fetch ? fetched->err : acked->err;
     /* The node may have a successor without knowing it. */
     for (struct share_topic *topic = session->consumer->topics; is_fetch && fetched->is_cut_off && topic != NULL;
@@ -166,6 +169,7 @@ static void take_response(struct share_session *session, const struct stele_answ
         fail_session(session, err, is_fetch ? fetched->message : acked->message);
         return;
     }
+    session->has_pauses = is_fetch ? fetched->has_pauses : session->has_pauses;
     err = !take_acks(session, &results, is_fetch) ? STELE_INVALID_RECORD
           : is_fetch                              ? take_records(session, answer, &results)
                                                   : STELE_OK;

@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import time
+from pathlib import Path
 
 from harness import run_test, wait_for
 
@@ -51,14 +52,42 @@ def dead_letters(cluster):
 
 
 def failing_jobs(cluster):
-    """Three pauses, of 100, 200 and 400 ms, separate four failed runs. No dead letter keeps the two records."""
+    """Each record waits a second, for its second delivery. No dead letter keeps the two."""
     run(cluster, "config", "set", "--group", "failing", "share.delivery.count.limit=2")
     run(cluster, "group", "reset-offsets", "failing", "jobs", "--to", 1, "--create", "--share")
     began = time.monotonic()
     done = run(cluster, "consume", "jobs", "--share-group", "failing", "--exec", "false", "-n", 4, code=FAILED)
-    assert time.monotonic() - began >= 0.69
+    assert time.monotonic() - began >= 0.99
     assert b"offset 2 of jobs/0 has failed for good after delivery 2" in done.stderr, done.stderr
     assert b"records that failed for good: 2" in done.stderr, done.stderr
+    assert "Share group failing has dropped 2 records" in cluster.stele("doctor", check=False).stdout
+
+
+def bad_jobs_first(cluster):
+    """The good job does not wait for the pauses of the bad ones. A worker that only fails slows down."""
+    cluster.create_topic("mixed")
+    run(cluster, "produce", "mixed", stdin=b"bad\n" * 20 + b"good\n" + b"bad\n" * 33)
+    run(cluster, "config", "set", "--group", "mixed", "share.auto.offset.reset=earliest", "share.delivery.count.limit=25")
+    command = ["consume", "mixed", "--share-group", "mixed", "--exec", "grep good"]
+    worker = cluster.spawn(cluster.command(*command), stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    assert any(line == b"good\n" for line in worker.stdout)
+    assert any(b"this worker slows down" in line for line in worker.stdout)
+    worker.terminate()
+    worker.communicate(timeout=60)
+
+
+def rejecting_and_running_letters_again(cluster):
+    """With the commands of the manual."""
+    cluster.create_topic("again")
+    cluster.create_topic("dlq.again", 1, {"errors.deadletterqueue.group.enable": "true"})
+    configs = ["errors.deadletterqueue.topic.name=dlq.again", "errors.deadletterqueue.copy.record.enable=true"]
+    run(cluster, "config", "set", "--group", "again", "share.auto.offset.reset=earliest", *configs)
+    run(cluster, "produce", "again", stdin=b"job\n")
+    done = run(cluster, "consume", "again", "--share-group", "again", "--exec", "false", "--reject-code", 1, "-n", 1)
+    assert b"goes to the dead letter topic after delivery 1" in done.stderr, done.stderr
+    wait_for("the dead letter", lambda: described(cluster, "again")["dead_letters"] == 1)
+    run(cluster, "config", "set", "--group", "again-retry", "share.auto.offset.reset=earliest")
+    assert run(cluster, "consume", "dlq.again", "--share-group", "again-retry", "--exec", "cat", "-n", 1).stdout == b"job"
 
 
 def unwritten_letters(cluster):
@@ -101,28 +130,33 @@ def unwritable_output(cluster):
     assert run(cluster, *command).stdout == b"a\nbad\nc\n"
 
 
-def failure_without_the_lock(cluster):
-    """The program fails once the lock of the record's last delivery has expired."""
+def has_ended(process):
+    try:
+        return Path(f"/proc/{process}/stat").read_text().split()[2] == "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
+def losing_the_lock(cluster):
+    """The lock of the record's last delivery expires, which ends the program and its child."""
     configs = ["share.delivery.count.limit=1", "share.record.lock.duration.ms=1s", "share.renew.acknowledge.enable=false"]
     run(cluster, "config", "set", "--group", "expired", "share.auto.offset.reset=earliest", *configs)
-    job = "sh -c 'echo $$ $STELE_RECORD_OFFSET; exec sleep 100'"
-    command = cluster.command("consume", "jobs", "--share-group", "expired", "--exec", job, "-n", 1)
-    worker = cluster.spawn(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-    program, offset = map(int, worker.stdout.readline().split())
-    wait_for("the lock to expire", lambda: described(cluster, "expired")["lag_records"] == 2 - offset)
-    os.kill(program, signal.SIGTERM)
-    errors = worker.communicate(timeout=60)[1]
-    assert b"of jobs/0 may have failed for good" in errors and worker.returncode == FAILED, errors
+    job = "sh -c 'sleep 100 & echo $!; wait'"
+    done = run(cluster, "consume", "jobs", "--share-group", "expired", "--exec", job, "-n", 1, code=FAILED)
+    assert b"of jobs/0 has lost its lock in delivery 1, so sh was ended" in done.stderr, done.stderr
+    wait_for("the child to end", lambda: has_ended(int(done.stdout)))
 
 
 def stopping_in_a_job(cluster):
-    run(cluster, "config", "set", "--group", "stopped", "share.auto.offset.reset=earliest")
+    """SIGTERM waits for the program, and SIGINT reaches it. Neither spends the record's only delivery."""
+    run(cluster, "config", "set", "--group", "stopped", "share.auto.offset.reset=earliest", "share.delivery.count.limit=1")
     command = cluster.command("consume", "jobs", "--share-group", "stopped", "--exec", "sh -c 'kill $PPID; exec sleep 100'")
     worker = cluster.spawn(command, stderr=subprocess.PIPE)
     line = worker.stderr.readline()
     assert b"waiting for sh (process " in line, line
-    os.kill(int(line.split(b"(process ")[1].split(b")")[0]), signal.SIGTERM)
-    assert b"offset 0 of jobs/0 is released" in worker.communicate(timeout=60)[1] and worker.returncode == 0
+    worker.send_signal(signal.SIGINT)
+    assert b"offset 0 of jobs/0 stays in the queue" in worker.communicate(timeout=60)[1] and worker.returncode == 0
+    assert run(cluster, "consume", "jobs", "--share-group", "stopped", "-n", 1).stdout == b"a\n"
 
 
 def long_and_killed_jobs(cluster):
@@ -161,6 +195,7 @@ def mistakes(cluster):
     said = run(cluster, "consume", "jobs", "--share-group", "grün 1", "--from", "earliest", code=USAGE).stderr
     assert "config set --group 'grün 1' share.auto" in said.decode(), said
     run(cluster, "consume", "jobs", "--share-group", "g", "--retry-backoff", 5, code=USAGE)
+    run(cluster, "consume", "jobs", "--share-group", "g", "--reject-code", 5, code=USAGE)
 
 
 def one_node(cluster):
@@ -168,7 +203,8 @@ def one_node(cluster):
     run(cluster, "produce", "jobs", stdin=b"a\nbad\nc\n")
     for part in (
         printing, dead_letters, failing_jobs, unwritten_letters, unusable_letter_topics, unwritable_output,
-        failure_without_the_lock, stopping_in_a_job, long_and_killed_jobs, fetching_ahead, at_the_budget, mistakes,
+        bad_jobs_first, rejecting_and_running_letters_again,
+        losing_the_lock, stopping_in_a_job, long_and_killed_jobs, fetching_ahead, at_the_budget, mistakes,
     ):  # fmt: skip
         part(cluster)
 

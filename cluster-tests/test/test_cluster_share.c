@@ -93,7 +93,7 @@ static const struct stele_share_result *fetch(int32_t max_records, int32_t max_w
 
 static void acknowledge(int64_t first, int64_t last, uint8_t type)
 {
-    const struct stele_share_partition part = {topic_id, 0, &(struct stele_share_ack){first, last, &type, 1}, 1};
+    const struct stele_share_partition part = {topic_id, 0, &(struct stele_share_ack){first, last, &type, 1, 0}, 1};
     send_request(&(struct stele_request){.header.api = STELE_API_SHARE_ACKNOWLEDGE,
                                          .body.share_acknowledge = {group_id, "m", session_epoch++, &part, 1}});
     cluster_nodes_until(&cluster, all_answered, "the acknowledgement has its response");

@@ -3,6 +3,7 @@
 #include "base/sort.h"
 #include "base/utf8.h"
 #include "coordinator/offsets/pending.h"
+#include "coordinator/share/backlog.h"
 #include "coordinator/share/window.h"
 
 static struct stele_group_offset no_offset(const char *topic, int32_t partition)
@@ -113,13 +114,84 @@ static size_t list_unstable(const struct stele_groups *groups, const struct coor
     return count;
 }
 
-/** With `described`, the assigned partitions are listed too. */
+static bool counts_partitions(const struct coord_offset *offset)
+{
+    return offset != NULL && offset->value.first_partitions > 0;
+}
+
+/** Whether it is the offset of its topic that stele_coord_first_partitions goes by, and the topic has grown since. */
+static bool has_added_partitions(const struct stele_groups *groups, const struct coord_group *group,
+                                 const struct coord_offset *offset)
+{
+    if (!counts_partitions(offset) || offset->value.first_partitions >= (int64_t)offset->topic->partition_count ||
+        !stele_uuid_equal(&offset->value.topic_id, &offset->topic->id))
+        return false;
+    for (int32_t i = (int32_t)offset->key.partition - 1; i >= 0; i--)
+        if (counts_partitions(find_live(groups, group, offset->topic->name, i)))
+            return false;
+    return true;
+}
+
+/** Visits the partitions in which a share group has no offset yet, and will start at 0 (share_state.c). */
+static void visit_added(const struct stele_groups *groups, const struct coord_group *group,
+                        void (*visit)(void *arg, const char *group_id, const struct stele_group_offset *offset),
+                        void *arg)
+{
+    const struct stele_share_progress empty = {.start_holder = "", .message = ""};
+    if (!group->is_share || !STELE_GUARD(1866))
+        return;
+    for (const struct coord_offset *offset = group->offsets; offset != NULL; offset = offset->hh.next) {
+        const struct coord_topic *topic = offset->topic;
+        if (!has_added_partitions(groups, group, offset))
+            continue;
+        for (int32_t i = (int32_t)offset->value.first_partitions; i < (int32_t)topic->partition_count; i++) {
+            struct stele_group_offset entry = no_offset(topic->name, i);
+            entry.topic_id = topic->id;
+            entry.offset = 0;
+            entry.shares = &empty;
+            entry.share_count = 1;
+            if (find_live(groups, group, topic->name, i) == NULL)
+                visit(arg, group->id, &entry);
+        }
+    }
+}
+
+struct added_list {
+    struct stele_group_offset *entries; /* NULL: they are only counted */
+    size_t count;
+};
+
+static void list_added(void *arg, const char *group_id, const struct stele_group_offset *offset)
+{
+    struct added_list *list = arg;
+    (void)group_id;
+    if (list->entries != NULL) {
+        list->entries[list->count] = *offset;
+        list->entries[list->count].shares = NULL;
+        list->entries[list->count].share_count = 0;
+    }
+    list->count++;
+}
+
+size_t stele_groups_count_added(const struct stele_groups *groups)
+{
+    struct added_list added = {.entries = NULL};
+    for (const struct coord_group *group = groups->groups; groups->is_loaded && group != NULL; group = group->hh.next)
+        visit_added(groups, group, list_added, &added);
+    return added.count;
+}
+
+/** With `described`, the assigned partitions and a share group's added ones are listed too. */
 static struct stele_group_offset *list_offsets(struct stele_groups *groups, const struct coord_group *group,
                                                const struct stele_describe_group_response *described,
                                                bool requires_stable, size_t *out_count)
 {
     bool with_assigned = described != NULL;
-    size_t count = 0, capacity = HASH_COUNT(group->offsets) + (with_assigned ? HASH_COUNT(group->slots) : 0) +
+    struct added_list added = {.entries = NULL};
+    if (with_assigned)
+        visit_added(groups, group, list_added, &added);
+    size_t count = 0, capacity = HASH_COUNT(group->offsets) + added.count +
+                                 (with_assigned ? HASH_COUNT(group->slots) : 0) +
                                  list_described(groups, group, described, NULL) +
                                  (requires_stable ? group->only_pending_count : 0);
     struct stele_group_offset *entries = stele_coord_response_array(groups, capacity, sizeof *entries);
@@ -138,11 +210,19 @@ static struct stele_group_offset *list_offsets(struct stele_groups *groups, cons
         entries[count++].topic_id = topic->id;
     }
     count += list_described(groups, group, described, entries + count);
+    added = (struct added_list){entries, count};
+    if (with_assigned)
+        visit_added(groups, group, list_added, &added);
+    count = added.count;
     stele_sort(entries, count, sizeof *entries, compare_offsets);
     *out_count = 0;
-    for (size_t i = 0; i < count; i++) /* a classic leader may assign a partition twice */
+    for (size_t i = 0; i < count;
+         i++) { /* a classic leader may assign a partition twice, and an added one may be assigned */
         if (i == 0 || compare_offsets(&entries[*out_count - 1], &entries[i]) != 0)
             entries[(*out_count)++] = entries[i];
+        else if (entries[i].offset > entries[*out_count - 1].offset)
+            entries[*out_count - 1] = entries[i];
+    }
     copy_texts(groups, entries, *out_count);
     return entries;
 }
@@ -427,5 +507,7 @@ void stele_groups_visit_offsets(const struct stele_groups *groups,
             if (entry.offset >= 0 && (!groups->is_loaded || !stele_coord_offset_is_orphan(groups, offset)))
                 visit(arg, group->id, &entry);
         }
+        if (groups->is_loaded)
+            visit_added(groups, group, visit, arg);
     }
 }

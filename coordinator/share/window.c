@@ -6,7 +6,8 @@
 
 #include <string.h>
 
-enum { FORMAT = 0, COUNT_BITS = 5, HEAD_BYTES_MAX = 1 + 4 + 10 + 10 };
+enum { FORMAT_FIRST, FORMAT_WITH_LOSSES };
+enum { COUNT_BITS = 5, HEAD_BYTES_MAX = 1 + 4 + 4 * 10 };
 
 static int32_t size_of(const struct stele_share_window *window)
 {
@@ -45,21 +46,27 @@ static bool resize(struct stele_share_window *window, int32_t capacity)
     return true;
 }
 
-void stele_share_window_shrink(struct stele_share_window *window)
-{
-    int32_t capacity = window->capacity;
-    while (capacity > STELE_SHARE_FIRST_CAPACITY && size_of(window) <= capacity / 4)
-        capacity /= 2;
-    if (capacity < window->capacity && STELE_GUARD(1405))
-        (void)resize(window, capacity);
-}
-
 /* A quarter of the budget is left for new sessions, since a small window is only slower. */
 static bool may_grow(const struct stele_share_window *window)
 {
     const int64_t spare_bytes = STELE_GUARD(1406) ? stele_budget_limit(window->mem, STELE_BUDGET_SHARES) / 4 : 0;
     return stele_budget_has_room(window->mem, STELE_BUDGET_SHARES,
                                  window->capacity * (int64_t)sizeof(struct stele_share_cell) + spare_bytes);
+}
+
+void stele_share_window_shrink(struct stele_share_window *window)
+{
+    int32_t capacity = window->capacity;
+    if (capacity > 0 && size_of(window) == 0 && !may_grow(window) && STELE_GUARD(1860)) {
+        stele_mem_free(window->mem, window->cells);
+        window->cells = NULL;
+        window->capacity = 0;
+        return;
+    }
+    while (capacity > STELE_SHARE_FIRST_CAPACITY && size_of(window) <= capacity / 4)
+        capacity /= 2;
+    if (capacity < window->capacity && STELE_GUARD(1405))
+        (void)resize(window, capacity);
 }
 
 static bool has_room(const struct stele_share_window *window)
@@ -87,7 +94,7 @@ static void advance(struct stele_share_window *window)
         window->counts[STELE_SHARE_FINISHED]--;
         window->start_offset++;
     }
-    if (window->counts[STELE_SHARE_ACQUIRED] == 0)
+    if (window->counts[STELE_SHARE_ACQUIRED] + window->counts[STELE_SHARE_PAUSED] == 0)
         window->deadline_ms = INT64_MAX;
 }
 
@@ -103,6 +110,7 @@ static void give_up(struct stele_share_window *window, struct stele_share_cell *
     STELE_ASSERT(cell->state == STELE_SHARE_ACQUIRED); /* invariant 4 */
     window->failed_records++;
     window->events.failures++;
+    window->events.has_lost |= !window->rules.has_dead_letters;
     window->events.has_changed = true;
     if (window->rules.has_dead_letters && STELE_GUARD(1100))
         set_state(window, cell, why);
@@ -215,7 +223,7 @@ void stele_share_window_skip(struct stele_share_window *window, int64_t first, i
     const int64_t inside_end = stele_min_i64(end, window->end_offset);
     for (int64_t offset = stele_max_i64(first, window->start_offset); offset < inside_end; offset++) {
         struct stele_share_cell *cell = cell_at(window, offset);
-        if (cell->state == STELE_SHARE_AVAILABLE)
+        if (cell->state == STELE_SHARE_AVAILABLE || cell->state == STELE_SHARE_PAUSED)
             finish(window, cell);
     }
     advance(window);
@@ -230,6 +238,18 @@ void stele_share_window_skip(struct stele_share_window *window, int64_t first, i
         finish(window, cell);
     if (window->end_offset > inside_end)
         window->last_epoch = window->end_offset == end ? leader_epoch : -1;
+}
+
+void stele_share_window_skip_deleted(struct stele_share_window *window, int64_t log_start_offset)
+{
+    const int64_t finished_before = window->start_offset + window->counts[STELE_SHARE_FINISHED];
+    stele_share_window_skip(window, window->start_offset, log_start_offset, -1);
+    const int64_t count = window->start_offset + window->counts[STELE_SHARE_FINISHED] - finished_before;
+    if (count == 0 || !STELE_GUARD(1861))
+        return;
+    window->deleted_records =
+        stele_min_i64(window->deleted_records + stele_min_i64(count, INT64_MAX / 2), INT64_MAX / 2);
+    window->events.has_lost = true;
 }
 
 void stele_share_window_truncate(struct stele_share_window *window, int64_t offset)
@@ -280,14 +300,24 @@ static const char *check_held(const struct stele_share_window *window, uint32_t 
     return NULL;
 }
 
-static void apply(struct stele_share_window *window, struct stele_share_cell *cell, uint8_t type, int64_t deadline_ms)
+static void set_deadline(struct stele_share_window *window, struct stele_share_cell *cell, int64_t deadline_ms)
+{
+    cell->deadline_ms = deadline_ms;
+    window->deadline_ms = stele_min_i64(window->deadline_ms, deadline_ms);
+}
+
+static void apply(struct stele_share_window *window, struct stele_share_cell *cell, uint8_t type, int64_t now_ms,
+                  int32_t lock_ms, int32_t pause_ms)
 {
     STELE_ASSERT(cell->state == STELE_SHARE_ACQUIRED && type <= STELE_SHARE_RENEW);
     if (type == STELE_SHARE_RENEW) {
-        cell->deadline_ms = deadline_ms;
-        window->deadline_ms = stele_min_i64(window->deadline_ms, deadline_ms);
+        set_deadline(window, cell, now_ms + lock_ms);
     } else if (type == STELE_SHARE_RELEASE) {
         release(window, cell);
+        if (cell->state == STELE_SHARE_AVAILABLE && pause_ms > 0 && STELE_GUARD(1862)) {
+            set_state(window, cell, STELE_SHARE_PAUSED);
+            set_deadline(window, cell, now_ms + pause_ms);
+        }
     } else if (type == STELE_SHARE_REJECT) {
         give_up(window, cell, STELE_SHARE_REJECTED);
     } else {
@@ -297,8 +327,8 @@ static void apply(struct stele_share_window *window, struct stele_share_cell *ce
 }
 
 enum stele_err stele_share_window_acknowledge(struct stele_share_window *window, uint32_t holder,
-                                              const struct stele_share_ack *acks, size_t count, int64_t deadline_ms,
-                                              const char **out_message)
+                                              const struct stele_share_ack *acks, size_t count, int64_t now_ms,
+                                              int32_t lock_ms, const char **out_message)
 {
     if ((*out_message = check_form(acks, count)) != NULL)
         return STELE_INVALID_REQUEST;
@@ -307,8 +337,8 @@ enum stele_err stele_share_window_acknowledge(struct stele_share_window *window,
             return STELE_INVALID_RECORD_STATE;
     for (const struct stele_share_ack *ack = acks; count > 0 && ack < acks + count; ack++)
         for (int64_t i = 0; i <= ack->last_offset - ack->first_offset; i++)
-            apply(window, cell_at(window, ack->first_offset + i), ack->types[ack->types_bytes > 1 ? i : 0],
-                  deadline_ms);
+            apply(window, cell_at(window, ack->first_offset + i), ack->types[ack->types_bytes > 1 ? i : 0], now_ms,
+                  lock_ms, ack->pause_ms);
     advance(window);
     *out_message = "";
     return STELE_OK;
@@ -355,14 +385,16 @@ void stele_share_window_expire(struct stele_share_window *window, int64_t now_ms
     window->deadline_ms = INT64_MAX;
     for (int64_t offset = window->start_offset; offset < window->end_offset; offset++) {
         struct stele_share_cell *cell = cell_at(window, offset);
-        if (cell->state != STELE_SHARE_ACQUIRED)
+        if (cell->state != STELE_SHARE_ACQUIRED && cell->state != STELE_SHARE_PAUSED)
             continue;
         if (cell->deadline_ms > now_ms) {
             window->deadline_ms = stele_min_i64(window->deadline_ms, cell->deadline_ms);
-            continue;
+        } else if (cell->state == STELE_SHARE_PAUSED) {
+            set_state(window, cell, STELE_SHARE_AVAILABLE);
+        } else {
+            window->events.timeouts++;
+            release(window, cell);
         }
-        window->events.timeouts++;
-        release(window, cell);
     }
     advance(window);
 }
@@ -372,6 +404,7 @@ void stele_share_window_archive(struct stele_share_window *window, int64_t offse
     if (!stele_share_is_archiving(stele_share_window_cell(window, offset)))
         return;
     window->dead_letters += has_letter;
+    window->events.has_lost |= !has_letter;
     finish(window, cell_at(window, offset));
     advance(window);
 }
@@ -382,6 +415,8 @@ static uint8_t stored_byte(const struct stele_share_cell *cell)
 {
     if (cell->state == STELE_SHARE_ACQUIRED)
         return STELE_GUARD(1104) ? (uint8_t)(cell->delivery_count - 1) : STELE_SHARE_FINISHED << COUNT_BITS;
+    if (cell->state == STELE_SHARE_PAUSED)
+        return cell->delivery_count;
     return (uint8_t)(cell->state << COUNT_BITS | cell->delivery_count);
 }
 
@@ -393,10 +428,16 @@ size_t stele_share_window_bytes_max(const struct stele_share_window *window)
 size_t stele_share_window_store(const struct stele_share_window *window, uint8_t *out_bytes)
 {
     struct stele_writer writer = stele_writer_of(out_bytes, stele_share_window_bytes_max(window));
-    stele_write_i8(&writer, FORMAT);
+    const bool has_losses = (window->rules.stores_losses || !STELE_GUARD(1863)) &&
+                            (window->deleted_records > 0 || window->lost_time_ms > 0);
+    stele_write_i8(&writer, has_losses ? FORMAT_WITH_LOSSES : FORMAT_FIRST);
     stele_write_i32(&writer, window->last_epoch);
     stele_write_varlong(&writer, window->failed_records);
     stele_write_varlong(&writer, window->dead_letters);
+    if (has_losses) {
+        stele_write_varlong(&writer, window->deleted_records);
+        stele_write_varlong(&writer, window->lost_time_ms);
+    }
     for (int64_t first = window->start_offset, end; first < window->end_offset; first = end) {
         const uint8_t byte = stored_byte(cell_at(window, first));
         for (end = first + 1; end < window->end_offset && stored_byte(cell_at(window, end)) == byte;)
@@ -413,11 +454,17 @@ static int32_t read_head(struct stele_reader *reader, struct stele_share_progres
 {
     if (stele_reader_left(reader) == 0)
         return -1;
-    const bool is_known = stele_read_u8(reader) == FORMAT;
+    const uint8_t format = stele_read_u8(reader);
     const int32_t last_epoch = stele_read_i32(reader);
     progress->failed_records = stele_read_varlong(reader);
     progress->dead_letters = stele_read_varlong(reader);
-    reader->failed |= !is_known || (uint64_t)(progress->failed_records | progress->dead_letters) > INT64_MAX / 2;
+    if (format == FORMAT_WITH_LOSSES) {
+        progress->deleted_records = stele_read_varlong(reader);
+        progress->lost_time_ms = stele_read_varlong(reader);
+    }
+    const int64_t bits =
+        progress->failed_records | progress->dead_letters | progress->deleted_records | progress->lost_time_ms;
+    reader->failed |= format > FORMAT_WITH_LOSSES || (uint64_t)bits > INT64_MAX / 2;
     return last_epoch;
 }
 
@@ -443,7 +490,7 @@ static void count_run(struct stele_share_progress *progress, const struct stele_
         progress->finished_records += length;
     else if (cell->state == STELE_SHARE_ACQUIRED)
         progress->acquired_records += length;
-    else if (cell->state != STELE_SHARE_AVAILABLE)
+    else if (stele_share_is_archiving(cell))
         progress->archiving_records += length;
     else if (cell->delivery_count > 0)
         progress->retry_records += length;
@@ -498,6 +545,8 @@ struct stele_share_progress stele_share_window_progress(const struct stele_share
         count_run(&progress, cell_at(window, offset), 1);
     progress.failed_records = window->failed_records;
     progress.dead_letters = window->dead_letters;
+    progress.deleted_records = window->deleted_records;
+    progress.lost_time_ms = window->lost_time_ms;
     progress.is_full = !has_room(window);
     return progress;
 }
@@ -524,6 +573,8 @@ enum stele_err stele_share_window_load(struct stele_share_window *window, int64_
     window->last_epoch = read_head(&reader, &progress);
     window->failed_records = progress.failed_records;
     window->dead_letters = progress.dead_letters;
+    window->deleted_records = progress.deleted_records;
+    window->lost_time_ms = progress.lost_time_ms;
     for (int32_t left = 0; left > 0 || (left = read_run(&reader, &run)) > 0; left--) {
         struct stele_share_cell *cell = append(window);
         if (cell == NULL) {
@@ -548,7 +599,7 @@ void stele_share_window_check(const struct stele_share_window *window)
         const struct stele_share_cell *cell = cell_at(window, offset);
         STELE_ASSERT(cell->state < STELE_SHARE_STATES && cell->delivery_count <= STELE_SHARE_DELIVERIES_MAX);
         counts[cell->state]++;
-        STELE_ASSERT(cell->state != STELE_SHARE_ACQUIRED ||
+        STELE_ASSERT((cell->state != STELE_SHARE_ACQUIRED && cell->state != STELE_SHARE_PAUSED) ||
                      (cell->delivery_count > 0 && cell->deadline_ms >= window->deadline_ms));
     }
     STELE_ASSERT(memcmp(counts, window->counts, sizeof counts) == 0);

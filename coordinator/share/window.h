@@ -5,7 +5,8 @@
  *       ^                   |  \---reject, or release at the delivery limit-> ARCHIVING -letter--^
  *       \----release--------/
  *
- * A lock that expires and a holder that goes away count as a release. Without dead letters there is no ARCHIVING.
+ * A lock that expires and a holder that goes away count as a release. Without dead letters there is no ARCHIVING. A
+ * release with a pause leads to AVAILABLE through PAUSED.
  *
  * Invariants
  *  1. Every offset below `start_offset` is finished, and the one at it is not. None from `end_offset` on was delivered.
@@ -13,9 +14,11 @@
  *  3. A finished offset is never acquired again, unless the log has lost it (stele_share_window_truncate).
  *  4. An offset is finished without a delivery only if the caller says that it has no record.
  *
- * The stored form has no locks: an acquired record is stored as it was before. It is a format byte 0, the last epoch
- * i32, varlongs for the failed records and the dead letters, and then runs of equal offsets: a varint length and a byte
- * with the state in its upper three bits and the delivery count below. No bytes at all are an empty window. */
+ * The stored form has no locks and no pauses: an acquired record is stored as it was before, and a paused one as
+ * available. It is a format byte 0, the last epoch i32, varlongs for the failed records and the dead letters, and then
+ * runs of equal offsets: a varint length and a byte with the state in its upper three bits and the delivery count
+ * below. Format 1 has two more varlongs: the deleted records and the time of the last loss. No bytes at all are an
+ * empty window. */
 #ifndef STELE_COORDINATOR_SHARE_WINDOW_H
 #define STELE_COORDINATOR_SHARE_WINDOW_H
 
@@ -33,12 +36,13 @@ enum stele_share_state {
     STELE_SHARE_REJECTED = 2,  /* archiving */
     STELE_SHARE_EXHAUSTED = 3, /* archiving */
     STELE_SHARE_ACQUIRED = 4,
+    STELE_SHARE_PAUSED = 5,
     STELE_SHARE_STATES
 };
 
 struct stele_share_cell {
-    int64_t deadline_ms; /* monotonic; this and `holder` only while it is acquired */
-    uint32_t holder;
+    int64_t deadline_ms; /* monotonic; only while it is acquired or paused */
+    uint32_t holder;     /* only while it is acquired */
     uint8_t state, delivery_count;
 };
 
@@ -47,11 +51,13 @@ struct stele_share_rules {
     int32_t locks_max; /* of end_offset - start_offset; at most STELE_SHARE_LOCKS_MAX */
     int32_t delivery_limit;
     bool may_renew, has_dead_letters;
+    bool stores_losses; /* it may use format 1 */
 };
 
 /** What has happened since the caller last zeroed it. */
 struct stele_share_events {
     int64_t deliveries, retries, accepts, timeouts, failures;
+    bool has_lost;    /* a record was deleted, or has failed without a dead letter */
     bool has_changed; /* in a way that should be stored */
 };
 
@@ -63,8 +69,9 @@ struct stele_share_window {
     int64_t start_offset, end_offset;
     int32_t last_epoch;                 /* the leader epoch of the record before end_offset; -1: unknown */
     int32_t counts[STELE_SHARE_STATES]; /* of the offsets between the two */
-    int64_t failed_records, dead_letters;
-    int64_t deadline_ms;            /* no lock expires before it; INT64_MAX: none is held */
+    int64_t failed_records, dead_letters, deleted_records;
+    int64_t lost_time_ms;           /* Unix time, which the caller sets after `has_lost`; 0: unknown */
+    int64_t deadline_ms;            /* no lock or pause ends before it; INT64_MAX: there is none */
     struct stele_share_cell *cells; /* a ring, with the tag SHARES; beyond its first size it grows only in the budget */
     int32_t capacity;
 };
@@ -74,7 +81,8 @@ STELE_MUST_CHECK enum stele_err stele_share_window_load(struct stele_share_windo
                                                         const uint8_t *bytes, size_t count);
 /** Frees the cells, and leaves an empty window at offset 0. */
 void stele_share_window_clear(struct stele_share_window *window);
-/** Gives back the memory of a window that has become much smaller. */
+/** Gives back the memory of a window that has become much smaller, and all that of an empty one if the budget is short.
+ */
 void stele_share_window_shrink(struct stele_share_window *window);
 /** At least what stele_share_window_store writes. */
 size_t stele_share_window_bytes_max(const struct stele_share_window *window);
@@ -119,20 +127,23 @@ void stele_share_window_relock(struct stele_share_window *window, const struct s
 /** The offsets from `first` up to `end` have no record to deliver: finishes the available ones, as far as the window
  * may reach. `first` is at most `end_offset`. `leader_epoch` is that of the last one; -1: unknown. */
 void stele_share_window_skip(struct stele_share_window *window, int64_t first, int64_t end, int32_t leader_epoch);
+/** The log begins at `log_start_offset`: skips what is before that, and counts it as deleted. */
+void stele_share_window_skip_deleted(struct stele_share_window *window, int64_t log_start_offset);
 /** The log has other records, or none, from `offset` on. Forgets those offsets. */
 void stele_share_window_truncate(struct stele_share_window *window, int64_t offset);
 
-/** Applies all acknowledgements or none. A renewed lock ends at `deadline_ms`. Errors, with a constant text:
+/** Applies all acknowledgements or none. A renewed lock ends `lock_ms` after `now_ms`. Errors, with a constant text:
  * INVALID_REQUEST, INVALID_RECORD_STATE. */
 STELE_MUST_CHECK enum stele_err stele_share_window_acknowledge(struct stele_share_window *window, uint32_t holder,
                                                                const struct stele_share_ack *acks, size_t count,
-                                                               int64_t deadline_ms, const char **out_message);
+                                                               int64_t now_ms, int32_t lock_ms,
+                                                               const char **out_message);
 bool stele_share_window_holds(const struct stele_share_window *window, uint32_t holder);
 /** Releases all records of the holder. */
 void stele_share_window_release(struct stele_share_window *window, uint32_t holder);
 /** The same for records that the holder has not looked at: their deliveries do not count. */
 void stele_share_window_take_back(struct stele_share_window *window, uint32_t holder);
-/** Releases the records whose lock has ended. */
+/** Releases the records whose lock has ended, and makes those available whose pause has. */
 void stele_share_window_expire(struct stele_share_window *window, int64_t now_ms);
 
 static inline bool stele_share_is_archiving(const struct stele_share_cell *cell)

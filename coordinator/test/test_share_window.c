@@ -16,7 +16,7 @@ static int begin(void **state)
 {
     (void)state;
     stele_test_mem_init(&memory);
-    window = (struct stele_share_window){.mem = &memory.mem, .rules = {100, 5, true, false}};
+    window = (struct stele_share_window){.mem = &memory.mem, .rules = {100, 5, true, false, false}};
     assert_ok(stele_share_window_load(&window, 0, NULL, 0));
     return 0;
 }
@@ -49,8 +49,8 @@ static int32_t acquire(uint32_t holder, int32_t records, int64_t first, int64_t 
 static enum stele_err ack(uint32_t holder, int64_t first, int64_t last, uint8_t type)
 {
     const char *message = NULL;
-    return stele_share_window_acknowledge(&window, holder, &(struct stele_share_ack){first, last, &type, 1}, 1,
-                                          2 * LOCK_MS, &message);
+    return stele_share_window_acknowledge(&window, holder, &(struct stele_share_ack){first, last, &type, 1, 0}, 1,
+                                          LOCK_MS, LOCK_MS, &message);
 }
 
 static void reload(void)
@@ -101,14 +101,14 @@ static void test_malformed_acknowledgements_change_nothing(void **state)
 {
     static const uint8_t types[] = {1, 1, 5};
     const struct stele_share_ack bad[][2] = {
-        {{0, 0, types, 1}, {0, 1, types, 1}}, {{0, 0, types, 1}, {3, 2, types, 1}},
-        {{0, 0, types, 1}, {1, 3, types, 2}}, {{0, 0, types, 1}, {1, 3, types, 3}},
-        {{0, 0, types, 1}, {1, 1, types, 0}}, {{-1, INT64_MAX, types, 2}, {1, 1, types, 1}}};
+        {{0, 0, types, 1, 0}, {0, 1, types, 1, 0}}, {{0, 0, types, 1, 0}, {3, 2, types, 1, 0}},
+        {{0, 0, types, 1, 0}, {1, 3, types, 2, 0}}, {{0, 0, types, 1, 0}, {1, 3, types, 3, 0}},
+        {{0, 0, types, 1, 0}, {1, 1, types, 0, 0}}, {{-1, INT64_MAX, types, 2, 0}, {1, 1, types, 1, 0}}};
     const char *message = NULL;
     (void)state;
     assert_int_equal(acquire(A, 4, 0, 3), 4);
     for (size_t i = 0; i < STELE_ARRAY_LEN(bad); i++)
-        assert_int_equal(stele_share_window_acknowledge(&window, A, bad[i], 2, 0, &message), STELE_INVALID_REQUEST);
+        assert_int_equal(stele_share_window_acknowledge(&window, A, bad[i], 2, 0, 0, &message), STELE_INVALID_REQUEST);
     assert_int_equal(ack(A, 0, INT64_MAX, STELE_SHARE_ACCEPT), STELE_INVALID_RECORD_STATE);
     assert_int_equal(window.counts[STELE_SHARE_ACQUIRED], 4);
 }
@@ -191,6 +191,58 @@ static void test_gaps_and_truncation(void **state)
     assert_int_equal(window.start_offset, base + 10);
     stele_share_window_truncate(&window, 5);
     assert_int_equal(stele_share_window_next(&window), 5);
+}
+
+static void test_a_paused_record_waits_while_the_others_go_on(void **state)
+{
+    static const uint8_t type = STELE_SHARE_RELEASE;
+    const struct stele_share_ack release = {0, 1, &type, 1, 500};
+    const char *message = NULL;
+    (void)state;
+    assert_int_equal(acquire(A, 2, 0, 9), 2);
+    assert_ok(stele_share_window_acknowledge(&window, A, &release, 1, 100, LOCK_MS, &message));
+    assert_int_equal(stele_share_window_progress(&window).retry_records, 2);
+    assert_int_equal(acquire(B, 1, 0, 9), 1);
+    assert_range(0, 2, 2, 1);
+    assert_ok(ack(B, 2, 2, STELE_SHARE_ACCEPT));
+    stele_share_window_expire(&window, 599);
+    assert_int_equal(stele_share_window_next(&window), 3);
+    stele_share_window_expire(&window, 600);
+    assert_int_equal(acquire(A, 2, 0, 9), 2);
+    assert_range(0, 0, 1, 2);
+    assert_ok(stele_share_window_acknowledge(&window, A, &release, 1, 700, LOCK_MS, &message));
+    stele_share_window_check(&window);
+    reload();
+    assert_int_equal(acquire(A, 1, 0, 9), 1);
+    assert_range(0, 0, 0, 3);
+}
+
+static void test_deleted_records_are_counted_and_stored_from_level_8_on(void **state)
+{
+    (void)state;
+    assert_int_equal(acquire(A, 3, 0, 9), 3);
+    assert_ok(ack(A, 1, 1, STELE_SHARE_ACCEPT));
+    assert_ok(ack(A, 2, 2, STELE_SHARE_RELEASE));
+    stele_share_window_skip_deleted(&window, 50); /* offset 0 is still running */
+    assert_true(window.deleted_records == 48 && window.events.has_lost);
+    window.rules.stores_losses = true;
+    window.lost_time_ms = 1234;
+    reload();
+    assert_true(window.deleted_records == 48 && window.lost_time_ms == 1234);
+    window.rules.stores_losses = false;
+    reload();
+    assert_int_equal(window.deleted_records, 0);
+}
+
+static void test_an_empty_window_gives_way_at_the_budget(void **state)
+{
+    (void)state;
+    assert_int_equal(acquire(A, 1, 0, 9), 1);
+    assert_ok(ack(A, 0, 0, STELE_SHARE_ACCEPT));
+    stele_budget_set(&memory.mem, STELE_BUDGET_SHARES, 3000, 0);
+    stele_share_window_shrink(&window);
+    assert_int_equal(stele_budget_used(&memory.mem, STELE_BUDGET_SHARES), 0);
+    assert_int_equal(acquire(A, 9, 1, 9), 9);
 }
 
 static void test_the_window_grows_only_within_its_budget(void **state)
@@ -292,7 +344,7 @@ static void test_no_record_is_skipped_or_delivered_after_its_end(void **state)
         stele_prng_init(&prng, seed, 0);
         memset(model, 0, sizeof model);
         window.rules = (struct stele_share_rules){(int32_t)stele_prng_range(&prng, 5, 300),
-                                                  (int32_t)stele_prng_range(&prng, 1, 10), true, false};
+                                                  (int32_t)stele_prng_range(&prng, 1, 10), true, false, false};
         assert_ok(stele_share_window_load(&window, 0, NULL, 0));
         for (int64_t now_ms = 0, checked = 0; window.start_offset < RECORDS; now_ms += 10) {
             const uint32_t holder = (uint32_t)stele_prng_range(&prng, 1, HOLDERS);
@@ -324,6 +376,9 @@ int main(void)
         TEST(test_a_record_waits_for_its_dead_letter),
         TEST(test_held_records_are_available_after_a_load),
         TEST(test_gaps_and_truncation),
+        TEST(test_a_paused_record_waits_while_the_others_go_on),
+        TEST(test_deleted_records_are_counted_and_stored_from_level_8_on),
+        TEST(test_an_empty_window_gives_way_at_the_budget),
         TEST(test_the_window_grows_only_within_its_budget),
         TEST(test_no_record_is_skipped_or_delivered_after_its_end),
     };

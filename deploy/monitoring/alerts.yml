@@ -188,6 +188,17 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} is over an hour behind, and its lag grows."
           description: Start or add consumers. stele doctor says whether it will lose records.
+      # The counts move with the group's coordinator, and restart when its offsets are set.
+      - alert: SteleShareGroupLosesRecords
+        expr: |
+          max by (job, group) (stele_share_group_dropped_total + stele_share_group_deleted_total)
+          > min by (job, group) (min_over_time(stele_share_group_dropped_total[1h])
+          + min_over_time(stele_share_group_deleted_total[1h]))
+        labels:
+          severity: warning
+        annotations:
+          summary: "Share group {{ $labels.group }} has lost records in the last hour."
+          description: They failed without a dead letter, or were deleted before they ran. stele doctor says which.
       # Together, the threshold and the wait exceed the default of transaction.max.timeout.ms. A new leader takes the
       # age from a record's timestamp, which can be far too old, so the threshold alone is not enough.
       - alert: SteleTransactionBlocksConsumers

@@ -307,6 +307,35 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="SteleGroupLagGrows", alertstate="firing", severity="warning", job="stele", group="billing"}'
             value: 1
+  # "mail" drops a record and "slow" misses deleted ones. "old" lost its records long ago, and its coordinator moves.
+  - interval: 1m
+    input_series:
+      - series: stele_share_group_dropped_total{job="stele", instance="a", group="mail"}
+        values: 0x4 1x80
+      - series: stele_share_group_deleted_total{job="stele", instance="a", group="mail"}
+        values: 0x85
+      - series: stele_share_group_dropped_total{job="stele", instance="a", group="slow"}
+        values: 0x85
+      - series: stele_share_group_deleted_total{job="stele", instance="a", group="slow"}
+        values: 0x4 48x80
+      - series: stele_share_group_dropped_total{job="stele", instance="a", group="old"}
+        values: 7x4 stale
+      - series: stele_share_group_deleted_total{job="stele", instance="a", group="old"}
+        values: 0x4 stale
+      - series: stele_share_group_dropped_total{job="stele", instance="b", group="old"}
+        values: _x5 7x80
+      - series: stele_share_group_deleted_total{job="stele", instance="b", group="old"}
+        values: _x5 0x80
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleShareGroupLosesRecords", alertstate="firing", severity="warning", job="stele", group="mail"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleShareGroupLosesRecords", alertstate="firing", severity="warning", job="stele", group="slow"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 70m
   # The transaction in stuck-0 alerts, although its leader changes. The one in slow-0 times out after 15 minutes, and
   # the one in replay-0 only seems old.
   - interval: 1m

@@ -969,6 +969,20 @@ static void test_share_groups_that_are_stuck(void **state)
     assert_contains(report.findings[0]->summary, "not written");
     assert_contains(report.findings[0]->fixes[0].text, "not be one that the group reads");
     window.archiving_records = 0;
+    window.failed_records = window.dead_letters = 3;
+    expect("");
+    window.failed_records = 5;
+    window.lost_time_ms = 1000;
+    expect("w:groups.share_records_dropped");
+    assert_contains(report.findings[0]->summary, "has dropped 2 records");
+    window.failed_records = 3;
+    window.deleted_records = 48;
+    expect("w:groups.share_records_deleted");
+    sample.description.coordinator_id = 1;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(sample.of); i++)
+        sample.of[i].hello.wall_ms = 1000 + 24 * 3600 * 1000;
+    expect("i:groups.share_records_deleted");
+    window.deleted_records = 0;
     sample.offsets[1].offset = 400;
     expect("w:groups.records_deleted");
     assert_contains(report.findings[0]->cause, "before it finished them");

@@ -2,6 +2,7 @@
 
 #include "base/guard.h"
 #include "coordinator/groups.h"
+#include "coordinator/share/letter_fault.h"
 #include "node/metadata/metadata_view.h"
 #include "proto/hidden.h"
 
@@ -163,9 +164,20 @@ void stele_filter_describe_log(struct stele_server_call *call)
     FOR_REFUSED(struct stele_described_log, response->logs, response->log_count, RESTORE_ID_AND_MESSAGE)
 }
 
+/* The text of a leader of release 0.6 has no code, and may name any topic. */
+static void filter_windows(struct stele_server_call *call, const struct stele_share_progress *windows, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if ((windows[i].letter_topic == NULL || !may_see_topic(call, windows[i].letter_topic)) && STELE_GUARD(1864))
+            stele_letter_fault_hide(stele_access_writable(&windows[i]));
+    }
+}
+
 void stele_filter_offset_lag(struct stele_server_call *call)
 {
     const struct stele_offset_lag_response *response = &call->response.body.offset_lag;
+    for (size_t i = 0; i < response->result_count; i++)
+        filter_windows(call, response->results[i].shares, response->results[i].share_count);
     FOR_REFUSED(struct stele_offset_lag_result, response->results, response->result_count, result->err = item->err)
 }
 
@@ -260,6 +272,11 @@ void stele_filter_describe_group(struct stele_server_call *call)
     struct stele_describe_group_response *response = &call->response.body.describe_group;
     struct stele_group_rebalance *rebalances = stele_access_writable(response->rebalances);
     KEEP(struct stele_group_offset, response->offsets, response->offset_count, may_see_topic(call, item->topic));
+    for (size_t i = 0; i < response->offset_count; i++) {
+        filter_windows(call, response->offsets[i].shares, response->offsets[i].share_count);
+        if (response->offsets[i].share_count > 0)
+            stele_letter_fault_explain(stele_access_writable(response->offsets[i].shares), &call->arena);
+    }
     for (size_t i = 0; i < response->member_count; i++)
         filter_member(call, stele_access_writable(&response->members[i]));
     for (size_t i = 0; i < response->rebalance_count; i++) {

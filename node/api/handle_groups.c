@@ -1,4 +1,6 @@
 /* Requests for one group. Each runs as one step of the group's coordinator, on the shard of its partition. */
+#include "coordinator/share/letter_fault.h"
+#include "node/access/access_filters.h"
 #include "node/api/group_call.h"
 #include "node/api/group_policy.h"
 #include "node/api/services.h"
@@ -174,9 +176,16 @@ static enum stele_err run_describe(struct stele_coordinator_request *request, st
     return err;
 }
 
+/* If there is an ACL filter, that makes the sentences. */
 static void lag_measured(struct stele_lag_query *query)
 {
-    finish(&STELE_CONTAINER_OF(query, struct group_call, lag)->group.request);
+    struct group_call *group = STELE_CONTAINER_OF(query, struct group_call, lag);
+    const bool is_filtered = group->call->access != NULL && group->call->access->filter != NULL;
+    for (size_t i = 0; !is_filtered && i < query->count; i++) {
+        if (query->offsets[i].share_count > 0)
+            stele_letter_fault_explain(stele_access_writable(query->offsets[i].shares), query->arena);
+    }
+    finish(&group->group.request);
 }
 
 static void cancel_lag(struct stele_server_call *call)

@@ -21,6 +21,8 @@
 #define uthash_malloc(bytes) stele_mem_raw(uthash_mem, STELE_MEM_SHARES, (bytes))
 
 enum { SEATS_MAX = 10000, SESSIONS_MAX = 100 }; /* of a session, and of a connection */
+/* Of a request. Other members have often loaded them already, and a small budget must not shut out the next member. */
+enum { UNCHARGED_WINDOWS = 16 };
 /* For which a fetch still waits if a partition fails again. A disk or a bucket takes longer to return than a leader. */
 enum { REPEATED_ERROR_MS = 50, REPEATED_STORAGE_ERROR_MS = 1000 };
 
@@ -210,8 +212,12 @@ static void respond(struct stele_share_session *session, struct share_call *shar
     for (size_t i = 0; i < count; i++)
         stele_nodes_add_hint(call->shard->nodes, &call->arena, call->session->listener->name,
                              results[i].current_leader_id, &hints);
-    set_response(share, &(struct stele_share_fetch_response){STELE_OK, "", session->lock_ms, results, count,
-                                                             hints.items, hints.count, call->shard->cut_off_ms != 0});
+    set_response(share,
+                 &(struct stele_share_fetch_response){STELE_OK, "", session->lock_ms, results, count, hints.items,
+                                                      hints.count, call->shard->cut_off_ms != 0, true});
+    if (session->connection != NULL && (call->piece_count > 0 || request->partition_count > 0))
+        session->connection->shares_held_ms =
+            stele_max_i64(session->connection->shares_held_ms, stele_env_mono_ms(call->shard->env) + session->lock_ms);
     stele_quota_settle(call, call->piece_bytes);
     stele_server_call_charge(call, call->piece_bytes);
     stele_server_call_done(call);
@@ -390,9 +396,10 @@ static enum stele_err check_room(const struct stele_share_session *session, stru
     if (HASH_COUNT(session->seats) + added > SEATS_MAX)
         return stele_error_set(&share->error, STELE_SHARE_SESSION_LIMIT_REACHED,
                                "a share session has at most %d partitions; start more members", SEATS_MAX);
+    const size_t windows = added > UNCHARGED_WINDOWS ? added - UNCHARGED_WINDOWS : 0;
     if ((added == 0 && session->next_epoch != 0) ||
         stele_budget_has_room(env->mem, STELE_BUDGET_SHARES,
-                              (int64_t)(added * (sizeof(struct seat) + STELE_SHARE_WINDOW_BYTES))))
+                              (int64_t)(added * sizeof(struct seat) + windows * STELE_SHARE_WINDOW_BYTES)))
         return STELE_OK;
     stele_budget_note(env, STELE_BUDGET_SHARES, STELE_BUDGET_REFUSED, 1, stele_server_call_client(share->call, client));
     return stele_error_set(&share->error, STELE_SHARE_SESSION_LIMIT_REACHED, "%s",

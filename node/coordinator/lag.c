@@ -49,6 +49,8 @@ static void set_window(struct stele_arena *arena, struct stele_group_offset *off
     *window = result->shares[0];
     window->start_holder = stele_arena_string(arena, window->start_holder, strlen(window->start_holder));
     window->message = stele_arena_string(arena, window->message, strlen(window->message));
+    if (window->letter_topic != NULL)
+        window->letter_topic = stele_arena_string(arena, window->letter_topic, strlen(window->letter_topic));
     if (window->start_holder == NULL || window->message == NULL)
         return;
     offset->shares = window;

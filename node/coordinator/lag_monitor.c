@@ -2,6 +2,7 @@
 
 #include "base/guard.h"
 #include "coordinator/groups.h"
+#include "coordinator/share/backlog.h"
 
 #include <string.h>
 
@@ -92,6 +93,7 @@ static void add_lag(struct stele_group_lag *group, const struct stele_group_offs
     group->archiving += offset->shares->archiving_records;
     group->failed = add_capped(group->failed, offset->shares->failed_records);
     group->dead_letters = add_capped(group->dead_letters, offset->shares->dead_letters);
+    group->deleted = add_capped(group->deleted, offset->shares->deleted_records);
 }
 
 /* Without memory the record is not named. */
@@ -172,7 +174,7 @@ static void timer_fired(struct stele_timer *timer)
             continue;
         struct stele_groups_counts counts = stele_groups_count(at->machine);
         all.groups += counts.groups;
-        all.offsets += counts.offsets;
+        all.offsets += counts.offsets + (int64_t)stele_groups_count_added(at->machine);
     }
     if (all.offsets > 0 || monitor->query.calls.count > 0)
         stele_lag_monitor_start(monitor);

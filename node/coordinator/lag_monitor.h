@@ -13,6 +13,7 @@ struct stele_group_lag {
     int64_t records, age_ms; /* the sum and the maximum over its offsets; -1: unknown for one of them */
     bool is_share;
     int64_t acquired, retry, archiving, failed, dead_letters; /* the sums over a share group's windows */
+    int64_t deleted;                                          /* likewise */
     /* Of the full window whose first record has been unfinished for longest. */
     const char *blocking_topic; /* NULL: no window is full */
     int32_t blocking_partition;

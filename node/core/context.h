@@ -29,6 +29,8 @@ enum { STELE_FEATURE_SHARE_GROUPS = 7 };
 enum { STELE_FEATURE_LASTING_REGISTRATION = 8 };
 /** Also the claims of the bucket, AlterBackup, and the missing objects in a partition's record. */
 enum { STELE_FEATURE_BACKUP_HISTORY = 8 };
+/** A share group's stored window counts deleted records, and has the time of the last loss. */
+enum { STELE_FEATURE_SHARE_LOSSES = 8 };
 /** The lowest feature level that a node with process.roles=controller registers as supported: below it, a controller of
  * release 0.4 may take over and give it replicas. Every other node registers a lower one. */
 enum { STELE_FEATURE_DEDICATED_CONTROLLER = 6 };

@@ -38,7 +38,7 @@ struct entry {
                         &in->acknowledgement_batches[n];                                                               \
                     acks[n] = (struct stele_share_ack){ack->first_offset, ack->last_offset,                            \
                                                        (const uint8_t *)ack->acknowledge_types,                        \
-                                                       ack->acknowledge_types_count};                                  \
+                                                       ack->acknowledge_types_count, 0};                               \
                 }                                                                                                      \
                 *out++ = (struct stele_share_partition){request->topics[i].topic_id, in->partition_index, acks,        \
                                                         in->acknowledgement_batches_count};                            \

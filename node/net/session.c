@@ -256,6 +256,8 @@ static void idle_fired(struct stele_timer *timer)
     int64_t due_ms = session->active_ms + shard->node->limits.idle_ms;
     if (!stele_list_is_empty(&session->calls) || (session->paused & STELE_PAUSE_QUOTA) != 0)
         due_ms = now_ms + shard->node->limits.idle_ms;
+    if (STELE_GUARD(1865)) /* closing it would release the records of running jobs */
+        due_ms = stele_max_i64(due_ms, session->shares_held_ms);
     if (due_ms <= now_ms)
         close_conn(session, "it was idle for connections.max.idle.ms", false);
     else if (has_served_its_purpose(session, now_ms))

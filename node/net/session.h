@@ -124,6 +124,7 @@ struct stele_session {
     bool is_telling_members;          /* that visit is under way, and holds a reference */
     struct stele_timer idle_timer, lifetime_timer;
     struct stele_share_session *shares; /* a list (node/api/handle_share.c); NULL: none */
+    int64_t shares_held_ms;             /* monotonic; until then they may hold records without another request */
     int64_t active_ms;
     int64_t new_until_ms; /* node/kafka/kafka_dispatch.c: it gets metadata from a node that is cut off */
 };

@@ -44,6 +44,7 @@ struct stele_group_view {
     struct stele_group_view *next;
     int64_t lag_records, lag_us;                              /* -1: not known, and then not shown */
     int64_t acquired, retry, archiving, failed, dead_letters; /* records; -1: it is no share group */
+    int64_t dropped, deleted;                                 /* the same */
     int64_t blocking_us, blocking_offset;                     /* the same; the offset also if no window is full */
     const char *blocking_partition;                           /* such as "jobs-0"; it is stored after the name */
     char name[];

@@ -28,6 +28,9 @@ static void take_lag(void *arg, const struct stele_group_lag *lag)
     group->archiving = lag->is_share ? lag->archiving : -1;
     group->failed = lag->is_share ? lag->failed : -1;
     group->dead_letters = lag->is_share ? lag->dead_letters : -1;
+    group->dropped =
+        lag->is_share ? stele_max_i64(stele_max_i64(lag->failed - lag->dead_letters, 0) - lag->archiving, 0) : -1;
+    group->deleted = lag->is_share ? lag->deleted : -1;
     group->blocking_us = lag->is_share ? lag->blocking_ms * 1000 : -1;
     group->blocking_offset = is_blocked ? lag->blocking_offset : -1;
     group->blocking_partition = is_blocked ? group->name + bytes : "";

@@ -120,6 +120,8 @@ static const struct labelled all_labelled[] = {
     {"stele_share_group_archiving_records", FROM_GROUPS, offsetof(struct stele_group_view, archiving)},
     {"stele_share_group_failed_total", FROM_GROUPS, offsetof(struct stele_group_view, failed)},
     {"stele_share_group_dead_letters_total", FROM_GROUPS, offsetof(struct stele_group_view, dead_letters)},
+    {"stele_share_group_dropped_total", FROM_GROUPS, offsetof(struct stele_group_view, dropped)},
+    {"stele_share_group_deleted_total", FROM_GROUPS, offsetof(struct stele_group_view, deleted)},
     {"stele_share_group_blocking_seconds", FROM_GROUPS, offsetof(struct stele_group_view, blocking_us)},
     {"stele_share_group_blocking_offset", FROM_WINDOWS, 0},
     {"stele_transaction_blocking_seconds", FROM_BLOCKED, 0},

@@ -7,6 +7,7 @@
  * The shard builds a batch of letters unless that means compressing it, or unpacking a large batch. A job then does. */
 #include "base/check.h"
 #include "base/guard.h"
+#include "coordinator/share/letter_fault.h"
 #include "node/metadata/share_config.h"
 #include "node/share/share_partition.h"
 #include "proto/record_batch.h"
@@ -55,10 +56,12 @@ struct share_letters {
     struct draft draft;
     struct share_partition *partition;
     struct stele_partition_key target;
+    char target_name[250];
     struct stele_routed_calls calls;
     int failures; /* in a row */
     int64_t retry_ms;
-    char failure[STELE_SHARE_TEXT_BYTES];
+    enum stele_letter_fault fault; /* of the last attempt */
+    enum stele_err fault_err;
 };
 
 struct delivery {
@@ -92,9 +95,17 @@ bool stele_share_letters_are_busy(const struct share_partition *partition)
     return letters != NULL && (letters->is_reading || letters->draft.is_in_job || letters->calls.count > 0);
 }
 
-const char *stele_share_letters_failure(const struct share_partition *partition)
+bool stele_share_letters_report(const struct share_partition *partition, struct stele_share_progress *progress,
+                                struct stele_arena *arena)
 {
-    return partition->letters != NULL ? partition->letters->failure : "";
+    const struct share_letters *letters = partition->letters;
+    if (letters == NULL || letters->fault == STELE_LETTER_NO_CODE)
+        return true;
+    progress->message = STELE_LETTER_FAULT_TEXT;
+    progress->letter_fault = (int32_t)letters->fault;
+    progress->letter_code = letters->fault_err;
+    progress->letter_topic = stele_arena_string(arena, letters->target_name, strlen(letters->target_name));
+    return progress->letter_topic != NULL;
 }
 
 static int32_t archiving_count(const struct stele_share_window *window)
@@ -140,14 +151,18 @@ static void back_off(struct share_letters *letters)
     letters->retry_ms = stele_env_mono_ms(letters->partition->shard->env) + (FIRST_RETRY_MS << doublings);
 }
 
-static void fail(struct share_letters *letters, const char *why)
+/* `detail` may be "". It goes only to the node's log, because it may name anything. */
+static void fail(struct share_letters *letters, enum stele_letter_fault fault, enum stele_err err, const char *detail)
 {
     struct share_partition *partition = letters->partition;
+    char text[STELE_LETTER_TEXT_BYTES];
     STELE_ASSERT(letters->first < letters->count);
-    if (letters->failure[0] == 0)
-        stele_trace(partition->shard->env, STELE_TRACE_DEAD_LETTER_FAILED, partition->group_id, why,
+    if (letters->fault != fault)
+        stele_trace(partition->shard->env, STELE_TRACE_DEAD_LETTER_FAILED, partition->group_id,
+                    detail[0] != 0 ? detail : stele_letter_fault_text(fault, err, letters->target_name, text),
                     partition->key.number, letters->offsets[letters->first], 0);
-    (void)snprintf(letters->failure, sizeof(letters->failure), "%.255s", why);
+    letters->fault = fault;
+    letters->fault_err = err;
     STELE_METRIC_ADD(partition->shard->env->metrics, share_dead_letter_errors, 1);
     if (letters->size == SIZE_HEADERS) /* the repaired topic may take the whole record */
         letters->size = SIZE_ONE;
@@ -178,7 +193,7 @@ static void archive(struct share_letters *letters, bool has_letters)
         stele_share_window_archive(&partition->window, letters->offsets[letters->first], has_letters);
     letters->size = letters->size == SIZE_MANY ? SIZE_MANY : SIZE_ONE;
     letters->failures = 0;
-    letters->failure[0] = 0;
+    letters->fault = STELE_LETTER_NO_CODE;
 }
 
 static void produced(struct stele_routed_call *call, const struct stele_answer *answer)
@@ -191,14 +206,15 @@ static void produced(struct stele_routed_call *call, const struct stele_answer *
     if (letters->resets != letters->partition->resets)
         return;
     if (result == NULL)
-        fail(letters, call->error.err != STELE_OK ? call->error.text : "the response has no result");
+        fail(letters, STELE_LETTER_NOT_WRITTEN, call->error.err != STELE_OK ? call->error.err : STELE_CORRUPT,
+             call->error.err != STELE_OK ? call->error.text : "the response has no result");
     else if (result->err == STELE_OK || !STELE_GUARD(1116))
         archive(letters, true);
     else if ((result->err == STELE_MESSAGE_TOO_LARGE || result->err == STELE_RECORD_LIST_TOO_LARGE) &&
              letters->size != SIZE_HEADERS)
         letters->size++;
     else
-        fail(letters, result->message[0] != 0 ? result->message : stele_err_text(result->err));
+        fail(letters, STELE_LETTER_NOT_WRITTEN, result->err, result->message);
 }
 
 static enum stele_err send_batch(struct share_letters *letters, struct stele_buf *batch)
@@ -354,7 +370,7 @@ static void send_draft(struct share_letters *letters)
     const struct draft *draft = &letters->draft;
     const enum stele_err err = draft->err == STELE_OK ? send_batch(letters, draft->batch) : draft->err;
     if (err != STELE_OK)
-        fail(letters, stele_err_text(err));
+        fail(letters, STELE_LETTER_NOT_BUILT, err, "");
 }
 
 static void built(struct stele_job *job)
@@ -421,48 +437,45 @@ static void read_done(struct stele_op *op)
             send_letters(letters, source, true);
     }
     if (err != STELE_OK)
-        fail(letters, failure[0] != 0 ? failure : stele_err_text(err));
+        fail(letters, failure[0] != 0 ? STELE_LETTER_NO_BUCKET : STELE_LETTER_NOT_BUILT, err, "");
     stele_share_read_release(partition->shard->env->mem, &letters->read);
     stele_share_turn_soon(partition);
 }
 
-static enum stele_err find_target(struct share_letters *letters, struct stele_error *error)
+static enum stele_letter_fault find_target(struct share_letters *letters)
 {
     const struct share_partition *partition = letters->partition;
     const char *name = partition->config.dead_letter_topic;
     const char *prefix = partition->shard->node->share_limits.dead_letter_prefix;
     const struct stele_metadata_view *view = stele_shard_view(partition->shard);
     const struct stele_metadata_topic *topic = stele_metadata_view_topic(view, name);
+    if (strcmp(letters->target_name, name) != 0) /* the fault was another topic's */
+        letters->fault = STELE_LETTER_NO_CODE;
+    (void)snprintf(letters->target_name, sizeof(letters->target_name), "%s", name);
     if (strncmp(name, prefix, strlen(prefix)) != 0 || strncmp(name, "__", 2) == 0)
-        return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "errors.deadletterqueue.topic.name must start with '%.60s' and not with '__'", prefix);
+        return STELE_LETTER_BAD_NAME;
     if (topic == NULL || topic->partition_count == 0)
-        return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "topic %.120s does not exist; create it with errors.deadletterqueue.group.enable=true",
-                               name);
+        return STELE_LETTER_NO_TOPIC;
     if (!stele_share_takes_dead_letters(view, topic) && STELE_GUARD(1117))
-        return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "topic %.120s takes no dead letters; set errors.deadletterqueue.group.enable=true on it",
-                               name);
+        return STELE_LETTER_NOT_ENABLED;
     if (stele_uuid_equal(&topic->topic_id, &partition->key.topic_id))
-        return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "the group reads its own dead letter topic %.120s; give it another one", name);
+        return STELE_LETTER_OWN_TOPIC;
     letters->target =
         (struct stele_partition_key){topic->topic_id, partition->key.number % (int32_t)topic->partition_count};
-    return STELE_OK;
+    return STELE_LETTER_NO_CODE;
 }
 
 static void attempt(struct share_letters *letters)
 {
     STELE_ASSERT(has_work(letters) && !stele_share_letters_are_busy(letters->partition));
     struct share_partition *partition = letters->partition;
-    struct stele_error error;
+    enum stele_letter_fault fault;
     if (!partition->window.rules.has_dead_letters) { /* the group has given them up */
         letters->end = letters->count;
         archive(letters, false);
         stele_share_turn_soon(partition);
-    } else if (find_target(letters, &error) != STELE_OK) {
-        fail(letters, error.text);
+    } else if ((fault = find_target(letters)) != STELE_LETTER_NO_CODE) {
+        fail(letters, fault, STELE_OK, "");
     } else if (partition->config.copies_record && letters->size != SIZE_HEADERS) {
         letters->read = stele_share_read_op(partition, letters->offsets[letters->first], 1, read_done);
         letters->is_reading = true;

@@ -8,7 +8,8 @@
  *     committed. A deposed leader cannot write, so it delivers nothing that was accepted before the fetch was sent.
  *  3. After any failure to load or store, and with each leader epoch, the window is loaded anew. Its locks end then.
  *  4. No record is finished before its dead letter is committed. A letter may be written twice.
- *  5. A loaded window without operations, locks and dead letters has no timer. One without a session is freed. */
+ *  5. A loaded window without operations, locks, pauses and dead letters has no timer. One without a session is
+ *     freed. */
 #ifndef STELE_NODE_SHARE_SHARE_OP_H
 #define STELE_NODE_SHARE_SHARE_OP_H
 

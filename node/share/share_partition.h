@@ -179,8 +179,9 @@ void stele_share_letters_choose(struct share_partition *partition);
 int64_t stele_share_letters_advance(struct share_partition *partition);
 /** Whether letters are under way that have not failed. */
 bool stele_share_letters_are_busy(const struct share_partition *partition);
-/** Why the last attempt failed; "": it did not. */
-const char *stele_share_letters_failure(const struct share_partition *partition);
+/** Sets why the last attempt failed, if it did. False: no memory. */
+bool stele_share_letters_report(const struct share_partition *partition, struct stele_share_progress *progress,
+                                struct stele_arena *arena);
 /** Only if they are not busy, or when the node is freed. */
 void stele_share_letters_free(struct share_partition *partition);
 

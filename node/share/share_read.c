@@ -358,7 +358,7 @@ static bool follow_log(struct share_partition *partition)
         stele_share_window_truncate(window, read->diverging.end_offset);
         window->last_epoch = -1;
     } else if (read->op.err == STELE_OFFSET_OUT_OF_RANGE && partition->read_offset < read->log_start_offset) {
-        stele_share_window_skip(window, window->start_offset, read->log_start_offset, -1);
+        stele_share_window_skip_deleted(window, read->log_start_offset);
         if (partition->state == SHARE_VERIFYING)
             partition->state = SHARE_ACTIVE;
     } else if (read->op.err == STELE_OFFSET_OUT_OF_RANGE && partition->read_offset > read->high_watermark) {

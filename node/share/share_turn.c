@@ -132,6 +132,8 @@ static void count_events(struct share_partition *partition)
     STELE_METRIC_ADD(env->metrics, share_accepts, window->events.accepts);
     STELE_METRIC_ADD(env->metrics, share_timeouts, window->events.timeouts);
     STELE_METRIC_ADD(env->metrics, share_failures, window->events.failures);
+    if (window->events.has_lost)
+        window->lost_time_ms = stele_max_i64(stele_node_clock(partition->shard->node, env).timestamp_ms, 0);
     partition->is_dirty |= window->events.has_changed;
     window->events = (struct stele_share_events){.has_changed = false};
     const int64_t start = window->start_offset < window->end_offset ? window->start_offset : -1;
@@ -353,8 +355,8 @@ static void acknowledge(struct stele_share_op *op)
     struct stele_share_window none = {.last_epoch = -1};
     const int64_t now_ms = partition != NULL ? stele_env_mono_ms(partition->shard->env) : 0;
     result->ack_err = stele_share_window_acknowledge(
-        partition != NULL ? &partition->window : &none, op->holder, op->acks, op->ack_count,
-        partition != NULL ? now_ms + partition->config.lock_ms : 0, &result->ack_message);
+        partition != NULL ? &partition->window : &none, op->holder, op->acks, op->ack_count, now_ms,
+        partition != NULL ? partition->config.lock_ms : 0, &result->ack_message);
     if (result->ack_err != STELE_OK || partition == NULL) {
         op->is_hurried = true;
         return;
@@ -455,7 +457,7 @@ const struct stele_share_progress *stele_share_progress_of(struct stele_shard *s
     if (progress == NULL)
         return NULL;
     const struct stele_share_cell *start = stele_share_window_cell(&partition->window, partition->window.start_offset);
-    const char *holder = "", *failure = stele_share_letters_failure(partition);
+    const char *holder = "";
     for (const struct stele_list *at = partition->holders.next;
          start != NULL && start->state == STELE_SHARE_ACQUIRED && at != &partition->holders; at = at->next) {
         const struct stele_share_op *op =
@@ -464,8 +466,7 @@ const struct stele_share_progress *stele_share_progress_of(struct stele_shard *s
     }
     *progress = stele_share_window_progress(&partition->window);
     progress->start_holder = stele_arena_string(arena, holder, strlen(holder));
-    progress->message = stele_arena_string(arena, failure, strlen(failure));
     if (start != NULL && partition->noted_start == partition->window.start_offset)
         progress->start_age_ms = stele_env_mono_ms(shard->env) - partition->start_moved_ms;
-    return progress->start_holder != NULL && progress->message != NULL ? progress : NULL;
+    return progress->start_holder != NULL && stele_share_letters_report(partition, progress, arena) ? progress : NULL;
 }

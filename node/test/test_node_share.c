@@ -1,4 +1,5 @@
 /* Share groups on one node with two data shards: sessions, windows, their writes, and dead letters. */
+#include "coordinator/share/letter_fault.h"
 #include "node/node_struct.h"
 #include "node/partition/partition_struct.h"
 #include "node/test/access_world.h"
@@ -130,7 +131,8 @@ static const struct stele_share_result *fetch(struct worker *worker, int32_t max
 
 static void send_ack(struct worker *worker, int64_t first, int64_t last, uint8_t type)
 {
-    const struct stele_share_partition partition = {topic_id, 0, &(struct stele_share_ack){first, last, &type, 1}, 1};
+    const struct stele_share_partition partition = {topic_id, 0, &(struct stele_share_ack){first, last, &type, 1, 0},
+                                                    1};
     struct stele_request request = {
         .header.api = STELE_API_SHARE_ACKNOWLEDGE,
         .body.share_acknowledge = {worker->group_id, worker->id, worker->epoch++, &partition, 1}};
@@ -809,6 +811,85 @@ static void test_sessions_have_epochs_and_a_budget(void **state)
     assert_int_equal(stele_budget_used(&world->mem.mem, STELE_BUDGET_SHARES), 0);
 }
 
+static void test_a_connection_that_holds_records_is_not_idle(void **state)
+{
+    (void)state;
+    configure(STELE_SUBJECT_GROUP, "g", "share.record.lock.duration.ms", "30000");
+    assert_ok(node_world_stop(world));
+    node_world_set(world, "connections.max.idle.ms", "5000");
+    start();
+    struct worker a = worker_of("a");
+    put(0, 1);
+    assert_acquired(fetch(&a, 1), 0, 0, 1);
+    node_world_pass(world, 20000);
+    assert_false(a.conn->is_closed);
+    assert_ok(ack(&a, 0, 0, STELE_SHARE_ACCEPT));
+    node_world_pass(world, 31000);
+    assert_true(a.conn->is_closed);
+}
+
+static void test_the_backlog_counts_added_partitions(void **state)
+{
+    (void)state;
+    assert_ok(
+        ASK(admin, CREATE_PARTITIONS, create_partitions, .name = "t", .partition_count = 4, .timeout_ms = LONG_MS).err);
+    node_world_pass(world, 100);
+    put(3, 7);
+    const struct stele_describe_group_response group = ASK(admin, DESCRIBE_GROUP, describe_group, "g", true);
+    assert_int_equal(group.offset_count, 4);
+    assert_true(group.offsets[2].lag_records == 0 && group.offsets[3].lag_records == 7);
+    assert_non_null(strstr(measure(), "stele_group_lag_records{group=\"g\"} 7\n"));
+}
+
+static void test_deleted_and_dropped_records_are_counted(void **state)
+{
+    struct worker a = worker_of("a");
+    (void)state;
+    put(0, 10);
+    assert_ok(ASK(admin, DELETE_RECORDS, delete_records, .timeout_ms = LONG_MS,
+                  ONE(partitions, partition_count, delete_records_partition, topic_id, 0, -1, 6))
+                  .results->err);
+    send_fetch(&a, 1, LONG_MS);
+    assert_acquired(take_fetch(&a), 6, 6, 1);
+    assert_ok(ack(&a, 6, 6, STELE_SHARE_REJECT));
+    node_world_crash(world, SIM_DISK_ADVERSARIAL);
+    start();
+    assert_true(describe().shares->lost_time_ms > 0);
+    const char *text = measure();
+    assert_non_null(strstr(text, "stele_share_group_deleted_total{group=\"g\"} 6\n"));
+    assert_non_null(strstr(text, "stele_share_group_dropped_total{group=\"g\"} 1\n"));
+}
+
+static void test_a_hidden_dead_letter_topic_is_not_named(void **state)
+{
+    const struct access_world access = access_world_new(2, NULL, NULL);
+    world = access.world;
+    admin = access.admin;
+    topic_id = access.topic_id;
+    struct worker a = {access_greet(&access, "admin"), "a", 0, 1, "q"};
+    struct node_conn *viewer = access_greet(&access, "viewer");
+    assert_ok(ASK(admin, OFFSET_COMMIT, offset_commit, .group_id = "q", .member_epoch = -1, .is_share = true,
+                  ONE(partitions, partition_count, commit_partition, .topic = "t"))
+                  .err);
+    configure(STELE_SUBJECT_GROUP, "q", "errors.deadletterqueue.topic.name", "dlq.secret");
+    access_add(&access, access_acl("User:viewer", STELE_OPERATION_DESCRIBE, STELE_RESOURCE_GROUP, "q"));
+    access_add(&access, access_acl("User:viewer", STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TOPIC, "t"));
+    assert_acquired(fetch(&a, 1), 0, 0, 1);
+    assert_ok(ack(&a, 0, 0, STELE_SHARE_REJECT));
+    node_world_pass(world, 100);
+    const struct stele_share_progress *window = ASK(admin, DESCRIBE_GROUP, describe_group, "q", true).offsets->shares;
+    assert_non_null(strstr(window->message, "dlq.secret does not exist"));
+    for (int i = 0; i < 2; i++) {
+        window = i == 0 ? ASK(viewer, DESCRIBE_GROUP, describe_group, "q", true).offsets->shares
+                        : ASK(viewer, OFFSET_LAG, offset_lag, .share_group_id = "q",
+                              ONE(partitions, partition_count, offset_lag_partition, .topic_id = topic_id))
+                              .results->shares;
+        assert_string_equal(window->message, STELE_LETTER_FAULT_TEXT);
+        assert_true(window->letter_topic == NULL && window->letter_fault == 0);
+    }
+    (void)end(state);
+}
+
 static void test_a_window_that_is_worked_off_gives_its_memory_back(void **state)
 {
     struct worker a = worker_of("a");
@@ -868,8 +949,8 @@ static void test_workers_go_on_after_a_refusal_at_the_budget_for_offsets(void **
     put(0, RECORDS);
     assert_acquired(fetch(&a, RECORDS), 0, RECORDS - 1, 1);
     configure(STELE_SUBJECT_NODE, "", "memory.budget.offsets", "1");
-    const struct stele_share_partition part = {topic_id, 0, &(struct stele_share_ack){0, RECORDS - 1, types, RECORDS},
-                                               1};
+    const struct stele_share_partition part = {topic_id, 0,
+                                               &(struct stele_share_ack){0, RECORDS - 1, types, RECORDS, 0}, 1};
     const struct stele_share_result *result =
         ASK(a.conn, SHARE_ACKNOWLEDGE, share_acknowledge, "g", a.id, a.epoch++, &part, 1).results;
     assert_retriable_at_the_budget(result->err, result->message);
@@ -1239,6 +1320,10 @@ int main(void)
         TEST(test_a_record_is_finished_only_after_its_dead_letter),
         TEST(test_a_large_letter_keeps_its_value_or_says_why_not),
         TEST(test_a_job_builds_the_letters_of_a_large_batch),
+        TEST(test_a_connection_that_holds_records_is_not_idle),
+        TEST(test_the_backlog_counts_added_partitions),
+        TEST(test_deleted_and_dropped_records_are_counted),
+        cmocka_unit_test(test_a_hidden_dead_letter_topic_is_not_named),
         TEST(test_kafka_clients_and_tools),
         cmocka_unit_test(test_a_failed_allocation_a_close_a_crash_or_a_stop_at_any_step_leaks_nothing),
     };

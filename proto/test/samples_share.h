@@ -6,7 +6,7 @@
 
 static const uint8_t sample_ack_types[] = {STELE_SHARE_ACCEPT, STELE_SHARE_GAP, STELE_SHARE_RENEW};
 static const uint8_t sample_window[] = {0, 0, 0, 0, 7, 0, 0, 2, 0x01, 2, 0x20};
-static const struct stele_share_ack sample_share_ack[] = {{5000000001, 5000000003, sample_ack_types, 3}};
+static const struct stele_share_ack sample_share_ack[] = {{5000000001, 5000000003, sample_ack_types, 3, 0}};
 static const struct stele_share_partition sample_share_partition[] = {{SAMPLE_TOPIC_ID, 3, sample_share_ack, 1}};
 static const struct stele_forgotten_partition sample_share_forgotten[] = {{SAMPLE_TOPIC_ID, 4}};
 static const struct stele_acquired_records sample_acquired[] = {{5000000004, 5000000009, 2}};
