@@ -3,7 +3,6 @@
 #include "storage/segment/file_cache.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 enum { STREAM_MACHINE = 879, STREAM_LIMIT, STREAM_BUDGETS /* plus the number of the node */ };
 enum {
@@ -15,7 +14,6 @@ enum {
     ROOMY_BYTES_MIN = 3 << 20, /* of one on which the workload fits, if the metadata borrows */
     ROOMY_BYTES_MAX = 8 << 20,
     SCRIPT_BYTES = 1 << 30,
-    SHARE_PARTITION_BYTES = 8 << 10, /* a small window, and its place in the session of each worker */
     LITTLE_ROOM_BYTES = 64 << 10
 };
 
@@ -40,15 +38,6 @@ int64_t cluster_limits_draw_machine(const struct cluster_plan *plan)
                                    : ROOMY_BYTES_MIN + sim_draw_log(&prng, ROOMY_BYTES_MAX - ROOMY_BYTES_MIN);
 }
 
-/* One node may come to lead all partitions, and a share session that does not fit is refused for as long as the others
- * stay. Returns the budget that this needs, or 0 if the default has room: 4 % of half of such a small limit. */
-static int64_t raised_share_budget(const struct cluster *run)
-{
-    const int64_t limit = strtoll(cluster_frame_node_setting(&run->plan.frame, "memory.limit"), NULL, 10);
-    const int64_t needed = (int64_t)CLUSTER_TOPICS_MAX * CLUSTER_PARTITIONS_MAX * SHARE_PARTITION_BYTES;
-    return limit >= LIMIT_BYTES_MIN && limit / 2 / 100 * 4 < needed ? needed : 0;
-}
-
 static int fix_budgets(const char *const *names, size_t count, struct cluster_setting *out_settings)
 {
     for (size_t i = 0; i < count; i++)
@@ -71,9 +60,6 @@ int cluster_limits_draw_node(const struct cluster *run, int number, struct clust
     int count = fix_budgets(crowding, STELE_ARRAY_LEN(crowding), out_settings);
     if (!has_limit)
         return count + fix_budgets(outside, STELE_ARRAY_LEN(outside), out_settings + count);
-    const int64_t share_bytes = raised_share_budget(run);
-    if (share_bytes > 0)
-        out_settings[count++] = cluster_setting_of("memory.budget.shares", share_bytes);
     stele_prng_init(&prng, run->plan.seed, STREAM_BUDGETS + (uint64_t)number);
     if (sim_chance(&prng, 1, 2))
         out_settings[count++] = cluster_setting_of("memory.budget.sessions", stele_prng_range(&prng, 1, 8000));
