@@ -88,6 +88,7 @@ test-kubernetes: build
 
 chaos: build
 	@tools/deps.sh chaos
+	@$(if $(ARGS),true,cluster-tests/chaos/healthy_jobs.sh)
 	@cluster-tests/chaos/run.sh $(ARGS)
 
 bench: bench-programs
