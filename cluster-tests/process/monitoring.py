@@ -54,6 +54,7 @@ def metrics_exist(cluster: Cluster) -> None:
     assert len(used) > 30, used
     cluster.create_topic("t")
     cluster.stele("group", "reset-offsets", "g", "t", "--create", "--to", "earliest")
+    cluster.stele("group", "reset-offsets", "queue", "t", "--create", "--share", "--to", "earliest")
     producer = cluster.spawn(cluster.command("produce", "t", "--transactional-id", "open"), stdin=subprocess.PIPE)
     assert producer.stdin
     producer.stdin.write(b"blocks\n")
