@@ -159,9 +159,9 @@ static void check_dropped(struct stele_survey *survey, const struct stele_doctor
     stele_rule_cause(survey, finding,
                      "They were rejected or reached the delivery limit while the group had no dead letter topic, and "
                      "are not delivered again. The count starts when the group's offsets are set.");
-    stele_rule_fix(survey, finding, STELE_FIX_STELE, "To keep such records from now on, create a dead letter topic.",
-                   "topic create dlq.jobs -c errors.deadletterqueue.group.enable=true");
-    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Then give it to the group.",
+    stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                   "To keep such records from now on, create a topic such as dlq.jobs with "
+                   "errors.deadletterqueue.group.enable=true, and give it to the group.",
                    "config set --group=%s errors.deadletterqueue.topic.name=dlq.jobs "
                    "errors.deadletterqueue.copy.record.enable=true",
                    stele_rule_quote(survey, group->id));
