@@ -26,6 +26,7 @@ enum {
     WAIT_MS = 100,
     QUICK_WAIT_MS = 2, /* for what cannot be polled: a pipe's reader, or a program without a descriptor */
     DRAIN_MS = 1000,
+    STOP_GAP_MS = 1000, /* between the signals for a job and for its worker */
     JOIN_PATIENCE_MS = 10000,
     NOTICE_INTERVAL_MS = 5000,
     PRINTED_RECORDS_MAX = 500,
@@ -34,6 +35,14 @@ enum {
 };
 enum { FIRST_PAUSE_MS = 1000, PAUSE_FACTOR = 4, DEFAULT_PAUSE_MAX_MS = 60000 };      /* of a record */
 enum { FREE_FAILURES = 32, FIRST_BACKOFF_MS = 100, DEFAULT_BACKOFF_MAX_MS = 10000 }; /* of the worker */
+
+enum { SUSPECTS_MAX = 32, SUSPECTS_IDLE_MS = 10000 };
+
+/* A record whose program has exited with 126 or 127. It is held until another run shows whose fault that was. */
+struct suspect {
+    struct stele_share_record record; /* only its place and its delivery count */
+    int status;
+};
 
 struct worker {
     struct stele_consume *consume;
@@ -55,6 +64,9 @@ struct worker {
     int64_t dropped;         /* records that failed for good without a dead letter */
     int64_t maybe_dropped;   /* the same, but their release was not confirmed */
     bool are_configs_hidden; /* ACLs refuse to describe the group's configs */
+    struct suspect suspects[SUSPECTS_MAX];
+    size_t suspect_count;
+    int64_t suspected_ms, renew_suspects_ms; /* when the last was added, and when their locks are renewed */
 };
 
 static int64_t now_ms(void)
@@ -290,6 +302,54 @@ static void back_off(struct worker *worker, bool has_pauses)
         (void)stele_client_poll(worker->consume->client, (int)stele_min_i64(left_ms, WAIT_MS));
 }
 
+/* Shells and wrappers such as timeout exit so if they cannot start a program. */
+static bool may_not_have_started(const struct worker *worker, int status)
+{
+    const int code = WIFEXITED(status) ? WEXITSTATUS(status) : 0;
+    return (code == 126 || code == 127) && code != worker->consume->reject_code;
+}
+
+static void hold_suspect(struct worker *worker, const struct stele_share_record *record, int status)
+{
+    struct stele_consume *consume = worker->consume;
+    worker->suspects[worker->suspect_count++] =
+        (struct suspect){{.topic = consume->topics[number_of(consume, record) % STELE_CLI_LIST_MAX],
+                          .view = {.partition = record->view.partition, .offset = record->view.offset},
+                          .delivery_count = record->delivery_count},
+                         status};
+    worker->suspected_ms = now_ms();
+    stele_consume_say(consume,
+                      "offset %lld of %s/%d waits: %s exited with %d, as for a missing program; this delivery counts "
+                      "once another job can run",
+                      (long long)record->view.offset, record->topic, record->view.partition, worker->program.words[0],
+                      WEXITSTATUS(status));
+    if (worker->suspect_count < SUSPECTS_MAX)
+        return;
+    worker->failure.code = STELE_IO;
+    (void)snprintf(worker->failure.text, sizeof(worker->failure.text),
+                   "%.200s has exited with 126 or 127 for %d jobs in a row, which stay in the queue: check the program "
+                   "that it starts, or use --reject-code if the jobs are at fault",
+                   worker->program.words[0], SUSPECTS_MAX);
+}
+
+static void renew_suspects(struct worker *worker)
+{
+    if (worker->suspect_count == 0 || now_ms() < worker->renew_suspects_ms)
+        return;
+    worker->renew_suspects_ms = now_ms() + stele_min_i64(worker->lock_ms / RENEWALS_PER_LOCK, RENEWAL_INTERVAL_MAX_MS);
+    for (size_t i = 0; i < worker->suspect_count; i++) {
+        const struct stele_share_record *record = &worker->suspects[i].record;
+        acknowledge(worker, record->topic, record->view.partition, record->view.offset, STELE_ACK_RENEW);
+    }
+}
+
+static void give_back_suspects(struct worker *worker)
+{
+    for (size_t i = 0; i < worker->suspect_count; i++)
+        give_back(worker, &worker->suspects[i].record, worker->suspects[i].status, false);
+    worker->suspect_count = 0;
+}
+
 static bool has_lost_reader(int fd)
 {
     struct stat file;
@@ -337,6 +397,7 @@ static bool await_program(struct worker *worker, const struct stele_share_record
                               worker->program.words[0], (int)worker->program.pid, (long long)view->offset,
                               record->topic, view->partition);
         has_named_wait = was_interrupted;
+        renew_suspects(worker);
         wait_for_program(worker);
     }
     return true;
@@ -356,6 +417,17 @@ static void abandon(struct worker *worker, const struct stele_share_record *reco
         worker->maybe_dropped++;
 }
 
+/* A platform that stops every process may signal the job first. A third of the lock's duration is always left. */
+static void await_own_signal(struct worker *worker, int status)
+{
+    const int number = WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status) - 128;
+    if (number != SIGTERM && number != SIGINT && number != SIGHUP)
+        return;
+    const int64_t until_ms = now_ms() + stele_min_i64(STOP_GAP_MS, worker->lock_ms / RENEWALS_PER_LOCK);
+    for (int64_t left_ms; !stele_consume_is_interrupted() && (left_ms = until_ms - now_ms()) > 0;)
+        (void)stele_client_poll(worker->consume->client, (int)stele_min_i64(left_ms, WAIT_MS));
+}
+
 static void run_program(struct worker *worker, const struct stele_share_record *record)
 {
     const struct stele_record_view *view = &record->view;
@@ -370,18 +442,24 @@ static void run_program(struct worker *worker, const struct stele_share_record *
     }
     const bool has_ended = await_program(worker, record, &status);
     worker->running = NULL;
+    if (has_ended)
+        await_own_signal(worker, status);
     if (!has_ended) {
         abandon(worker, record);
     } else if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
         acknowledge(worker, record->topic, view->partition, view->offset, STELE_ACK_ACCEPT);
         worker->backoff_ms = worker->failures = 0;
+        give_back_suspects(worker);
     } else if (stele_consume_is_interrupted()) { /* the signal is the likely cause; closing takes the record back */
         stele_program_end(&worker->program);
         stele_consume_say(worker->consume, "offset %lld of %s/%d stays in the queue, and this delivery does not count",
                           (long long)view->offset, record->topic, view->partition);
+    } else if (may_not_have_started(worker, status)) {
+        hold_suspect(worker, record, status);
     } else if (check_output(worker)) {
         const bool rejects = WIFEXITED(status) && WEXITSTATUS(status) == worker->consume->reject_code;
         give_back(worker, record, status, rejects);
+        give_back_suspects(worker);
         if (!rejects)
             back_off(worker, has_pauses);
     }
@@ -400,12 +478,15 @@ static void note_idle(struct worker *worker)
         stele_consume_outage_note(worker->consume, &worker->outage, &status, "all assigned partitions");
 }
 
-static void work(struct worker *worker)
+/* True: it has left the group only to hand back the suspects, for another worker or a repaired program. */
+static bool work(struct worker *worker)
 {
     struct stele_consume *consume = worker->consume;
     int64_t unconfirmed_before = 0;
-    while (!should_stop(worker)) {
+    bool hands_back = false;
+    while (!should_stop(worker) && !hands_back) {
         worker->renew_ms = INT64_MAX;
+        renew_suspects(worker);
         const struct stele_share_record *record = next_record(worker, WAIT_MS);
         unconfirmed_before = worker->unconfirmed + worker->abandoned;
         if (record != NULL)
@@ -414,7 +495,12 @@ static void work(struct worker *worker)
             stele_consume_note_idle(consume, false, 0);
         else if (worker->failure.code == 0)
             note_idle(worker);
+        hands_back = record == NULL && worker->suspect_count > 0 && now_ms() - worker->suspected_ms >= SUSPECTS_IDLE_MS;
     }
+    /* Otherwise each run with -n 1 would get the same record. */
+    if (consume->records == consume->limit && worker->failure.code == 0 && !stele_consume_is_interrupted())
+        give_back_suspects(worker);
+    worker->suspect_count = 0;
     /* What is still held could not be written or run. A worker that is restarted must not use up its deliveries. */
     stele_share__forget_held(worker->consumer);
     /* Earlier failures were warned of, and their records have come again. */
@@ -427,6 +513,7 @@ static void work(struct worker *worker)
                        "the last records were not acknowledged, and may be delivered again: %.400s",
                        closed.code != 0 ? closed.text : "their locks were lost");
     }
+    return !should_stop(worker);
 }
 
 /* Without --share-group the command starts at the oldest record, so a new group's silence would be a surprise. */
@@ -511,8 +598,10 @@ int stele_consume_in_share_group(struct stele_consume *consume)
     int status = consume->exec != NULL ? check_program(&worker) : STELE_CLI_DONE;
     if (status == STELE_CLI_DONE) {
         stele_output_init(&worker.output, &consume->printer);
-        if (join(&worker))
-            work(&worker);
+        while (join(&worker) && work(&worker)) {
+            stele_share_consumer_free(worker.consumer);
+            worker.consumer = NULL;
+        }
         stele_share_consumer_free(worker.consumer);
         stele_output_deinit(&worker.output);
         status = stele_consume_end(consume, &worker.failure, false);

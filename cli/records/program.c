@@ -27,7 +27,7 @@ static const char *read_word(const char **inout_from, char **inout_to)
     char *to = *inout_to, quote = 0;
     for (; *from != 0 && (quote != 0 || strchr(blanks, *from) == NULL); from++) {
         if (quote == 0 && strchr("|&;<>", *from) != NULL)
-            return "there is no shell for | & ; < and >: quote them, or use sh -c '...'";
+            return "there is no shell for | & ; < and >: quote them, or use bash -o pipefail -c '...'";
         if (quote == 0 ? *from == '\'' || *from == '"' : *from == quote)
             quote = (char)(quote == 0 ? *from : 0);
         else if (*from == '\\' && from[1] != 0 && (quote == 0 || (quote == '"' && strchr("\"\\$`", from[1]) != NULL)))

@@ -11,6 +11,7 @@ from harness import run_test, wait_for
 
 FAILED = 1
 USAGE = 2
+ONE_DELIVERY = ("share.auto.offset.reset=earliest", "share.delivery.count.limit=1")
 
 
 def run(cluster, *arguments, stdin=b"", code=0):
@@ -87,7 +88,13 @@ def rejecting_and_running_letters_again(cluster):
     assert b"goes to the dead letter topic after delivery 1" in done.stderr, done.stderr
     wait_for("the dead letter", lambda: described(cluster, "again")["dead_letters"] == 1)
     run(cluster, "config", "set", "--group", "again-retry", "share.auto.offset.reset=earliest")
-    assert run(cluster, "consume", "dlq.again", "--share-group", "again-retry", "--exec", "cat", "-n", 1).stdout == b"job"
+    job = "sh -c 'test -s /dev/stdin || exit 65; exec cat'"
+    retry = ["consume", "dlq.again", "--share-group", "again-retry", "--reject-code", 65, "--exec", job, "-n", 1]
+    assert run(cluster, *retry).stdout == b"job"
+    run(cluster, "config", "set", "--group", "again", "errors.deadletterqueue.copy.record.enable=false")
+    run(cluster, "produce", "again", stdin=b"job\n")
+    run(cluster, "consume", "again", "--share-group", "again", "--exec", "false", "--reject-code", 1, "-n", 1)
+    assert b"sh exited with 65" in run(cluster, *retry, code=FAILED).stderr
 
 
 def unwritten_letters(cluster):
@@ -159,6 +166,35 @@ def stopping_in_a_job(cluster):
     assert run(cluster, "consume", "jobs", "--share-group", "stopped", "-n", 1).stdout == b"a\n"
 
 
+def signalling_the_job_first(cluster):
+    """The worker's signal comes only after it has collected the job's exit status."""
+    run(cluster, "config", "set", "--group", "order", *ONE_DELIVERY)
+    for end in "kill $$", "exit 129":
+        job = f"sh -c '(while kill -0 $$; do sleep 0.02; done; kill $PPID) 2>/dev/null & {end}'"
+        said = run(cluster, "consume", "jobs", "--share-group", "order", "--exec", job).stderr
+        assert b"offset 0 of jobs/0 stays in the queue" in said, said
+
+
+def missing_programs(cluster):
+    """Each record has one delivery. A broken worker spends none, and a job that exits with 127 spends its own."""
+    cluster.create_topic("many")
+    run(cluster, "produce", "many", stdin=b"job\n" * 33)
+    run(cluster, "config", "set", "--group", "broken", *ONE_DELIVERY)
+    worker = ["--share-group", "broken", "--exec"]
+    said = run(cluster, "consume", "many", *worker, "timeout 600 ./no-such-program", code=FAILED).stderr
+    assert b"for 32 jobs in a row" in said, said
+    assert run(cluster, "consume", "many", *worker, "cat", "-n", 33, "--idle-timeout", 10000).stdout == b"job" * 33
+    done = run(cluster, "consume", "jobs", *worker, "sh -c 'grep -v bad || exit 127'", "-n", 3, code=FAILED)
+    assert done.stdout == b"a\nc\n" and b"offset 1 of jobs/0 has failed for good" in done.stderr, done
+
+
+def failing_pipeline(cluster):
+    """As in the manual."""
+    run(cluster, "config", "set", "--group", "piped", "share.auto.offset.reset=earliest")
+    job = "bash -o pipefail -c 'gunzip | cat'"
+    assert b"is released" in run(cluster, "consume", "jobs", "--share-group", "piped", "--exec", job, "-n", 1).stderr
+
+
 def long_and_killed_jobs(cluster):
     """The first program outlasts its lock. The second kills its worker, whose record the next worker gets."""
     run(cluster, "config", "set", "--group", "slow", "share.auto.offset.reset=earliest", "share.record.lock.duration.ms=2s")
@@ -204,6 +240,7 @@ def one_node(cluster):
     for part in (
         printing, dead_letters, failing_jobs, unwritten_letters, unusable_letter_topics, unwritable_output,
         bad_jobs_first, rejecting_and_running_letters_again,
+        signalling_the_job_first, missing_programs, failing_pipeline,
         losing_the_lock, stopping_in_a_job, long_and_killed_jobs, fetching_ahead, at_the_budget, mistakes,
     ):  # fmt: skip
         part(cluster)
