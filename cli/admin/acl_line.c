@@ -51,20 +51,23 @@ static void add_principal(struct reading *reading, const char *principal, int pe
     reading->principals[reading->principal_count++] = principal;
 }
 
-/* In system:serviceaccount:shop:billing, "system" is no type. Kafka stores ACLs of any type, though, so a list has both
- * readings, and a command that changes ACLs takes the text as it is. */
+/* In system:serviceaccount:shop:billing, "system" is no type. Kafka stores ACLs of any type, though, so a filter has
+ * both readings. A new ACL takes the text as it is, unless it is such a name of Kubernetes. */
 static void read_principals(struct reading *reading, const struct stele_cli_list *list, int permission)
 {
     for (size_t i = 0; i < list->count; i++) {
         const char *text = list->items[i];
         const bool has_colon = strchr(text, ':') != NULL;
         const bool has_type = strncmp(text, "User:", strlen("User:")) == 0 || stele_principal_is_group(text);
-        const bool is_query = reading->use == STELE_ACL_TO_LIST || reading->use == STELE_ACL_TO_EXPLAIN;
+        const bool is_new = reading->use == STELE_ACL_TO_ADD;
+        const bool is_account = strncmp(text, "system:serviceaccount:", strlen("system:serviceaccount:")) == 0;
+        const bool is_only_name =
+            !has_colon || (is_new && is_account) || (!has_type && reading->use == STELE_ACL_TO_EXPLAIN);
         if (text[0] == 0)
             refuse(reading, "a principal is empty");
-        if (!has_colon || (!has_type && is_query))
+        if (is_only_name || (!has_type && !is_new))
             add_principal(reading, keep(reading, "User:", text), permission);
-        if (has_colon && (has_type || reading->use != STELE_ACL_TO_EXPLAIN))
+        if (!is_only_name)
             add_principal(reading, text, permission);
     }
 }
@@ -262,9 +265,10 @@ typedef bool has_fn(const struct stele_acl *acl, int kind, const char *value);
 
 static bool has_principal(const struct stele_acl *acl, int permission, const char *value)
 {
-    const char *prefix = strchr(value, ':') != NULL ? "" : "User:";
+    static const char prefix[] = "User:";
     return (permission == STELE_ACL_ANY || acl->permission == permission) &&
-           strncmp(acl->principal, prefix, strlen(prefix)) == 0 && strcmp(acl->principal + strlen(prefix), value) == 0;
+           (strcmp(acl->principal, value) == 0 || (strncmp(acl->principal, prefix, strlen(prefix)) == 0 &&
+                                                   strcmp(acl->principal + strlen(prefix), value) == 0));
 }
 
 static bool has_host(const struct stele_acl *acl, int unused, const char *value)

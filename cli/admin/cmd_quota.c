@@ -31,6 +31,17 @@ static const char *shown_name(const struct stele_cli *cli, const char *name)
     return name != NULL && name[0] == 0 && !stele_cli_is_json(cli) ? "<default>" : name;
 }
 
+/* A user may really have such a name, so it is stored as it is. */
+static void warn_of_principal(const struct stele_cli *cli, const char *user)
+{
+    static const char type[] = "User:";
+    if (user != NULL && strncmp(user, type, strlen(type)) == 0)
+        (void)stele_cli_fail(cli, STELE_CLI_DONE,
+                             "warning: the quota for %s does not limit the user %s: delete it, and give --user "
+                             "without User:",
+                             user, user + strlen(type));
+}
+
 static int run_list(const struct stele_cli *cli, void *parsed)
 {
     const struct quota_line *line = parsed;
@@ -46,6 +57,7 @@ static int run_list(const struct stele_cli *cli, void *parsed)
     cJSON *list = stele_document_list(&document, document.root, "quotas");
     for (size_t i = 0; quotas != NULL && i < quotas->quota_count; i++) {
         struct stele_quota quota = *quotas->quotas[i];
+        warn_of_principal(cli, quota.user);
         quota.user = shown_name(cli, quota.user);
         quota.client_id = shown_name(cli, quota.client_id);
         stele_json_quota(&document, list, &quota);
@@ -93,7 +105,10 @@ static int run_set(const struct stele_cli *cli, void *parsed)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "give --produce, --consume or both");
     if (!read_rate(line->produce, &quota.producer_byte_rate) || !read_rate(line->consume, &quota.consumer_byte_rate))
         return stele_cli_fail(cli, STELE_CLI_USAGE, "a rate is a positive size per second, such as 10MiB, or none");
-    return alter(cli, line, quota);
+    const int status = alter(cli, line, quota);
+    if (status == STELE_CLI_DONE && (quota.producer_byte_rate > 0 || quota.consumer_byte_rate > 0))
+        warn_of_principal(cli, line->user);
+    return status;
 }
 
 static int run_delete(const struct stele_cli *cli, void *line)

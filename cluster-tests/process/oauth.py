@@ -120,6 +120,12 @@ def check_service_account(cluster: Cluster) -> None:
     wait_for("the account's ACL", lambda: cluster.json("acl", "explain", "--principal", name, *access)["allowed"])
     for given, stored in (name, "User:" + name), ("Team:a", "Team:a"):
         wait_for("the list", lambda g=given, s=stored: s in cluster.stele("acl", "list", "--principal", g).stdout)
+    assert "User:" + name in cluster.stele("acl", "remove", "--principal", name).stdout
+    assert "User:" + name in cluster.stele("acl", "add", "--allow", name, *access).stdout
+    warning = "does not limit the user " + name
+    assert warning in cluster.stele("quota", "set", "--user", "User:" + name, "--produce", "1MiB").stderr
+    wait_for("the quota", lambda: warning in cluster.stele("quota", "list").stderr)
+    assert cluster.stele("quota", "delete", "--user", "User:" + name).stderr == ""
 
 
 def tokens_and_groups(cluster: Cluster) -> None:
