@@ -10,6 +10,7 @@
 #include "host/system/heap.h"
 #include "host/system/loop.h"
 #include "node/core/login_config.h"
+#include "node/core/placeholder.h"
 #include "node/core/settings.h"
 #include "takeover/file_settings.h"
 #include "takeover/run.h"
@@ -120,10 +121,31 @@ static void report_mechanisms(struct command *command, const struct stele_settin
                           stele_settings_text(own, enabled));
     if ((stele_listener_mechanisms(settings, listener) & 1u << STELE_SASL_PLAIN) != 0 &&
         stele_mechanism_settings(settings, listener, STELE_SASL_PLAIN, STELE_PLAIN_USERS_SETTING) == settings)
-        stele_takeover_report(run, STELE_TAKEOVER_NOTE,
-                              "%s: listener %s has no JAAS line for PLAIN, so it accepts the SCRAM users and those of "
-                              "sasl.credentials.file; the users of a JAAS file cannot log in",
-                              command->config_path, listener->name);
+        stele_takeover_report(run, STELE_TAKEOVER_LEFT_OUT,
+                              "the PLAIN users of a JAAS file, who cannot log in: move them into a JAAS line for "
+                              "listener %s in %s. Without one it accepts the SCRAM users and those of "
+                              "sasl.credentials.file",
+                              listener->name, command->config_path);
+}
+
+/* steled only warns, because release 0.6 started with such a line. */
+static void refuse_placeholders(struct command *command, const struct stele_settings *settings,
+                                const struct stele_listener *listener)
+{
+    struct stele_credentials line;
+    const char *at =
+        stele_settings_text(stele_mechanism_settings(settings, listener, STELE_SASL_PLAIN, STELE_PLAIN_USERS_SETTING),
+                            STELE_PLAIN_USERS_SETTING);
+    for (; *at != 0; at += *at == '\n') {
+        const size_t bytes = strcspn(at, "\n");
+        if (stele_credentials_line(at, bytes, &line) == NULL && line.user[0] != 0 &&
+            stele_has_placeholder(line.password))
+            takeover_refuse(&command->run,
+                            "%s: user %s of listener %s could not log in: write its password in place of ${...}",
+                            command->config_path, line.user, listener->name);
+        at += bytes;
+    }
+    stele_wipe(&line, sizeof(line));
 }
 
 static void report_listeners(struct command *command, const struct stele_settings *settings)
@@ -132,8 +154,10 @@ static void report_listeners(struct command *command, const struct stele_setting
     if (!command->checks_config || stele_listeners_read(settings, &listeners, NULL) != STELE_OK)
         return;
     for (int i = 0; i < listeners.count; i++) {
-        if (listeners.items[i].has_sasl)
-            report_mechanisms(command, settings, &listeners.items[i]);
+        if (!listeners.items[i].has_sasl)
+            continue;
+        report_mechanisms(command, settings, &listeners.items[i]);
+        refuse_placeholders(command, settings, &listeners.items[i]);
     }
 }
 

@@ -43,6 +43,14 @@ for sample in "$root"/takeover/test/samples/*.tar.zst; do
     before=$(digest)
     refused 'request_percentage' plan node*/data --to plan.bin
     [[ $sample != *kafka-4* ]] || said 'left out .*share groups'
+    printf '%s\n' "$(sed 's/^listeners=.*/&,SASL:\/\/127.0.0.1:19099/' node1/server.properties)" \
+        listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL:SASL_PLAINTEXT \
+        sasl.enabled.mechanisms=PLAIN >plain.properties
+    takeover plan node*/data --config plain.properties --leave-out
+    said 'left out .*users of a JAAS file'
+    echo "listener.name.sasl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule" \
+        "required user_app=\"\${env:PW}\";" >>plain.properties
+    refused 'refused .*user app of listener SASL' plan node*/data --config plain.properties --leave-out
     takeover plan node*/data --config node1/server.properties --to plan.bin --leave-out
     topics=$(sed -n 's/.* topics: \([0-9]*\),.*/\1/p' "$work/takeover.errors")
     is "$(stat -c %a plan.bin)" 600

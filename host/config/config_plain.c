@@ -4,6 +4,7 @@
 #include "host/client/jaas.h"
 #include "host/config/config.h"
 #include "node/core/login_config.h"
+#include "node/core/placeholder.h"
 
 #include <fnmatch.h>
 #include <stdio.h>
@@ -14,6 +15,8 @@
 #define MODULE "org.apache.kafka.common.security.plain.PlainLoginModule"
 
 struct users {
+    struct stele_node_config *config;
+    const char *setting, *origin;
     char lines[STELE_PROPERTY_VALUE_BYTES];
     size_t bytes;
 };
@@ -37,12 +40,18 @@ static const char *take_option(void *arg, const char *name, const char *value)
     users->bytes += bytes;
     const char *problem = stele_credentials_line(line, bytes - 1, &parsed);
     stele_wipe(&parsed, sizeof(parsed));
+    if (problem == NULL && stele_has_placeholder(value))
+        stele_config_report(users->config, STELE_LEVEL_WARN, users->origin,
+                            "%.150s: user %.100s cannot log in, because its password has a placeholder ${...}, which "
+                            "Stele does not replace: write the password itself, or give the line in an environment "
+                            "variable",
+                            users->setting, name);
     return problem;
 }
 
 bool stele_config__take_plain(struct stele_node_config *config, const char *name, const char *value, const char *origin)
 {
-    struct users users = {.bytes = 0};
+    struct users users = {.config = config, .setting = name, .origin = origin};
     struct stele_error error = {.text = "out of memory"};
     char scope[STELE_LISTENER_NAME_BYTES + sizeof(".plain")];
     if (strstr(name, STELE_PLAIN_USERS_SETTING) != NULL) {

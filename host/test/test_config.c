@@ -629,6 +629,10 @@ static void test_a_jaas_line_for_plain(void **state)
     assert_string_equal(
         stele_settings_text(stele_settings_scope(config.settings, "sasl_plaintext.plain"), "sasl.plain.jaas.users"),
         "app=hunter2 \nb=c\n");
+    assert_accepted("sasl.enabled.mechanisms=PLAIN\n" LOGIN "user_app=\"${env:hunter2}\" user_b=\"a${b\";");
+    assert_reported("user app cannot log in");
+    assert_null(strstr(reports, "user b "));
+    assert_null(strstr(reports, "hunter2"));
     assert_int_not_equal(load(LOGIN "user_app=\"hunter2\\\\nroot=x\";"), 0);
     assert_reported("a line break");
     assert_null(strstr(reports, "hunter2"));

@@ -2,6 +2,7 @@
 
 #include "base/guard.h"
 #include "base/settings_scope.h"
+#include "node/core/placeholder.h"
 
 #include <string.h>
 
@@ -152,8 +153,11 @@ static enum stele_err load_plain_users(struct stele_listener_login *login, struc
         if (stele_credentials_line(at, bytes, &line) == NULL && line.user[0] != 0) {
             struct stele_plain_user *user = &login->plain_users[login->plain_user_count++];
             memcpy(user->name, line.user, sizeof(user->name));
-            is_made =
-                stele_verifier_new(env, STELE_SASL_SCRAM_SHA_512, STELE_ITERATIONS_MIN, line.password, &user->verifier);
+            /* Nobody knows the new password. A listener without users would accept the stored ones instead. */
+            if (stele_has_placeholder(line.password) && STELE_GUARD(1890))
+                is_made = stele_sasl_random(env, line.password);
+            is_made = is_made && stele_verifier_new(env, STELE_SASL_SCRAM_SHA_512, STELE_ITERATIONS_MIN, line.password,
+                                                    &user->verifier);
         }
         at += bytes;
     }

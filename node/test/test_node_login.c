@@ -264,7 +264,7 @@ static void test_plain_without_tls_must_be_named(void **state)
 static void test_the_users_of_a_jaas_line(void **state)
 {
     (void)state;
-    jaas_users = "app=secret\nother=a=b\n";
+    jaas_users = "app=secret\nother=a=b\nunset=${env:PW}\n";
     begin("sasl.enabled.mechanisms", "SCRAM-SHA-512,PLAIN");
     jaas_users = NULL;
     struct node_conn *conn = connect_to(SASL_PLAINTEXT);
@@ -273,6 +273,7 @@ static void test_the_users_of_a_jaas_line(void **state)
     assert_ok(LOG_IN(connect_to(SASL_PLAINTEXT), KAFKA, PLAIN, "other", "a=b"));
     const enum stele_err failed = STELE_SASL_AUTHENTICATION_FAILED;
     assert_int_equal(LOG_IN(connect_to(SASL_PLAINTEXT), KAFKA, PLAIN, "app", "a=b"), failed);
+    assert_int_equal(LOG_IN(connect_to(SASL_PLAINTEXT), KAFKA, PLAIN, "unset", "${env:PW}"), failed);
     assert_int_equal(LOG_IN(connect_to(SASL_PLAINTEXT), KAFKA, PLAIN, "admin", PASSWORD), failed);
     assert_int_equal(LOG_IN(connect_to(SASL_PLAINTEXT), KAFKA, SHA_512, "app", "secret"), failed);
     assert_int_equal(LOG_IN(connect_to(SASL_SSL), KAFKA, PLAIN, "app", "secret"), failed);
