@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+static const char compacted[] = "is compacted, so it takes no letter without a key; set cleanup.policy=delete on it";
+
 /* "": it has none. */
 static const char *value_of(const struct stele_config *config, const char *name)
 {
@@ -31,9 +33,15 @@ static const char *find_problem(struct stele_client *client, const char *topic, 
     else if (code == 0 && strcmp(value_of(config, names[0]), "false") == 0)
         problem = "takes no dead letters; set errors.deadletterqueue.group.enable=true on it";
     else if (code == 0 && strstr(value_of(config, names[1]), "compact") != NULL)
-        problem = "is compacted, so it takes no letter without a key; set cleanup.policy=delete on it";
+        problem = compacted;
     stele_config_free(config);
     return problem;
+}
+
+bool stele_dead_letters_are_stuck(struct stele_client *client, const char *topic)
+{
+    const char *problem = find_problem(client, topic, (const char *const[]){NULL});
+    return problem != NULL && problem != compacted;
 }
 
 void stele_dead_letters_warn(struct stele_client *client, const char *group_id, const char *const *sources)

@@ -214,7 +214,7 @@ static void wait_for_program(struct worker *worker)
 }
 
 /* What becomes of a record whose release or rejection is confirmed. */
-enum fate { FATE_RELEASED, FATE_REJECTED, FATE_DEAD_LETTER, FATE_DROPPED };
+enum fate { FATE_RELEASED, FATE_REJECTED, FATE_DEAD_LETTER, FATE_STUCK, FATE_DROPPED };
 
 /* No response says that a delivery was the last, so the group's configs must. FATE_RELEASED if they are unknown. */
 static enum fate find_fate(struct worker *worker, int32_t delivery_count)
@@ -222,7 +222,8 @@ static enum fate find_fate(struct worker *worker, int32_t delivery_count)
     static const char *const names[] = {"share.delivery.count.limit", STELE_DEAD_LETTER_TOPIC_CONFIG, NULL};
     const struct stele_consume *consume = worker->consume;
     struct stele_config *config = NULL;
-    bool is_last = false, has_letters = false;
+    const char *letters = "";
+    bool is_last = false;
     if (worker->are_configs_hidden)
         return FATE_RELEASED;
     const int code =
@@ -235,10 +236,12 @@ static enum fate find_fate(struct worker *worker, int32_t delivery_count)
         if (strcmp(config->settings[i]->name, names[0]) == 0)
             is_last = delivery_count >= strtol(value, NULL, 10);
         else
-            has_letters = value[0] != 0;
+            letters = value;
     }
+    const bool is_stuck = is_last && letters[0] != 0 && stele_dead_letters_are_stuck(consume->client, letters);
+    const enum fate last = is_stuck ? FATE_STUCK : letters[0] != 0 ? FATE_DEAD_LETTER : FATE_DROPPED;
     stele_config_free(config);
-    return !is_last ? FATE_RELEASED : has_letters ? FATE_DEAD_LETTER : FATE_DROPPED;
+    return is_last ? last : FATE_RELEASED;
 }
 
 static int64_t pause_max_ms(const struct worker *worker, int64_t default_ms)
@@ -264,6 +267,7 @@ static void give_back(struct worker *worker, const struct stele_share_record *re
         [FATE_RELEASED] = {"is released", "is released"},
         [FATE_REJECTED] = {"may be rejected", "is rejected"},
         [FATE_DEAD_LETTER] = {"may go to the dead letter topic", "goes to the dead letter topic"},
+        [FATE_STUCK] = {"may wait for a usable dead letter topic", "waits for a usable dead letter topic"},
         [FATE_DROPPED] = {"may have failed for good", "has failed for good"}};
     const struct stele_record_view *view = &record->view;
     const int64_t unconfirmed_before = worker->unconfirmed;
@@ -500,6 +504,7 @@ static bool work(struct worker *worker)
     /* Otherwise each run with -n 1 would get the same record. */
     if (consume->records == consume->limit && worker->failure.code == 0 && !stele_consume_is_interrupted())
         give_back_suspects(worker);
+    const bool leaves_suspects = worker->suspect_count > 0;
     worker->suspect_count = 0;
     /* What is still held could not be written or run. A worker that is restarted must not use up its deliveries. */
     stele_share__forget_held(worker->consumer);
@@ -512,6 +517,13 @@ static bool work(struct worker *worker)
         (void)snprintf(worker->failure.text, sizeof(worker->failure.text),
                        "the last records were not acknowledged, and may be delivered again: %.400s",
                        closed.code != 0 ? closed.text : "their locks were lost");
+    }
+    if (leaves_suspects && should_stop(worker) && worker->failure.code == 0 && !stele_consume_is_interrupted()) {
+        worker->failure.code = STELE_IO;
+        (void)snprintf(worker->failure.text, sizeof(worker->failure.text),
+                       "%.200s has exited with 126 or 127 for the last jobs, which stay in the queue: check the "
+                       "program that it starts, or use --reject-code if the jobs are at fault",
+                       worker->program.words[0]);
     }
     return !should_stop(worker);
 }

@@ -101,7 +101,8 @@ def unwritten_letters(cluster):
     configs = ["share.delivery.count.limit=1", "errors.deadletterqueue.topic.name=dlq.missing"]
     run(cluster, "config", "set", "--group", "stuck", *configs)
     run(cluster, "group", "reset-offsets", "stuck", "jobs", "--to", 2, "--create", "--share")
-    run(cluster, "consume", "jobs", "--share-group", "stuck", "--exec", "false", "--retry-backoff", 0, "-n", 1)
+    done = run(cluster, "consume", "jobs", "--share-group", "stuck", "--exec", "false", "--retry-backoff", 0, "-n", 1)
+    assert b"waits for a usable dead letter topic" in done.stderr, done.stderr
     line = b"jobs/0: dead letters to be written while a member runs: 1"
     wait_for("the note on the letter", lambda: line in run(cluster, "group", "describe", "stuck").stdout)
 
@@ -184,6 +185,9 @@ def missing_programs(cluster):
     said = run(cluster, "consume", "many", *worker, "timeout 600 ./no-such-program", code=FAILED).stderr
     assert b"for 32 jobs in a row" in said, said
     assert run(cluster, "consume", "many", *worker, "cat", "-n", 33, "--idle-timeout", 10000).stdout == b"job" * 33
+    run(cluster, "produce", "many", stdin=b"job\n")
+    said = run(cluster, "consume", "many", *worker, "sh -c 'exit 127'", "--idle-timeout", 2000, code=FAILED).stderr
+    assert b"for the last jobs, which stay in the queue" in said, said
     done = run(cluster, "consume", "jobs", *worker, "sh -c 'grep -v bad || exit 127'", "-n", 3, code=FAILED)
     assert done.stdout == b"a\nc\n" and b"offset 1 of jobs/0 has failed for good" in done.stderr, done
 
