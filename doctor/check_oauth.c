@@ -5,6 +5,8 @@ static void check_keys(struct stele_survey *survey, const struct stele_doctor_no
 {
     const bool is_empty = stele_survey_metric(node, "stele_oauth_key_sets_empty") > 0;
     const int64_t age_ms = stele_survey_metric(node, "stele_oauth_key_set_age_us") / 1000;
+    const struct stele_described_setting *setting = stele_survey_setting(node, "sasl.oauthbearer.jwks.endpoint.url");
+    const char *url = setting != NULL && setting->value != NULL ? setting->value : "";
     struct stele_finding *finding = NULL;
     if (is_empty) {
         finding = stele_rule_finding(survey, STELE_CHECK_NODES, "oauth_keys_missing", STELE_SEVERITY_CRITICAL, node->id,
@@ -27,7 +29,8 @@ static void check_keys(struct stele_survey *survey, const struct stele_doctor_no
         survey, finding, STELE_FIX_ON_NODE,
         stele_rule_text(survey, "The log of node %d says why. Try sasl.oauthbearer.jwks.endpoint.url from its machine.",
                         (int)node->id),
-        "curl URL");
+        "%s%s", url[0] != 0 ? "curl " : "grep jwks.endpoint.url FILE", /* a listener may have its own */
+        url[0] != 0 ? stele_rule_argument(survey, url) : "");
 }
 
 void stele_check_oauth(struct stele_survey *survey)

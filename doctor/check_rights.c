@@ -2,6 +2,9 @@
  * of that. */
 #include "doctor/rules.h"
 #include "proto/acl.h"
+#include "proto/acls_off.h"
+
+#include <string.h>
 
 static void report_denied(struct stele_survey *survey)
 {
@@ -66,13 +69,84 @@ static void report_early_ranges(struct stele_survey *survey, const struct stele_
                    STELE_FEATURE_ACL_RANGES);
 }
 
-static void report_idle_groups(struct stele_survey *survey, const struct stele_subjects *acls)
+/* `otherwise`: the node did not report it. */
+static const char *setting_or(const struct stele_doctor_node *node, const char *name, const char *otherwise)
+{
+    const struct stele_described_setting *setting = stele_survey_setting(node, name);
+    return setting != NULL && setting->value != NULL ? setting->value : otherwise;
+}
+
+static bool takes_groups(const struct stele_doctor_node *node)
+{
+    return stele_survey_metric(node, "stele_oauth_groups_enabled") > 0;
+}
+
+static void check_authorizer(struct stele_survey *survey, const struct stele_doctor_node *node)
+{
+    if (setting_or(node, "authorizer.class.name", "unknown")[0] != 0 ||
+        strcmp(setting_or(node, "process.roles", ""), "controller") == 0)
+        return;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_NODES, "no_authorizer", STELE_SEVERITY_WARNING, node->id,
+                           "Node %d does not enforce the stored ACLs", (int)node->id);
+    stele_rule_cause(survey, finding, "It has no authorizer, so every client may do everything there.");
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                   "Set authorizer.class.name and super.users on every node. Check the file before each restart.",
+                   "steled --check --config FILE");
+}
+
+static void report_node_without_groups(struct stele_survey *survey, const struct stele_doctor_node *node)
+{
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_NODES, "oauth_no_groups", STELE_SEVERITY_WARNING, node->id,
+                           "Node %d takes OAuth tokens without their groups", (int)node->id);
+    stele_rule_cause(survey, finding, "No ACL for a group matches there, not even one that denies.");
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                   "Set sasl.oauthbearer.groups.claim.name on every node. Check the file before each restart.",
+                   "steled --check --config FILE");
+}
+
+/* False: no node splits a claim within the name of this ACL's group. */
+static bool has_delimiter(const struct stele_survey *survey, const struct stele_acl_binding *acl)
 {
     for (size_t i = 0; i < survey->member_count; i++) {
         const struct stele_doctor_node *node = survey->members[i].node;
-        if (node != NULL && stele_survey_metric(node, "stele_oauth_groups_enabled") > 0)
-            return;
+        if (node == NULL || !takes_groups(node))
+            continue;
+        const char *set = setting_or(node, "sasl.oauthbearer.groups.claim.delimiter", ",");
+        const char *name = acl->principal + strlen(STELE_GROUP_PREFIX);
+        if (name[strcspn(name, strcmp(set, "space") == 0 ? " " : set)] != 0)
+            return true;
     }
+    return false;
+}
+
+static void report_split_groups(struct stele_survey *survey, const struct stele_subjects *acls)
+{
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_NODES, "group_delimiter", STELE_SEVERITY_WARNING, -1,
+                           "The group of %s contains the delimiter", stele_rule_count(survey, acls->count, "ACL"));
+    stele_rule_cause(survey, finding,
+                     "A groups claim that is one string is split there, and such an ACL then denies and allows "
+                     "nothing. Some providers send a string if the user has only one group.");
+    stele_rule_subjects(survey, finding, acls);
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                   "Set sasl.oauthbearer.groups.claim.delimiter on every node to a character that no group has.",
+                   "steled --check --config FILE");
+}
+
+static void report_idle_groups(struct stele_survey *survey, const struct stele_subjects *acls)
+{
+    bool has_groups = false;
+    for (size_t i = 0; i < survey->member_count; i++) {
+        const struct stele_doctor_node *node = survey->members[i].node;
+        if (node != NULL && takes_groups(node))
+            has_groups = true;
+        else if (node != NULL && stele_survey_metric(node, "stele_oauth_key_set_age_us") > 0)
+            report_node_without_groups(survey, node);
+    }
+    if (has_groups)
+        return;
     struct stele_finding *finding =
         stele_rule_finding(survey, STELE_CHECK_NODES, "group_acls", STELE_SEVERITY_WARNING, -1,
                            "%s for a group cannot match", stele_rule_count(survey, acls->count, "ACL"));
@@ -85,7 +159,15 @@ static void report_idle_groups(struct stele_survey *survey, const struct stele_s
 static void check_acls(struct stele_survey *survey, const struct stele_describe_acls_response *stored)
 {
     struct stele_subjects unenforced = {.count = 0}, ranges = {.count = 0}, groups = {.count = 0};
+    struct stele_subjects split = {.count = 0};
     const char *first_reason = NULL;
+    const bool has_acls = stored->acl_count > 0 ||
+                          (stored->message != NULL &&
+                           strncmp(stored->message, STELE_ACLS_STORED_BUT_OFF, strlen(STELE_ACLS_STORED_BUT_OFF)) == 0);
+    for (size_t i = 0; i < survey->member_count && has_acls; i++) {
+        if (survey->members[i].node != NULL)
+            check_authorizer(survey, survey->members[i].node);
+    }
     if (stored->err != STELE_OK && stored->err != STELE_SECURITY_DISABLED)
         stele_rule_skip(survey, STELE_CHECK_NODES, "the ACLs, which could not be listed: %s",
                         stele_err_text(stored->err));
@@ -96,9 +178,14 @@ static void check_acls(struct stele_survey *survey, const struct stele_describe_
             add_acl(survey, &unenforced, &stored->acls[i]);
         else if (stele_acl_host_is_range(stored->acls[i].host))
             add_acl(survey, &ranges, &stored->acls[i]);
-        if (reason == NULL && stele_principal_is_group(stored->acls[i].principal))
-            add_acl(survey, &groups, &stored->acls[i]);
+        if (reason != NULL || !stele_principal_is_group(stored->acls[i].principal))
+            continue;
+        add_acl(survey, &groups, &stored->acls[i]);
+        if (has_delimiter(survey, &stored->acls[i]))
+            add_acl(survey, &split, &stored->acls[i]);
     }
+    if (split.count > 0)
+        report_split_groups(survey, &split);
     if (groups.count > 0)
         report_idle_groups(survey, &groups);
     if (unenforced.count > 0)

@@ -35,6 +35,8 @@ void stele_takeover_read_settings(struct stele_takeover_node *node, const struct
     node->min_isr = given(settings, "min.insync.replicas");
     node->compacts = strstr(stele_settings_text(settings, "log.cleanup.policy"), "compact") != NULL;
     node->is_controller_only = strcmp(stele_settings_text(settings, "process.roles"), "controller") == 0;
+    node->ignores_acls = stele_settings_text(settings, "authorizer.class.name")[0] == 0;
+    node->denies_by_default = !node->ignores_acls && !stele_settings_bool(settings, "allow.everyone.if.no.acl.found");
     node->retention_ms = stele_settings_int(settings, "log.retention.ms");
     node->retention_bytes = stele_settings_int(settings, "log.retention.bytes");
 }
@@ -90,6 +92,26 @@ static void plan_default(struct takeover_plan *plan, struct kraft_state *kafka, 
                               names[index], (int)plan->defaults[index]);
 }
 
+/* Kafka's metadata does not say how its files set the authorizer. */
+static void check_authorizer(struct kraft_state *kafka, const struct stele_takeover_node *node)
+{
+    int acls = 0;
+    KRAFT_EACH (entry, kafka, KRAFT_ACL)
+        acls++;
+    if (acls > 0 && node->ignores_acls && STELE_GUARD(1891))
+        stele_takeover_report(kafka->run, STELE_TAKEOVER_LEFT_OUT,
+                              "the enforcement of all ACLs on node %d, where every client could do everything: set "
+                              "authorizer.class.name in its file, with Kafka's super.users and "
+                              "allow.everyone.if.no.acl.found",
+                              (int)node->node_id);
+    else if (node->denies_by_default)
+        stele_takeover_report(kafka->run, STELE_TAKEOVER_NOTE,
+                              "node %d admits only super.users to %s. If Kafka ran without an authorizer or with "
+                              "allow.everyone.if.no.acl.found=true, do the same in this file",
+                              (int)node->node_id,
+                              acls > 0 ? "a resource without an ACL" : "anything, because there are no ACLs");
+}
+
 void stele_takeover_plan_settings(struct takeover_plan *plan, struct kraft_state *kafka,
                                   const struct stele_takeover_node *nodes, int count)
 {
@@ -98,6 +120,7 @@ void stele_takeover_plan_settings(struct takeover_plan *plan, struct kraft_state
     for (int i = 0; i < count; i++) {
         plan->min_isr = (int32_t)stele_max_i64(plan->min_isr, nodes[i].min_isr);
         has_broker = has_broker || !nodes[i].is_controller_only;
+        check_authorizer(kafka, &nodes[i]);
     }
     for (int i = 0; i < STELE_TAKEOVER_DEFAULTS && has_broker; i++)
         plan_default(plan, kafka, nodes, count, i);
@@ -115,6 +138,8 @@ void stele_takeover_plan_settings(struct takeover_plan *plan, struct kraft_state
 void stele_takeover_check_defaults(const struct takeover_plan *plan, struct kraft_state *kafka,
                                    const struct stele_takeover_node *node)
 {
+    if (!kafka->run->is_rehearsal) /* which has just made the plan from this file */
+        check_authorizer(kafka, node);
     if (stele_kraft_state_broker(kafka, node->node_id) == NULL)
         return;
     for (int i = 0; i < STELE_TAKEOVER_DEFAULTS; i++) {

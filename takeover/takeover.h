@@ -64,6 +64,8 @@ struct stele_takeover_node {
     int32_t min_isr;           /* 0: not set */
     bool compacts;             /* by log.cleanup.policy */
     bool is_controller_only;
+    bool ignores_acls;                         /* it has no authorizer */
+    bool denies_by_default;                    /* it has one, and a resource without an ACL is closed */
     int32_t defaults[STELE_TAKEOVER_DEFAULTS]; /* for new topics (takeover/file_settings.h); 0: not set */
     int64_t retention_ms, retention_bytes;
 };

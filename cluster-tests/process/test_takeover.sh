@@ -51,11 +51,15 @@ for sample in "$root"/takeover/test/samples/*.tar.zst; do
     echo "listener.name.sasl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule" \
         "required user_app=\"\${env:PW}\";" >>plain.properties
     refused 'refused .*user app of listener SASL' plan node*/data --config plain.properties --leave-out
+    grep -v ^authorizer node1/server.properties >open.properties
+    refused 'left out .*enforcement of all ACLs on node 1' plan node*/data --config open.properties
     takeover plan node*/data --config node1/server.properties --to plan.bin --leave-out
+    said 'note .*node 1 admits only super.users'
     topics=$(sed -n 's/.* topics: \([0-9]*\),.*/\1/p' "$work/takeover.errors")
     is "$(stat -c %a plan.bin)" 600
     takeover apply --dry-run --config node1/server.properties --leave-out
     said 'replicas: '
+    refused 'left out .*enforcement of all ACLs on node 1' apply plan.bin --config open.properties --yes
     refused 'name the plan' apply --config node1/server.properties --yes
     refused 'apply' apply plan.bin --config node1/server.properties --leave-out # nobody confirms
     ln -s ../data node1/more/linked-0

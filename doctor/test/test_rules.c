@@ -191,6 +191,15 @@ static void test_acls_that_are_not_enforced(void **state)
     acl.host = "10.0.0.0/8";
     cluster.level = 6;
     expect("w:nodes.acl_ranges");
+    cluster.level = 7;
+    sample_set_setting(&sample.of[1], "authorizer.class.name", "", 0);
+    sample_set_setting(&sample.of[2], "authorizer.class.name", "", 0);
+    sample_set_setting(&sample.of[2], "process.roles", "controller", 0);
+    expect("w:nodes.no_authorizer@2");
+    stored = (struct stele_describe_acls_response){.err = STELE_SECURITY_DISABLED, .message = "ACLs are off: set"};
+    expect("");
+    stored.message = "ACLs are off, although some are stored: set";
+    expect("w:nodes.no_authorizer@2");
     stored = (struct stele_describe_acls_response){.err = STELE_TOO_LARGE};
     expect("");
     assert_skipped(STELE_CHECK_NODES, "the ACLs");
@@ -849,7 +858,9 @@ static void test_oauth_keys(void **state)
     sample_set_metric(&sample.of[0], "stele_oauth_key_sets_failing", 1);
     sample_set_metric(&sample.of[0], "stele_oauth_key_sets_empty", 1);
     sample_set_metric(&sample.of[1], "stele_oauth_key_sets_failing", 1);
+    sample_set_setting(&sample.of[0], "sasl.oauthbearer.jwks.endpoint.url", "https://idp.example/k?a&b", 0);
     expect("c:nodes.oauth_keys_missing@1 w:nodes.oauth_keys_old@2");
+    assert_fix(0, 0, "curl 'https://idp.example/k?a&b'");
 }
 
 static void test_token_names(void **state)
@@ -866,7 +877,7 @@ static void test_token_names(void **state)
 
 static void test_acls_for_groups(void **state)
 {
-    const struct stele_acl_binding acl = {
+    struct stele_acl_binding acl = {
         STELE_RESOURCE_TOPIC, "t", STELE_PATTERN_LITERAL, "Group:a", "*", STELE_OPERATION_READ, STELE_PERMISSION_DENY};
     const struct stele_describe_acls_response stored = {.acls = &acl, .acl_count = 1};
     (void)state;
@@ -874,6 +885,12 @@ static void test_acls_for_groups(void **state)
     expect("w:nodes.group_acls");
     sample_set_metric(&sample.of[1], "stele_oauth_groups_enabled", 1);
     expect("");
+    acl.principal = "Group:CN=Ext,DC=x";
+    expect("w:nodes.group_delimiter");
+    sample_set_setting(&sample.of[1], "sasl.oauthbearer.groups.claim.delimiter", "space", 0);
+    expect("");
+    sample_set_metric(&sample.of[2], "stele_oauth_key_set_age_us", 1000);
+    expect("w:nodes.oauth_no_groups@3");
 }
 
 static void test_clocks(void **state)

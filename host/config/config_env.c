@@ -138,6 +138,14 @@ static void take_trimmed(struct stele_node_config *config, const struct variable
         (void)snprintf(trimmed, sizeof(trimmed), "%.*s", (int)bytes, value);
         value = trimmed;
     }
+    const char *wide = value;
+    while (*wide != 0 && (unsigned char)*wide < 0x80)
+        wide++;
+    if (*wide != 0 && fnmatch("listener.name.?*.plain.sasl.jaas.config", name, 0) == 0)
+        stele_config_report(config, STELE_LEVEL_WARN, NULL,
+                            "%s: it is read as UTF-8, but Kafka may have read it as Latin-1: write characters outside "
+                            "ASCII as a backslash and uXXXX, here and for Java clients",
+                            variable->name);
     if (value == trimmed && strchr(value, '\\') != NULL)
         take_unescaped(config, variable, name, value);
     else

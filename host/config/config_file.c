@@ -1,4 +1,5 @@
 /* The file of --config. */
+#include "base/guard.h"
 #include "base/properties.h"
 #include "host/config/config.h"
 #include "host/system/denial.h"
@@ -6,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -74,6 +76,21 @@ static void trim_end(char *text)
         text[bytes - 1] = 0;
 }
 
+/* Kafka reads its file as Latin-1, and so do Java's clients. `again` is where the reader was before this property. */
+static void read_jaas_as_kafka(struct stele_node_config *config, struct stele_properties again,
+                               struct stele_property *property, const char *origin)
+{
+    const size_t bytes = strlen(property->name) + strlen(property->value);
+    if (fnmatch("listener.name.?*.plain.sasl.jaas.config", property->name, 0) != 0 || !STELE_GUARD(1893))
+        return;
+    again.is_latin1 = true;
+    if (stele_properties_next(&again, property) && strlen(property->name) + strlen(property->value) != bytes)
+        stele_config_report(config, STELE_LEVEL_WARN, origin,
+                            "%.150s: its UTF-8 is read as Latin-1, as in Kafka, so each byte is one character. Write "
+                            "characters outside ASCII as a backslash and uXXXX, here and for Java clients",
+                            property->name);
+}
+
 static void take_properties(struct stele_node_config *config, const char *path, const char *text, size_t bytes)
 {
     struct stele_properties reader;
@@ -82,9 +99,11 @@ static void take_properties(struct stele_node_config *config, const char *path, 
     reader.keeps_backslashes = has_literal_backslashes(text, bytes);
     reader.raw_prefix = "log.dir"; /* a directory must keep the bytes of its name, or its data would seem to be gone */
     config->keeps_backslashes |= reader.keeps_backslashes;
-    while (config->errors <= STELE_CONFIG_ERRORS_MAX && stele_properties_next(&reader, &property)) {
+    for (struct stele_properties before = reader;
+         config->errors <= STELE_CONFIG_ERRORS_MAX && stele_properties_next(&reader, &property); before = reader) {
         char origin[256];
         (void)snprintf(origin, sizeof(origin), "%.200s:%d", path, property.line);
+        read_jaas_as_kafka(config, before, &property, origin);
         trim_end(property.value);
         if (property.fault != NULL) {
             stele_config_report(config, STELE_LEVEL_ERROR, origin, "%s", property.fault);

@@ -629,6 +629,11 @@ static void test_a_jaas_line_for_plain(void **state)
     assert_string_equal(
         stele_settings_text(stele_settings_scope(config.settings, "sasl_plaintext.plain"), "sasl.plain.jaas.users"),
         "app=hunter2 \nb=c\n");
+    assert_accepted("sasl.enabled.mechanisms=PLAIN\n" LOGIN "user_a=\"\xc3\x9f\" user_b=\"\\u00df\";");
+    assert_reported("a backslash and uXXXX");
+    assert_string_equal(
+        stele_settings_text(stele_settings_scope(config.settings, "sasl_plaintext.plain"), "sasl.plain.jaas.users"),
+        "a=\xc3\x83\xc2\x9f\nb=\xc3\x9f\n");
     assert_accepted("sasl.enabled.mechanisms=PLAIN\n" LOGIN "user_app=\"${env:hunter2}\" user_b=\"a${b\";");
     assert_reported("user app cannot log in");
     assert_null(strstr(reports, "user b "));

@@ -327,7 +327,11 @@ static void test_groups(void **state)
     assert_groups("realm_access.roles", "'realm_access':{'roles':['a']}", "Group:a;");
     assert_groups("https://x.io/groups", "'https://x.io/groups':['a']", "Group:a;");
     assert_groups("access.my.app.roles", "'access':{'my':1,'my.app':{'roles':['a']}}", "Group:a;");
+    assert_groups("groups", "'groups':'[\\'a,admins,b\\', \\'*\\', \\'ext\\']'", "Group:a,admins,b;Group:ext;");
+    assert_groups("groups", "'groups':'[a],b'", "Group:[a];Group:b;");
+    assert_groups("groups", "'groups':'[\\'a\\'],\\'b\\':1'", "Group:[\"a\"];Group:\"b\":1;");
     rules.group_delimiters = " ";
+    assert_groups("groups", "'groups':'[\\'a\\']'", "Group:[\"a\"];");
     assert_groups("groups", "'groups':'a  b'", "Group:a;Group:b;");
     assert_refused(with_claims(CLAIMS ",'groups':['a',1]"), "array of strings");
     assert_refused(with_claims(CLAIMS ",'groups':{}"), "array of strings");

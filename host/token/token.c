@@ -284,6 +284,42 @@ static bool split_groups(struct check *check, const char *text)
     return true;
 }
 
+/* The object {"":ARRAY} if the text is exactly a JSON array of strings; otherwise NULL. */
+static cJSON *parse_array(struct check *check, const char *text)
+{
+    const size_t bytes = strlen(text) + sizeof("{\"\":}");
+    char *object = stele_arena_array(check->arena, bytes, 1);
+    if (object == NULL)
+        return NULL;
+    (void)snprintf(object, bytes, "{\"\":%s}", text);
+    cJSON *root = stele_jose_parse(check->arena->mem, object, bytes - 1);
+    bool is_array = root != NULL && cJSON_IsArray(root->child) && root->child->next == NULL;
+    for (const cJSON *each = is_array ? root->child->child : NULL; each != NULL; each = each->next)
+        is_array = is_array && cJSON_IsString(each);
+    if (is_array)
+        return root;
+    cJSON_Delete(root);
+    return NULL;
+}
+
+/* Some providers write an array into a string. Only a claim that is split at commas is known to be a list; another may
+ * be the name of one group. Release 0.6 accepted such a token, so a name that no group can have is skipped. */
+static bool take_string(struct check *check, const char *text)
+{
+    const bool may_be_array = text[strspn(text, " ")] == '[' && strchr(check->rules->group_delimiters, ',') != NULL;
+    cJSON *root = may_be_array && STELE_GUARD(1892) ? parse_array(check, text) : NULL;
+    if (root == NULL)
+        return split_groups(check, text);
+    bool is_ok = true;
+    for (const cJSON *each = root->child->child; each != NULL && is_ok; each = each->next) {
+        const char *name = each->valuestring;
+        if (stele_user_problem(name) == NULL && strlen(check->rules->prefix) + strlen(name) <= STELE_USER_BYTES_MAX)
+            is_ok = add_group(check, name, strlen(name));
+    }
+    cJSON_Delete(root);
+    return is_ok;
+}
+
 static bool take_groups(struct check *check)
 {
     static const char bad_type[] = "the token's groups are neither a string nor an array of strings";
@@ -303,7 +339,7 @@ static bool take_groups(struct check *check)
     if (check->verdict->groups == NULL)
         return lack_memory(check);
     if (!cJSON_IsArray(claim))
-        return cJSON_IsString(claim) ? split_groups(check, claim->valuestring) : refuse(check, bad_type);
+        return cJSON_IsString(claim) ? take_string(check, claim->valuestring) : refuse(check, bad_type);
     for (const cJSON *each = claim->child; each != NULL; each = each->next) {
         if (!cJSON_IsString(each))
             return refuse(check, bad_type);

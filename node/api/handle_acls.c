@@ -3,6 +3,7 @@
 #include "node/api/turn_call.h"
 #include "node/controller/admission.h"
 #include "node/metadata/metadata_view.h"
+#include "proto/acls_off.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +15,8 @@ enum {
 };
 
 static const char disabled[] = "ACLs are off: set authorizer.class.name=" STELE_AUTHORIZER_CLASS " on every node";
+static const char ignored[] =
+    STELE_ACLS_STORED_BUT_OFF ": set authorizer.class.name=" STELE_AUTHORIZER_CLASS " on every node";
 static const char too_many_filters[] = "the request has too many filters for the number of ACLs; send fewer at a time";
 static const char too_many_changes[] = "one request can change at most 10,000 ACLs with 2 MiB of names; split it";
 
@@ -70,7 +73,7 @@ void stele_handle_describe_acls(struct stele_server_call *call)
         problem = stele_acl_filter_problem(&request->filters[i]);
     if (!is_on(call) || problem != NULL) {
         response->err = is_on(call) ? STELE_INVALID_REQUEST : STELE_SECURITY_DISABLED;
-        response->message = is_on(call) ? problem : disabled;
+        response->message = is_on(call) ? problem : table->count > 0 ? ignored : disabled;
         stele_server_call_done(call);
         return;
     }

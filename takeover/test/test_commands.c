@@ -721,6 +721,18 @@ static void test_a_config_that_kafka_ignores_stays_without_effect(void **state)
     world_free(world);
 }
 
+static void test_acls_need_an_authorizer(void **state)
+{
+    (void)state;
+    struct world *world = world_new(KRAFT_4_4);
+    world_add(world, (struct kraft_record){.type = KRAFT_ACL, .id = orders, .acl = deny("*")});
+    run_ok(world, PLAN);
+    world->node.ignores_acls = true;
+    run_ok(world, APPLY); /* with --leave-out */
+    assert_non_null(strstr(world->findings, "L the enforcement of all ACLs on node 1"));
+    world_free(world);
+}
+
 static void test_the_brokers_defaults_carry_over(void **state)
 {
     (void)state;
@@ -947,6 +959,7 @@ int main(void)
         cmocka_unit_test(test_a_cluster_id_that_is_no_uuid),
         cmocka_unit_test(test_only_kafkas_names_and_values_go_back),
         cmocka_unit_test(test_a_config_that_kafka_ignores_stays_without_effect),
+        cmocka_unit_test(test_acls_need_an_authorizer),
         cmocka_unit_test(test_the_brokers_defaults_carry_over),
         cmocka_unit_test(test_an_allow_that_matches_nobody_closes_its_resource),
         cmocka_unit_test(test_a_running_broker_is_checked),
