@@ -140,16 +140,20 @@ static size_t add_removal(const char *name, struct stele_altered_setting *out, s
     return count + 1;
 }
 
+static enum stele_setting_origin own_origin(const struct alteration *one)
+{
+    return one->kind == STELE_SUBJECT_TOPIC   ? STELE_SETTING_OF_TOPIC
+           : one->kind == STELE_SUBJECT_GROUP ? STELE_SETTING_OF_GROUP
+           : one->kind == STELE_SUBJECT_NODE  ? STELE_SETTING_OF_NODE
+                                              : STELE_SETTING_OF_CLUSTER;
+}
+
 /* Removes the resource's own values that the first `count` changes do not name, under each of their names. */
 static size_t add_removals(const struct alteration *one, struct stele_altered_setting *out, size_t count)
 {
-    const enum stele_setting_origin own = one->kind == STELE_SUBJECT_TOPIC   ? STELE_SETTING_OF_TOPIC
-                                          : one->kind == STELE_SUBJECT_GROUP ? STELE_SETTING_OF_GROUP
-                                          : one->kind == STELE_SUBJECT_NODE  ? STELE_SETTING_OF_NODE
-                                                                             : STELE_SETTING_OF_CLUSTER;
     for (size_t i = 0; i < one->described->setting_count; i++) {
         const struct stele_described_setting *setting = &one->described->settings[i];
-        if (setting->origin != own)
+        if (setting->origin != own_origin(one))
             continue;
         count = add_removal(setting->name, out, count);
         const struct stele_setting_row *row = one->kind == STELE_SUBJECT_TOPIC ? NULL : row_of(one, setting->name);
@@ -180,8 +184,10 @@ static bool add_alter(struct kafka_call *kafka, struct kafka_item *item, struct 
 {
     const struct alterations *all = kafka->state;
     const size_t names_max = 1 + STELE_ARRAY_LEN(((const struct stele_setting_row *)NULL)->synonyms);
-    struct stele_altered_setting *changes = stele_arena_array(
-        kafka->arena, one->resource->configs_count + one->described->setting_count * names_max, sizeof(*changes));
+    size_t count_max = one->resource->configs_count;
+    for (size_t i = 0; all->replaces && i < one->described->setting_count; i++)
+        count_max += one->described->settings[i].origin == own_origin(one) ? names_max : 0;
+    struct stele_altered_setting *changes = stele_arena_array(kafka->arena, count_max, sizeof(*changes));
     if (changes == NULL)
         return false;
     size_t count = add_changes(kafka, one, all->replaces, changes);
