@@ -451,17 +451,14 @@ def a_dedicated_controller(cluster: Cluster) -> None:
 
 
 def a_wrong_retention(cluster: Cluster) -> None:
-    cluster[1].settings["log.retention.check.interval.ms"] = 3600000
+    cluster[1].settings["log.retention.check.interval.ms"] = 100
     _, url = start_with_bucket(cluster)
     cluster.create_topic("orders")
     produce(cluster, "orders", range(10))
     cluster.stele("backup", "now")
-    for retention in 7, 5:
+    for retention in 12000, 10000:  # a node applies it at once, so the records must be too young for it until then
         cluster.stele("config", "set", "--topic", "orders", f"retention.ms={retention}")
         cluster.stele("backup", "now")
-    cluster[1].stop()
-    cluster[1].settings["log.retention.check.interval.ms"] = 100
-    cluster.start()
 
     def expired() -> list[dict[str, int]]:
         spans = cluster.json("backup", "list")["deletions"]
@@ -473,7 +470,7 @@ def a_wrong_retention(cluster: Cluster) -> None:
     report = cluster.json("backup", "restore", url, "--dry-run", "--at", f"@{span['before_ms']}")
     assert report["expiring"] == [] and report["topics"][0]["offsets"] == 10, report
     restore = "backup", "restore", url, "--at", f"@{span['last_ms']}"
-    assert "orders: all records are beyond retention.ms=5" in cluster.stele(*restore, "--dry-run").stdout
+    assert "orders: all records are beyond retention.ms=10000" in cluster.stele(*restore, "--dry-run").stdout
     cluster.stele(*restore, "--to", cluster[1].data, "--yes", "--keep-expired")
     cluster.start()
     wait_for_backup(cluster)
