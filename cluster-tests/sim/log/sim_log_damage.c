@@ -13,17 +13,18 @@ enum { FILTERS_MAX = 8, NAME_BYTES = 256, SETUPS = DAMAGE_KIND_COUNT * DAMAGE_ST
 enum { CASE_INTACT = 0, CASE_FAILED = 1, CASE_REPAIRED = 10 }; /* exit codes */
 
 static const char usage[] =
-    "usage: sim_log_damage [--singles] [--share N] [--every-byte] [--verbose] [TEXT...]\n"
+    "usage: sim_log_damage [--singles] [--share N] [--every-byte] [--results] [--verbose] [TEXT...]\n"
     "Runs the cases whose names contain every TEXT.\n"
     "  --singles     no pairs of files\n"
     "  --share N     run a pair, or a further position in one file, in every Nth of the 18 setups (default 1)\n"
     "  --every-byte  flip each byte of each file in turn\n"
+    "  --results     print the result of each case, to compare two builds\n"
     "  --verbose     print each case, and what the nodes log\n";
 
 struct options {
     const char *filters[FILTERS_MAX];
     int filter_count, share;
-    bool is_singles, flips_all, is_verbose;
+    bool is_singles, flips_all, prints_results, is_verbose;
 };
 
 struct run {
@@ -104,6 +105,8 @@ static bool run_case(struct run *run, const struct damage_fault *const *faults, 
     const bool has_passed = code == CASE_INTACT || code == CASE_REPAIRED;
     if (!has_passed && code != CASE_FAILED)
         fprintf(stderr, "FAIL %s: the process crashed\n", run->name);
+    if (run->options->prints_results)
+        printf("%s: %s\n", run->name, !has_passed ? "failed" : code == CASE_INTACT ? "intact" : "repaired");
     run->intact += code == CASE_INTACT;
     run->repaired += code == CASE_REPAIRED;
     run->failed += !has_passed;
@@ -164,6 +167,8 @@ static bool parse(int argc, char **argv, struct options *options)
             options->is_singles = true;
         else if (strcmp(argv[i], "--every-byte") == 0)
             options->flips_all = true;
+        else if (strcmp(argv[i], "--results") == 0)
+            options->prints_results = true;
         else if (strcmp(argv[i], "--verbose") == 0)
             options->is_verbose = true;
         else if (strcmp(argv[i], "--share") == 0 && i + 1 < argc)
