@@ -189,6 +189,9 @@ static void archive(struct share_letters *letters, bool has_letters)
     STELE_ASSERT(has_letters || !partition->window.rules.has_dead_letters); /* guarantee 4 */
     if (has_letters)
         STELE_METRIC_ADD(partition->shard->env->metrics, share_dead_letters, letters->end - letters->first);
+    if (has_letters && letters->size == SIZE_HEADERS && letters->draft.copies_record)
+        stele_trace(partition->shard->env, STELE_TRACE_DEAD_LETTER_EMPTY, partition->group_id, letters->target_name,
+                    partition->key.number, letters->offsets[letters->first], 0);
     for (; letters->first < letters->end; letters->first++)
         stele_share_window_archive(&partition->window, letters->offsets[letters->first], has_letters);
     letters->size = letters->size == SIZE_MANY ? SIZE_MANY : SIZE_ONE;

@@ -1138,6 +1138,7 @@ static void test_a_large_letter_keeps_its_value_or_says_why_not(void **state)
     configure(STELE_SUBJECT_TOPIC, "dlq.t", "max.message.bytes", "10000");
     node_world_pass(world, 4000);
     assert_large_letter(&letters_id, 2, NULL);
+    assert_int_equal(world->traces[STELE_TRACE_DEAD_LETTER_EMPTY], 1);
 }
 
 static void test_a_job_builds_the_letters_of_a_large_batch(void **state)
