@@ -284,7 +284,7 @@ struct stele_segment_description {
 
 struct stele_event_description {
     int64_t time_ms;
-    const char *kind; /* "roll", "delete", "cut", "damage", "rebuild" */
+    const char *kind; /* "roll", "delete", "cut", "damage", "rebuild", "repair", "clean", "recovery" */
     int64_t offset;
     int64_t bytes;
     const char *reason;

@@ -277,6 +277,7 @@ stele_module(node
         partition/partition_flush.c
         partition/partition_follow.c
         partition/partition_handle.c
+        partition/file_check.c
         partition/partition_integrity.c
         partition/partition_lead.c
         partition/partition_life.c

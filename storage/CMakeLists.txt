@@ -76,11 +76,19 @@ stele_module(storage
         piece/piece_search.c
         piece/piece_writer.c
         recovery/recover.c
+        recovery/recover_bounds.c
         recovery/recover_compaction.c
         recovery/recover_epochs.c
         recovery/recover_files.c
-        recovery/recover_missing.c
+        recovery/recover_front.c
+        recovery/recover_import.c
+        recovery/recover_join.c
+        recovery/recover_leftovers.c
+        recovery/recover_producers.c
+        recovery/recover_repair.c
         recovery/recover_scan.c
+        recovery/recover_table.c
+        recovery/recover_tail.c
         recovery/set_aside.c
         segment/file_cache.c
         segment/header_sum.c
@@ -142,6 +150,7 @@ stele_test(test/test_recover.c DEPS stele_log_world)
 stele_test(test/test_recover_failures.c DEPS stele_log_world)
 stele_test(test/test_recover_files.c DEPS stele_log_world)
 stele_test(test/test_recover_state.c DEPS stele_log_world)
+stele_test(test/test_recover_table.c DEPS stele_log_world)
 stele_test(test/test_resync.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_retention.c DEPS stele::storage)
 stele_test(test/test_rot.c DEPS stele_log_world)

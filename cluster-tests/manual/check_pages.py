@@ -116,10 +116,19 @@ def kafka_api_differences() -> Iterator[str]:
     yield from (f"kafka-compatibility.md: no node serves {row}" for row in sorted(listed - expected))
 
 
+def recovery_case_differences() -> Iterator[str]:
+    rows = re.findall(r'ROW\(\w+, +"([a-z-]+)", +"[01-]+", +(\w+)\)', read("storage/recovery/recover_table.c"))
+    logged = {name for name, action in rows if action not in ("KEEP", "CREATE")}
+    table = read("docs/corruption.md").partition("## Recovery cases")[2].partition("\n## ")[0]
+    listed = {name for cell in re.findall(r"^\| (`.*?) \|", table, re.M) for name in re.findall("`(.*?)`", cell)}
+    yield from (f"corruption.md and recover_table.c differ in the case {name}" for name in sorted(logged ^ listed))
+
+
 if __name__ == "__main__":
     if len(sys.argv) > 1:
         installed = Path(sys.argv[1]).resolve()
         sys.exit("\n".join(broken_links([installed / page.relative_to(ROOT) for page in PAGES])) or 0)
     errors = [*broken_references(), *undefined_labels(), *protocol_differences(), *kafka_api_differences()]
+    errors += recovery_case_differences()
     print("\n".join(errors) or f"{len(PAGES)} pages: links, paths, labels and the protocol match the source")
     sys.exit(1 if errors else 0)

@@ -163,9 +163,10 @@ struct stele_shard {
 
     _Atomic bool is_changed; /* an offset that the checkpoints hold moved since the last round; other shards ask */
     struct stele_timer retain_timer, expire_timer;
-    struct stele_timer file_check_timer;       /* node/partition/partition_integrity.h */
+    struct stele_timer file_check_timer;       /* node/partition/file_check.h */
     struct stele_partition_key file_check_key; /* the partition and segment that it checks next */
     int file_check_segment;
+    struct stele_list file_checks; /* its jobs */
 
     /* stopping */
     bool is_stopping;

@@ -56,7 +56,7 @@ struct stele_truncate_op {
     /* the partition's */
     struct stele_log_cut cut;
     int64_t generation; /* ranges of older ones are looked at */
-    bool waits_for_flush;
+    bool waits_for_job;
 };
 
 struct stele_produce_op {

@@ -8,9 +8,7 @@
 
 #include <stdio.h>
 
-/* One round of file checks runs on the event loop, and ends at either bound. */
-enum { FILE_CHECKS_MAX = 128, FILE_CHECK_US_MAX = 1000 };
-enum { CAUSE_BYTES = 160, CHECKS_PER_ID_READ = 16 };
+enum { CAUSE_BYTES = 160 };
 
 bool stele_integrity_is_relied_on(const struct stele_partition *partition)
 {
@@ -150,45 +148,4 @@ enum stele_err stele_integrity_restore_directory(struct stele_partition *partiti
     if (err == STELE_NOT_FOUND || err == STELE_CORRUPT)
         err = env->vfs->ops->mkdir(env->vfs, partition->path);
     return err == STELE_OK || err == STELE_EXISTS ? stele_partition__sync_names(env->vfs, partition) : err;
-}
-
-static void check_id(struct stele_partition *partition)
-{
-    struct stele_vfs *vfs = partition->shard->env->vfs;
-    struct stele_stat stat;
-    char path[STELE_PATH_BYTES];
-    if (!partition->names.are_synced ||
-        stele_path_join(path, partition->path, STELE_PARTITION_METADATA_FILE) != STELE_OK)
-        return;
-    const enum stele_err err = vfs->ops->stat(vfs, path, &stat);
-    if (err == STELE_NOT_FOUND || (err == STELE_OK && stat.bytes == 0))
-        stele_partition__name_again(partition);
-    else if (++partition->names.checks % CHECKS_PER_ID_READ == 0 && STELE_GUARD(865))
-        stele_partition__check_name(partition);
-}
-
-void stele_integrity_check_files(struct stele_timer *timer)
-{
-    struct stele_shard *shard = STELE_CONTAINER_OF(timer, struct stele_shard, file_check_timer);
-    const int64_t deadline_us = stele_env_mono_us(shard->env) + FILE_CHECK_US_MAX;
-    struct stele_partition *partition = stele_partition_find(shard, &shard->file_check_key);
-    if (partition == NULL) {
-        partition = STELE_GUARD(37) ? shard->partitions : NULL;
-        shard->file_check_segment = 0;
-    }
-    for (int checks = 0; partition != NULL && checks < FILE_CHECKS_MAX;) {
-        if (partition->state != STELE_PARTITION_OPEN || stele_partition__is_held(partition) ||
-            shard->file_check_segment >= stele_log_segment_count(partition->log)) {
-            partition = partition->hh.next;
-            shard->file_check_segment = 0;
-            continue;
-        }
-        if (stele_log_has_lost_segment(partition->log, shard->file_check_segment++))
-            stele_partition__files_lost(partition);
-        else if (shard->file_check_segment == 1)
-            check_id(partition);
-        checks = stele_env_mono_us(shard->env) < deadline_us ? checks + 1 : FILE_CHECKS_MAX;
-    }
-    shard->file_check_key = partition != NULL ? partition->key : (struct stele_partition_key){.number = -1};
-    stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + STELE_FILE_CHECK_MS);
 }

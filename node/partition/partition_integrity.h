@@ -24,9 +24,4 @@ void stele_integrity_note_lost_files(struct stele_partition *partition);
 STELE_MUST_CHECK enum stele_err stele_integrity_restore_directory(struct stele_partition *partition,
                                                                   struct stele_env *env);
 
-/** The callback of a shard's `file_check_timer`, which it arms again. Checks that the next few segment files still
- * exist at their size, and restores partition.metadata: no request would notice the loss of one that is idle. */
-void stele_integrity_check_files(struct stele_timer *timer);
-enum { STELE_FILE_CHECK_MS = 1000 };
-
 #endif

@@ -124,6 +124,7 @@ static void start_opening(struct stele_partition *partition)
     partition->open.config = partition->config;
     partition->open.is_replicated = partition->replica.state.replicas.count - partition->replica.state.adding.count > 1;
     partition->open.unclean_epoch = partition->replica.state.unclean_epoch;
+    partition->open.is_start_imported = partition->open.layout == NULL && !partition->open.expected.is_known;
     partition->open.must_exist = partition->open.must_exist && stele_integrity_is_relied_on(partition);
     stele_partition__job_begin(partition);
     stele_list_push(&partition->shard->opening, &partition->opening.link);

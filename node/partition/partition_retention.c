@@ -34,17 +34,17 @@ static int64_t mark_for_unlink(const struct stele_partition *partition)
     return 0;
 }
 
-/* False if that failed, which does not keep the files: a full disk needs the space. */
-static bool leave_mark(const struct stele_partition *partition, struct stele_vfs *vfs)
+/* A failure does not keep the files, because a full disk needs the space. */
+static enum stele_err leave_mark(const struct stele_partition *partition, struct stele_vfs *vfs)
 {
     const int64_t mark = partition->retention.unlink_mark;
-    return mark == 0 || stele_deletion_mark_write(vfs, partition->path, mark) == STELE_OK;
+    return mark == 0 ? STELE_OK : stele_deletion_mark_write(vfs, partition->path, mark);
 }
 
 static void unlink_work(struct stele_job *job)
 {
     struct stele_partition *partition = STELE_CONTAINER_OF(job, struct stele_partition, retention.unlink_job);
-    const bool is_marked = leave_mark(partition, job->env->vfs);
+    partition->retention.mark_err = leave_mark(partition, job->env->vfs);
     partition->retention.unlink_err = STELE_OK;
     for (int i = 0; i < partition->retention.unlink_count; i++) {
         enum stele_err err =
@@ -52,8 +52,8 @@ static void unlink_work(struct stele_job *job)
         if (err != STELE_OK)
             partition->retention.unlink_err = err;
     }
-    if (!is_marked) /* an inode may be free now */
-        (void)leave_mark(partition, job->env->vfs);
+    if (partition->retention.mark_err != STELE_OK) /* an inode may be free now */
+        partition->retention.mark_err = leave_mark(partition, job->env->vfs);
 }
 
 static void unlink_done(struct stele_job *job)
@@ -64,8 +64,14 @@ static void unlink_done(struct stele_job *job)
     if (partition->retention.unlink_err != STELE_OK)
         stele_trace(env, STELE_TRACE_LOG_UNLINK_FAILED, partition->name,
                     stele_err_text(partition->retention.unlink_err), 0, 0, 0);
+    if (partition->retention.mark_err != STELE_OK)
+        stele_trace(env, STELE_TRACE_LOG_MARK_FAILED, partition->name, stele_err_text(partition->retention.mark_err),
+                    partition->retention.unlink_mark, 0, 0);
     stele_mem_free(env->mem, partition->retention.unlink_bases);
     partition->retention.unlink_bases = NULL;
+    partition->retention.unlink_mark = 0;
+    if (partition->truncation.op != NULL) /* it may wait for the mark */
+        stele_partition__raise(partition, STELE_EVENT_DUE);
     stele_partition__arm_unlink(partition);
     stele_partition__job_done(partition);
 }

@@ -12,8 +12,8 @@ struct stele_retention {
     struct stele_job unlink_job;
     int64_t *unlink_bases; /* NULL: the job does not run */
     int unlink_count;
-    int64_t unlink_mark; /* the deletion mark that the job leaves first; 0: none */
-    enum stele_err unlink_err;
+    int64_t unlink_mark; /* the deletion mark that the running job leaves first; 0: none */
+    enum stele_err unlink_err, mark_err;
 };
 
 void stele_partition__init_retention(struct stele_partition *partition);

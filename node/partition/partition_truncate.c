@@ -1,6 +1,7 @@
 /* Truncation of a partition's log (struct stele_truncate_op of operation.h has the order of its steps). It has
  * exclusive use of the log while it is under way. */
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/core/context.h"
 #include "node/partition/fetch_hold.h"
 #include "node/partition/partition_struct.h"
@@ -29,8 +30,10 @@ static void cut(struct stele_partition *partition)
 {
     struct stele_truncate_op *truncate = partition->truncation.op;
     enum stele_err err = stele_partition__state_error(partition);
-    if (err == STELE_OK && partition->flush.running != NULL) {
-        truncate->waits_for_flush = true;
+    /* A deletion mark that is written after a restart below it would hide a later loss of the first segments. */
+    const bool awaits_mark = partition->retention.unlink_mark > truncate->offset && STELE_GUARD(1932);
+    if (err == STELE_OK && (partition->flush.running != NULL || awaits_mark)) {
+        truncate->waits_for_job = true;
         return;
     }
     const bool leads_on = partition->replica.leader.is_leading && partition->replica.cut == STELE_CUT_RESTART;
@@ -55,9 +58,9 @@ static void cut(struct stele_partition *partition)
 
 void stele_partition__truncate_go_on(struct stele_partition *partition)
 {
-    if (partition->truncation.op == NULL || !partition->truncation.op->waits_for_flush)
+    if (partition->truncation.op == NULL || !partition->truncation.op->waits_for_job)
         return;
-    partition->truncation.op->waits_for_flush = false;
+    partition->truncation.op->waits_for_job = false;
     cut(partition);
 }
 
@@ -118,7 +121,7 @@ static enum stele_err begin(struct stele_partition *partition, struct stele_trun
     if (err != STELE_OK)
         return err;
     truncate->generation = ++partition->generation;
-    truncate->waits_for_flush = false;
+    truncate->waits_for_job = false;
     partition->truncation.op = truncate;
     return STELE_OK;
 }

@@ -1,8 +1,8 @@
 #include "node/partition/partitions.h"
 
 #include "node/partition/clean_queue.h"
+#include "node/partition/file_check.h"
 #include "node/partition/isr_wish.h"
-#include "node/partition/partition_integrity.h"
 #include "node/partition/producer_budget.h"
 #include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
@@ -32,7 +32,8 @@ static void expire_fired(struct stele_timer *timer)
 static void file_check_fired(struct stele_timer *timer)
 {
     struct stele_shard *shard = STELE_CONTAINER_OF(timer, struct stele_shard, file_check_timer);
-    stele_integrity_check_files(timer);
+    stele_file_check_tick(shard);
+    stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + STELE_FILE_CHECK_MS);
     stele_scrubber_tick(shard);
     stele_producer_budget_enforce(shard, "a lowered budget or a late commit");
 }
@@ -40,6 +41,7 @@ static void file_check_fired(struct stele_timer *timer)
 void stele_partitions_init(struct stele_shard *shard)
 {
     stele_list_init(&shard->opening);
+    stele_list_init(&shard->file_checks);
     stele_list_init(&shard->unnamed);
     stele_list_init(&shard->unnamed_first);
     stele_list_init(&shard->unclosed);
@@ -59,6 +61,7 @@ void stele_partitions_free(struct stele_node_context *node)
 {
     for (int i = 0; i < node->shard_count; i++) {
         stele_scrubber_free(&node->shards[i]);
+        stele_file_checks_free(&node->shards[i]);
         stele_replica_sessions_free(&node->shards[i]);
         stele_partition_forget_all(&node->shards[i]);
         stele_fetch_holds_free(&node->shards[i]);

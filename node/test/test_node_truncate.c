@@ -533,12 +533,105 @@ static void test_short_of_memory(void **state)
     }
 }
 
+static bool has_file(struct node_world *world, const char *path)
+{
+    struct stele_vfs *vfs = sim_disk_vfs(world->disk);
+    struct stele_stat stat;
+    return vfs->ops->stat(vfs, path, &stat) == STELE_OK;
+}
+
+/* Retention deletes the only record at the next check, and unlinks its segment at once. */
+static struct node_world *world_that_deletes(struct stele_uuid *out_topic_id)
+{
+    struct node_world *world = node_world_new(1, 1);
+    node_world_set(world, "log.dirs", "a");
+    node_world_set(world, "log.retention.check.interval.ms", "10000");
+    node_world_set(world, "log.segment.delete.delay.ms", "0");
+    node_world_start(world);
+    assert_ok(node_conn_create_topic(node_world_greet(world, 1), "t", 1, out_topic_id));
+    assert_int_equal(node_conn_produce(node_world_greet(world, 1), out_topic_id, 0)->offset, 0);
+    assert_ok(node_world_stop(world));
+    node_world_set(world, "log.retention.bytes", "0");
+    node_world_start(world);
+    return world;
+}
+
+static void test_a_restart_waits_for_the_deletion_mark(void **state)
+{
+    struct stele_uuid topic_id;
+    struct cutting cutting;
+    struct node_world *world = world_that_deletes(&topic_id);
+    const struct stele_partition *partition = partition_of(world, &topic_id);
+    (void)state;
+    world->holds_free_jobs = true;
+    for (int ms = 0; ms < 20000 && partition->retention.unlink_bases == NULL; ms += 100)
+        node_world_pass(world, 100);
+    assert_int_equal(partition->retention.unlink_mark, 1);
+    /* Every other job runs, so the restart gets as far as it can. */
+    struct stele_job *unlink_job = NULL;
+    for (int i = 0; i < world->job_count; i++)
+        unlink_job = world->jobs[i] == &partition->retention.unlink_job ? world->jobs[i] : unlink_job;
+    assert_non_null(unlink_job);
+    world->held_lane = unlink_job->lane = &cutting;
+    world->holds_free_jobs = false;
+    begin(world, &cutting, 1, &topic_id, 0, true);
+    node_world_pass(world, 100);
+    world->held_lane = NULL;
+    node_world_pass(world, 100);
+    assert_true(cutting.is_done);
+    assert_ok(cutting.truncate.op.err);
+    assert_false(has_file(world, "a/t-0/stele-deleted-below=1"));
+    node_world_free(world);
+}
+
+static void test_a_failed_deletion_mark_is_logged(void **state)
+{
+    struct stele_uuid topic_id;
+    struct node_world *world = world_that_deletes(&topic_id);
+    (void)state;
+    sim_disk_break(world->disk, "*stele-deleted-below=*", SIM_DISK_BIT(SIM_DISK_OPEN), STELE_NO_SPACE, 0);
+    node_world_pass(world, 12000);
+    assert_false(has_file(world, "a/t-0/00000000000000000000.log.deleted"));
+    assert_int_equal(world->traces[STELE_TRACE_LOG_MARK_FAILED], 1);
+    node_world_free(world);
+}
+
+/* The check's job sees files that retention has deleted since it was planned. */
+static void test_the_file_check_runs_in_a_job(void **state)
+{
+    struct stele_uuid topic_id;
+    struct node_world *world = world_that_deletes(&topic_id);
+    const struct stele_partition *partition = partition_of(world, &topic_id);
+    (void)state;
+    node_world_pass(world, 100);
+    world->holds_jobs = true;
+    const int64_t stats = sim_disk_stats(world->disk)->calls[SIM_DISK_STAT];
+    node_world_pass(world, 3000);
+    assert_int_equal(sim_disk_stats(world->disk)->calls[SIM_DISK_STAT], stats);
+    world->holds_jobs = false;
+    world->held_lane = stele_log_dirs_path(world->node->context.log_dirs, 0);
+    node_world_pass(world, 12000);
+    assert_false(has_file(world, "a/t-0/00000000000000000000.log"));
+    world->held_lane = NULL;
+    node_world_pass(world, 2000);
+    assert_int_equal(world->traces[STELE_TRACE_REPLICA_INCOMPLETE], 0);
+    assert_int_equal(partition->state, STELE_PARTITION_OPEN);
+    node_world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_holders),         cmocka_unit_test(test_race),     cmocka_unit_test(test_others),
-        cmocka_unit_test(test_crash),           cmocka_unit_test(test_failures), cmocka_unit_test(test_restart_fails),
+        cmocka_unit_test(test_holders),
+        cmocka_unit_test(test_race),
+        cmocka_unit_test(test_others),
+        cmocka_unit_test(test_crash),
+        cmocka_unit_test(test_failures),
+        cmocka_unit_test(test_restart_fails),
         cmocka_unit_test(test_short_of_memory),
+        cmocka_unit_test(test_a_restart_waits_for_the_deletion_mark),
+        cmocka_unit_test(test_a_failed_deletion_mark_is_logged),
+        cmocka_unit_test(test_the_file_check_runs_in_a_job),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { FILE_BYTES_MAX = 1 << 20, LINE_BYTES_MAX = 160 };
+#define CASE_PREFIX "case="
+
+enum { FILE_BYTES_MAX = 1 << 20, LINE_BYTES_MAX = 192 };
 
 static const char *const kinds[] = {"roll", "delete", "cut", "damage", "rebuild", "repair", "clean"};
 static const char *const reason_names[STELE_REASON_COUNT] = {
@@ -88,6 +90,8 @@ enum stele_err stele_history_append(struct stele_env *env, const char *dir, cons
                           (long long)event->bytes_before);
     else if (event->kind == STELE_HISTORY_DELETE && event->end_offset > 0)
         bytes += snprintf(line + bytes, sizeof(line) - (size_t)bytes, " %lld", (long long)event->end_offset);
+    if (event->recovery_case[0] != 0)
+        bytes += snprintf(line + bytes, sizeof(line) - (size_t)bytes, " " CASE_PREFIX "%s", event->recovery_case);
     bytes += snprintf(line + bytes, sizeof(line) - (size_t)bytes, " +\n");
     return append_line(env, dir, line, (size_t)bytes);
 }
@@ -113,6 +117,21 @@ static bool parse_number(struct stele_text_scan *words, int64_t *out_number)
     return stele_text_word(words, &word, &count) && stele_text_number(word, count, out_number);
 }
 
+/* A name has only lower-case letters and dashes, so a corrupt line puts nothing else into a terminal. */
+static void parse_case(struct stele_text_scan words, char out_name[STELE_RECOVERY_CASE_BYTES])
+{
+    const size_t skipped = strlen(CASE_PREFIX);
+    const char *word;
+    size_t count;
+    memset(out_name, 0, STELE_RECOVERY_CASE_BYTES);
+    if (!stele_text_word(&words, &word, &count) || count <= skipped || count - skipped >= STELE_RECOVERY_CASE_BYTES ||
+        memcmp(word, CASE_PREFIX, skipped) != 0)
+        return;
+    memcpy(out_name, word + skipped, count - skipped);
+    if (strspn(out_name, "abcdefghijklmnopqrstuvwxyz-") != count - skipped)
+        memset(out_name, 0, STELE_RECOVERY_CASE_BYTES);
+}
+
 static bool parse_line(const char *line, size_t bytes, struct stele_history_event *out_event)
 {
     struct stele_text_scan words = {.at = line, .end = line + bytes};
@@ -127,6 +146,7 @@ static bool parse_line(const char *line, size_t bytes, struct stele_history_even
     out_event->kind = (enum stele_history_kind)kind;
     out_event->reason = (enum stele_reason)reason;
     out_event->end_offset = out_event->bytes_before = 0;
+    parse_case(words, out_event->recovery_case);
     if (kind == STELE_HISTORY_CLEAN &&
         (!parse_number(&words, &out_event->end_offset) || !parse_number(&words, &out_event->bytes_before)))
         return false;

@@ -1,8 +1,9 @@
 /* Why segments came and went: one small append-only text file beside the segments, "stele-history", a line an event:
  * wall_ms SP kind SP offset SP bytes SP reason; a clean adds SP end_offset SP bytes_before, and a deletion may add SP
- * end_offset. Every release ignores further words. Releases that keep stele-log-state begin each line with "0" and end
- * it with SP "+", so that a torn one is known as theirs too. Kafka ignores the name (no dot). Kept short: above 1 MiB
- * the older half is dropped. The file has no checksum and is not synced, so it only explains. */
+ * end_offset. Recovery adds SP "case=" name. Every release ignores further words. Releases that keep stele-log-state
+ * begin each line with "0" and end it with SP "+", so that a torn one is known as theirs too. Kafka ignores the name
+ * (no dot). Kept short: above 1 MiB the older half is dropped. The file has no checksum and is not synced, so it only
+ * explains. */
 #ifndef STELE_STORAGE_HISTORY_H
 #define STELE_STORAGE_HISTORY_H
 
@@ -55,6 +56,8 @@ enum stele_history_kind {
 /** "roll", "delete", "cut", "damage", "rebuild", "repair", "clean". */
 const char *stele_history_kind_name(enum stele_history_kind kind);
 
+enum { STELE_RECOVERY_CASE_BYTES = 24 };
+
 struct stele_history_event {
     int64_t wall_ms;
     enum stele_history_kind kind;
@@ -64,6 +67,7 @@ struct stele_history_event {
     /* CLEAN: [offset, end_offset) took `bytes_before`, and now takes `bytes`. DELETE from the front: `end_offset` is
      * the base of the next segment; 0: not known. */
     int64_t end_offset, bytes_before;
+    char recovery_case[STELE_RECOVERY_CASE_BYTES]; /* the row of storage/recovery/recover_table.c; empty: none */
 };
 
 /** Appends a line; not synced. A failure is returned but never fails the operation that it records. */

@@ -197,21 +197,29 @@ static const char *swap_text(struct stele_log_explain *explain, const struct ste
     return text;
 }
 
+/* What recovery did comes after an event of its own, which names the case. */
 static enum stele_err tell_events(struct stele_log_explain *explain)
 {
-    struct stele_log_event *events = stele_arena_array(explain->arena, (size_t)explain->history_count, sizeof(*events));
+    struct stele_log_event *events =
+        stele_arena_array(explain->arena, 2 * (size_t)explain->history_count, sizeof(*events));
     int64_t last_roll_ms = -1;
+    size_t count = 0;
     if (events == NULL)
         return STELE_NO_MEMORY;
     for (int i = 0; i < explain->history_count; i++) {
         const struct stele_history_event *event = &explain->history[i];
-        events[i] = (struct stele_log_event){.time_ms = event->wall_ms,
-                                             .kind = stele_history_kind_name(event->kind),
-                                             .offset = event->offset,
-                                             .bytes = event->bytes,
-                                             .reason = stele_reason_text(event->reason)};
-        if (event->kind == STELE_HISTORY_CLEAN && (events[i].reason = swap_text(explain, event)) == NULL)
+        const char *reason =
+            event->kind == STELE_HISTORY_CLEAN ? swap_text(explain, event) : stele_reason_text(event->reason);
+        if (reason == NULL)
             return STELE_NO_MEMORY;
+        if (event->recovery_case[0] != 0)
+            events[count++] = (struct stele_log_event){
+                .time_ms = event->wall_ms, .kind = "recovery", .offset = event->offset, .reason = event->recovery_case};
+        events[count++] = (struct stele_log_event){.time_ms = event->wall_ms,
+                                                   .kind = stele_history_kind_name(event->kind),
+                                                   .offset = event->offset,
+                                                   .bytes = event->bytes,
+                                                   .reason = reason};
         if (event->kind != STELE_HISTORY_ROLL)
             continue;
         if (last_roll_ms >= 0 && event->wall_ms >= last_roll_ms)
@@ -219,7 +227,7 @@ static enum stele_err tell_events(struct stele_log_explain *explain)
         last_roll_ms = event->wall_ms;
     }
     explain->out->events = events;
-    explain->out->event_count = (size_t)explain->history_count;
+    explain->out->event_count = count;
     return STELE_OK;
 }
 

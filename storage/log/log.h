@@ -14,6 +14,7 @@
 #ifndef STELE_STORAGE_LOG_H
 #define STELE_STORAGE_LOG_H
 
+#include "storage/files/compaction_file.h"
 #include "storage/files/history.h"
 #include "storage/files/manifest.h"
 #include "storage/log/epoch_cache.h"
@@ -44,9 +45,10 @@ struct stele_log_open {
      * holds for segments that Kafka rolled if cleanup.policy has compact and the log is not replicated, or was closed
      * by Kafka. */
     int64_t imported_gaps_below;
-    int32_t unclean_epoch; /* of the partition's last unclean election, which `expected` may predate; 0: none */
-    bool is_replicated;    /* it has other replicas, from which it can be refilled */
-    bool must_exist;       /* without any segment, fail with NOT_FOUND instead of creating one */
+    int32_t unclean_epoch;  /* of the partition's last unclean election, which `expected` may predate; 0: none */
+    bool is_replicated;     /* it has other replicas, from which it can be refilled */
+    bool must_exist;        /* without any segment, fail with NOT_FOUND instead of creating one */
+    bool is_start_imported; /* log_start_offset is from Kafka's checkpoint, which has no checksum */
 };
 
 /** What recovery did, for traces, metrics and tests. */
@@ -420,9 +422,22 @@ struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t of
 struct stele_log_layout *stele_log_layout(const struct stele_log *log, int64_t offset_max);
 /** Whether the log still has the last committed record of `extent`, or has deleted it. True for an unknown extent. */
 bool stele_log_reaches(const struct stele_log *log, const struct stele_log_extent *extent);
-/** Whether the file of a segment is gone, shorter than the log has written it, or not the one that a swap wrote. In a
- * replicated log, a sealed one that has grown counts too. One stat call as a rule. With index 0 it also checks that the
- * compaction state is neither missing nor rolled back. */
+
+/** What a log expects of one segment's file. It holds no pointer into the log, so a job can check it. */
+struct stele_segment_probe {
+    char name[STELE_SEGMENT_NAME_BYTES]; /* *.deleted if a deletion has failed halfway */
+    int64_t bytes, mtime_ms;
+    bool may_be_longer;
+    struct stele_compacted_segment swapped; /* `bytes` is -1 unless the file must be the one that a swap wrote */
+    int64_t compaction_generation;          /* 0: the compaction state is not checked */
+};
+/** With index 0, the probe also covers the compaction state. No I/O. */
+struct stele_segment_probe stele_log_probe(const struct stele_log *log, int index);
+/** Whether the file in `dir` is gone, shorter than the log has written it, or not the one that a swap wrote; or the
+ * compaction state is missing or rolled back. In a replicated log, a sealed segment that has grown counts too. Blocks,
+ * for one stat call as a rule. In a job, the result may be due to a change that the log has made since. */
+bool stele_segment_probe_fails(struct stele_env *env, const char *dir, const struct stele_segment_probe *probe);
+/** Both of the above at once. */
 bool stele_log_has_lost_segment(const struct stele_log *log, int index);
 /** The same for all segments; also true if the log failed for want of any other of its files. */
 bool stele_log_has_lost_files(const struct stele_log *log);

@@ -1,4 +1,5 @@
 /* Compares an open log with what was recorded of it, and with its files. */
+#include "base/check.h"
 #include "base/guard.h"
 #include "storage/log/log_struct.h"
 #include "storage/segment/aside_name.h"
@@ -92,29 +93,47 @@ bool stele_log_reaches(const struct stele_log *log, const struct stele_log_exten
            stele_epoch_cache_epoch_at(&log->epochs, extent->high_watermark - 1) == extent->epoch;
 }
 
-/* Two cleans of the same keys often leave files of the same size, so another modification time makes it look inside. */
-static bool is_replaced(const struct stele_log *log, const struct stele_segment *seg, const struct stele_stat *stat)
+struct stele_segment_probe stele_log_probe(const struct stele_log *log, int index)
 {
+    const struct stele_segment *seg = stele_log_segment(log, index);
     const struct stele_compacted_segment *entry = stele_compaction_file_find(&log->compaction, seg->base_offset);
-    if (entry == NULL || (stat->bytes == seg->bytes && stat->mtime_ms == seg->mtime_ms))
-        return false;
-    if (entry->next_offset <= log->log_start_offset || stele_log__is_damaged(log, entry->next_offset - 1))
-        return false; /* nobody reads it, or it is known */
-    return stele_compacted_segment_check(log->env->vfs, stele_cached_file_path(seg->file), entry) == STELE_CORRUPT;
+    /* Otherwise nobody reads it, or its loss is known. */
+    const bool is_read = entry != NULL && entry->next_offset > log->log_start_offset &&
+                         !stele_log__is_damaged(log, entry->next_offset - 1);
+    struct stele_segment_probe probe = {
+        .bytes = seg->bytes,
+        .mtime_ms = seg->mtime_ms,
+        .may_be_longer = index + 1 == log->segment_count || !log->is_replicated || !STELE_GUARD(155),
+        .swapped = is_read ? *entry : (struct stele_compacted_segment){.bytes = -1},
+        .compaction_generation = index == 0 && !log->is_writing_compaction ? log->compaction.generation : 0};
+    const char *name = strrchr(stele_cached_file_path(seg->file), '/') + 1;
+    STELE_ASSERT(strlen(name) < sizeof(probe.name));
+    memcpy(probe.name, name, strlen(name) + 1);
+    return probe;
+}
+
+bool stele_segment_probe_fails(struct stele_env *env, const char *dir, const struct stele_segment_probe *probe)
+{
+    char path[STELE_PATH_BYTES];
+    struct stele_stat stat;
+    enum stele_err err = stele_path_join(path, dir, probe->name);
+    if (err == STELE_OK)
+        err = env->vfs->ops->stat(env->vfs, path, &stat);
+    if (err == STELE_NOT_FOUND ||
+        (err == STELE_OK && (stat.bytes < probe->bytes || (stat.bytes > probe->bytes && !probe->may_be_longer))))
+        return true;
+    /* Two cleans of the same keys often leave files of the same size, so another modification time counts too. */
+    if (err == STELE_OK && probe->swapped.bytes >= 0 &&
+        (stat.bytes != probe->bytes || stat.mtime_ms != probe->mtime_ms) &&
+        stele_compacted_segment_check(env->vfs, path, &probe->swapped) == STELE_CORRUPT)
+        return true;
+    return probe->compaction_generation > 0 && stele_compaction_file_is_lost(env, dir, probe->compaction_generation);
 }
 
 bool stele_log_has_lost_segment(const struct stele_log *log, int index)
 {
-    const struct stele_segment *seg = stele_log_segment(log, index);
-    struct stele_stat stat;
-    enum stele_err err = log->env->vfs->ops->stat(log->env->vfs, stele_cached_file_path(seg->file), &stat);
-    if (err == STELE_NOT_FOUND || (err == STELE_OK && (stat.bytes < seg->bytes || is_replaced(log, seg, &stat))))
-        return true;
-    if (err == STELE_OK && stat.bytes > seg->bytes && index + 1 < log->segment_count && log->is_replicated &&
-        STELE_GUARD(155))
-        return true;
-    return index == 0 && log->compaction.generation > 0 && !log->is_writing_compaction &&
-           stele_compaction_file_is_lost(log->env, log->dir, log->compaction.generation);
+    const struct stele_segment_probe probe = stele_log_probe(log, index);
+    return stele_segment_probe_fails(log->env, log->dir, &probe);
 }
 
 bool stele_log_has_lost_files(const struct stele_log *log)

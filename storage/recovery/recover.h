@@ -1,105 +1,193 @@
-/* The state of one stele_log_open. Private to recovery: recover.c decides what is read, recover_scan.c reads it. */
+/* The state of one stele_log_open. Private to recovery, which has three parts:
+ *   gather  recover_files (the directory), recover_scan (batches), recover_tail (a look at a synced segment)
+ *   decide  recover_table (what is done), recover_bounds (where the log begins and ends)
+ *   apply   recover_leftovers and recover_repair (files), recover_producers and recover_epochs (derived state)
+ * recover.c has the order of the steps. recover_front, recover_join and recover_compaction take the three parts in turn
+ * for their sites. recover_import has what only Kafka's directories and those of older releases need.
+ *
+ * Unless a function says otherwise, its errors are those of the vfs and NO_MEMORY. `at` is a segment's index. */
 #ifndef STELE_STORAGE_RECOVER_H
 #define STELE_STORAGE_RECOVER_H
 
 #include "storage/log/log_struct.h"
-#include "storage/recovery/recover_files.h"
+#include "storage/recovery/recover_bounds.h"
+#include "storage/recovery/recover_leftovers.h"
 #include "storage/segment/scan.h"
 
 struct stele_recovery {
-    struct stele_log_open *open; /* a copy of the caller's */
     struct stele_env *env;
-    struct stele_log *log; /* being built */
-    struct stele_found_files files;
+    struct stele_log_open *open;  /* facts.open */
+    struct stele_log_facts facts; /* log->state collects the damage that this open finds */
+    struct stele_log *log;        /* being built */
     struct stele_scan scan;
     struct stele_recovery_report report;
     struct stele_error *error;
-    int64_t start;      /* log start: the checkpoint's or the first base, whichever is larger */
-    int64_t point;      /* what lies below is never cut: max(recovery point, high watermark, written end) */
-    int64_t end;        /* after the last sound batch so far */
-    int64_t known_end;  /* the same, sound batches behind damage in the last segment included */
-    int64_t damage_pos; /* where, when it ends in damage */
+    bool has_error; /* `error` is filled */
+
+    int64_t start; /* the log start offset */
+    struct stele_end_bounds bounds;
+    int64_t imported_below; /* Kafka may have compacted the log below it, so any gap there is legal */
+    bool has_lost_state;    /* stele_recovery_lost_below is above the start */
+
+    /* What the batches have shown so far. */
+    int64_t end;                       /* after the last valid batch */
+    int64_t known_end;                 /* the same, valid batches behind damage in the last segment included */
+    int64_t damage_pos;                /* where the last segment ends in damage; -1: it does not */
     int64_t skipped_base, skipped_pos; /* the first invalid batch that a replay of producers has met; pos -1: none */
-    int32_t last_epoch;                /* of the last batch read, -1 */
-    struct stele_log_state known;      /* of earlier runs; log->state collects what this open finds */
-    bool may_lack_damage;              /* `known` is lost */
-    int64_t recorded_end;              /* open->layout holds below it */
-    int64_t durable_end;               /* the same for what no power loss can have taken; at most recorded_end */
-    int64_t imported_below;            /* Kafka may have compacted the log below it, so any gap there is legal */
-    struct stele_epoch_cache epochs;   /* what the batches below epochs_end must have */
+    int32_t last_epoch;                /* of the last batch; -1: not known */
+    bool is_mixed;                     /* STELE_RANGE_MIXED */
+
+    struct stele_epoch_cache epochs; /* what the batches below epochs_end must have */
     int64_t epochs_end;
     struct stele_epoch_cache epoch_file; /* leader-epoch-checkpoint; empty if it is missing or corrupt */
-    bool has_wrong_epoch_file;           /* it lacks or misstates an epoch of the log */
+    bool had_epochs;                     /* it had entries, so a directory without a segment is not a new one */
     bool is_epoch_file_refuted;          /* two batches in a row contradict it */
-    bool is_mixed;                       /* nothing tells which batches are of its history */
-    bool has_lost_state;                 /* the compaction file is missing, corrupt or older than the log */
-    bool ends_in_damage;                 /* the last segment does */
-    bool had_epochs;         /* the epoch file had entries: a directory without a segment is then not a new one */
-    bool has_error;          /* `error` is filled */
-    bool is_changed;         /* names or sizes changed on disk: one sync of the directory is due */
-    bool is_tail_unindexed;  /* after a clean stop: the last segment's indexes come from its batches, not from files */
-    bool is_snapshot_behind; /* the producer state is made of an older snapshot than that of the end */
+
+    bool is_changed;        /* names or sizes have changed on disk, and a sync of the directory is due */
+    bool is_close_due;      /* the file of epochs or the newest producer snapshot is behind the log */
+    bool is_tail_unindexed; /* after a clean stop: the last segment's indexes come from its batches, not from files */
 };
 
-/** Before the segments are opened: loads rec->known, completes a set-aside or a deletion, and accounts for missing
- * first segments, or for a log with none at all. Errors: those of the vfs; NOT_FOUND (must_exist). */
+/** The reading of one segment. The caller fills in the first five fields. */
+struct stele_segment_scan {
+    struct stele_recovery *rec;
+    struct stele_segment *seg;
+    int at;
+    struct stele_producers *producers; /* not NULL: the batches are applied to it, and the indexes are rebuilt */
+    bool is_main;                      /* part of the scan that finds the log's end and its epochs */
+
+    int64_t expected;                   /* offset after the last valid batch */
+    int32_t epoch;                      /* of that batch; -1: not known */
+    int64_t bad_pos;                    /* of what is no valid batch; -1: none */
+    int64_t gap_pos;                    /* of a valid batch that was refused because it leaves a gap; -1: none */
+    int64_t skipped_bytes, skipped_end; /* of the batch at bad_pos if only its offset or epoch is wrong; otherwise 0 */
+    int64_t suspect_end;                /* position after the batches that an overlap behind a gap may be due to */
+    struct stele_header_sum sum;        /* of the batches so far */
+    bool has_wrong_sum;
+    int txn_count;       /* entries of the transaction index that the batches so far agree with */
+    bool is_txn_changed; /* that index was not what the batches say */
+};
+
+/** The base offset of the segment after `at`, or `otherwise`. */
+static inline int64_t stele_recovery_next_base(const struct stele_recovery *rec, int at, int64_t otherwise)
+{
+    return at + 1 < rec->log->segment_count ? rec->log->segments[at + 1]->base_offset : otherwise;
+}
+
+/* recover_front.c */
+
+/** Before the segments are opened: reads the state file, and settles the site FRONT. Further errors: NOT_FOUND. */
 STELE_MUST_CHECK enum stele_err stele_recovery_settle_front(struct stele_recovery *rec);
-/** At the end: writes log->state if it differs from the file. Errors: IO, NO_MEMORY. */
+/** At the end: writes log->state if it differs from the file. A full disk is no error. */
 STELE_MUST_CHECK enum stele_err stele_recovery_store_state(struct stele_recovery *rec);
-/** Completes the set-aside that `state` records as synced. `files` is out of date afterwards. */
-STELE_MUST_CHECK enum stele_err stele_set_aside__finish(struct stele_found_files *files, struct stele_log_state *state);
-/** Whether sealed segment `at` of a replicated log has offsets of the next one, as when files of two copies are mixed.
- * Reads at most one index interval. */
+
+/* recover_tail.c */
+
+/** Whether the segment is the one that the manifest lists, as far as that shows without reading it. */
+bool stele_recovery_is_as_recorded(const struct stele_recovery *rec, const struct stele_segment *seg);
+/** The row of the site SEGMENT. Of an intact last segment, it sets rec->end and rec->last_epoch. */
+STELE_MUST_CHECK enum stele_err stele_recovery_look_at(struct stele_recovery *rec, int at,
+                                                       const struct stele_recovery_row **out_row);
+/** Reads a segment from its last index entry on, for rec->end and rec->last_epoch. `*out_is_valid` is false if the
+ * segment or its indexes are not what a roll or a clean stop leaves. */
+STELE_MUST_CHECK enum stele_err stele_recovery_read_tail(struct stele_recovery *rec, int at, bool *out_is_valid);
+/** Whether a sealed segment of a replicated log has offsets of the next one. Reads at most one index interval. */
 STELE_MUST_CHECK enum stele_err stele_recovery_overlaps(struct stele_recovery *rec, int at, bool *out_overlaps);
-/** Whether the valid batches of sealed segment `at` end before the next one begins. Reads at most one index interval.
- */
-STELE_MUST_CHECK enum stele_err stele_recovery_is_short(struct stele_recovery *rec, int at, bool *out_is_short);
-/** Gives the log its compaction state, or concludes that it was lost or never existed. */
+
+/* recover_scan.c */
+
+/** Known damage counts too, because the points may be lower after a crash than they were. */
+bool stele_recovery_is_below_point(const struct stele_recovery *rec, int64_t offset);
+/** Verifies every batch, and continues behind damage. OK also if the rest of the file is invalid: see bad_pos. */
+STELE_MUST_CHECK enum stele_err stele_recovery_scan(struct stele_segment_scan *scan);
+
+/* recover_join.c */
+
+/** Scans the segments from `first` on, and settles the sites OVERLAP and BREAK. Rebuilds their indexes, the epochs and
+ * the producer state. Further errors: CORRUPT. */
+STELE_MUST_CHECK enum stele_err stele_recovery_scan_from(struct stele_recovery *rec, int first);
+/** The same for one synced segment, where nothing is a torn tail. */
+STELE_MUST_CHECK enum stele_err stele_recovery_scan_one(struct stele_recovery *rec, int at, bool rebuilds);
+
+/* recover_compaction.c */
+
+/** Gives the log its compaction state, or concludes that it was lost. */
 void stele_recovery_take_compaction(struct stele_recovery *rec);
-/** Whether the offsets from `end_offset`, where the batches of segment `at` end, up to the next segment may be missing.
- */
+/** Whether the offsets from `end_offset`, where the batches of a segment end, up to the next one may be missing. */
 bool stele_recovery_is_gap(const struct stele_recovery *rec, int at, int64_t end_offset);
 /** Where the compaction state says that a segment follows the last one that was found; -1: it does not. */
-int64_t stele_recovery_next_base(const struct stele_recovery *rec);
-/** Once the end is settled: turns a lost state and every listed segment that is not as written into damaged ranges. */
+int64_t stele_recovery_listed_next(const struct stele_recovery *rec);
+/** Once the end is settled: compares the log with the compaction state, at the sites RANGE and HORIZON. */
 STELE_MUST_CHECK enum stele_err stele_recovery_check_compaction(struct stele_recovery *rec);
-/** Names the file and the way out in the error of the open. */
-enum stele_err stele_recovery_fail(struct stele_recovery *rec, enum stele_err err, const struct stele_segment *seg,
-                                   const char *what);
-/** Makes `producers` what it was when the log ended at `target`: the newest good snapshot, then replay. */
-STELE_MUST_CHECK enum stele_err stele_recovery_state_at(struct stele_recovery *rec, struct stele_producers *producers,
-                                                        int64_t target);
-/** Scans segments from `first` to the end: checks every batch, rebuilds indexes, epochs and the log's producer state,
- * cuts a torn tail, keeps damage below the point. */
-STELE_MUST_CHECK enum stele_err stele_recovery_scan_from(struct stele_recovery *rec, int first);
-/** Scans one segment below the recovery point to rebuild its indexes or, without `rebuild`, to verify a recorded
- * damage. */
-STELE_MUST_CHECK enum stele_err stele_recovery_scan_one(struct stele_recovery *rec, int at, bool rebuild);
-/** Reads a segment from its last index entry on, to learn its end and last epoch (rec->end, rec->last_epoch).
- * `*out_is_sound` false: it or its index is not what a roll or a clean stop leaves, scan it. */
-STELE_MUST_CHECK enum stele_err stele_recovery_read_tail(struct stele_recovery *rec, int at, bool *out_is_sound);
-/** Reads the file of epochs, and sets rec->epochs and the log's to what a checksum covers. */
+/** Writes the next generation of log->compaction. */
+enum stele_err stele_recovery_store_compaction(struct stele_recovery *rec);
+
+/* recover_epochs.c */
+
+/** Makes the entries of `from` below `end` the list that decides, and the log's. */
+STELE_MUST_CHECK enum stele_err stele_recovery_trust_epochs(struct stele_recovery *rec,
+                                                            const struct stele_epoch_cache *from, int64_t end);
+/** Reads the file of epochs, and trusts the manifest's if there is an entry. */
 STELE_MUST_CHECK enum stele_err stele_recovery_load_epochs(struct stele_recovery *rec);
-/** Without a layout: raises epochs_end to `end` if the file agrees with the batches. Reads two headers an epoch. */
-STELE_MUST_CHECK enum stele_err stele_recovery_import_epochs(struct stele_recovery *rec, int64_t end);
 bool stele_recovery_has_wrong_epoch(const struct stele_recovery *rec, const struct stele_batch_header *header);
-/** In an import, and in the damage that one has found, compares a batch of segment `at` with leader-epoch-checkpoint.
- * Errors: CORRUPT (this batch alone contradicts the file, and is damage), NO_MEMORY. */
-STELE_MUST_CHECK enum stele_err stele_recovery_confirm_epoch(struct stele_recovery *rec, int at,
-                                                             const struct stele_scanned *batch);
-/** For each valid batch of the main scan. `is_first`: of the log. Errors: NO_MEMORY. */
+/** For each valid batch of the main scan. `is_first`: of the log. */
 STELE_MUST_CHECK enum stele_err stele_recovery_take_epoch(struct stele_recovery *rec,
                                                           const struct stele_batch_header *header, bool is_first);
 /** Once the end is settled: drops the epochs that have no batch. */
 void stele_recovery_settle_epochs(struct stele_recovery *rec);
-/** Records a damaged range of segment `at`, whose base is filled in. */
-STELE_MUST_CHECK enum stele_err stele_recovery_damage(struct stele_recovery *rec, int at,
-                                                      const struct stele_damaged_range *range);
-/** Records `range` in place of the ranges inside it, and keeps the ranges ascending. */
-STELE_MUST_CHECK enum stele_err stele_recovery_cover(struct stele_recovery *rec, int at,
-                                                     const struct stele_damaged_range *range);
-/** Deletes segments from `from` on, the last first, because of `reason`. */
-STELE_MUST_CHECK enum stele_err stele_recovery_delete_from(struct stele_recovery *rec, int from,
+
+/* recover_producers.c */
+
+/** With `scan`, it also rebuilds that segment's transaction index. Further errors: CORRUPT (an invalid control record;
+ * nothing was applied). */
+STELE_MUST_CHECK enum stele_err stele_recovery_apply_batch(struct stele_recovery *rec,
+                                                           struct stele_producers *producers,
+                                                           const struct stele_scanned *batch,
+                                                           struct stele_segment_scan *scan);
+/** Makes `producers` what it was when the log ended at `target`: the newest valid snapshot, and a replay. */
+STELE_MUST_CHECK enum stele_err stele_recovery_state_at(struct stele_recovery *rec, struct stele_producers *producers,
+                                                        int64_t target);
+STELE_MUST_CHECK enum stele_err stele_recovery_drop_snapshot(struct stele_recovery *rec, int index);
+
+/* recover_repair.c. The history names `row` as the cause. */
+
+/** Returns `err`. Unless that is OK, it names the file (`seg` may be NULL) and the way out in the open's error. */
+enum stele_err stele_recovery_check(struct stele_recovery *rec, enum stele_err err, const struct stele_segment *seg,
+                                    const char *what);
+void stele_recovery_note(struct stele_recovery *rec, const struct stele_recovery_row *row, enum stele_history_kind kind,
+                         int64_t offset, int64_t bytes, enum stele_reason reason);
+/** Records a damaged range of a segment, whose base it fills in. */
+STELE_MUST_CHECK enum stele_err stele_recovery_damage(struct stele_recovery *rec, const struct stele_recovery_row *row,
+                                                      int at, struct stele_damaged_range range);
+/** Settles the site RANGE. Damage replaces the ranges inside it, and the ranges stay ascending. */
+STELE_MUST_CHECK enum stele_err stele_recovery_settle_range(struct stele_recovery *rec, int at,
+                                                            struct stele_damaged_range range,
+                                                            const bool facts[STELE_FACTS_MAX]);
+/** Does not sync the directory. */
+STELE_MUST_CHECK enum stele_err stele_recovery_delete(struct stele_recovery *rec, const struct stele_recovery_row *row,
+                                                      int at, enum stele_reason reason);
+/** Deletes the segments from `from` on, the last first, and durably. */
+STELE_MUST_CHECK enum stele_err stele_recovery_delete_from(struct stele_recovery *rec,
+                                                           const struct stele_recovery_row *row, int from,
                                                            enum stele_reason reason);
+/** Truncates a segment's file durably: at position `pos`, or with -1 at the batch that holds `offset`. */
+STELE_MUST_CHECK enum stele_err stele_recovery_truncate(struct stele_recovery *rec,
+                                                        const struct stele_recovery_row *row, int at, int64_t offset,
+                                                        int64_t pos);
+/** Appends an empty segment, at which the log then ends. */
+STELE_MUST_CHECK enum stele_err stele_recovery_create(struct stele_recovery *rec, int64_t base_offset);
+/** The same after it has sealed the last one. */
+STELE_MUST_CHECK enum stele_err stele_recovery_roll(struct stele_recovery *rec, const struct stele_recovery_row *row,
+                                                    int64_t base_offset, enum stele_reason reason);
+STELE_MUST_CHECK enum stele_err stele_recovery_sync_file(const struct stele_recovery *rec,
+                                                         struct stele_cached_file *cached);
+
+/* set_aside.c */
+
+/** Completes the set-aside that `state` records as synced. `files` is out of date afterwards. */
+STELE_MUST_CHECK enum stele_err stele_set_aside__finish(struct stele_found_files *files, struct stele_log_state *state);
+/** Renames every segment of `log`, the last first, to a name that is kept for the operator, and frees it. */
+STELE_MUST_CHECK enum stele_err stele_set_aside__keep(const struct stele_found_files *files, struct stele_log *log,
+                                                      int64_t end_offset);
 
 #endif

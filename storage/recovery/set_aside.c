@@ -123,8 +123,9 @@ static enum stele_err move_segment(const struct stele_found_files *files, const 
     struct stele_file *file = NULL;
     char live[STELE_SEGMENT_NAME_BYTES], aside[96], from[STELE_PATH_BYTES], to[STELE_PATH_BYTES];
     stele_segment_name(name->base_offset, ".log", live);
-    (void)snprintf(aside, sizeof(aside), "%020lld" STELE_ASIDE_SUFFIX "%lld-%lld", (long long)name->base_offset,
-                   (long long)name->copy, (long long)stele_max_i64(name->end_offset, name->base_offset));
+    (void)snprintf(aside, sizeof(aside), "%020lld" STELE_ASIDE_SUFFIX "%lld-%lld%s", (long long)name->base_offset,
+                   (long long)name->copy, (long long)stele_max_i64(name->end_offset, name->base_offset),
+                   name->is_kept ? STELE_ASIDE_KEPT_SUFFIX : "");
     enum stele_err err = stele_path_join(from, files->dir, live);
     if (err == STELE_OK)
         err = stele_path_join(to, files->dir, aside);
@@ -201,15 +202,29 @@ enum stele_err stele_set_aside__finish(struct stele_found_files *files, struct s
     return stele_log_state_write(vfs, files->dir, state, true);
 }
 
+enum stele_err stele_set_aside__keep(const struct stele_found_files *files, struct stele_log *log, int64_t end_offset)
+{
+    struct listing listing = {.vfs = files->env->vfs, .dir = files->dir, .release_offset = -1};
+    enum stele_err err = listing.vfs->ops->list(listing.vfs, files->dir, see_name, &listing);
+    while (err == STELE_OK && log->segment_count > 0) {
+        struct stele_segment *seg = log->segments[--log->segment_count];
+        const struct stele_aside_name name = {seg->base_offset, listing.last_copy + 1, end_offset, true};
+        end_offset = seg->base_offset;
+        log->aside.bytes += seg->bytes;
+        stele_segment_free(seg);
+        err = move_segment(files, &name, true);
+    }
+    return err == STELE_OK ? stele_found_files_sync(files) : err;
+}
+
 enum stele_err stele_set_aside_run(struct stele_env *env, const char *dir, const struct stele_set_aside *plan)
 {
     struct listing listing = {.vfs = env->vfs, .dir = dir, .release_offset = -1};
-    struct stele_found_files files;
+    struct stele_found_files files = {.env = env, .dir = dir, .name = dir};
     struct stele_log_state state;
-    stele_found_files_init(&files, env, dir);
     enum stele_err err = stele_log_state_read(env->vfs, dir, &state);
     if (err == STELE_OK)
-        err = stele_found_files_load(&files, NULL);
+        err = stele_leftovers_settle(&files, NULL);
     if (err == STELE_OK)
         err = env->vfs->ops->list(env->vfs, dir, see_name, &listing);
     if (err == STELE_OK) {
@@ -226,6 +241,6 @@ enum stele_err stele_set_aside_run(struct stele_env *env, const char *dir, const
     }
     if (err == STELE_OK)
         err = stele_set_aside__finish(&files, &state);
-    stele_found_files_deinit(&files);
+    stele_found_files_clear(&files);
     return err;
 }

@@ -396,8 +396,13 @@ static void test_damage(void **state)
     assert_int_equal(told.log.damaged[0].pos, batch);
     assert_int_equal(histogram(&told, "batch bytes")->count, 1);
     bool is_told = false;
-    for (size_t i = 0; i < told.log.event_count; i++)
-        is_told = is_told || strcmp(told.log.events[i].kind, "damage") == 0;
+    for (size_t i = 1; i < told.log.event_count; i++) {
+        if (strcmp(told.log.events[i].kind, "damage") != 0)
+            continue;
+        assert_string_equal(told.log.events[i - 1].kind, "recovery");
+        assert_string_equal(told.log.events[i - 1].reason, "corrupt-batch");
+        is_told = true;
+    }
     assert_true(is_told);
     tell_end(&told);
 }

@@ -48,24 +48,25 @@ static void test_lines(void **state)
 {
     struct fixture *f = *state;
     struct seen seen = {0};
-    struct stele_history_event event = {1700000000000, STELE_HISTORY_ROLL, 42, 0, STELE_REASON_SIZE, 0, 0};
+    struct stele_history_event event = {1700000000000, STELE_HISTORY_ROLL, 42, 0, STELE_REASON_SIZE, 0, 0, ""};
     assert_ok(stele_history_read(&f->env.env, "/log", see, &seen));
     assert_int_equal(seen.count, 0);
     assert_ok(stele_history_append(&f->env.env, "/log", &event));
-    event = (struct stele_history_event){-1, STELE_HISTORY_CUT, INT64_MAX, INT64_MIN, STELE_REASON_TORN_TAIL, 0, 0};
+    event = (struct stele_history_event){-1, STELE_HISTORY_CUT, INT64_MAX, INT64_MIN, STELE_REASON_TORN_TAIL, 0, 0, ""};
     assert_ok(stele_history_append(&f->env.env, "/log", &event));
     disk_assert_text(f->disk, PATH,
                      "01700000000000 roll 42 0 SIZE +\n"
                      "-1 cut 9223372036854775807 -9223372036854775808 TORN_TAIL +\n");
     for (int kind = STELE_HISTORY_ROLL; kind <= STELE_HISTORY_REBUILD; kind++) {
         for (int reason = 0; reason < STELE_REASON_COUNT; reason++) {
-            event =
-                (struct stele_history_event){5, (enum stele_history_kind)kind, 6, 7, (enum stele_reason)reason, 0, 0};
+            event = (struct stele_history_event){
+                5, (enum stele_history_kind)kind, 6, 7, (enum stele_reason)reason, 0, 0, "torn-tail"};
             assert_ok(stele_history_append(&f->env.env, "/log", &event));
             seen.count = 0;
             assert_ok(stele_history_read(&f->env.env, "/log", see, &seen));
             assert_int_equal(seen.last.kind, kind);
             assert_int_equal(seen.last.reason, reason);
+            assert_string_equal(seen.last.recovery_case, "torn-tail");
             assert_true(seen.last.offset == 6 && seen.last.bytes == 7 && seen.last.wall_ms == 5);
             assert_non_null(stele_reason_text((enum stele_reason)reason));
         }
@@ -79,7 +80,7 @@ static void test_bad_lines(void **state)
 {
     struct fixture *f = *state;
     struct seen seen = {0};
-    struct stele_history_event event = {9, STELE_HISTORY_DELETE, 8, 7, STELE_REASON_LOG_START, 0, 0};
+    struct stele_history_event event = {9, STELE_HISTORY_DELETE, 8, 7, STELE_REASON_LOG_START, 0, 0, ""};
     disk_put_text(f->disk, PATH,
                   "nonsense\n1 roll 2 3 SIZE\n\n1 roll 2 3 NOT_A_REASON\n1 bend 2 3 SIZE\n1 roll x 3 SIZE\n1 roll 2");
     assert_ok(stele_history_read(&f->env.env, "/log", see, &seen));
@@ -99,7 +100,7 @@ static void test_shortens(void **state)
     enum { BYTES = (1 << 20) + 64 };
     char *text = malloc(BYTES);
     struct seen seen = {0};
-    struct stele_history_event event = {9, STELE_HISTORY_DELETE, 8, 7, STELE_REASON_LOG_START, 0, 0};
+    struct stele_history_event event = {9, STELE_HISTORY_DELETE, 8, 7, STELE_REASON_LOG_START, 0, 0, ""};
     size_t count = 0;
     for (; count + sizeof(line) - 1 <= BYTES; count += sizeof(line) - 1)
         memcpy(text + count, line, sizeof(line) - 1);
@@ -118,7 +119,7 @@ static void test_shortens(void **state)
 static void test_failures(void **state)
 {
     struct fixture *f = *state;
-    struct stele_history_event event = {9, STELE_HISTORY_DELETE, 8, 7, STELE_REASON_LOG_START, 0, 0};
+    struct stele_history_event event = {9, STELE_HISTORY_DELETE, 8, 7, STELE_REASON_LOG_START, 0, 0, ""};
     assert_ok(stele_history_append(&f->env.env, "/log", &event));
     bool is_done = false;
     int64_t at = 1;

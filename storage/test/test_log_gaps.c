@@ -432,7 +432,10 @@ static void test_truncation_to_every_offset(void **state)
             assert_int_equal(stele_log_end_offset(w->log), offset + 15 * round);
             assert_int_equal(world_offsets(w), kept | SPAN(offset, offset + 15 * round));
             assert_int_equal(after->cleaned_offset, stele_min_i64(before.cleaned_offset, offset));
-            assert_true(after->gaps_below == before.gaps_below && after->tombstone_horizon == before.tombstone_horizon);
+            assert_int_equal(after->gaps_below, before.gaps_below);
+            /* A crash lowers a horizon that is above the end. */
+            assert_int_equal(after->tombstone_horizon,
+                             stele_min_i64(before.tombstone_horizon, round == 0 ? INT64_MAX : offset));
             world_checkpoint(w);
             world_restart(w, false);
             world_check_untouched(w);

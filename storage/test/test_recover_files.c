@@ -83,6 +83,19 @@ static void test_incomplete_swap_is_given_up(void **state)
     world_check_untouched(w);
 }
 
+static void test_one_swap_is_finished_and_one_given_up(void **state)
+{
+    struct log_world *w = *state;
+    world_fill(w, 30);
+    const int64_t second = world_base(w, 1);
+    world_copy(w, world_file(0, ".log"), world_file(0, ".log.swap"), 0);
+    world_copy(w, world_file(0, ".log"), world_file(second, ".log.swap"), 0);
+    world_write(w, world_file(second, ".index.cleaned"), "x", 1, 0);
+    world_reopen(w, 30, 30);
+    assert_true(world_has_only_known_names(w));
+    world_check_readable(w, 0, 30);
+}
+
 /* --- indexes --- */
 
 struct lost_index {
@@ -300,6 +313,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_leftovers_go_and_foreign_files_stay, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_complete_swap_is_finished, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_one_swap_is_finished_and_one_given_up, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_incomplete_swap_is_given_up, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_missing_index_is_rebuilt, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_wrong_index_of_the_last_segment_is_rebuilt, world_set_up, world_tear_down),

@@ -508,8 +508,9 @@ static void test_restored_segments_do_not_inherit_a_horizon(void **state)
     w->open.config.cleanup_compact = w->open.is_replicated = true;
     fill(w);
     store_horizon(w, 40);
+    w->open.was_open = true;
     world_reopen(w, 0, 0);
-    assert_int_equal(stele_log_compaction(w->log)->tombstone_horizon, 40); /* a copy that a crash interrupted */
+    assert_int_equal(stele_log_compaction(w->log)->tombstone_horizon, 40); /* the same log, opened again */
     world_checkpoint(w);
     world_clean(w, 0, 14, BIT(0) | BIT(13));
     store_horizon(w, 40);
@@ -608,6 +609,22 @@ static void test_segments_that_are_copied_in_do_not_inherit_a_horizon(void **unu
     }
 }
 
+/* After a crash, nothing tells the copied segments from fetched ones. */
+static void test_a_crash_ends_a_horizon_above_the_end(void **state)
+{
+    struct log_world *w = *state;
+    struct sim_disk *backup = back_up_and_discard(w, 5);
+    assert_ok(set_marks(w, 40, 0));
+    world_drop(w);
+    sim_restore_file(w->disk, world_file(0, ".log").text, backup);
+    sim_disk_free(backup);
+    for (int start = 0; start < 2; start++) {
+        world_restart(w, start == 1);
+        assert_int_equal(stele_log_end_offset(w->log), 5);
+        assert_int_equal(stele_log_compaction(w->log)->tombstone_horizon, 5);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_set_up, world_tear_down)
 
 int main(void)
@@ -630,6 +647,7 @@ int main(void)
         TEST(test_explain_shows_past_cleans),
         TEST(test_every_trace_of_a_swap_is_lost),
         TEST(test_restored_segments_do_not_inherit_a_horizon),
+        TEST(test_a_crash_ends_a_horizon_above_the_end),
         cmocka_unit_test(test_marks_are_not_stored_in_a_replaced_directory),
         cmocka_unit_test(test_segments_that_are_copied_in_do_not_inherit_a_horizon),
     };

@@ -1,0 +1,217 @@
+#include "storage/recovery/recover_leftovers.h"
+
+#include "base/check.h"
+#include "storage/files/resync.h"
+#include "storage/recovery/recover_import.h"
+
+#include <string.h>
+
+enum stele_err stele_found_files_unlink(const struct stele_found_files *files, const char *name)
+{
+    char path[STELE_PATH_BYTES];
+    enum stele_err err = stele_path_join(path, files->dir, name);
+    if (err == STELE_OK)
+        err = files->env->vfs->ops->unlink(files->env->vfs, path);
+    return err == STELE_NOT_FOUND ? STELE_OK : err;
+}
+
+enum stele_err stele_found_files_unlink_kind(const struct stele_found_files *files, int64_t base_offset,
+                                             enum stele_file_kind kind)
+{
+    char name[STELE_SEGMENT_NAME_BYTES];
+    stele_segment_name(base_offset, stele_file_suffix(kind), name);
+    return stele_found_files_unlink(files, name);
+}
+
+enum stele_err stele_found_files_drop_snapshot(struct stele_found_files *files, int index)
+{
+    STELE_ASSERT(index >= 0 && index < files->snapshot_count);
+    const enum stele_err err = stele_found_files_unlink_kind(files, files->snapshots[index], STELE_FILE_SNAPSHOT);
+    if (err == STELE_OK)
+        memmove(files->snapshots + index, files->snapshots + index + 1,
+                (size_t)(--files->snapshot_count - index) * sizeof(files->snapshots[0]));
+    return err;
+}
+
+enum stele_err stele_found_files_sync(const struct stele_found_files *files)
+{
+    return files->env->vfs->ops->sync_dir(files->env->vfs, files->dir);
+}
+
+enum stele_err stele_found_files_make_live(const struct stele_found_files *files, const char *name)
+{
+    char from[STELE_PATH_BYTES], to[STELE_PATH_BYTES];
+    const enum stele_err err = stele_path_join(from, files->dir, name);
+    if (err != STELE_OK)
+        return err;
+    memcpy(to, from, strlen(from) + 1);
+    *strrchr(to, '.') = 0;
+    return files->env->vfs->ops->rename(files->env->vfs, from, to);
+}
+
+static enum stele_err sync_and_list(struct stele_found_files *files)
+{
+    const enum stele_err err = stele_found_files_sync(files);
+    return err == STELE_OK ? stele_found_files_list(files) : err;
+}
+
+/* Renames of one swap may have become durable in any order, so the indexes of a base offset with any *.swap file may
+ * belong to either log. They go first and durably, and recovery rebuilds them. */
+static enum stele_err settle_swaps(struct stele_found_files *files)
+{
+    enum stele_err err = STELE_OK;
+    for (int i = 0; i < files->leftover_count; i++) {
+        const struct stele_leftover *file = &files->leftovers[i];
+        for (int kind = STELE_FILE_INDEX; kind <= STELE_FILE_TIMES && err == STELE_OK; kind++) {
+            if (file->state == STELE_FILE_SWAP)
+                err = stele_found_files_unlink_kind(files, file->base_offset, kind);
+        }
+    }
+    if (err == STELE_OK)
+        err = stele_found_files_sync(files);
+    for (int i = 0; i < files->leftover_count && err == STELE_OK; i++) {
+        const struct stele_leftover *file = &files->leftovers[i];
+        bool facts[STELE_FACTS_MAX] = {false};
+        if (file->state != STELE_FILE_SWAP)
+            continue;
+        if (file->kind == STELE_FILE_LOG)
+            err = stele_found_files_is_listed(files, file->base_offset, true, &facts[STELE_SWAP_IS_LISTED]);
+        if (err != STELE_OK)
+            break;
+        err = file->kind == STELE_FILE_LOG &&
+                      stele_recovery_case(files, STELE_SITE_SWAP, facts, file->base_offset)->action ==
+                          STELE_ACTION_COMPLETE_SWAP
+                  ? stele_found_files_make_live(files, file->name)
+                  : stele_found_files_unlink(files, file->name);
+    }
+    return err == STELE_OK ? sync_and_list(files) : err;
+}
+
+/* Deletes the sources that a completed swap has left behind. */
+static enum stele_err settle_sources(struct stele_found_files *files)
+{
+    const struct stele_compacted_segment *cover = NULL;
+    enum stele_err err = STELE_OK;
+    bool has_deleted = false;
+    for (int i = 0; i < files->count && err == STELE_OK; i++) {
+        const int64_t base_offset = files->segments[i].base_offset;
+        bool facts[STELE_FACTS_MAX] = {[STELE_SWAP_IS_SOURCE] = true};
+        if (cover == NULL || base_offset >= cover->next_offset)
+            cover = stele_compaction_file_find(&files->compaction, base_offset);
+        else if (files->segments[i].has[STELE_FILE_LOG])
+            err = stele_found_files_is_listed(files, cover->base_offset, false, &facts[STELE_SWAP_IS_LISTED]);
+        if (stele_recovery_case(files, STELE_SITE_SWAP, facts, base_offset)->action != STELE_ACTION_DELETE)
+            continue;
+        err = has_deleted ? STELE_OK : stele_found_files_sync(files); /* the names that justify it */
+        if (err == STELE_OK)
+            err = stele_segment_unlink_files(files->env, files->dir, base_offset);
+        has_deleted = true;
+    }
+    return err == STELE_OK && has_deleted ? sync_and_list(files) : err;
+}
+
+/* The *.deleted files of a live log stay for now, because they tell that its transaction index may have gone first. */
+static enum stele_err unlink_leftovers(const struct stele_found_files *files, struct stele_error *error)
+{
+    enum stele_err err = STELE_OK;
+    bool has_cleaned = false;
+    for (int i = 0; i < files->leftover_count; i++)
+        has_cleaned |= files->leftovers[i].state == STELE_FILE_CLEANED;
+    if (has_cleaned && (err = stele_found_files_sync(files)) != STELE_OK) /* no dropped swap may outlive them */
+        return stele_error_set(error, err, "%s cannot be synced: %s", files->dir, stele_err_text(err));
+    for (int i = 0, at = 0; i < files->leftover_count; i++) {
+        const struct stele_leftover *file = &files->leftovers[i];
+        const bool is_deleted = file->state == STELE_FILE_DELETED;
+        const bool has_segment = is_deleted && file->kind != STELE_FILE_SNAPSHOT;
+        while (has_segment && files->segments[at].base_offset < file->base_offset)
+            at++;
+        if ((has_segment && files->segments[at].has[STELE_FILE_LOG]) ||
+            (is_deleted && stele_found_files_begin_above(files, file->base_offset)))
+            continue;
+        if ((err = stele_found_files_unlink(files, file->name)) != STELE_OK)
+            return stele_error_set(error, err, "%s/%s cannot be deleted: %s", files->dir, file->name,
+                                   stele_err_text(err));
+    }
+    return STELE_OK;
+}
+
+static enum stele_err unlink_orphans(struct stele_found_files *files, struct stele_error *error)
+{
+    int kept = 0;
+    for (int i = 0; i < files->count; i++) {
+        const struct stele_found_segment found = files->segments[i];
+        for (int kind = STELE_FILE_INDEX; kind <= STELE_FILE_TXNS && !found.has[STELE_FILE_LOG]; kind++) {
+            const enum stele_err err = stele_found_files_unlink_kind(files, found.base_offset, kind);
+            if (err != STELE_OK)
+                return stele_error_set(error, err, "%s: an index of offset %lld without a log cannot be deleted: %s",
+                                       files->dir, (long long)found.base_offset, stele_err_text(err));
+        }
+        if (found.has[STELE_FILE_LOG])
+            files->segments[kept++] = found;
+    }
+    files->count = kept;
+    return STELE_OK;
+}
+
+enum stele_err stele_leftovers_settle(struct stele_found_files *files, struct stele_error *error)
+{
+    stele_found_files_clear(files);
+    enum stele_err err = stele_found_files_list(files);
+    if (err != STELE_OK)
+        return stele_error_set(error, err, "%s cannot be listed: %s", files->dir, stele_err_text(err));
+    err = files->has_compaction ? stele_compaction_file_read(files->env, files->dir, &files->compaction) : STELE_OK;
+    if (err != STELE_OK && err != STELE_CORRUPT)
+        return stele_error_set(error, err, "%s/" STELE_COMPACTION_FILE " cannot be read: %s", files->dir,
+                               stele_err_text(err));
+    err = !files->has_swap                   ? STELE_OK
+          : files->compaction.generation > 0 ? settle_swaps(files)
+                                             : stele_import_swaps(files);
+    if (err == STELE_OK && files->compaction.generation > 0)
+        err = settle_sources(files);
+    if (err != STELE_OK)
+        return stele_error_set(error, err, "%s: a clean that a crash interrupted cannot be completed: %s", files->dir,
+                               stele_err_text(err));
+    err = unlink_leftovers(files, error);
+    return err == STELE_OK ? unlink_orphans(files, error) : err;
+}
+
+/* No flush may have reached it before it was deleted. */
+static enum stele_err restore(const struct stele_found_files *files, const char *name)
+{
+    struct stele_vfs *vfs = files->env->vfs;
+    struct stele_file *file = NULL;
+    char path[STELE_PATH_BYTES];
+    enum stele_err err = stele_path_join(path, files->dir, name);
+    if (err == STELE_OK)
+        err = vfs->ops->open(vfs, path, STELE_OPEN_WRITE, &file);
+    if (err != STELE_OK)
+        return err;
+    err = stele_sync_marked(file, files->dir);
+    vfs->ops->close(file);
+    return err == STELE_OK ? stele_found_files_make_live(files, name) : err;
+}
+
+enum stele_err stele_leftovers_settle_front(const struct stele_found_files *files)
+{
+    enum stele_err err = STELE_OK;
+    for (int i = 0; i < files->leftover_count && err == STELE_OK; i++) {
+        const struct stele_leftover *file = &files->leftovers[i];
+        if (file->state == STELE_FILE_DELETED && stele_found_files_begin_above(files, file->base_offset))
+            err = file->is_wanted ? restore(files, file->name) : stele_found_files_unlink(files, file->name);
+    }
+    return err;
+}
+
+enum stele_err stele_leftovers_finish_deletions(const struct stele_found_files *files)
+{
+    enum stele_err err = STELE_OK;
+    for (int i = 0, done = 0; i < files->count && err == STELE_OK; i++) {
+        if (!files->segments[i].was_being_deleted)
+            continue;
+        /* They are what tells a later start to look, so what was rebuilt must be durable before they go. */
+        err = done++ > 0 ? STELE_OK : stele_found_files_sync(files);
+        if (err == STELE_OK)
+            err = stele_segment_unlink_deleted(files->env->vfs, files->dir, files->segments[i].base_offset);
+    }
+    return err;
+}
