@@ -16,16 +16,13 @@ static struct stele_tier_chain chain;
 static struct stele_piece_footer *head;
 static int64_t timestamps[OFFSETS_MAX]; /* -1: no record */
 static int64_t changes, last_pos;
-static bool has_first_block; /* of some piece */
-static int fanout;
 
 static void changed(struct stele_shard *shard, const struct stele_piece_owner *owner,
                     const struct stele_bucket_call *call)
 {
     (void)shard;
     (void)owner;
-    has_first_block = has_first_block || (call != NULL && call->get.pos == 0);
-    last_pos = call != NULL ? call->get.pos : -1;
+    last_pos = call != NULL ? call->get.pos : last_pos;
     changes++;
 }
 
@@ -56,7 +53,6 @@ static int set_up(void **state)
     cluster_nodes_start(&cluster);
     stele_test_mem_init(&mem);
     stele_prng_init(&prng, 1, 1);
-    fanout = 3;
     return 0;
 }
 
@@ -112,7 +108,7 @@ static void upload(const uint8_t *data, size_t bytes, int64_t end_offset)
     for (int64_t i = 0; i < OFFSETS_MAX / TXN_OFFSETS; i++)
         aborted[i] = (struct stele_aborted_txn){i, i * TXN_OFFSETS, i * TXN_OFFSETS + 20, 0};
     const struct stele_piece_plan plan = {
-        .owner = chain.owner, .base_offset = chain.end_offset, .block_bytes = 200, .fanout = fanout};
+        .owner = chain.owner, .base_offset = chain.end_offset, .block_bytes = 200, .fanout = 3};
     const struct stele_piece_ending ending = {
         .end_offset = end_offset, .previous = head, .aborted = aborted, .aborted_count = STELE_ARRAY_LEN(aborted)};
     struct stele_piece_writer *writer = stele_piece_writer_new(&mem.mem, STELE_MEM_LOG, &plan);
@@ -316,7 +312,7 @@ static void read_all(const struct stele_tier_chain *chains, int64_t budget)
         }
         assert_in_range(stele_budget_used(shard()->env->mem, STELE_BUDGET_REMOTE), 0, budget * 2);
         assert_true(cluster.world.now_us < until_us);
-        cluster_nodes_run(&cluster, 10000);
+        cluster_nodes_run(&cluster, 2000); /* one slot waits for each reader in turn */
     }
 }
 
@@ -346,44 +342,78 @@ static bool try_read(int64_t offset)
     return true;
 }
 
-/* The budget does not hold the head's footer beside a chunk. */
-static void test_chunks_do_not_block_the_footers_that_lead_to_them(void **state)
+static void use_one_slot(void)
 {
-    (void)state;
-    fanout = STELE_PIECE_FANOUT;
-    write_chain(0, PIECES);
-    stele_budget_set(shard()->env->mem, STELE_BUDGET_REMOTE, (int64_t)head->memory_bytes / 5 * 4, 0);
-    while (!try_read(0))
-        await_change();
-    assert_false(try_read(40)); /* evicts the head */
-    assert_true(try_read(0));
-    const int64_t began_us = cluster.world.now_us;
-    while (!try_read(80))
-        await_change();
-    assert_in_range(cluster.world.now_us - began_us, 0, SECOND_US / 2);
+    stele_budget_set(shard()->env->mem, STELE_BUDGET_REMOTE, 100, 0);
 }
 
-/* A chunk whose reader has not come back is evicted only after a second. */
-static void test_an_unread_chunk_does_not_block_the_head(void **state)
+static void await_change_within(int64_t began_us, int64_t most_us)
+{
+    await_change();
+    assert_in_range(cluster.world.now_us - began_us, 0, most_us);
+}
+
+/* One of them gets the slot, and the others are in the queue. */
+static void test_readers_that_have_left_lose_their_places(void **state)
 {
     (void)state;
-    fanout = STELE_PIECE_FANOUT;
     write_chain(0, PIECES);
-    stele_budget_set(shard()->env->mem, STELE_BUDGET_REMOTE, (int64_t)head->memory_bytes / 5 * 4, 0);
-    for (has_first_block = false; !has_first_block; await_change())
-        assert_false(try_read(0));
-    assert_false(try_read(40)); /* evicts the head */
-    const int64_t began_us = cluster.world.now_us;
-    while (!try_read(80))
-        await_change();
-    assert_in_range(cluster.world.now_us - began_us, 0, SECOND_US / 2);
+    use_one_slot();
+    for (int64_t offset = 1; offset < 200; offset += 10)
+        assert_false(try_read(offset));
+    for (const int64_t began_us = cluster.world.now_us; !try_read(300);)
+        await_change_within(began_us, 9 * SECOND_US / 2);
+}
+
+/* As a recall and a lookup of the largest timestamp do. */
+static void test_a_reader_may_need_the_head_before_each_request(void **state)
+{
+    (void)state;
+    const struct stele_tier_want want = {.purpose = STELE_TIER_FOR_HEAD};
+    struct stele_tier_place place;
+    write_chain(0, PIECES);
+    use_one_slot();
+    for (const int64_t began_us = cluster.world.now_us;
+         stele_tier_cache_get(cache(), &chain, &want, &place) != STELE_TIER_READY || !try_read(0);)
+        await_change_within(began_us, SECOND_US / 2);
+}
+
+static void test_one_slot_passes_many_chunks_without_records(void **state)
+{
+    (void)state;
+    static uint8_t data[PIECE_BYTES_MAX];
+    write_chain(0, 0);
+    for (int i = 0; i < 10; i++)
+        upload(data, write_empty_batch(data, chain.end_offset), chain.end_offset + 1);
+    upload(data, write_batch(data, chain.end_offset, 1), chain.end_offset + 1);
+    use_one_slot();
+    const struct stele_tier_read read = {.offset = 0, .wants_aborted = true};
+    struct stele_tier_records records;
+    for (const int64_t began_us = cluster.world.now_us;
+         stele_tier_read(cache(), &mem.mem, &chain, &read, &records) != STELE_TIER_READY;)
+        await_change_within(began_us, SECOND_US / 2);
+    assert_int_equal(check_records(&read, &records), chain.end_offset);
+}
+
+/* A truncation or an unclean election replaces the chain while the slot waits for its reader. */
+static void test_a_slot_serves_nothing_of_a_replaced_chain(void **state)
+{
+    (void)state;
+    static uint8_t data[PIECE_BYTES_MAX];
+    write_chain(0, 0);
+    upload(data, write_batch(data, 0, 1), 1);
+    assert_false(try_read(0));
+    cluster_nodes_run(&cluster, SECOND_US / 10);
+    write_chain(0, 0);
+    upload(data, write_batch(data, 0, 3), 3);
+    assert_int_equal(read_at(0), 3);
 }
 
 /* Each reader takes one batch of a chunk and leaves. The budget holds no two chunks. */
 static void test_an_idle_chunk_makes_room_soon(void **state)
 {
     (void)state;
-    stele_budget_set(shard()->env->mem, STELE_BUDGET_REMOTE, 100, 0);
+    use_one_slot();
     for (int32_t i = 0; i < 5; i++) {
         const int64_t began_us = cluster.world.now_us;
         write_chain(i, 1);
@@ -399,7 +429,7 @@ static void test_a_budget_below_one_footer_stops_no_read(void **state)
 {
     (void)state;
     write_chain(0, PIECES);
-    stele_budget_set(shard()->env->mem, STELE_BUDGET_REMOTE, 100, 0);
+    use_one_slot();
     for (int64_t offset = 0; offset >= 0;) {
         const int64_t began_us = cluster.world.now_us;
         while (next_record(offset) >= 0 && !try_read(offset)) {
@@ -437,8 +467,10 @@ int main(void)
         TEST(test_a_catalogue_that_contradicts_a_cached_footer_fails_the_read),
         TEST(test_lookups_agree_with_a_scan),
         TEST(test_more_readers_than_the_budget_holds_all_advance),
-        TEST(test_chunks_do_not_block_the_footers_that_lead_to_them),
-        TEST(test_an_unread_chunk_does_not_block_the_head),
+        TEST(test_readers_that_have_left_lose_their_places),
+        TEST(test_a_reader_may_need_the_head_before_each_request),
+        TEST(test_one_slot_passes_many_chunks_without_records),
+        TEST(test_a_slot_serves_nothing_of_a_replaced_chain),
         TEST(test_an_idle_chunk_makes_room_soon),
         TEST(test_a_budget_below_one_footer_stops_no_read),
         TEST(test_stalled_readers_do_not_stop_others),

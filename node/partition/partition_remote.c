@@ -101,7 +101,7 @@ static void loaded(struct stele_shard *shard, const struct stele_piece_owner *ow
     stele_partition__report_load(partition);
     if (!stele_list_is_empty(&partition->remote.lookups))
         stele_shard_arm(shard, &partition->remote.timer, stele_env_mono_ms(shard->env));
-    if (call != NULL && call->cause == STELE_BUCKET_OK && stele_timer_is_armed(&partition->remote.recall_timer))
+    if (stele_timer_is_armed(&partition->remote.recall_timer))
         stele_shard_arm(shard, &partition->remote.recall_timer, stele_env_mono_ms(shard->env));
 }
 
@@ -191,14 +191,19 @@ enum stele_err stele_partition__read_remote(struct stele_partition *partition, s
 
 /* Retries. */
 
-const struct stele_piece_footer *stele_partition__head_footer(struct stele_partition *partition)
+/* NULL: it is not in the cache. With `window_bytes` it is only read ahead. */
+static const struct stele_piece_footer *head_of(struct stele_partition *partition, int64_t window_bytes)
 {
     const struct stele_tier_chain chain = chain_of(partition);
+    const struct stele_tier_want want = {.purpose = STELE_TIER_FOR_HEAD, .window_bytes = window_bytes};
     struct stele_tier_cache *cache = stele_tier_cache_of(partition->shard, loaded);
-    struct stele_cached_piece *head = NULL;
-    return cache != NULL && stele_tier_cache_piece(cache, &chain.owner, &chain.head, 0, &head) == STELE_TIER_READY
-               ? stele_cached_piece_footer(head)
-               : NULL;
+    struct stele_tier_place head;
+    return cache != NULL && stele_tier_cache_get(cache, &chain, &want, &head) == STELE_TIER_READY ? head.footer : NULL;
+}
+
+const struct stele_piece_footer *stele_partition__head_footer(struct stele_partition *partition)
+{
+    return head_of(partition, 0);
 }
 
 /* False if that is certain without the bucket. Before a promotion or a restore, the producers were another cluster's.
@@ -212,26 +217,18 @@ static bool may_have_retried(const struct stele_partition *partition, int64_t be
            (tier->last_epoch < 0 || partition->replica.leader_epoch - tier->last_epoch < STELE_PROMOTION_EPOCH_GAP);
 }
 
-/* NONE: the piece with `offset` was uploaded before the retry window, and so were all earlier ones. In case the
+/* False: the piece was uploaded before the retry window, and so were all earlier ones. In case the
  * uploader's clock was wrong, the records' timestamps must agree unless they are in the future, and the end of the
  * chain always counts as recent. */
-static enum stele_tier_outcome find_recent(struct stele_partition *partition, struct stele_tier_cache *cache,
-                                           const struct stele_tier_chain *chain, int64_t offset)
+static bool is_recent(struct stele_partition *partition, const struct stele_tier_place *place)
 {
     const struct stele_clock_reading clock = stele_partition__clock(partition);
     const int64_t since_ms = clock.expiry_ms - partition->shard->producers.pool.window_ms - STELE_CLOCK_TOLERANCE_MS;
     const int64_t until_ms = STELE_GUARD(1456) ? clock.timestamp_ms + STELE_CLOCK_TOLERANCE_MS : INT64_MAX;
-    struct stele_piece_target target = {.offset = offset};
-    struct stele_piece_entry entry;
-    struct stele_cached_piece *piece = NULL;
-    enum stele_tier_outcome outcome = stele_tier_locate(cache, chain, &target, 0, &entry);
-    if (outcome != STELE_TIER_READY || (entry.max_timestamp >= since_ms && entry.max_timestamp <= until_ms) ||
-        entry.end_position >= stele_partition__tier(partition)->head.end_position - RETRIED_BYTES_MIN)
-        return outcome;
-    outcome = stele_tier_cache_piece(cache, &chain->owner, &entry.ref, 0, &piece);
-    if (outcome != STELE_TIER_READY)
-        return outcome;
-    return stele_cached_piece_upload_ms(piece) >= since_ms && STELE_GUARD(1450) ? STELE_TIER_READY : STELE_TIER_NONE;
+    const struct stele_piece_entry *entry = &place->entry;
+    return (entry->max_timestamp >= since_ms && entry->max_timestamp <= until_ms) ||
+           entry->end_position >= stele_partition__tier(partition)->head.end_position - RETRIED_BYTES_MIN ||
+           (place->upload_ms >= since_ms && STELE_GUARD(1450));
 }
 
 enum stele_err stele_partition__walk_older(void *ctx, int64_t below,
@@ -244,13 +241,17 @@ enum stele_err stele_partition__walk_older(void *ctx, int64_t below,
     if (!may_have_retried(partition, below))
         return STELE_END;
     struct stele_tier_cache *cache = stele_tier_cache_of(partition->shard, loaded);
-    enum stele_tier_outcome outcome =
-        cache != NULL ? find_recent(partition, cache, &chain, below - 1) : STELE_TIER_FAILED;
-    if (outcome == STELE_TIER_READY)
-        outcome = stele_tier_walk_back(cache, &chain, chain.start_offset, below, see, arg, out_from);
-    return outcome == STELE_TIER_READY  ? STELE_OK
-           : outcome == STELE_TIER_NONE ? STELE_END
-                                        : STELE_OPERATION_NOT_ATTEMPTED;
+    const struct stele_tier_want want = {.purpose = STELE_TIER_FOR_BLOCK, .target.offset = below - 1};
+    struct stele_tier_place place = {.footer = NULL};
+    const enum stele_tier_outcome outcome =
+        cache != NULL ? stele_tier_cache_get(cache, &chain, &want, &place) : STELE_TIER_FAILED;
+    if (outcome == STELE_TIER_NONE ||
+        (outcome != STELE_TIER_WAITING && place.footer != NULL && !is_recent(partition, &place)))
+        return STELE_END;
+    if (outcome != STELE_TIER_READY)
+        return STELE_OPERATION_NOT_ATTEMPTED;
+    *out_from = stele_tier_walk_back(cache, &chain, &place, below, see, arg);
+    return STELE_OK;
 }
 
 bool stele_partition__lacks_producers(const struct stele_partition *partition)
@@ -328,11 +329,11 @@ static enum stele_tier_outcome search(struct stele_partition *partition, struct 
     if (!stele_partition__is_remote(partition, chain.start_offset)) /* deleted meanwhile */
         return STELE_TIER_NONE;
     struct stele_tier_cache *cache = stele_tier_cache_of(partition->shard, loaded);
-    struct stele_cached_piece *head = NULL;
     if (cache == NULL)
         return STELE_TIER_FAILED;
-    if (stele_tier_cache_piece(cache, &chain.owner, &chain.head, 0, &head) == STELE_TIER_READY)
-        stele_partition__note_head(partition, stele_cached_piece_footer(head));
+    const struct stele_piece_footer *head = head_of(partition, 1);
+    if (head != NULL)
+        stele_partition__note_head(partition, head);
     return stele_tier_time_step(cache, &chain, &list->remote);
 }
 

@@ -9,6 +9,7 @@
 #include "base/guard.h"
 #include "coordinator/share/letter_fault.h"
 #include "node/metadata/share_config.h"
+#include "node/partition/fetch_watch.h"
 #include "node/share/share_partition.h"
 #include "proto/record_batch.h"
 
@@ -24,7 +25,6 @@ enum {
     BATCH_BYTES = 256 << 10,       /* after which a batch takes no further letter */
     UNPACKED_BYTES_MAX = 32 << 20, /* of a batch from which a job copies letters */
     TIMEOUT_MS = 10000,
-    LOAD_POLL_MS = 20, /* the bucket's cache soon evicts what a reader does not come back for */
     FIRST_RETRY_MS = 50,
     RETRY_DOUBLINGS_MAX = 6,
 };
@@ -58,8 +58,8 @@ struct share_letters {
     struct stele_partition_key target;
     char target_name[250];
     struct stele_routed_calls calls;
-    int failures; /* in a row */
-    int64_t retry_ms;
+    int failures;                  /* in a row */
+    int64_t retry_ms;              /* INT64_MAX: when the partition's watch fires */
     enum stele_letter_fault fault; /* of the last attempt */
     enum stele_err fault_err;
 };
@@ -426,12 +426,12 @@ static void read_done(struct stele_op *op)
     enum stele_err err = is_gone ? STELE_OK : op->err;
     STELE_ASSERT(letters->is_reading);
     letters->is_reading = false;
+    if (letters->read.remote_wait == 0 || !has_work(letters))
+        letters->retry_ms = 0;
     if (!has_work(letters)) {
         err = STELE_OK;
     } else if (!is_gone && op->err == STELE_OK && letters->read.slice.bytes == 0) {
-        if (letters->read.remote_wait > 0 && STELE_GUARD(1485))
-            letters->retry_ms = stele_env_mono_ms(partition->shard->env) + LOAD_POLL_MS;
-        else
+        if (letters->read.remote_wait == 0 || !STELE_GUARD(1485))
             back_off(letters);
     } else {
         if (!is_gone && op->err == STELE_OK)
@@ -481,11 +481,21 @@ static void attempt(struct share_letters *letters)
         fail(letters, fault, STELE_OK, "");
     } else if (partition->config.copies_record && letters->size != SIZE_HEADERS) {
         letters->read = stele_share_read_op(partition, letters->offsets[letters->first], 1, read_done);
-        letters->is_reading = true;
+        letters->read.watch = partition->watch;
+        partition->watch->awaits_load = letters->is_reading = true;
+        letters->retry_ms = INT64_MAX;
         stele_op_submit(&letters->read.op);
     } else {
         send_letters(letters, NULL, false);
     }
+}
+
+bool stele_share_letters_wake(struct share_partition *partition)
+{
+    if (partition->letters == NULL || partition->letters->retry_ms != INT64_MAX)
+        return false;
+    partition->letters->retry_ms = 0;
+    return true;
 }
 
 int64_t stele_share_letters_advance(struct share_partition *partition)

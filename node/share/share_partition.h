@@ -177,6 +177,8 @@ void stele_share_read_release(struct stele_mem *mem, struct stele_read_op *read)
 void stele_share_letters_choose(struct share_partition *partition);
 /** Starts what is due. Returns when to call it again, monotonic; INT64_MAX: at the next turn. */
 int64_t stele_share_letters_advance(struct share_partition *partition);
+/** The partition's watch has fired. Returns whether letters have waited for that. */
+bool stele_share_letters_wake(struct share_partition *partition);
 /** Whether letters are under way that have not failed. */
 bool stele_share_letters_are_busy(const struct share_partition *partition);
 /** Sets why the last attempt failed, if it did. False: no memory. */

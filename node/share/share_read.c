@@ -411,7 +411,8 @@ static void read_done(struct stele_op *op)
     struct share_partition *partition = STELE_CONTAINER_OF(op, struct share_partition, read.op);
     STELE_ASSERT(partition->is_reading);
     partition->is_reading = false;
-    partition->watch->awaits_load = partition->read.remote_wait > 0 && STELE_GUARD(1220);
+    partition->watch->awaits_load =
+        (partition->read.remote_wait > 0 && STELE_GUARD(1220)) || partition->letters != NULL;
     if (partition->read_resets == partition->resets && stele_share_check_leader(partition))
         take_read(partition);
     stele_share_read_release(partition->shard->env->mem, &partition->read);

@@ -275,7 +275,7 @@ static void log_changed(struct stele_fetch_watch *watch, unsigned changes)
     struct share_partition *partition = watch->arg;
     (void)changes;
     partition->is_watching = false;
-    if (!stele_list_is_empty(&partition->takers))
+    if (stele_share_letters_wake(partition) || !stele_list_is_empty(&partition->takers))
         stele_share_turn_soon(partition);
 }
 

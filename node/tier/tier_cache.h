@@ -1,17 +1,15 @@
-/* What a data shard has read from the bucket: footers of pieces, and chunks, which are runs of their blocks. Only
- * verified bytes enter it. A reader never waits in it: it asks, and asks again when `changed` names its partition.
+/* A data shard's reads of the bucket, and its cache of what they have loaded: footers of pieces, and chunks, which are
+ * runs of their blocks. Only verified bytes enter it. A reader never waits in it: it asks, and asks again when
+ * `changed` names its partition.
  *
- * The budget `remote` bounds the caches of all shards, with the chunks that connections are still sending.
- *  1. Read-ahead starts only below two thirds of the budget, and only while no reader's load waits.
- *  2. A reader's load that finds no room waits in a queue. It evicts only what has been read or is stale, so many
- *     readers slow each other down but do not discard each other's work. When nothing is loading, it also evicts idle
- *     chunks that no reader waits for. So does every shard while the budget is exceeded.
- *  3. A shard that holds little may exceed the budget, so that other shards cannot starve it. So may the footer of
- *     a head that leads to cached chunks, when nothing else is loading. All shards together stay below one and a half
- *     times the budget, unless it is too small for one block and its footers.
- *  4. No load starts that would leave less than an eighth of memory.limit for other requests.
- *
- * A piece or chunk is valid until the shard's loop runs again, or until the next call that is not a read-ahead. */
+ *  1. A read that lacks something takes a slot from a first-in, first-out queue. A tiny budget means one slot.
+ *  2. The slot loads and holds the read's chunk and the footers that lead to it, until the reader has come back for
+ *     them. So readers slow each other down, but do not discard each other's work.
+ *  3. What no slot holds is an LRU cache. Read-ahead goes there, below two thirds of the budget and while no read is
+ *     in the queue.
+ *  4. The budget `remote` bounds the caches of all shards, with the chunks that connections are still sending. A
+ *     shard's oldest read waits only while those chunks alone exceed it, so no block or footer is too large.
+ *  5. No load starts that would leave less than an eighth of memory.limit for other requests. */
 #ifndef STELE_NODE_TIER_TIER_CACHE_H
 #define STELE_NODE_TIER_TIER_CACHE_H
 
@@ -27,15 +25,49 @@ enum stele_tier_outcome {
 };
 
 struct stele_tier_cache;
-struct stele_cached_piece;
+struct stele_tier_item;
 
-struct stele_tier_chunk {
-    size_t first_block, end_block;
-    struct stele_buf *buf; /* the bytes of those blocks; NULL unless it is ready */
-    int64_t window_bytes;  /* how far to read ahead of it; 0: it was not read ahead itself */
+/** The offsets that may be read from a chain of pieces. */
+struct stele_tier_chain {
+    struct stele_piece_owner owner;
+    struct stele_piece_ref head;
+    int64_t start_offset, end_offset;
 };
 
-/** A load for that partition has ended. `call` is its GET, with the cause if it failed; NULL if it was given up. It
+/** Readers share a slot if they have the same purpose and target. */
+enum stele_tier_purpose {
+    STELE_TIER_FOR_HEAD, /* only its footer. Every slot holds its head, so a reader may need it before each request. */
+    STELE_TIER_FOR_BLOCK,
+    STELE_TIER_FOR_RECORDS,
+    STELE_TIER_FOR_RECORDS_BUT_RESETS
+};
+
+/** The first block of a chain that meets `target`. */
+struct stele_tier_want {
+    enum stele_tier_purpose purpose;
+    struct stele_piece_target target;
+    /* How far a reader has raised the target's offset past chunks without records. When it asks again from its own
+     * offset, the cache resumes where it had to wait. */
+    int64_t passed_offsets;
+    int64_t bytes;        /* about the size of a new chunk, if there is room for more than that block */
+    int64_t window_bytes; /* not 0: a read-ahead, and how far to read ahead once the reader gets there */
+};
+
+/** As much as is known. It is valid until the shard's loop runs again, or until the next call but a read-ahead. */
+struct stele_tier_place {
+    int64_t offset;                          /* the target's, raised past what was ruled out */
+    struct stele_piece_entry entry;          /* of the piece; zeroed: not known */
+    const struct stele_piece_footer *footer; /* NULL: not loaded, or the piece has no batch */
+    int64_t upload_ms;                       /* Unix time of the footer. All its batches were committed by then. */
+    struct stele_tier_item *chunk;           /* NULL: not started, or no block meets the target */
+    size_t first_block, block, end_block;    /* of the chunk; `block` meets the target */
+    size_t pos;                              /* of that block in the chunk */
+    int64_t bytes;                           /* of the chunk */
+    int64_t window_bytes;                    /* how far to read ahead of the chunk; 0: it was not read ahead itself */
+    struct stele_buf *buf;                   /* its bytes; NULL: not loaded */
+};
+
+/** That partition's readers should ask again. `call` is a GET that has ended, with the cause if it failed, or NULL. It
  * must not call into the cache. */
 typedef void stele_tier_changed(struct stele_shard *shard, const struct stele_piece_owner *owner,
                                 const struct stele_bucket_call *call);
@@ -46,30 +78,11 @@ struct stele_tier_cache *stele_tier_cache_of(struct stele_shard *shard, stele_ti
 /** The most that one reader should read ahead, in bytes. */
 int64_t stele_tier_cache_window_max(const struct stele_tier_cache *cache);
 
-/* In the next two, `window_bytes` is 0 for what a reader needs now. Otherwise it is a read-ahead, and the value is how
- * far to read ahead once the reader gets there. */
-
-/** `*out_piece` is set with READY. */
-enum stele_tier_outcome stele_tier_cache_piece(struct stele_tier_cache *cache, const struct stele_piece_owner *owner,
-                                               const struct stele_piece_ref *ref, int64_t window_bytes,
-                                               struct stele_cached_piece **out_piece);
-/** The chunk with `block`. A new one begins there, and has at least that block and about `bytes`. `*out_chunk` is set
- * with READY and WAITING. */
-enum stele_tier_outcome stele_tier_cache_chunk(struct stele_tier_cache *cache, struct stele_cached_piece *piece,
-                                               size_t block, int64_t bytes, int64_t window_bytes,
-                                               struct stele_tier_chunk **out_chunk);
-const struct stele_piece_footer *stele_cached_piece_footer(const struct stele_cached_piece *piece);
-/** Of a piece that is READY: the Unix time at which its footer was written. All its batches were committed by then. */
-int64_t stele_cached_piece_upload_ms(const struct stele_cached_piece *piece);
-
-/** Notes that a search from `head` led to `ref`, for as long as that piece is in the cache. */
-void stele_tier_cache_remember(struct stele_tier_cache *cache, const struct stele_piece_owner *owner,
-                               const struct stele_piece_ref *head, const struct stele_piece_ref *ref);
-/** Finds the piece with `offset` among those that were noted for `head` and whose footer is ready. */
-bool stele_tier_cache_recall(struct stele_tier_cache *cache, const struct stele_piece_owner *owner,
-                             const struct stele_piece_ref *head, int64_t offset, struct stele_piece_ref *out_ref);
+/** NONE: no piece below the chain's end meets the target. */
+enum stele_tier_outcome stele_tier_cache_get(struct stele_tier_cache *cache, const struct stele_tier_chain *chain,
+                                             const struct stele_tier_want *want, struct stele_tier_place *out);
 
 /** A reader has reached the end of this chunk, so it is the first to be evicted. It is invalid after the call. */
-void stele_tier_cache_spend(struct stele_tier_cache *cache, struct stele_tier_chunk *chunk);
+void stele_tier_cache_spend(struct stele_tier_cache *cache, struct stele_tier_item *chunk);
 
 #endif

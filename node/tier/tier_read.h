@@ -1,17 +1,10 @@
-/* Reads and lookups by time in the part of a log that only the bucket has. Each call uses what the cache holds and
- * starts the loads that it lacks; after WAITING, call it again when the cache reports a change. */
+/* Reads in the part of a log that only the bucket has. After WAITING, call again when the
+ * cache reports a change. */
 #ifndef STELE_NODE_TIER_TIER_READ_H
 #define STELE_NODE_TIER_TIER_READ_H
 
 #include "node/tier/tier_cache.h"
 #include "storage/log/log.h"
-
-/** The offsets that may be read from a chain of pieces. */
-struct stele_tier_chain {
-    struct stele_piece_owner owner;
-    struct stele_piece_ref head;
-    int64_t start_offset, end_offset;
-};
 
 struct stele_tier_read {
     int64_t offset;
@@ -34,17 +27,10 @@ enum stele_tier_outcome stele_tier_read(struct stele_tier_cache *cache, struct s
                                         const struct stele_tier_chain *chain, const struct stele_tier_read *read,
                                         struct stele_tier_records *out);
 
-/** Shows `see` the batches of the block or chunk that serves `below - 1`, as far as they begin below `below`. With
- * READY they cover the offsets from `*out_from` on. With WAITING, earlier blocks down to `floor` are loaded too. */
-enum stele_tier_outcome stele_tier_walk_back(struct stele_tier_cache *cache, const struct stele_tier_chain *chain,
-                                             int64_t floor, int64_t below,
-                                             void (*see)(void *arg, const struct stele_batch_header *header), void *arg,
-                                             int64_t *out_from);
-
-/** Finds the first piece for `target` that begins below the chain's end, and raises target->offset. `*out_entry` is set
- * with READY. `window_bytes` is that of stele_tier_cache_piece. */
-enum stele_tier_outcome stele_tier_locate(struct stele_tier_cache *cache, const struct stele_tier_chain *chain,
-                                          struct stele_piece_target *target, int64_t window_bytes,
-                                          struct stele_piece_entry *out_entry);
+/** Shows `see` the batches of a ready place as far as they begin below `below`, and reads earlier blocks ahead. Returns
+ * the offset from which those batches cover the chain. */
+int64_t stele_tier_walk_back(struct stele_tier_cache *cache, const struct stele_tier_chain *chain,
+                             const struct stele_tier_place *place, int64_t below,
+                             void (*see)(void *arg, const struct stele_batch_header *header), void *arg);
 
 #endif

@@ -61,11 +61,12 @@ static void end_search(struct stele_tier_time *lookup, const struct stele_time_o
 static enum stele_tier_outcome lower_high(struct stele_tier_cache *cache, const struct stele_tier_chain *chain,
                                           struct stele_tier_time *lookup)
 {
-    struct stele_cached_piece *head = NULL;
-    const enum stele_tier_outcome outcome = stele_tier_cache_piece(cache, &chain->owner, &chain->head, 0, &head);
+    struct stele_tier_place head;
+    const enum stele_tier_outcome outcome =
+        stele_tier_cache_get(cache, chain, &(struct stele_tier_want){.purpose = STELE_TIER_FOR_HEAD}, &head);
     if (outcome != STELE_TIER_READY)
         return outcome;
-    const struct stele_piece_footer *footer = stele_cached_piece_footer(head);
+    const struct stele_piece_footer *footer = head.footer;
     int64_t largest = STELE_NO_TIMESTAMP;
     for (size_t i = 0; i < footer->entry_count; i++) {
         const struct stele_piece_entry *entry = &footer->entries[i];
@@ -76,52 +77,29 @@ static enum stele_tier_outcome lower_high(struct stele_tier_cache *cache, const 
     return STELE_TIER_READY;
 }
 
-/* Takes the next block of a piece that may have the record. NONE: it has none. */
-static enum stele_tier_outcome take_block(struct stele_tier_cache *cache, const struct stele_tier_chain *chain,
-                                          struct stele_cached_piece *piece, struct stele_tier_time *lookup)
-{
-    const struct stele_piece_footer *footer = stele_cached_piece_footer(piece);
-    struct stele_tier_chunk *chunk = NULL;
-    size_t block = stele_piece_block_at(footer, lookup->offset);
-    while (block < footer->block_count && footer->blocks[block].max_timestamp < probe_of(lookup))
-        block++;
-    if (block == footer->block_count || footer->blocks[block].offset >= chain->end_offset)
-        return STELE_TIER_NONE;
-    const enum stele_tier_outcome outcome = stele_tier_cache_chunk(cache, piece, block, 0, 0, &chunk);
-    if (outcome != STELE_TIER_READY)
-        return outcome;
-    STELE_ASSERT(lookup->buf == NULL);
-    lookup->buf = stele_buf_ref(chunk->buf);
-    lookup->pos = (size_t)(footer->blocks[block].pos - footer->blocks[chunk->first_block].pos);
-    lookup->bytes = (size_t)footer->blocks[block].bytes;
-    lookup->block_end_offset = stele_min_i64(stele_piece_block_end(footer, block), chain->end_offset);
-    STELE_ASSERT(lookup->pos + lookup->bytes <= lookup->buf->count);
-    STELE_ASSERT(lookup->block_end_offset > lookup->offset);
-    if (chunk->end_block == chunk->first_block + 1)
-        stele_tier_cache_spend(cache, chunk);
-    return STELE_TIER_READY;
-}
-
+/* Takes the next block that may have the record. NONE: there is none. */
 static enum stele_tier_outcome find_block(struct stele_tier_cache *cache, const struct stele_tier_chain *chain,
                                           struct stele_tier_time *lookup)
 {
-    for (;;) {
-        struct stele_piece_target target = {
-            .offset = lookup->offset, .has_timestamp = true, .timestamp = probe_of(lookup)};
-        struct stele_piece_entry entry;
-        struct stele_cached_piece *piece = NULL;
-        enum stele_tier_outcome outcome = stele_tier_locate(cache, chain, &target, 0, &entry);
-        lookup->offset = target.offset;
-        if (outcome == STELE_TIER_READY)
-            outcome = stele_tier_cache_piece(cache, &chain->owner, &entry.ref, 0, &piece);
+    struct stele_tier_place place = {.chunk = NULL};
+    while (place.chunk == NULL) {
+        const struct stele_tier_want want = {
+            .purpose = STELE_TIER_FOR_BLOCK,
+            .target = {.offset = lookup->offset, .has_timestamp = true, .timestamp = probe_of(lookup)}};
+        const enum stele_tier_outcome outcome = stele_tier_cache_get(cache, chain, &want, &place);
         if (outcome != STELE_TIER_READY)
             return outcome;
-        outcome = take_block(cache, chain, piece, lookup);
-        if (outcome != STELE_TIER_NONE)
-            return outcome;
-        STELE_ASSERT(entry.ref.end_offset > lookup->offset);
-        lookup->offset = entry.ref.end_offset;
+        STELE_ASSERT(place.entry.ref.end_offset > lookup->offset && lookup->buf == NULL);
+        lookup->offset = place.chunk != NULL ? place.offset : place.entry.ref.end_offset;
     }
+    lookup->buf = stele_buf_ref(place.buf);
+    lookup->pos = place.pos;
+    lookup->bytes = (size_t)place.footer->blocks[place.block].bytes;
+    lookup->block_end_offset = stele_min_i64(stele_piece_block_end(place.footer, place.block), chain->end_offset);
+    STELE_ASSERT(lookup->pos + lookup->bytes <= lookup->buf->count && lookup->block_end_offset > lookup->offset);
+    if (place.end_block == place.first_block + 1)
+        stele_tier_cache_spend(cache, place.chunk);
+    return STELE_TIER_READY;
 }
 
 enum stele_tier_outcome stele_tier_time_step(struct stele_tier_cache *cache, const struct stele_tier_chain *chain,
