@@ -16,8 +16,9 @@
 
 enum {
     IOV_MAX_HERE = 256,
-    SEND_BYTES_ROUND = 4 << 20, /* of one connection before others have their turn */
-    LINGER_S = 10,              /* a closed connection whose peer does not read is dropped then */
+    SEND_BYTES_ROUND = 4 << 20,   /* of one connection before others have their turn */
+    COPY_BYTES_ROUND = 256 << 10, /* the same for an accepted one's buffers, which the kernel copies */
+    LINGER_S = 10,                /* a closed connection whose peer does not read is dropped then */
     /* A peer that has vanished is noticed after two minutes, and NAT gateways keep an idle connection. */
     KEEPALIVE_IDLE_S = 60,
     KEEPALIVE_INTERVAL_S = 10,
@@ -201,19 +202,20 @@ static bool tcp_has_hung_up(struct stele_conn *conn)
 
 /* The leading buffer pieces in one call, little file ranges between and behind them along: a call and a segment of TCP
  * for each would cost more than the copy. Returns what sendmsg does. */
-static ssize_t send_buffers(struct stele_conn *conn)
+static ssize_t send_buffers(struct stele_conn *conn, size_t left)
 {
     struct iovec iov[IOV_MAX_HERE];
     uint8_t little[STELE_LITTLE_BYTES];
     size_t read = 0;
     int used = 0;
-    for (; used < conn->count && used < IOV_MAX_HERE; used++) {
+    for (; used < conn->count && used < IOV_MAX_HERE && left > 0; used++) {
         const struct stele_piece *piece = piece_at(conn, used);
         if (piece->buf == NULL &&
             (piece->bytes > sizeof(little) - read || !stele_little_read(conn->tcp->little_reads, piece, little + read)))
             break;
         iov[used].iov_base = piece->buf != NULL ? (void *)(uintptr_t)piece->at : little + read;
-        iov[used].iov_len = piece->bytes;
+        iov[used].iov_len = stele_min_size(piece->bytes, left);
+        left -= iov[used].iov_len;
         read += piece->buf == NULL ? piece->bytes : 0;
     }
     struct msghdr message = {.msg_iov = iov, .msg_iovlen = (size_t)used};
@@ -250,13 +252,14 @@ void stele_tcp__dequeue(struct stele_conn *conn, size_t count)
 /* False: the connection has ended. */
 static bool send_plain(struct stele_conn *conn, size_t budget)
 {
-    while (conn->count > 0 && budget > 0) {
+    size_t copy_budget = conn->limits != NULL ? COPY_BYTES_ROUND : SIZE_MAX;
+    while (conn->count > 0 && budget > 0 && copy_budget > 0) {
         bool is_file = piece_at(conn, 0)->buf == NULL;
         if (is_file && piece_at(conn, 0)->file->is_revoked) {
             stele_tcp__conn_lost(conn, STELE_CANCELLED);
             return false;
         }
-        ssize_t count = is_file ? send_file(conn) : send_buffers(conn);
+        ssize_t count = is_file ? send_file(conn) : send_buffers(conn, copy_budget);
         if (count < 0 && errno == EINTR)
             continue;
         if (count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
@@ -269,6 +272,7 @@ static bool send_plain(struct stele_conn *conn, size_t budget)
         }
         stele_tcp__dequeue(conn, (size_t)count);
         budget -= stele_min_size(budget, (size_t)count);
+        copy_budget -= is_file ? 0 : (size_t)count;
     }
     return true;
 }

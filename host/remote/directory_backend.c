@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -167,13 +168,16 @@ static int get(const struct access *access)
     if (number == 0)
         call->get.object_bytes = file.st_size;
     while (number == 0 && call->get.got < call->get.count) {
-        const ssize_t count = pread(fd, call->get.into + call->get.got, call->get.count - call->get.got,
+        const ssize_t count = pread(fd, call->get.into + call->get.got,
+                                    stele_min_size(call->get.count - call->get.got, STELE_TRANSFER_YIELD_BYTES),
                                     call->get.pos + (int64_t)call->get.got);
         if (count <= 0) {
             number = count < 0 ? errno : 0;
             break;
         }
         call->get.got += (size_t)count;
+        if (call->get.got < call->get.count)
+            (void)sched_yield();
     }
     (void)close(fd);
     return number;

@@ -5,6 +5,7 @@
 #include "base/guard.h"
 #include "host/remote/curl_library.h"
 
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,7 @@ struct exchange {
     CURL *easy;
     struct curl_slist *headers;
     int64_t sent;
+    size_t unyielded_bytes;
     struct stele_buf *body;
     enum stele_err callback_err;
     char reason[CURL_ERROR_SIZE];
@@ -94,6 +96,10 @@ static size_t on_write(char *bytes, size_t one, size_t count, void *arg)
         exchange->callback_err = append_body(exchange, bytes, count);
     else if (!transfer->write(transfer, status, (const uint8_t *)bytes, count))
         exchange->callback_err = STELE_TOO_LARGE;
+    if ((exchange->unyielded_bytes += count) >= STELE_TRANSFER_YIELD_BYTES) {
+        exchange->unyielded_bytes = 0;
+        (void)sched_yield();
+    }
     return exchange->callback_err == STELE_OK ? count : 0;
 }
 

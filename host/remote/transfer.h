@@ -14,6 +14,10 @@ struct stele_transfer_session {
     _Atomic bool is_cancelled; /* every transfer fails until the owner clears it */
 };
 
+/* A thread that receives yields the CPU after so many bytes. Linux would otherwise let it run until its next tick, up
+ * to 4 ms, while shards and local clients wait. */
+enum { STELE_TRANSFER_YIELD_BYTES = 128 << 10 };
+
 /** Fails the running transfer with CANCELLED. Any thread may call it. */
 void stele_transfer_cancel(struct stele_transfer_session *session);
 void stele_transfer_session_close(struct stele_transfer_session *session);

@@ -38,6 +38,7 @@ struct end {
     struct stele_conn *conn;
     int door; /* by which it came */
     uint8_t room[256];
+    size_t queued_bytes, most_sent_bytes; /* the second in one pass of the loop */
     bool is_closed;
     enum stele_err why;
     char failure[160];
@@ -79,8 +80,11 @@ static void end_received(void *arg, size_t count)
 
 static void end_sent(void *arg, size_t queued_bytes)
 {
-    (void)arg;
-    (void)queued_bytes;
+    struct end *end = arg;
+    if (end->queued_bytes == 0) /* the test does not count */
+        return;
+    end->most_sent_bytes = stele_max_size(end->most_sent_bytes, end->queued_bytes - queued_bytes);
+    end->queued_bytes = queued_bytes;
 }
 
 static void note_failure(struct end *end, enum stele_err why)
@@ -354,6 +358,27 @@ static void test_one_flush_reads_a_small_range_once(void **state)
     for (int i = 0; i < CONNS; i++)
         close(fds[i]);
     world.vfs->ops->close(file);
+}
+
+static void test_a_large_buffer_leaves_in_several_passes(void **state)
+{
+    static uint8_t got[BYTES_MAX];
+    int fd = -1;
+    size_t count = 0;
+    (void)state;
+    struct end *end = dial_end(&fd);
+    struct stele_buf *buf = stele_buf_new(&world.mem.mem, STELE_MEM_REQUEST, BYTES_MAX);
+    for (size_t at = 0; at < BYTES_MAX; at++)
+        buf->bytes[at] = byte_at(at);
+    end->queued_bytes = BYTES_MAX;
+    const struct stele_piece piece = {.buf = buf, .at = buf->bytes, .bytes = BYTES_MAX};
+    assert_ok(stele_tcp_net(world.tcp)->ops->send(end->conn, &piece, 1));
+    (void)drain(fd, got, &count);
+    assert_int_equal(count, BYTES_MAX);
+    assert_memory_equal(got, buf->bytes, BYTES_MAX);
+    assert_in_range(end->most_sent_bytes, 1, 256 << 10);
+    stele_buf_unref(buf);
+    close(fd);
 }
 
 /* A disk that errs under a range ends its connection there and marks the range, so that its owner looks at the disk;
@@ -897,6 +922,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_ranges, setup, teardown),
         cmocka_unit_test_setup_teardown(test_resets, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_flush_reads_a_small_range_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_large_buffer_leaves_in_several_passes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_unreadable_ranges, setup, teardown),
         cmocka_unit_test_setup_teardown(test_doors, setup, teardown),
         cmocka_unit_test_setup_teardown(test_bind, setup, teardown),
