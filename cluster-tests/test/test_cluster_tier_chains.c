@@ -312,7 +312,7 @@ static void read_all(const struct stele_tier_chain *chains, int64_t budget)
         }
         assert_in_range(stele_budget_used(shard()->env->mem, STELE_BUDGET_REMOTE), 0, budget * 2);
         assert_true(cluster.world.now_us < until_us);
-        cluster_nodes_run(&cluster, 2000); /* one slot waits for each reader in turn */
+        cluster_nodes_run(&cluster, 10000);
     }
 }
 
@@ -459,6 +459,36 @@ static void test_stalled_readers_do_not_stop_others(void **state)
         stele_buf_unref(held[i]);
 }
 
+/* The chunks are of one size, and more than the cache keeps once they are read. */
+static void test_no_load_overwrites_a_chunk_that_is_being_sent(void **state)
+{
+    (void)state;
+    enum { CHUNKS = 12 };
+    static const uint8_t value[1 << 20];
+    const struct stele_tier_read read = {.offset = 0};
+    struct stele_tier_records held[CHUNKS];
+    struct stele_batch_header header;
+    for (int32_t i = 0; i < CHUNKS; i++) {
+        struct stele_batch_builder *builder =
+            stele_batch_builder_new(&mem.mem, &(struct stele_batch_options){.producer_id = -1});
+        struct stele_buf *batch = NULL;
+        assert_ok(stele_batch_builder_add(
+            builder, &(struct stele_record_in){.timestamp = i, .value = value, .value_bytes = sizeof(value)}));
+        assert_ok(stele_batch_builder_finish(builder, &batch));
+        write_chain(i, 0);
+        upload(batch->bytes, batch->count, 1);
+        stele_buf_unref(batch);
+        stele_batch_builder_free(builder);
+        while (stele_tier_read(cache(), &mem.mem, &chain, &read, &held[i]) != STELE_TIER_READY)
+            await_change();
+    }
+    for (int i = 0; i < CHUNKS; i++) {
+        assert_ok(stele_batch_check(held[i].buf->bytes, held[i].bytes, &header));
+        assert_int_equal(header.max_timestamp, i);
+        stele_buf_unref(held[i].buf);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -474,6 +504,7 @@ int main(void)
         TEST(test_an_idle_chunk_makes_room_soon),
         TEST(test_a_budget_below_one_footer_stops_no_read),
         TEST(test_stalled_readers_do_not_stop_others),
+        TEST(test_no_load_overwrites_a_chunk_that_is_being_sent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

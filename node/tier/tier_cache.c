@@ -71,6 +71,7 @@ struct read {
     struct stele_piece_ref path; /* the footer in which the search goes on */
     bool has_slot;
     struct stele_tier_item *held[ROLES];
+    struct stele_tier_item *last; /* that it needed, until the cache is called again; may be NULL */
     int64_t due_ms; /* monotonic; when it is dropped unless its reader comes back. INT64_MAX: its slot is at work. */
 };
 
@@ -219,6 +220,23 @@ static bool make_room(struct stele_tier_cache *cache, const struct read *read, i
     return false;
 }
 
+/* A new item replaces the oldest spent chunk beyond SPENT_BYTES_MAX. It takes over its buffer if it can, because a
+ * sequential reader would otherwise make the loop unmap, and a transfer fault in, every page. NULL: no memory. */
+static struct stele_buf *new_buffer(struct stele_tier_cache *cache, size_t bytes)
+{
+    int64_t spent = 0;
+    for (struct stele_list *at = cache->spent.next; at != &cache->spent && spent <= SPENT_BYTES_MAX; at = at->next)
+        spent += item_at(at)->bytes;
+    if (spent > SPENT_BYTES_MAX) {
+        struct stele_buf *buf = stele_buf_ref(item_at(cache->spent.next)->buf);
+        evict(cache, item_at(cache->spent.next));
+        if ((buf->refs == 1 || !STELE_GUARD(1905)) && bytes <= buf->capacity && buf->capacity <= bytes + bytes / 4)
+            return buf;
+        stele_buf_unref(buf);
+    }
+    return stele_buf_new(cache->shard->env->mem, STELE_MEM_REMOTE, bytes);
+}
+
 int64_t stele_tier_cache_window_max(const struct stele_tier_cache *cache)
 {
     return stele_min_i64(WINDOW_BYTES_MAX, budget_of(cache) / 2);
@@ -252,7 +270,7 @@ static bool start_load(struct stele_tier_cache *cache, const struct read *read, 
                                            .done = loaded,
                                            .arg = item};
     if (read->has_slot ? make_room(cache, read, bytes) : read->want.window_bytes > 0 && has_spare_room(cache, bytes))
-        item->load = stele_tier_load_start(cache->shard, &wanted);
+        item->load = stele_tier_load_start(cache->shard, &wanted, new_buffer(cache, (size_t)bytes));
     if (item->load == NULL)
         return false;
     set_bytes(cache, item, bytes);
@@ -270,12 +288,11 @@ static void end_load(struct stele_tier_cache *cache, struct stele_tier_item *ite
     release(cache, item);
 }
 
-/* Takes over a held item, and loads it if the read may. `*out_item` is NULL unless the item stays. */
+/* Takes over a held item, and loads it if the read may. */
 static enum stele_tier_outcome need(struct stele_tier_cache *cache, struct read *read, enum role role,
-                                    const struct stele_piece_ref *ref, struct stele_tier_item *item,
-                                    struct stele_tier_item **out_item)
+                                    const struct stele_piece_ref *ref, struct stele_tier_item *item)
 {
-    *out_item = item;
+    read->last = item;
     if (item == NULL)
         return STELE_TIER_FAILED;
     if (read->has_slot && STELE_GUARD(1900)) {
@@ -294,13 +311,13 @@ static enum stele_tier_outcome need(struct stele_tier_cache *cache, struct read 
     release(cache, item);
     if (item->holder_count == 0 && !is_loaded(item) && item->failure_count == 0) {
         evict(cache, item);
-        *out_item = NULL;
+        read->last = NULL;
     }
     return outcome;
 }
 
 static enum stele_tier_outcome need_footer(struct stele_tier_cache *cache, struct read *read, enum role role,
-                                           const struct stele_piece_ref *ref, struct stele_tier_item **out_item)
+                                           const struct stele_piece_ref *ref)
 {
     const struct piece_key key = {read->chain.owner, ref->leader_epoch, ref->nonce,        ref->base_offset,
                                   ref->end_offset,   ref->data_bytes,   ref->footer_bytes, ref->cluster_id};
@@ -310,7 +327,7 @@ static enum stele_tier_outcome need_footer(struct stele_tier_cache *cache, struc
     item = item != NULL
                ? hold(item)
                : add_item(cache, &(struct stele_tier_item){.key = key, .window_bytes = read->want.window_bytes});
-    return need(cache, read, role, ref, item, out_item);
+    return need(cache, read, role, ref, item);
 }
 
 /* Returns the held chunk with `block`. A new one begins there. NULL: no memory. */
@@ -335,7 +352,7 @@ static struct stele_tier_item *chunk_at(struct stele_tier_cache *cache, const st
 }
 
 static enum stele_tier_outcome find_piece(struct stele_tier_cache *cache, struct read *read,
-                                          struct stele_tier_place *out, struct stele_tier_item **out_item)
+                                          struct stele_tier_place *out)
 {
     const struct stele_tier_chain *chain = &read->chain;
     struct stele_piece_target *target = &read->want.target;
@@ -343,10 +360,10 @@ static enum stele_tier_outcome find_piece(struct stele_tier_cache *cache, struct
     for (enum stele_piece_step step = STELE_PIECE_NONE; step != STELE_PIECE_FOUND;) {
         if (target->offset >= stele_min_i64(chain->end_offset, chain->head.end_offset))
             return STELE_TIER_NONE;
-        const enum stele_tier_outcome outcome = need_footer(cache, read, PATH, &read->path, out_item);
+        const enum stele_tier_outcome outcome = need_footer(cache, read, PATH, &read->path);
         if (outcome != STELE_TIER_READY)
             return outcome;
-        step = stele_piece_find((*out_item)->footer, target, &entry);
+        step = stele_piece_find(read->last->footer, target, &entry);
         if (step != STELE_PIECE_FOUND)
             read->path = step == STELE_PIECE_DEEPER ? entry.ref : chain->head;
     }
@@ -357,26 +374,25 @@ static enum stele_tier_outcome find_piece(struct stele_tier_cache *cache, struct
     return STELE_TIER_READY;
 }
 
-/* Goes as far as the cache allows. `*out_item` is the last item that the read needed, or NULL. */
-static enum stele_tier_outcome advance(struct stele_tier_cache *cache, struct read *read, struct stele_tier_place *out,
-                                       struct stele_tier_item **out_item)
+/* Goes as far as the cache allows. */
+static enum stele_tier_outcome advance(struct stele_tier_cache *cache, struct read *read, struct stele_tier_place *out)
 {
     const struct stele_piece_target *target = &read->want.target;
     enum stele_tier_outcome outcome = STELE_TIER_READY;
     *out = (struct stele_tier_place){.footer = NULL};
-    *out_item = NULL;
+    read->last = NULL;
     if (read->want.purpose == STELE_TIER_FOR_HEAD || (read->has_slot && STELE_GUARD(1901)))
-        outcome = need_footer(cache, read, HEAD, &read->chain.head, out_item);
+        outcome = need_footer(cache, read, HEAD, &read->chain.head);
     if (outcome == STELE_TIER_READY && read->want.purpose == STELE_TIER_FOR_HEAD)
-        out->footer = (*out_item)->footer;
+        out->footer = read->last->footer;
     else if (outcome == STELE_TIER_READY)
-        outcome = find_piece(cache, read, out, out_item);
+        outcome = find_piece(cache, read, out);
     if (outcome != STELE_TIER_READY || out->entry.ref.data_bytes == 0)
         return outcome;
-    outcome = need_footer(cache, read, FOOTER, &out->entry.ref, out_item);
+    outcome = need_footer(cache, read, FOOTER, &out->entry.ref);
     if (outcome != STELE_TIER_READY)
         return outcome;
-    struct stele_tier_item *piece = *out_item;
+    struct stele_tier_item *piece = read->last;
     const struct stele_piece_footer *footer = out->footer = piece->footer;
     out->upload_ms = piece->upload_ms;
     out->block = stele_piece_block_at(footer, target->offset);
@@ -385,8 +401,8 @@ static enum stele_tier_outcome advance(struct stele_tier_cache *cache, struct re
         out->block++;
     if (out->block == footer->block_count || footer->blocks[out->block].offset >= read->chain.end_offset)
         return STELE_TIER_READY;
-    outcome = need(cache, read, CHUNK, &out->entry.ref, chunk_at(cache, &read->want, piece, out->block), out_item);
-    if ((out->chunk = *out_item) != NULL) {
+    outcome = need(cache, read, CHUNK, &out->entry.ref, chunk_at(cache, &read->want, piece, out->block));
+    if ((out->chunk = read->last) != NULL) {
         out->first_block = out->chunk->first_block;
         out->end_block = out->chunk->end_block;
         out->window_bytes = out->chunk->window_bytes;
@@ -444,10 +460,9 @@ static void arm(struct stele_tier_cache *cache)
 static void serve(struct stele_tier_cache *cache)
 {
     struct stele_tier_place place;
-    struct stele_tier_item *item = NULL;
     for (struct stele_list *at = &cache->slots; at->next != &cache->slots || give_slot(cache); at = at->next) {
         struct read *read = read_at(at->next);
-        if (read->due_ms == INT64_MAX && advance(cache, read, &place, &item) != STELE_TIER_WAITING) {
+        if (read->due_ms == INT64_MAX && advance(cache, read, &place) != STELE_TIER_WAITING) {
             read->due_ms = now_of(cache) + HOLD_MS;
             cache->changed(cache->shard, &read->chain.owner, NULL);
         }
@@ -455,7 +470,7 @@ static void serve(struct stele_tier_cache *cache)
     arm(cache);
 }
 
-/* Returns a copy of `like` in the queue or in a slot. NULL: there are too many, or no memory. */
+/* Returns a copy of `like` in the queue. NULL: there are too many, or no memory. */
 static struct read *enqueue(struct stele_tier_cache *cache, const struct read *like)
 {
     struct stele_mem *uthash_mem = cache->shard->env->mem;
@@ -470,8 +485,6 @@ static struct read *enqueue(struct stele_tier_cache *cache, const struct read *l
         return NULL;
     }
     stele_list_push(&cache->queue, &read->link);
-    if (cache->queue.next == &read->link)
-        (void)give_slot(cache);
     return read;
 }
 
@@ -491,7 +504,6 @@ enum stele_tier_outcome stele_tier_cache_get(struct stele_tier_cache *cache, con
         .want = *want,
         .path = chain->head};
     struct read *read = NULL;
-    struct stele_tier_item *item = NULL;
     fresh.want.target.offset = stele_max_i64(want->target.offset, chain->start_offset);
     if (want->window_bytes == 0)
         HASH_FIND(hh, cache->reads, &fresh.key, sizeof(fresh.key), read);
@@ -500,20 +512,25 @@ enum stele_tier_outcome stele_tier_cache_get(struct stele_tier_cache *cache, con
         read->want = fresh.want;
         read->path = fresh.path;
     }
-    enum stele_tier_outcome outcome = advance(cache, read != NULL ? read : &fresh, out, &item);
-    if (outcome == STELE_TIER_WAITING && read == NULL && want->window_bytes == 0) {
-        read = enqueue(cache, &fresh);
-        outcome = read != NULL ? advance(cache, read, out, &item) : STELE_TIER_FAILED;
+    if (read == NULL) {
+        const enum stele_tier_outcome outcome = advance(cache, &fresh, out);
+        arm(cache);
+        if (outcome != STELE_TIER_WAITING || want->window_bytes > 0)
+            return outcome;
+        if ((read = enqueue(cache, &fresh)) == NULL)
+            return STELE_TIER_FAILED;
     }
-    if (read != NULL && outcome == STELE_TIER_WAITING) {
-        read->due_ms = read->has_slot ? INT64_MAX : now_of(cache) + 2 * HOLD_MS;
-    } else if (read != NULL) {
+    if (cache->queue.next == &read->link)
+        (void)give_slot(cache);
+    const enum stele_tier_outcome outcome = advance(cache, read, out);
+    if (outcome != STELE_TIER_WAITING) {
         drop_read(cache, read);
-        if (cache->reads != NULL) /* the next read could evict `*out` now */
-            stele_shard_arm(cache->shard, &cache->timer, now_of(cache));
+        stele_shard_arm(cache->shard, &cache->timer, now_of(cache)); /* the next read could evict `*out` now */
+        return outcome;
     }
+    read->due_ms = read->has_slot ? INT64_MAX : now_of(cache) + 2 * HOLD_MS;
     arm(cache);
-    return outcome == STELE_TIER_WAITING && item != NULL && item->failure_count > 1 ? STELE_TIER_FAILED : outcome;
+    return read->last != NULL && read->last->failure_count > 1 ? STELE_TIER_FAILED : STELE_TIER_WAITING;
 }
 
 void stele_tier_cache_spend(struct stele_tier_cache *cache, struct stele_tier_item *chunk)
@@ -521,14 +538,7 @@ void stele_tier_cache_spend(struct stele_tier_cache *cache, struct stele_tier_it
     STELE_ASSERT(chunk->buf != NULL);
     if (chunk->holder_count > 0)
         return;
-    int64_t bytes = 0;
     stele_list_remove(&chunk->link);
-    for (struct stele_list *at = cache->spent.prev; at != &cache->spent;) {
-        struct stele_tier_item *item = item_at(at);
-        at = at->prev;
-        if ((bytes += item->bytes) + chunk->bytes > stele_min_i64(SPENT_BYTES_MAX, share_of(cache) / 4))
-            evict(cache, item);
-    }
     stele_list_push(&cache->spent, &chunk->link);
 }
 

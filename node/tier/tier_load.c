@@ -59,15 +59,15 @@ static void got(struct stele_bucket_call *call)
     load->shard->env->ops->job(load->shard->env, &load->job);
 }
 
-struct stele_tier_load *stele_tier_load_start(struct stele_shard *shard, const struct stele_tier_load *wanted)
+struct stele_tier_load *stele_tier_load_start(struct stele_shard *shard, const struct stele_tier_load *wanted,
+                                              struct stele_buf *buf)
 {
     STELE_ASSERT(wanted->blocks_of != NULL ? wanted->first_block < wanted->blocks_of->block_count && wanted->bytes > 0
                                            : wanted->bytes == wanted->ref.footer_bytes);
     struct stele_env *env = shard->env;
-    struct stele_tier_load *load = stele_mem_raw(env->mem, STELE_MEM_REMOTE, sizeof(*load));
-    struct stele_buf *buf = load != NULL ? stele_buf_new(env->mem, STELE_MEM_REMOTE, (size_t)wanted->bytes) : NULL;
-    if (buf == NULL) {
-        stele_mem_free(env->mem, load);
+    struct stele_tier_load *load = buf != NULL ? stele_mem_raw(env->mem, STELE_MEM_REMOTE, sizeof(*load)) : NULL;
+    if (load == NULL) {
+        stele_buf_unref(buf);
         return NULL;
     }
     *load = *wanted;

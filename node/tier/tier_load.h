@@ -26,9 +26,10 @@ struct stele_tier_load {
     bool is_verifying, has_ended;
 };
 
-/** Starts a copy of `wanted`, whose first fields are set. `done` comes from a later turn. NULL: no memory. */
-STELE_MUST_CHECK struct stele_tier_load *stele_tier_load_start(struct stele_shard *shard,
-                                                               const struct stele_tier_load *wanted);
+/** Starts a copy of `wanted`, whose first fields are set, and takes over `buf`, which has room for its bytes. `done`
+ * comes from a later turn. NULL: no memory, or `buf` is NULL. */
+STELE_MUST_CHECK struct stele_tier_load *
+stele_tier_load_start(struct stele_shard *shard, const struct stele_tier_load *wanted, struct stele_buf *buf);
 /** Makes `done` come soon. */
 void stele_tier_load_cancel(struct stele_tier_load *load);
 /** In or after `done`, or when the node is freed. NULL is fine. */
