@@ -83,7 +83,8 @@ static void end_sent(void *arg, size_t queued_bytes)
     struct end *end = arg;
     if (end->queued_bytes == 0) /* the test does not count */
         return;
-    end->most_sent_bytes = stele_max_size(end->most_sent_bytes, end->queued_bytes - queued_bytes);
+    if (end->queued_bytes - queued_bytes > end->most_sent_bytes)
+        end->most_sent_bytes = end->queued_bytes - queued_bytes;
     end->queued_bytes = queued_bytes;
 }
 

@@ -220,14 +220,14 @@ static bool make_room(struct stele_tier_cache *cache, const struct read *read, i
     return false;
 }
 
-/* A new item replaces the oldest spent chunk beyond SPENT_BYTES_MAX. It takes over its buffer if it can, because a
+/* A new chunk replaces the oldest spent one beyond SPENT_BYTES_MAX. It takes over its buffer if it can, because a
  * sequential reader would otherwise make the loop unmap, and a transfer fault in, every page. NULL: no memory. */
-static struct stele_buf *new_buffer(struct stele_tier_cache *cache, size_t bytes)
+static struct stele_buf *new_buffer(struct stele_tier_cache *cache, size_t bytes, bool is_chunk)
 {
     int64_t spent = 0;
     for (struct stele_list *at = cache->spent.next; at != &cache->spent && spent <= SPENT_BYTES_MAX; at = at->next)
         spent += item_at(at)->bytes;
-    if (spent > SPENT_BYTES_MAX) {
+    if (is_chunk && spent > SPENT_BYTES_MAX) {
         struct stele_buf *buf = stele_buf_ref(item_at(cache->spent.next)->buf);
         evict(cache, item_at(cache->spent.next));
         if ((buf->refs == 1 || !STELE_GUARD(1905)) && bytes <= buf->capacity && buf->capacity <= bytes + bytes / 4)
@@ -270,7 +270,7 @@ static bool start_load(struct stele_tier_cache *cache, const struct read *read, 
                                            .done = loaded,
                                            .arg = item};
     if (read->has_slot ? make_room(cache, read, bytes) : read->want.window_bytes > 0 && has_spare_room(cache, bytes))
-        item->load = stele_tier_load_start(cache->shard, &wanted, new_buffer(cache, (size_t)bytes));
+        item->load = stele_tier_load_start(cache->shard, &wanted, new_buffer(cache, (size_t)bytes, footer != NULL));
     if (item->load == NULL)
         return false;
     set_bytes(cache, item, bytes);
