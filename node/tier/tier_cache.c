@@ -499,7 +499,7 @@ enum stele_tier_outcome stele_tier_cache_get(struct stele_tier_cache *cache, con
 {
     const int64_t offset = want->target.offset - (STELE_GUARD(1904) ? want->passed_offsets : 0);
     struct read fresh = {
-        .key = {chain->owner, want->purpose, offset, want->target.has_timestamp ? want->target.timestamp : -1},
+        .key = {chain->owner, (int32_t)want->purpose, offset, want->target.has_timestamp ? want->target.timestamp : -1},
         .chain = *chain,
         .want = *want,
         .path = chain->head};
