@@ -2,7 +2,7 @@
 # Installs a pinned client or suite from its registry into build/compat/NAME, unless it is there.
 #   install.sh franz-go|franz-secure|go|go-oauth|go-producers|go-readers|go-transactions|librdkafka|kafkajs|
 #              kafka-python|python|java-VERSION|tools-VERSION|broker-VERSION|rsyslog|streams|flink|oidc-provider|
-#              keycloak|apicurio|seaweedfs
+#              keycloak|apicurio|seaweedfs|go-tools|kaskade
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 name=${1:?usage: install.sh NAME}
@@ -42,6 +42,18 @@ install_go-oauth() { build_go go_oauth; }
 install_go-producers() { build_go go_producers; }
 install_go-readers() { build_go go_readers; }
 install_go-transactions() { build_go go_transactions; }
+
+install_go-tools() {
+    cp "$here/go_tools.go" .
+    go mod init tools
+    go get "github.com/twmb/franz-go/pkg/kgo@$FRANZ_GO" github.com/twmb/franz-go/pkg/kadm@v1.20.0
+    go build -o go_tools go_tools.go
+}
+
+install_kaskade() {
+    python3 -m venv .
+    bin/pip install --quiet --no-cache-dir --no-compile "kaskade==$1"
+}
 
 install_python() {
     python3 -m venv .
@@ -110,6 +122,8 @@ install_apicurio() { maven_archive "io.apicurio:apicurio-registry-app:$1:tar.gz:
 case $name in
 franz-go) version=$FRANZ_GO ;;
 franz-secure) version=$FRANZ_GO-$(cksum <"$here/secure_franz.go" | tr ' ' -) ;;
+go-tools) version=$FRANZ_GO-$(cksum <"$here/go_tools.go" | tr ' ' -) ;;
+kaskade) version=5.1.0 ;;
 librdkafka) version=1.10.1 ;;
 kafkajs) version=2.2.4 ;;
 oidc-provider) version=9.16.1 ;;

@@ -114,6 +114,7 @@ eventually says 'Partition: 0\tLeader: 3\tReplicas: 3,1' TopicCommand --describe
 expect 'LeaderId: +[123]\n(?s).*CurrentVoters: .*"id": 3' MetadataQuorumCommand describe --status
 expect '(?s)Leader.*Follower.*Follower' MetadataQuorumCommand describe --replication
 expect 'stele.feature.level.*FinalizedVersionLevel: [4-9]' FeatureCommand describe
+expect 'metadata.version.*FinalizedVersionLevel: 4.0-IV3' FeatureCommand describe
 expect 'Cluster ID: [-\w]{22}\n' ClusterTool cluster-id
 expect "\\n3 +127.0.0.1 +${ports[2]} " ClusterTool list-endpoints
 

@@ -4,6 +4,7 @@
 #include "node/core/fixed_configs.h"
 #include "node/core/group_configs.h"
 #include "node/core/settings.h"
+#include "node/kafka/kafka_release.h"
 #include "node/metadata/group_table.h"
 #include "node/metadata/metadata_view.h"
 
@@ -131,6 +132,13 @@ static bool fill_loggers(struct kafka_call *kafka, const struct kafka_describe_c
     return true;
 }
 
+/* Consoles that predate metadata.version take a broker without this config for Kafka 1.0. */
+static const struct kafka_describe_configs_response_configs release = {.name = "inter.broker.protocol.version",
+                                                                       .value = KAFKA_METADATA_VERSION_NAME,
+                                                                       .read_only = true,
+                                                                       .config_source = SOURCE_DEFAULT,
+                                                                       .config_type = TYPE_STRING};
+
 static bool fill_configs(struct kafka_call *kafka, const struct kafka_describe_configs_request_resources *resource,
                          const struct stele_describe_settings_response *native,
                          struct kafka_describe_configs_response_results *out)
@@ -140,7 +148,7 @@ static bool fill_configs(struct kafka_call *kafka, const struct kafka_describe_c
     bool is_of_topic = resource->resource_type == KAFKA_RESOURCE_TOPIC;
     size_t count = 0, fixed_count = 0;
     const struct stele_setting_row *fixed_rows = stele_fixed_config_rows(&fixed_count);
-    if (!KAFKA_ARRAY(kafka->arena, out->configs, native->setting_count + fixed_count))
+    if (!KAFKA_ARRAY(kafka->arena, out->configs, native->setting_count + fixed_count + 1))
         return false;
     for (size_t i = 0; i < native->setting_count; i++) {
         if (is_wanted(resource, native->settings[i].name) &&
@@ -155,6 +163,9 @@ static bool fill_configs(struct kafka_call *kafka, const struct kafka_describe_c
                                                                                      .config_source = SOURCE_DEFAULT,
                                                                                      .config_type = type_of(fixed)};
     }
+    if (resource->resource_type == KAFKA_RESOURCE_BROKER && resource->resource_name[0] != 0 &&
+        is_wanted(resource, release.name))
+        out->configs[count++] = release;
     out->configs_count = count;
     return true;
 }

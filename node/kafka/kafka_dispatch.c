@@ -3,6 +3,7 @@
 #include "node/api/services.h"
 #include "node/core/context.h"
 #include "node/kafka/kafka_elsewhere.h"
+#include "node/kafka/kafka_release.h"
 #include "node/kafka/kafka_reply.h"
 #include "node/metadata/metadata_replay.h"
 #include "node/metadata/metadata_view.h"
@@ -25,32 +26,41 @@ static const struct kafka_api *served_api(int16_t key)
     return NULL;
 }
 
-/* Of Kafka's own features only transaction.version is listed, which selects the second transaction protocol: clients
- * would infer a Kafka release from the others. A client takes the features of the highest epoch that it has seen. Below
- * level 6 they change only with the level, and older nodes use that as the epoch. */
+/* Lists those of Kafka's features that the cluster serves. Clients act only on transaction.version, which selects the
+ * second transaction protocol; the others are for tools. A client takes the features of the highest epoch that it has
+ * seen. Below level 6 they change only with the level, and older nodes use that as the epoch. */
 static bool fill_features(struct kafka_call *kafka)
 {
-    enum { TRANSACTION_VERSION = 2 };
-    static const char own[] = "stele.feature.level", of_transactions[] = "transaction.version";
     struct kafka_api_versions_response *response = &kafka->response.api_versions;
     const struct stele_node_context *node = kafka->call->shard->node;
     const struct stele_metadata_view *view = stele_shard_view(kafka->call->shard);
     const int16_t level = (int16_t)node->feature_level;
     const bool has_transactions = level >= STELE_FEATURE_TRANSACTIONS;
-    const size_t count = has_transactions && node->limits.announces_txn_v2 ? 2 : 1;
-    if (!KAFKA_ARRAY(kafka->arena, response->supported_features, count) ||
-        !KAFKA_ARRAY(kafka->arena, response->finalized_features, count))
+    const int16_t off = kafka->header.version < 4 ? 1 : 0; /* 0 would break those clients (KAFKA-17011) */
+    const struct {
+        const char *name;
+        int16_t min, max, finalized;
+        bool is_listed;
+    } features[] = {
+        {"stele.feature.level", 1, STELE_METADATA_LEVEL, level, true},
+        {"transaction.version", off, 2, 2, has_transactions && node->limits.announces_txn_v2},
+        {"metadata.version", KAFKA_METADATA_VERSION, KAFKA_METADATA_VERSION, KAFKA_METADATA_VERSION, true},
+        {"group.version", off, 1, 1, level >= STELE_FEATURE_GROUPS},
+        {"share.version", off, 1, 1, level >= STELE_FEATURE_SHARE_GROUPS},
+    };
+    size_t count = 0;
+    if (!KAFKA_ARRAY(kafka->arena, response->supported_features, STELE_ARRAY_LEN(features)) ||
+        !KAFKA_ARRAY(kafka->arena, response->finalized_features, STELE_ARRAY_LEN(features)))
         return false;
-    response->supported_features[0] =
-        (struct kafka_api_versions_response_supported_features){own, 1, STELE_METADATA_LEVEL};
-    response->finalized_features[0] = (struct kafka_api_versions_response_finalized_features){own, level, level};
-    if (count > 1) {
-        /* A minimum of 0 would break the clients that send version 3 (KAFKA-17011). */
-        response->supported_features[1] = (struct kafka_api_versions_response_supported_features){
-            of_transactions, kafka->header.version < 4 ? 1 : 0, TRANSACTION_VERSION};
-        response->finalized_features[1] = (struct kafka_api_versions_response_finalized_features){
-            of_transactions, TRANSACTION_VERSION, TRANSACTION_VERSION};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(features); i++) {
+        if (!features[i].is_listed)
+            continue;
+        response->supported_features[count] =
+            (struct kafka_api_versions_response_supported_features){features[i].name, features[i].min, features[i].max};
+        response->finalized_features[count++] = (struct kafka_api_versions_response_finalized_features){
+            features[i].name, features[i].finalized, features[i].finalized};
     }
+    response->supported_features_count = response->finalized_features_count = count;
     response->finalized_features_epoch = level + (has_transactions && view != NULL ? view->offset : 0);
     return true;
 }

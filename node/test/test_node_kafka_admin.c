@@ -167,8 +167,32 @@ static void test_api_versions_has_the_feature_level(void **state)
     (void)state;
     const struct kafka_api_versions_response response =
         node_kafka_call(conn, KAFKA_API_VERSIONS, 3, &(union kafka_request){.api_versions = {"", ""}}).api_versions;
-    assert_int_equal(response.finalized_features_count, 2);
     assert_in_range(response.finalized_features->max_version_level, 4, response.supported_features->max_version);
+}
+
+static void test_tools_find_a_kafka_release(void **state)
+{
+    static const struct {
+        const char *name;
+        int16_t level;
+    } wanted[] = {{"transaction.version", 2}, {"metadata.version", 25}, {"group.version", 1}, {"share.version", 1}};
+    (void)state;
+    const struct kafka_api_versions_response response =
+        node_kafka_call(conn, KAFKA_API_VERSIONS, 3, &(union kafka_request){.api_versions = {"", ""}}).api_versions;
+    assert_int_equal(response.finalized_features_count, 1 + STELE_ARRAY_LEN(wanted));
+    for (size_t i = 0; i < STELE_ARRAY_LEN(wanted); i++) {
+        assert_string_equal(response.finalized_features[i + 1].name, wanted[i].name);
+        assert_int_equal(response.finalized_features[i + 1].max_version_level, wanted[i].level);
+        assert_in_range(response.supported_features[i + 1].min_version, 1, wanted[i].level);
+    }
+    const char *config = "inter.broker.protocol.version";
+    const struct kafka_describe_configs_response_results found = describe(KAFKA_RESOURCE_BROKER, "1", config);
+    assert_int_equal(found.configs_count, 1);
+    assert_string_equal(found.configs[0].value, "4.0-IV3");
+    assert_true(found.configs[0].read_only);
+    assert_int_equal(describe(KAFKA_RESOURCE_BROKER, "", config).configs_count, 0);
+    assert_int_equal(describe(KAFKA_RESOURCE_TOPIC, "t", config).configs_count, 0);
+    assert_int_equal(alter(KAFKA_RESOURCE_BROKER, "1", config, SET, "3.9"), STELE_INVALID_CONFIG);
 }
 
 /* Every public topic config of Kafka 4.4.0 with its default, from LogConfig.configKeys(). */
@@ -444,6 +468,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_topic_that_is_named_twice_is_left_alone, begin, end),
         cmocka_unit_test_setup_teardown(test_the_root_logger_is_the_log_level, begin, end),
         cmocka_unit_test_setup_teardown(test_api_versions_has_the_feature_level, begin, end),
+        cmocka_unit_test_setup_teardown(test_tools_find_a_kafka_release, begin, end),
         cmocka_unit_test_setup_teardown(test_the_topic_configs_of_kafka_are_accepted_and_read_back, begin, end),
         cmocka_unit_test_setup_teardown(test_fixed_configs_are_not_stored_below_their_level, begin, end),
         cmocka_unit_test_setup_teardown(test_a_single_node_reassigns_to_itself, begin, end),

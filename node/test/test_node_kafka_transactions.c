@@ -273,6 +273,16 @@ static struct kafka_api_versions_response features(void)
     return CALL(api_versions, API_VERSIONS, 4, "test", "1");
 }
 
+static bool has_feature(const char *name)
+{
+    const struct kafka_api_versions_response response = features();
+    for (size_t i = 0; i < response.finalized_features_count; i++) {
+        if (strcmp(response.finalized_features[i].name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
 static void test_the_feature_follows_the_level_and_the_setting(void **state)
 {
     struct stele_uuid id;
@@ -280,7 +290,7 @@ static void test_the_feature_follows_the_level_and_the_setting(void **state)
     conn = node_world_connect(world, STELE_SHARD_DATA);
     world->node->control.mlog.image.level = 5;
     assert_ok(node_conn_create_topic(admin, "publishes-the-level", 1, &id));
-    assert_int_equal(features().finalized_features_count, 1);
+    assert_false(has_feature("transaction.version"));
     assert_int_equal(features().finalized_features_epoch, 5);
     assert_int_equal(CALL(find_coordinator, FIND_COORDINATOR, 3, .key = "x", .key_type = 1).error_code,
                      STELE_UNSUPPORTED_VERSION);
@@ -296,13 +306,15 @@ static void test_the_feature_follows_the_level_and_the_setting(void **state)
     assert_string_equal(raised.finalized_features[1].name, "transaction.version");
     assert_int_equal(raised.finalized_features[1].max_version_level, 2);
     assert_true(raised.finalized_features_epoch > 5);
+    assert_true(has_feature("group.version"));
+    assert_false(has_feature("share.version"));
 
     const struct stele_altered_setting setting = {"transaction.protocol.v2.enable", "false"};
     request = (struct stele_request){
         .header.api = STELE_API_ALTER_SETTINGS,
         .body.alter_settings = {.kind = STELE_SUBJECT_CLUSTER, .settings = &setting, .setting_count = 1}};
     assert_ok(access_ask(admin, request).body.alter_settings.err);
-    assert_int_equal(features().finalized_features_count, 1);
+    assert_false(has_feature("transaction.version"));
     assert_true(features().finalized_features_epoch > raised.finalized_features_epoch);
     (void)end(state);
 }
