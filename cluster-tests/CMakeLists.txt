@@ -169,6 +169,7 @@ target_sources(cluster-tests_cluster_share PRIVATE test/uploaded_partition.c ../
 stele_test(test/test_cluster_in_sync.c DEPS stele_one_partition)
 stele_test(test/test_cluster_throttle.c DEPS stele_one_partition)
 stele_test(test/test_cluster_fetch_limits.c DEPS stele_one_partition)
+stele_test(test/test_cluster_start_topics.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_topics.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_voters.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_frozen.c DEPS stele_cluster_nodes stele_test_support)

@@ -61,6 +61,7 @@ stele_module(host
         config/config_report.c
         config/config_sasl.c
         config/config_tls.c
+        config/config_topics.c
         config/config_volume.c
         config/config_zookeeper.c
         config/mirror_clients.c
@@ -162,6 +163,7 @@ stele_test(test/test_vfs_posix.c DEPS stele::host)
 target_link_options(host_vfs_posix PRIVATE -Wl,--wrap=preadv2)
 stele_fuzz(test/fuzz_aws_text.c DEPS stele::host CORPUS test/corpus/aws_text)
 stele_fuzz(test/fuzz_s3_response.c DEPS stele::host CORPUS test/corpus/s3_response)
+stele_fuzz(test/fuzz_config_topics.c DEPS stele::host CORPUS test/corpus/config_topics)
 stele_fuzz(test/fuzz_config_voters.c DEPS stele::host CORPUS test/corpus/config_voters)
 stele_fuzz(test/fuzz_key_set.c DEPS stele::host CORPUS test/corpus/key_set)
 stele_fuzz(test/fuzz_token.c DEPS stele::host CORPUS test/corpus/token)

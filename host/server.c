@@ -31,6 +31,7 @@
 #include "host/tls/tls_node.h"
 #include "host/token/token.h"
 #include "node/core/login_config.h"
+#include "node/core/start_topic_list.h"
 #include "node/node.h"
 
 #include <errno.h>
@@ -383,10 +384,45 @@ static void say_why_it_ends(struct server *server, const char *verb, const struc
     say(server, STELE_LEVEL_ERROR, is_known ? text : error->text);
 }
 
+static void report_ready(struct server *server)
+{
+    struct stele_env *env = stele_loop_env(server->shards[STELE_SHARD_CONTROL].loop);
+    if (!listen_all(server))
+        return;
+    char text[STELE_LISTENERS_MAX * (STELE_ADDRESS_BYTES + STELE_LISTENER_NAME_BYTES + 4)];
+    name_served(server, text, sizeof(text));
+    stele_trace(env, STELE_TRACE_NODE_STARTED, text, NULL, stele_settings_int(server->options->settings, "node.id"), 0,
+                0);
+    server->options->ready(server->options->arg, text);
+}
+
+static void topics_created(void *arg)
+{
+    struct server *server = arg;
+    const struct stele_start_topic_list *list = server->options->start_topics;
+    char text[STELE_ERROR_TEXT_BYTES + 400];
+    if (server->is_stopping)
+        return;
+    for (const struct stele_start_topic *topic = list->topics; topic < list->topics + list->count; topic++) {
+        if (topic->error.err != STELE_OK) {
+            (void)snprintf(text, sizeof(text), "KAFKA_CREATE_TOPICS: topic %.249s was not created: %s", topic->name,
+                           topic->error.text);
+            say(server, STELE_LEVEL_ERROR, text);
+        } else if (topic->found_partition_count != topic->partition_count) {
+            (void)snprintf(text, sizeof(text),
+                           "KAFKA_CREATE_TOPICS: topic %.249s exists, and keeps its partition count of %d instead of "
+                           "%d; see stele topic alter",
+                           topic->name, (int)topic->found_partition_count, (int)topic->partition_count);
+            say(server, STELE_LEVEL_WARN, text);
+        }
+    }
+    report_ready(server);
+}
+
 static void node_ready(void *arg, enum stele_err err, const struct stele_error *error)
 {
     struct server *server = arg;
-    struct stele_env *env = stele_loop_env(server->shards[STELE_SHARD_CONTROL].loop);
+    struct stele_start_topic_list *topics = server->options->start_topics;
     if (err != STELE_OK) {
         say_why_it_ends(server, "start", error);
         bool is_usage = err == STELE_INVALID_ARGUMENT || err == STELE_INVALID_CONFIG;
@@ -396,13 +432,14 @@ static void node_ready(void *arg, enum stele_err err, const struct stele_error *
         stele_loop_stop(server->shards[STELE_SHARD_CONTROL].loop);
         return;
     }
-    if (!listen_all(server))
+    if (topics == NULL || topics->count == 0) {
+        report_ready(server);
         return;
-    char text[STELE_LISTENERS_MAX * (STELE_ADDRESS_BYTES + STELE_LISTENER_NAME_BYTES + 4)];
-    name_served(server, text, sizeof(text));
-    stele_trace(env, STELE_TRACE_NODE_STARTED, text, NULL, stele_settings_int(server->options->settings, "node.id"), 0,
-                0);
-    server->options->ready(server->options->arg, text);
+    }
+    say(server, STELE_LEVEL_INFO, "KAFKA_CREATE_TOPICS: creating the missing topics before the node is ready");
+    topics->done = topics_created;
+    topics->arg = server;
+    stele_node_create_topics(server->node, topics);
 }
 
 static void node_stopped(void *arg, enum stele_err err)

@@ -8,6 +8,7 @@
 
 struct stele_disk_faults;
 struct stele_log_sink;
+struct stele_start_topic_list;
 
 struct stele_server_options {
     struct stele_mem *mem;
@@ -15,6 +16,8 @@ struct stele_server_options {
     struct stele_disk_faults *faults; /* in which the errors of `vfs` are noted */
     struct stele_settings *settings;  /* of node/core/settings.h */
     struct stele_log_sink *sink;      /* its level follows log.level */
+    /* Of KAFKA_CREATE_TOPICS; they are created before `ready`. The server sets its `done`. May be NULL. */
+    struct stele_start_topic_list *start_topics;
     /* On the calling thread: connections are served at `addresses`, as the ready line of steled --help has them. */
     void (*ready)(void *arg, const char *addresses);
     void *arg;

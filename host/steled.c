@@ -302,6 +302,7 @@ static int parse(struct steled *steled, int argc, char **argv)
         }
     }
     stele_config_finish(&steled->config);
+    stele_config_read_topics(&steled->config, &steled->mem, environ);
     if (steled->config.errors > STELE_CONFIG_ERRORS_MAX)
         return fail(steled, STELE_EXIT_USAGE, "there are more errors; is this a properties file?");
     if (steled->config.errors == 0)
@@ -411,6 +412,7 @@ static int serve(struct steled *steled)
                                            .vfs = steled->vfs,
                                            .settings = steled->settings,
                                            .sink = &sink,
+                                           .start_topics = &steled->config.start_topics,
                                            .ready = print_ready,
                                            .arg = steled};
     sink.level_min = level_at_start(steled);
@@ -452,6 +454,7 @@ int main(int argc, char **argv)
     begin_log(&steled);
     if (code < 0)
         code = steled.config.is_check ? STELE_EXIT_OK : serve(&steled);
+    stele_mem_free(&steled.mem, steled.config.start_topics.topics);
     stele_settings_free(steled.settings);
     stele_vfs_posix_free(steled.vfs);
     stele_disk_faults_free(steled.faults);

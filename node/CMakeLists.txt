@@ -56,6 +56,7 @@ stele_module(node
         api/handle_voters.c
         api/listing.c
         api/relay.c
+        api/start_topics.c
         api/turn_call.c
         backup/backup.c
         backup/backup_ends.c

@@ -98,6 +98,12 @@ enum stele_err stele_node_load_credentials(struct stele_node *node, struct stele
     return err;
 }
 
+void stele_node_create_topics(struct stele_node *node, struct stele_start_topic_list *list)
+{
+    STELE_ASSERT(node->control.has_reported_ready && node->start_topics.services == NULL);
+    stele_start_topics_begin(&node->start_topics, &node->control.services, list);
+}
+
 enum stele_err stele_node_accept(struct stele_node *node, int shard, int listener, struct stele_conn *conn,
                                  const struct stele_conn_handler **out_handler, void **out_arg)
 {
@@ -161,6 +167,7 @@ void stele_node_free(struct stele_node *node)
         stele_pending_drop_all(&node->context.shards[i]);
         stele_share_service_free(&node->context.shards[i]);
     }
+    stele_start_topics_drop(&node->start_topics);
     stele_key_sets_free(&node->context);
     stele_partitions_free(&node->context);
     stele_node_asks_free(node);

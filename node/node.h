@@ -10,6 +10,7 @@
 #include "node/core/options.h"
 
 struct stele_node;
+struct stele_start_topic_list;
 
 STELE_MUST_CHECK enum stele_err stele_node_new(const struct stele_node_options *options, struct stele_node **out_node);
 void stele_node_start(struct stele_node *node);
@@ -20,6 +21,9 @@ void stele_node_set_advertised(struct stele_node *node, const char *host, int32_
 /** Once, after the listeners are set and before the start: reads what authentication needs (node/core/login_config.h).
  * Without it, a SASL listener accepts nobody. Errors: INVALID_CONFIG, NO_MEMORY; `error` says why. */
 STELE_MUST_CHECK enum stele_err stele_node_load_credentials(struct stele_node *node, struct stele_error *error);
+/** At most once, on the control shard's loop, in or after `ready`: creates those of the topics that do not exist.
+ * `list` (node/core/start_topic_list.h) is borrowed until its `done`; till then stele_node_is_serving is false. */
+void stele_node_create_topics(struct stele_node *node, struct stele_start_topic_list *list);
 
 /** On a data shard's loop: a connection came in by a listener (its place in the listeners that were set).
  * *out_handler and *out_arg are for its life. CLOSED when the node stops. */

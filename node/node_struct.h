@@ -3,6 +3,7 @@
 #define STELE_NODE_NODE_STRUCT_H
 
 #include "coordinator/common/ledger.h"
+#include "node/api/start_topics.h"
 #include "node/controller.h"
 #include "node/node.h"
 
@@ -10,6 +11,7 @@ struct stele_node {
     struct stele_node_context context;
     struct stele_controller control;
     struct stele_ledger txn_ledger;
+    struct stele_start_topics start_topics;
     struct stele_list asks; /* observations for the host (node_status.c) */
 };
 

@@ -136,11 +136,13 @@ echo 'kafka-storage format -c none --add-scram "SCRAM-SHA-512=[name=app,password
 launch 7 env 'KAFKA_LISTENER_NAME_SECURE_SCRAM-SHA-512_SASL_JAAS_CONFIG=org.apache.kafka.common.security.scram.ScramLoginModule required;' \
     "$work/etc/confluent/docker/run" KAFKA_LISTENERS=SECURE://127.0.0.1:0,CONTROLLER://127.0.0.1:0 \
     KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=SECURE:SASL_SSL,CONTROLLER:PLAINTEXT KAFKA_SSL_PROTOCOL=TLSv1.2 \
-    KAFKA_SASL_ENABLED_MECHANISMS=SCRAM-SHA-512 KAFKA_SSL_KEYSTORE_FILENAME=store KAFKA_SSL_KEYSTORE_CREDENTIALS=password
+    KAFKA_SASL_ENABLED_MECHANISMS=SCRAM-SHA-512 KAFKA_SSL_KEYSTORE_FILENAME=store KAFKA_SSL_KEYSTORE_CREDENTIALS=password \
+    KAFKA_CREATE_TOPICS=secured:1:1
 ready 7
 printf '%s\n' security.protocol=SASL_SSL "ssl.ca.location=$work/certificate" ssl.endpoint.identification.algorithm=none \
     sasl.mechanism=SCRAM-SHA-512 sasl.username=app 'sasl.password=a b' | install -m 600 /dev/stdin "$work/client"
-prints orders kafka-topics.sh --bootstrap-server "SASL_SSL://${address%% *}" --command-config "$work/client" --list --topic orders
+prints $'orders\nsecured' kafka-topics.sh --bootstrap-server "SASL_SSL://${address%% *}" --command-config "$work/client" \
+    --list --topic 'orders|secured'
 end 7 TERM
 rm "$work/etc/kafka/scram-users"
 launch 7 kafka-server-start.sh "$work/opt/kafka/config/server.properties" \
@@ -157,13 +159,67 @@ ready 7
 grep -q 'config/server.properties is not read' "$work/log7" || die "settings are ignored without a warning"
 end 7 TERM
 
+# KAFKA_CREATE_TOPICS. A wrong entry is an error in the log, and the node starts, as wurstmeister/kafka does.
+shapes() { "$stele" "${@:2}" topic list | awk -v names="^($1)$" '$1 ~ names {printf "%s:%s ", $1, $2}'; } # NAMES OPTION...
+logged() { for text in "${@:2}"; do grep -qE -- "$text" "$work/log$1" || die "node $1 does not log '$text'"; done; } # K TEXT...
+alone=(KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0 KAFKA_CONTROLLER_LISTENER_NAMES=)
+start 7 "${alone[@]}" KAFKA_CREATE_TOPICS=$'a:2:1, b:1:1:compact,\n c:1:3,d,e:x:1,f:1:0,g/h:1:1,i:1:1:tidy,orders:9:1,'
+ready 7
+prints 'a:2 b:1 orders:3 ' shapes '[a-i]|orders' -b "$address"
+[[ $("$stele" -b "$address" config describe --topic b --changed) == *compact* ]] || die "b is not compacted"
+logged 7 'ERROR.*topic c was not created: the cluster has 1 node' "'d' is ignored: write NAME:PARTITIONS:REPLICAS" \
+    "'e:x:1'.*PARTITIONS must be" "'f:1:0'.*REPLICAS must be" "'g/h:1:1'.*name" "'i:1:1:tidy'.*cleanup.policy" \
+    'WARN.*orders exists, and keeps its partition count of 3'
+echo kept | "$stele" -b "$address" produce a
+end 7 KILL
+# The separator as wurstmeister's manual spells it, after YAML has read it in double quotes and without them.
+for separator in $'$\'\n\'' "\$'\\n'"; do
+    start 7 "${alone[@]}" KAFKA_CREATE_TOPICS_SEPARATOR="$separator" KAFKA_CREATE_TOPICS=$'a:2:1\nn:4:1:compact,delete\n'
+    ready 7
+    prints 'a:2 n:4 ' shapes 'a|n' -b "$address"
+    prints kept "$stele" -b "$address" consume a --to end
+    ! grep -E 'ERROR|(WARN|steled:).*CREATE_TOPICS' "$work/log7" || die "a restart complains"
+    "$stele" -b "$address" topic delete n
+    end 7 TERM
+done
+refused "'d' is ignored" env "${alone[@]}" KAFKA_LOG_DIRS="$work/data7" KAFKA_NODE_ID=7 KAFKA_CREATE_TOPICS=d \
+    "$work/etc/kafka/docker/run" --check
+
+# Three nodes with SASL and ACLs, each with a topic of its own.
+printf '%s\n' node=node-password | install -m 600 /dev/stdin "$work/users"
+for k in 11 12 13; do
+    start $k KAFKA_LISTENERS="SASL_PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:${ports[k - 11]}" \
+        KAFKA_CONTROLLER_QUORUM_VOTERS="11@127.0.0.1:${ports[0]},12@127.0.0.1:${ports[1]},13@127.0.0.1:${ports[2]}" \
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT \
+        KAFKA_SASL_CREDENTIALS_FILE="$work/users" KAFKA_SUPER_USERS=User:node \
+        KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
+        KAFKA_CREATE_TOPICS="all:6:3,of$k:1:3"
+done
+for k in 11 12 13; do
+    ready $k
+    prints "all:6 of$k:1 " shapes "all|of$k" -b "${address%% *}" -X security.protocol=SASL_PLAINTEXT \
+        -X sasl.username=node -X sasl.password=node-password
+done
+for k in 11 12 13; do end $k KILL; done
+
 # Controllers 0 to 2, and brokers 3 and 4 that have no controller listener.
 export KAFKA_CONTROLLER_QUORUM_VOTERS=0@127.0.0.1:${ports[0]},1@127.0.0.1:${ports[1]},2@127.0.0.1:${ports[2]}
-export KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=2
+export KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=2 KAFKA_CREATE_TOPICS=pair:2:2,single:1:1
 start_controller() { start "$1" KAFKA_PROCESS_ROLES=controller KAFKA_LISTENERS="CONTROLLER://127.0.0.1:${ports[$1]}"; }
 for k in 0 1 2; do start_controller "$k"; done
-for k in 3 4; do start "$k" KAFKA_PROCESS_ROLES=broker KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0; done
-for k in 0 1 2 3 4; do ready "$k"; done
+for k in 0 1 2; do ready "$k"; done
+start 3 KAFKA_PROCESS_ROLES=broker KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0
+deadline=$((SECONDS + 50))
+until "$stele" -b "127.0.0.1:${ports[0]}" topic describe single >/dev/null 2>&1; do
+    [ $SECONDS -lt $deadline ] || die "a topic that waits holds up the next"
+    sleep 0.1
+done
+! is_healthy 3 || die "a broker is healthy while a topic waits for a second broker"
+start 4 KAFKA_PROCESS_ROLES=broker KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0 KAFKA_CREATE_TOPICS=wide:1:3 START_TIMEOUT=1
+ready 3
+prints 'pair:2 single:1 ' shapes 'pair|single' -b "${address%% *}"
+ready 4
+logged 4 'ERROR.*topic wide was not created'
 broker=${address%% *}
 export STELE_BOOTSTRAP=$broker
 has_cluster_id "$broker" || die "clients of the cluster do not get CLUSTER_ID"

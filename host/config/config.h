@@ -6,6 +6,7 @@
 #include "base/settings.h"
 #include "base/trace.h"
 #include "node/core/listeners.h"
+#include "node/core/start_topic_list.h"
 
 #include <limits.h>
 
@@ -29,6 +30,7 @@ struct stele_node_config {
     bool keeps_backslashes;      /* a file was read as release 0.3 read it */
     char zookeeper_origin[256];  /* where zookeeper.connect was given; empty if it was not */
     char metadata_dir[PATH_MAX]; /* metadata.log.dir; empty if it was not given */
+    struct stele_start_topic_list start_topics;
 };
 
 /** Sets one value over any earlier one. `origin` says where it was given, such as "--set" or "server.properties:12". */
@@ -40,6 +42,9 @@ void stele_config_read_file(struct stele_node_config *config, struct stele_mem *
 void stele_config_read_environment(struct stele_node_config *config, char *const *variables);
 /** After the last source: derives the settings that follow from others, and checks them together. May look up names. */
 void stele_config_finish(struct stele_node_config *config);
+/** After that: reads KAFKA_CREATE_TOPICS into `start_topics`, if `is_kafka_image`. Free its `topics` with `mem`. A
+ * wrong entry is reported and left out, and counts among `errors` only if `is_check`. */
+void stele_config_read_topics(struct stele_node_config *config, struct stele_mem *mem, char *const *variables);
 
 /** Reports a problem, after `origin` unless that is NULL. */
 void stele_config_report(struct stele_node_config *config, enum stele_trace_level level, const char *origin,

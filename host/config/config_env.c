@@ -83,6 +83,12 @@ static bool is_of_jvm(const struct variable *variable)
     return matches_any(variable, patterns, STELE_ARRAY_LEN(patterns));
 }
 
+/* config_topics.c reads these. */
+static bool is_of_topics(const struct variable *variable)
+{
+    return matches(variable, "KAFKA_CREATE_TOPICS") || matches(variable, "KAFKA_CREATE_TOPICS_SEPARATOR");
+}
+
 /* An underscore is a dot. After KAFKA_, two are an underscore and three a hyphen. */
 static void setting_of(const struct variable *variable, char out_name[NAME_BYTES])
 {
@@ -184,7 +190,7 @@ static void take_kafka_variables(struct stele_node_config *config, char *const *
     char name[NAME_BYTES];
     for (int pass = 0; pass < 2; pass++) {
         for (char *const *at = variables; *at != NULL; at++) {
-            if (!split(*at, &variable) || is_of_service(&variable))
+            if (!split(*at, &variable) || is_of_service(&variable) || is_of_topics(&variable))
                 continue;
             const bool is_alias = matches(&variable, "KAFKA_*") && alias_of(&variable) != NULL;
             if ((is_alias || matches(&variable, BITNAMI_PREFIX "*")) != (pass == 0))
@@ -193,9 +199,6 @@ static void take_kafka_variables(struct stele_node_config *config, char *const *
                 add_name(&of_jvm, variable.name);
             } else if (is_of_bitnami_script(&variable)) {
                 add_name(&of_bitnami, variable.name);
-            } else if (matches(&variable, "KAFKA_CREATE_TOPICS")) {
-                stele_config_report(config, STELE_LEVEL_WARN, NULL,
-                                    "%s is ignored: create the topics with kafka-topics.sh --create", variable.name);
             } else if (alias_of(&variable) != NULL) {
                 take_trimmed(config, &variable, alias_of(&variable));
             } else if (matches(&variable, "KAFKA_*")) {

@@ -785,8 +785,8 @@ static void test_brokers_that_share_a_zookeeper(void **state)
     assert_accepted(ZOOKEEPER "broker.id=42\nlisteners=A://build2:1");
     assert_accepted(ZOOKEEPER "broker.id=1\nlisteners=A://kafka2:1");
     assert_accepted(ZOOKEEPER "broker.id=2\nlisteners=A://:1\nadvertised.listeners=A://kafka:1");
-    assert_int_equal(load_in(true, "", "KAFKA_CREATE_TOPICS=a:1:1"), 0);
-    assert_reported("WARN KAFKA_CREATE_TOPICS is ignored: create the topics with kafka-topics.sh");
+    assert_int_equal(load_in(true, "", "KAFKA_CREATE_TOPICS=a:1:1\nKAFKA_CREATE_TOPICS_SEPARATOR=;"), 0);
+    assert_null(strstr(reports, "CREATE_TOPICS"));
     assert_accepted(ZOOKEEPER "broker.id=1\noffsets.topic.replication.factor=1");
     assert_accepted(ZOOKEEPER "broker.id=2\ncontroller.quorum.voters=1@a:1,2@b:1,3@c:1");
     assert_value("peers", "a:1,b:1,c:1");
