@@ -1,7 +1,9 @@
 stele_module(cli
     SOURCES
         admin/acl_line.c
+        admin/apply_file.c
         admin/cmd_acl.c
+        admin/cmd_apply.c
         admin/cmd_config.c
         admin/cmd_describe.c
         admin/cmd_group.c
@@ -130,6 +132,7 @@ stele_test(test/test_repeats.c DEPS stele::cli)
 stele_test(test/test_replica_plan.c DEPS stele::cli)
 stele_test(test/test_time_mistakes.c DEPS stele::cli)
 stele_test(test/test_profile.c DEPS stele::cli)
+stele_fuzz(test/fuzz_apply_file.c DEPS stele::cli CORPUS test/corpus/apply_file)
 stele_fuzz(test/fuzz_foreign_properties.c DEPS stele::cli CORPUS test/corpus/foreign_properties)
 stele_fuzz(test/fuzz_pairs.c DEPS stele::cli CORPUS test/corpus/pairs)
 stele_fuzz(test/fuzz_plan_file.c DEPS stele::cli CORPUS test/corpus/plan_file)

@@ -81,6 +81,7 @@ const struct stele_cli_command *const stele_cli_commands[] = {
     &stele_cmd_quota_list,
     &stele_cmd_quota_set,
     &stele_cmd_quota_delete,
+    &stele_cmd_apply,
     &stele_cmd_dump,
     &stele_cmd_bench_produce,
     &stele_cmd_bench_consume,

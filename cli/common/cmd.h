@@ -124,6 +124,7 @@ extern const struct stele_cli_command stele_cmd_acl_add;
 extern const struct stele_cli_command stele_cmd_acl_explain;
 extern const struct stele_cli_command stele_cmd_acl_list;
 extern const struct stele_cli_command stele_cmd_acl_remove;
+extern const struct stele_cli_command stele_cmd_apply;
 extern const struct stele_cli_command stele_cmd_backup_list;
 extern const struct stele_cli_command stele_cmd_backup_now;
 extern const struct stele_cli_command stele_cmd_backup_restore;

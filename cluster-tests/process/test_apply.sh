@@ -1,0 +1,107 @@
+#!/usr/bin/env bash
+# stele apply, which the Helm chart's job runs, against three nodes with SASL and ACLs.
+#   test_apply.sh [DIRECTORY OF THE PROGRAMS]
+set -euo pipefail
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+name=test_apply bin=$(realpath "${1:-$here/../../build/bin}")
+# shellcheck source=cluster-tests/process/cluster_lib.sh
+. "$here/cluster_lib.sh"
+cd "$work"
+umask 077
+printf '%s\n' node=node-password admin=admin-password >credentials
+printf '%s\n' "bootstrap.servers=$peers" security.protocol=SASL_PLAINTEXT sasl.username=admin \
+    "sasl.password.file=$work/admin" >profile
+echo admin-password >admin
+printf first >app
+export STELE_PROFILE=$work/profile
+
+start() { # K
+    begin_steled "$1" --data "data$1" --node "$1" --peers "$peers" --set sasl.credentials.file=credentials \
+        --set "listeners=SASL_PLAINTEXT://127.0.0.1:${ports[$1 - 1]}" --set 'super.users=User:node;User:admin' \
+        --set security.inter.broker.protocol=SASL_PLAINTEXT \
+        --set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+}
+applies() { # EXIT_CODE JSON OPTION...
+    local status=0
+    "$stele" apply - "${@:3}" <<<"$2" >said 2>&1 || status=$?
+    [ "$status" = "$1" ] || die "exit code $status for $2: $(cat said)"
+}
+says() { for text; do grep -qE -- "$text" said || die "'$text' is not in: $(cat said)"; done; }
+as_app() { "$stele" -X sasl.username=app -X "sasl.password=$1" "${@:2}"; } # PASSWORD ARGUMENT...
+partitions() { "$stele" topic list | awk -v topic="$1" '$1 == topic {print $2}'; }
+declared() { # PARTITIONS RETENTION
+    echo '{"topics": [{"name": "orders", "partitions": '"$1"', "replicas": 3, "config": {"retention.ms": "'"$2"'"}},
+                      {"name": "plain"}],
+           "users": [{"name": "app", "password_file": "app"}],
+           "acls": [{"allow": "app", "producer": true, "topic": ["orders", "plain"]},
+                    {"deny": "app", "operation": "Write", "topic": "plain"}]}'
+}
+
+# A wrong file is refused without a cluster.
+while IFS='|' read -r json text; do
+    applies 1 "$json"
+    says "$text"
+done <<'END'
+{"topics": [],}|line 1: invalid JSON
+[]|the file must be an object
+{"topic": []}|unknown key "topic"; it takes topics, users, acls
+{"topics": [], "topics": []}|has "topics" twice
+{"topics": [{"partitions": 1}]}|item 1 of "topics" lacks "name"
+{"topics": [{"name": "a"}, {"name": "a"}]}|names a twice
+{"topics": [{"name": "a", "partitions": 1.5}]}|"partitions" must be a whole number
+{"topics": [{"name": "a", "partitions": 1e30}]}|"partitions" must be a whole number
+{"topics": [{"name": "a", "config": {"retention.ms": 1}}]}|each value in quotes
+{"topics": [{"name": "a\u0000b"}]}|zero character
+{"users": [{"name": "a", "password": "b"}]}|unknown key "password"
+{"users": [{"name": "User:a", "password_file": "b"}]}|without User:
+{"acls": [{"allow": "a", "operation": "All", "cluster": true, "host": []}]}|"host" must be a string, or a list
+{"topics": [{"name": "a"}], "acls": [{"deny": "a", "operation": "Wrte", "topic": "a"}]}|item 1 of "acls".*nothing was changed
+END
+applies 5 "$(declared 3 86400000)" --timeout 0 -X request.timeout.ms=200
+says '5 of 5 items failed'
+
+# It waits for a cluster that has not started yet.
+"$stele" apply <(declared 3 86400000) --nodes 3 --timeout 120 -X request.timeout.ms=1000 >said 2>&1 &
+started+=($!)
+for k in 1 2 3; do start $k; done
+wait "${started[0]}" || die "the first run failed: $(cat said)"
+unset 'started[0]'
+for k in 1 2 3; do ready $k; done
+says 'orders +created' 'plain +created' 'app +created' 'item 2 +applied'
+echo one | as_app first produce orders
+! echo one | as_app first produce plain 2>said || die "the deny does not apply"
+says 'User:app'
+
+# A second run writes nothing, so it closes no connection of the user.
+changes() { "$stele" config history --topic orders && cat log? | grep -c 'has new credentials'; }
+before=$(changes)
+applies 0 "$(declared 3 86400000)"
+says 'orders +unchanged' 'plain +unchanged' 'app +unchanged'
+[ "$(changes)" = "$before" ] || die "the second run changed something"
+
+printf second >app
+applies 0 "$(declared 5 172800000)" -o json
+[ "$(grep -c '"updated"' said)" = 2 ] || die "the topic and the user are not updated: $(cat said)"
+[ "$(partitions orders)" = 5 ] || die "orders has not grown"
+"$stele" config describe --topic orders retention.ms --exact >said
+says 172800000
+echo two | as_app second produce orders
+! as_app first topic list 2>said || die "the old password works"
+
+# What cannot be applied fails, and the rest is applied.
+applies 1 '{"topics": [{"name": "orders", "partitions": 2, "config": {"retention.ms": "1"}}, {"name": "plain", "replicas": 1},
+    {"name": "odd", "config": {"retention.sm": "1"}}, {"name": "wide", "replicas": 4}, {"name": "later"}],
+    "users": [{"name": "admin", "password_file": "app"}, {"name": "new", "password_file": "missing"}]}'
+says 'topic orders: it has 5 partitions, and the number cannot be reduced to 2' 'plain: .*replication factor 3, not 1' \
+    'odd: .*retention.sm' 'wide: .*cannot be 4' 'later +created' 'admin: .*sasl.credentials.file' 'user new: .*missing' \
+    '6 of 7 items failed'
+applies 5 '{"topics": [{"name": "orders"}, {"name": "early"}]}' --nodes 4 --timeout 0
+says 'orders +unchanged' 'only 3 of 4 nodes'
+
+applies 0 '{}'
+[ "$("$stele" consume orders --to end | sort)" = $'one\ntwo' ] || die "records are lost"
+"$stele" config describe --topic orders retention.ms --exact >said
+says 172800000
+echo three | as_app second produce orders
+for k in 1 2 3; do end $k KILL; done
+echo "$name: ok"
