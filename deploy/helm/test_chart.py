@@ -78,7 +78,7 @@ class Release:
     def json(self, *arguments):
         return json.loads(self.stele(*arguments, "-o", "json").stdout)
 
-    def add_volume(self, node):
+    def add_volume(self, node, claim=None):
         self.volumes += 1
         name = f"{self.namespace}-{self.volumes}"
         (WORK / name / "lost+found").mkdir(parents=True)
@@ -87,7 +87,7 @@ class Release:
             "capacity": {"storage": "10Gi"},
             "accessModes": ["ReadWriteOnce"],
             "local": {"path": str(WORK / name)},
-            "claimRef": {"namespace": self.namespace, "name": f"data-{self.name}-{node}"},
+            "claimRef": {"namespace": self.namespace, "name": claim or f"data-{self.name}-{node}"},
             "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
         }
         volume = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": spec}
@@ -383,14 +383,20 @@ def test_secure():
     release.uninstall()
 
 
+def follow_notes(notes: str) -> None:
+    for line in notes.splitlines():
+        if "stele quorum" in line or "stele cluster" in line:
+            run(*line.split())
+
+
 def test_growth():
     step("install one plaintext node, under the name whose service variables look like settings")
     release = Release("growth", "steled")
     for node in 1, 2, 3:
         release.add_volume(node)
     racks = ",".join(f"nodeConfig.{node}.broker.rack=r{node}" for node in (1, 2, 3))
-    release.install(f"--set=replicas=1,rack=none,{racks}", "--wait")
-    release.stele("topic", "create", "grown", "-p", PARTITIONS)
+    topic = f"topics[0].name=grown,topics[0].partitions={PARTITIONS}"
+    release.install(f"--set=replicas=1,rack=none,{racks},{topic}", "--wait")
     load = Load("grown", {"bootstrap.servers": f"{release.domain}:9092"})
     load.wait_progress()
 
@@ -398,9 +404,7 @@ def test_growth():
     first = release.uids()[1]
     notes = release.upgrade("replicas=3").stdout
     release.wait_ready(3, [first])
-    for line in notes.splitlines():
-        if "stele quorum" in line or "stele cluster" in line:
-            run(*line.split())
+    follow_notes(notes)
     assert [row["rack"] for row in release.json("cluster", "status")["nodes"]] == ["r1", "r2", "r3"]
     assert "observer" not in release.stele("quorum", "status").stdout
     release.delete_pods(1)
@@ -418,7 +422,7 @@ def test_growth():
     step("turn on TLS alone")
     issue_certificate(release, 60)
     assert_fails(release.upgrade("tls.secretName=stele-tls", check=False), "delete all pods at once")
-    release.upgrade("tls.secretName=stele-tls", "updateStrategy=OnDelete")
+    assert "were not applied" in release.upgrade("tls.secretName=stele-tls", "updateStrategy=OnDelete").stdout
     release.delete_pods(1, 2, 3)
     release.upgrade("updateStrategy=RollingUpdate")
     anonymous = ("-X", "security.protocol=SSL", "-X", "ssl.ca.location=ca.crt")
@@ -435,6 +439,100 @@ def test_growth():
     release.uninstall()
 
 
+def put_secret(release: Release, name: str, **keys: str) -> None:
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": keys}
+    release.kubectl("apply", "-f-", stdin=json.dumps(secret))
+
+
+def restore_first_volume(release: Release) -> None:
+    """Runs the manual's restore.yaml, with the claim `bucket` in place of S3 and its credentials."""
+    manifest = (CHART.parents[2] / "docs/kubernetes.md").read_text().split("restore.yaml,")[1].split("```")[1]
+    for old, new in (
+        ("yaml\n", ""),
+        ("registry.example.com/stele:1", "localhost/stele:old"),
+        ("s3://logs/prod", "file:///bucket/prod"),
+        ("secret: {secretName: stele-bucket}", "persistentVolumeClaim: {claimName: bucket}"),
+    ):
+        assert manifest.count(old) == 1, old
+        manifest = manifest.replace(old, new)
+    release.kubectl("create", "-f-", stdin=manifest)
+
+    def phase() -> str:
+        return str(release.kubectl("get", "pod", "restore", "-o", "jsonpath={.status.phase}").stdout)
+
+    wait_for("the restore to start", lambda: phase() != "Pending")
+    log = release.kubectl("logs", "-f", "restore").stdout
+    wait_for("the restore to end", lambda: phase() != "Running")
+    assert phase() == "Succeeded", log
+    release.kubectl("delete", "pod", "restore")
+
+
+def test_declared() -> None:
+    step("install with topics, users, ACLs and a backup")
+    release = Release("declared", "stele")
+    put_secret(release, "users", credentials="node=node-password\nadmin=admin-password\n", password="admin-password")
+    put_secret(release, "app", password="first")
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    bucket = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "bucket"}, "spec": claim}
+    release.add_volume(0, "bucket")
+    release.kubectl("create", "-f-", stdin=json.dumps(bucket))
+    for node in 1, 2, 3:
+        release.add_volume(node)
+    orders = {"name": "orders", "partitions": 3, "replicas": 3, "config": {"retention.ms": 604800000}}
+    values = TEST_VALUES | {
+        "auth": {"secretName": "users"},
+        "bucket": {"url": "file:///bucket/prod", "backup": True},
+        "extraVolumes": [{"name": "objects", "persistentVolumeClaim": {"claimName": "bucket"}}],
+        "extraVolumeMounts": [{"name": "objects", "mountPath": "/bucket"}],
+        "topics": [orders, {"name": "dropped"}],
+        "users": [{"name": "app", "secretName": "app"}],
+        "acls": [{"allow": "app", "producer": True, "consumer": True, "topic": "orders", "group": "billing"}],
+    }
+
+    def helm(verb: str, *flags: str, check: bool = True) -> subprocess.CompletedProcess[str]:
+        return release.helm(verb, "stele", CHART, "-f-", *flags, stdin=json.dumps(values), check=check)
+
+    def partitions() -> dict[str, int]:
+        return {row["name"]: row["partitions"] for row in release.json("topic", "list")["topics"]}
+
+    helm("install")
+    first = (*as_user("app"), "-X", "sasl.password=first")
+    release.stele("produce", "orders", *first, stdin="one\n")
+    assert_fails(release.stele("produce", "dropped", *first, stdin="one\n", check=False), "User:app")
+    release.wait_ready(3)
+
+    step("change them")
+    before = release.uids()
+    orders |= {"partitions": 4, "config": {"retention.ms": "30d"}}
+    values["topics"] = [orders]
+    put_secret(release, "app", password="app-password")
+    helm("upgrade")
+    assert partitions() == {"dropped": 1, "orders": 4}
+    assert "2592000000" in release.stele("config", "describe", "--topic", "orders", "retention.ms", "--exact").stdout
+    release.stele("produce", "orders", *as_user("app"), stdin="two\n")
+    assert_fails(release.stele("topic", "list", *first, check=False), "password")
+    failed = helm("upgrade", "--set=topics[0].partitions=2,users[0].secretName=missing", check=False)
+    assert_fails(failed, "the number cannot be reduced to 2")
+    assert_fails(failed, "secrets/missing/password")
+    helm("upgrade")
+    assert release.kubectl("logs", "job/stele-apply").stdout.count("unchanged") == 2
+    assert release.uids() == before
+
+    step("lose every volume, and restore the backup")
+    release.stele("backup", "now")
+    release.uninstall()
+    release.kubectl("delete", "pvc", *(f"data-stele-{node}" for node in (1, 2, 3)))
+    for node in 1, 2, 3:
+        release.add_volume(node)
+    restore_first_volume(release)
+    helm("install", "--set=replicas=1,topics=null", "--wait")
+    follow_notes(helm("upgrade", "--set=topics=null", "--wait").stdout)
+    helm("upgrade")  # fails unless every partition of orders has three replicas
+    assert partitions() == {"dropped": 1, "orders": 4}
+    assert sorted(release.stele("consume", "orders", "--to", "end", *as_user("app")).stdout.split()) == ["one", "two"]
+    release.uninstall()
+
+
 def test_values():
     step("the API server accepts values that this cluster cannot run")
     run("kubectl", "create", "--dry-run=server", "-f-", stdin=render(values=RARE_VALUES).stdout)
@@ -447,7 +545,7 @@ def main():
     run(*NEW_CERTIFICATE, "-keyout", "ca.key", "-out", "ca.crt", "-days", 365, "-subj", "/CN=CA")
     proxy = subprocess.Popen(["kubectl", "proxy"], stdout=subprocess.PIPE)  # ends with the namespaces
     assert b"Starting to serve" in proxy.stdout.readline()
-    tests = {"values": test_values, "secure": test_secure, "growth": test_growth}
+    tests = {"values": test_values, "secure": test_secure, "growth": test_growth, "declared": test_declared}
     chosen, passed = {name: tests[name] for name in sys.argv[1:] or tests}, set()
 
     def run_test(name):

@@ -61,6 +61,36 @@ def test_bucket():
     assert "remote." not in render().stdout and "AWS_" not in render().stdout
 
 
+def test_topics_users_and_acls() -> None:
+    config = {"retention.ms": 10**12, "cleanup": {"policy": "compact,delete"}, "preallocate": False}
+    values = {
+        "auth": {"secretName": "users"},
+        "topics": [{"name": "orders", "partitions": 6, "replicas": 3, "config": config}, {"name": "1"}],
+        "users": [{"name": name, "secretName": "s"} for name in "ab"] + [{"name": "c", "secretName": "s", "key": "k"}],
+        "acls": [{"allow": ["a", "b"], "producer": True, "topic": "orders", "transactionalId": "t"}],
+    }
+    manifest = render(values=values).stdout
+    assert json.loads(json.loads(manifest.split("apply.json: ")[1].splitlines()[0])) == {
+        "topics": [
+            {
+                "name": "orders",
+                "partitions": 6,
+                "replicas": 3,
+                "config": {"retention.ms": "1000000000000", "cleanup.policy": "compact,delete", "preallocate": "false"},
+            },
+            {"name": "1", "config": {}},
+        ],
+        "users": [
+            {"name": name, "password_file": f"/etc/stele/apply/secrets/s/{key}"}
+            for name, key in (("a", "password"), ("b", "password"), ("c", "k"))
+        ],
+        "acls": [{"allow": ["a", "b"], "producer": True, "topic": "orders", "transactional_id": "t"}],
+    }
+    assert manifest.count('"path":"secrets/s/password"') == 1 and "hook: post-install,post-upgrade\n" in manifest
+    plain = render("auth.secretName=users").stdout
+    assert "apply" not in plain and part(manifest, "statefulset") == part(plain, "statefulset")  # no node restarts
+
+
 def test_wrong_values():
     for settings, text in (
         ("replica=4", "replica"),
@@ -83,6 +113,14 @@ def test_wrong_values():
         ("image.digest=abc", "/image/digest"),
         ("bucket.url=logs", "/bucket/url"),
         ("bucket.backup=true", "needs bucket.url"),
+        ("topics[0].name=a/b", "/topics/0/name"),
+        ("topics[0].name=a,topics[0].partition=3", "partition"),
+        ("topics[0].name=a,topics[1].name=a", "topics names a twice"),
+        ("topics[0].name=a,topics[0].replicas=4", "cannot have 4 replicas"),
+        ("users[0].name=a,users[0].secretName=s", "users needs auth.secretName"),
+        ("auth.secretName=a,users[0].name=a,users[0].secretName=s,users[0].password=p", "password"),
+        ("auth.secretName=a,auth.acls=false,acls[0].allow=a", "no node would enforce them"),
+        ("auth.secretName=a,acls[0].alow=a", "alow"),
         (r"commonLabels.app\.kubernetes\.io/name=b", "from commonLabels"),
     ):
         assert_fails(render(settings), text)
@@ -194,6 +232,7 @@ def test_rare_values():
 
 def test_values_reused_from_the_first_chart():
     added = "commonLabels", "serviceAccount", "networkPolicy", "oauth", "image.digest", "external.trafficPolicy"
+    added += "topics", "users", "acls", "applyTimeoutSeconds"
     external = "external.type=NodePort,external.host=a,external.allowAnonymous=true"
     result = render(external, *(f"{name}=null" for name in added))
     assert result.returncode == 0 and result.stdout == render(external).stdout, result.stderr

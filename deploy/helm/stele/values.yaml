@@ -47,11 +47,25 @@ auth:
   # A Secret with two keys. `credentials` has a line USER=PASSWORD for each user, the nodes' user first. `password` is
   # the password of `adminUser`. Turns on SASL for every listener.
   secretName: ""
-  # The user of `stele` in the pods and of the removal check.
+  # The user of `stele` in the pods and of the chart's jobs.
   adminUser: admin
-  # With ACLs, other users may do only what `stele acl add` allows.
+  # With ACLs, other users may do only what `acls` below or `stele acl add` allows.
   acls: true
   superUsers: [node, admin]
+
+# A job applies these three after each installation and upgrade. It deletes nothing: a topic, config, user or ACL that
+# you remove here stays in the cluster. Fewer partitions or another replication factor fail the upgrade.
+#   - {name: orders, partitions: 6, replicas: 3, config: {retention.ms: 7d}}
+topics: []
+# SCRAM users beside those of auth.secretName. The password is in a Secret, under `key`, which is `password` by default.
+#   - {name: app, secretName: app-login}
+users: []
+# The keys are the options of `stele acl add`. allow, deny, host, operation, topic, group and transactionalId take a
+# string or a list; producer, consumer, cluster and prefixed take true.
+#   - {allow: app, producer: true, topic: orders}
+acls: []
+# How long the job waits for the nodes. Keep it below Helm's --timeout, which is 5 minutes by default.
+applyTimeoutSeconds: 240
 
 # Logins with the tokens of an identity provider (docs/oauth.md), beside passwords. Needs auth.secretName, because the
 # nodes log in to each other with a password.

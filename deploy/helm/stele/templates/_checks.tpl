@@ -152,6 +152,9 @@ Warning: there is no node setting {{ $setting }}; a node does not start with it 
 {{/* One a line. NOTES.txt prints them, and the StatefulSet has them as comments for those who only render the chart. */}}
 {{- define "stele.warnings" -}}
 {{- include "stele.unknownNames" . }}
+{{- if and (include "stele.declares" .) (include "stele.awaitsRestart" .) }}
+Warning: topics, users and acls were not applied, because the nodes change their protocol. Delete the pods, then upgrade again.
+{{- end }}
 {{- if eq (int .Values.replicas) 2 }}
 Warning: two voters survive no failure, because the quorum needs both. Set replicas=3.
 {{- end }}

@@ -1,4 +1,4 @@
-{{/* What the nodes and the removal check share: of the pod, of its container, and the volumes. */}}
+{{/* What the nodes and the jobs share: of the pod, of its container, and the volumes. */}}
 {{- define "stele.podBasics" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false

@@ -16,7 +16,7 @@ spec:
   ingress:
     - ports: [{port: 9093}]
       from: [{podSelector: {{ dict "matchLabels" $nodes | toJson }}}]
-    # `stele` in the pods and the removal check are clients too.
+    # `stele` in the pods and the chart's jobs are clients too.
     - ports: [{port: 9092}]
       from: {{ append ($policy.clients | default $namespace) $release | toJson }}
     - ports: [{port: 7837}]

@@ -1,4 +1,5 @@
 {{- include "stele.checkValues" . }}
+{{- include "stele.checkDeclared" . }}
 {{- include "stele.checkChange" . }}
 {{- include "stele.warnings" . | replace "\n" "\n# " }}
 apiVersion: apps/v1
