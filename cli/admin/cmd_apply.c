@@ -371,7 +371,7 @@ const struct stele_cli_command stele_cmd_apply = {
     .arguments = "FILE",
     .words_min = 1,
     .words_max = 1,
-    .summary = "create or update the topics, users and ACLs of a file",
+    .summary = "apply the topics, users and ACLs of a file",
     .details =
         "FILE is JSON, or - for standard input: {\"topics\": [{\"name\": \"orders\", \"partitions\": 6, "
         "\"replicas\": 3, \"config\": {\"retention.ms\": \"7d\"}}], \"users\": [{\"name\": \"app\", "

@@ -15,7 +15,7 @@ start_cluster offsets.topic.num.partitions=3 super.users=User:ANONYMOUS \
     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 "$stele" topic create orders -r 3
 seq 2 | "$stele" produce orders
-"$stele" consume orders --group readers --from earliest --max-messages 1 >/dev/null
+timeout 120 kcat -b "$peers" -G readers -X auto.offset.reset=earliest -q -c 1 orders >/dev/null # kadm needs a classic group
 
 tool=("$kafka" tool) first=${peers%%,*}
 says '(?s)group.version.*metadata.version[^\n]*FinalizedVersionLevel: 4.0-IV3.*share.version[^\n]*FinalizedVersionLevel: 1' \
@@ -34,7 +34,7 @@ grep -qF "\"$guess\"" "$root/docs/tools.md" || die "docs/tools.md does not have 
 echo "franz-go: $guess"
 
 admin=("$clients/python/bin/python" -m kafka.admin -b "$first")
-says '4\.2' "${admin[@]}" cluster broker-version
+says '4\.2' "${admin[@]}" cluster broker-version --broker 1
 says 'metadata.version' "${admin[@]}" cluster describe-features
 says 'readers' "${admin[@]}" groups list
 echo "kafka-python's admin tool: ok"

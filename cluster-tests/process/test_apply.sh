@@ -10,8 +10,8 @@ cd "$work"
 umask 077
 printf '%s\n' node=node-password admin=admin-password >credentials
 printf '%s\n' "bootstrap.servers=$peers" security.protocol=SASL_PLAINTEXT sasl.username=admin \
-    "sasl.password.file=$work/admin" >profile
-echo admin-password >admin
+    "sasl.password.file=$work/admin.password" >profile
+echo admin-password >admin.password
 printf first >app
 export STELE_PROFILE=$work/profile
 
@@ -25,6 +25,17 @@ applies() { # EXIT_CODE JSON OPTION...
     local status=0
     "$stele" apply - "${@:3}" <<<"$2" >said 2>&1 || status=$?
     [ "$status" = "$1" ] || die "exit code $status for $2: $(cat said)"
+}
+metadata_offset() { "$stele" cluster status -o json "$@" | tr -d , | awk '$1 == "\"metadata_offset\":" {print $2}'; }
+settle() { # until every node knows what the controller knows now
+    local port goal deadline=$((SECONDS + 60))
+    goal=$(metadata_offset)
+    for port in "${ports[@]}"; do
+        until [ "$(metadata_offset --local -X "bootstrap.servers=127.0.0.1:$port")" -ge "$goal" ]; do
+            [ $SECONDS -lt $deadline ] || die "the node at port $port stays behind"
+            sleep 0.1
+        done
+    done
 }
 says() { for text; do grep -qE -- "$text" said || die "'$text' is not in: $(cat said)"; done; }
 as_app() { "$stele" -X sasl.username=app -X "sasl.password=$1" "${@:2}"; } # PASSWORD ARGUMENT...
@@ -68,12 +79,13 @@ wait "${started[0]}" || die "the first run failed: $(cat said)"
 unset 'started[0]'
 for k in 1 2 3; do ready $k; done
 says 'orders +created' 'plain +created' 'app +created' 'item 2 +applied'
+settle
 echo one | as_app first produce orders
 ! echo one | as_app first produce plain 2>said || die "the deny does not apply"
 says 'User:app'
 
 # A second run writes nothing, so it closes no connection of the user.
-changes() { "$stele" config history --topic orders && cat log? | grep -c 'has new credentials'; }
+changes() { "$stele" config history --topic orders; }
 before=$(changes)
 applies 0 "$(declared 3 86400000)"
 says 'orders +unchanged' 'plain +unchanged' 'app +unchanged'
@@ -82,6 +94,7 @@ says 'orders +unchanged' 'plain +unchanged' 'app +unchanged'
 printf second >app
 applies 0 "$(declared 5 172800000)" -o json
 [ "$(grep -c '"updated"' said)" = 2 ] || die "the topic and the user are not updated: $(cat said)"
+settle
 [ "$(partitions orders)" = 5 ] || die "orders has not grown"
 "$stele" config describe --topic orders retention.ms --exact >said
 says 172800000
@@ -103,5 +116,6 @@ applies 0 '{}'
 "$stele" config describe --topic orders retention.ms --exact >said
 says 172800000
 echo three | as_app second produce orders
-for k in 1 2 3; do end $k KILL; done
+for k in 1 2 3; do end $k TERM; done
+[ "$(cat log? | grep -c 'has new credentials')" = 2 ] || die "a password was set although it had not changed"
 echo "$name: ok"

@@ -161,7 +161,15 @@ end 7 TERM
 
 # KAFKA_CREATE_TOPICS. A wrong entry is an error in the log, and the node starts, as wurstmeister/kafka does.
 shapes() { "$stele" "${@:2}" topic list | awk -v names="^($1)$" '$1 ~ names {printf "%s:%s ", $1, $2}'; } # NAMES OPTION...
-logged() { for text in "${@:2}"; do grep -qE -- "$text" "$work/log$1" || die "node $1 does not log '$text'"; done; } # K TEXT...
+logged() { # K TEXT...: a thread of the node writes its log
+    local text deadline=$((SECONDS + 30))
+    for text in "${@:2}"; do
+        until grep -qE -- "$text" "$work/log$1"; do
+            [ $SECONDS -lt $deadline ] || die "node $1 does not log '$text'"
+            sleep 0.1
+        done
+    done
+}
 alone=(KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0 KAFKA_CONTROLLER_LISTENER_NAMES=)
 start 7 "${alone[@]}" KAFKA_CREATE_TOPICS=$'a:2:1, b:1:1:compact,\n c:1:3,d,e:x:1,f:1:0,g/h:1:1,i:1:1:tidy,orders:9:1,'
 ready 7

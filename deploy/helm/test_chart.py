@@ -498,7 +498,7 @@ def test_declared() -> None:
     helm("install")
     first = (*as_user("app"), "-X", "sasl.password=first")
     release.stele("produce", "orders", *first, stdin="one\n")
-    assert_fails(release.stele("produce", "dropped", *first, stdin="one\n", check=False), "User:app")
+    assert_fails(release.stele("produce", "dropped", *first, stdin="one\n", check=False), "not authorized")
     release.wait_ready(3)
 
     step("change them")
