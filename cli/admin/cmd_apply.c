@@ -8,6 +8,7 @@
 #include "cli/common/options.h"
 #include "host/system/clock.h"
 #include "host/system/password_file.h"
+#include "node/core/settings.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -104,13 +105,27 @@ static struct stele_result check_shape(const struct stele_apply_topic *topic,
     return (struct stele_result){.code = 0};
 }
 
+/* The cluster stores 7d as 604800000. */
+static bool is_stored_as(const struct stele_setting *wanted, const char *stored)
+{
+    char buffer[STELE_SETTING_CANONICAL_BYTES];
+    struct stele_error error = {.text = ""};
+    int count = 0;
+    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    const char *value = wanted->value;
+    if (stele_settings_check_topic(rows, count, wanted->name, value, &error) == STELE_OK)
+        value = stele_setting_canonical(stele_settings_find(rows, count, wanted->name, true, NULL), wanted->name, value,
+                                        buffer);
+    return strcmp(value, stored) == 0;
+}
+
 static bool has_settings(const struct stele_topic_description *found, const struct stele_setting *wanted)
 {
     for (; wanted->name != NULL; wanted++) {
         size_t at = 0;
         while (at < found->setting_count && strcmp(found->settings[at].name, wanted->name) != 0)
             at++;
-        if (at == found->setting_count || strcmp(found->settings[at].value, wanted->value) != 0)
+        if (at == found->setting_count || !is_stored_as(wanted, found->settings[at].value))
             return false;
     }
     return true;

@@ -87,7 +87,7 @@ says 'User:app'
 # A second run writes nothing, so it closes no connection of the user.
 changes() { "$stele" config history --topic orders; }
 before=$(changes)
-applies 0 "$(declared 3 86400000)"
+applies 0 "$(declared 3 1d)"
 says 'orders +unchanged' 'plain +unchanged' 'app +unchanged'
 [ "$(changes)" = "$before" ] || die "the second run changed something"
 
