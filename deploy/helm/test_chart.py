@@ -450,7 +450,7 @@ def restore_first_volume(release: Release) -> None:
     for old, new in (
         ("yaml\n", ""),
         ("registry.example.com/stele:1", "localhost/stele:old"),
-        ("s3://logs/prod", "file:///bucket/prod"),
+        ("s3://logs/prod", "file:///bucket"),
         ("secret: {secretName: stele-bucket}", "persistentVolumeClaim: {claimName: bucket}"),
     ):
         assert manifest.count(old) == 1, old
@@ -481,7 +481,7 @@ def test_declared() -> None:
     orders = {"name": "orders", "partitions": 3, "replicas": 3, "config": {"retention.ms": 604800000}}
     values = TEST_VALUES | {
         "auth": {"secretName": "users"},
-        "bucket": {"url": "file:///bucket/prod", "backup": True},
+        "bucket": {"url": "file:///bucket", "backup": True},
         "extraVolumes": [{"name": "objects", "persistentVolumeClaim": {"claimName": "bucket"}}],
         "extraVolumeMounts": [{"name": "objects", "mountPath": "/bucket"}],
         "topics": [orders, {"name": "dropped"}],
