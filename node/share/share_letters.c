@@ -189,7 +189,7 @@ static void archive(struct share_letters *letters, bool has_letters)
     STELE_ASSERT(has_letters || !partition->window.rules.has_dead_letters); /* guarantee 4 */
     if (has_letters)
         STELE_METRIC_ADD(partition->shard->env->metrics, share_dead_letters, letters->end - letters->first);
-    if (has_letters && letters->size == SIZE_HEADERS && letters->draft.copies_record)
+    if (has_letters && letters->size == SIZE_HEADERS && partition->config.copies_record)
         stele_trace(partition->shard->env, STELE_TRACE_DEAD_LETTER_EMPTY, partition->group_id, letters->target_name,
                     partition->key.number, letters->offsets[letters->first], 0);
     for (; letters->first < letters->end; letters->first++)

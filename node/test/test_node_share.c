@@ -238,10 +238,12 @@ static void test_responses_wait_for_a_write_that_began_after_their_request(void 
     send_fetch(&b, 1, 0);
     assert_false(has_response(&b));
     node_world_pass(world, LOCK_MS + 10);
-    world->holds_jobs = false;
-    while (a.conn->out_count == 0)
+    while (a.conn->out_count == 0) { /* one job at a time, and all that follows from it */
+        world->holds_jobs = false;
         assert_true(node_world_step(world));
-    world->holds_jobs = true;
+        world->holds_jobs = true;
+        node_world_run(world);
+    }
     assert_false(has_response(&b));
     world->holds_jobs = false;
     assert_ok(take_ack(&a));
