@@ -13,49 +13,38 @@
 #include "storage/files/resync.h"
 #include "storage/recovery/recover_import.h"
 
-/* The files of the segments from `first` on and their snapshots. */
-static enum stele_err resync_segments(const struct stele_recovery *rec, int first)
+static enum stele_err resync_kind(const struct stele_recovery *rec, int64_t base_offset, enum stele_file_kind kind)
 {
-    const struct stele_found_files *files = &rec->facts.files;
     char name[STELE_SEGMENT_NAME_BYTES];
-    enum stele_err err = STELE_OK;
-    for (int at = first; at < files->count; at++) {
-        for (int kind = 0; kind <= STELE_FILE_TXNS && err == STELE_OK; kind++) {
-            stele_segment_name(files->segments[at].base_offset, stele_file_suffix(kind), name);
-            err = stele_resync_file(rec->env, rec->open->dir, name);
-        }
-    }
-    for (int i = 0; i < files->snapshot_count && err == STELE_OK; i++) {
-        stele_segment_name(files->snapshots[i], ".snapshot", name);
-        if (files->count == 0 || files->snapshots[i] >= files->segments[first].base_offset)
-            err = stele_resync_file(rec->env, rec->open->dir, name);
-    }
-    return err;
+    stele_segment_name(base_offset, stele_file_suffix(kind), name);
+    return stele_resync_file(rec->env, rec->open->dir, name);
 }
 
-/* Writes anew what a sync that failed left in doubt, before any of it is believed: all that a flush may have had to
- * sync, which is from the segment before that of the recovery point on (see check_before). */
+/* After a failed sync, writes again all that a flush may have had to sync, before any of it is believed. That begins at
+ * the segment before that of the recovery point (see check_before). */
 static enum stele_err resync(struct stele_recovery *rec)
 {
     const struct stele_found_files *files = &rec->facts.files;
     int64_t point = rec->open->recovery_point;
-    int first = files->count > 0 ? files->count - 1 : 0;
+    int at = files->count - 1;
+    enum stele_err err = STELE_OK;
     if (!files->has_failed_sync)
         return STELE_OK;
     for (int i = 0; i < rec->facts.known.damage_count; i++) /* release 0.4 repaired in place */
         point = stele_min_i64(point, rec->facts.known.damage[i].first);
-    while (first > 0 && files->segments[first].base_offset > point)
-        first--;
-    first -= first > 0;
-    enum stele_err err = resync_segments(rec, first);
-    if (err == STELE_OK)
-        err = stele_resync_done(rec->env, rec->open->dir);
-    if (err != STELE_OK)
-        return stele_recovery_check(rec, err, NULL,
-                                    "an earlier sync failed, and the unsynced data cannot be rewritten");
-    stele_trace(rec->env, STELE_TRACE_LOG_RESYNCED, rec->open->name, NULL,
-                files->count == 0 ? 0 : files->segments[first].base_offset, 0, 0);
-    return STELE_OK;
+    while (at > 0 && files->segments[at].base_offset > point)
+        at--;
+    at = at > 0 ? at - 1 : 0;
+    const int64_t from = files->count == 0 ? 0 : files->segments[at].base_offset;
+    for (; at < files->count; at++) {
+        for (int kind = 0; kind <= STELE_FILE_TXNS && err == STELE_OK; kind++)
+            err = resync_kind(rec, files->segments[at].base_offset, kind);
+    }
+    for (int i = 0; i < files->snapshot_count && err == STELE_OK; i++)
+        err = files->snapshots[i] >= from ? resync_kind(rec, files->snapshots[i], STELE_FILE_SNAPSHOT) : STELE_OK;
+    if (err == STELE_OK && (err = stele_resync_done(rec->env, rec->open->dir)) == STELE_OK)
+        stele_trace(rec->env, STELE_TRACE_LOG_RESYNCED, rec->open->name, NULL, from, 0, 0);
+    return stele_recovery_check(rec, err, NULL, "an earlier sync failed, and the unsynced data cannot be rewritten");
 }
 
 static enum stele_err open_segments(struct stele_recovery *rec)
@@ -65,11 +54,8 @@ static enum stele_err open_segments(struct stele_recovery *rec)
         struct stele_segment *seg = NULL;
         int64_t base_offset = rec->facts.files.segments[i].base_offset;
         enum stele_err err = stele_segment_open(rec->env, NULL, log->dir, base_offset, &log->config, &seg);
-        if (err == STELE_OK) {
-            err = stele_log__add_segment(log, seg);
-            if (err != STELE_OK)
-                stele_segment_free(seg);
-        }
+        if (err == STELE_OK && (err = stele_log__add_segment(log, seg)) != STELE_OK)
+            stele_segment_free(seg);
         if (err != STELE_OK)
             return stele_recovery_check(
                 rec, err == STELE_TOO_LARGE ? STELE_CORRUPT : err, &(struct stele_segment){.base_offset = base_offset},
@@ -97,7 +83,7 @@ static enum stele_err take_recorded(struct stele_recovery *rec)
     return err == STELE_OK && open->layout == NULL ? stele_import_epoch_checksum(rec) : err;
 }
 
-static enum stele_err take_sums(const struct stele_recovery *rec)
+static enum stele_err take_sums(struct stele_recovery *rec)
 {
     const struct stele_log_layout *layout = rec->open->layout;
     enum stele_err err = STELE_OK;
@@ -157,12 +143,12 @@ static enum stele_err sync_segment(struct stele_recovery *rec, struct stele_segm
 }
 
 /* Segments that the scan of the tail does not reach. No later flush will sync what is rebuilt here, so it is at once.
- * The scan of the tail begins earlier, at `*inout_first`, if a segment overlaps the next one. Left in place, the
+ * The scan of the tail begins earlier if a segment overlaps the next one. Left in place, the
  * overlap would cost records at a later start, when the replica is relied on again. It also does if damage has
  * gone, because the indexes and the later producer snapshots may have been written without those batches. */
-static enum stele_err settle_sealed(struct stele_recovery *rec, int *inout_first, bool *inout_is_clean)
+static enum stele_err settle_sealed(struct stele_recovery *rec)
 {
-    for (int at = 0; at < *inout_first; at++) {
+    for (int at = 0; at < rec->first; at++) {
         struct stele_segment *seg = rec->log->segments[at];
         const struct stele_recovery_row *row = NULL;
         const int damaged_count = rec->log->damaged_count;
@@ -181,8 +167,8 @@ static enum stele_err settle_sealed(struct stele_recovery *rec, int *inout_first
             return err;
         stele_txn_index_retire(&seg->txns);
         if (overlaps || has_healed(rec, at)) {
-            *inout_first = at;
-            *inout_is_clean = false;
+            rec->first = at;
+            rec->is_clean = false;
             rec->log->damaged_count = damaged_count; /* the scan finds this segment's damage again */
         }
         rec->is_changed |= rebuilds;
@@ -193,46 +179,44 @@ static enum stele_err settle_sealed(struct stele_recovery *rec, int *inout_first
 }
 
 /* After a clean stop, the last segment is scanned only if it contradicts that stop. */
-static enum stele_err settle_last(struct stele_recovery *rec, bool *out_is_clean)
+static enum stele_err settle_tail(struct stele_recovery *rec)
 {
-    const int last = rec->log->segment_count - 1;
     const struct stele_recovery_row *row = NULL;
+    const int last = rec->log->segment_count - 1;
+    if (last < 0 || !rec->is_clean)
+        return last < 0 ? STELE_OK : stele_recovery_scan_from(rec, rec->first);
     enum stele_err err = stele_recovery_look_at(rec, last, &row);
-    if (err != STELE_OK)
-        return err;
-    *out_is_clean = row->action == STELE_ACTION_KEEP;
-    if (*out_is_clean)
-        return stele_recovery_state_at(rec, rec->log->producers, rec->end);
+    if (err != STELE_OK || row->action == STELE_ACTION_KEEP)
+        return err == STELE_OK ? stele_recovery_state_at(rec, rec->log->producers, rec->end) : err;
+    rec->is_clean = false;
     err = stele_recovery_scan_from(rec, last);
     if (err == STELE_OK && !rec->report.found_damage && rec->damage_pos < 0 && rec->report.cut_offset < 0)
         note_rebuild(rec, row, rec->log->segments[last]);
     return err;
 }
 
-/* The scan of the tail begins at segment `*inout_first`. The one before is on the disk as it was sealed (see
- * stele_log_checkpoint_point); when it does not look so, as another writer or damage may leave it, it is scanned too.
- */
+/* The segment before the first unsynced one is on the disk as it was sealed (see stele_log_checkpoint_point). If it
+ * does not look so, because of damage or another writer, it is scanned too. */
 static enum stele_err check_before(struct stele_recovery *rec, int *inout_first)
 {
+    const int before = *inout_first - 1;
+    const int64_t base_offset = rec->log->segments[*inout_first]->base_offset;
     bool is_valid = false;
-    if (*inout_first == 0 || *inout_first >= rec->log->segment_count)
-        return STELE_OK;
-    enum stele_err err = stele_recovery_read_tail(rec, *inout_first - 1, &is_valid);
-    int64_t base_offset = rec->log->segments[*inout_first]->base_offset;
-    bool joins =
-        rec->end == base_offset || (rec->end < base_offset && stele_recovery_is_gap(rec, *inout_first - 1, rec->end));
-    if (err != STELE_OK || (is_valid && joins))
-        return err;
-    rec->last_epoch = -1;
-    --*inout_first;
-    return STELE_OK;
+    const enum stele_err err = stele_recovery_read_tail(rec, before, &is_valid);
+    if (!is_valid || rec->end > base_offset ||
+        (rec->end < base_offset && !stele_recovery_is_gap(rec, before, rec->end)))
+        *inout_first = before;
+    return err;
 }
 
-/* The first segment that is scanned, or after a clean stop the one whose tail is read. */
-static enum stele_err choose_first(struct stele_recovery *rec, int *out_first, bool *inout_is_clean)
+static enum stele_err choose_first(struct stele_recovery *rec)
 {
     struct stele_log *log = rec->log;
     const struct stele_log_open *open = rec->open;
+    rec->end = rec->start;
+    rec->is_clean = open->was_clean && !(STELE_GUARD(150) && open->is_suspect) && !rec->facts.files.needs_rescan;
+    if (log->segment_count == 0)
+        return STELE_OK;
     int first = open->was_clean ? log->segment_count - 1 : stele_log__floor(log, open->recovery_point);
     if (open->is_suspect)
         first = (int)stele_min_i64(first, stele_log__floor(log, open->suspect_offset));
@@ -243,24 +227,14 @@ static enum stele_err choose_first(struct stele_recovery *rec, int *out_first, b
         log->is_first_unnamed = (open->is_unnamed || open->layout != NULL) && log->segment_count == 1;
         rec->is_changed = rec->is_changed || !log->is_first_unnamed;
     }
-    enum stele_err err = open->was_clean ? STELE_OK : check_before(rec, &first);
+    enum stele_err err = open->was_clean || first == 0 ? STELE_OK : check_before(rec, &first);
     if (err == STELE_OK && open->layout == NULL)
         err = stele_import_epochs(rec, log->segments[first]->base_offset);
     /* Only a scan tells the epochs from there on. */
-    *out_first = (int)stele_min_i64(first, stele_log__floor(log, stele_max_i64(rec->epochs_end, rec->start)));
-    *inout_is_clean = *inout_is_clean && *out_first == first;
+    rec->first = (int)stele_min_i64(first, stele_log__floor(log, stele_max_i64(rec->epochs_end, rec->start)));
+    rec->is_clean = rec->is_clean && rec->first == first;
+    rec->last_epoch = -1;
     return err;
-}
-
-static enum stele_err read_segments(struct stele_recovery *rec, bool *inout_is_clean)
-{
-    int first = 0;
-    enum stele_err err = choose_first(rec, &first, inout_is_clean);
-    if (err == STELE_OK)
-        err = settle_sealed(rec, &first, inout_is_clean);
-    if (err != STELE_OK)
-        return err;
-    return *inout_is_clean ? settle_last(rec, inout_is_clean) : stele_recovery_scan_from(rec, first);
 }
 
 /* What is missing is a damaged range, and the log continues behind it, so that no offset is assigned twice. */
@@ -373,7 +347,7 @@ static bool is_as_closed(const struct stele_recovery *rec)
             (stele_time_index_last(&active->times, &last) == STELE_OK && last.timestamp == active->max_timestamp));
 }
 
-static void settle_offsets(struct stele_recovery *rec, bool is_clean)
+static enum stele_err settle_offsets(struct stele_recovery *rec)
 {
     struct stele_log *log = rec->log;
     const struct stele_log_open *open = rec->open;
@@ -381,18 +355,19 @@ static void settle_offsets(struct stele_recovery *rec, bool is_clean)
     log->log_start_offset = rec->start;
     log->log_end_offset = rec->end;
     log->high_watermark = stele_min_i64(stele_max_i64(wanted, rec->start), rec->end);
-    log->recovery_point = is_clean ? rec->end : stele_min_i64(open->recovery_point, rec->end);
+    log->recovery_point = rec->is_clean ? rec->end : stele_min_i64(open->recovery_point, rec->end);
     stele_log__raise_checkpoint_point(log);
     log->last_snapshot =
         rec->facts.files.snapshot_count == 0
             ? log->last_snapshot
             : stele_max_i64(log->last_snapshot, rec->facts.files.snapshots[rec->facts.files.snapshot_count - 1]);
-    log->is_as_closed = is_clean && is_as_closed(rec);
+    log->is_as_closed = rec->is_clean && is_as_closed(rec);
     log->has_new_names = !log->is_as_closed;
     stele_log__pass_deleted(log, log->producers, rec->start, rec->end);
     stele_producers_resume_epoch(log->producers, stele_epoch_cache_latest(&log->epochs));
     stele_producers_on_log_start(log->producers, rec->start);
     stele_producers_on_high_watermark(log->producers, log->high_watermark);
+    return STELE_OK;
 }
 
 /* What an earlier run knew of a transaction index still holds if the segment and the entries are the same. */
@@ -409,7 +384,7 @@ static void take_recorded_txns(const struct stele_recovery *rec, int at)
 
 /* The scan has derived the entries of its segments, unless it has met damage, or has kept some without their batches.
  */
-static void settle_txns(const struct stele_recovery *rec)
+static enum stele_err settle_txns(struct stele_recovery *rec)
 {
     struct stele_log *log = rec->log;
     for (int at = 0; at < log->segment_count; at++) {
@@ -424,6 +399,7 @@ static void settle_txns(const struct stele_recovery *rec)
         else
             txns->checked_from = stele_min_i64(txns->checked_from, log->log_end_offset);
     }
+    return STELE_OK;
 }
 
 /* Producer state that has skipped a batch is wrong, so that batch must be known as damage. */
@@ -443,40 +419,27 @@ static enum stele_err examine_skipped(struct stele_recovery *rec)
 
 static enum stele_err open_log(struct stele_recovery *rec)
 {
-    const struct stele_log_open *open = rec->open;
-    enum stele_err err = open->is_new ? STELE_OK : stele_leftovers_settle(&rec->facts.files, rec->error);
+    static enum stele_err (*const steps[])(struct stele_recovery * rec) = {stele_recovery_settle_front,
+                                                                           resync,
+                                                                           open_segments,
+                                                                           take_recorded,
+                                                                           take_sums,
+                                                                           choose_first,
+                                                                           settle_sealed,
+                                                                           settle_tail,
+                                                                           settle_end,
+                                                                           settle_ranges,
+                                                                           store,
+                                                                           settle_offsets,
+                                                                           examine_skipped,
+                                                                           settle_txns};
+    enum stele_err err = rec->open->is_new ? STELE_OK : stele_leftovers_settle(&rec->facts.files, rec->error);
     if (err != STELE_OK)
         return err;
-    err = stele_log__new(open, &rec->log);
-    if (err == STELE_OK)
-        err = stele_recovery_settle_front(rec);
-    if (err == STELE_OK)
-        err = resync(rec);
-    if (err == STELE_OK)
-        err = open_segments(rec);
-    if (err == STELE_OK)
-        err = take_recorded(rec);
-    if (err == STELE_OK)
-        err = take_sums(rec);
-    bool is_clean = open->was_clean && !(STELE_GUARD(150) && open->is_suspect) && !rec->facts.files.needs_rescan;
-    rec->end = rec->start;
-    if (err == STELE_OK && rec->log->segment_count > 0)
-        err = read_segments(rec, &is_clean);
-    if (err == STELE_OK)
-        err = settle_end(rec);
-    if (err == STELE_OK)
-        err = settle_ranges(rec);
-    if (err == STELE_OK)
-        err = store(rec);
-    if (err == STELE_OK) {
-        settle_offsets(rec, is_clean);
-        err = examine_skipped(rec);
-    }
-    if (err != STELE_OK)
-        return stele_recovery_check(rec, err, NULL, "the log cannot be opened");
-    settle_txns(rec);
-    stele_log_check(rec->log);
-    return STELE_OK;
+    err = stele_log__new(rec->open, &rec->log);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(steps) && err == STELE_OK; i++)
+        err = steps[i](rec);
+    return stele_recovery_check(rec, err, NULL, "the log cannot be opened");
 }
 
 enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_log **out_log,
@@ -507,6 +470,7 @@ enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_lo
         stele_log_free(rec.log);
         return err;
     }
+    stele_log_check(rec.log);
     if (!copy.was_clean)
         stele_trace(open->env, STELE_TRACE_LOG_RECOVERED, open->name, NULL, rec.log->recovery_point,
                     rec.report.bytes_scanned, rec.report.bytes_cut);

@@ -28,6 +28,8 @@ struct stele_recovery {
     struct stele_end_bounds bounds;
     int64_t imported_below; /* Kafka may have compacted the log below it, so any gap there is legal */
     bool has_lost_state;    /* stele_recovery_lost_below is above the start */
+    int first;              /* the first segment that is scanned, or with is_clean the last one */
+    bool is_clean;          /* nothing contradicts a clean stop */
 
     /* What the batches have shown so far. */
     int64_t end;                       /* after the last valid batch */

@@ -109,6 +109,7 @@ static enum stele_err note_name(void *arg, const char *name)
     if (!parse_name(name, &file) && !parse_temporary(name, &file))
         return STELE_OK;
     files->has_swap |= file.state == STELE_FILE_SWAP;
+    files->has_cleaned |= file.state == STELE_FILE_CLEANED;
     if (file.state != STELE_FILE_LIVE) {
         const enum stele_err err = push(files, &files->leftovers, &files->leftover_count, &file, sizeof(file));
         if (err != STELE_OK || file.state != STELE_FILE_DELETED || file.kind == STELE_FILE_SNAPSHOT)
@@ -136,6 +137,14 @@ bool stele_found_files_begin_above(const struct stele_found_files *files, int64_
     return at < files->count && base_offset < files->segments[at].base_offset;
 }
 
+enum stele_err stele_found_files_open(const struct stele_found_files *files, const char *name, unsigned flags,
+                                      struct stele_file **out_file)
+{
+    char path[STELE_PATH_BYTES];
+    const enum stele_err err = stele_path_join(path, files->dir, name);
+    return err == STELE_OK ? files->env->vfs->ops->open(files->env->vfs, path, flags, out_file) : err;
+}
+
 enum stele_err stele_found_files_end(const struct stele_found_files *files, const char *name, int64_t base_offset,
                                      int64_t *out_end)
 {
@@ -143,29 +152,20 @@ enum stele_err stele_found_files_end(const struct stele_found_files *files, cons
     struct stele_file *file = NULL;
     struct stele_scan scan;
     struct stele_scanned scanned;
-    char path[STELE_PATH_BYTES];
-    int64_t bytes = 0, end = base_offset;
-    enum stele_err err = stele_path_join(path, files->dir, name);
-    if (err != STELE_OK)
-        return err;
-    err = vfs->ops->open(vfs, path, STELE_OPEN_READ, &file);
+    int64_t bytes = 0;
+    enum stele_err err = stele_found_files_open(files, name, STELE_OPEN_READ, &file);
     if (err != STELE_OK)
         return err;
     stele_scan_init(&scan, files->env->mem);
     err = vfs->ops->size(file, &bytes);
     if (err == STELE_OK)
         err = stele_scan_start(&scan, file, 0, bytes);
-    while (err == STELE_OK) {
-        err = stele_scan_next(&scan, &scanned);
-        if (err == STELE_OK)
-            end = stele_batch_last_offset(&scanned.header) + 1;
-    }
+    *out_end = base_offset;
+    while (err == STELE_OK && (err = stele_scan_next(&scan, &scanned)) == STELE_OK)
+        *out_end = stele_batch_last_offset(&scanned.header) + 1;
     stele_scan_deinit(&scan);
     vfs->ops->close(file);
-    if (err != STELE_END && err != STELE_CORRUPT)
-        return err;
-    *out_end = end;
-    return STELE_OK;
+    return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
 }
 
 static enum stele_err file_crc(const struct stele_found_files *files, const char *path, int64_t bytes,

@@ -42,7 +42,7 @@ struct stele_found_files {
     int count, snapshot_count, leftover_count;
     struct stele_compaction_file compaction; /* generation 0: the file is missing or corrupt */
     int64_t deleted_below;                   /* of the deletion mark; 0: there is none */
-    bool has_history, has_state, has_epochs, has_compaction, has_aside, has_swap;
+    bool has_history, has_state, has_epochs, has_compaction, has_aside, has_swap, has_cleaned;
     bool needs_rescan;    /* STELE_RESCAN_FILE exists */
     bool has_failed_sync; /* the mark of resync.h */
 };
@@ -55,6 +55,8 @@ STELE_MUST_CHECK enum stele_err stele_found_files_list(struct stele_found_files 
 const char *stele_file_suffix(enum stele_file_kind kind);
 /** Whether a segment with a log begins above `base_offset`, and none at or below it. */
 bool stele_found_files_begin_above(const struct stele_found_files *files, int64_t base_offset);
+STELE_MUST_CHECK enum stele_err stele_found_files_open(const struct stele_found_files *files, const char *name,
+                                                       unsigned flags, struct stele_file **out_file);
 /** Reads the segment file `name`, and gives the offset after its last whole batch. Errors: IO, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_found_files_end(const struct stele_found_files *files, const char *name,
                                                       int64_t base_offset, int64_t *out_end);
@@ -66,8 +68,5 @@ STELE_MUST_CHECK enum stele_err stele_found_files_is_listed(const struct stele_f
 const struct stele_recovery_row *stele_recovery_case(const struct stele_found_files *files,
                                                      enum stele_recovery_site site, const bool facts[STELE_FACTS_MAX],
                                                      int64_t offset);
-/** The same with designated facts: STELE_RECOVERY_CASE(files, END, offset, [STELE_END_UNKNOWN] = true). */
-#define STELE_RECOVERY_CASE(files, site, offset, ...)                                                                  \
-    stele_recovery_case(files, STELE_SITE_##site, (const bool[STELE_FACTS_MAX]){__VA_ARGS__}, offset)
 
 #endif

@@ -114,10 +114,7 @@ static enum stele_err settle_sources(struct stele_found_files *files)
 static enum stele_err unlink_leftovers(const struct stele_found_files *files, struct stele_error *error)
 {
     enum stele_err err = STELE_OK;
-    bool has_cleaned = false;
-    for (int i = 0; i < files->leftover_count; i++)
-        has_cleaned |= files->leftovers[i].state == STELE_FILE_CLEANED;
-    if (has_cleaned && (err = stele_found_files_sync(files)) != STELE_OK) /* no dropped swap may outlive them */
+    if (files->has_cleaned && (err = stele_found_files_sync(files)) != STELE_OK) /* no dropped swap may outlive them */
         return stele_error_set(error, err, "%s cannot be synced: %s", files->dir, stele_err_text(err));
     for (int i = 0, at = 0; i < files->leftover_count; i++) {
         const struct stele_leftover *file = &files->leftovers[i];
@@ -178,16 +175,12 @@ enum stele_err stele_leftovers_settle(struct stele_found_files *files, struct st
 /* No flush may have reached it before it was deleted. */
 static enum stele_err restore(const struct stele_found_files *files, const char *name)
 {
-    struct stele_vfs *vfs = files->env->vfs;
     struct stele_file *file = NULL;
-    char path[STELE_PATH_BYTES];
-    enum stele_err err = stele_path_join(path, files->dir, name);
-    if (err == STELE_OK)
-        err = vfs->ops->open(vfs, path, STELE_OPEN_WRITE, &file);
+    enum stele_err err = stele_found_files_open(files, name, STELE_OPEN_WRITE, &file);
     if (err != STELE_OK)
         return err;
     err = stele_sync_marked(file, files->dir);
-    vfs->ops->close(file);
+    file->vfs->ops->close(file);
     return err == STELE_OK ? stele_found_files_make_live(files, name) : err;
 }
 

@@ -186,11 +186,8 @@ enum stele_err stele_recovery_create(struct stele_recovery *rec, int64_t base_of
         rec->open->is_new ? STELE_OK : stele_segment_unlink_files(rec->env, rec->log->dir, base_offset);
     if (err == STELE_OK)
         err = stele_segment_create_only(rec->env, NULL, rec->log->dir, base_offset, &rec->log->config, &seg);
-    if (err == STELE_OK) {
-        err = stele_log__add_segment(rec->log, seg);
-        if (err != STELE_OK)
-            stele_segment_free(seg);
-    }
+    if (err == STELE_OK && (err = stele_log__add_segment(rec->log, seg)) != STELE_OK)
+        stele_segment_free(seg);
     rec->end = base_offset;
     rec->is_changed = true;
     return stele_recovery_check(rec, err, NULL, "a new segment cannot be created");

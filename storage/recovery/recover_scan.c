@@ -270,9 +270,8 @@ static enum stele_err read_batches(struct stele_segment_scan *scan, struct stele
     }
     if (err == STELE_CORRUPT && scan->is_main && scan->at == rec->log->segment_count - 1) {
         err = learn_known_end(scan, &rec->known_end);
-        if (err == STELE_OK &&
-            STELE_RECOVERY_CASE(&rec->facts.files, END, scan->expected, [STELE_END_UNKNOWN] = is_end_unknown(scan))
-                    ->action == STELE_ACTION_FAIL)
+        const bool facts[STELE_FACTS_MAX] = {[STELE_END_UNKNOWN] = err == STELE_OK && is_end_unknown(scan)};
+        if (stele_recovery_case(&rec->facts.files, STELE_SITE_END, facts, scan->expected)->action == STELE_ACTION_FAIL)
             return stele_recovery_check(rec, STELE_IO, scan->seg,
                                         "its end is unreadable, so the log end offset is unknown ('stele log salvage' "
                                         "copies the readable batches)");
