@@ -143,13 +143,16 @@ static void fix_by_trimming(struct stele_survey *survey, struct stele_finding *f
                    "topic trim --before OFFSET %s", first_name(survey, lost));
 }
 
+#define IF_TIERED                                                                                                      \
+    " If the topic is tiered, set its local.retention.bytes to 1 first: what the bucket has is then read from there."
+
 static void report_lost(struct stele_survey *survey, const struct stele_doctor_node *node, const struct affected *lost)
 {
     struct stele_finding *finding =
         report(survey, node, lost, "corrupt_everywhere", STELE_SEVERITY_CRITICAL, "has corrupt records in");
     stele_rule_cause(survey, finding,
                      "No replica is intact, so nothing is refetched, moved or deleted. Consumers fail at the corrupt "
-                     "range, and acks=all writes can fail.");
+                     "range, and acks=all writes can fail." IF_TIERED);
     fix_by_salvage(survey, finding, &(struct stele_survey_replica){.health = lost->first, .node = node});
     fix_by_trimming(survey, finding, lost);
 }
@@ -167,7 +170,7 @@ static void report_missing(struct stele_survey *survey, const struct stele_docto
         report(survey, node, missing, "files_missing", STELE_SEVERITY_CRITICAL, "is missing the files of");
     stele_rule_cause(survey, finding,
                      "A disk is not mounted, a directory is left out of log.dirs, or the files were deleted. No other "
-                     "replica is intact, so consumers fail at the missing records.");
+                     "replica is intact, so consumers fail at the missing records." IF_TIERED);
     stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
                    stele_rule_text(survey,
                                    "Stop node %d and look for the disk. Mount it, or put its directory back into "
@@ -199,12 +202,13 @@ static void report_offline(struct stele_survey *survey, const struct stele_docto
         stele_fault_fix(survey, finding, node->id, stele_survey_directory(&explained), fault);
         return;
     }
-    stele_rule_cause(
-        survey, finding,
-        "Their files cannot be read or written, or are in two log directories. The node's log names the files.");
+    stele_rule_cause(survey, finding,
+                     "Their files cannot be read or written, are in two log directories, or are those of a deleted "
+                     "topic. The node's log names the files.");
     stele_rule_fix_restart(
         survey, finding, node->id,
-        "Check the disk and the files' owner, or keep one of two copies as the log says. Then restart the node.", "");
+        "Check the disk and the files' owner, or move the directory away that the log names. Then restart the node.",
+        "");
 }
 
 static void report_node(struct stele_survey *survey, const struct stele_doctor_node *node)

@@ -87,8 +87,9 @@ static void explain_running(struct stele_survey *survey, struct stele_finding *f
             stele_rule_text(survey, "Free space on node %d, as the finding about its disk says.", (int)member->id),
             "df -h %s", stele_rule_argument(survey, directory->path));
     } else if (replica != NULL && replica->health->is_offline) {
-        stele_rule_cause(survey, finding, "Its replica is offline after a disk error.");
-        stele_rule_fix_restart(survey, finding, member->id, "Repair or replace the disk, and restart the node.", "");
+        stele_rule_cause(survey, finding, "Its replica is offline. The node's log says why.");
+        stele_rule_fix_restart(survey, finding, member->id,
+                               "Remove that cause, such as a disk error, and restart the node.", "");
     } else if (replica != NULL && replica->health->is_damaged) {
         stele_rule_cause(survey, finding, "Its replica is damaged.");
         stele_rule_fix(survey, finding, STELE_FIX_STELE, "Follow the finding about segments, and watch the lag.",
@@ -157,15 +158,19 @@ static void report_offline(struct stele_survey *survey, const struct affected *o
         const struct stele_survey_replica *replica =
             stele_survey_replica(survey, offline->topic->name, partition->partition, id);
         const struct stele_disk_fault *fault = stele_fault_of_replica(replica);
-        const char *state = fault != NULL ? "cannot use its files" : is_failed ? "has a disk error" : "is down";
+        const char *state = fault != NULL || is_failed ? "cannot use its files" : "is down";
         down = stele_rule_join(survey, down, stele_rule_text(survey, "node %d %s", (int)id, state));
         if (finding->fix_count == STELE_FIXES_MAX - 1)
             continue;
         if (fault != NULL)
             stele_fault_fix(survey, finding, id, stele_survey_directory(replica), fault);
         else if (is_failed)
-            stele_rule_fix_restart(survey, finding, id,
-                                   stele_rule_text(survey, "Repair the disk of node %d and restart it.", (int)id), "");
+            stele_rule_fix_restart(
+                survey, finding, id,
+                stele_rule_text(survey,
+                                "Remove the cause that the log of node %d names, such as a disk error, and restart it.",
+                                (int)id),
+                "");
         else
             stele_rule_fix_start(survey, finding, id);
     }

@@ -33,8 +33,8 @@ void stele_integrity_log_hole(const struct stele_partition *partition)
                    (long long)stele_max_i64(stele_log_damage_end(partition->log, offset) - 1, offset));
     log_loss(partition, cause,
              stele_log_config(partition->log)->cleanup_delete
-                 ? "restore its files from a backup, or give up the range with `stele topic trim`"
-                 : "restore its files from a backup, or give up the range with `stele log salvage`");
+                 ? "run `stele log salvage` with a backup of its files, or give up the range with `stele topic trim`"
+                 : "run `stele log salvage`, with a backup of its files or to give up the range");
 }
 
 /* Appends and truncations work at the end of the log, so a killed process can have torn only its last segment.

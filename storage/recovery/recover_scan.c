@@ -289,7 +289,18 @@ static enum stele_err sync_txns(struct stele_recovery *rec, struct stele_segment
     return err == STELE_OK ? stele_found_files_sync(&rec->facts.files) : err;
 }
 
-/* If the batches are valid but not those that were recorded, any of them may be the corrupt one. */
+/* Whether valid batches hold exactly the offsets of the manifest's entry, in another number of bytes. */
+static bool is_of_another_log(const struct stele_segment_scan *scan)
+{
+    const struct stele_segment *seg = scan->seg;
+    const struct stele_layout_segment *entry = stele_log_layout_find(scan->rec->open->layout, seg->base_offset);
+    return entry != NULL && entry->end_offset <= scan->rec->bounds.durable_end && entry->sum_bytes == entry->bytes &&
+           entry->swap_crc == stele_log__swap_crc(scan->rec->log, seg->base_offset) &&
+           entry->end_offset == scan->expected && scan->bad_pos < 0 && seg->joint_count == 0 &&
+           seg->bytes != entry->bytes && STELE_GUARD(1934);
+}
+
+/* If the batches are valid but not those that were recorded, any of them may be the wrong one. */
 static enum stele_err settle_sum(const struct stele_segment_scan *scan)
 {
     const struct stele_segment *seg = scan->seg;
@@ -297,9 +308,10 @@ static enum stele_err settle_sum(const struct stele_segment_scan *scan)
                                               .last_offset =
                                                   stele_recovery_next_base(scan->rec, scan->at, scan->expected) - 1,
                                               .end_pos = seg->bytes};
-    const bool is_wrong = scan->has_wrong_sum && seg->base_offset >= scan->rec->start && STELE_GUARD(618);
-    return stele_recovery_settle_range(scan->rec, scan->at, range,
-                                       (const bool[STELE_FACTS_MAX]){[STELE_RANGE_WRONG_SUM] = is_wrong});
+    const bool facts[STELE_FACTS_MAX] = {[STELE_RANGE_NOT_LISTED] = is_of_another_log(scan),
+                                         [STELE_RANGE_WRONG_SUM] = scan->has_wrong_sum && STELE_GUARD(618)};
+    return seg->base_offset < scan->rec->start ? STELE_OK
+                                               : stele_recovery_settle_range(scan->rec, scan->at, range, facts);
 }
 
 enum stele_err stele_recovery_scan(struct stele_segment_scan *scan)

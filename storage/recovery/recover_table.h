@@ -73,7 +73,7 @@ enum {
 enum {
     STELE_RANGE_MIXED,      /* nothing tells which batches are of the log's history */
     STELE_RANGE_LOST_STATE, /* the compaction state is missing, corrupt or older than the log */
-    STELE_RANGE_NOT_LISTED, /* the segment is not the one that the compaction state lists */
+    STELE_RANGE_NOT_LISTED, /* the segment is not the one that the compaction state or the manifest lists */
     STELE_RANGE_WRONG_SUM   /* its header sum is not the manifest's */
 };
 enum {

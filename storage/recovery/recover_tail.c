@@ -174,6 +174,7 @@ enum stele_err stele_recovery_look_at(struct stele_recovery *rec, int at, const 
 {
     const struct stele_found_segment *found = &rec->facts.files.segments[at];
     struct stele_segment *seg = rec->log->segments[at];
+    const struct stele_layout_segment *entry = stele_log_layout_find(rec->open->layout, seg->base_offset);
     const bool is_last = at + 1 == rec->log->segment_count;
     const int64_t bound = is_last ? INT64_MAX : rec->log->segments[at + 1]->base_offset + 1;
     bool facts[STELE_FACTS_MAX] = {
@@ -183,7 +184,8 @@ enum stele_err stele_recovery_look_at(struct stele_recovery *rec, int at, const 
         [STELE_SEGMENT_KNOWN_DAMAGE] = stele_log_state_is_damaged(&rec->facts.known, seg->base_offset, bound),
         /* One that a swap has written since is not damaged for that, but only a scan gives it its sums. */
         [STELE_SEGMENT_UNLISTED] =
-            !is_last && rec->open->layout != NULL && !stele_recovery_is_as_recorded(rec, seg) && STELE_GUARD(619)};
+            is_last ? entry != NULL && entry->bytes != seg->bytes
+                    : rec->open->layout != NULL && !stele_recovery_is_as_recorded(rec, seg) && STELE_GUARD(619)};
     enum stele_err err =
         !facts[STELE_SEGMENT_NO_INDEX] && found->has[STELE_FILE_TXNS] ? stele_txn_index_load(&seg->txns) : STELE_OK;
     facts[STELE_SEGMENT_BAD_TXN_INDEX] = err == STELE_CORRUPT;

@@ -662,6 +662,36 @@ static void test_segment_of_another_size_is_scanned(void **state)
     assert_int_equal(stele_log_damage_offset(w->log), 8);
 }
 
+/* A deleted topic of the same name had other records at the same offsets. */
+static void test_segment_of_another_topic_is_damage(void **state)
+{
+    struct log_world *w = *state;
+    uint8_t bytes[WORLD_SEGMENT_BYTES];
+    size_t count = 0;
+    for (int offset = 0; offset < 3; offset++) {
+        struct stele_buf *batch = world_build_abort(w, 7);
+        stele_put_i64(batch->bytes, offset);
+        stele_put_i32(batch->bytes + STELE_BATCH_PREFIX_BYTES, 0); /* the leader epoch */
+        memcpy(bytes + count, batch->bytes, batch->count);
+        count += batch->count;
+        stele_buf_unref(batch);
+    }
+    for (int is_sealed = 0; is_sealed <= 1; is_sealed++) {
+        w = *state;
+        w->has_manifest = true;
+        world_fill(w, 3);
+        if (is_sealed)
+            assert_ok(stele_log_roll(w->log, STELE_REASON_SIZE));
+        world_stop(w);
+        assert_int_not_equal(world_size(w, world_file(0, ".log")), count);
+        disk_put(w->disk, world_file(0, ".log").text, bytes, count);
+        world_open(w);
+        world_check_damaged(w, 0, 2);
+        assert_int_equal(world_tear_down(state), 0);
+        assert_int_equal(world_set_up(state), 0);
+    }
+}
+
 static void test_clean_start_reads_no_sealed_segment(void **state)
 {
     struct log_world *w = *state;
@@ -901,6 +931,7 @@ int main(void)
         TEST(test_truncation_above_the_high_watermark_is_no_damage),
         TEST(test_salvaged_log_is_imported),
         TEST(test_segment_of_another_size_is_scanned),
+        TEST(test_segment_of_another_topic_is_damage),
         TEST(test_clean_start_reads_no_sealed_segment),
         TEST(test_wrong_file_of_epochs_is_rewritten),
         TEST(test_import_keeps_checksummed_epochs),
