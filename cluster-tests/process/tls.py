@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import random
 import select
 import socket
@@ -11,6 +12,7 @@ import subprocess
 import urllib.request
 from collections.abc import Mapping
 from pathlib import Path
+from unittest import mock
 
 from harness import Authority, Cluster, Feature, Node, run_test, wait_for
 from harness.common import is_reset, run
@@ -182,6 +184,32 @@ def each_node_trusts_only_the_other(cluster: Cluster) -> None:
     for node in cluster.nodes:
         node.wait_ready()
         assert "first add its CA" in node.log_text()
+
+
+def ca_variables(cluster: Cluster) -> None:
+    """A wrong SSL_CERT_FILE or SSL_CERT_DIR is named, but only if the connection fails for lack of a CA."""
+    address = start_listeners(cluster, {"open": {"ssl.client.auth": "none"}})["open"]
+    system, ours = {"security.protocol": "SSL"}, cluster.authority.path
+    missing, garbage, hashed = (cluster.work / name for name in ("typo.pem", "garbage.pem", "hashed"))
+    garbage.write_text("no certificate")
+    hashed.mkdir()
+    (hashed / "ca.pem").write_text(Path(ours).read_text())
+    run("openssl", "rehash", hashed)
+    other = cluster.authority.issue("other").keystore
+    for variable, path, cause in (
+        ("SSL_CERT_FILE", missing, "No such file"),
+        ("SSL_CERT_FILE", garbage, "it is empty or not valid PEM"),
+        ("SSL_CERT_FILE", hashed, "Is a directory"),
+        ("SSL_CERT_DIR", missing, "No such file"),
+    ):
+        with mock.patch.dict(os.environ, {"SSL_CERT_FILE": "", variable: str(path)}):
+            refused(cluster, address, system, f"{variable}={path}: {cause}", "ssl.ca.location")
+            served(cluster, address, system | {"ssl.ca.location": ours})
+            refused(cluster, address, system | {"ssl.ca.location": other}, "untrusted CA")
+    with mock.patch.dict(os.environ, SSL_CERT_FILE=str(missing), SSL_CERT_DIR=str(hashed)):
+        served(cluster, address, system)
+    with mock.patch.dict(os.environ, SSL_CERT_FILE=str(other)):
+        refused(cluster, address, system, "untrusted CA")
 
 
 def files(cluster: Cluster) -> None:
@@ -389,7 +417,7 @@ def rolling_move_to_tls(cluster: Cluster) -> None:
 
 
 run_test(cluster_over_mutual_tls, features=[Feature.TLS], settings={"num.network.threads": 3, "offsets.topic.num.partitions": 1})
-run_test(rejections, files, unfinished_handshakes, slow_handshakes, size=1, start=False)
+run_test(rejections, ca_variables, files, unfinished_handshakes, slow_handshakes, size=1, start=False)
 run_test(each_node_trusts_only_the_other, size=2, start=False)
 run_test(reloading, size=1, features=[Feature.TLS], start=False)
 run_test(a_running_consumer_names_the_rejected_certificate, size=1, features=[Feature.TLS])

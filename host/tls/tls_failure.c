@@ -4,11 +4,15 @@
 #include "base/utf8.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 enum { NAME_BYTES = 100, HOSTS_BYTES = 120 };
 
@@ -41,6 +45,40 @@ static void list_hosts(const X509 *certificate, char out_text[HOSTS_BYTES])
         at += snprintf(out_text + at, (size_t)(HOSTS_BYTES - at), "%s%s", at > 0 ? ", " : "", host);
     }
     GENERAL_NAMES_free(names);
+}
+
+/* NULL: no problem is known. A pipe is not read a second time. */
+static const char *ca_path_problem(const char *path, bool is_directory)
+{
+    struct stat status;
+    if (stat(path, &status) != 0 || access(path, R_OK) != 0)
+        return strerror(errno);
+    if (S_ISDIR(status.st_mode) != is_directory)
+        return strerror(is_directory ? ENOTDIR : EISDIR);
+    if (!S_ISREG(status.st_mode))
+        return NULL;
+    (void)ERR_set_mark();
+    X509_STORE *store = X509_STORE_new();
+    const bool is_invalid = store != NULL && X509_STORE_load_file(store, path) != 1;
+    X509_STORE_free(store);
+    (void)ERR_pop_to_mark();
+    return is_invalid ? "it is empty or not valid PEM" : NULL;
+}
+
+/* OpenSSL silently skips a path of these variables that it cannot read, and other CAs may suffice. So the path is
+ * reported only once a certificate is rejected. False: they are not the cause. */
+static bool explain_ca_variables(const struct stele_tls *tls, const char *issuer, struct stele_tls_failure *failure)
+{
+    const char *file = getenv("SSL_CERT_FILE");
+    const bool is_directory = file == NULL || file[0] == 0;
+    const char *variable = is_directory ? "SSL_CERT_DIR" : "SSL_CERT_FILE", *path = getenv(variable);
+    if (tls->options.ca.path[0] != 0 || path == NULL || path[0] == 0 || (is_directory && strchr(path, ':') != NULL))
+        return false;
+    const char *problem = ca_path_problem(path, is_directory);
+    if (problem != NULL)
+        say(failure, "cannot read the CA certificates in %s=%.200s: %s; correct it, or put the server's CA (%s) in %s",
+            variable, path, problem, issuer, stele_tls__names(&tls->options)->ca);
+    return problem != NULL;
 }
 
 void stele_tls__explain_rejection(const struct stele_tls *tls, const SSL *ssl, X509_STORE_CTX *store,
@@ -79,6 +117,8 @@ void stele_tls__explain_rejection(const struct stele_tls *tls, const SSL *ssl, X
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
         (void)stele_tls_name_text(X509_get_issuer_name(certificate), detail, sizeof(detail));
+        if (explain_ca_variables(tls, detail, out_failure))
+            break;
         say(out_failure, "%s %s (%s) is from an untrusted CA (%s); if that CA is right, put its certificate in %s",
             whose, kind, subject, detail, stele_tls__names(&tls->options)->ca);
         break;
