@@ -176,7 +176,7 @@ static void check_new_acl(struct reading *reading, const struct stele_acl *acl)
 {
     const struct stele_acl_binding binding = binding_of(acl);
     const char *refusal = stele_acl_refusal(&binding), *why = stele_acl_no_match_reason(&binding);
-    if (why == NULL)
+    if (why == NULL || (refusal == NULL && reading->line->omits_warnings))
         return;
     reading->status =
         stele_cli_fail(reading->cli, refusal != NULL ? STELE_CLI_USAGE : STELE_CLI_DONE, "%s%s on %s %s for %s%s: %s",

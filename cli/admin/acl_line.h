@@ -10,6 +10,7 @@ struct stele_acl_line {
     struct stele_cli_list allowed, denied, principals, hosts, operations, topics, groups, transactional_ids;
     struct stele_cli_list memberships; /* the groups of the principal's token */
     bool is_cluster, is_prefixed, is_producer, is_consumer, is_unenforced;
+    bool omits_warnings; /* the caller reports each ACL that can never match */
 };
 
 enum stele_acl_use { STELE_ACL_TO_ADD, STELE_ACL_TO_REMOVE, STELE_ACL_TO_LIST, STELE_ACL_TO_EXPLAIN };

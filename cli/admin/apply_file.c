@@ -227,5 +227,6 @@ struct stele_acl_line stele_apply_file_acl(const cJSON *item)
                                    .is_cluster = cJSON_IsTrue(get(item, "cluster")),
                                    .is_prefixed = cJSON_IsTrue(get(item, "prefixed")),
                                    .is_producer = cJSON_IsTrue(get(item, "producer")),
-                                   .is_consumer = cJSON_IsTrue(get(item, "consumer"))};
+                                   .is_consumer = cJSON_IsTrue(get(item, "consumer")),
+                                   .omits_warnings = true};
 }

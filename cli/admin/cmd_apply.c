@@ -1,5 +1,6 @@
 /* apply: creates or updates the topics, users and ACLs of a file, and deletes nothing. Each step first looks at the
- * cluster, so it can be repeated after any failure. */
+ * cluster, so it can be repeated after any failure. Nobody reads the log of a job that succeeded, so a value that
+ * other commands warn of is refused here, before the first change. */
 #include "base/err.h"
 #include "cli/admin/apply_file.h"
 #include "cli/admin/setting_risks.h"
@@ -8,7 +9,9 @@
 #include "cli/common/options.h"
 #include "host/system/clock.h"
 #include "host/system/password_file.h"
+#include "node/core/setting_warnings.h"
 #include "node/core/settings.h"
+#include "proto/acl.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -34,13 +37,18 @@ struct applying {
     cJSON *items;
     int failed_count;
     bool has_timed_out; /* the remaining items are not tried */
+    bool is_refused;    /* no item is applied */
 };
 
-/* A topic or user has `json`, and an item of the ACLs has `acls`. */
+struct item;
+typedef struct stele_result step_fn(struct applying *applying, struct item *item);
+
+/* A topic or user has `json`, one config of a topic has `setting`, and an item of the ACLs has `acls`. */
 struct item {
     const char *kind, *name;
-    struct stele_result (*step)(struct applying *applying, struct item *item);
+    step_fn *step;
     const cJSON *json;
+    const struct stele_setting *setting;
     const struct stele_acl_set *acls;
     const char *outcome; /* of the steps so far */
 };
@@ -79,11 +87,8 @@ static struct stele_result create_topic(const struct applying *applying, const s
         result = stele_topic_create_replicated(applying->client, topic->name, topic->partitions, topic->replicas,
                                                topic->settings);
     result.is_retriable |= result.code == STELE_TOPIC_ALREADY_EXISTS; /* the description was stale */
-    if (result.code != 0)
-        return result;
-    item->outcome = "created";
-    stele_setting_risks_warn(topic->settings, true);
-    stele_setting_risks_warn_of_units(NULL, STELE_CONFIG_TOPIC, topic->name, topic->settings);
+    if (result.code == 0)
+        item->outcome = "created";
     return result;
 }
 
@@ -105,30 +110,34 @@ static struct stele_result check_shape(const struct stele_apply_topic *topic,
     return (struct stele_result){.code = 0};
 }
 
-/* The cluster stores 7d as 604800000. */
-static bool is_stored_as(const struct stele_setting *wanted, const char *stored)
+/* The cluster stores 7d as 604800000. NULL: the config or its value is invalid. */
+static const char *stored_form(const struct stele_setting *setting, char buffer[STELE_SETTING_CANONICAL_BYTES])
 {
-    char buffer[STELE_SETTING_CANONICAL_BYTES];
     struct stele_error error = {.text = ""};
     int count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
-    const char *value = wanted->value;
-    if (stele_settings_check_topic(rows, count, wanted->name, value, &error) == STELE_OK)
-        value = stele_setting_canonical(stele_settings_find(rows, count, wanted->name, true, NULL), wanted->name, value,
-                                        buffer);
-    return strcmp(value, stored) == 0;
+    if (stele_settings_check_topic(rows, count, setting->name, setting->value, &error) != STELE_OK)
+        return NULL;
+    return stele_setting_canonical(stele_settings_find(rows, count, setting->name, true, NULL), setting->name,
+                                   setting->value, buffer);
+}
+
+static bool has_setting(const struct stele_topic_description *found, const struct stele_setting *wanted)
+{
+    char buffer[STELE_SETTING_CANONICAL_BYTES];
+    const char *value = stored_form(wanted, buffer);
+    for (size_t i = 0; i < found->setting_count; i++) {
+        if (strcmp(found->settings[i].name, wanted->name) == 0)
+            return strcmp(found->settings[i].value, value != NULL ? value : wanted->value) == 0;
+    }
+    return false;
 }
 
 static bool has_settings(const struct stele_topic_description *found, const struct stele_setting *wanted)
 {
-    for (; wanted->name != NULL; wanted++) {
-        size_t at = 0;
-        while (at < found->setting_count && strcmp(found->settings[at].name, wanted->name) != 0)
-            at++;
-        if (at == found->setting_count || !is_stored_as(wanted, found->settings[at].value))
-            return false;
-    }
-    return true;
+    while (wanted->name != NULL && has_setting(found, wanted))
+        wanted++;
+    return wanted->name == NULL;
 }
 
 static struct stele_result update_topic(const struct applying *applying, const struct stele_apply_topic *topic,
@@ -139,10 +148,7 @@ static struct stele_result update_topic(const struct applying *applying, const s
     if (result.code == 0 && grows)
         result = check_nodes(applying);
     if (result.code == 0 && !has_settings(found, topic->settings)) {
-        stele_setting_risks_warn_of_units(applying->client, STELE_CONFIG_TOPIC, topic->name, topic->settings);
         result = stele_config_alter(applying->client, STELE_CONFIG_TOPIC, topic->name, topic->settings, false);
-        if (result.code == 0)
-            stele_setting_risks_warn(topic->settings, true);
         item->outcome = "updated";
     }
     if (result.code == 0 && grows) {
@@ -152,21 +158,64 @@ static struct stele_result update_topic(const struct applying *applying, const s
     return result;
 }
 
+/* *out_found is NULL unless the topic exists. Free *out_described in any case. */
+static struct stele_result find_topic(const struct applying *applying, const char *name,
+                                      struct stele_topic_descriptions **out_described,
+                                      const struct stele_topic_description **out_found)
+{
+    const struct stele_result result =
+        stele_topic_describe(applying->client, (const char *[]){name, NULL}, out_described);
+    const struct stele_topic_description *found =
+        result.code == 0 && (*out_described)->topic_count > 0 ? (*out_described)->topics[0] : NULL;
+    *out_found = found != NULL && found->code == 0 ? found : NULL;
+    if (found == NULL || found->code == 0 || found->code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
+        return result;
+    return failure(found->code, stele_err_class((enum stele_err)found->code) == STELE_CLASS_RETRIABLE, "%s",
+                   found->text);
+}
+
 static struct stele_result apply_topic(struct applying *applying, struct item *item)
 {
     const struct stele_apply_topic topic = stele_apply_file_topic(item->json);
     struct stele_topic_descriptions *described = NULL;
-    struct stele_result result = stele_topic_describe(applying->client, (const char *[]){topic.name, NULL}, &described);
-    if (result.code != 0)
-        return result;
-    const struct stele_topic_description *found = described->topic_count > 0 ? described->topics[0] : NULL;
-    if (found == NULL || found->code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
-        result = create_topic(applying, &topic, item);
-    else if (found->code != 0)
-        result = failure(found->code, stele_err_class((enum stele_err)found->code) == STELE_CLASS_RETRIABLE, "%s",
-                         found->text);
-    else
-        result = update_topic(applying, &topic, found, item);
+    const struct stele_topic_description *found = NULL;
+    struct stele_result result = find_topic(applying, topic.name, &described, &found);
+    if (result.code == 0)
+        result = found != NULL ? update_topic(applying, &topic, found, item) : create_topic(applying, &topic, item);
+    stele_topic_descriptions_free(described);
+    return result;
+}
+
+/* The code is 0 unless the value is a probable mistake. */
+static struct stele_result risk_of(const struct stele_setting *setting)
+{
+    char buffer[STELE_SETTING_CANONICAL_BYTES];
+    struct stele_unit_guess guess;
+    const char *name = setting->name, *value = stored_form(setting, buffer);
+    const char *risk = value != NULL ? stele_setting_risk(name, value, true) : NULL;
+    if (risk != NULL)
+        return failure(STELE_INVALID_CONFIG, false, "%s=%s: %s, or 1%s if they are to be deleted", name, setting->value,
+                       risk, strcmp(name, "retention.ms") == 0 ? "ms" : "B");
+    const bool is_bare = setting->value[strspn(setting->value, "+0123456789 \t\r\n")] == 0;
+    if (is_bare && stele_setting_lacks_unit(name, value, &guess))
+        return failure(STELE_INVALID_CONFIG, false,
+                       "%s=%s is in %s, so the next retention check would delete all but the newest records; write "
+                       "the unit, as in %s%s, or %s%s if you mean that",
+                       name, value, guess.unit, value, guess.meant, value, guess.suffix);
+    return (struct stele_result){.code = 0};
+}
+
+/* Refuses a probable mistake, unless the topic has that value already. */
+static struct stele_result check_setting(struct applying *applying, struct item *item)
+{
+    const struct stele_result risk = risk_of(item->setting);
+    struct stele_topic_descriptions *described = NULL;
+    const struct stele_topic_description *found = NULL;
+    if (risk.code == 0)
+        return risk;
+    struct stele_result result = find_topic(applying, item->name, &described, &found);
+    if (result.code == 0 && (found == NULL || !has_setting(found, item->setting)))
+        result = risk;
     stele_topic_descriptions_free(described);
     return result;
 }
@@ -235,7 +284,47 @@ static struct stele_result apply_acls(struct applying *applying, struct item *it
     return stele_acl_create(applying->client, item->acls->acls, item->acls->count);
 }
 
+/* The step of an item that could not be read again: check_acls has excluded the other causes. */
+static struct stele_result lack_memory(struct applying *applying, struct item *item)
+{
+    (void)applying;
+    (void)item;
+    return failure(STELE_NO_MEMORY, false, "out of memory");
+}
+
+/* Refuses an ACL that can never match, unless the cluster has it already. */
+static struct stele_result check_matches(struct applying *applying, struct item *item)
+{
+    struct stele_result result = {.code = 0};
+    for (size_t i = 0; i < item->acls->count && result.code == 0; i++) {
+        const struct stele_acl *acl = &item->acls->acls[i];
+        const char *why = stele_acl_why_unenforced(acl);
+        struct stele_acls *found = NULL;
+        if (why == NULL)
+            continue;
+        result = stele_acl_list(applying->client, acl, 1, &found);
+        if (result.code == 0 && found->acl_count == 0)
+            result = failure(STELE_INVALID_REQUEST, false, "%s on %s %.100s for %.100s can never match: %s",
+                             stele_operation_name((enum stele_operation)acl->operation),
+                             stele_resource_type_name((enum stele_resource_type)acl->resource_type), acl->name,
+                             acl->principal, why);
+        stele_acls_free(found);
+    }
+    return result;
+}
+
 /* The command */
+
+/* Without a quorum leader, stale metadata could make an item seem unchanged. The items report any lasting error, and
+ * may need fewer ACLs than this request. */
+static struct stele_result check_quorum(struct applying *applying, struct item *item)
+{
+    struct stele_quorum_description *quorum = NULL;
+    const struct stele_result result = stele_quorum_describe(applying->client, false, &quorum);
+    (void)item;
+    stele_quorum_description_free(quorum);
+    return may_pass(&result) ? result : (struct stele_result){.code = 0};
+}
 
 static void note(struct applying *applying, const struct item *item, const char *error)
 {
@@ -247,6 +336,26 @@ static void note(struct applying *applying, const struct item *item, const char 
     applying->failed_count += error != NULL;
 }
 
+/* Repeats the item's step while its error may pass, and prints the last error. */
+static struct stele_result attempt(struct applying *applying, struct item *item)
+{
+    struct stele_result result = item->step(applying, item);
+    while (may_pass(&result) && stele_clock_mono_us() < applying->deadline_us) {
+        (void)usleep(RETRY_US);
+        result = item->step(applying, item);
+    }
+    applying->has_timed_out = may_pass(&result);
+    if (result.code != 0)
+        (void)stele_cli_fail(applying->cli, STELE_CLI_FAILED, "%s %s: %s", item->kind, item->name, result.text);
+    return result;
+}
+
+static void check(struct applying *applying, struct item item)
+{
+    if (!applying->has_timed_out && attempt(applying, &item).code != 0 && !applying->has_timed_out)
+        applying->is_refused = true;
+}
+
 static void apply(struct applying *applying, struct item item)
 {
     if (applying->has_timed_out) {
@@ -254,29 +363,40 @@ static void apply(struct applying *applying, struct item item)
         return;
     }
     item.outcome = "unchanged";
-    struct stele_result result = item.step(applying, &item);
-    while (may_pass(&result) && stele_clock_mono_us() < applying->deadline_us) {
-        (void)usleep(RETRY_US);
-        result = item.step(applying, &item);
-    }
-    applying->has_timed_out = may_pass(&result);
-    if (result.code != 0)
-        (void)stele_cli_fail(applying->cli, STELE_CLI_FAILED, "%s %s: %s", item.kind, item.name, result.text);
+    const struct stele_result result = attempt(applying, &item);
     note(applying, &item, result.code != 0 ? result.text : NULL);
 }
 
-static void apply_acl_item(struct applying *applying, const cJSON *json, int number)
+/* `visit` is check or apply, and gets each item of the ACLs with this step. */
+static void visit_acls(struct applying *applying, void (*visit)(struct applying *, struct item), step_fn *step)
 {
-    const struct stele_acl_line line = stele_apply_file_acl(json);
-    struct stele_acl_set set;
-    char name[32];
-    (void)snprintf(name, sizeof(name), "item %d", number);
-    const struct item item = {.kind = "acl", .name = name, .step = apply_acls, .acls = &set};
-    if (stele_acl_set_read(applying->cli, &line, STELE_ACL_TO_ADD, &set) == STELE_CLI_DONE)
-        apply(applying, item);
-    else
-        note(applying, &item, "out of memory"); /* check_acls has excluded the other causes */
-    stele_acl_set_free(&set);
+    int number = 1;
+    for (const cJSON *json = applying->file.acls; json != NULL; json = json->next) {
+        const struct stele_acl_line line = stele_apply_file_acl(json);
+        struct stele_acl_set set;
+        char name[32];
+        (void)snprintf(name, sizeof(name), "item %d", number++);
+        const bool is_read = stele_acl_set_read(applying->cli, &line, STELE_ACL_TO_ADD, &set) == STELE_CLI_DONE;
+        visit(applying, (struct item){"acl", name, is_read ? step : lack_memory, .acls = &set});
+        stele_acl_set_free(&set);
+    }
+}
+
+/* After a timeout here, no item is tried. */
+static int check_against_cluster(struct applying *applying)
+{
+    const struct stele_apply_file *file = &applying->file;
+    if (file->topics != NULL || file->users != NULL || file->acls != NULL)
+        check(applying, (struct item){.kind = "metadata", .name = "quorum", .step = check_quorum});
+    for (const cJSON *json = file->topics; json != NULL; json = json->next) {
+        const struct stele_apply_topic topic = stele_apply_file_topic(json);
+        for (const struct stele_setting *setting = topic.settings; setting->name != NULL; setting++)
+            check(applying, (struct item){"topic", topic.name, check_setting, .setting = setting});
+    }
+    visit_acls(applying, check, check_matches);
+    return applying->is_refused
+               ? stele_cli_fail(applying->cli, STELE_CLI_FAILED, "nothing was changed; correct or remove these items")
+               : STELE_CLI_DONE;
 }
 
 /* Without one wrong deny, the other ACLs would allow more than the file does. So this comes before any change. */
@@ -327,16 +447,13 @@ static void view(const struct stele_cli *cli, const cJSON *root)
 
 static int apply_all(struct applying *applying)
 {
-    int number = 1;
-    applying->deadline_us = stele_clock_mono_us() + applying->line->timeout_s * 1000000;
     stele_document_init(&applying->document);
     applying->items = stele_document_list(&applying->document, applying->document.root, "items");
     for (const cJSON *json = applying->file.topics; json != NULL; json = json->next)
         apply(applying, (struct item){"topic", stele_apply_file_topic(json).name, apply_topic, .json = json});
     for (const cJSON *json = applying->file.users; json != NULL; json = json->next)
         apply(applying, (struct item){"user", stele_apply_file_user(json).name, apply_user, .json = json});
-    for (const cJSON *json = applying->file.acls; json != NULL; json = json->next)
-        apply_acl_item(applying, json, number++);
+    visit_acls(applying, apply, apply_acls);
     const int count = cJSON_GetArraySize(applying->items);
     const int status = stele_document_show(&applying->document, applying->cli, STELE_CLI_DONE, view);
     if (applying->failed_count == 0)
@@ -355,7 +472,10 @@ static int run(const struct stele_cli *cli, void *line)
         status = check_acls(&applying);
     if (status == STELE_CLI_DONE)
         applying.client = stele_cli_client(cli, &status);
+    applying.deadline_us = stele_clock_mono_us() + applying.line->timeout_s * 1000000;
     if (applying.client != NULL)
+        status = check_against_cluster(&applying);
+    if (status == STELE_CLI_DONE)
         status = apply_all(&applying);
     stele_client_free(applying.client);
     stele_apply_file_deinit(&applying.file);
@@ -393,7 +513,9 @@ const struct stele_cli_command stele_cmd_apply = {
         "\"password_file\": \"app.password\"}], \"acls\": [{\"allow\": \"app\", \"producer\": true, \"topic\": "
         "\"orders\"}]}. The keys of an ACL are the options of 'stele acl add'.\n\n"
         "It deletes nothing: a topic, config, user or ACL that the file lacks stays as it is. An item that cannot "
-        "be applied, such as fewer partitions or another replication factor, fails, and the others are applied.",
+        "be applied, such as fewer partitions or another replication factor, fails, and the others are applied.\n\n"
+        "A probable mistake that the cluster does not have yet is refused before any change: a retention of 0, one "
+        "that seems to lack its unit (write 7d or 7ms, not 7), or an ACL that can never match.",
     .options = options,
     .line_bytes = sizeof(struct line),
     .initial = &initial,

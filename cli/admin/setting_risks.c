@@ -31,26 +31,33 @@ static bool is_lowered(struct stele_client *client, int kind, const char *subjec
     return !is_as_low;
 }
 
+bool stele_setting_lacks_unit(const char *name, const char *text, struct stele_unit_guess *out_guess)
+{
+    int64_t value = 0;
+    name += strncmp(name, "log.", 4) == 0 ? 4 : 0;
+    if (text == NULL || !stele_cli_number(text, 1, INT64_MAX, &value))
+        return false;
+    if (strcmp(name, "retention.ms") != 0) {
+        *out_guess = (struct stele_unit_guess){.value = value, .unit = "bytes", .suffix = "B", .meant = "GiB"};
+        return strcmp(name, "retention.bytes") == 0 && value < SMALL_BYTES;
+    }
+    const bool is_seconds = value % DAY_SECONDS == 0 && value % MINUTE_MS != 0;
+    *out_guess = (struct stele_unit_guess){
+        .value = value, .unit = "milliseconds", .suffix = "ms", .meant = is_seconds ? "s" : "d"};
+    return is_seconds || (value < MINUTE_MS && value % 1000 != 0); /* 5000 is meant as milliseconds */
+}
+
 void stele_setting_risks_warn_of_units(struct stele_client *client, int kind, const char *subject,
                                        const struct stele_setting *settings)
 {
     for (; settings->name != NULL; settings++) {
-        const char *name = settings->name + (strncmp(settings->name, "log.", 4) == 0 ? 4 : 0);
-        int64_t value = 0;
-        if (settings->value == NULL || !stele_cli_number(settings->value, 1, INT64_MAX, &value))
-            continue;
-        const bool is_time = strcmp(name, "retention.ms") == 0;
-        const bool is_seconds = is_time && value % DAY_SECONDS == 0 && value % MINUTE_MS != 0;
-        const bool is_tiny = is_time ? value < MINUTE_MS && value % 1000 != 0 /* 5000 is meant as milliseconds */
-                                     : strcmp(name, "retention.bytes") == 0 && value < SMALL_BYTES;
-        if ((is_tiny || is_seconds) && is_lowered(client, kind, subject, settings->name, value))
+        struct stele_unit_guess guess;
+        if (stele_setting_lacks_unit(settings->name, settings->value, &guess) &&
+            is_lowered(client, kind, subject, settings->name, guess.value))
             stele_format_line(
                 stderr,
                 "warning: %s=%s is in %s, so the next retention check deletes all but the newest records; "
                 "if you meant another unit, change it at once, as in %s=%s%s",
-                settings->name, settings->value, is_time ? "milliseconds" : "bytes", settings->name, settings->value,
-                is_seconds ? "s"
-                : is_time  ? "d"
-                           : "GiB");
+                settings->name, settings->value, guess.unit, settings->name, settings->value, guess.meant);
     }
 }

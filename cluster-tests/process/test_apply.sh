@@ -102,7 +102,7 @@ echo two | as_app second produce orders
 ! as_app first topic list 2>said || die "the old password works"
 
 # What cannot be applied fails, and the rest is applied.
-applies 1 '{"topics": [{"name": "orders", "partitions": 2, "config": {"retention.ms": "1"}}, {"name": "plain", "replicas": 1},
+applies 1 '{"topics": [{"name": "orders", "partitions": 2, "config": {"retention.ms": "1ms"}}, {"name": "plain", "replicas": 1},
     {"name": "odd", "config": {"retention.sm": "1"}}, {"name": "wide", "replicas": 4}, {"name": "later"}],
     "users": [{"name": "admin", "password_file": "app"}, {"name": "new", "password_file": "missing"}]}'
 says 'topic orders: it has 5 partitions, and the number cannot be reduced to 2' 'plain: .*replication factor 3, not 1' \
@@ -111,11 +111,54 @@ says 'topic orders: it has 5 partitions, and the number cannot be reduced to 2' 
 applies 5 '{"topics": [{"name": "orders"}, {"name": "early"}]}' --nodes 4 --timeout 0
 says 'orders +unchanged' 'only 3 of 4 nodes'
 
+# What other commands warn of is refused before any change.
+while IFS='|' read -r config text; do
+    applies 1 '{"topics": [{"name": "first"}, {"name": "orders", "config": {'"$config"'}},
+                           {"name": "second", "config": {'"$config"'}}]}'
+    says "topic orders: $text" "topic second: $text" 'nothing was changed'
+done <<'END'
+"retention.ms": "7"|retention.ms=7 is in milliseconds.* 7d, or 7ms
+"retention.ms": "07"|retention.ms=7 is in milliseconds
+"retention.ms": "604800"|retention.ms=604800 is in milliseconds.* 604800s, or 604800ms
+"retention.bytes": "10"|retention.bytes=10 is in bytes.* 10GiB, or 10B
+"retention.ms": "0d"|retention.ms=0d: .*write -1.* or 1ms
+"retention.bytes": "0"|retention.bytes=0: .*write -1.* or 1B
+END
+never='{"allow": "app", "producer": true, "topic": "pii.*"}'
+applies 1 '{"topics": [{"name": "first"}], "acls": [{"allow": "other", "producer": true, "topic": "a"}, '"$never"']}'
+says 'acl item 2: Write on Topic pii\.\* for User:app can never match: .*prefixed' 'nothing was changed'
+settle
+[ -z "$(partitions first)$(partitions second)" ] || die "a refused file created a topic"
+"$stele" acl list >said
+! grep -E 'other|pii' said || die "a refused file created an ACL"
+
+# A unit accepts such a value, and one that the cluster has already fails no later run.
+applies 0 '{"topics": [{"name": "brief", "config": {"retention.ms": "7ms", "retention.bytes": "10B"}}]}'
+"$stele" topic create zero -c retention.ms=0 >said 2>&1
+"$stele" acl add --allow app --producer --topic 'pii.*' >said 2>&1
+says 'warning: .*can never match'
+settle
+applies 0 '{"topics": [{"name": "brief", "config": {"retention.ms": "7", "retention.bytes": "10", "segment.ms": "1h"}},
+                       {"name": "zero", "config": {"retention.ms": "0"}}], "acls": ['"$never"']}'
+says 'brief +updated' 'zero +unchanged' 'item 1 +applied'
+! grep warning said || die "a run that succeeded has a warning"
+
 applies 0 '{}'
+applies 0 '{"topics": [{"name": "orders"}]}' -X sasl.username=app -X sasl.password=second # may not describe the quorum
 [ "$("$stele" consume orders --to end | sort)" = $'one\ntwo' ] || die "records are lost"
 "$stele" config describe --topic orders retention.ms --exact >said
 says 172800000
 echo three | as_app second produce orders
-for k in 1 2 3; do end $k TERM; done
+
+# Without a quorum leader, a node's metadata may be stale, so "unchanged" would prove nothing.
+for k in 2 3; do end $k KILL; done
+deadline=$((SECONDS + 60))
+until "$stele" topic list -b "127.0.0.1:${ports[0]}" >said 2>&1 && grep -q 'may be stale' said; do
+    [ $SECONDS -lt $deadline ] || die "node 1 does not notice the loss of the quorum: $(cat said)"
+    sleep 0.2
+done
+applies 5 '{"topics": [{"name": "orders"}]}' --timeout 0 -X request.timeout.ms=2000 -b "127.0.0.1:${ports[0]}"
+says 'metadata quorum: '
+end 1 KILL
 [ "$(cat log? | grep -c 'has new credentials')" = 2 ] || die "a password was set although it had not changed"
 echo "$name: ok"
