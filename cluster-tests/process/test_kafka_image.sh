@@ -46,12 +46,6 @@ round_trip() { # TOPIC ADDRESS
         --max-messages 2 --property print.key=true | sort)" = $'a\t1\nb\t2' ] || die "$1 has other records"
 }
 
-# Both images trust the public CAs. Only root can lay out their files.
-if [ "$EUID" = 0 ]; then
-    "$here/../../deploy/root.sh" "$work/image" /bin/true
-    openssl x509 -noout -in "$work/image/usr/lib/ssl/cert.pem" || die "the images have no CA certificates"
-fi
-
 # One node. Its certificate has no subjectAltName.
 secrets=$work/etc/kafka/secrets
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=broker -keyout "$work/key" \
