@@ -3,6 +3,7 @@ project(stele VERSION 0.7.0 LANGUAGES C)
 
 option(STELE_BUILD_PROGRAMS "Build and install steled, stele and their manuals beside libstele" ${PROJECT_IS_TOP_LEVEL})
 option(STELE_BUILD_TESTS "Define the tests, simulators and benchmarks; needs cmocka" OFF)
+option(STELE_STATIC "Link statically, with the libraries of deploy/dist/sysroot.sh" OFF)
 option(STELE_WERROR "Warnings are errors" OFF)
 option(STELE_DCHECKS "Costly assertions" OFF)
 option(STELE_MUTATIONS "Safety guards can be switched off at run time; for tests only" OFF)
@@ -68,6 +69,17 @@ if(STELE_SANITIZE)
     target_compile_options(stele_flags INTERFACE
         "$<$<C_COMPILER_ID:GNU>:-Wno-sign-conversion;-Wno-format-truncation;-Wno-format-overflow;-Wno-maybe-uninitialized>")
 endif()
+if(STELE_STATIC)
+    # The two programs keep the random addresses of a dynamic build. The tests' linker, gold, cannot do that.
+    set(name "$<TARGET_PROPERTY:NAME>")
+    set(is_released "$<OR:$<STREQUAL:${name},steled>,$<STREQUAL:${name},stele>>")
+    add_link_options("$<IF:${is_released},-static-pie,-static>" "$<${is_released}:LINKER:-Map=${name}.map>"
+        LINKER:--gc-sections,-z,noexecstack,-z,relro,-z,now)
+    if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+        add_link_options("$<${is_released}:LINKER:-z,pack-relative-relocs>")
+    endif()
+    string(APPEND CMAKE_C_STANDARD_LIBRARIES " -lcurl -lssl -lcrypto -lz -lzstd -lstdc++ -lm")
+endif()
 if(STELE_FUZZ)
     add_compile_options(-fsanitize=fuzzer-no-link)
     if(NOT STELE_FUZZ_TRACING)
@@ -118,7 +130,7 @@ function(stele_test source)
     if(NOT arg_LABEL)
         set(arg_LABEL unit)
     endif()
-    if(STELE_DCHECKS) # optimizing a test's own file takes longer than it saves
+    if(STELE_DCHECKS OR STELE_STATIC) # optimizing a test's own file takes longer than it saves
         set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS -O0)
     endif()
     # The timeout is long because tools/test.sh runs most tests at idle priority.

@@ -115,6 +115,17 @@ stele_module(host
         PkgConfig::EXPAT ${CMAKE_DL_LIBS})
 target_include_directories(stele_host SYSTEM PRIVATE ${LIBCURL_INCLUDE_DIRS})
 
+# Every build defines it, so that the linters have its flags.
+add_library(stele_static_program OBJECT EXCLUDE_FROM_ALL system/static_program.c)
+target_link_libraries(stele_static_program PRIVATE stele_flags PkgConfig::OPENSSL)
+if(STELE_STATIC)
+    set_property(SOURCE remote/curl_library.c test/test_http_client.c APPEND PROPERTY COMPILE_DEFINITIONS STELE_STATIC)
+    add_dependencies(stele_host stele_static_program)
+    target_sources(stele_host INTERFACE $<TARGET_OBJECTS:stele_static_program>)
+    target_link_options(stele_host INTERFACE
+        LINKER:--wrap=dlopen,--wrap=X509_get_default_cert_file,--wrap=X509_get_default_cert_dir)
+endif()
+
 add_executable(steled steled.c)
 target_link_libraries(steled PRIVATE stele_flags stele::host)
 

@@ -5,11 +5,21 @@
 #include <stdbool.h>
 #include <string.h>
 
-#define LIBRARY "libcurl.so.4" /* deploy/root.sh looks for this name in the programs */
-
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct stele_curl curl;
 static bool is_loaded;
+
+#ifdef STELE_STATIC
+static enum stele_err open_library(struct stele_error *error)
+{
+    (void)error;
+#define FUNCTION(name) .name = curl_##name,
+    curl = (struct stele_curl){STELE_CURL_FUNCTIONS(FUNCTION)};
+#undef FUNCTION
+    return STELE_OK;
+}
+#else
+#define LIBRARY "libcurl.so.4"
 
 static bool find_functions(void *library)
 {
@@ -30,7 +40,7 @@ static bool find_functions(void *library)
     return true;
 }
 
-static enum stele_err load(struct stele_error *error)
+static enum stele_err open_library(struct stele_error *error)
 {
     void *library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
     if (library == NULL || !find_functions(library)) {
@@ -40,6 +50,15 @@ static enum stele_err load(struct stele_error *error)
                                "install libcurl4",
                                why != NULL ? why : LIBRARY);
     }
+    return STELE_OK;
+}
+#endif
+
+static enum stele_err load(struct stele_error *error)
+{
+    const enum stele_err err = open_library(error);
+    if (err != STELE_OK)
+        return err;
     const CURLcode code = curl.global_init(CURL_GLOBAL_DEFAULT);
     if (code != CURLE_OK)
         return stele_error_set(error, STELE_INVALID_CONFIG, "cannot initialize libcurl: %s", curl.easy_strerror(code));

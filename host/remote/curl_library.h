@@ -1,4 +1,5 @@
-/* libcurl, loaded on first use. With its dependencies it would add several MiB and milliseconds to every node. */
+/* libcurl, loaded on first use. With its dependencies it would add several MiB and milliseconds to every node.
+ * A static program has a smaller libcurl linked in. */
 #ifndef STELE_HOST_REMOTE_CURL_LIBRARY_H
 #define STELE_HOST_REMOTE_CURL_LIBRARY_H
 

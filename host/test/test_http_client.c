@@ -23,6 +23,7 @@ static struct {
     bool hides_library;
 } world;
 
+#ifndef STELE_STATIC
 void *real_dlopen(const char *name, int flags) __asm__("__real_dlopen");
 void *wrapped_dlopen(const char *name, int flags) __asm__("__wrap_dlopen");
 void *wrapped_dlopen(const char *name, int flags)
@@ -30,6 +31,7 @@ void *wrapped_dlopen(const char *name, int flags)
     world.dlopen_count++;
     return real_dlopen(world.hides_library ? "libcurl-absent.so.4" : name, flags);
 }
+#endif
 
 static void serve(const char *pem)
 {
@@ -67,6 +69,7 @@ static enum stele_err fetch(void)
     return err;
 }
 
+#ifndef STELE_STATIC
 /* It must be the first test, because the library stays loaded. */
 static void test_library_is_loaded_on_first_use(void **state)
 {
@@ -81,6 +84,7 @@ static void test_library_is_loaded_on_first_use(void **state)
     assert_ok(fetch());
     assert_string_equal((char *)world.response.body->bytes, "{}");
 }
+#endif
 
 static void test_post(void **state)
 {
@@ -215,7 +219,9 @@ static void test_cancel(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+#ifndef STELE_STATIC
         cmocka_unit_test_setup_teardown(test_library_is_loaded_on_first_use, setup, teardown),
+#endif
         cmocka_unit_test_setup_teardown(test_post, setup, teardown),
         cmocka_unit_test_setup_teardown(test_redirect_is_not_followed, setup, teardown),
         cmocka_unit_test_setup_teardown(test_limits, setup, teardown),
