@@ -1,5 +1,5 @@
 # A front end for CMake and tools/. On Debian, each target first installs the packages that it needs.
-.PHONY: help build install package demo sim hunt check test test-full test-long test-compat chaos bench bench-node \
+.PHONY: help build install package dist dist-sources publish test-dist test-arm64 demo sim hunt check test test-full test-long test-compat chaos bench bench-node \
 	bench-vs-kafka test-kubernetes format clean configure-tests test-programs bench-programs
 # The targets share build/release, and Ninja already uses every core.
 .NOTPARALLEL:
@@ -8,6 +8,9 @@ help:
 	@echo "make build           build/bin/steled, build/bin/stele and libstele"
 	@echo "make install         programs, library, header, manual pages and completion under PREFIX (/usr/local)"
 	@echo "make package         Debian packages of the programs and the library, in build/package"
+	@echo "make dist            a release in build/dist: static programs and images for amd64 and arm64, the chart, an SBOM"
+	@echo "make dist-sources    make dist, and the source packages that must be published with it"
+	@echo "make publish         upload build/dist to the GitHub repository GITHUB_REPOSITORY and its registry"
 	@echo "make demo            kill nodes during a load, kill consumers of a group, compact a topic, copy one exactly once, restore a backup; check every record"
 	@echo "make sim             the simulator, build/bin/stele-sim"
 	@echo "make hunt            run fresh simulator seeds at idle priority, and shrink the failures; ARGS=--help lists the options"
@@ -15,6 +18,8 @@ help:
 	@echo "make test            all unit tests and the main process tests: about 7 minutes after make build"
 	@echo "make test-full       what make test leaves out: lint, sanitizers, clang, fuzzers, 150 seeds, mutations, process tests"
 	@echo "make test-long       all that CI only samples, longer fuzzing, more seeds, valgrind, containers: about three hours"
+	@echo "make test-dist       make dist, and run its archives and images in empty roots; needs root and micromamba"
+	@echo "make test-arm64      unit tests, golden data, seeds and a mixed cluster under qemu-user; part of make test-long"
 	@echo "make test-compat     the test suites of Kafka clients, and Kafka applications, against three nodes"
 	@echo "make test-kubernetes the Helm chart on a private Kubernetes cluster; needs root, and micromamba or the tools on PATH"
 	@echo "make chaos           real nodes under a seeded schedule of faults, with a report; ARGS=--help lists the options"
@@ -38,6 +43,17 @@ install: build
 package: build
 	@tools/deps.sh package
 	@deploy/package.sh
+
+dist:
+	@tools/deps.sh dist
+	@deploy/dist/dist.sh
+
+dist-sources: dist
+	@deploy/dist/sources.sh
+
+publish:
+	@tools/deps.sh publish
+	@deploy/dist/publish.sh
 
 demo: build
 	@deploy/demo.sh
@@ -81,6 +97,15 @@ test-long:
 test-compat:
 	@tools/deps.sh compat
 	@tools/test.sh --compat
+
+test-dist: dist
+	@tools/deps.sh chaos
+	@deploy/dist/test.sh
+
+test-arm64:
+	@tools/deps.sh dist
+	@tools/deps.sh chaos
+	@cluster-tests/arm64/run.sh
 
 test-kubernetes: build
 	@tools/deps.sh kubernetes

@@ -74,13 +74,15 @@ if(NOT STELE_BUILD_PROGRAMS)
     return()
 endif()
 
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME programs) # what a release's archive holds
 install(TARGETS steled stele RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs
     FILES_MATCHING PATTERN *.md PATTERN *.png PATTERN *.svg PATTERN *.py PATTERN man EXCLUDE PATTERN __pycache__ EXCLUDE)
 # The files that the pages link to keep their paths in the source tree, so that the links work in both places.
-foreach(path README.md LICENSE base/err.def base/trace.def client/stele.h cluster-tests/compat/differences.txt
-        deploy/helm/stele/values.yaml deploy/kafka/test/secured.yaml deploy/monitoring/alerts.yml
-        deploy/monitoring/dashboard.json deploy/steled.conf.example host/config/config_kafka.def proto/stele.proto)
+foreach(path README.md LICENSE SECURITY.md base/err.def base/trace.def client/stele.h
+        cluster-tests/compat/differences.txt deploy/helm/stele/values.yaml deploy/kafka/test/secured.yaml
+        deploy/monitoring/alerts.yml deploy/monitoring/dashboard.json deploy/steled.conf.example
+        host/config/config_kafka.def proto/stele.proto)
     cmake_path(GET path PARENT_PATH directory)
     install(FILES ${PROJECT_SOURCE_DIR}/${path} DESTINATION ${CMAKE_INSTALL_DOCDIR}/${directory})
 endforeach()

@@ -1,18 +1,21 @@
-# An image of steled and stele: the two programs, the libraries that they load, and the public CAs. From the root of the tree:
+# An image of steled and stele: the two static programs and the public CAs. From the root of the tree:
 #     docker build -f deploy/Dockerfile -t stele .
 # The target kafka adds a shell and scripts, and runs where apache/kafka does (docs/kafka-image.md):
 #     docker build -f deploy/Dockerfile --target kafka -t stele-kafka -t stele-kafka:8.0.0 .
 # deploy/base-image.sh makes the base where no image registry is reachable.
+# `make dist` writes the same images without Docker. It reads the last two stages, with deploy/dist/oci.py.
 ARG BASE=debian:bookworm-slim
 
 FROM ${BASE} AS build
 WORKDIR /src
 COPY tools/deps.sh tools/
 RUN tools/deps.sh image
+# The libraries have a layer of their own, which a change of Stele's code keeps.
+COPY CMakeLists.txt ./
+COPY deploy/dist/common.sh deploy/dist/packages.* deploy/dist/sysroot.sh deploy/dist/
+RUN deploy/dist/sysroot.sh "$(dpkg --print-architecture)"
 COPY . .
-RUN cmake --preset release && cmake --build build/release --target steled stele
-RUN deploy/root.sh /out build/release/bin/steled build/release/bin/stele && \
-    deploy/kafka/root.sh /out-kafka build/release/bin/steled build/release/bin/stele
+RUN deploy/dist/programs.sh && deploy/root.sh /out && deploy/kafka/root.sh /out-kafka
 
 # Like apache/kafka, it has no entry point and no health check, because Testcontainers and compose files bring their own.
 FROM scratch AS kafka

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# The cluster of compose.yaml as its users meet it: it is built, comes up healthy without a file of a node's own, is reached from this machine by port
+# The cluster of compose.yaml as its users meet it: it comes up healthy without a file of a node's own, is reached from this machine by port
 # and from other containers by name, stops cleanly on SIGTERM, takes a load with acks=all while each container is killed in turn, and gives all of it
 # back, also from new containers. Then the fault-injection suite kills, pauses and disconnects the containers (docs/dev/chaos.md). Needs root, and installs
 # Docker and Compose if they are missing. Unless DOCKER_HOST names a daemon, it starts one in a network namespace of its own (private-docker.sh).
-#   [STELE_IMAGE=NAME] deploy/test.sh [COMPOSE...]     that image instead of one that is built; by default `docker compose`, or else `docker-compose`
+#   [STELE_IMAGE=NAME] deploy/test.sh [COMPOSE...]     that image instead of the one of `make dist`; by default `docker compose`, or else `docker-compose`
 #   STELE_PROGRAMS=DIR: use that stele and its libstele as the suite's clients, instead of building them
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -12,6 +12,10 @@ root=$(dirname "$here")
 if [ -z "${STELE_UPLINK:-}" ]; then
     "$root/tools/deps.sh" docker >/dev/null 2>&1 || { echo "docker cannot be installed"; exit 77; }
     [ -n "${STELE_PROGRAMS:-}" ] || make -s -C "$root" build >/dev/null # for the clients of the fault-injection suite
+    if [ -z "${STELE_IMAGE:-}" ]; then
+        STELE_IMAGE_FILE=$("$here/dist/image.sh" stele)
+        export STELE_IMAGE_FILE
+    fi
     [ -n "${DOCKER_HOST:-}" ] || exec "$here/private-docker.sh" "$here/test.sh" "$@"
 fi
 project=steletest$$
@@ -45,12 +49,10 @@ taken() { for k in 1 2 3 4 5 6; do if (: <"/dev/tcp/127.0.0.1/$STELE_PORTS$k") 2
 while taken; do STELE_PORTS=$((STELE_PORTS + 1)); done
 export STELE_PORTS
 
-from=$SECONDS build=()
+from=$SECONDS
 if [ -z "${STELE_IMAGE:-}" ]; then
-    export STELE_IMAGE=stele-test DOCKER_BUILDKIT=${DOCKER_BUILDKIT:-0} # a base that is only here is found by this one
-    build=(--build)
-    "$here/base-image.sh" >"$work/log" 2>&1 || { tail -n 20 "$work/log"; die "base-image.sh"; }
-    docker build -f "$here/Dockerfile" -t "$STELE_IMAGE" "$root" >"$work/log" 2>&1 || { tail -n 40 "$work/log"; die "the image is not built"; }
+    STELE_IMAGE=$(docker load --quiet --input "${STELE_IMAGE_FILE:-$("$here/dist/image.sh" stele)}" | sed -n 's/^Loaded image: //p')
+    export STELE_IMAGE
 fi
 [ -z "${STELE_UPLINK:-}" ] || ip link set "$STELE_UPLINK" down # nothing is downloaded from here on
 echo "image: $(docker image inspect --format '{{.Size}}' "$STELE_IMAGE" | awk '{printf "%.1f MB", $1 / 1e6}'), $((SECONDS - from)) s"
@@ -100,7 +102,7 @@ from_here() { docker run --rm --interactive --network host --env STELE_BOOTSTRAP
 from_beside() { docker run --rm --interactive --network "${project}_default" --env STELE_BOOTSTRAP="$inside" --entrypoint stele "$STELE_IMAGE" "$@"; }
 
 from=$SECONDS up=1
-compose up "${build[@]}" --detach >"$work/log" 2>&1 || { tail -n 20 "$work/log"; die "compose up"; }
+compose up --detach >"$work/log" 2>&1 || { tail -n 20 "$work/log"; die "compose up"; }
 nodes=("" "$(container 1)" "$(container 2)" "$(container 3)")
 await 120 "not all are healthy" is_healthy "${nodes[@]:1}"
 echo "up: three healthy nodes, $((SECONDS - from)) s"

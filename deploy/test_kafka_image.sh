@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# The image for Kafka's users, started by the Testcontainers modules for Java and Python, by compose files of the kinds
-# that Kafka has as examples, and without any setting. Needs root, installs Docker if it is missing, and runs a daemon of
-# its own (private-docker.sh). It prints the time of each first group read.
-#   test_kafka_image.sh [DIRECTORY OF THE PROGRAMS]     without it, the image is built from the source in Docker
+# The image for Kafka's users, as `make dist` writes it, started by the Testcontainers modules for Java and Python, by
+# compose files of the kinds that Kafka has as examples, and without any setting. Needs root, installs Docker if it is
+# missing, and runs a daemon of its own (private-docker.sh). It prints the time of each first group read.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(dirname "$here")
@@ -17,7 +16,9 @@ if [ -z "${STELE_UPLINK:-}" ]; then
         mvn --quiet --file "$files/pom.xml" dependency:copy-dependencies -DoutputDirectory="$clients/jars"
         cat "$files"/{pom.xml,requirements.txt} >"$clients/versions"
     fi
-    exec "$here/private-docker.sh" "$here/test_kafka_image.sh" "$@"
+    STELE_IMAGE_FILE=$("$here/dist/image.sh" kafka)
+    export STELE_IMAGE_FILE
+    exec "$here/private-docker.sh" "$here/test_kafka_image.sh"
 fi
 work=$(mktemp -d)
 die() {
@@ -41,12 +42,8 @@ use() { "$clients/venv/bin/python" "$files/test_containers.py" "$@" || die "the 
 up() { compose up --detach >"$work/said" 2>&1 || die "$kind: $(cat "$work/said")"; }
 down() { compose down --volumes >/dev/null 2>&1; }
 
-if [ $# -gt 0 ]; then
-    "$here/image.sh" "$1" kafka >/dev/null
-else
-    "$here/base-image.sh"
-    DOCKER_BUILDKIT=0 docker build --quiet -f "$here/Dockerfile" --target kafka -t stele-kafka "$root" >/dev/null
-fi
+loaded=$(docker load --quiet --input "${STELE_IMAGE_FILE:-$("$here/dist/image.sh" kafka)}" | sed -n 's/^Loaded image: //p')
+docker tag "$loaded" stele-kafka
 ip link set "$STELE_UPLINK" down # nothing is downloaded from here on
 docker tag stele-kafka stele-kafka:8.0.0
 echo "image: $(docker image inspect --format '{{.Size}}' stele-kafka | awk '{printf "%.1f MB", $1 / 1e6}')"

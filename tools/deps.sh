@@ -5,15 +5,17 @@
 #   test     the benchmark's client libraries, kcat, and a JDK with Maven for Kafka's tools
 #   lint     the linters
 #   full     clang and its sanitizers, Chromium, chaos and package
-#   long     valgrind and debootstrap
+#   long     valgrind, debootstrap and dist
 #   hunt     dev, and clang with its sanitizers
 #   package  build, and debhelper for the Debian packages
 #   bench    test, and Go to build the NATS server
 #   compat   test, and what builds and runs the suites of Kafka clients
 #   chaos    build, and the network, disk and Kafka tools of the fault-injection harness
-#   image    build, and the tools inside the image for Kafka's users
-#   docker   chaos, image, and what deploy/test.sh needs
-#   kubernetes  chaos, and the container runtime of deploy/helm/test.sh
+#   image    what builds the static programs for this machine's architecture
+#   dist     image, and a compiler and an emulator for the other architecture
+#   publish  what uploads a release
+#   docker   chaos, dist, and what deploy/test.sh needs
+#   kubernetes  chaos, dist, and the container runtime of deploy/helm/test.sh
 set -euo pipefail
 
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev libssl-dev
@@ -27,7 +29,9 @@ scripting=(python3-venv)
 command -v npm >/dev/null || scripting+=(npm)
 lint=("${test[@]}" "${scripting[@]}" clang-format clang-tidy shellcheck)
 faults=(git iproute2 nftables e2fsprogs mount openssl python3-confluent-kafka)
-image=(busybox netcat-openbsd ca-certificates)
+image=(gcc make cmake ninja-build pkg-config protobuf-c-compiler python3 nasm dpkg-dev)
+dist=("${image[@]}" git curl fakeroot qemu-user-static gcc-aarch64-linux-gnu)
+[ "$(uname -m)" != aarch64 ] || dist[-1]=gcc-x86-64-linux-gnu
 browser=(chromium chromium-driver python3-selenium)
 sanitizers=(clang libclang-rt-dev lld)
 full=("${lint[@]}" "${faults[@]}" "${browser[@]}" "${sanitizers[@]}" debhelper)
@@ -38,7 +42,7 @@ dev) want=("${dev[@]}") ;;
 test) want=("${test[@]}") ;;
 lint) want=("${lint[@]}") ;;
 full) want=("${full[@]}") ;;
-long) want=("${full[@]}" valgrind debootstrap) ;;
+long) want=("${full[@]}" "${dist[@]}" valgrind debootstrap) ;;
 hunt) want=("${dev[@]}" "${sanitizers[@]}" git) ;;
 package) want=("${build[@]}" debhelper) ;;
 bench)
@@ -50,17 +54,19 @@ compat)
     command -v go >/dev/null || want+=(golang-go)
     ;;
 chaos) want=("${build[@]}" "${faults[@]}") ;;
-image) want=("${build[@]}" "${image[@]}") ;;
+image) want=("${image[@]}") ;;
+dist) want=("${dist[@]}") ;;
+publish) want=(buildah gh ca-certificates) ;;
 docker)
-    want=("${build[@]}" "${faults[@]}" "${image[@]}" debootstrap slirp4netns)
+    want=("${build[@]}" "${faults[@]}" "${dist[@]}" debootstrap slirp4netns)
     command -v dockerd >/dev/null || want+=(docker.io)
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || want+=(docker-compose)
     ;;
 kubernetes)
-    want=("${build[@]}" "${faults[@]}" containernetworking-plugins iptables ca-certificates)
+    want=("${build[@]}" "${faults[@]}" "${dist[@]}" containernetworking-plugins iptables ca-certificates)
     command -v containerd >/dev/null || want+=(containerd runc)
     ;;
-*) echo "usage: deps.sh build|dev|test|lint|full|long|hunt|package|bench|compat|chaos|image|docker|kubernetes" >&2 && exit 2 ;;
+*) echo "usage: deps.sh build|dev|test|lint|full|long|hunt|package|bench|compat|chaos|image|dist|publish|docker|kubernetes" >&2 && exit 2 ;;
 esac
 
 missing=()

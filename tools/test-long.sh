@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # What does not fit into `make test-full`: the tests labelled long, every fuzzer for ten minutes, ten times the crashes and seeds,
 # the unit tests under valgrind, the README's tour on a new machine, a cluster of containers. About three hours on 2 cores; STELE_LONG_PERCENT=1 takes a hundredth of all that can be
-# shortened. Inputs that fuzzers find lie in build/fuzz/corpus and stay. Arguments: only these checks (chroot package compose kafka-image chaos-guards long crashes
-# seeds analyzer asan valgrind fuzz).
+# shortened. Inputs that fuzzers find lie in build/fuzz/corpus and stay. Arguments: only these checks (chroot package dist dockerfile compose kafka-image
+# arm64 chaos-guards long crashes seeds analyzer asan valgrind fuzz).
 names=" $* "
 . "$(dirname "${BASH_SOURCE[0]}")/checks.sh"
 percent=${STELE_LONG_PERCENT:-100}
@@ -66,8 +66,11 @@ wanted() { [ "$names" = "  " ] || [[ "$names" = *" $1 "* ]]; }
 
 ! wanted chroot || check chroot deploy/test_chroot.sh
 ! wanted package || check package deploy/test_package.sh
+! wanted dist || check dist make -s test-dist
+! wanted dockerfile || check dockerfile deploy/dist/test_dockerfile.sh
 ! wanted compose || check compose deploy/test.sh
 ! wanted kafka-image || check kafka-image deploy/test_kafka_image.sh
+! wanted arm64 || check arm64 make -s test-arm64
 check dev-build build dev
 ! wanted chaos-guards || check chaos-guards cluster-tests/chaos/test_guards.sh
 ! wanted long || check long ctest --preset dev -L long --output-on-failure

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the chart on a private Kubernetes cluster, with the programs in build/bin:  test.sh [TEST...]
+# Runs the chart on a private Kubernetes cluster, with the image of `make dist`:  test.sh [TEST...]
 #
 # Needs root and `tools/deps.sh kubernetes`. Helm, etcd, CoreDNS and Kubernetes come from PATH. If one is missing,
 # micromamba installs them all from conda-forge into build/kubernetes. Logs are kept in build/kubernetes-logs.
@@ -25,31 +25,20 @@ fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# image DIRECTORY CONFIG TAG...: adds the directory to the archive as an image of one layer, and prints its manifest.
-image() {
-    local name=$1 config=$2 architecture tags
-    shift 2
-    architecture=$(dpkg --print-architecture)
-    tar -C "$work/$name" -cf "$work/archive/$name.tar" .
-    printf '{"architecture":"%s","os":"linux","config":%s,"rootfs":{"type":"layers","diff_ids":["sha256:%s"]}}' \
-        "$architecture" "$config" "$(sha256sum <"$work/archive/$name.tar" | cut -d' ' -f1)" >"$work/archive/$name.json"
-    printf -v tags '"%s",' "$@"
-    printf '{"Config":"%s.json","Layers":["%s.tar"],"RepoTags":[%s]}' "$name" "$name" "${tags%,}"
-}
-
-# The pause image holds a pod's namespaces. Stele's has the files and variables of deploy/Dockerfile, and two tags.
+# One archive in Docker's format, with Stele's image under two tags, and a pause image to hold each pod's namespaces.
 mkdir "$work"/{archive,pause}
+released=$("$here/../dist/image.sh" stele)
+tar -C "$work/archive" -xf "$released" blobs
 gcc -static -x c -o "$work/pause/pause" - <<<'int pause(void); int main(void) { for (;;) pause(); }'
-"$here/../root.sh" "$work/stele" "$root/build/bin/steled" "$root/build/bin/stele"
-variables=$(sed -n '/^FROM .* AS stele$/,$p' "$here/../Dockerfile" | grep -v '^#' | grep -oE '\b[A-Z_]+=\S+' |
-    sed 's/.*/"&"/' | paste -sd,)
-{
-    echo '['
-    image pause '{"User":"65535","Entrypoint":["/pause"]}' localhost/pause:test
-    echo ,
-    image stele '{"User":"7835:7835","WorkingDir":"/var/lib/stele","Env":['"$variables"']}' localhost/stele:{old,new}
-    echo ']'
-} >"$work/archive/manifest.json"
+tar -C "$work/pause" -cf "$work/archive/pause.tar" .
+printf '{"architecture":"%s","os":"linux","config":%s,"rootfs":{"type":"layers","diff_ids":["sha256:%s"]}}' \
+    "$(dpkg --print-architecture)" '{"User":"65535","Entrypoint":["/pause"]}' \
+    "$(sha256sum <"$work/archive/pause.tar" | cut -d' ' -f1)" >"$work/archive/pause.json"
+tar -xOf "$released" manifest.json | python3 -c '
+import json, sys
+stele = json.load(sys.stdin)[0] | {"RepoTags": ["localhost/stele:old", "localhost/stele:new"]}
+json.dump([stele, {"Config": "pause.json", "Layers": ["pause.tar"], "RepoTags": ["localhost/pause:test"]}], sys.stdout)
+' >"$work/archive/manifest.json"
 (cd "$work/archive" && tar -cf ../images.tar -- *)
 
 # What a kubelet, kube-proxy or a CNI plugin would change on a machine.
