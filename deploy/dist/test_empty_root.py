@@ -60,7 +60,9 @@ class Root:
     @contextlib.contextmanager
     def node(self, settings: dict[str, object]) -> Iterator[None]:
         out, log = self.work / "out", self.work / "log"
-        command = [str(self.launchers / "steled"), *(f"--set={name}={value}" for name, value in settings.items())]
+        command = [str(self.launchers / "steled")]
+        for name, value in settings.items():
+            command += ["--set", f"{name}={value}"]
         with out.open("w") as stdout, log.open("w") as stderr:
             process = subprocess.Popen(bound_to_parent(command), stdout=stdout, stderr=stderr)
         try:
@@ -108,7 +110,6 @@ def add_foreign_system(root: Root) -> None:
     providers = "openssl_conf = init\n[init]\nproviders = providers\n[providers]\n"
     foreign = "foreign = foreign\n[foreign]\nmodule = /usr/lib/provider.so\nactivate = 1\n"
     root.write("/usr/lib/ssl/openssl.cnf", providers + foreign)
-    root.write("/own.cnf", providers + "default = default\n" + foreign + "[default]\nactivate = 1\n")
 
 
 def properties(values: dict[str, object]) -> list[str]:
@@ -141,7 +142,11 @@ def tls_by_name_with_the_systems_cas(root: Root) -> None:
         for codec in codecs:
             root.stele(*client, "produce", "secret", "--compression", codec, stdin=RECORDS)
         assert root.stele(*client, "consume", "secret", "--to", "end").stdout == RECORDS * len(codecs)
-        run("env", "OPENSSL_CONF=/own.cnf", root.launchers / "stele", *client, "topic", "list")
+
+        # A provider that the user asks for is not replaced in silence.
+        named = ("env", "OPENSSL_CONF=/usr/lib/ssl/openssl.cnf", root.launchers / "stele")
+        refused = run(*named, *client, "topic", "list", check=False)
+        assert refused.returncode > 0 and "TLS cannot be set up" in refused.stderr, refused
 
 
 def oauth_over_https_with_the_systems_cas(root: Root) -> None:
