@@ -18,6 +18,11 @@ build() {
     [ $# = 1 ] || quietly cmake --build "$cache/stele" --target "${@:2}"
 }
 
+# isolated COMMAND...: as root, it gets a network namespace of its own, because the golden clusters have fixed ports.
+isolated() {
+    if unshare --net true 2>/dev/null; then unshare --net bash -c 'ip link set lo up && exec "$@"' - "$@"; else "$@"; fi
+}
+
 check_unit() {
     local names
     mapfile -t names < <(ctest --test-dir "$cache/stele" -L unit -R "${TESTS:-.}" -N | awk '/Test +#/ {print $3}' |
@@ -25,15 +30,16 @@ check_unit() {
     [ ${#names[@]} -gt 0 ] || die "no unit test matches '${TESTS:-}'"
     build arm64 "${names[@]}"
     export STELE_TEST_STRIDE=${STELE_TEST_STRIDE:-5}
-    ctest --test-dir "$cache/stele" -j "$(nproc)" --output-on-failure -R "^($(IFS='|' && echo "${names[*]}"))\$" \
-        -E '^host_client_thread$'
+    isolated ctest --test-dir "$cache/stele" -j "$(nproc)" --output-on-failure \
+        -R "^($(IFS='|' && echo "${names[*]}"))\$" -E '^host_client_thread$'
     # It starts steled, which only the launcher can run.
-    [[ " ${names[*]} " != *' host_client_thread '* ]] || "${emulator[@]}" "$programs/host_client_thread" "$work/steled"
+    [[ " ${names[*]} " != *' host_client_thread '* ]] ||
+        isolated "${emulator[@]}" "$programs/host_client_thread" "$work/steled"
 }
 
 check_golden() {
     local script cpu
-    for script in cluster-tests/golden/test_*.sh; do "$script" "$work"; done
+    for script in cluster-tests/golden/test_*.sh; do isolated "$script" "$work"; done
     # ISA-L chooses its CRC code by the CPU.
     tar -C "$work" --zstd -xf cluster-tests/golden/v0.6-level7.tar.zst
     for cpu in cortex-a53 cortex-a72 neoverse-n1; do
@@ -58,7 +64,8 @@ check_seeds() {
 
 check_cluster() {
     "$scripts/programs.sh" amd64
-    cluster-tests/chaos/python.sh cluster-tests/arm64/mixed.py "$(choose amd64 && echo "$programs")" "$work"
+    isolated cluster-tests/chaos/python.sh cluster-tests/arm64/mixed.py \
+        "$(choose amd64 && echo "$programs")" "$work"
 }
 
 build arm64
