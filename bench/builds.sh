@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Compares two builds of steled and stele in alternating rounds, on one node. Takes about 90 seconds.
+# Compares two builds of steled and stele in alternating rounds, on one node. Run it on an idle machine.
 #   builds.sh [FIRST SECOND [ROUNDS]]     directories of the programs; default: those of make build and make dist, 5
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -9,7 +9,7 @@ STELE_BIN=${builds[0]}
 # shellcheck source=bench/node_lib.sh
 . "$root/bench/node_lib.sh"
 for bin in "${builds[@]}"; do [ -x "$bin/steled" ] || die "$bin has no steled; run: make build dist"; done
-node_begin .
+node_begin "$root/build"
 
 rows=()
 keep() { # ROW VALUE
@@ -34,9 +34,9 @@ for ((round = 0; round < rounds; round++)); do
         keep Idle_memory,_MiB "$(node_rss_mib)"
         measure Produce_1_KiB produce large --partitions 3 --records 600000 --batch 262144
         measure Consume_1_KiB consume large
-        measure Produce_100_B produce small --partitions 3 --size 100 --seconds 2
-        measure Produce_with_zstd produce zstd --partitions 3 --compression zstd --seconds 1
-        measure One_record_a_batch produce single --partitions 1 --batch 1 --linger 0 --seconds 2
+        measure Produce_100_B produce small --partitions 3 --size 100 --records 2000000
+        measure Produce_with_zstd produce zstd --partitions 3 --compression zstd --records 200000
+        measure One_record_a_batch produce single --partitions 1 --batch 1 --linger 0 --records 20000
         node_stop KILL
         rm -r "$data"
     done
