@@ -17,7 +17,7 @@ ln -s ../../../etc/ssl/certs/ca-certificates.crt "$dir/usr/lib/ssl/cert.pem"
 
 echo 'stele:x:7835:7835:Stele:/var/lib/stele:/usr/bin/steled' >"$dir/etc/passwd"
 echo 'stele:x:7835:' >"$dir/etc/group"
-install -d -o 7835 -g 7835 "$dir/var/lib/stele"
+install -d -o 7835 -g 0 -m 775 "$dir/var/lib/stele" # OpenShift chooses any user, in group 0
 
 # Scanners take the Debian release and the source packages' versions from these files.
 install -m 644 -t "$dir/etc" "$packages"/base-files/{usr/lib/os-release,etc/debian_version}

@@ -77,6 +77,9 @@ is_lone=1
 mkdir "$work/roots"
 docker run --rm --volume "$work/roots:/var/lib/stele" "$STELE_IMAGE" >"$work/log" 2>&1 && die "it serves from a directory that is not its user's"
 grep -q 'user 7835, who runs this, may not read and write /var/lib/stele' "$work/log" || { cat "$work/log"; die "why it does not"; }
+docker run --detach --name "$project" --user 1000670000:0 "$STELE_IMAGE" >/dev/null
+await 60 "a node of another user in group 0 is not healthy" is_healthy "$project"
+docker rm --force --volumes "$project" >/dev/null
 lone
 docker exec "$project" stele topic create greetings >/dev/null
 echo ciao | alone produce greetings
