@@ -216,7 +216,7 @@ static bool make_room(struct stele_tier_cache *cache, const struct read *read, i
         limit += env->mem->budgets[STELE_BUDGET_REMOTE].pinned_bytes + bytes + OVERHEAD_BYTES;
     if (fits(cache, bytes, limit))
         return true;
-    stele_budget_note(env, STELE_BUDGET_REMOTE, STELE_BUDGET_PAUSED, 1, NULL);
+    stele_budget_note(env, STELE_BUDGET_REMOTE, STELE_BUDGET_PAUSED, 1, "readers of the bucket");
     return false;
 }
 
@@ -435,12 +435,9 @@ static void drop_read(struct stele_tier_cache *cache, struct read *read)
 /* To the first read in the queue. False: there is none, or it must wait. */
 static bool give_slot(struct stele_tier_cache *cache)
 {
-    if (stele_list_is_empty(&cache->queue) || cache->load_count >= LOADS_MAX)
+    if (stele_list_is_empty(&cache->queue) || cache->load_count >= LOADS_MAX ||
+        cache->slot_count >= stele_max_i64(share_of(cache) / SLOT_BYTES, 1))
         return false;
-    if (cache->slot_count >= stele_max_i64(share_of(cache) / SLOT_BYTES, 1)) {
-        stele_budget_note(cache->shard->env, STELE_BUDGET_REMOTE, STELE_BUDGET_PAUSED, 1, NULL);
-        return false;
-    }
     struct read *read = read_at(STELE_GUARD(1455) ? cache->queue.next : cache->queue.prev);
     stele_list_remove(&read->link);
     stele_list_push(&cache->slots, &read->link);

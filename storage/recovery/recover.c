@@ -190,7 +190,8 @@ static enum stele_err settle_tail(struct stele_recovery *rec)
         return err == STELE_OK ? stele_recovery_state_at(rec, rec->log->producers, rec->end) : err;
     rec->is_clean = false;
     err = stele_recovery_scan_from(rec, last);
-    if (err == STELE_OK && !rec->report.found_damage && rec->damage_pos < 0 && rec->report.cut_offset < 0)
+    const bool is_intact = !rec->report.found_damage && rec->damage_pos < 0 && rec->report.cut_offset < 0;
+    if (err == STELE_OK && is_intact && row->facts[STELE_SEGMENT_UNLISTED] != '1') /* so its indexes were wrong */
         note_rebuild(rec, row, rec->log->segments[last]);
     return err;
 }
@@ -451,9 +452,10 @@ enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_lo
         .env = open->env,
         .error = error,
         .report = {.cut_offset = -1},
-        .facts = {.open = &copy,
-                  .files = {.env = open->env, .dir = open->dir, .name = open->name},
-                  .known = STELE_LOG_STATE_NONE},
+        .facts =
+            {.open = &copy,
+             .files = {.env = open->env, .dir = open->dir, .name = open->name, .is_recorded = open->layout != NULL},
+             .known = STELE_LOG_STATE_NONE},
         .damage_pos = -1,
         .skipped_pos = -1,
         .last_epoch = -1,

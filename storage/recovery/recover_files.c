@@ -60,7 +60,8 @@ void stele_found_files_clear(struct stele_found_files *files)
     stele_mem_free(mem, files->snapshots);
     stele_mem_free(mem, files->leftovers);
     stele_mem_free(mem, files->compaction.segments);
-    *files = (struct stele_found_files){.env = files->env, .dir = files->dir, .name = files->name};
+    *files = (struct stele_found_files){
+        .env = files->env, .dir = files->dir, .name = files->name, .is_recorded = files->is_recorded};
 }
 
 /* Appends to an array whose capacity is a power of two. `array` points to the pointer to it. */

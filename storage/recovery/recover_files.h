@@ -36,6 +36,7 @@ struct stele_leftover {
 struct stele_found_files {
     struct stele_env *env;
     const char *dir, *name;               /* `name` is for traces */
+    bool is_recorded;                     /* the manifest lists the log */
     struct stele_found_segment *segments; /* ascending; once the leftovers are settled, all have a log */
     int64_t *snapshots;                   /* ascending offsets */
     struct stele_leftover *leftovers;     /* in the order of names */
@@ -47,7 +48,7 @@ struct stele_found_files {
     bool has_failed_sync; /* the mark of resync.h */
 };
 
-/** Frees the lists, and forgets all but `env`, `dir` and `name`. */
+/** Frees the lists, and forgets all but the first four fields. */
 void stele_found_files_clear(struct stele_found_files *files);
 /** Lists the directory again. `compaction` stays as it is. Errors: those of the vfs. */
 STELE_MUST_CHECK enum stele_err stele_found_files_list(struct stele_found_files *files);

@@ -20,8 +20,11 @@ static enum stele_err choose_swaps(struct stele_found_files *files, int64_t *ino
         int64_t end = 0;
         if (file->state != STELE_FILE_SWAP)
             continue;
-        const bool facts[STELE_FACTS_MAX] = {
+        bool facts[STELE_FACTS_MAX] = {
             [STELE_SWAP_NO_STATE] = true, [STELE_SWAP_CLEANED_BELOW] = cleaned_base <= file->base_offset};
+        for (int at = 0; at < files->count && files->is_recorded && STELE_GUARD(1935); at++)
+            facts[STELE_SWAP_HAS_SOURCE] |=
+                files->segments[at].base_offset == file->base_offset && files->segments[at].has[STELE_FILE_LOG];
         file->is_wanted =
             stele_recovery_case(files, STELE_SITE_SWAP, facts, file->base_offset)->action == STELE_ACTION_COMPLETE_SWAP;
         if (!file->is_wanted) {

@@ -1,5 +1,6 @@
 /* What only Kafka's directories and those of older releases need. A log that the manifest lists, and that this release
- * has written, enters none of it. Private to recovery. Errors: those of the vfs, NO_MEMORY. */
+ * has written, enters none of it unless it has *.swap files and no compaction state. Private to recovery. Errors: those
+ * of the vfs, NO_MEMORY. */
 #ifndef STELE_STORAGE_RECOVER_IMPORT_H
 #define STELE_STORAGE_RECOVER_IMPORT_H
 

@@ -174,7 +174,8 @@ enum stele_err stele_recovery_truncate(struct stele_recovery *rec, const struct 
                                             : "its torn tail cannot be truncated");
     rec->report.bytes_cut += bytes_before - seg->bytes;
     STELE_METRIC_ADD(rec->env->metrics, log_cuts, 1);
-    stele_trace(rec->env, STELE_TRACE_LOG_TRUNCATED, rec->open->name, stele_reason_text(reason), offset, 0, 0);
+    if (row->action == STELE_ACTION_TRUNCATE)
+        stele_trace(rec->env, STELE_TRACE_LOG_TRUNCATED, rec->open->name, stele_reason_text(reason), offset, 0, 0);
     stele_recovery_note(rec, row, STELE_HISTORY_CUT, offset, bytes_before - seg->bytes, reason);
     return STELE_OK;
 }

@@ -9,13 +9,14 @@
 
 /* clang-format off */
 static const struct stele_recovery_row rows[] = {
-    /* is source, is listed, no state, cleaned below */
-    ROW(SWAP,    "needed-source",         "10--",    KEEP),
-    ROW(SWAP,    "replaced-source",       "11--",    DELETE),
-    ROW(SWAP,    "committed-swap",        "010-",    COMPLETE_SWAP),
-    ROW(SWAP,    "uncommitted-swap",      "000-",    DROP_SWAP),
-    ROW(SWAP,    "imported-swap",         "0-10",    COMPLETE_SWAP),
-    ROW(SWAP,    "imported-clean",        "0-11",    DROP_SWAP),
+    /* is source, is listed, no state, has source, cleaned below */
+    ROW(SWAP,    "needed-source",         "10---",   KEEP),
+    ROW(SWAP,    "replaced-source",       "11---",   DELETE),
+    ROW(SWAP,    "committed-swap",        "010--",   COMPLETE_SWAP),
+    ROW(SWAP,    "uncommitted-swap",      "000--",   DROP_SWAP),
+    ROW(SWAP,    "stray-swap",            "0-11-",   DROP_SWAP),
+    ROW(SWAP,    "imported-swap",         "0-100",   COMPLETE_SWAP),
+    ROW(SWAP,    "imported-clean",        "0-101",   DROP_SWAP),
     /* setting aside, recorded deletion, marked deletion, lacks segments, has deleted files, lacks all */
     ROW(FRONT,   "intact-front",          "0000-0",  KEEP),
     ROW(FRONT,   "marked-deletion",       "0010-0",  KEEP),

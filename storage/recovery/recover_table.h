@@ -30,6 +30,7 @@ enum {
     STELE_SWAP_IS_SOURCE,
     STELE_SWAP_IS_LISTED,    /* the compaction state lists the swap's file as it is */
     STELE_SWAP_NO_STATE,     /* there is no valid compaction state */
+    STELE_SWAP_HAS_SOURCE,   /* a segment has its base offset, and the manifest says that Kafka has not run since */
     STELE_SWAP_CLEANED_BELOW /* a *.cleaned file has the same base offset or a lower one; no checksum */
 };
 enum {

@@ -153,8 +153,9 @@ static enum stele_err activate_last(struct stele_recovery *rec, struct stele_seg
     return err;
 }
 
-/* Whether the last segment contradicts a clean stop. */
-static enum stele_err look_at_last(struct stele_recovery *rec, int at, bool *out_contradicts)
+/* After a clean stop. The metadata log can then have batches that the manifest lacks, because they were not committed.
+ */
+static enum stele_err look_at_last(struct stele_recovery *rec, int at, bool facts[STELE_FACTS_MAX])
 {
     struct stele_segment *seg = rec->log->segments[at];
     bool is_valid = false;
@@ -164,9 +165,12 @@ static enum stele_err look_at_last(struct stele_recovery *rec, int at, bool *out
         err = stele_recovery_read_tail(rec, at, &is_valid);
     if (err == STELE_OK && is_valid && rec->open->layout == NULL)
         err = stele_import_epochs(rec, rec->end);
+    const bool has_epochs = rec->end <= stele_max_i64(rec->epochs_end, rec->start);
+    facts[STELE_SEGMENT_UNLISTED] = is_valid && !has_epochs && rec->open->layout != NULL;
     /* No later entry of the transaction index could follow one that is beyond the end. */
-    *out_contradicts = !is_valid || rec->end > stele_max_i64(rec->epochs_end, rec->start) ||
-                       stele_aborted_txn_find(seg->txns.entries, seg->txns.count, rec->end) < seg->txns.count;
+    facts[STELE_SEGMENT_BAD_TAIL] =
+        !is_valid || !has_epochs ||
+        stele_aborted_txn_find(seg->txns.entries, seg->txns.count, rec->end) < seg->txns.count;
     return err;
 }
 
@@ -192,7 +196,7 @@ enum stele_err stele_recovery_look_at(struct stele_recovery *rec, int at, const 
     err = stele_recovery_check(rec, err == STELE_CORRUPT ? STELE_OK : err, seg,
                                "cannot read the segment's transaction index");
     if (err == STELE_OK && stele_recovery_decide(STELE_SITE_SEGMENT, facts)->action == STELE_ACTION_KEEP)
-        err = (is_last ? look_at_last : look_at_sealed)(rec, at, &facts[STELE_SEGMENT_BAD_TAIL]);
+        err = is_last ? look_at_last(rec, at, facts) : look_at_sealed(rec, at, &facts[STELE_SEGMENT_BAD_TAIL]);
     if (err == STELE_OK)
         *out_row = stele_recovery_case(&rec->facts.files, STELE_SITE_SEGMENT, facts, seg->base_offset);
     return err;

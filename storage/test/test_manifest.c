@@ -692,6 +692,47 @@ static void test_segment_of_another_topic_is_damage(void **state)
     }
 }
 
+static void test_stray_swap_replaces_no_recorded_segment(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    const int64_t batch = world_pos(w, 1, 0);
+    world_stop(w);
+    world_copy(w, world_file(7, ".log"), world_file(7, ".log.swap"), 0);
+    world_resize(w, world_file(7, ".log.swap"), batch);
+    world_open(w);
+    assert_false(w->report.found_damage);
+    assert_false(world_has(w, world_file(7, ".log.swap")));
+    world_check_readable(w, 0, END);
+}
+
+/* As the metadata log is closed with a batch that is not committed. */
+static void test_tail_beyond_the_manifest_is_no_wrong_index(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_stop(w);
+    w->open.high_watermark = w->layout->end_offset = w->layout->high_watermark = END - 1;
+    w->layout->segment_count--;
+    world_open(w);
+    assert_int_equal(w->report.segments_scanned, 1);
+    assert_int_equal(w->test.traces[STELE_TRACE_LOG_INDEX_REBUILT], 0);
+    world_check_readable(w, 0, END - 1);
+}
+
+static void test_padding_is_not_logged_as_a_truncation(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_stop(w);
+    const int64_t bytes = world_size(w, world_file(7, ".log"));
+    world_write(w, world_file(7, ".log"), (const char[100]){0}, 100, bytes);
+    world_open(w);
+    assert_int_equal(world_size(w, world_file(7, ".log")), bytes);
+    assert_int_equal(w->test.traces[STELE_TRACE_LOG_TRUNCATED], 0);
+    world_check_readable(w, 0, END);
+}
+
 static void test_clean_start_reads_no_sealed_segment(void **state)
 {
     struct log_world *w = *state;
@@ -932,6 +973,9 @@ int main(void)
         TEST(test_salvaged_log_is_imported),
         TEST(test_segment_of_another_size_is_scanned),
         TEST(test_segment_of_another_topic_is_damage),
+        TEST(test_stray_swap_replaces_no_recorded_segment),
+        TEST(test_tail_beyond_the_manifest_is_no_wrong_index),
+        TEST(test_padding_is_not_logged_as_a_truncation),
         TEST(test_clean_start_reads_no_sealed_segment),
         TEST(test_wrong_file_of_epochs_is_rewritten),
         TEST(test_import_keeps_checksummed_epochs),
