@@ -795,6 +795,7 @@ static void test_a_part_of_a_backup_is_no_successor(void **state)
     assert_log("t", "..");
     assert_true(stele_image_topic_count(image) == 1 && image->cluster.count == 0);
     const struct stele_uuid id = stele_lineage_id(image->cluster_id);
+    assert_false(stele_backup_is_restored_from(&id, &cluster_id, SNAPSHOT_OFFSET));
     (void)upload_image(image, &id, SNAPSHOT_OFFSET + 5);
     assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
 }
