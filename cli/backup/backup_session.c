@@ -227,7 +227,8 @@ static int check_line(const struct stele_cli *cli, const struct stele_backup_lin
     if (line->at != NULL && !stele_cli_time(line->at, stele_clock_wall_ms(), &ms))
         return stele_cli_fail(cli, STELE_CLI_USAGE, "--at: '%.100s' is no time, such as -2h or 2027-01-31T09:30",
                               line->at);
-    if (ms > stele_clock_wall_ms() + CLOCK_SKEW_MS && (line->at[0] != '@' || ms < STELE_BACKUP_TIME_MS_MAX))
+    if (line->at != NULL && ms > stele_clock_wall_ms() + CLOCK_SKEW_MS &&
+        (line->at[0] != '@' || ms < STELE_BACKUP_TIME_MS_MAX))
         return stele_cli_fail(cli, STELE_CLI_USAGE,
                               "--at: '%.100s' is in the future; a time is in UTC unless it ends in an offset, such as "
                               "+09:00",

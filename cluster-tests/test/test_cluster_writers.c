@@ -3,6 +3,7 @@
 #include "cluster-tests/test/uploaded_partition.h"
 #include "node/core/bucket_claim.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -169,7 +170,7 @@ static void test_a_new_identity_leaves_the_old_objects_alone(void **state)
     begin_with_copy(true);
     start_all();
     run_ms(1000);
-    strcpy(old_home, describe().bucket_id);
+    (void)snprintf(old_home, sizeof(old_home), "%s", describe().bucket_id);
     const size_t old_count = count_objects(old_home);
     assert_ok(alter_backup(STELE_BACKUP_NEW_IDENTITY));
     upload_batches(2);

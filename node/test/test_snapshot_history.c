@@ -108,7 +108,7 @@ static void test_keys_sort_by_generation_and_then_by_offset(void **state)
     char previous[STELE_BUCKET_KEY_BYTES] = "", key[STELE_BUCKET_KEY_BYTES];
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(points); i++) {
-        struct stele_backup_point read;
+        struct stele_backup_point read = {.time_ms = -1};
         stele_backup_snapshot_key("home", &points[i], key);
         assert_true(strcmp(previous, key) < 0 && stele_backup_snapshot_key_parse("home", key, &read));
         assert_true(read.time_ms == points[i].time_ms && read.follows_deletion == points[i].follows_deletion);

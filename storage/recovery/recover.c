@@ -37,7 +37,7 @@ static enum stele_err resync(struct stele_recovery *rec)
     at = at > 0 ? at - 1 : 0;
     const int64_t from = files->count == 0 ? 0 : files->segments[at].base_offset;
     for (; at < files->count; at++) {
-        for (int kind = 0; kind <= STELE_FILE_TXNS && err == STELE_OK; kind++)
+        for (unsigned kind = 0; kind <= STELE_FILE_TXNS && err == STELE_OK; kind++)
             err = resync_kind(rec, files->segments[at].base_offset, kind);
     }
     for (int i = 0; i < files->snapshot_count && err == STELE_OK; i++)

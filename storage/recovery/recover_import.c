@@ -43,7 +43,7 @@ static enum stele_err delete_replaced(struct stele_found_files *files, int64_t f
     enum stele_err err = STELE_OK;
     for (int i = 0; i < files->count; i++) {
         const int64_t base_offset = files->segments[i].base_offset;
-        for (int kind = 0; kind <= STELE_FILE_TXNS && base_offset >= first && base_offset < end && err == STELE_OK;
+        for (unsigned kind = 0; kind <= STELE_FILE_TXNS && base_offset >= first && base_offset < end && err == STELE_OK;
              kind++)
             err = stele_found_files_unlink_kind(files, base_offset, kind);
     }

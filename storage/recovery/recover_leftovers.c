@@ -62,7 +62,7 @@ static enum stele_err settle_swaps(struct stele_found_files *files)
     enum stele_err err = STELE_OK;
     for (int i = 0; i < files->leftover_count; i++) {
         const struct stele_leftover *file = &files->leftovers[i];
-        for (int kind = STELE_FILE_INDEX; kind <= STELE_FILE_TIMES && err == STELE_OK; kind++) {
+        for (unsigned kind = STELE_FILE_INDEX; kind <= STELE_FILE_TIMES && err == STELE_OK; kind++) {
             if (file->state == STELE_FILE_SWAP)
                 err = stele_found_files_unlink_kind(files, file->base_offset, kind);
         }
@@ -137,7 +137,7 @@ static enum stele_err unlink_orphans(struct stele_found_files *files, struct ste
     int kept = 0;
     for (int i = 0; i < files->count; i++) {
         const struct stele_found_segment found = files->segments[i];
-        for (int kind = STELE_FILE_INDEX; kind <= STELE_FILE_TXNS && !found.has[STELE_FILE_LOG]; kind++) {
+        for (unsigned kind = STELE_FILE_INDEX; kind <= STELE_FILE_TXNS && !found.has[STELE_FILE_LOG]; kind++) {
             const enum stele_err err = stele_found_files_unlink_kind(files, found.base_offset, kind);
             if (err != STELE_OK)
                 return stele_error_set(error, err, "%s: an index of offset %lld without a log cannot be deleted: %s",

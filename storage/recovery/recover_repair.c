@@ -116,7 +116,8 @@ enum stele_err stele_recovery_delete(struct stele_recovery *rec, const struct st
     if (err != STELE_OK)
         return stele_recovery_check(rec, err, seg, "it cannot be deleted");
     log->segment_count--;
-    memmove(log->segments + at, log->segments + at + 1, (size_t)(log->segment_count - at) * sizeof(log->segments[0]));
+    memmove(log->segments + at, log->segments + at + 1,
+            (size_t)(log->segment_count - at) * sizeof(struct stele_segment *));
     stele_segment_free(seg);
     rec->is_changed = true;
     err = stele_segment_unlink_deleted(rec->env->vfs, rec->open->dir, base_offset);
