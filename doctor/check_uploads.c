@@ -28,8 +28,10 @@ static const struct {
     [STELE_BUCKET_NO_BUCKET] = {"missing", "finds no bucket at remote.storage.url",
                                 "Create or mount it, or correct remote.storage.url. If the right bucket has lost the "
                                 "object that the cause names, create that with one byte or more."},
-    [STELE_BUCKET_NO_OBJECT] = {"object_missing", "misses an object that someone has deleted",
-                                "Put it back, and remove any lifecycle rule that deletes objects under the prefix."},
+    [STELE_BUCKET_NO_OBJECT] =
+        {"object_missing", "misses an object that someone has deleted",
+         "Put it back, and remove any lifecycle rule that deletes objects under the prefix. 'stele backup now --check' "
+         "finds what is missing, and makes the other records readable."},
     [STELE_BUCKET_SETUP] = {"setup", "is not set up for the bucket", "Correct what the cause names."},
     [STELE_BUCKET_LOCAL] = {"local", "cannot read its own log for an upload", "Correct what the cause names."},
     [STELE_BUCKET_CORRUPT] = {"object_corrupt", "finds an object corrupt", "Put a valid copy of the object back."},

@@ -48,7 +48,7 @@ static enum stele_err replay_record(struct stele_metadata_replay *replay, const 
         return stele_metadata_replay_fail(replay, err, "a record of a newer version of steled: start that version");
     if (err == STELE_MALFORMED || err == STELE_CORRUPT)
         return stele_metadata_replay_fail(replay, STELE_CORRUPT,
-                                          "a record contradicts those before it: restore the directory from a copy");
+                                          "a record contradicts those before it" STELE_METADATA_WAY_OUT);
     return err;
 }
 
@@ -64,8 +64,7 @@ enum stele_err stele_metadata_replay_batch(struct stele_metadata_replay *replay,
     if (err != STELE_OK)
         return err == STELE_NO_MEMORY
                    ? err
-                   : stele_metadata_replay_fail(replay, STELE_CORRUPT,
-                                                "a corrupt batch: restore the directory from a copy");
+                   : stele_metadata_replay_fail(replay, STELE_CORRUPT, "a corrupt batch" STELE_METADATA_WAY_OUT);
     bool is_control = (header.attributes & STELE_BATCH_CONTROL) != 0;
     for (int32_t at = 0; (err = stele_record_next(&walker, &record)) == STELE_OK; at++) {
         replay->offset = record.offset;
@@ -82,7 +81,7 @@ enum stele_err stele_metadata_replay_batch(struct stele_metadata_replay *replay,
     }
     stele_record_walker_deinit(&walker);
     if (err == STELE_INVALID_RECORD)
-        return stele_metadata_replay_fail(replay, STELE_CORRUPT, "a corrupt batch: restore the directory from a copy");
+        return stele_metadata_replay_fail(replay, STELE_CORRUPT, "a corrupt batch" STELE_METADATA_WAY_OUT);
     if (err != STELE_END)
         return err;
     replay->offset = stele_batch_last_offset(&header) + 1;

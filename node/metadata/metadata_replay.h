@@ -6,6 +6,11 @@
 #include "base/env.h"
 #include "node/metadata/metadata_image.h"
 
+/** Ends the message about a damaged metadata log. */
+#define STELE_METADATA_WAY_OUT                                                                                         \
+    ". In a cluster, start this node with empty log directories and run 'stele quorum readmit'. A single node needs "  \
+    "a copy of its directories, or 'stele backup restore'"
+
 /* The highest feature level that this version supports, and the level of a new cluster. Release 0.3 supports level 2.
  * Gate a feature on the cluster's level (stele_image.level) and a constant of its own, never on this one. */
 enum { STELE_METADATA_LEVEL = 8 };

@@ -35,7 +35,7 @@ static enum stele_err load_batches(struct load *load, struct stele_buf *buf, siz
             break;
         enum stele_err err = stele_metadata_tail_put(&load->begin->tail, buf, buf->bytes + at, (size_t)size);
         if (err == STELE_CORRUPT)
-            return load_failed(load, err, "a corrupt batch: restore the directory from a copy");
+            return load_failed(load, err, "a corrupt batch" STELE_METADATA_WAY_OUT);
         if (err == STELE_UNSUPPORTED_VERSION)
             return load_failed(load, err, "a record of a newer version of steled: start that version");
         if (err != STELE_OK)
@@ -68,7 +68,7 @@ static enum stele_err load_slice(struct load *load, const struct stele_slice *sl
     if (err == STELE_OK)
         err = load_batches(load, buf, &used);
     if (err == STELE_OK && used == 0)
-        err = load_failed(load, STELE_CORRUPT, "a corrupt batch: restore the directory from a copy");
+        err = load_failed(load, STELE_CORRUPT, "a corrupt batch" STELE_METADATA_WAY_OUT);
     stele_buf_unref(buf);
     return err;
 }
@@ -79,16 +79,17 @@ static enum stele_err load_log(struct load *load)
     enum stele_err err = STELE_OK;
     int64_t end = stele_log_end_offset(load->log);
     if (load->offset > end)
-        return load_failed(load, STELE_CORRUPT,
-                           "the log ends before its newest snapshot: restore the directory from a copy");
+        return load_failed(load, STELE_CORRUPT, "the log ends before its newest snapshot" STELE_METADATA_WAY_OUT);
     while (err == STELE_OK && load->offset < end) {
         struct stele_read read = {.offset = load->offset, .bound = end, .max_bytes = STEP_BYTES, .min_one = true};
         struct stele_slice slice;
         err = stele_log_read(load->log, &read, &slice);
         if (err != STELE_OK)
-            break;
+            return err == STELE_DAMAGED_RANGE
+                       ? load_failed(load, err, "corrupt or missing batches" STELE_METADATA_WAY_OUT)
+                       : err;
         if (slice.bytes == 0)
-            err = load_failed(load, STELE_CORRUPT, "a corrupt log: restore the directory from a copy");
+            err = load_failed(load, STELE_CORRUPT, "a corrupt log" STELE_METADATA_WAY_OUT);
         else
             err = load_slice(load, &slice);
         stele_slice_release(&slice);

@@ -404,6 +404,30 @@ static void test_a_lone_controller_with_partitions_does_not_start(void **state)
     node_world_free(alone);
 }
 
+static void test_a_corrupt_metadata_log_names_the_way_out(void **state)
+{
+    static const char path[] = "a/__cluster_metadata-0/00000000000000000000.log";
+    struct node_world *world = node_world_new(1, 1);
+    struct stele_vfs *vfs = sim_disk_vfs(world->disk);
+    struct stele_file *file = NULL;
+    struct stele_uuid topic_id;
+    int64_t bytes = 0;
+    (void)state;
+    node_world_start(world);
+    assert_ok(node_conn_create_topic(node_world_greet(world, 1), "t", 1, &topic_id));
+    assert_ok(node_world_stop(world));
+    assert_ok(vfs->ops->open(vfs, path, STELE_OPEN_WRITE, &file));
+    assert_ok(vfs->ops->size(file, &bytes));
+    assert_ok(stele_file_write(file, "corrupt", 7, bytes / 2));
+    vfs->ops->close(file);
+    assert_ok(node_world_begin(world));
+    node_world_run(world);
+    assert_true(world->is_ready && world->ready != STELE_OK);
+    assert_non_null(strstr(world->ready_error.text, "or 'stele backup restore'"));
+    node_world_drop(world);
+    node_world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -413,6 +437,7 @@ int main(void)
         cmocka_unit_test(test_visible_under_names),
         cmocka_unit_test(test_flush_before_ack),
         cmocka_unit_test(test_listeners),
+        cmocka_unit_test(test_a_corrupt_metadata_log_names_the_way_out),
         cmocka_unit_test(test_a_lone_controller_with_partitions_does_not_start),
         cmocka_unit_test(test_stop_does_not_sync_unwritten_logs),
         cmocka_unit_test(test_stop_syncs_six_times_per_written_log),

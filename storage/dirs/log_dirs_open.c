@@ -233,7 +233,7 @@ static enum stele_err check_first(const struct looking *looking, struct stele_er
     return stele_error_set(
         error, STELE_FOREIGN,
         "%.200s holds data of another program (Kafka?) or an interrupted stele backup restore, or its "
-        "metadata log is not in this first of log.dirs; it was left untouched: give an empty "
+        "metadata log was emptied or is not in this first of log.dirs; it was left untouched: give an empty "
         "directory with --data or log.dirs, run that restore again, or see stele takeover plan --help",
         looking->path);
 }
