@@ -221,6 +221,36 @@ static void test_a_missing_head_is_uploaded_again(void **state)
     expect_repair_of(9);
 }
 
+static void test_bytes_that_the_network_damages_are_no_loss(void **state)
+{
+    (void)state;
+    begin_half_local();
+    const int64_t version = tier()->version;
+    bucket.faults.corruptions = 500;
+    for (int i = 0; i < 20; i++) {
+        assert_ok(alter_backup(STELE_BACKUP_CHECK));
+        run_ms(2000);
+        assert_true(tier()->version == version && status().cause != STELE_BUCKET_CORRUPT);
+    }
+    assert_true(bucket.corrupted >= 10);
+    bucket.faults.corruptions = 0;
+    end_with_bucket();
+}
+
+static void test_a_head_with_a_corrupt_footer_is_uploaded_again(void **state)
+{
+    (void)state;
+    begin_half_local();
+    const struct stele_piece_ref head = stele_tier_piece_ref(&tier()->head);
+    char key[STELE_BUCKET_KEY_BYTES];
+    stele_piece_key(&(struct stele_piece_owner){.topic_id = tier()->topic_id}, &head, key);
+    sim_bucket_find(&bucket, key)->bytes[head.data_bytes + head.footer_bytes - 1] ^= 1;
+    assert_ok(alter_backup(STELE_BACKUP_CHECK));
+    run_ms(10000);
+    assert_true(tier()->head.nonce != head.nonce && chain_of(tier()).record_count == 20);
+    end_with_bucket();
+}
+
 static void test_a_piece_that_no_disk_has_is_reported_until_it_is_given_up(void **state)
 {
     (void)state;
@@ -380,6 +410,8 @@ int main(void)
         cmocka_unit_test(test_a_full_bucket_keeps_the_records_of_its_newest_snapshot),
         cmocka_unit_test(test_a_missing_piece_is_uploaded_again_before_local_retention),
         cmocka_unit_test(test_a_missing_head_is_uploaded_again),
+        cmocka_unit_test(test_bytes_that_the_network_damages_are_no_loss),
+        cmocka_unit_test(test_a_head_with_a_corrupt_footer_is_uploaded_again),
         cmocka_unit_test(test_a_piece_that_no_disk_has_is_reported_until_it_is_given_up),
         cmocka_unit_test(test_the_records_before_a_missing_head_stay_readable),
         cmocka_unit_test(test_a_check_ends_the_alarm_of_a_read_only_if_it_has_seen_the_object),

@@ -31,6 +31,7 @@ static struct {
     int failures, gets;              /* calls that are still to fail, and GETs so far */
     enum stele_bucket_cause cause;   /* of those failures; OK: it is unreachable */
     int last_get;                    /* later ones are refused; 0: none is */
+    int damaged_get;                 /* the GET with this number returns a wrong bit */
     int calls, most_calls;           /* under way */
     struct stele_settings *settings; /* of the controller; may be NULL */
     int fanout;                      /* of new catalogues */
@@ -59,6 +60,9 @@ static void start_call(struct stele_bucket *bucket, struct stele_env *env, struc
         (void)stele_bucket_fail(call, STELE_BUCKET_CREDENTIALS, "they have expired");
     else
         sim_bucket_execute(&world.store, call);
+    if (call->op == STELE_BUCKET_GET && world.gets == world.damaged_get && call->cause == STELE_BUCKET_OK &&
+        call->get.got > 0)
+        call->get.into[call->get.got - 1] ^= 1;
     call->task.run = deliver;
     env->ops->post(env, &call->task);
 }
@@ -532,6 +536,19 @@ static void test_older_pieces_outlive_the_newest(void **state)
     sim_bucket_remove(&world.store, key);
     restore();
     assert_log(STELE_OFFSETS_TOPIC_NAME, "340");
+}
+
+static void test_one_damaged_read_hides_no_older_piece(void **state)
+{
+    (void)state;
+    apply(upload_topic("t", "..|.."));
+    sim_bucket_remove(&world.store, piece_at(2)->key);
+    for (world.damaged_get = 1; world.damaged_get <= world.gets + 1; world.damaged_get++) {
+        world.gets = 0;
+        restore();
+        assert_log("t", ".._0");
+    }
+    assert_true(world.damaged_get > 4);
 }
 
 /* Its first piece was uploaded between the last two of the committed chain. */
@@ -1031,6 +1048,7 @@ int main(void)
         TEST(test_a_tiered_topic_is_not_downloaded),
         TEST(test_tiered_transactions_end_too),
         TEST(test_older_pieces_outlive_the_newest),
+        TEST(test_one_damaged_read_hides_no_older_piece),
         TEST(test_an_unfinished_chain_hides_no_piece),
         TEST(test_a_piece_of_another_history_is_not_taken),
         TEST(test_every_wrong_byte_is_found),

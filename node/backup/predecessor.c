@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { FIRST_TAIL_BYTES = 1 << 20 };
+enum { FIRST_TAIL_BYTES = 1 << 20, READS_MAX = 3 };
 
 static struct stele_predecessor *search_of(struct stele_backup_call *call)
 {
@@ -30,6 +30,7 @@ static void read_tail(struct stele_predecessor *search, int64_t count);
 static void try_next(struct stele_predecessor *search)
 {
     const struct stele_uuid *first_id = &search->tier->first.cluster_id;
+    search->reads = 0;
     if (search->count > 0) {
         read_tail(search, FIRST_TAIL_BYTES);
     } else if (!stele_uuid_equal(&search->cluster_id, first_id)) {
@@ -87,8 +88,8 @@ static void tail_read(struct stele_backup_call *call)
         stele_backup_io_fail(search->io, err, "no memory is left to read from the bucket");
     } else if (err == STELE_OK && fits(search, footer)) {
         search->done(search, footer);
-    } else if (err != STELE_OK && is_read && call->call.get.pos > 0 && call->call.get.count == FIRST_TAIL_BYTES) {
-        read_tail(search, STELE_PIECE_FOOTER_BYTES_MAX);
+    } else if (err != STELE_OK && is_read && ++search->reads < READS_MAX) {
+        read_tail(search, STELE_PIECE_FOOTER_BYTES_MAX); /* the footer is longer, or the network has damaged it */
     } else {
         stele_mem_free(search->io->env->mem, footer);
         search->count--;

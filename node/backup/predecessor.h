@@ -28,6 +28,7 @@ struct stele_predecessor {
     struct stele_bucket_entry entries[STELE_PREDECESSOR_LIST];
     struct stele_bucket_entry candidates[STELE_PREDECESSOR_TRIES + 1]; /* the best last */
     int count;
+    int reads; /* of the last candidate, without a valid footer */
     uint8_t *tail;
 };
 

@@ -1,6 +1,7 @@
 #include "node/upload/bucket_task.h"
 
 #include "base/check.h"
+#include "base/crc32c.h"
 #include "base/guard.h"
 #include "node/core/bucket_claim.h"
 #include "node/core/bucket_marker.h"
@@ -124,14 +125,28 @@ void stele_bucket_task_check(struct stele_bucket_task *task, stele_bucket_step *
     stele_bucket_task_call(task, next);
 }
 
+/* The network may have damaged the bytes, so a footer is corrupt only if a second read returns the same ones. */
 static void loaded(struct stele_bucket_task *task)
 {
     struct stele_mem *mem = task->shard->env->mem;
     struct stele_piece_footer *footer = NULL;
     const enum stele_err err = stele_piece_footer_read(mem, STELE_MEM_REPLICATION, &task->owner, &task->loading,
                                                        task->loaded, task->call.get.got, &footer);
+    const int64_t crc = err == STELE_CORRUPT ? stele_crc32c(0, task->loaded, task->call.get.got) : 0;
+    if (err == STELE_CORRUPT && task->invalid_crc < 0 && STELE_GUARD(1940)) {
+        task->invalid_crc = crc;
+        stele_bucket_task_call(task, loaded);
+        return;
+    }
     stele_mem_free(mem, task->loaded);
     task->loaded = NULL;
+    if (err == STELE_CORRUPT && task->invalid_crc >= 0 && task->invalid_crc != crc && STELE_GUARD(1941)) {
+        (void)stele_bucket_fail(
+            &task->call, STELE_BUCKET_OTHER,
+            "two reads of %.150s returned different, invalid bytes; check the store and the network", task->call.key);
+        stele_bucket_task_end(task);
+        return;
+    }
     if (err != STELE_OK) {
         (void)stele_bucket_fail(&task->call, err == STELE_NO_MEMORY ? STELE_BUCKET_LOCAL : STELE_BUCKET_CORRUPT,
                                 "cannot read the footer of %s: %s", task->call.key, stele_err_text(err));
@@ -148,6 +163,7 @@ static void load(struct stele_bucket_task *task, const struct stele_piece_ref *r
 {
     STELE_ASSERT(task->loaded == NULL && ref->footer_bytes > 0 && ref->footer_bytes <= STELE_PIECE_FOOTER_BYTES_MAX);
     task->loading = *ref;
+    task->invalid_crc = -1;
     task->after_load = next;
     task->loaded = stele_mem_raw(task->shard->env->mem, STELE_MEM_REPLICATION, (size_t)ref->footer_bytes);
     task->call = (struct stele_bucket_call){

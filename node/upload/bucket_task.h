@@ -30,6 +30,7 @@ struct stele_bucket_task {
     struct stele_piece_footer *leaf;
     struct stele_piece_ref loading;
     uint8_t *loaded;
+    int64_t invalid_crc; /* of what the first read of `loading` returned; -1: it has not failed */
     int64_t marker_id;
     uint8_t marker;
     bool is_calling;
