@@ -25,6 +25,7 @@ stele_module(base
         utf8.c
         uuid.c
         vfs.c
+        vfs_dir.c
     DEPS PkgConfig::ISAL)
 
 # The switch of the guards (guard.h) is a global, so it stays outside the core's archives.

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/cursor.h"
+#include "base/vfs_dir.h"
 #include "node/core/settings.h"
 #include "proto/record_batch.h"
 #include "storage/segment/segment.h"
@@ -414,15 +415,14 @@ static enum stele_err write_file(const struct stele_metadata_snapshot *snapshot,
 static void delete_others(struct stele_vfs *vfs, const char *dir, int64_t offset, int64_t keep_offset)
 {
     struct found found = {.count = 0};
-    char name[NAME_BYTES], path[STELE_PATH_BYTES];
+    char name[NAME_BYTES];
     if (vfs->ops->list(vfs, dir, see, &found) != STELE_OK)
         return;
     for (int i = 0; i < found.count; i++) {
         if (found.points[i].end_offset == offset || found.points[i].end_offset == keep_offset)
             continue;
         stele_metadata_snapshot_name(&found.points[i], "", name);
-        if (stele_path_join(path, dir, name) == STELE_OK)
-            (void)vfs->ops->unlink(vfs, path);
+        (void)stele_vfs_remove_in(vfs, dir, name);
     }
 }
 

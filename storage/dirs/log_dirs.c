@@ -3,6 +3,7 @@
  *  2. A clean marker is written only after the checkpoints. */
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/vfs_dir.h"
 #include "storage/dirs/log_dirs_struct.h"
 #include "storage/files/resync.h"
 
@@ -110,10 +111,8 @@ int stele_log_dirs_pick(const struct stele_log_dirs *dirs)
 static void undo_create(struct stele_log_dirs *dirs, const char *dir)
 {
     static const char *const names[] = {STELE_PARTITION_METADATA_FILE ".tmp", STELE_PARTITION_METADATA_FILE};
-    char path[STELE_PATH_BYTES];
     for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
-        if (stele_path_join(path, dir, names[i]) == STELE_OK)
-            (void)vfs_of(dirs)->ops->unlink(vfs_of(dirs), path);
+        (void)stele_vfs_remove_in(vfs_of(dirs), dir, names[i]);
     }
     (void)vfs_of(dirs)->ops->rmdir(vfs_of(dirs), dir);
 }

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/guard.h"
 #include "base/sort.h"
+#include "base/vfs_dir.h"
 #include "proto/metadata_record.h"
 #include "storage/dirs/log_dirs_struct.h"
 #include "storage/files/resync.h"
@@ -44,13 +45,10 @@ static enum entry parse_name(const char *name, struct stele_found_log *out_found
 static enum stele_err check_is_dir(const struct stele_log_dirs *dirs, const char *dir, const char *name,
                                    enum entry *inout_entry)
 {
-    char path[STELE_PATH_BYTES];
     struct stele_stat stat = {.is_dir = false};
     if (*inout_entry == ENTRY_OTHER)
         return STELE_OK;
-    enum stele_err err = stele_path_join(path, dir, name);
-    if (err == STELE_OK)
-        err = vfs_of(dirs)->ops->stat(vfs_of(dirs), path, &stat);
+    enum stele_err err = stele_vfs_stat_in(vfs_of(dirs), dir, name, &stat);
     if (err != STELE_OK || !stat.is_dir)
         *inout_entry = ENTRY_OTHER;
     return err == STELE_NOT_FOUND ? STELE_OK : err;

@@ -2,6 +2,7 @@
  * (checkpoint.h). */
 #include "base/check.h"
 #include "base/guard.h"
+#include "base/vfs_dir.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/resync.h"
 #include "storage/files/text_scan.h"
@@ -314,11 +315,8 @@ enum stele_err stele_served_epoch_read(struct stele_vfs *vfs, struct stele_mem *
 /* The text fits in one sector, and a reader ignores what a longer one leaves behind it. NO_SPACE: there is no file. */
 static enum stele_err overwrite_served_epoch(struct stele_vfs *vfs, const char *dir, const char *text, size_t count)
 {
-    char path[STELE_PATH_BYTES];
     struct stele_file *file = NULL;
-    enum stele_err err = stele_path_join(path, dir, STELE_SERVED_EPOCH_FILE);
-    if (err == STELE_OK)
-        err = vfs->ops->open(vfs, path, STELE_OPEN_WRITE, &file);
+    enum stele_err err = stele_vfs_open_in(vfs, dir, STELE_SERVED_EPOCH_FILE, STELE_OPEN_WRITE, &file);
     if (err != STELE_OK)
         return err == STELE_NOT_FOUND ? STELE_NO_SPACE : err;
     err = stele_file_write(file, text, count, 0);

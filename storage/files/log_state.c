@@ -3,6 +3,7 @@
 #include "base/crc32c.h"
 #include "base/cursor.h"
 #include "base/guard.h"
+#include "base/vfs_dir.h"
 #include "storage/files/resync.h"
 #include "storage/files/text_scan.h"
 
@@ -47,9 +48,7 @@ void stele_log_state_encode(const struct stele_log_state *state, uint8_t out_slo
 
 static enum stele_err open_file(struct stele_vfs *vfs, const char *dir, unsigned flags, struct stele_file **out_file)
 {
-    char path[STELE_PATH_BYTES];
-    const enum stele_err err = stele_path_join(path, dir, STELE_LOG_STATE_FILE);
-    return err == STELE_OK ? vfs->ops->open(vfs, path, flags, out_file) : err;
+    return stele_vfs_open_in(vfs, dir, STELE_LOG_STATE_FILE, flags, out_file);
 }
 
 #define MARK_PREFIX STELE_LOG_STATE_FILE ".first="

@@ -2,6 +2,7 @@
  *
  * Invariant: a file is overwritten only while the other one is durable and not older. */
 #include "base/guard.h"
+#include "base/vfs_dir.h"
 #include "storage/files/manifest.h"
 #include "storage/files/resync.h"
 
@@ -89,14 +90,12 @@ static enum stele_err write_changes(struct stele_file *file, const uint8_t *byte
 static enum stele_err write_copy(struct stele_vfs *vfs, const char *dir, struct stele_manifest_files *files,
                                  const uint8_t *bytes, size_t count)
 {
-    char path[STELE_PATH_BYTES];
     struct stele_file *file = NULL;
     int64_t size = 0;
     bool is_known = files->is_written[files->first];
     files->is_written[files->first] = false;
-    enum stele_err err = stele_path_join(path, dir, stele_manifest_name(files->first));
-    if (err == STELE_OK)
-        err = vfs->ops->open(vfs, path, STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file);
+    enum stele_err err =
+        stele_vfs_open_in(vfs, dir, stele_manifest_name(files->first), STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file);
     if (err != STELE_OK)
         return err;
     err = vfs->ops->size(file, &size);

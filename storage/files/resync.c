@@ -1,16 +1,16 @@
 #include "storage/files/resync.h"
 
+#include "base/vfs_dir.h"
+
 enum { PIECE_BYTES = 1 << 18 };
 
 /* A mark that cannot be made leaves nothing to try: such a file system needs to be mounted anew, and then its cache is
  * gone. */
 enum stele_err stele_resync_mark(struct stele_vfs *vfs, const char *dir)
 {
-    char path[STELE_PATH_BYTES];
     struct stele_file *file = NULL;
-    enum stele_err err = stele_path_join(path, dir, STELE_SYNC_FAILED_FILE);
-    if (err == STELE_OK)
-        err = vfs->ops->open(vfs, path, STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file);
+    enum stele_err err =
+        stele_vfs_open_in(vfs, dir, STELE_SYNC_FAILED_FILE, STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file);
     if (err == STELE_OK)
         vfs->ops->close(file);
     return err;
@@ -18,11 +18,8 @@ enum stele_err stele_resync_mark(struct stele_vfs *vfs, const char *dir)
 
 enum stele_err stele_resync_is_due(struct stele_vfs *vfs, const char *dir, bool *out_is_due)
 {
-    char path[STELE_PATH_BYTES];
     struct stele_stat stat;
-    enum stele_err err = stele_path_join(path, dir, STELE_SYNC_FAILED_FILE);
-    if (err == STELE_OK)
-        err = vfs->ops->stat(vfs, path, &stat);
+    enum stele_err err = stele_vfs_stat_in(vfs, dir, STELE_SYNC_FAILED_FILE, &stat);
     if (err != STELE_OK && err != STELE_NOT_FOUND)
         return err;
     *out_is_due = err == STELE_OK;
@@ -83,11 +80,8 @@ static enum stele_err write_over(struct stele_file *file, uint8_t *piece)
 
 enum stele_err stele_resync_file(struct stele_env *env, const char *dir, const char *name)
 {
-    char path[STELE_PATH_BYTES];
     struct stele_file *file = NULL;
-    enum stele_err err = stele_path_join(path, dir, name);
-    if (err == STELE_OK)
-        err = env->vfs->ops->open(env->vfs, path, STELE_OPEN_WRITE, &file);
+    enum stele_err err = stele_vfs_open_in(env->vfs, dir, name, STELE_OPEN_WRITE, &file);
     if (err != STELE_OK)
         return err == STELE_NOT_FOUND ? STELE_OK : err;
     uint8_t *piece = stele_mem_raw(env->mem, STELE_MEM_LOG, PIECE_BYTES);
@@ -101,9 +95,5 @@ enum stele_err stele_resync_file(struct stele_env *env, const char *dir, const c
 
 enum stele_err stele_resync_done(struct stele_env *env, const char *dir)
 {
-    char path[STELE_PATH_BYTES];
-    enum stele_err err = stele_path_join(path, dir, STELE_SYNC_FAILED_FILE);
-    if (err == STELE_OK)
-        err = env->vfs->ops->unlink(env->vfs, path);
-    return err == STELE_NOT_FOUND ? STELE_OK : err;
+    return stele_vfs_remove_in(env->vfs, dir, STELE_SYNC_FAILED_FILE);
 }

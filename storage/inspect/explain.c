@@ -4,6 +4,7 @@
 #include "storage/inspect/explain.h"
 
 #include "base/check.h"
+#include "base/vfs_dir.h"
 #include "storage/log/log_struct.h"
 
 #include <stdio.h>
@@ -66,14 +67,13 @@ static void read_history(struct stele_log_explain *explain)
 
 static void warm_file(struct stele_log_explain *explain, int64_t base_offset, const char *suffix, uint8_t *scratch)
 {
-    char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
+    char name[STELE_SEGMENT_NAME_BYTES];
     struct stele_vfs *vfs = explain->env->vfs;
     struct stele_file *file = NULL;
     int64_t bytes = 0;
     size_t count = 0;
     stele_segment_name(base_offset, suffix, name);
-    if (stele_path_join(path, explain->dir, name) != STELE_OK ||
-        vfs->ops->open(vfs, path, STELE_OPEN_READ, &file) != STELE_OK)
+    if (stele_vfs_open_in(vfs, explain->dir, name, STELE_OPEN_READ, &file) != STELE_OK)
         return;
     /* What cannot be read here cannot be read there, and is told there. */
     if (vfs->ops->size(file, &bytes) == STELE_OK && vfs->ops->pread(file, scratch, WARM_BYTES, 0, &count) == STELE_OK &&

@@ -1,6 +1,8 @@
 /* The sentences, and when a segment will go by the limits and rates of now. */
 #include "storage/inspect/explain.h"
 
+#include "base/vfs_dir.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -234,11 +236,10 @@ static enum stele_err tell_events(struct stele_log_explain *explain)
 /* The size of an index that no memory knows; 0 when there is none. */
 static int64_t file_bytes(const struct stele_log_explain *explain, int64_t base_offset, const char *suffix)
 {
-    char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
+    char name[STELE_SEGMENT_NAME_BYTES];
     struct stele_stat stat;
     stele_segment_name(base_offset, suffix, name);
-    if (stele_path_join(path, explain->dir, name) != STELE_OK ||
-        explain->env->vfs->ops->stat(explain->env->vfs, path, &stat) != STELE_OK)
+    if (stele_vfs_stat_in(explain->env->vfs, explain->dir, name, &stat) != STELE_OK)
         return 0;
     return stat.bytes;
 }

@@ -153,10 +153,8 @@ struct foreign_search {
  * the next start would distrust its checkpoints for them. */
 static bool is_unknown_aside(const struct stele_log *log, const char *name)
 {
-    int64_t base_offset = 0, copy = 0, end_offset = 0;
-    bool is_kept = false;
-    return log->aside.count == 0 && stele_aside_name_split(name, &base_offset, &copy, &end_offset, &is_kept) &&
-           !is_kept && STELE_GUARD(823);
+    struct stele_aside_name parts;
+    return log->aside.count == 0 && stele_aside_name_parse(name, &parts) && !parts.is_kept && STELE_GUARD(823);
 }
 
 /* EXISTS ends the search. A file below the first segment holds deleted records, and the next open removes it. */

@@ -2,6 +2,7 @@
  * recovery point. */
 #include "base/check.h"
 #include "base/guard.h"
+#include "base/vfs_dir.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/resync.h"
 #include "storage/log/log_struct.h"
@@ -136,20 +137,34 @@ bool stele_log_flush_is_partial(const struct stele_log_flush *flush)
     return flush->is_partial;
 }
 
-static enum stele_err sync_snapshot(struct stele_env *env, const char *dir, int64_t offset)
+enum stele_err stele_log__sync_file(const struct stele_log *log, struct stele_cached_file *cached)
 {
-    char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
-    struct stele_vfs *vfs = env->vfs;
     struct stele_file *file = NULL;
-    stele_segment_name(offset, ".snapshot", name);
-    enum stele_err err = stele_path_join(path, dir, name);
-    if (err == STELE_OK)
-        err = vfs->ops->open(vfs, path, STELE_OPEN_WRITE, &file);
+    enum stele_err err = stele_cached_file_pin(cached, &file);
     if (err != STELE_OK)
-        return err == STELE_NOT_FOUND ? STELE_OK : err; /* its segment was deleted meanwhile */
+        return err;
+    err = stele_sync_marked(file, log->dir);
+    stele_cached_file_unpin(cached);
+    return err;
+}
+
+enum stele_err stele_log__sync_name(struct stele_vfs *vfs, const char *dir, const char *name)
+{
+    struct stele_file *file = NULL;
+    enum stele_err err = stele_vfs_open_in(vfs, dir, name, STELE_OPEN_WRITE, &file);
+    if (err != STELE_OK)
+        return err;
     err = stele_sync_marked(file, dir);
     vfs->ops->close(file);
     return err == STELE_NO_MEMORY ? STELE_IO : err; /* a failed sync must not be retried */
+}
+
+static enum stele_err sync_snapshot(struct stele_env *env, const char *dir, int64_t offset)
+{
+    char name[STELE_SEGMENT_NAME_BYTES];
+    stele_segment_name(offset, ".snapshot", name);
+    const enum stele_err err = stele_log__sync_name(env->vfs, dir, name);
+    return err == STELE_NOT_FOUND ? STELE_OK : err; /* its segment was deleted meanwhile */
 }
 
 enum stele_err stele_log_flush_run(struct stele_log_flush *flush)

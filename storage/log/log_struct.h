@@ -162,6 +162,13 @@ enum stele_err stele_log__settle_read(struct stele_log *log, enum stele_err err)
 /** A slice of the range; an empty one of an empty range. */
 STELE_MUST_CHECK enum stele_err stele_log__pin_range(struct stele_segment *seg, const struct stele_segment_range *range,
                                                      struct stele_slice *out);
+/** stele_sync_marked for a file that is not open. */
+STELE_MUST_CHECK enum stele_err stele_log__sync_name(struct stele_vfs *vfs, const char *dir, const char *name);
+/** stele_sync_marked for a file of a segment. */
+STELE_MUST_CHECK enum stele_err stele_log__sync_file(const struct stele_log *log, struct stele_cached_file *cached);
+/** stele_producers_load_file for the log's snapshot at `offset`. */
+STELE_MUST_CHECK enum stele_err stele_log__load_snapshot(const struct stele_log *log, struct stele_producers *producers,
+                                                         int64_t offset);
 /** Replays producer state up to `offset` from the newest snapshot at or below it and the batches after. */
 STELE_MUST_CHECK enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offset);
 /** stele_producers_enter_epoch for a replayed batch, unless the epoch index shows that its epoch is corrupt. */

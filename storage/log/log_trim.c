@@ -1,6 +1,7 @@
 /* What takes away: truncation, retention, delete-records, unlinking (facts 6 and 8.6). */
 #include "base/check.h"
 #include "base/guard.h"
+#include "base/vfs_dir.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/deletion_mark.h"
 #include "storage/files/resync.h"
@@ -20,7 +21,6 @@ struct snapshot_search {
 static enum stele_err see_name(void *arg, const char *name)
 {
     struct snapshot_search *search = arg;
-    char path[STELE_PATH_BYTES];
     const char *suffix;
     int64_t offset;
     if (!stele_segment_name_parse(name, &offset, &suffix) || strcmp(suffix, ".snapshot") != 0)
@@ -29,18 +29,15 @@ static enum stele_err see_name(void *arg, const char *name)
         search->best = stele_max_i64(search->best, offset);
         return STELE_OK;
     }
-    enum stele_err err = stele_path_join(path, search->log->dir, name);
-    if (err == STELE_OK)
-        err = search->log->env->vfs->ops->unlink(search->log->env->vfs, path);
-    return err == STELE_NOT_FOUND ? STELE_OK : err;
+    return stele_vfs_remove_in(search->log->env->vfs, search->log->dir, name);
 }
 
-static enum stele_err load_snapshot(struct stele_log *log, int64_t offset)
+enum stele_err stele_log__load_snapshot(const struct stele_log *log, struct stele_producers *producers, int64_t offset)
 {
     char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
     stele_segment_name(offset, ".snapshot", name);
     enum stele_err err = stele_path_join(path, log->dir, name);
-    return err == STELE_OK ? stele_producers_load_file(log->producers, log->env->vfs, path, offset) : err;
+    return err == STELE_OK ? stele_producers_load_file(producers, log->env->vfs, path, offset) : err;
 }
 
 void stele_log__replay_epoch(const struct stele_log *log, struct stele_producers *producers,
@@ -131,7 +128,7 @@ static enum stele_err rebuild_producers(struct stele_log *log, int64_t offset)
     int64_t from = log->segments[0]->base_offset;
     if (err != STELE_OK)
         return err;
-    err = search.best >= from ? load_snapshot(log, search.best) : STELE_NOT_FOUND;
+    err = search.best >= from ? stele_log__load_snapshot(log, log->producers, search.best) : STELE_NOT_FOUND;
     if (err != STELE_OK && err != STELE_CORRUPT && err != STELE_NOT_FOUND)
         return err;
     if (err == STELE_OK && !stele_log__is_snapshot_stale(log, log->producers, search.best, log->log_start_offset))
@@ -339,17 +336,8 @@ static enum stele_err note_cut(struct stele_log *log, int64_t offset)
  * would ever hear: so the cut is durable before anything is appended, names and all. */
 static enum stele_err sync_cut(struct stele_log *log, bool has_dropped, bool has_cut)
 {
-    struct stele_file *file = NULL;
-    struct stele_cached_file *cached = stele_log__active(log)->file;
-    enum stele_err err = has_dropped ? log->env->vfs->ops->sync_dir(log->env->vfs, log->dir) : STELE_OK;
-    if (err != STELE_OK || !has_cut)
-        return err;
-    err = stele_cached_file_pin(cached, &file);
-    if (err != STELE_OK)
-        return err;
-    err = stele_sync_marked(file, log->dir);
-    stele_cached_file_unpin(cached);
-    return err;
+    const enum stele_err err = has_dropped ? log->env->vfs->ops->sync_dir(log->env->vfs, log->dir) : STELE_OK;
+    return err == STELE_OK && has_cut ? stele_log__sync_file(log, stele_log__active(log)->file) : err;
 }
 
 static enum stele_err cut_files(struct stele_log *log, int64_t offset)

@@ -11,7 +11,6 @@
 #include "base/check.h"
 #include "base/guard.h"
 #include "storage/files/resync.h"
-#include "storage/recovery/recover_import.h"
 
 static enum stele_err resync_kind(const struct stele_recovery *rec, int64_t base_offset, enum stele_file_kind kind)
 {
@@ -352,16 +351,15 @@ static enum stele_err settle_offsets(struct stele_recovery *rec)
 {
     struct stele_log *log = rec->log;
     const struct stele_log_open *open = rec->open;
+    const struct stele_found_files *files = &rec->facts.files;
     int64_t wanted = open->high_watermark < 0 ? rec->start : open->high_watermark;
     log->log_start_offset = rec->start;
     log->log_end_offset = rec->end;
     log->high_watermark = stele_min_i64(stele_max_i64(wanted, rec->start), rec->end);
     log->recovery_point = rec->is_clean ? rec->end : stele_min_i64(open->recovery_point, rec->end);
     stele_log__raise_checkpoint_point(log);
-    log->last_snapshot =
-        rec->facts.files.snapshot_count == 0
-            ? log->last_snapshot
-            : stele_max_i64(log->last_snapshot, rec->facts.files.snapshots[rec->facts.files.snapshot_count - 1]);
+    if (files->snapshot_count > 0)
+        log->last_snapshot = stele_max_i64(log->last_snapshot, files->snapshots[files->snapshot_count - 1]);
     log->is_as_closed = rec->is_clean && is_as_closed(rec);
     log->has_new_names = !log->is_as_closed;
     stele_log__pass_deleted(log, log->producers, rec->start, rec->end);
@@ -420,24 +418,16 @@ static enum stele_err examine_skipped(struct stele_recovery *rec)
 
 static enum stele_err open_log(struct stele_recovery *rec)
 {
-    static enum stele_err (*const steps[])(struct stele_recovery * rec) = {stele_recovery_settle_front,
-                                                                           resync,
-                                                                           open_segments,
-                                                                           take_recorded,
-                                                                           take_sums,
-                                                                           choose_first,
-                                                                           settle_sealed,
-                                                                           settle_tail,
-                                                                           settle_end,
-                                                                           settle_ranges,
-                                                                           store,
-                                                                           settle_offsets,
-                                                                           examine_skipped,
-                                                                           settle_txns};
+    typedef enum stele_err step(struct stele_recovery *);
+    static step *const steps[] = {resync,         open_segments,   take_recorded, take_sums,     choose_first,
+                                  settle_sealed,  settle_tail,     settle_end,    settle_ranges, store,
+                                  settle_offsets, examine_skipped, settle_txns};
     enum stele_err err = rec->open->is_new ? STELE_OK : stele_leftovers_settle(&rec->facts.files, rec->error);
     if (err != STELE_OK)
         return err;
     err = stele_log__new(rec->open, &rec->log);
+    if (err == STELE_OK)
+        err = stele_recovery_settle_front(rec);
     for (size_t i = 0; i < STELE_ARRAY_LEN(steps) && err == STELE_OK; i++)
         err = steps[i](rec);
     return stele_recovery_check(rec, err, NULL, "the log cannot be opened");

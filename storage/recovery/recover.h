@@ -9,9 +9,9 @@
 #ifndef STELE_STORAGE_RECOVER_H
 #define STELE_STORAGE_RECOVER_H
 
+#include "base/vfs_dir.h"
 #include "storage/log/log_struct.h"
 #include "storage/recovery/recover_bounds.h"
-#include "storage/recovery/recover_leftovers.h"
 #include "storage/segment/scan.h"
 
 struct stele_recovery {
@@ -76,6 +76,25 @@ static inline int64_t stele_recovery_next_base(const struct stele_recovery *rec,
     return at + 1 < rec->log->segment_count ? rec->log->segments[at + 1]->base_offset : otherwise;
 }
 
+/* recover_leftovers.c. A missing file is no error to unlink. */
+
+/** Lists the directory and reads the compaction state. It completes or drops swaps, and unlinks *.cleaned and temporary
+ * files, indexes without a log, and the *.deleted files that the next two do not settle. `error` (may be NULL) names
+ * the file. */
+STELE_MUST_CHECK enum stele_err stele_leftovers_settle(struct stele_found_files *files, struct stele_error *error);
+/** Restores the *.deleted files before the first segment that are wanted, and unlinks the others. */
+STELE_MUST_CHECK enum stele_err stele_leftovers_settle_front(const struct stele_found_files *files);
+/** Unlinks the *.deleted files beside live segments, once what may be missing of these was rebuilt. */
+STELE_MUST_CHECK enum stele_err stele_leftovers_finish_deletions(const struct stele_found_files *files);
+
+/** Renames NAME.swap or NAME.deleted to NAME. */
+STELE_MUST_CHECK enum stele_err stele_found_files_make_live(const struct stele_found_files *files, const char *name);
+STELE_MUST_CHECK enum stele_err stele_found_files_unlink_kind(const struct stele_found_files *files,
+                                                              int64_t base_offset, enum stele_file_kind kind);
+/** Unlinks the snapshot at `index`, and takes it off the list. */
+STELE_MUST_CHECK enum stele_err stele_found_files_drop_snapshot(struct stele_found_files *files, int index);
+STELE_MUST_CHECK enum stele_err stele_found_files_sync(const struct stele_found_files *files);
+
 /* recover_front.c */
 
 /** Before the segments are opened: reads the state file, and settles the site FRONT. Further errors: NOT_FOUND. */
@@ -126,9 +145,8 @@ enum stele_err stele_recovery_store_compaction(struct stele_recovery *rec);
 
 /* recover_epochs.c */
 
-/** Makes the entries of `from` below `end` the list that decides, and the log's. */
-STELE_MUST_CHECK enum stele_err stele_recovery_trust_epochs(struct stele_recovery *rec,
-                                                            const struct stele_epoch_cache *from, int64_t end);
+/** Makes the entries of epoch_file below `end` the list that decides, and the log's. */
+STELE_MUST_CHECK enum stele_err stele_recovery_trust_epoch_file(struct stele_recovery *rec, int64_t end);
 /** Reads the file of epochs, and trusts the manifest's if there is an entry. */
 STELE_MUST_CHECK enum stele_err stele_recovery_load_epochs(struct stele_recovery *rec);
 bool stele_recovery_has_wrong_epoch(const struct stele_recovery *rec, const struct stele_batch_header *header);
@@ -181,8 +199,30 @@ STELE_MUST_CHECK enum stele_err stele_recovery_create(struct stele_recovery *rec
 /** The same after it has sealed the last one. */
 STELE_MUST_CHECK enum stele_err stele_recovery_roll(struct stele_recovery *rec, const struct stele_recovery_row *row,
                                                     int64_t base_offset, enum stele_reason reason);
-STELE_MUST_CHECK enum stele_err stele_recovery_sync_file(const struct stele_recovery *rec,
-                                                         struct stele_cached_file *cached);
+
+/* recover_import.c. A log that the manifest lists, and that this release has written, enters none of it unless it has
+ * *.swap files and no compaction state. */
+
+/** For *.swap files without a compaction state: completes or drops them by Kafka's rules. The caller syncs. */
+STELE_MUST_CHECK enum stele_err stele_import_swaps(struct stele_found_files *files);
+/** Without a manifest entry: distrusts the state file if release 0.4, which keeps none, has run since. */
+void stele_import_state(struct stele_log_facts *facts);
+/** With STELE_RESCAN_FILE, after the scan: stores the epochs and unlinks that file. A full disk is no error. */
+STELE_MUST_CHECK enum stele_err stele_import_end_rescan(struct stele_recovery *rec);
+
+/** Without a compaction state, and with segments that Stele did not roll: below which offset gaps are legal. */
+int64_t stele_import_gaps_below(const struct stele_recovery *rec);
+/** Once the end of such a log is settled: lists its gaps in log->compaction. */
+STELE_MUST_CHECK enum stele_err stele_import_list_gaps(struct stele_recovery *rec);
+
+/** Without a manifest entry: trusts the file of epochs if the state file has its checksum, as release 0.5 keeps it. */
+STELE_MUST_CHECK enum stele_err stele_import_epoch_checksum(struct stele_recovery *rec);
+/** Without a manifest entry: trusts that file below `end` if the batches agree. Reads two headers for each epoch. */
+STELE_MUST_CHECK enum stele_err stele_import_epochs(struct stele_recovery *rec, int64_t end);
+/** Without a manifest entry, or in damage that an import may have found: compares a batch of the main scan with that
+ * file. Further errors: CORRUPT (this batch alone contradicts the file, and is damage). */
+STELE_MUST_CHECK enum stele_err stele_import_confirm_epoch(struct stele_recovery *rec, int at,
+                                                           const struct stele_scanned *batch);
 
 /* set_aside.c */
 

@@ -5,20 +5,22 @@
 #include "storage/recovery/recover.h"
 #include "storage/segment/batch_order.h"
 
-enum stele_err stele_recovery_trust_epochs(struct stele_recovery *rec, const struct stele_epoch_cache *from,
-                                           int64_t end)
+static enum stele_err trust_epoch(struct stele_recovery *rec, int32_t epoch, int64_t start_offset)
+{
+    if (start_offset >= rec->epochs_end || rec->epochs_end <= rec->start)
+        return STELE_OK;
+    const enum stele_err err = stele_epoch_cache_assign(&rec->epochs, epoch, start_offset);
+    return err == STELE_OK ? stele_epoch_cache_assign(&rec->log->epochs, epoch, start_offset) : err;
+}
+
+enum stele_err stele_recovery_trust_epoch_file(struct stele_recovery *rec, int64_t end)
 {
     enum stele_err err = STELE_OK;
     stele_epoch_cache_clear(&rec->epochs);
     stele_epoch_cache_clear(&rec->log->epochs);
     rec->epochs_end = end;
-    for (int i = 0; i < from->count && from->entries[i].start_offset < end && end > rec->start && err == STELE_OK;
-         i++) {
-        const struct stele_epoch_entry *entry = &from->entries[i];
-        err = stele_epoch_cache_assign(&rec->epochs, entry->epoch, entry->start_offset);
-        if (err == STELE_OK)
-            err = stele_epoch_cache_assign(&rec->log->epochs, entry->epoch, entry->start_offset);
-    }
+    for (int i = 0; i < rec->epoch_file.count && err == STELE_OK; i++)
+        err = trust_epoch(rec, rec->epoch_file.entries[i].epoch, rec->epoch_file.entries[i].start_offset);
     return err;
 }
 
@@ -26,16 +28,10 @@ enum stele_err stele_recovery_trust_epochs(struct stele_recovery *rec, const str
 static enum stele_err trust_layout(struct stele_recovery *rec)
 {
     const struct stele_log_layout *layout = rec->open->layout;
-    struct stele_epoch_cache list;
     enum stele_err err = STELE_OK;
-    stele_epoch_cache_init(&list, rec->env->mem);
+    rec->epochs_end = rec->open->is_replicated && STELE_GUARD(134) ? rec->bounds.recorded_end : rec->bounds.durable_end;
     for (int i = 0; i < layout->epoch_count && err == STELE_OK; i++)
-        err = stele_epoch_cache_assign(&list, layout->epochs[i].epoch, layout->epochs[i].start_offset);
-    if (err == STELE_OK)
-        err = stele_recovery_trust_epochs(rec, &list,
-                                          rec->open->is_replicated && STELE_GUARD(134) ? rec->bounds.recorded_end
-                                                                                       : rec->bounds.durable_end);
-    stele_epoch_cache_deinit(&list);
+        err = trust_epoch(rec, layout->epochs[i].epoch, layout->epochs[i].start_offset);
     return err;
 }
 

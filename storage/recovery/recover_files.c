@@ -1,6 +1,7 @@
 #include "storage/recovery/recover_files.h"
 
 #include "base/crc32c.h"
+#include "base/vfs_dir.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/deletion_mark.h"
 #include "storage/files/log_state.h"
@@ -138,14 +139,6 @@ bool stele_found_files_begin_above(const struct stele_found_files *files, int64_
     return at < files->count && base_offset < files->segments[at].base_offset;
 }
 
-enum stele_err stele_found_files_open(const struct stele_found_files *files, const char *name, unsigned flags,
-                                      struct stele_file **out_file)
-{
-    char path[STELE_PATH_BYTES];
-    const enum stele_err err = stele_path_join(path, files->dir, name);
-    return err == STELE_OK ? files->env->vfs->ops->open(files->env->vfs, path, flags, out_file) : err;
-}
-
 enum stele_err stele_found_files_end(const struct stele_found_files *files, const char *name, int64_t base_offset,
                                      int64_t *out_end)
 {
@@ -154,7 +147,7 @@ enum stele_err stele_found_files_end(const struct stele_found_files *files, cons
     struct stele_scan scan;
     struct stele_scanned scanned;
     int64_t bytes = 0;
-    enum stele_err err = stele_found_files_open(files, name, STELE_OPEN_READ, &file);
+    enum stele_err err = stele_vfs_open_in(vfs, files->dir, name, STELE_OPEN_READ, &file);
     if (err != STELE_OK)
         return err;
     stele_scan_init(&scan, files->env->mem);

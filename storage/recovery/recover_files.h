@@ -56,8 +56,6 @@ STELE_MUST_CHECK enum stele_err stele_found_files_list(struct stele_found_files 
 const char *stele_file_suffix(enum stele_file_kind kind);
 /** Whether a segment with a log begins above `base_offset`, and none at or below it. */
 bool stele_found_files_begin_above(const struct stele_found_files *files, int64_t base_offset);
-STELE_MUST_CHECK enum stele_err stele_found_files_open(const struct stele_found_files *files, const char *name,
-                                                       unsigned flags, struct stele_file **out_file);
 /** Reads the segment file `name`, and gives the offset after its last whole batch. Errors: IO, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_found_files_end(const struct stele_found_files *files, const char *name,
                                                       int64_t base_offset, int64_t *out_end);

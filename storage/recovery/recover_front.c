@@ -4,7 +4,6 @@
 #include "base/guard.h"
 #include "storage/files/deletion_mark.h"
 #include "storage/files/resync.h"
-#include "storage/recovery/recover_import.h"
 #include "storage/recovery/set_aside.h"
 
 #include <string.h>
@@ -67,7 +66,7 @@ static enum stele_err distrust_checkpoints(struct stele_recovery *rec)
 static bool is_missed(const struct stele_recovery *rec, int64_t base_offset)
 {
     const struct stele_log_layout *layout = rec->open->layout;
-    char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
+    char name[STELE_SEGMENT_NAME_BYTES];
     struct stele_stat stat;
     const struct stele_compacted_segment *swapped =
         stele_compaction_file_find(&rec->facts.files.compaction, base_offset);
@@ -77,10 +76,8 @@ static bool is_missed(const struct stele_recovery *rec, int64_t base_offset)
     if (swapped == NULL && (listed == NULL || is_newer))
         return is_newer;
     stele_segment_name(base_offset, ".log" STELE_SEGMENT_DELETED, name);
-    if (stele_path_join(path, rec->open->dir, name) != STELE_OK ||
-        rec->env->vfs->ops->stat(rec->env->vfs, path, &stat) != STELE_OK)
-        return false;
-    return stat.bytes == (swapped != NULL ? swapped->bytes : listed->bytes);
+    return stele_vfs_stat_in(rec->env->vfs, rec->open->dir, name, &stat) == STELE_OK &&
+           stat.bytes == (swapped != NULL ? swapped->bytes : listed->bytes);
 }
 
 /* Marks the *.deleted files that would give the log its lacking segments back. False if there are none. */

@@ -1,4 +1,5 @@
-#include "storage/recovery/recover_import.h"
+/* What only Kafka's directories and those of older releases need. */
+#include "storage/recovery/recover.h"
 
 #include "base/check.h"
 #include "base/guard.h"
@@ -28,7 +29,7 @@ static enum stele_err choose_swaps(struct stele_found_files *files, int64_t *ino
         file->is_wanted =
             stele_recovery_case(files, STELE_SITE_SWAP, facts, file->base_offset)->action == STELE_ACTION_COMPLETE_SWAP;
         if (!file->is_wanted) {
-            err = stele_found_files_unlink(files, file->name);
+            err = stele_vfs_remove_in(files->env->vfs, files->dir, file->name);
         } else if (file->kind == STELE_FILE_LOG) {
             err = stele_found_files_end(files, file->name, file->base_offset, &end);
             *inout_first = stele_min_i64(*inout_first, file->base_offset);
@@ -72,9 +73,7 @@ enum stele_err stele_import_swaps(struct stele_found_files *files)
                 err = stele_found_files_sync(files);
         }
     }
-    if (err == STELE_OK)
-        err = stele_found_files_sync(files);
-    return err == STELE_OK ? stele_found_files_list(files) : err;
+    return err;
 }
 
 /* Release 0.4. */
@@ -103,7 +102,7 @@ enum stele_err stele_import_end_rescan(struct stele_recovery *rec)
         err = stele_vfs_replace(rec->env->vfs, rec->open->dir, STELE_LEADER_EPOCH_FILE, text, count);
     stele_mem_free(rec->env->mem, text);
     if (err == STELE_OK)
-        err = stele_found_files_unlink(&rec->facts.files, STELE_RESCAN_FILE);
+        err = stele_vfs_remove_in(rec->env->vfs, rec->open->dir, STELE_RESCAN_FILE);
     return err == STELE_NO_SPACE ? STELE_OK : err;
 }
 
@@ -195,7 +194,7 @@ enum stele_err stele_import_epochs(struct stele_recovery *rec, int64_t end)
     if (err == STELE_OK && !agrees)
         stele_trace(rec->env, STELE_TRACE_CHECKPOINT_BAD, rec->open->name,
                     STELE_LEADER_EPOCH_FILE " does not match the log", 0, 0, 0);
-    return err == STELE_OK && agrees ? stele_recovery_trust_epochs(rec, &rec->epoch_file, end) : err;
+    return err == STELE_OK && agrees ? stele_recovery_trust_epoch_file(rec, end) : err;
 }
 
 /* The file of epochs is written before the recovery point passes an epoch. */
@@ -210,7 +209,7 @@ enum stele_err stele_import_epoch_checksum(struct stele_recovery *rec)
     STELE_ASSERT(rec->open->layout == NULL);
     const bool is_valid = stele_epoch_cache_checksum(&rec->epoch_file) == rec->facts.known.epochs_checksum;
     return is_valid && rec->open->is_replicated && STELE_GUARD(165)
-               ? stele_recovery_trust_epochs(rec, &rec->epoch_file, epoch_file_end(rec))
+               ? stele_recovery_trust_epoch_file(rec, epoch_file_end(rec))
                : STELE_OK;
 }
 
@@ -288,6 +287,6 @@ enum stele_err stele_import_confirm_epoch(struct stele_recovery *rec, int at, co
         if (rec->is_epoch_file_refuted || will_scan_find(rec, &batch->header, &next))
             return STELE_OK;
     }
-    const enum stele_err err = stele_recovery_trust_epochs(rec, &rec->epoch_file, epoch_file_end(rec));
+    const enum stele_err err = stele_recovery_trust_epoch_file(rec, epoch_file_end(rec));
     return err == STELE_OK ? STELE_CORRUPT : err;
 }

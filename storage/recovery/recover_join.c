@@ -18,14 +18,11 @@ static enum stele_err settle_overlap(struct stele_recovery *rec, int at, enum st
     if (err != STELE_OK && err != STELE_END && err != STELE_CORRUPT)
         return stele_recovery_check(rec, err, seg, "it cannot be read");
     const bool is_refetchable = rec->open->is_replicated && stele_recovery_is_below_point(rec, seg->base_offset);
-    const bool facts[STELE_FACTS_MAX] = {
-        [STELE_OVERLAP_IS_EMPTY] = err != STELE_OK,
-        [STELE_OVERLAP_REFETCHABLE] = is_refetchable && STELE_GUARD(133),
-        [STELE_OVERLAP_IS_OLDER] =
-            header
-                .partition_leader_epoch<rec->last_epoch, [STELE_OVERLAP_IS_NEWER] = header.partition_leader_epoch>
-                    rec->last_epoch,
-        [STELE_OVERLAP_BELOW_POINT] = stele_recovery_is_below_point(rec, rec->end)};
+    const bool facts[STELE_FACTS_MAX] = {[STELE_OVERLAP_IS_EMPTY] = err != STELE_OK,
+                                         [STELE_OVERLAP_REFETCHABLE] = is_refetchable && STELE_GUARD(133),
+                                         [STELE_OVERLAP_IS_OLDER] = rec->last_epoch > header.partition_leader_epoch,
+                                         [STELE_OVERLAP_IS_NEWER] = header.partition_leader_epoch > rec->last_epoch,
+                                         [STELE_OVERLAP_BELOW_POINT] = stele_recovery_is_below_point(rec, rec->end)};
     const struct stele_recovery_row *row =
         stele_recovery_case(&rec->facts.files, STELE_SITE_OVERLAP, facts, seg->base_offset);
     *out_action = row->action;

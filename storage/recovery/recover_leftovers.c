@@ -1,26 +1,17 @@
-#include "storage/recovery/recover_leftovers.h"
+/* Finishes or undoes the deletions, cleans and swaps that a stop has interrupted. */
+#include "storage/recovery/recover.h"
 
 #include "base/check.h"
-#include "storage/files/resync.h"
-#include "storage/recovery/recover_import.h"
 
+#include <stdio.h>
 #include <string.h>
-
-enum stele_err stele_found_files_unlink(const struct stele_found_files *files, const char *name)
-{
-    char path[STELE_PATH_BYTES];
-    enum stele_err err = stele_path_join(path, files->dir, name);
-    if (err == STELE_OK)
-        err = files->env->vfs->ops->unlink(files->env->vfs, path);
-    return err == STELE_NOT_FOUND ? STELE_OK : err;
-}
 
 enum stele_err stele_found_files_unlink_kind(const struct stele_found_files *files, int64_t base_offset,
                                              enum stele_file_kind kind)
 {
     char name[STELE_SEGMENT_NAME_BYTES];
     stele_segment_name(base_offset, stele_file_suffix(kind), name);
-    return stele_found_files_unlink(files, name);
+    return stele_vfs_remove_in(files->env->vfs, files->dir, name);
 }
 
 enum stele_err stele_found_files_drop_snapshot(struct stele_found_files *files, int index)
@@ -40,13 +31,9 @@ enum stele_err stele_found_files_sync(const struct stele_found_files *files)
 
 enum stele_err stele_found_files_make_live(const struct stele_found_files *files, const char *name)
 {
-    char from[STELE_PATH_BYTES], to[STELE_PATH_BYTES];
-    const enum stele_err err = stele_path_join(from, files->dir, name);
-    if (err != STELE_OK)
-        return err;
-    memcpy(to, from, strlen(from) + 1);
-    *strrchr(to, '.') = 0;
-    return files->env->vfs->ops->rename(files->env->vfs, from, to);
+    char live[STELE_SEGMENT_NAME_BYTES];
+    (void)snprintf(live, sizeof(live), "%.*s", (int)(strrchr(name, '.') - name), name);
+    return stele_vfs_rename_in(files->env->vfs, files->dir, name, live);
 }
 
 static enum stele_err sync_and_list(struct stele_found_files *files)
@@ -60,12 +47,11 @@ static enum stele_err sync_and_list(struct stele_found_files *files)
 static enum stele_err settle_swaps(struct stele_found_files *files)
 {
     enum stele_err err = STELE_OK;
-    for (int i = 0; i < files->leftover_count; i++) {
+    for (int i = 0; i < files->leftover_count && err == STELE_OK; i++) {
         const struct stele_leftover *file = &files->leftovers[i];
-        for (unsigned kind = STELE_FILE_INDEX; kind <= STELE_FILE_TIMES && err == STELE_OK; kind++) {
-            if (file->state == STELE_FILE_SWAP)
-                err = stele_found_files_unlink_kind(files, file->base_offset, kind);
-        }
+        if (file->state == STELE_FILE_SWAP &&
+            (err = stele_found_files_unlink_kind(files, file->base_offset, STELE_FILE_INDEX)) == STELE_OK)
+            err = stele_found_files_unlink_kind(files, file->base_offset, STELE_FILE_TIMES);
     }
     if (err == STELE_OK)
         err = stele_found_files_sync(files);
@@ -82,9 +68,9 @@ static enum stele_err settle_swaps(struct stele_found_files *files)
                       stele_recovery_case(files, STELE_SITE_SWAP, facts, file->base_offset)->action ==
                           STELE_ACTION_COMPLETE_SWAP
                   ? stele_found_files_make_live(files, file->name)
-                  : stele_found_files_unlink(files, file->name);
+                  : stele_vfs_remove_in(files->env->vfs, files->dir, file->name);
     }
-    return err == STELE_OK ? sync_and_list(files) : err;
+    return err;
 }
 
 /* Deletes the sources that a completed swap has left behind. */
@@ -125,7 +111,7 @@ static enum stele_err unlink_leftovers(const struct stele_found_files *files, st
         if ((has_segment && files->segments[at].has[STELE_FILE_LOG]) ||
             (is_deleted && stele_found_files_begin_above(files, file->base_offset)))
             continue;
-        if ((err = stele_found_files_unlink(files, file->name)) != STELE_OK)
+        if ((err = stele_vfs_remove_in(files->env->vfs, files->dir, file->name)) != STELE_OK)
             return stele_error_set(error, err, "%s/%s cannot be deleted: %s", files->dir, file->name,
                                    stele_err_text(err));
     }
@@ -160,10 +146,11 @@ enum stele_err stele_leftovers_settle(struct stele_found_files *files, struct st
     if (err != STELE_OK && err != STELE_CORRUPT)
         return stele_error_set(error, err, "%s/" STELE_COMPACTION_FILE " cannot be read: %s", files->dir,
                                stele_err_text(err));
-    err = !files->has_swap                   ? STELE_OK
-          : files->compaction.generation > 0 ? settle_swaps(files)
-                                             : stele_import_swaps(files);
-    if (err == STELE_OK && files->compaction.generation > 0)
+    const bool has_state = files->compaction.generation > 0;
+    err = !files->has_swap ? STELE_OK : has_state ? settle_swaps(files) : stele_import_swaps(files);
+    if (err == STELE_OK && files->has_swap)
+        err = sync_and_list(files);
+    if (err == STELE_OK && has_state)
         err = settle_sources(files);
     if (err != STELE_OK)
         return stele_error_set(error, err, "%s: a clean that a crash interrupted cannot be completed: %s", files->dir,
@@ -172,25 +159,17 @@ enum stele_err stele_leftovers_settle(struct stele_found_files *files, struct st
     return err == STELE_OK ? unlink_orphans(files, error) : err;
 }
 
-/* No flush may have reached it before it was deleted. */
-static enum stele_err restore(const struct stele_found_files *files, const char *name)
-{
-    struct stele_file *file = NULL;
-    enum stele_err err = stele_found_files_open(files, name, STELE_OPEN_WRITE, &file);
-    if (err != STELE_OK)
-        return err;
-    err = stele_sync_marked(file, files->dir);
-    file->vfs->ops->close(file);
-    return err == STELE_OK ? stele_found_files_make_live(files, name) : err;
-}
-
 enum stele_err stele_leftovers_settle_front(const struct stele_found_files *files)
 {
     enum stele_err err = STELE_OK;
     for (int i = 0; i < files->leftover_count && err == STELE_OK; i++) {
         const struct stele_leftover *file = &files->leftovers[i];
-        if (file->state == STELE_FILE_DELETED && stele_found_files_begin_above(files, file->base_offset))
-            err = file->is_wanted ? restore(files, file->name) : stele_found_files_unlink(files, file->name);
+        if (file->state != STELE_FILE_DELETED || !stele_found_files_begin_above(files, file->base_offset))
+            continue;
+        if (!file->is_wanted)
+            err = stele_vfs_remove_in(files->env->vfs, files->dir, file->name);
+        else if ((err = stele_log__sync_name(files->env->vfs, files->dir, file->name)) == STELE_OK)
+            err = stele_found_files_make_live(files, file->name); /* no flush may have reached it before */
     }
     return err;
 }

@@ -126,13 +126,9 @@ static enum stele_err load_snapshot(struct stele_recovery *rec, struct stele_pro
     const int64_t first = counts_deleted ? rec->log->segments[0]->base_offset : rec->start;
     for (int i = rec->facts.files.snapshot_count - 1; i >= 0; i--) {
         int64_t offset = rec->facts.files.snapshots[i];
-        char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
         if (offset > target || offset < first || offset == 0) /* no producer has written before offset 0 */
             continue;
-        stele_segment_name(offset, ".snapshot", name);
-        enum stele_err err = stele_path_join(path, rec->open->dir, name);
-        if (err == STELE_OK)
-            err = stele_producers_load_file(producers, rec->env->vfs, path, offset);
+        enum stele_err err = stele_log__load_snapshot(rec->log, producers, offset);
         if (err == STELE_OK && stele_log__is_snapshot_stale(rec->log, producers, offset, rec->start))
             continue;
         if (err != STELE_CORRUPT && err != STELE_TOO_LARGE && err != STELE_NOT_FOUND)

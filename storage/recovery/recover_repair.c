@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "base/guard.h"
-#include "storage/files/resync.h"
 
 #include <string.h>
 
@@ -30,17 +29,6 @@ void stele_recovery_note(struct stele_recovery *rec, const struct stele_recovery
         .wall_ms = stele_env_wall_ms(rec->env), .kind = kind, .offset = offset, .bytes = bytes, .reason = reason};
     memcpy(event.recovery_case, row->name, sizeof(row->name));
     stele_log__note_event(rec->log, &event);
-}
-
-enum stele_err stele_recovery_sync_file(const struct stele_recovery *rec, struct stele_cached_file *cached)
-{
-    struct stele_file *file = NULL;
-    enum stele_err err = stele_cached_file_pin(cached, &file);
-    if (err != STELE_OK)
-        return err;
-    err = stele_sync_marked(file, rec->open->dir);
-    stele_cached_file_unpin(cached);
-    return err;
 }
 
 enum stele_err stele_recovery_damage(struct stele_recovery *rec, const struct stele_recovery_row *row, int at,
@@ -168,7 +156,7 @@ enum stele_err stele_recovery_truncate(struct stele_recovery *rec, const struct 
     STELE_ASSERT(row->action == STELE_ACTION_TRUNCATE || row->action == STELE_ACTION_UNPAD);
     enum stele_err err = pos < 0 ? stele_segment_truncate(seg, offset) : truncate_file(seg, pos);
     if (err == STELE_OK)
-        err = stele_recovery_sync_file(rec, seg->file);
+        err = stele_log__sync_file(rec->log, seg->file);
     if (err != STELE_OK)
         return stele_recovery_check(rec, err, seg,
                                     pos < 0 ? "its end, which the next segment replaces, cannot be truncated"

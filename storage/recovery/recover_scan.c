@@ -3,7 +3,6 @@
 #include "storage/recovery/recover.h"
 
 #include "base/guard.h"
-#include "storage/recovery/recover_import.h"
 #include "storage/segment/batch_order.h"
 
 bool stele_recovery_is_below_point(const struct stele_recovery *rec, int64_t offset)
@@ -285,7 +284,7 @@ static enum stele_err sync_txns(struct stele_recovery *rec, struct stele_segment
 {
     enum stele_err err = stele_txn_index_write(&seg->txns);
     if (err == STELE_OK && seg->txns.exists)
-        err = stele_recovery_sync_file(rec, seg->txns.file);
+        err = stele_log__sync_file(rec->log, seg->txns.file);
     return err == STELE_OK ? stele_found_files_sync(&rec->facts.files) : err;
 }
 

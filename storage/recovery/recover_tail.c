@@ -2,7 +2,6 @@
 #include "storage/recovery/recover.h"
 
 #include "base/guard.h"
-#include "storage/recovery/recover_import.h"
 #include "storage/segment/batch_order.h"
 
 bool stele_recovery_is_as_recorded(const struct stele_recovery *rec, const struct stele_segment *seg)

@@ -7,17 +7,11 @@
 #include "base/guard.h"
 #include "storage/files/checkpoint.h"
 #include "storage/recovery/recover.h"
-#include "storage/segment/aside_name.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #define COMPACTION_PREFIX STELE_COMPACTION_FILE ".aside-"
-
-bool stele_aside_name_parse(const char *name, struct stele_aside_name *out)
-{
-    return stele_aside_name_split(name, &out->base_offset, &out->copy, &out->end_offset, &out->is_kept);
-}
 
 struct stele_set_aside stele_set_aside_plan(const struct stele_log *log, bool wants_all)
 {
@@ -51,26 +45,24 @@ static enum stele_err see_name(void *arg, const char *text)
     struct stele_log_aside *left = &listing->left;
     struct stele_aside_name name;
     struct stele_stat stat;
-    char path[STELE_PATH_BYTES], kept[STELE_PATH_BYTES + sizeof(STELE_ASIDE_KEPT_SUFFIX)];
+    char kept[STELE_PATH_BYTES];
     const bool is_segment = stele_aside_name_parse(text, &name);
     const bool is_kept = is_segment && (name.is_kept || listing->retires);
     if (!is_segment && (listing->last_copy > 0 || strncmp(text, COMPACTION_PREFIX, strlen(COMPACTION_PREFIX)) != 0))
         return STELE_OK;
-    enum stele_err err = stele_path_join(path, listing->dir, text);
-    if (err == STELE_OK && !is_kept &&
+    if (!is_kept &&
         (!is_segment || (STELE_GUARD(128) ? name.end_offset : name.base_offset) <= listing->release_offset)) {
         listing->has_changed = true;
-        return listing->vfs->ops->unlink(listing->vfs, path);
+        return stele_vfs_remove_in(listing->vfs, listing->dir, text);
     }
-    if (err == STELE_OK)
-        err = listing->vfs->ops->stat(listing->vfs, path, &stat);
+    const enum stele_err err = stele_vfs_stat_in(listing->vfs, listing->dir, text, &stat);
     if (err != STELE_OK)
         return err;
     left->bytes += stat.bytes;
     listing->last_copy = stele_max_i64(listing->last_copy, name.copy);
     if (is_kept) {
-        (void)snprintf(kept, sizeof(kept), "%s" STELE_ASIDE_KEPT_SUFFIX, path);
-        return name.is_kept ? STELE_OK : listing->vfs->ops->rename(listing->vfs, path, kept);
+        (void)snprintf(kept, sizeof(kept), "%s" STELE_ASIDE_KEPT_SUFFIX, text);
+        return name.is_kept ? STELE_OK : stele_vfs_rename_in(listing->vfs, listing->dir, text, kept);
     }
     if (left->count++ == 0) {
         left->first_offset = name.base_offset;
@@ -121,17 +113,14 @@ static enum stele_err move_segment(const struct stele_found_files *files, const 
 {
     struct stele_vfs *vfs = files->env->vfs;
     struct stele_file *file = NULL;
-    char live[STELE_SEGMENT_NAME_BYTES], aside[96], from[STELE_PATH_BYTES], to[STELE_PATH_BYTES];
+    char live[STELE_SEGMENT_NAME_BYTES], aside[96];
     stele_segment_name(name->base_offset, ".log", live);
     (void)snprintf(aside, sizeof(aside), "%020lld" STELE_ASIDE_SUFFIX "%lld-%lld%s", (long long)name->base_offset,
                    (long long)name->copy, (long long)stele_max_i64(name->end_offset, name->base_offset),
                    name->is_kept ? STELE_ASIDE_KEPT_SUFFIX : "");
-    enum stele_err err = stele_path_join(from, files->dir, live);
-    if (err == STELE_OK)
-        err = stele_path_join(to, files->dir, aside);
-    if (err == STELE_OK)
-        err = exists ? vfs->ops->rename(vfs, from, to)
-                     : vfs->ops->open(vfs, to, STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file);
+    const enum stele_err err =
+        exists ? stele_vfs_rename_in(vfs, files->dir, live, aside)
+               : stele_vfs_open_in(vfs, files->dir, aside, STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file);
     if (file != NULL)
         vfs->ops->close(file);
     return err == STELE_OK ? stele_segment_unlink_files(files->env, files->dir, name->base_offset) : err;
@@ -144,14 +133,12 @@ static enum stele_err reset_compaction(const struct stele_found_files *files, co
         .generation = 1, .first_base = state->first_base, .state = STELE_COMPACTION_NONE};
     struct stele_vfs *vfs = files->env->vfs;
     struct stele_stat stat;
-    char name[64], from[STELE_PATH_BYTES], to[STELE_PATH_BYTES];
+    char name[64];
     bool is_replaced = false;
     (void)snprintf(name, sizeof(name), COMPACTION_PREFIX "%lld", (long long)state->aside_copy);
-    enum stele_err err = stele_path_join(from, files->dir, STELE_COMPACTION_FILE);
-    if (err == STELE_OK)
-        err = stele_path_join(to, files->dir, name);
-    if (err == STELE_OK && (err = vfs->ops->stat(vfs, to, &stat)) == STELE_NOT_FOUND)
-        err = vfs->ops->rename(vfs, from, to);
+    enum stele_err err = stele_vfs_stat_in(vfs, files->dir, name, &stat);
+    if (err == STELE_NOT_FOUND)
+        err = stele_vfs_rename_in(vfs, files->dir, STELE_COMPACTION_FILE, name);
     if (err == STELE_OK)
         err = vfs->ops->sync_dir(vfs, files->dir);
     if (err == STELE_OK &&
@@ -170,8 +157,7 @@ enum stele_err stele_set_aside__finish(struct stele_found_files *files, struct s
                                         .offset = is_all ? state->first_base : state->aside_from,
                                         .reason = STELE_REASON_SET_ASIDE};
     struct stele_log_aside aside = {.count = 0};
-    char path[STELE_PATH_BYTES];
-    enum stele_err err = stele_path_join(path, files->dir, STELE_LEADER_EPOCH_FILE);
+    enum stele_err err = STELE_OK;
     for (int i = files->count - 1; i >= 0 && files->segments[i].base_offset >= state->aside_from && err == STELE_OK;
          i--) {
         name.base_offset = files->segments[i].base_offset;
@@ -186,7 +172,7 @@ enum stele_err stele_set_aside__finish(struct stele_found_files *files, struct s
            files->snapshots[files->snapshot_count - 1] > state->aside_from)
         err = stele_found_files_drop_snapshot(files, files->snapshot_count - 1);
     if (err == STELE_OK && is_all && files->has_epochs)
-        err = vfs->ops->unlink(vfs, path);
+        err = stele_vfs_remove_in(files->env->vfs, files->dir, STELE_LEADER_EPOCH_FILE);
     if (err == STELE_OK && is_all)
         err = reset_compaction(files, state);
     if (err == STELE_OK)

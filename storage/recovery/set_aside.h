@@ -17,6 +17,7 @@
 #define STELE_STORAGE_SET_ASIDE_H
 
 #include "storage/log/log.h"
+#include "storage/segment/aside_name.h"
 
 struct stele_set_aside {
     bool is_all;
@@ -48,13 +49,5 @@ STELE_MUST_CHECK enum stele_err stele_set_aside_retire(struct stele_env *env, co
 int64_t stele_set_aside_committed(const struct stele_log *log);
 /** Tells the open log what a release has left. The end of the refetch goes into its history. */
 void stele_set_aside_released(struct stele_log *log, const struct stele_log_aside *left);
-
-/** The parts of the name of a set-aside segment. */
-struct stele_aside_name {
-    int64_t base_offset, copy, end_offset;
-    bool is_kept;
-};
-/** False for any other name. */
-bool stele_aside_name_parse(const char *name, struct stele_aside_name *out);
 
 #endif
