@@ -18,6 +18,7 @@ MANUAL = sorted(ROOT.glob("docs/*.md"))
 CONTRIBUTING = ROOT / "docs/dev/README.md"
 SOURCE_PATH = r"(?:base|bench|cli|client|cluster-tests|console|coordinator|deploy|docs|doctor|host|json|node|proto|replication|storage|takeover|tools)/[\w./-]*"
 LABEL = r"\b(?:(?:KL|[BDKLMRS])[0-9]{1,2}|T[0-9]{2})\b"
+C_STRING = r'"(?:\\.|[^"\\])*"'
 
 
 def read(path: Path | str) -> str:
@@ -124,11 +125,30 @@ def recovery_case_differences() -> Iterator[str]:
     yield from (f"corruption.md and recover_table.c differ in the case {name}" for name in sorted(logged ^ listed))
 
 
+def vanished_messages() -> Iterator[str]:
+    """One string of the product must hold each message that errors.md quotes, with anything in place of an ellipsis."""
+    patterns = ["*.c", "*.h", "*.def", ":!*/test/*", ":!cluster-tests", ":!bench", ":!tools"]
+    strings = []
+    for name in subprocess.check_output(["git", "ls-files", *patterns], cwd=ROOT, text=True).splitlines():
+        # Comments and character constants are matched only to skip them. Adjacent literals are one string.
+        for run in re.findall(rf"/\*.*?\*/|'(?:\\.|[^'\\])'|((?:{C_STRING}(?:\s|\\\n|PRI\w+)*)+)", read(name), re.S):
+            strings.append("".join(literal[1:-1] for literal in re.findall(C_STRING, run)))
+    source = "\n".join(strings)
+    tables = re.findall(r"^\| `steled?` says \|.*\n\|[-|]+\n((?:\|.*\n)+)", read("docs/errors.md"), re.M)
+    if not tables:
+        yield "errors.md: no table of Stele's messages"
+    for row in "".join(tables).splitlines():
+        message = row.split(" | ")[0].strip("| `")
+        if not re.search(".+".join(map(re.escape, message.strip("… ").split("…"))), source):
+            yield f"errors.md: the source has no message '{message}'"
+
+
 if __name__ == "__main__":
     if len(sys.argv) > 1:
         installed = Path(sys.argv[1]).resolve()
         sys.exit("\n".join(broken_links([installed / page.relative_to(ROOT) for page in PAGES])) or 0)
     errors = [*broken_references(), *undefined_labels(), *protocol_differences(), *kafka_api_differences()]
     errors += recovery_case_differences()
+    errors += vanished_messages()
     print("\n".join(errors) or f"{len(PAGES)} pages: links, paths, labels and the protocol match the source")
     sys.exit(1 if errors else 0)
