@@ -11,9 +11,11 @@ endforeach()
 add_dependencies(bench_fetch steled)
 add_dependencies(bench_requests steled)
 
-# The bare replicating program of vs_kafka.py.
-add_executable(bench_floor bench_floor.c)
-target_link_libraries(bench_floor PRIVATE stele_flags stele_bench)
+# The bare replicating programs of vs_kafka.py and keyed.py.
+foreach(name bench_floor bench_floor_keyed)
+    add_executable(${name} ${name}.c)
+    target_link_libraries(${name} PRIVATE stele_flags stele_bench)
+endforeach()
 
 # The page cache of files, for cold-reads.sh.
 add_executable(bench_cache bench_cache.c)

@@ -7,12 +7,12 @@
 #include "bench/bench_util.h"
 
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/sendfile.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -25,21 +25,6 @@ struct floor {
     uint8_t batch[BATCH_BYTES];
     uint32_t crc;
 };
-
-static void connect_replica(struct floor *floor, int replica)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    struct sockaddr *any = (struct sockaddr *)&address;
-    socklen_t size = sizeof address;
-    const int listener = socket(AF_INET, SOCK_STREAM, 0), sender = socket(AF_INET, SOCK_STREAM, 0);
-    bench_require(listener >= 0 && sender >= 0, "socket");
-    bench_require(bind(listener, any, size) == 0 && listen(listener, 1) == 0, "listen");
-    bench_require(getsockname(listener, any, &size) == 0 && connect(sender, any, size) == 0, "connect");
-    floor->senders[replica] = sender;
-    floor->receivers[replica] = accept(listener, NULL, NULL);
-    bench_require(floor->receivers[replica] >= 0, "accept");
-    close(listener);
-}
 
 /** Returns its CPU seconds, without the time to delete the file. */
 static double replicate(struct floor *floor, int replica)
@@ -88,7 +73,7 @@ int main(int argc, char **argv)
     memset(floor.batch, 'x', BATCH_BYTES);
     floor.crc = stele_crc32c(0, floor.batch, BATCH_BYTES);
     for (int replica = 0; replica < floor.replicas; replica++)
-        connect_replica(&floor, replica);
+        bench_socket_pair(&floor.senders[replica], &floor.receivers[replica]);
     for (int replica = 0; replica < floor.replicas; replica++) {
         const pid_t child = fork();
         bench_require(child >= 0, "fork");

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <ftw.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,6 +41,21 @@ static double clock_s(clockid_t clock)
     struct timespec now;
     clock_gettime(clock, &now);
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+}
+
+void bench_socket_pair(int *out_near, int *out_far)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr *any = (struct sockaddr *)&address;
+    socklen_t size = sizeof address;
+    const int listener = socket(AF_INET, SOCK_STREAM, 0);
+    *out_near = socket(AF_INET, SOCK_STREAM, 0);
+    bench_require(listener >= 0 && *out_near >= 0, "socket");
+    bench_require(bind(listener, any, size) == 0 && listen(listener, 1) == 0, "listen");
+    bench_require(getsockname(listener, any, &size) == 0 && connect(*out_near, any, size) == 0, "connect");
+    *out_far = accept(listener, NULL, NULL);
+    bench_require(*out_far >= 0, "accept");
+    close(listener);
 }
 
 double bench_now_s(void)

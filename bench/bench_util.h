@@ -33,6 +33,9 @@ void bench_close(struct bench_world *world);
 /** `full`, or `quick` with --quick. */
 int64_t bench_size(const struct bench_world *world, int64_t full, int64_t quick);
 
+/** The two ends of a new TCP connection on the loopback interface. */
+void bench_socket_pair(int *out_near, int *out_far);
+
 double bench_now_s(void);
 /** CPU seconds of this thread. */
 double bench_cpu_s(void);

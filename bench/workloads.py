@@ -17,6 +17,8 @@ NOISY_ROUNDS = 6
 
 LATENCY_RATE = 500
 TAILED_RATE = 200  # Kafka sustains it with a consumer on two CPUs
+KEYED_RATE = 5000
+KEYED_FLAGS = (f"rate={KEYED_RATE}", "size=1024", "linger=1ms")  # a batch then has one or two records
 FRANZ = "franz"  # in place of a command of bench_load: the arguments are flags of bench_franz
 BATCH_BYTES = 1_000_000
 PRODUCER = ["acks=all", "compression.type=none"]
@@ -52,7 +54,7 @@ class Workload:
 
 
 def end_to_end_workloads(seconds: int) -> dict[str, Workload]:
-    """One franz-go producer writes 100-byte records to all partitions in turn, and consumers tail them."""
+    """One franz-go producer writes to all partitions in turn, and consumers tail them. A record has 100 bytes by default."""
     cpu: Rows = {"server CPU, µs per record": lambda r: r["server_cpu"] / r["records"] * 1e6}
     throughput: Rows = {"records/s": lambda r: r["records"] / r["seconds"], **cpu}
     latency: Rows = {"p50, ms": lambda r: r["p50_ms"], P99: lambda r: r["p99_ms"], **cpu}
@@ -71,6 +73,7 @@ def end_to_end_workloads(seconds: int) -> dict[str, Workload]:
         *(workload(codec, f", {codec}", 100, f"compression={codec}") for codec in ("lz4", "zstd")),
         workload("synced", ", synced writes", 1, settings=("flush.messages=1",)),
         *(workload(f"tailed{count}", paced[0], count, paced[1]) for count in (1, 1000)),
+        *(workload(f"keyed{count}", ", keyed", count, *KEYED_FLAGS) for count in (100, 1000)),
     ]
     return {each.topic: each for each in workloads}
 
