@@ -6,8 +6,9 @@
 
 #include "base/net.h"
 
-enum { STELE_LITTLE_BYTES = 8192 /* of all such ranges of one call */, STELE_LITTLE_READS_MAX = 16 };
+enum { STELE_LITTLE_RANGE_BYTES = 8192, STELE_LITTLE_BYTES = 64 << 10, STELE_LITTLE_READS_MAX = 64 };
 
+/** All zero is empty. */
 struct stele_little_reads {
     struct stele_piece ranges[STELE_LITTLE_READS_MAX]; /* each references its file; `at` points into `bytes` */
     int count;
@@ -15,11 +16,12 @@ struct stele_little_reads {
     uint8_t bytes[STELE_LITTLE_BYTES];
 };
 
-void stele_little_reads_begin(struct stele_little_reads *reads);
-/** Copies a file piece to `out`. `reads` may be NULL. False: it is to be sent from the file, which also says what is
+/** The bytes of a file piece, valid until the next clear. NULL: it is to be sent from the file, which also says what is
  * wrong with it. */
-bool stele_little_read(struct stele_little_reads *reads, const struct stele_piece *piece, uint8_t *out);
-/** Gives the references back. */
-void stele_little_reads_end(struct stele_little_reads *reads);
+const uint8_t *stele_little_read(struct stele_little_reads *reads, const struct stele_piece *piece);
+/** Whether `piece` is small, and lacks only room. */
+bool stele_little_reads_are_full(const struct stele_little_reads *reads, const struct stele_piece *piece);
+/** Gives the references back. NULL is fine. */
+void stele_little_reads_clear(struct stele_little_reads *reads);
 
 #endif

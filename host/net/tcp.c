@@ -173,13 +173,13 @@ static void tcp_resume(struct stele_conn *conn)
         event_active(&conn->read_event, EV_READ, 1);
 }
 
-static void tcp_close(struct stele_conn *conn, bool flush)
+static void tcp_close(struct stele_conn *conn, bool flushes)
 {
     STELE_ASSERT(!conn->is_closing);
     conn->is_closing = true;
     if (conn->is_dead)
         return;
-    if (!flush || conn->is_connecting) {
+    if (!flushes || conn->is_connecting) {
         bury(conn);
         return;
     }
@@ -200,27 +200,36 @@ static bool tcp_has_hung_up(struct stele_conn *conn)
     return conn->is_dead || poll(&watched, 1, 0) > 0;
 }
 
-/* The leading buffer pieces in one call, little file ranges between and behind them along: a call and a segment of TCP
- * for each would cost more than the copy. Returns what sendmsg does. */
+/* NULL: the range goes by sendfile, or begins the next call. Only a call's first piece may make room. */
+static const uint8_t *read_little(struct stele_tcp *tcp, const struct stele_piece *piece, bool is_first)
+{
+    if (tcp->little_reads == NULL && piece->bytes <= STELE_LITTLE_RANGE_BYTES)
+        tcp->little_reads = stele_mem_alloc(tcp->mem, STELE_MEM_HOST, sizeof(*tcp->little_reads));
+    if (tcp->little_reads == NULL)
+        return NULL;
+    const uint8_t *bytes = stele_little_read(tcp->little_reads, piece);
+    if (bytes != NULL || !is_first || !stele_little_reads_are_full(tcp->little_reads, piece))
+        return bytes;
+    stele_little_reads_clear(tcp->little_reads);
+    return stele_little_read(tcp->little_reads, piece);
+}
+
+/* The leading buffers and little file ranges in one call: a call and a segment of TCP for each would cost more than the
+ * copy. Returns what sendmsg does, or 0 if the first piece is neither. */
 static ssize_t send_buffers(struct stele_conn *conn, size_t left)
 {
     struct iovec iov[IOV_MAX_HERE];
-    uint8_t little[STELE_LITTLE_BYTES];
-    size_t read = 0;
     int used = 0;
     for (; used < conn->count && used < IOV_MAX_HERE && left > 0; used++) {
         const struct stele_piece *piece = piece_at(conn, used);
-        if (piece->buf == NULL &&
-            (piece->bytes > sizeof(little) - read || !stele_little_read(conn->tcp->little_reads, piece, little + read)))
+        const uint8_t *at = piece->buf != NULL ? piece->at : read_little(conn->tcp, piece, used == 0);
+        if (at == NULL)
             break;
-        iov[used].iov_base = piece->buf != NULL ? (void *)(uintptr_t)piece->at : little + read;
-        iov[used].iov_len = stele_min_size(piece->bytes, left);
+        iov[used] = (struct iovec){.iov_base = (void *)(uintptr_t)at, .iov_len = stele_min_size(piece->bytes, left)};
         left -= iov[used].iov_len;
-        read += piece->buf == NULL ? piece->bytes : 0;
     }
     struct msghdr message = {.msg_iov = iov, .msg_iovlen = (size_t)used};
-    int more = used < conn->count ? MSG_MORE : 0;
-    return sendmsg(conn->fd, &message, MSG_NOSIGNAL | more);
+    return used == 0 ? 0 : sendmsg(conn->fd, &message, MSG_NOSIGNAL | (used < conn->count ? MSG_MORE : 0));
 }
 
 static ssize_t send_file(struct stele_conn *conn)
@@ -254,12 +263,14 @@ static bool send_plain(struct stele_conn *conn, size_t budget)
 {
     size_t copy_budget = conn->limits != NULL ? COPY_BYTES_ROUND : SIZE_MAX;
     while (conn->count > 0 && budget > 0 && copy_budget > 0) {
-        bool is_file = piece_at(conn, 0)->buf == NULL;
-        if (is_file && piece_at(conn, 0)->file->is_revoked) {
+        if (piece_at(conn, 0)->buf == NULL && piece_at(conn, 0)->file->is_revoked) {
             stele_tcp__conn_lost(conn, STELE_CANCELLED);
             return false;
         }
-        ssize_t count = is_file ? send_file(conn) : send_buffers(conn, copy_budget);
+        ssize_t count = send_buffers(conn, copy_budget);
+        const bool is_file = count == 0 && piece_at(conn, 0)->buf == NULL;
+        if (is_file)
+            count = send_file(conn);
         if (count < 0 && errno == EINTR)
             continue;
         if (count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
@@ -282,7 +293,7 @@ static size_t backlog(const struct stele_conn *conn)
     return conn->tls != NULL ? stele_tcp__tls_backlog(conn) : conn->queued_bytes;
 }
 
-void stele_tcp__flush(struct stele_conn *conn)
+static void flush(struct stele_conn *conn)
 {
     const size_t before = backlog(conn);
     if (!(conn->tls != NULL ? stele_tcp__tls_send : send_plain)(conn, SEND_BYTES_ROUND))
@@ -297,6 +308,12 @@ void stele_tcp__flush(struct stele_conn *conn)
     }
     if (left < before && !conn->is_closing && !conn->is_connecting)
         conn->handler->sent(conn->arg, left);
+}
+
+void stele_tcp__flush(struct stele_conn *conn)
+{
+    flush(conn);
+    stele_little_reads_clear(conn->tcp->little_reads);
 }
 
 static void connected(struct stele_conn *conn)
@@ -340,10 +357,6 @@ static void write_ready(evutil_socket_t fd, short what, void *arg)
 static void run_dirty(struct stele_loop_hook *hook)
 {
     struct stele_tcp *tcp = STELE_CONTAINER_OF(hook, struct stele_tcp, hook);
-    struct stele_little_reads reads;
-    stele_little_reads_begin(&reads);
-    tcp->little_reads =
-        tcp->dirty.next != tcp->dirty.prev ? &reads : NULL; /* one connection has nobody to share with */
     while (!stele_list_is_empty(&tcp->dirty)) {
         struct stele_conn *conn = STELE_CONTAINER_OF(tcp->dirty.next, struct stele_conn, dirty_link);
         stele_list_remove(&conn->dirty_link);
@@ -353,10 +366,9 @@ static void run_dirty(struct stele_loop_hook *hook)
         else if (conn->is_moving)
             stele_tcp__move_away(conn);
         else if (!conn->is_connecting && !event_pending(&conn->write_event, EV_WRITE, NULL))
-            stele_tcp__flush(conn);
+            flush(conn);
     }
-    tcp->little_reads = NULL;
-    stele_little_reads_end(&reads);
+    stele_little_reads_clear(tcp->little_reads);
 }
 
 static void set_option(int fd, int level, int name, int value)
@@ -476,6 +488,7 @@ void stele_tcp_free(struct stele_tcp *tcp)
     }
     stele_tcp__acceptors_free(tcp);
     stele_mem_free(tcp->mem, tcp->tls_scratch);
+    stele_mem_free(tcp->mem, tcp->little_reads);
     stele_lookups_free(tcp->lookups);
     stele_list_remove(&tcp->hook.link);
     stele_mem_free(tcp->mem, tcp);

@@ -29,7 +29,7 @@ struct stele_tcp {
     struct stele_mem *mem;
     struct stele_loop_hook hook;
     struct stele_list conns, dirty;
-    struct stele_little_reads *little_reads; /* while several dirty connections are flushed; otherwise NULL */
+    struct stele_little_reads *little_reads; /* NULL until it is needed; empty between flushes */
     int count;
     struct stele_list pending; /* accepted connections without a slot, oldest first */
     int pending_count;

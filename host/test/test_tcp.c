@@ -361,6 +361,33 @@ static void test_one_flush_reads_a_small_range_once(void **state)
     world.vfs->ops->close(file);
 }
 
+/* They are several times what one call can read. Any sendfile would fail. */
+static void test_many_small_ranges_need_no_sendfile(void **state)
+{
+    enum { RANGES = 250, BYTES = 1000 };
+    static uint8_t got[BYTES_MAX];
+    int fd = -1;
+    size_t count = 0;
+    (void)state;
+    struct end *end = dial_end(&fd);
+    struct range range = {.send = {.file = make_file(), .ref = range_ref, .unref = range_unref}};
+    for (size_t i = 0; i < RANGES; i++) {
+        const struct stele_piece piece = {.file = &range.send, .pos = (int64_t)(i * BYTES), .bytes = BYTES};
+        assert_ok(stele_tcp_net(world.tcp)->ops->send(end->conn, &piece, 1));
+    }
+    stele_tcp_net(world.tcp)->ops->close(end->conn, true);
+    sendfile_errno = EIO;
+    sendfile_calls_left = 0;
+    assert_true(drain(fd, got, &count));
+    sendfile_errno = 0;
+    assert_int_equal(count, RANGES * BYTES);
+    for (size_t at = 0; at < count; at++)
+        assert_int_equal(got[at], byte_at(at));
+    assert_int_equal(range.refs, 0);
+    close(fd);
+    world.vfs->ops->close(range.send.file);
+}
+
 static void test_a_large_buffer_leaves_in_several_passes(void **state)
 {
     static uint8_t got[BYTES_MAX];
@@ -923,6 +950,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_ranges, setup, teardown),
         cmocka_unit_test_setup_teardown(test_resets, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_flush_reads_a_small_range_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_many_small_ranges_need_no_sendfile, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_large_buffer_leaves_in_several_passes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_unreadable_ranges, setup, teardown),
         cmocka_unit_test_setup_teardown(test_doors, setup, teardown),
