@@ -14,6 +14,7 @@ void stele_fetch_session_init(struct stele_fetch_session *session)
     stele_list_init(&session->entries);
     stele_list_init(&session->ready);
     stele_list_init(&session->round);
+    stele_list_init(&session->deferred);
 }
 
 enum stele_err stele_fetch_session_begin(struct stele_fetch_session *session, int32_t id, int32_t epoch, int32_t new_id,
@@ -61,6 +62,7 @@ static void make_ready(struct stele_fetch_session_entry *entry)
 {
     if (!entry->is_ready) {
         entry->is_ready = true;
+        stele_list_remove(&entry->in_ready);
         stele_list_push(&entry->session->ready, &entry->in_ready);
     }
 }
@@ -70,6 +72,7 @@ void stele_fetch_session_put(struct stele_fetch_session *session, struct stele_l
 {
     STELE_ASSERT(!entry->session);
     entry->session = session;
+    stele_list_init(&entry->in_ready);
     entry->sent_start_offset = STELE_OFFSET_NONE;
     stele_list_push(&session->entries, &entry->in_session);
     stele_list_push(watchers, &entry->in_watchers);
@@ -87,10 +90,8 @@ void stele_fetch_session_set(struct stele_fetch_session_entry *entry, const stru
 void stele_fetch_session_drop(struct stele_fetch_session_entry *entry)
 {
     STELE_ASSERT(entry->session);
-    if (entry->is_ready) {
-        stele_list_remove(&entry->in_ready);
-        entry->is_ready = false;
-    }
+    stele_list_remove(&entry->in_ready);
+    entry->is_ready = false;
     stele_list_remove(&entry->in_session);
     stele_list_remove(&entry->in_watchers);
     entry->session->count--;
@@ -145,6 +146,20 @@ struct stele_fetch_session_entry *stele_fetch_session_round_next(struct stele_fe
 void stele_fetch_session_keep(struct stele_fetch_session_entry *entry)
 {
     make_ready(entry);
+}
+
+void stele_fetch_session_defer(struct stele_fetch_session_entry *entry)
+{
+    if (!entry->is_ready) { /* otherwise it was marked during the round */
+        stele_list_push(&entry->session->deferred, &entry->in_ready);
+    }
+}
+
+void stele_fetch_session_resume(struct stele_fetch_session *session)
+{
+    while (!stele_list_is_empty(&session->deferred)) {
+        make_ready(STELE_CONTAINER_OF(session->deferred.next, struct stele_fetch_session_entry, in_ready));
+    }
 }
 
 void stele_fetch_session_put_back(struct stele_fetch_session_entry *entry)

@@ -31,16 +31,17 @@ struct stele_fetch_session {
     int32_t id;
     int32_t next_epoch;
     int32_t count;
-    struct stele_list entries; /* all */
-    struct stele_list ready;   /* in the order in which they are looked at */
-    struct stele_list round;   /* those of the answer that is being made */
+    struct stele_list entries;  /* all */
+    struct stele_list ready;    /* in the order in which they are looked at */
+    struct stele_list round;    /* those of the answer that is being made */
+    struct stele_list deferred; /* not ready, but they may have a high watermark to report */
 };
 
 /** A partition in a session; memory of the owner. */
 struct stele_fetch_session_entry {
     struct stele_list in_session, in_ready, in_watchers;
     struct stele_fetch_session *session; /* NULL: in none */
-    bool is_ready;                       /* in `ready` or `round` */
+    bool is_ready;                       /* in `ready` or `round`; otherwise in `deferred` or in no list */
     struct stele_fetch_line line;
     int32_t max_bytes;
     int64_t sent_high_watermark, sent_start_offset; /* -1: to be said again */
@@ -76,6 +77,11 @@ void stele_fetch_session_round_begin(struct stele_fetch_session *session);
 struct stele_fetch_session_entry *stele_fetch_session_round_next(struct stele_fetch_session *session);
 /** Puts an entry that was not answered back to where it was (there was no room). */
 void stele_fetch_session_keep(struct stele_fetch_session_entry *entry);
+/** For an entry of the round that has nothing urgent. No round looks at it until it is ready again, by a mark, a line
+ * or stele_fetch_session_resume(). */
+void stele_fetch_session_defer(struct stele_fetch_session_entry *entry);
+/** Makes every deferred entry ready. */
+void stele_fetch_session_resume(struct stele_fetch_session *session);
 /** Undoes round_next. If the round ends now, the next one begins with this entry. */
 void stele_fetch_session_put_back(struct stele_fetch_session_entry *entry);
 /** Whether the partition is to be in the answer, and notes that it is. With records it stays ready, behind all others

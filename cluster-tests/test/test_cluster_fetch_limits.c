@@ -244,7 +244,7 @@ static void test_catching_up_needs_no_rewind(void **unused)
     end();
 }
 
-static int request_count, response_count;
+static int request_count, response_count, result_count;
 
 static void count_message(void *arg, const struct sim_net_sent *sent)
 {
@@ -253,8 +253,11 @@ static void count_message(void *arg, const struct sim_net_sent *sent)
     struct stele_response response;
     (void)arg;
     stele_arena_init(&arena, &cluster.process.mem, STELE_MEM_CLIENT, 0);
-    if (sent->is_answer && stele_response_decode(&arena, sent->message, sent->bytes, &response) == STELE_OK)
-        response_count += response.header.api == STELE_API_FETCH && response.body.fetch.is_streamed;
+    if (sent->is_answer && stele_response_decode(&arena, sent->message, sent->bytes, &response) == STELE_OK &&
+        response.header.api == STELE_API_FETCH && response.body.fetch.is_streamed) {
+        response_count++;
+        result_count += (int)response.body.fetch.result_count;
+    }
     if (!sent->is_answer && stele_request_decode(&arena, sent->message, sent->bytes, &request) == STELE_OK)
         request_count += request.header.api == STELE_API_FETCH && request.body.fetch.stream_window_bytes > 0;
     stele_arena_deinit(&arena);
@@ -501,6 +504,42 @@ static void test_writes_share_responses_on_a_fast_network(void **unused)
     end();
 }
 
+/* Each write is one result for each follower. Its high watermark goes with the partition's next records, or with
+ * another partition's within twice replica.fetch.wait.max.ms. */
+static void test_high_watermarks_go_with_records(void **unused)
+{
+    enum { WRITES = 240 };
+    struct stele_uuid ids[TOPICS];
+    (void)unused;
+    begin_distant(NULL);
+    set_round_trip(600);
+    const struct stele_node_set replicas = partition()->replicas;
+    const struct stele_assigned_partition assigned = {.replicas = replicas.ids, .replica_count = 3};
+    for (int i = 0; i < TOPICS; i++) {
+        const char name[] = {(char)('a' + i), 0};
+        const struct stele_request request = {.header.api = STELE_API_CREATE_TOPIC,
+                                              .body.create_topic = {.name = name,
+                                                                    .partition_count = 1,
+                                                                    .replication_factor = -1,
+                                                                    .timeout_ms = 10000,
+                                                                    .assignments = &assigned,
+                                                                    .assignment_count = 1}};
+        ids[i] = ask(&request)->body.create_topic.topic_id;
+    }
+    cluster_nodes_run(&cluster, SECOND_US);
+    assert_ok(put_to(&topic_id, leader, -1, 1, 10));
+    result_count = 0;
+    sim_net_set_tap(&cluster.world, &(struct sim_net_tap){.sent = count_message});
+    for (int i = 0; i < WRITES; i++) {
+        assert_ok(put_to(&ids[i % TOPICS], leader, -1, 1, 10));
+        cluster_nodes_run(&cluster, SECOND_US / WRITES);
+    }
+    assert_in_range(result_count, 2 * WRITES, 2 * WRITES + WRITES / 4);
+    assert_int_equal(stele_log_high_watermark(replica(others[1])->log), 2);
+    sim_net_set_tap(&cluster.world, &(struct sim_net_tap){.sent = NULL});
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -514,6 +553,7 @@ int main(void)
         cmocka_unit_test(test_catching_up_needs_no_rewind),
         cmocka_unit_test(test_lone_writes_and_idleness_cost_one_exchange),
         cmocka_unit_test(test_writes_share_responses_on_a_fast_network),
+        cmocka_unit_test(test_high_watermarks_go_with_records),
         cmocka_unit_test(test_fetch_from_before_the_election_must_be_repeated),
         cmocka_unit_test(test_stream_goes_on_above_a_deleted_fetch_offset),
         cmocka_unit_test(test_consumers_move_to_their_partition_while_shards_stay_balanced),

@@ -405,6 +405,7 @@ static void ask(struct stele_replica_fetch *fetch, enum stele_fetch_session_kind
             .is_full = is_full,
             .haste = haste,
             .bytes_max = stele_min_i64(request->max_bytes, call->shard->node->limits.fetch_bytes_max),
+            .wait_ms = request->max_wait_ms,
             .window_bytes = window_of(fetch),
             .paused_until_us = session->paused_until_us,
             .is_window_full = window_of(fetch) > 0 && !stele_stream_window_is_open(&session->window, window_of(fetch))};

@@ -420,7 +420,8 @@ static void pass(struct stele_replica_part *part, bool wants_reason, int64_t *in
             break;
         }
         if (wants_reason && !look.has_reason) {
-            stele_fetch_session_keep(next);
+            const bool may_wait = !look.is_put_off && next->sent_high_watermark != STELE_OFFSET_NONE;
+            (may_wait ? stele_fetch_session_defer : stele_fetch_session_keep)(next);
             continue;
         }
         bool is_said = stele_fetch_session_settle(next, &look.answer, look.hold != NULL);
@@ -443,6 +444,11 @@ static bool make_round(struct stele_replica_part *part, bool is_forced)
     pass(part, true, &bytes_left);
     if (part->result_count == 0 && !is_forced)
         return false;
+    const int64_t now_ms = stele_env_mono_ms(part->shard->env);
+    if (is_forced || (now_ms >= part->resume_ms && STELE_GUARD(1942))) {
+        part->resume_ms = now_ms + part->question.wait_ms;
+        stele_fetch_session_resume(&part->entries);
+    }
     pass(part, false, &bytes_left);
     return true;
 }

@@ -9,6 +9,9 @@
  * Without one it waits, until a partition wakes it or home asks for whatever there is. The first answer makes home ask
  * the others.
  *
+ * A high watermark that the follower does not wait for goes with the partition's next records. Otherwise it goes with a
+ * response that is due for another reason, once in each of the request's waits.
+ *
  * In a stream (replication/fetch_stream.h), home sends that answer and asks the parts again for the same request. The
  * follower's next request replaces it, and then it needs no answer.
  *
@@ -65,6 +68,7 @@ struct stele_replica_question {
     bool is_full;   /* everything asked for is answered, at once */
     enum stele_replica_haste haste;
     int64_t bytes_max;
+    int32_t wait_ms;
     int64_t window_bytes;    /* 0: no stream */
     bool is_window_full;     /* no records */
     int64_t paused_until_us; /* monotonic; no records before. 0: no pause */
@@ -85,6 +89,7 @@ struct stele_replica_part {
     struct stele_fetch_session entries;
     struct stele_list homeless; /* watchers of partitions that went, until that is answered */
     uint64_t round;
+    int64_t resume_ms; /* monotonic; the first response from then on has the deferred entries */
     struct stele_throttle_wait throttle_wait;
     struct stele_timer timer;  /* ends a pause; the reply cancels it */
     bool is_woken;             /* wake_task is under way */
