@@ -132,6 +132,10 @@ void stele_utf8_printable(const char *text, char *out, size_t bytes)
 size_t stele_utf8_json_escape(const uint8_t *bytes, size_t count, char out[STELE_UTF8_JSON_ESCAPE_BYTES])
 {
     const uint32_t point = stele_utf8_point(bytes, count), above = point - 0x10000;
+    static const char plain[] = "\"\\\n\r\t", letters[] = "\"\\nrt";
+    const char *found = point > 0 && point < 0x80 ? strchr(plain, (int)point) : NULL;
+    if (found != NULL)
+        return (size_t)snprintf(out, STELE_UTF8_JSON_ESCAPE_BYTES, "\\%c", letters[found - plain]);
     if (point < 0x10000)
         return (size_t)snprintf(out, STELE_UTF8_JSON_ESCAPE_BYTES, "\\u%04x", (unsigned)point);
     return (size_t)snprintf(out, STELE_UTF8_JSON_ESCAPE_BYTES, "\\u%04x\\u%04x", 0xd800U | (above >> 10 & 0x3ffU),

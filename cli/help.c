@@ -34,12 +34,15 @@ static void wrap(FILE *out, const char *text, size_t indent, size_t column)
 }
 
 /* "[-p PARTITIONS]", as it stands in a synopsis. */
-static void print_short(char *out_text, const struct stele_cli_option *option)
+static void print_short(char *out_text, const struct stele_cli_command *command, const struct stele_cli_option *option)
 {
     const bool takes_several = option->kind == STELE_CLI_LIST || option->kind == STELE_CLI_SET ||
                                option->repeat == STELE_CLI_REPEAT_RUNS_AGAIN;
-    (void)snprintf(out_text, TEXT_BYTES, "[%s%s%s]%s", option->name, option->value == NULL ? "" : " ",
-                   option->value == NULL ? "" : option->value, takes_several ? "..." : "");
+    const char *found = command->required != NULL ? strstr(command->required, option->name) : NULL;
+    const bool is_required = found != NULL && strcspn(found, " ") == strlen(option->name);
+    (void)snprintf(out_text, TEXT_BYTES, is_required ? "%s%s%s%s" : "[%s%s%s]%s", option->name,
+                   option->value == NULL ? "" : " ", option->value == NULL ? "" : option->value,
+                   takes_several ? "..." : "");
 }
 
 /* "-p, --partitions PARTITIONS", as it stands in a list: the short one first. */
@@ -71,7 +74,7 @@ static void print_synopsis(FILE *out, const struct stele_cli_command *command, s
         at += 1 + strlen(command->arguments);
     }
     for (const struct stele_cli_option *option = command->options; option != NULL && option->name != NULL; option++) {
-        print_short(text, option);
+        print_short(text, command, option);
         if (at + 1 + strlen(text) > WIDTH) {
             fprintf(out, "\n%*s", (int)indent, "");
             at = indent;
@@ -218,7 +221,7 @@ static void put_roff_command(FILE *out, const struct stele_cli_command *command)
         put_roff(out, command->arguments);
     }
     for (const struct stele_cli_option *option = command->options; option != NULL && option->name != NULL; option++) {
-        print_short(text, option);
+        print_short(text, command, option);
         fputs("\n", out);
         put_roff(out, text);
     }

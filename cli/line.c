@@ -371,7 +371,10 @@ bool stele_cli_parse(struct stele_cli *cli, int argc, char **argv, int64_t now_m
     if (words->count < cli->command->words_min)
         return refuse(cli, "an argument is missing");
     if (words->count > cli->command->words_max && stele_cli_is_of(cli->command, "user", strlen("user")))
-        return refuse(cli, "too many arguments; a password is never an argument");
+        return refuse(cli, "too many arguments%s",
+                      cli->command == &stele_cmd_user_check_token ? "; give the token on standard input"
+                      : cli->command->options != NULL ? "; give the password on standard input or with --password-file"
+                                                      : "");
     if (words->count > cli->command->words_max)
         return refuse(cli, "unexpected %s", argv[cli->command->words_max]);
     return true;

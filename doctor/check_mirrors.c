@@ -1,4 +1,5 @@
 /* Mirrors: partitions that have stopped, a source that cannot be read, lag, and promotions that wait. */
+#include "base/plural.h"
 #include "doctor/rules.h"
 #include "proto/hidden.h"
 #include "proto/mirror_text.h"
@@ -315,14 +316,14 @@ static void check_lag(struct stele_survey *survey, const struct mirror *mirror)
         struct stele_finding *finding =
             report(survey, mirror, is_fine ? "catching_up" : "lag_grows",
                    is_fine ? STELE_SEVERITY_INFO : STELE_SEVERITY_WARNING, &mirror->lagging.subjects,
-                   stele_rule_text(survey, "is %lld records behind, and %s", (long long)mirror->lag_now,
+                   stele_rule_text(survey, "is %lld record%s behind, and %s", STELE_COUNTED(mirror->lag_now),
                                    !is_fine       ? "does not catch up"
                                    : throttle > 0 ? "is throttled"
                                                   : "catches up"));
-        stele_rule_cause(survey, finding, "It has lagged %s, and was %lld records behind a second earlier. %s",
+        stele_rule_cause(survey, finding, "It has lagged %s, and was %lld record%s behind a second earlier. %s",
                          mirror->lag_ms > 0 ? stele_rule_text(survey, "for %s", stele_rule_span(survey, mirror->lag_ms))
                                             : "since its leaders began to copy",
-                         (long long)mirror->lag_before,
+                         STELE_COUNTED(mirror->lag_before),
                          throttle > 0 ? stele_rule_text(survey, "Each node copies at most %s a second.",
                                                         stele_rule_size(survey, throttle))
                                       : "The network, a quota at the source or the disks here may limit it.");
@@ -333,7 +334,7 @@ static void check_lag(struct stele_survey *survey, const struct mirror *mirror)
     if (mirror->skipped.first != NULL) {
         struct stele_finding *finding =
             report(survey, mirror, "records_skipped", STELE_SEVERITY_INFO, &mirror->skipped.subjects,
-                   stele_rule_text(survey, "has skipped %lld offsets", (long long)mirror->skipped_records));
+                   stele_rule_text(survey, "has skipped %lld offset%s", STELE_COUNTED(mirror->skipped_records)));
         stele_rule_cause(survey, finding,
                          "The source deleted them before they were copied. That is normal for the "
                          "repartition topics of Kafka Streams.");

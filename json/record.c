@@ -34,7 +34,7 @@ static void put_number(const struct stele_json_writer *writer, int64_t number)
 /* The bytes, which are UTF-8, between quotes. DEL and C1 are escaped too, because a terminal would obey them. */
 static void put_quoted(const struct stele_json_writer *writer, const uint8_t *bytes, size_t count)
 {
-    char escape[8];
+    char escape[STELE_UTF8_JSON_ESCAPE_BYTES];
     size_t from = 0;
     put(writer, "\"", 1);
     for (size_t at = 0; at < count; at++) {
@@ -42,9 +42,8 @@ static void put_quoted(const struct stele_json_writer *writer, const uint8_t *by
         if (control_bytes == 0 && bytes[at] != '"' && bytes[at] != '\\')
             continue;
         put(writer, bytes + from, at - from);
+        put(writer, escape, stele_utf8_json_escape(bytes + at, control_bytes == 2 ? 2 : 1, escape));
         at += control_bytes == 2;
-        (void)snprintf(escape, sizeof(escape), "\\u%04x", bytes[at]);
-        put(writer, escape, 6);
         from = at + 1;
     }
     put(writer, bytes + from, count - from);

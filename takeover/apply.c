@@ -1,5 +1,6 @@
 /* stele takeover apply. A repeated run checks Kafka's files again wherever they are, and builds Stele's anew. */
 #include "base/guard.h"
+#include "base/plural.h"
 #include "node/quorum/formation_file.h"
 #include "storage/files/election_file.h"
 #include "takeover/file_settings.h"
@@ -51,8 +52,8 @@ static void check_peers(struct applying *work)
     if (peers->count == 0 && stele_takeover_is_single_node(&work->plan, &work->kafka))
         return;
     if (!is_same && STELE_GUARD(817))
-        takeover_refuse(work->run, "the configuration does not list Kafka's %d controllers: set %s=ID@HOST:PORT,...",
-                        (int)voters->count, voters->count == 1 ? "peers" : "controller.quorum.voters");
+        takeover_refuse(work->run, "the configuration does not list Kafka's %lld controller%s: set %s=ID@HOST:PORT,...",
+                        STELE_COUNTED(voters->count), voters->count == 1 ? "peers" : "controller.quorum.voters");
 }
 
 /* A node without peers can store any text, but cannot be joined then. */

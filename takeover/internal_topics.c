@@ -2,6 +2,7 @@
 
 #include "base/crc32c.h"
 #include "base/guard.h"
+#include "base/plural.h"
 #include "coordinator/common/records.h"
 #include "coordinator/transactions/txn_records.h"
 #include "node/metadata/metadata_replay.h"
@@ -96,8 +97,8 @@ void stele_takeover_check_internal(struct stele_takeover *run, enum stele_intern
                         dir, (long long)work.bad_offset);
     if (work.skipped > 0)
         stele_takeover_report(run, STELE_TAKEOVER_LEFT_OUT,
-                              "the members of share groups and streams groups (%lld records in %s)",
-                              (long long)work.skipped, replica->name);
+                              "the members of share groups and streams groups (%lld record%s in %s)",
+                              STELE_COUNTED(work.skipped), replica->name);
 }
 
 static void check_running_replica(struct stele_takeover *run, enum stele_internal_id id, const char *dir,

@@ -1,6 +1,7 @@
 /* stele takeover plan: chooses the metadata log that the controllers would elect, and converts it. */
 #include "base/crc32c.h"
 #include "base/guard.h"
+#include "base/plural.h"
 #include "storage/files/election_file.h"
 #include "takeover/file_settings.h"
 #include "takeover/internal_topics.h"
@@ -78,9 +79,9 @@ static void check_majority(struct planning *work)
     const int named = count_common(voters, &work->named);
     if (2 * named <= voters->count && STELE_GUARD(809))
         takeover_refuse(work->run,
-                        "%d of the %d controllers were named, which may lack committed metadata: copy meta.properties "
+                        "you named %d of %lld controller%s, which may lack committed metadata: copy meta.properties "
                         "and " TAKEOVER_METADATA_DIR " of the others here, and name them too",
-                        named, (int)voters->count);
+                        named, STELE_COUNTED(voters->count));
 }
 
 /* From Kafka. */
@@ -209,10 +210,11 @@ static void plan_return(struct planning *work, bool needs_plan)
                                     &work->kafka))
         return;
     if (needs_plan && 2 * count_common(&applied.voters, &work->taken) <= applied.voters.count && STELE_GUARD(906))
-        takeover_refuse(run,
-                        "Kafka would have no quorum: name a majority of its %d controllers, with the disks that were "
-                        "taken over and without finish",
-                        (int)applied.voters.count);
+        takeover_refuse(
+            run,
+            "Kafka would have no quorum: name a majority of its %lld controller%s, with the disks that were "
+            "taken over and without finish",
+            STELE_COUNTED(applied.voters.count));
     stele_takeover_to_stele(&applied, &work->kafka, true, &work->image);
     stele_image_deinit(&work->image);
     stele_image_init(&work->image, run->env->mem);
@@ -249,6 +251,7 @@ struct stele_takeover_bytes stele_takeover_plan(struct stele_takeover *run, cons
         takeover_refuse(run, "no directory has " TAKEOVER_METADATA_DIR
                              ": name metadata.log.dir, or else the first of log.dirs, of each controller. A cluster "
                              "that uses ZooKeeper must migrate to KRaft first, or use a mirror");
+    run->plans_return = work.plan.is_return;
     if (stele_takeover_is_ok(run) && work.plan.is_return)
         plan_return(&work, needs_plan);
     else if (stele_takeover_is_ok(run))

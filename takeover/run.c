@@ -35,8 +35,9 @@ bool stele_takeover_check(struct stele_takeover *run, enum stele_err err, const 
 {
     const char *reason = err == STELE_IO && run->host.io_reason != NULL ? run->host.io_reason(run->host.arg) : NULL;
     if (err != STELE_OK && !stele_takeover_has_failed(run))
-        (void)stele_error_set(&run->error, err, "cannot %s %.300s: %s; remove the cause and run the command again",
-                              verb, path, reason != NULL ? reason : stele_err_text(err));
+        (void)stele_error_set(&run->error, err, "cannot %s %.300s: %s; %s and run the command again", verb, path,
+                              reason != NULL ? reason : stele_err_text(err),
+                              err == STELE_NOT_FOUND ? "check the path" : "remove the cause");
     return !stele_takeover_has_failed(run);
 }
 

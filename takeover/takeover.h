@@ -49,6 +49,7 @@ struct stele_takeover {
     bool leaves_out;         /* set by the caller: plan and apply accept the findings LEFT_OUT */
     int refusals, omissions; /* the findings REFUSED and LEFT_OUT */
     bool is_rehearsal;       /* Kafka may be running, and nothing is locked or changed */
+    bool plans_return;       /* plan has read Stele's directories, so its plan is for give-back */
     bool has_changed;        /* the operator confirmed, and files were changed */
 };
 

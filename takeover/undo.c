@@ -1,4 +1,5 @@
 /* stele takeover undo and finish: the two ends of kafka-before. */
+#include "base/plural.h"
 #include "storage/files/manifest.h"
 #include "takeover/log_dir.h"
 #include "takeover/metadata_dir.h"
@@ -42,8 +43,8 @@ static void report_losses(const struct takeover_dirs *dirs, const struct takeove
             stele_takeover_log_end(run, path.text) -
             kafka_end_of(dirs, name, stele_takeover_read(run, path.text, STELE_PARTITION_METADATA_FILE));
         if (written > 0)
-            stele_takeover_report(run, STELE_TAKEOVER_LEFT_OUT, "%lld offsets that were written to %s since apply",
-                                  (long long)written, name);
+            stele_takeover_report(run, STELE_TAKEOVER_LEFT_OUT, "%lld offset%s written to %s since apply",
+                                  STELE_COUNTED_AS(written, " that was", "s that were"), name);
     }
 }
 

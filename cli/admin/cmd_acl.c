@@ -328,6 +328,7 @@ const struct stele_cli_command stele_cmd_acl_explain = {
     .summary = "say whether a principal may perform an operation, and which rule decides",
     .details = "The exit code is 0 whether the operation is allowed or denied.",
     .options = explain_options,
+    .required = "--principal --operation",
     .line_bytes = sizeof(struct stele_acl_line),
     .run = run_explain,
 };

@@ -371,6 +371,7 @@ const struct stele_cli_command stele_cmd_topic_trim = {
                "undo it. Disk space is freed by whole segments. A partition that already starts later is left "
                "unchanged.\n\n" STELE_CLI_TIME_HELP,
     .options = trim_options,
+    .required = "--before",
     .line_bytes = sizeof(struct trim),
     .run = run_trim,
 };

@@ -1,5 +1,6 @@
 #include "cli/admin/shadows.h"
 
+#include "base/plural.h"
 #include "base/types.h"
 
 #include "cli/common/format.h"
@@ -39,8 +40,8 @@ void stele_shadows_warn(const struct stele_config_shadows *shadows, bool is_set)
         describe(shadow, is_set, text);
         stele_format_line(stderr, "warning: %s: %s", shadow->changed, text);
         if (shadow->more_topics > 0)
-            stele_format_line(stderr, "warning: %s: %d more topics set %s", shadow->changed, (int)shadow->more_topics,
-                              shadow->name);
+            stele_format_line(stderr, "warning: %s: %lld more topic%s %s", shadow->changed,
+                              STELE_COUNTED_AS(shadow->more_topics, " sets", "s set"), shadow->name);
     }
     for (size_t i = 0; i < shadows->unchecked_count; i++)
         fprintf(stderr,

@@ -1,5 +1,6 @@
 #include "cli/backup/backup_lag.h"
 
+#include "base/plural.h"
 #include "cli/common/format.h"
 #include "node/backup/backup_plan.h"
 
@@ -80,15 +81,16 @@ void stele_backup_lag_view(const cJSON *root)
         if (count == 0)
             (void)puts("\nA restore would lose what is not yet in the backup; 'stele backup now' uploads it:");
         if (count++ < SHOWN_MAX)
-            stele_format_line(stdout, "  %s: %s%lld offsets",
+            stele_format_line(stdout, "  %s: %s%lld offset%s",
                               cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "topic")),
                               cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(row, "missing")) ? "the topic, with " : "",
-                              (long long)stele_document_get(row, "offsets", 0));
+                              STELE_COUNTED(stele_document_get(row, "offsets", 0)));
     }
     if (count > SHOWN_MAX)
-        (void)printf("  and %d more topics; -o json lists all\n", count - SHOWN_MAX);
+        (void)printf("  and %lld more topic%s; -o json lists all\n", STELE_COUNTED(count - SHOWN_MAX));
     if (unknown_count > 0 || hidden_count > 0)
-        (void)printf("\nWARNING: not compared with the backup are %lld partitions whose offsets could not be read, and "
-                     "%lld topics that you may not describe.\n",
-                     (long long)unknown_count, (long long)hidden_count);
+        (void)printf(
+            "\nWARNING: not compared with the backup are %lld partition%s whose offsets could not be read, and "
+            "%lld topic%s that you may not describe.\n",
+            STELE_COUNTED(unknown_count), STELE_COUNTED(hidden_count));
 }

@@ -1,5 +1,6 @@
 #include "cli/backup/backup_session.h"
 
+#include "base/plural.h"
 #include "cli/backup/backup_choice.h"
 #include "cli/backup/superseded.h"
 #include "cli/common/format.h"
@@ -31,8 +32,8 @@ static void show_progress(struct stele_progress *progress, const struct stele_ba
     char done[STELE_FORMAT_BYTES], due[STELE_FORMAT_BYTES];
     stele_format_size(stele_backup_bytes_done(backup), done);
     stele_format_size(stele_max_i64(backup->bytes_due, stele_backup_bytes_done(backup)), due);
-    stele_progress_show(progress, "%s of %s, %lld of %lld partitions%s", done, due, (long long)backup->partition_count,
-                        (long long)backup->source.image.tally.known, trouble != NULL ? "; retrying" : "");
+    stele_progress_show(progress, "%s of %s, %lld of %lld partition%s%s", done, due, (long long)backup->partition_count,
+                        STELE_COUNTED(backup->source.image.tally.known), trouble != NULL ? "; retrying" : "");
 }
 
 /* A long wait for the store is announced once. */
@@ -301,7 +302,7 @@ void stele_backup_view_damage(const cJSON *root)
                           cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "reason")));
     }
     if (count > STELE_BACKUP_DAMAGE_MAX)
-        (void)printf("  and %lld more ranges\n", (long long)(count - STELE_BACKUP_DAMAGE_MAX));
+        (void)printf("  and %lld more range%s\n", STELE_COUNTED(count - STELE_BACKUP_DAMAGE_MAX));
 }
 
 void stele_backup_session_close(struct stele_backup_session *session)

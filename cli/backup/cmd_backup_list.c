@@ -1,4 +1,5 @@
 /* backup list: the points to which a backup can be restored, and what was deleted between them. */
+#include "base/plural.h"
 #include "cli/backup/backup_choice.h"
 #include "cli/backup/backup_find.h"
 #include "cli/backup/deletions.h"
@@ -248,10 +249,11 @@ static void view(const struct stele_cli *cli, const cJSON *root, bool wants_all)
     if (count == 0)
         (void)puts("\nThe points that were compared show no deletion.");
     if (count > SPANS_SHOWN && !wants_all)
-        (void)printf("\n%d earlier spans have deletions too; see --all.\n", count - SPANS_SHOWN);
+        (void)printf("\n%lld earlier span%s deletions too; see --all.\n",
+                     STELE_COUNTED_AS(count - SPANS_SHOWN, " has", "s have"));
     if (skipped_count > 0)
-        (void)printf("\n%lld older points next to a possible deletion were not compared; --all downloads them too.\n",
-                     (long long)skipped_count);
+        (void)printf("\n%lld older point%s not compared, next to a possible deletion; --all compares all.\n",
+                     STELE_COUNTED_AS(skipped_count, " was", "s were"));
     stele_backup_choice_view(root);
 }
 

@@ -1,4 +1,5 @@
 /* backup now: has the cluster upload what waits, and polls until a snapshot in the bucket has it. */
+#include "base/plural.h"
 #include "cli/backup/backup_wait.h"
 #include "cli/common/format.h"
 #include "cli/common/missing_objects.h"
@@ -224,9 +225,9 @@ static int wait_for_backup(struct command *command, bool *out_is_late)
             strcmp(command->backup->writer_state, "stopped") == 0)
             break;
         if (stele_progress_is_due(&progress))
-            stele_progress_show(&progress, "%lld of %lld partitions wait, with %lld offsets to upload",
-                                (long long)tally->waiting_count, (long long)tally->partition_count,
-                                (long long)tally->waiting_offsets);
+            stele_progress_show(&progress, "waiting for %lld of %lld partition%s, with %lld offset%s to upload",
+                                (long long)tally->waiting_count, STELE_COUNTED(tally->partition_count),
+                                STELE_COUNTED(tally->waiting_offsets));
         stele_backup_pause(command->client, now_ms);
         if (now_ms - requested_ms >= REPEAT_MS) {
             requested_ms = now_ms;
@@ -252,7 +253,8 @@ static void view(const struct stele_cli *cli, const cJSON *root)
                               cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "reason")));
     }
     if (count > SHOWN_MAX)
-        (void)printf("%d more partitions wait; -o json lists all.\n", count - SHOWN_MAX);
+        (void)printf("%lld more partition%s; -o json lists all.\n",
+                     STELE_COUNTED_AS(count - SHOWN_MAX, " waits", "s wait"));
     if (!cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "complete")))
         return;
     stele_format_time(stele_document_get(root, "snapshot_ms", 0), time);

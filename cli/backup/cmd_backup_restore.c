@@ -1,4 +1,5 @@
 /* backup restore: builds the data directory of a new cluster from a bucket. */
+#include "base/plural.h"
 #include "cli/backup/backup_session.h"
 #include "cli/backup/expiry.h"
 #include "cli/common/format.h"
@@ -130,7 +131,7 @@ static void view_result(const struct stele_backup_session *session, const struct
     char size[STELE_FORMAT_BYTES];
     stele_format_size(backup->bytes, size);
     stele_backup_view_damage(session->document.root);
-    (void)printf("\nRestored %lld partitions as cluster %s; downloaded %s.\n", (long long)backup->partition_count,
+    (void)printf("\nRestored %lld partition%s as cluster %s; downloaded %s.\n", STELE_COUNTED(backup->partition_count),
                  backup->source.image.cluster_id, size);
     stele_format_size(backup->resumed_bytes, size);
     if (backup->resumed_bytes > 0)
@@ -309,7 +310,8 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_TEXT,
      .repeat = STELE_CLI_REPEAT_REFUSED,
      .at = offsetof(struct line, dir),
-     .help = "the new node's data directory, which is empty, missing, or has an interrupted restore"},
+     .help =
+         "the new node's data directory, which is empty, missing, or has an interrupted restore; --dry-run needs none"},
     {.name = "--node-id",
      .value = "ID",
      .kind = STELE_CLI_NUMBER,
@@ -349,6 +351,7 @@ const struct stele_cli_command stele_cmd_backup_restore = {
         "missing or corrupt, it restores the rest, lists them, and exits with 1. After an interruption, run it again "
         "to continue.\n\n" STELE_CLI_TIME_HELP,
     .options = options,
+    .required = "--to",
     .line_bytes = sizeof(struct line),
     .initial = &(const struct line){.node_id = 1},
     .run = run,

@@ -1,4 +1,5 @@
 /* backup status: compares the newest snapshot in the bucket with the high watermarks. */
+#include "base/plural.h"
 #include "cli/backup/backup_find.h"
 #include "cli/backup/backup_wait.h"
 #include "cli/backup/superseded.h"
@@ -7,9 +8,15 @@
 
 #include <string.h>
 
+enum state { FAILING, UNKNOWN, MISSING, BEHIND, CURRENT, STATE_COUNT }; /* of a topic, the worst first */
+enum { SHOWN_MAX = 20 };
+
+static const char *const state_names[] = {"failing", "unknown", "missing", "behind", "current"};
+
 struct line {
     struct stele_cli_words words;
     const char *accepted_path;
+    bool shows_all;
 };
 
 struct command {
@@ -24,6 +31,7 @@ struct command {
     char failure[800];                   /* of the first of them */
     int64_t missing_count;               /* partitions with missing objects */
     char first_missing[900];
+    int topic_counts[STATE_COUNT];
 };
 
 /* -1: not known. */
@@ -119,12 +127,13 @@ static void add_topic(struct command *command, cJSON *list, const struct stele_b
     stele_document_number(document, row, "partitions", (int64_t)topic->partition_count);
     stele_document_known(document, row, "saved_offsets", unknown_count == 0 ? saved : -1);
     stele_document_known(document, row, "lost_offsets", unknown_count == 0 ? lost : -1);
-    stele_document_text(document, row, "state",
-                        failing_count > 0   ? "failing"
-                        : unknown_count > 0 ? "unknown"
-                        : is_new            ? "missing"
-                        : lost > 0          ? "behind"
-                                            : "current");
+    const enum state state = failing_count > 0   ? FAILING
+                             : unknown_count > 0 ? UNKNOWN
+                             : is_new            ? MISSING
+                             : lost > 0          ? BEHIND
+                                                 : CURRENT;
+    stele_document_text(document, row, "state", state_names[state]);
+    command->topic_counts[state]++;
     command->lost_offsets += lost;
     command->unknown_count += unknown_count;
     stele_offsets_free(starts);
@@ -158,6 +167,51 @@ static void add_backup(struct command *command)
                          command->unknown_count == 0 && backup->hidden_count == 0 ? command->lost_offsets : -1);
 }
 
+/* Of the topics in that state, the one that would lose most. */
+static cJSON *worst_of(const cJSON *topics, enum state state)
+{
+    cJSON *row, *worst = NULL;
+    cJSON_ArrayForEach(row, topics)
+    {
+        const char *name = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "state"));
+        if (name != NULL && strcmp(name, state_names[state]) == 0 &&
+            (worst == NULL ||
+             stele_document_get(row, "lost_offsets", 0) > stele_document_get(worst, "lost_offsets", 0)))
+            worst = row;
+    }
+    return worst;
+}
+
+/* For a person: adds the totals, and unless `shows_all` leaves only the worst topics in the document. */
+static void summarize(struct command *command, bool shows_all)
+{
+    struct stele_document *document = &command->document;
+    char text[200];
+    int at = 0;
+    for (enum state state = FAILING; state < STATE_COUNT; state++) {
+        if (command->topic_counts[state] > 0)
+            at += snprintf(text + at, sizeof(text) - (size_t)at, "%s%d %s", at > 0 ? ", " : "",
+                           command->topic_counts[state], state_names[state]);
+    }
+    if (at == 0)
+        return;
+    stele_document_text(document, document->root, "states", text);
+    const int64_t lost = stele_document_get(document->root, "lost_offsets", -1);
+    (void)snprintf(text, sizeof(text), "%lld offset%s", STELE_COUNTED(lost));
+    stele_document_text(document, document->root, "loss", lost >= 0 ? text : "not known");
+    if (shows_all)
+        return;
+    cJSON *all = cJSON_DetachItemFromObjectCaseSensitive(document->root, "topics"), *row;
+    cJSON *shown = stele_document_list(document, document->root, "topics");
+    for (enum state state = FAILING; state < CURRENT && shown != NULL; state++) {
+        while (cJSON_GetArraySize(shown) < SHOWN_MAX && (row = worst_of(all, state)) != NULL)
+            (void)cJSON_AddItemToArray(shown, cJSON_DetachItemViaPointer(all, row));
+    }
+    stele_document_number(document, document->root, "not_shown",
+                          cJSON_GetArraySize(all) - command->topic_counts[CURRENT]);
+    cJSON_Delete(all);
+}
+
 static void view(const struct stele_cli *cli, const cJSON *root)
 {
     static const struct stele_view_column fields[] = {{"url", "bucket", STELE_VIEW_TEXT},
@@ -170,6 +224,8 @@ static void view(const struct stele_cli *cli, const cJSON *root)
                                                       {"snapshot_age_ms", "snapshot age", STELE_VIEW_SPAN_MS},
                                                       {"history_ms", "history", STELE_VIEW_SPAN_MS},
                                                       {"oldest_snapshot_ms", "reaches back to", STELE_VIEW_TIME},
+                                                      {"states", "topics", STELE_VIEW_TEXT},
+                                                      {"loss", "would lose", STELE_VIEW_TEXT},
                                                       {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column columns[] = {{"topic", "TOPIC", STELE_VIEW_TEXT},
                                                        {"partitions", "PARTITIONS", STELE_VIEW_COUNT},
@@ -177,9 +233,15 @@ static void view(const struct stele_cli *cli, const cJSON *root)
                                                        {"lost_offsets", "WOULD LOSE", STELE_VIEW_COUNT},
                                                        {"state", "STATE", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
+    const cJSON *topics = cJSON_GetObjectItemCaseSensitive(root, "topics");
+    const int64_t not_shown = stele_document_get(root, "not_shown", 0);
     stele_view_fields(stdout, root, fields, cli->is_exact);
-    (void)puts("");
-    stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "topics"), columns, cli->is_exact);
+    if (cJSON_GetArraySize(topics) > 0)
+        (void)puts("");
+    stele_view_table(stdout, topics, columns, cli->is_exact);
+    if (not_shown > 0)
+        (void)printf("%lld more topic%s not current; --all lists every topic.\n",
+                     STELE_COUNTED_AS(not_shown, " is", "s are"));
     stele_missing_view(cli, root);
     stele_superseded_view(cli, root);
 }
@@ -208,11 +270,11 @@ static int judge(const struct stele_cli *cli, const struct command *command)
                               "the controller has yet to check the bucket for another writer; try again");
     if (command->unknown_count > 0)
         return stele_cli_fail(cli, STELE_CLI_FAILED,
-                              "the offsets of %lld partitions could not be read; see stele doctor",
-                              (long long)command->unknown_count);
+                              "the offsets of %lld partition%s could not be read; see stele doctor",
+                              STELE_COUNTED(command->unknown_count));
     if (backup->hidden_count > 0)
-        return stele_cli_fail(cli, STELE_CLI_FAILED, "%d topics that you may not describe are left out",
-                              (int)backup->hidden_count);
+        return stele_cli_fail(cli, STELE_CLI_FAILED, "this leaves out %lld topic%s that you may not describe",
+                              STELE_COUNTED(backup->hidden_count));
     if (command->unaccepted_count > 0)
         return stele_cli_fail(cli, STELE_CLI_FAILED,
                               "backed-up records are lost in %lld of the partitions: read those that you need with "
@@ -221,7 +283,7 @@ static int judge(const struct stele_cli *cli, const struct command *command)
     return STELE_CLI_DONE;
 }
 
-static int show(const struct stele_cli *cli, const cJSON *accepted)
+static int show(const struct stele_cli *cli, const cJSON *accepted, bool shows_all)
 {
     int status = STELE_CLI_DONE;
     struct command command = {.client = stele_cli_client(cli, &status), .accepted = accepted};
@@ -232,6 +294,8 @@ static int show(const struct stele_cli *cli, const cJSON *accepted)
     if (result.code == 0) {
         stele_document_init(&command.document);
         add_backup(&command);
+        if (!stele_cli_is_json(cli))
+            summarize(&command, shows_all);
         status = stele_document_show(&command.document, cli, status, view);
     }
     if (status == STELE_CLI_DONE)
@@ -247,12 +311,17 @@ static int run(const struct stele_cli *cli, void *parsed)
 {
     const struct line *line = parsed;
     cJSON *accepted = line->accepted_path != NULL ? stele_superseded_read(cli, line->accepted_path) : NULL;
-    const int status = line->accepted_path != NULL && accepted == NULL ? STELE_CLI_FAILED : show(cli, accepted);
+    const int status =
+        line->accepted_path != NULL && accepted == NULL ? STELE_CLI_FAILED : show(cli, accepted, line->shows_all);
     cJSON_Delete(accepted);
     return status;
 }
 
 static const struct stele_cli_option options[] = {
+    {.name = "--all",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct line, shows_all),
+     .help = "list every topic, as JSON always does"},
     {.name = "--accept-loss",
      .value = "FILE",
      .kind = STELE_CLI_TEXT,
@@ -264,9 +333,11 @@ static const struct stele_cli_option options[] = {
 const struct stele_cli_command stele_cmd_backup_status = {
     .name = "backup status",
     .arguments = "",
-    .summary = "show what a restore would lose now, by topic",
-    .details = "It compares the controller's last upload with the high watermarks, and counts offsets. A topic that is "
-               "'missing' is newer than that upload. It exits with 1 if the backup is off or failing, if the bucket "
+    .summary = "show what a restore would lose now",
+    .details = "It compares the controller's last upload with the high watermarks, and counts offsets. It lists the 20 "
+               "worst topics that are not 'current'. A topic is 'behind' if it has records that wait for the next "
+               "upload, which is normal, and 'missing' if it is newer than the last upload.\n\n"
+               "It exits with 1 if the backup is off or failing, if the bucket "
                "has another writer or lacks objects, if a loss is not known, or if a log that lacked backed-up records "
                "has superseded its backup. If it can read the bucket, it also fails unless a restore would find the "
                "latest snapshot there; otherwise it warns. Only 'stele backup verify' reads the records.",

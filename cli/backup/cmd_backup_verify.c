@@ -1,4 +1,5 @@
 /* backup verify: reads a backup as a restore would, and also the tiered topics. */
+#include "base/plural.h"
 #include "cli/backup/backup_choice.h"
 #include "cli/backup/backup_find.h"
 #include "cli/backup/backup_lag.h"
@@ -32,11 +33,11 @@ static void view_result(const struct stele_backup_session *session, const struct
     if (is_whole && !stele_backup_has_records(&backup->source.image))
         (void)puts("\nThe backup has no records: only its metadata can be restored.");
     else if (is_whole && line->is_quick)
-        (void)printf("\nAll %lld objects exist and have valid footers. Their records were not read.\n",
-                     (long long)backup->object_count);
+        (void)printf("\nNo object is missing, and the footers of %lld object%s are valid. No records were read.\n",
+                     STELE_COUNTED(backup->object_count));
     else if (is_whole)
-        (void)printf("\nThe backup can be restored: %lld objects with %s of records are valid.\n",
-                     (long long)backup->object_count, size);
+        (void)printf("\nThe backup can be restored: %lld object%s with %s of records %s valid.\n",
+                     STELE_COUNTED(backup->object_count), size, backup->object_count == 1 ? "is" : "are");
 }
 
 /* It comes before the objects are read, which may take hours. Returns what is wrong, or NULL. */

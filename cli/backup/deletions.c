@@ -1,5 +1,6 @@
 #include "cli/backup/deletions.h"
 
+#include "base/plural.h"
 #include "node/backup/backup_plan.h"
 #include "node/metadata/metadata_snapshot.h"
 #include "proto/acl.h"
@@ -111,8 +112,8 @@ static void compare_offsets(const struct comparison *comparison, const struct st
                 (int)i, (long long)tier->superseded_offset, (long long)tier->superseded_end_offset - 1);
     }
     if (offsets > 0 && !before->is_internal)
-        add(comparison, "records", before->name, "%lld offsets trimmed or expired in %lld of %d partitions",
-            (long long)offsets, (long long)partition_count, (int)before->partition_count);
+        add(comparison, "records", before->name, "%lld offset%s trimmed or expired in %lld of %lld partition%s",
+            STELE_COUNTED(offsets), (long long)partition_count, STELE_COUNTED(before->partition_count));
 }
 
 /* A new generation goes on from its own disks, which may have been older than the backup. */
@@ -130,10 +131,11 @@ static void compare_generations(const struct comparison *comparison, const struc
                          (old->head.nonce != tier->head.nonce || old->head.end_offset != tier->head.end_offset);
     }
     if (offsets > 0)
-        add(comparison, "abandoned", before->name, "at least %lld offsets, by stele backup resume", (long long)offsets);
+        add(comparison, "abandoned", before->name, "at least %lld offset%s, by stele backup resume",
+            STELE_COUNTED(offsets));
     else if (changed_count > 0)
-        add(comparison, "abandoned", before->name, "stele backup resume may have replaced records in %lld partitions",
-            (long long)changed_count);
+        add(comparison, "abandoned", before->name, "stele backup resume may have replaced records in %lld partition%s",
+            STELE_COUNTED(changed_count));
 }
 
 void stele_deletions_add(struct stele_document *document, cJSON *list, const struct stele_image *before,
@@ -146,7 +148,7 @@ void stele_deletions_add(struct stele_document *document, cJSON *list, const str
         for (int32_t i = 0; i < topic->partition_count; i++)
             offsets += offsets_below(&topic->partitions[i], INT64_MAX);
         if (same == NULL)
-            add(&comparison, "topic", topic->name, "deleted; the backup has %lld offsets", (long long)offsets);
+            add(&comparison, "topic", topic->name, "deleted; the backup has %lld offset%s", STELE_COUNTED(offsets));
         else
             compare_settings(&comparison, topic->name, &topic->settings, &same->settings);
     }

@@ -1,4 +1,5 @@
 /* node check-drained: whether nodes can be stopped for good. */
+#include "base/plural.h"
 #include "cli/common/document.h"
 #include "cli/common/options.h"
 
@@ -57,8 +58,7 @@ static int report(const struct stele_cli *cli, int id, const struct duties *duti
 {
     char reason[64] = "is not cordoned, so it can get new replicas";
     if (duties->replicas > 0)
-        (void)snprintf(reason, sizeof(reason), "has %lld replica%s", (long long)duties->replicas,
-                       duties->replicas == 1 ? "" : "s");
+        (void)snprintf(reason, sizeof(reason), "has %lld replica%s", STELE_COUNTED(duties->replicas));
     else if (duties->is_voter)
         (void)snprintf(reason, sizeof(reason), "is a voter");
     else if (!duties->takes_replicas)

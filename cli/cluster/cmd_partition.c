@@ -1,5 +1,6 @@
 /* partition: where the replicas of partitions lie, and who leads. */
 #include "base/err.h"
+#include "base/plural.h"
 #include "cli/cluster/dir_moves.h"
 #include "cli/cluster/move_check.h"
 #include "cli/cluster/move_throttle.h"
@@ -113,8 +114,8 @@ static void warn_of_fewer_replicas(const struct stele_cli *cli, const struct ste
                                  wish->topic, wish->partition, before, wish->replica_count, before);
     }
     if (count > NAMED_MAX)
-        (void)stele_cli_fail(cli, STELE_CLI_FAILED, "warning: %zu more partitions get fewer replicas",
-                             count - NAMED_MAX);
+        (void)stele_cli_fail(cli, STELE_CLI_FAILED, "warning: %lld more partition%s fewer replicas",
+                             STELE_COUNTED_AS(count - NAMED_MAX, " gets", "s get"));
 }
 
 /* A partition with its replicas that come and go, and how many records those lack that come. */
@@ -231,7 +232,7 @@ static int wait_for(const struct stele_cli *cli, struct stele_client *client, co
             stele_move_watch_check(&watch, client, topics, &progress);
         stele_topic_descriptions_free(topics);
         if (left > 0 && stele_progress_is_due(&progress))
-            stele_progress_show(&progress, "reassigning %d of %zu partitions", left, wishes->count);
+            stele_progress_show(&progress, "reassigning %d of %lld partition%s", left, STELE_COUNTED(wishes->count));
         if (left > 0)
             (void)stele_client_poll(client, LOOK_MS);
     }

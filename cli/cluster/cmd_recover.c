@@ -1,4 +1,5 @@
 /* quorum recover: restores service from one stopped node after a majority of the voters is lost for good. */
+#include "base/plural.h"
 #include "cli/common/connection.h"
 #include "cli/common/document.h"
 #include "cli/common/options.h"
@@ -193,8 +194,8 @@ static void view_plan(const struct stele_cli *cli, const cJSON *root)
                "  - all records of partitions listed as MISSING, which start again empty\n"
                "Records that this node has but that were never acknowledged become readable.");
     if (not_named > 0)
-        (void)printf("\nWARNING: the node last had %lld more log directories than you named. Name all that exist.\n",
-                     (long long)not_named);
+        (void)printf("\nWARNING: the node last had %lld more log director%s than you named. Name all that exist.\n",
+                     STELE_COUNTED_AS(not_named, "y", "ies"));
 }
 
 static int plan(struct command *command)

@@ -1,5 +1,6 @@
 #include "cli/cluster/dir_moves.h"
 
+#include "base/plural.h"
 #include "cli/common/progress.h"
 #include "client/core/client_internal.h"
 
@@ -68,7 +69,7 @@ int stele_dir_moves_wait(const struct stele_cli *cli, struct stele_client *clien
             status = count_moving(cli, placed, moves, count, &left);
         stele_placed_replicas_free(placed);
         if (left > 0 && stele_progress_is_due(&progress))
-            stele_progress_show(&progress, "moving %d of %zu replicas", left, count);
+            stele_progress_show(&progress, "moving %d of %lld replica%s", left, STELE_COUNTED(count));
         if (left > 0)
             (void)stele_client_poll(client, POLL_MS);
     }

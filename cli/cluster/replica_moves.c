@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/plural.h"
 #include "cli/cluster/cordon.h"
 #include "cli/cluster/move_check.h"
 #include "cli/cluster/move_throttle.h"
@@ -148,8 +149,8 @@ static void show_progress(struct run *run, bool is_due)
     char done[STELE_FORMAT_BYTES], total[STELE_FORMAT_BYTES], text[200];
     stele_format_size(run->done_bytes, done);
     stele_format_size(run->total_bytes, total);
-    (void)snprintf(text, sizeof(text), "reassigned %zu of %zu partitions, %s of %s", run->done_count,
-                   run->layout->move_count, done, total);
+    (void)snprintf(text, sizeof(text), "reassigned %zu of %lld partition%s, %s of %s", run->done_count,
+                   STELE_COUNTED(run->layout->move_count), done, total);
     if (!run->progress.is_on && is_due)
         (void)fprintf(stderr, "%s\n", text);
     else if (stele_progress_is_due(&run->progress))
@@ -312,7 +313,7 @@ int stele_replica_moves_run(const struct stele_cli *cli, struct stele_client *cl
     (void)sigaction(SIGHUP, &old_hangup, NULL);
     if (status == STELE_CLI_DONE && is_interrupted)
         return stele_cli_fail(cli, STELE_CLI_FAILED,
-                              "interrupted after %zu of %zu partitions; run the command again to continue",
-                              run.done_count, count);
+                              "interrupted after %zu of %lld partition%s; run the command again to continue",
+                              run.done_count, STELE_COUNTED(count));
     return status;
 }

@@ -88,7 +88,9 @@ struct stele_cli_command {
     const char *summary;      /* a line, small letter first, no full stop */
     const char *details;      /* paragraphs, an empty line between two; NULL for none */
     const struct stele_cli_option *options;
-    size_t line_bytes;   /* of the struct that a line is parsed into; */
+    const char
+        *required;     /* the options that the synopsis shows without brackets, separated by spaces; run checks them */
+    size_t line_bytes; /* of the struct that a line is parsed into; */
     const void *initial; /* what it holds before, NULL for zeros */
     int (*run)(const struct stele_cli *cli, void *line);
 };

@@ -1,5 +1,6 @@
 /* Prints what lies in a file of a log, line for line as Kafka's kafka-dump-log does, or verifies whole directories. One
  * set of functions makes both the text and the JSON objects. */
+#include "base/plural.h"
 #include "base/utf8.h"
 #include "cli/common/format.h"
 #include "cli/common/options.h"
@@ -136,14 +137,14 @@ static void put_text(const uint8_t *bytes, size_t count)
 /* A JSON string of the same text; cJSON's own end at a zero byte. NULL when out of memory. */
 static cJSON *json_text(const uint8_t *bytes, size_t count)
 {
-    char *text = malloc(count * 6 + 3), *end = text;
+    char *text = malloc(count * 6 + 2 + STELE_UTF8_JSON_ESCAPE_BYTES), *end = text;
     bool is_valid = false;
     if (text == NULL)
         return NULL;
     *end++ = '"';
     for (size_t at = 0, taken; (taken = stele_utf8_next(bytes + at, count - at, &is_valid)) > 0; at += taken) {
         if (is_valid && (bytes[at] < 0x20 || bytes[at] == '"' || bytes[at] == '\\')) {
-            end += snprintf(end, 7, "\\u%04x", bytes[at]);
+            end += stele_utf8_json_escape(bytes + at, 1, end);
         } else if (is_valid) {
             memcpy(end, bytes + at, taken);
             end += taken;
@@ -468,8 +469,9 @@ static void show_progress(void *arg, const char *path, const struct stele_verify
     if (!stele_progress_is_due(&dump->progress))
         return;
     stele_format_size(so_far->bytes, size);
-    stele_progress_show(&dump->progress, "%lld files, %s, %lld records, %lld errors; in %s", (long long)so_far->files,
-                        size, (long long)so_far->records, (long long)so_far->damages, path);
+    stele_progress_show(&dump->progress, "%lld file%s, %s, %lld record%s, %lld error%s; in %s",
+                        STELE_COUNTED(so_far->files), size, STELE_COUNTED(so_far->records),
+                        STELE_COUNTED(so_far->damages), path);
 }
 
 static void verify_path(struct dump *dump, const char *path)
@@ -490,11 +492,13 @@ static void verify_path(struct dump *dump, const char *path)
         print_report(dump, path, &report);
         return;
     }
-    stele_format_line(
-        stdout,
-        "%s: %lld files, %lld bytes, %lld batches, %lld records, %lld index entries; %lld errors, %lld leftover files",
-        path, (long long)report.files, (long long)report.bytes, (long long)report.batches, (long long)report.records,
-        (long long)report.index_entries, (long long)report.damages, (long long)report.crash_leftovers);
+    stele_format_line(stdout,
+                      "%s: %lld file%s, %lld byte%s, %lld batch%s, %lld record%s, %lld index entr%s; %lld error%s, "
+                      "%lld leftover file%s",
+                      path, STELE_COUNTED(report.files), STELE_COUNTED(report.bytes),
+                      STELE_COUNTED_AS(report.batches, "", "es"), STELE_COUNTED(report.records),
+                      STELE_COUNTED_AS(report.index_entries, "y", "ies"), STELE_COUNTED(report.damages),
+                      STELE_COUNTED(report.crash_leftovers));
 }
 
 static void say_io_error(void *arg, const char *verb, const char *path, int number)

@@ -201,7 +201,7 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_TEXT,
      .repeat = STELE_CLI_REPEAT_REFUSED,
      .at = offsetof(struct line, output),
-     .help = "the partition directory to create"},
+     .help = "the partition directory to create; --dry-run needs none"},
     {.name = "--dry-run",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct line, is_dry_run),
@@ -223,6 +223,7 @@ const struct stele_cli_command stele_cmd_log_salvage = {
                "consumers skip those. 'stele doctor' prints the whole procedure for a partition without an intact "
                "replica.",
     .options = options,
+    .required = "--to",
     .line_bytes = sizeof(struct line),
     .run = run,
 };

@@ -1,5 +1,7 @@
 #include "cli/inspect/doctor_text.h"
 
+#include "base/plural.h"
+
 #include <string.h>
 
 enum { WIDTH = 100, INDENT = 10, SUBJECTS_SHOWN = 5 };
@@ -81,11 +83,6 @@ static bool is_same_rule(const struct stele_finding *a, const struct stele_findi
     return a->severity == b->severity && a->check == b->check && strcmp(a->rule, b->rule) == 0;
 }
 
-static const char *plural(int64_t count)
-{
-    return count == 1 ? "" : "s";
-}
-
 static void put_totals(FILE *out, const struct stele_report *report)
 {
     int64_t counts[STELE_SEVERITY_CRITICAL + 1] = {0};
@@ -95,15 +92,14 @@ static void put_totals(FILE *out, const struct stele_report *report)
         fputs("No problems found", out);
     else
         fprintf(out, "%lld critical, %lld warning%s", (long long)counts[STELE_SEVERITY_CRITICAL],
-                (long long)counts[STELE_SEVERITY_WARNING], plural(counts[STELE_SEVERITY_WARNING]));
+                STELE_COUNTED(counts[STELE_SEVERITY_WARNING]));
     if (report->nodes > 0 && report->cluster_id == NULL)
-        fprintf(out, ": checked %lld node%s of a cluster that has not formed yet", (long long)report->nodes_responding,
-                plural(report->nodes_responding));
+        fprintf(out, ": checked %lld node%s of a cluster that has not formed yet",
+                STELE_COUNTED(report->nodes_responding));
     else if (report->nodes > 0)
         fprintf(out, ": checked %lld of %lld node%s, %lld partition%s and %lld group%s",
-                (long long)report->nodes_responding, (long long)report->nodes, plural(report->nodes),
-                (long long)report->partitions, plural(report->partitions), (long long)report->groups,
-                plural(report->groups));
+                (long long)report->nodes_responding, STELE_COUNTED(report->nodes), STELE_COUNTED(report->partitions),
+                STELE_COUNTED(report->groups));
     fputs(".\n", out);
 }
 

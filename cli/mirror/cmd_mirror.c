@@ -1,5 +1,6 @@
 /* mirror: create, alter, pause, resume, delete. */
 #include "base/err.h"
+#include "base/plural.h"
 #include "cli/mirror/mirror_line.h"
 
 struct definition {
@@ -60,13 +61,12 @@ static int say_created(const struct mirror_command *command, const struct stele_
             command,
             "%sDry run: the mirror would copy %lld topic%s of cluster %s, and refuse %lld. Nothing "
             "was changed.",
-            gap, (long long)copied, stele_mirror_plural(copied), outcome->source_cluster_id, (long long)refused);
+            gap, STELE_COUNTED(copied), outcome->source_cluster_id, (long long)refused);
     else
         stele_mirror_command_say(command,
                                  "%sThe mirror copies %lld topic%s of cluster %s. Follow it with: stele mirror status "
                                  "%s --watch",
-                                 gap, (long long)copied, stele_mirror_plural(copied), outcome->source_cluster_id,
-                                 command->name);
+                                 gap, STELE_COUNTED(copied), outcome->source_cluster_id, command->name);
     if (refused == 0 || command->line->is_dry_run)
         return STELE_CLI_DONE;
     return stele_cli_fail(command->cli, refused > existing ? STELE_CLI_FAILED : STELE_CLI_DONE,
@@ -156,6 +156,7 @@ const struct stele_cli_command stele_cmd_mirror_create = {
         "the existing topics for writes, and truncates the records that the new source never got. It lists them "
         "and asks first. If it is interrupted, run it again.",
     .options = create_options,
+    .required = "--from --topics",
     MIRROR_COMMAND_FIELDS,
     .run = run_create,
 };

@@ -1,5 +1,6 @@
 /* mirror: promote, failover. */
 #include "base/err.h"
+#include "base/plural.h"
 #include "cli/common/format.h"
 #include "cli/mirror/mirror_differences.h"
 #include "cli/mirror/mirror_prompt.h"
@@ -102,8 +103,8 @@ static bool is_closed(const struct stele_mirror_topic_status *topic,
 
 static void say_next_step(const struct mirror_command *command, const struct stele_mirror_outcome *outcome, int action)
 {
-    stele_mirror_command_say(command, "\nPromoted %zu topic%s. Start their producers and consumers on this cluster.",
-                             outcome->topic_count, stele_mirror_plural((int64_t)outcome->topic_count));
+    stele_mirror_command_say(command, "\nPromoted %lld topic%s. Start their producers and consumers on this cluster.",
+                             STELE_COUNTED(outcome->topic_count));
     if (action == STELE_MIRROR_DO_FAILOVER)
         stele_mirror_command_say(command, "Keep clients away from the old source. If it is Stele and returns, mirror "
                                           "back with 'stele mirror create --fail-back' there.");

@@ -1,4 +1,5 @@
 /* The commands that give up records: mirror truncate, and mirror create --fail-back. */
+#include "base/plural.h"
 #include "cli/mirror/mirror_line.h"
 #include "cli/mirror/mirror_prompt.h"
 
@@ -102,8 +103,7 @@ static int truncate_planned(struct mirror_command *command, const struct stele_m
     if (status == STELE_CLI_DONE)
         status = stele_mirror_command_await(command, outcome, is_truncating, "the truncation");
     if (status == STELE_CLI_DONE)
-        stele_mirror_command_say(command, "Truncated %lld partition%s.", (long long)count_losses(outcome),
-                                 stele_mirror_plural(count_losses(outcome)));
+        stele_mirror_command_say(command, "Truncated %lld partition%s.", STELE_COUNTED(count_losses(outcome)));
     stele_mirror_outcome_free(outcome);
     return status;
 }

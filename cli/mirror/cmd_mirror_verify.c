@@ -1,4 +1,5 @@
 /* mirror verify. */
+#include "base/plural.h"
 #include "cli/common/format.h"
 #include "cli/common/progress.h"
 #include "cli/mirror/mirror_differences.h"
@@ -14,8 +15,8 @@ static void show_progress(void *arg, const struct stele_mirror_verdict *so_far)
     if (!stele_progress_is_due(arg))
         return;
     stele_format_size(so_far->bytes, size);
-    stele_progress_show(arg, "compared %s; %lld partitions done, %zu differences", size,
-                        (long long)so_far->partition_count, so_far->difference_count);
+    stele_progress_show(arg, "compared %s; %lld partition%s done, %lld difference%s", size,
+                        STELE_COUNTED(so_far->partition_count), STELE_COUNTED(so_far->difference_count));
 }
 
 static void say_count(const struct mirror_command *command, int64_t count, const char *what)
@@ -71,9 +72,8 @@ static void say_verdict(const struct mirror_command *command, const struct stele
     stele_format_size(verdict->bytes, size);
     stele_mirror_command_say(command, "%sCompared %lld batch%s (%s) in %lld partition%s, and %lld group offset%s.",
                              verdict->difference_count > 0 ? "\n" : "", (long long)verdict->batch_count,
-                             verdict->batch_count == 1 ? "" : "es", size, (long long)verdict->partition_count,
-                             stele_mirror_plural(verdict->partition_count), (long long)verdict->group_offset_count,
-                             stele_mirror_plural(verdict->group_offset_count));
+                             verdict->batch_count == 1 ? "" : "es", size, STELE_COUNTED(verdict->partition_count),
+                             STELE_COUNTED(verdict->group_offset_count));
     say_count(command, verdict->compacted_records, "records that only one side has compacted away");
     say_count(command, verdict->newer_offsets, "offsets that the source got meanwhile, not compared");
     say_count(command, verdict->moved_offsets, "group offsets that have advanced on this cluster");
@@ -104,8 +104,8 @@ static int verify(struct mirror_command *command)
         say_verdict(command, verdict);
     if (count > 0) {
         (void)stele_cli_fail(command->cli, STELE_CLI_FAILED,
-                             "the copy is not verified: %zu problem%s; see stele mirror status %s", count,
-                             stele_mirror_plural((int64_t)count), command->name);
+                             "the copy is not verified: %lld problem%s; see stele mirror status %s",
+                             STELE_COUNTED(count), command->name);
         stele_mirror_suggest_acceptance(command, verdict->differences, verdict->difference_count);
     }
     stele_mirror_verdict_free(verdict);

@@ -1,6 +1,7 @@
 #include "cli/mirror/mirror_line.h"
 
 #include "base/address.h"
+#include "base/plural.h"
 #include "cli/common/connection.h"
 #include "cli/common/format.h"
 #include "cli/common/progress.h"
@@ -15,11 +16,6 @@
 enum { CAUSES_MAX = 10, LINE_BYTES = 4096, AWAIT_PAUSE_MS = 100 };
 
 const struct mirror_line stele_mirror_line_initial = {.throttle = -1, .replicas = -1, .wait_s = 30};
-
-const char *stele_mirror_plural(int64_t count)
-{
-    return count == 1 ? "" : "s";
-}
 
 static int connect_and_run(const struct stele_cli *cli, const struct mirror_line *line, unsigned flags,
                            int (*run)(struct mirror_command *command))
@@ -225,14 +221,14 @@ int stele_mirror_command_await(struct mirror_command *command, const struct stel
             stele_progress_end(&progress);
             status = count == 0 ? STELE_CLI_DONE : STELE_CLI_FAILED;
         } else if (count > 0 && stele_progress_is_due(&progress)) {
-            stele_progress_show(&progress, "%s: %lld partitions left", what, (long long)count);
+            stele_progress_show(&progress, "%s: %lld partition%s left", what, STELE_COUNTED(count));
         }
         if (status == STELE_CLI_FAILED && mirrors == NULL)
             (void)stele_cli_fail(command->cli, status, "%s has begun, but cannot be watched: %s", what, result.text);
         if (status == STELE_CLI_FAILED && mirrors != NULL) {
             (void)stele_cli_fail(command->cli, status,
                                  "%s has not finished for %lld partition%s, and continues; see stele mirror status %s",
-                                 what, (long long)count, stele_mirror_plural(count), command->name);
+                                 what, STELE_COUNTED(count), command->name);
             (void)count_pending(mirrors->mirrors[0], outcome, is_pending, true);
         }
         stele_mirror_descriptions_free(mirrors);

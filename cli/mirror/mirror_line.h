@@ -81,8 +81,6 @@ int stele_mirror_command_await(struct mirror_command *command, const struct stel
                                const char *what);
 /** Does nothing for `ms`, but keeps the client's connections served. */
 void stele_mirror_command_sleep(const struct mirror_command *command, int ms);
-/** "s" unless `count` is 1. */
-const char *stele_mirror_plural(int64_t count);
 
 /** The part of `stele mirror create --fail-back` after the settings are known (cmd_mirror_truncate.c). */
 int stele_mirror_fail_back(struct mirror_command *command, const struct stele_setting *settings);

@@ -1,5 +1,6 @@
 #include "cli/records/bench.h"
 
+#include "base/plural.h"
 #include "cli/common/connection.h"
 #include "cli/common/document.h"
 #include "cli/common/pairs.h"
@@ -107,8 +108,9 @@ void stele_bench_show_progress(struct stele_progress *progress, const struct ste
     if (!stele_progress_is_due(progress))
         return;
     double seconds = (double)(stele_clock_mono_us() - since_us) / 1e6;
-    stele_progress_show(progress, "%.0f s, %lld records, %.1f MB/s, p99 %.1f ms", seconds, (long long)result->records,
-                        (double)result->bytes / 1e6 / seconds, (double)stele_latency_at(&result->latency, 0.99) / 1000);
+    stele_progress_show(progress, "%.0f s, %lld record%s, %.1f MB/s, p99 %.1f ms", seconds,
+                        STELE_COUNTED(result->records), (double)result->bytes / 1e6 / seconds,
+                        (double)stele_latency_at(&result->latency, 0.99) / 1000);
 }
 
 static void add_latency(struct stele_document *document, cJSON *to, const struct stele_latency *latency)

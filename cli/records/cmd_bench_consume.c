@@ -1,4 +1,5 @@
 /* bench consume, and bench end-to-end: a process of its own consumes, so that neither half waits for the other. */
+#include "base/plural.h"
 #include "cli/common/connection.h"
 #include "cli/common/time_mistakes.h"
 #include "cli/records/bench.h"
@@ -397,8 +398,9 @@ static int send_and_wait(const struct stele_bench *bench, struct stele_client *c
             seen->cpu_us += sent->cpu_us;
             seen->failed = sent->failed;
             if (seen->records < sent->records)
-                status = stele_cli_fail(bench->cli, STELE_CLI_FAILED, "%lld of %lld records were not seen",
-                                        (long long)(sent->records - seen->records), (long long)sent->records);
+                status = stele_cli_fail(bench->cli, STELE_CLI_FAILED, "%lld of %lld record%s not seen",
+                                        (long long)(sent->records - seen->records),
+                                        STELE_COUNTED_AS(sent->records, " was", "s were"));
             stele_bench_print(bench, seen, "from the intended time of sending until the consumer had it", &status);
         }
     }

@@ -1,6 +1,7 @@
 #include "cli/records/consume.h"
 
 #include "base/err.h"
+#include "base/plural.h"
 #include "cli/common/options.h"
 #include "cli/common/places.h"
 #include "client/admin/admin_offsets.h"
@@ -60,7 +61,7 @@ bool stele_consume_take_sigint(void)
 void stele_consume_count(struct stele_consume *consume, const char *topic, const struct stele_record_view *record)
 {
     if (++consume->records % PROGRESS_RECORDS == 0 && stele_progress_is_due(&consume->progress))
-        stele_progress_show(&consume->progress, "%lld records, %s/%d at offset %lld", (long long)consume->records,
+        stele_progress_show(&consume->progress, "%lld record%s, %s/%d at offset %lld", STELE_COUNTED(consume->records),
                             topic, record->partition, (long long)record->offset);
 }
 

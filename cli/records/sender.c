@@ -1,5 +1,6 @@
 #include "cli/records/sender.h"
 
+#include "base/plural.h"
 #include "cli/common/connection.h"
 #include "cli/common/format.h"
 #include "cli/common/options.h"
@@ -120,10 +121,10 @@ static void show_progress(struct stele_sender *sender)
         return;
     stele_format_size(sender->input_bytes, size);
     if (sender->file_bytes > 0)
-        stele_progress_show(&sender->progress, "%llu records, %s, %d %%", stored, size,
+        stele_progress_show(&sender->progress, "%lld record%s, %s, %d %%", STELE_COUNTED(stored), size,
                             (int)(sender->input_bytes * 100 / sender->file_bytes));
     else
-        stele_progress_show(&sender->progress, "%llu records, %s", stored, size);
+        stele_progress_show(&sender->progress, "%lld record%s, %s", STELE_COUNTED(stored), size);
 }
 
 static void warn_of_stall(struct stele_sender *sender)

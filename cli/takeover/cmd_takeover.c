@@ -62,7 +62,9 @@ static void report(void *arg, enum stele_takeover_finding kind, const char *text
         return;
     (void)stele_view_cell(row, &(struct stele_view_column){"text", "", STELE_VIEW_TEXT}, true, printable,
                           sizeof(printable));
-    (void)printf("%-9s %s\n", words[kind], printable);
+    const bool deletes = kind == STELE_TAKEOVER_LEFT_OUT && (command->cli->command == &stele_cmd_takeover_undo ||
+                                                             command->cli->command == &stele_cmd_takeover_finish);
+    (void)printf("%-9s %s\n", deletes ? "deletes" : words[kind], printable);
 }
 
 static bool confirm(void *arg)
@@ -214,9 +216,20 @@ static void run_plan(struct command *command)
         stele_takeover_plan(run, (const char *const *)line->words.items, line->words.count, nodes,
                             (int)line->configs.count, line->plan_path != NULL);
     run->refusals += config_refusals;
-    command->idle = "The check passed. To write a plan, stop all nodes and add --to FILE.";
-    command->done = "The plan is written. Copy it to every node; it holds password verifiers.";
-    if (!stele_takeover_is_ok(run) || line->plan_path == NULL)
+    if (!stele_takeover_is_ok(run))
+        return;
+    const char *way = run->plans_return ? "to give Stele's disks back to Kafka" : "to take over Kafka's disks";
+    const char *next = run->plans_return ? "give-back" : "apply";
+    stele_document_text(&command->document, command->document.root, "plan_for", next);
+    command->idle =
+        stele_takeover_text(run, "The check passed. To write a plan %s, stop all nodes and add --to FILE.", way);
+    command->done = stele_takeover_text(
+        run,
+        "The plan %s is written, for stele takeover %s.\n"
+        "Copy it to every node; it holds password verifiers.%s",
+        way, next,
+        run->plans_return ? "" : "\nA plan for give-back needs new copies, from Stele's stopped controllers.");
+    if (line->plan_path == NULL)
         return;
     const int number = stele_cli_takeover_save(line->plan_path, plan);
     run->has_changed = number == 0;
@@ -234,6 +247,10 @@ static void run_with_plan(struct command *command,
     size_t count = 0;
     const enum stele_err err =
         stele_vfs_read_whole(env->vfs, env->mem, STELE_MEM_METADATA, path, PLAN_BYTES_MAX, &bytes, &count);
+    if (err == STELE_NOT_FOUND)
+        (void)stele_error_set(
+            &command->run.error, err,
+            "there is no plan %.300s: write it with stele takeover plan --to, and copy it to this node", path);
     if (stele_takeover_check(&command->run, err, "read", path) && read_node(command))
         work(&command->run, &command->node, (struct stele_takeover_bytes){bytes, count});
     stele_mem_free(env->mem, bytes);
@@ -379,6 +396,7 @@ const struct stele_cli_command stele_cmd_takeover_apply = {
                "directory, and Stele gets hard links to them. If it is interrupted, run it again or undo it.\n\n"
                "With --dry-run and without PLAN, it checks a node on which Kafka may still be running.",
     .options = node_options,
+    .required = "--config",
     .line_bytes = sizeof(struct line),
     .run = run,
 };
@@ -390,6 +408,7 @@ const struct stele_cli_command stele_cmd_takeover_undo = {
     .details = "Run it on every stopped node. It lists what is lost before it asks. To keep the new records, use "
                "give-back. If it is interrupted, run it again.",
     .options = node_options + 1,
+    .required = "--config",
     .line_bytes = sizeof(struct line),
     .run = run,
 };
@@ -404,6 +423,7 @@ const struct stele_cli_command stele_cmd_takeover_give_back = {
                "this with --dry-run on every node first, because it cannot be undone: it deletes kafka-before. If it "
                "is interrupted, run it again.",
     .options = node_options + 1,
+    .required = "--config",
     .line_bytes = sizeof(struct line),
     .run = run,
 };
@@ -415,6 +435,7 @@ const struct stele_cli_command stele_cmd_takeover_finish = {
     .details = "Run it on every node, which may be running. It deletes kafka-before, so that retention frees disk "
                "space again. Afterwards undo and give-back are no longer possible.",
     .options = node_options + 1,
+    .required = "--config",
     .line_bytes = sizeof(struct line),
     .run = run,
 };

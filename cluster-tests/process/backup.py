@@ -414,6 +414,27 @@ def a_backup_that_a_restore_could_not_use(cluster: Cluster) -> None:
     wait_for("a warning", lambda: "did not check" in cluster.stele("backup", "status").stderr)
 
 
+def status_of_many_topics(cluster: Cluster) -> None:
+    cluster[1].settings["remote.upload.interval.ms"] = 3600000
+    start_with_bucket(cluster)
+    cluster.create_topic("t0")
+    produce(cluster, "t0", range(1))
+    cluster.stele("backup", "now")
+    assert "1 object with" in cluster.stele("backup", "verify").stdout
+    for number in range(1, 23):
+        cluster.create_topic(f"t{number}")
+    cluster.stele("backup", "now")
+    for number in range(1, 23):
+        produce(cluster, f"t{number}", range(number))
+    text = cluster.stele("backup", "status").stdout
+    assert "22 behind, 1 current\n" in text and " 253 offsets\n" in text and "2 more topics are not" in text, text
+    rows = [line.split()[0] for line in text.splitlines() if line.endswith(("  behind", "  current"))]
+    assert rows == [f"t{number}" for number in range(22, 2, -1)], text
+    assert cluster.stele("backup", "status", "--all").stdout.count("  behind\n") == 22
+    report = cluster.json("backup", "status")
+    assert len(report["topics"]) == 23 and not {"states", "loss", "not_shown"} & set(report), report
+
+
 def a_dedicated_controller(cluster: Cluster) -> None:
     inside = cluster.free_address(), cluster.free_address()
     for node, role, address in zip(cluster.nodes, ("controller", "broker"), inside, strict=True):
@@ -506,4 +527,5 @@ run_test(history_and_choices, a_backup_that_a_restore_could_not_use, size=1, set
 run_test(a_log_that_lacks_backed_up_records, size=1, settings=SETTINGS, start=False)
 run_test(a_leader_without_the_bucket, size=1, settings=SETTINGS, start=False)
 run_test(lose_all_disks_under_a_copier, settings=SETTINGS, start=False)
+run_test(status_of_many_topics, size=1, settings=SETTINGS, start=False)
 run_test(refusals_and_damage, size=1, settings=SETTINGS, start=False)

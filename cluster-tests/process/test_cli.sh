@@ -204,6 +204,23 @@ while read -r command; do
     "$stele" $command --help </dev/null | grep >/dev/null "^usage: stele $command" || die "stele $command --help"
 done <"$work/commands"
 [ "$(wc -l <"$work/commands")" = "$("$stele" --help | sed -n '/^commands:/,/^$/p' | grep -c '^  ')" ] || die "the manual and --help differ"
+for row in "topic trim:before" "backup restore:to" "log salvage:to" "mirror create:"{from,topics} \
+    "acl explain:"{principal,operation} "takeover "{apply,undo,give-back,finish}:config; do
+    # shellcheck disable=SC2086
+    gives 0 "" "$stele" ${row%:*} --help
+    sed '/^$/q' "$work/said" | grep >/dev/null " --${row#*:} " || die "the synopsis shows a required option as optional: $row"
+done
+gives 2 "give the token on standard input" "$stele" user check-token secret
+gives 2 "give the password on standard input" "$stele" user create alice secret
+gives 2 "too many arguments; see" "$stele" user delete alice secret
+"$stele" topic create single
+printf '"\\\t\r\n\1' | "$stele" produce single -D ,
+for words in "consume single -e" "dump $work/data/single-0/00000000000000000000.log --print-records"; do
+    # shellcheck disable=SC2086
+    "$stele" $words -o json | grep >/dev/null -F '"\"\\\t\r\n\u0001"' || die "$words lacks JSON's short escapes"
+done
+"$stele" dump --verify "$work/data/single-0" | grep >/dev/null ' 1 batch, 1 record,' || die "a wrong plural"
+"$stele" topic delete single
 gives 2 "the nearest is 'topic create'" "$stele" topic craete x
 gives 2 "the nearest is 'produce'" "$stele" prodcue x
 gives 2 "the nearest is --partitions" "$stele" topic create x --partition 3

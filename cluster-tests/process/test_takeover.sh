@@ -56,6 +56,8 @@ for sample in "$root"/takeover/test/samples/*.tar.zst; do
     takeover plan node*/data --config node1/server.properties --to plan.bin --leave-out
     said 'note .*node 1 admits only super.users'
     topics=$(sed -n 's/.* topics: \([0-9]*\),.*/\1/p' "$work/takeover.errors")
+    said "plan to take over Kafka's disks is written, for stele takeover apply"
+    refused 'no plan back.bin: write it with' give-back back.bin --config node1/server.properties --yes
     is "$(stat -c %a plan.bin)" 600
     takeover apply --dry-run --config node1/server.properties --leave-out
     said 'replicas: '
@@ -78,7 +80,9 @@ for sample in "$root"/takeover/test/samples/*.tar.zst; do
     refused 'is running' plan node*/data --to back.bin
     stop
     takeover undo --config node1/server.properties --dry-run
-    said '1 offsets that were written to orders'
+    said '^deletes  *1 offset that was written to orders'
+    takeover undo --config node1/server.properties --dry-run -o json
+    said '"left out"'
     on_all undo
     is "$(digest)" "$before"
 
@@ -94,12 +98,14 @@ for sample in "$root"/takeover/test/samples/*.tar.zst; do
     cp -a . "$work/copy"
     takeover plan node*/data --to back.bin
     said "topics: $((topics + 1)),"
+    said "back to Kafka is written, for stele takeover give-back"
     on_all give-back back.bin
     is "$(find node* -name 'stele*' -o -name 'kafka-*')" ""
 
     cd "$work/copy"
     start
     on_all finish
+    said '^deletes .*kafka-before'
     is "$(find node* -name 'kafka-*')" ""
     check_records
     stop

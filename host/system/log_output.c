@@ -1,5 +1,6 @@
 #include "host/system/log_output.h"
 
+#include "base/plural.h"
 #include "host/system/clock.h"
 #include "host/system/log_line.h"
 #include "host/system/thread.h"
@@ -29,8 +30,8 @@ static size_t write_some(int fd, const char *bytes, size_t count)
 static void append_notice(struct stele_log_output *output)
 {
     char text[100];
-    (void)snprintf(text, sizeof(text), "%lld log lines were dropped because standard error was not read",
-                   (long long)output->dropped);
+    (void)snprintf(text, sizeof(text), "%lld log line%s dropped because standard error was not read",
+                   STELE_COUNTED_AS(output->dropped, " was", "s were"));
     output->end = stele_log_format(
         output->backlog, &(struct stele_log_entry){.level = STELE_LEVEL_WARN, .event = "lines_dropped", .text = text});
     output->dropped = 0;
