@@ -8,6 +8,7 @@
 #include "cli/common/progress.h"
 #include "cli/common/time_mistakes.h"
 #include "host/disk/vfs_posix.h"
+#include "host/remote/aws_profile.h"
 #include "host/system/clock.h"
 #include "host/system/heap.h"
 #include "host/system/loop.h"
@@ -201,6 +202,9 @@ void stele_backup_session_try(struct stele_backup_session *session, const struct
     session->error.err = err == STELE_OK ? STELE_OK : STELE_INVALID_CONFIG;
     if (err != STELE_OK)
         return;
+    struct stele_error warning;
+    if (!session->is_quiet && stele_aws_profile_is_ambiguous(&session->mem, line->bucket.url, &warning))
+        (void)stele_cli_fail(cli, STELE_CLI_DONE, "warning: %s", warning.text);
     session->vfs = stele_vfs_posix_new(&session->mem);
     if (session->vfs != NULL)
         session->loop = stele_loop_new(&(struct stele_loop_options){.mem = &session->mem, .vfs = session->vfs});

@@ -4,6 +4,8 @@
 #include "host/config/config_bucket.h"
 #include "host/http/http.h"
 #include "host/net/conn_limits.h"
+#include "host/remote/aws_profile.h"
+#include "host/system/heap.h"
 #include "host/system/own_place.h"
 #include "node/core/setting_warnings.h"
 #include "node/core/settings.h"
@@ -235,6 +237,10 @@ void stele_config_finish(struct stele_node_config *config)
     if (stele_config_bucket_check(config->settings, &error) != STELE_OK)
         stele_config_report(config, STELE_LEVEL_ERROR, stele_config__origin(config, "remote.storage.url"), "%s",
                             error.text);
+    struct stele_mem mem;
+    stele_mem_init(&mem, stele_heap_source(), 0);
+    if (stele_aws_profile_is_ambiguous(&mem, stele_settings_text(config->settings, "remote.storage.url"), &error))
+        stele_config_report(config, STELE_LEVEL_WARN, NULL, "%s", error.text);
     stele_config__check_tls(config);
     stele_config__check_sasl(config);
     warn_of_values(config);

@@ -101,6 +101,31 @@ static const char *replacement_of(const char *name)
     return NULL;
 }
 
+/* What to use in place of a guess at a setting of the bucket, or of one of Aiven's plugin; NULL: it is neither. */
+static const char *bucket_hint_of(const char *name)
+{
+    static const char *const families[] = {"remote.storage.*", "rsm.config.*", "s3.*", "aws.*"};
+    static const char keys[] = "the bucket's keys come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, from "
+                               "~/.aws/credentials or from the machine's role";
+    static const char url[] = "name the bucket with remote.storage.url=s3://BUCKET/PREFIX";
+    static const char *const rows[][2] = {{"access.key", keys},
+                                          {"secret", keys},
+                                          {"credential", keys},
+                                          {"session.token", keys},
+                                          {"profile", keys},
+                                          {"bucket", url},
+                                          {"prefix", url},
+                                          {"region", "use remote.storage.region"},
+                                          {"endpoint", "use remote.storage.endpoint"},
+                                          {"path.style", "use remote.storage.addressing.style=path"},
+                                          {"rsm.config.", TIERS}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows) && matches_any(name, families, STELE_ARRAY_LEN(families)); i++) {
+        if (strstr(name, rows[i][0]) != NULL)
+            return rows[i][1];
+    }
+    return NULL;
+}
+
 /* The setting of the whole node that `name` tries to override for a listener, or NULL. */
 static const char *overridden_setting(const char *name, const struct stele_setting_row *rows, int count)
 {
@@ -133,11 +158,17 @@ static void refuse_unknown(struct stele_node_config *config, const char *name, c
     const bool may_protect = is_of_security(name) ||
                              (is_of_security(nearest) && stele_setting_name_distance(name, nearest) <= TYPO_EDITS_MAX);
     const bool is_of_client = strcmp(name, "security.protocol") == 0 || strcmp(name, "sasl.mechanism") == 0;
+    char advice[200];
+    const char *hint =
+        of_topic == NULL && stele_setting_name_distance(name, nearest) > TYPO_EDITS_MAX ? bucket_hint_of(name) : NULL;
+    (void)snprintf(advice, sizeof(advice), hint != NULL ? "%s" : "the nearest is '%s'",
+                   hint != NULL       ? hint
+                   : of_topic != NULL ? of_topic->name
+                                      : nearest);
     /* Kafka ignores what it does not know, and the variables of its containers rely on that. */
     if (config->is_kafka_image && common == NULL && (!may_protect || is_of_client))
-        stele_config_report(config, STELE_LEVEL_WARN, origin,
-                            "%.100s is ignored: there is no such node setting; the nearest is '%s'", name,
-                            of_topic != NULL ? of_topic->name : nearest);
+        stele_config_report(config, STELE_LEVEL_WARN, origin, "%.100s is ignored: there is no such node setting; %s",
+                            name, advice);
     else if (of_topic != NULL)
         stele_config_report(config, STELE_LEVEL_ERROR, origin, "%s is a topic setting; a node's default for it is '%s'",
                             name, of_topic->name);
@@ -154,8 +185,7 @@ static void refuse_unknown(struct stele_node_config *config, const char *name, c
                             "%.100s is refused: " NO_SECURITY "; remove it only if the node may serve without it",
                             name);
     else
-        stele_config_report(config, STELE_LEVEL_ERROR, origin, "there is no node setting '%.100s'; the nearest is '%s'",
-                            name, nearest);
+        stele_config_report(config, STELE_LEVEL_ERROR, origin, "there is no node setting '%.100s'; %s", name, advice);
 }
 
 /* Kafka wants this line for a SCRAM listener. Without options it names no user. */

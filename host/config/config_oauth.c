@@ -4,8 +4,12 @@
 #include "base/settings_scope.h"
 #include "host/client/jaas.h"
 #include "host/config/config.h"
+#include "host/disk/vfs_posix.h"
+#include "host/system/heap.h"
 #include "host/tls/tls_store.h"
+#include "host/token/token_keys.h"
 #include "node/core/login_config.h"
+#include "node/net/key_store.h"
 
 #include <fnmatch.h>
 #include <stdio.h>
@@ -139,6 +143,30 @@ static bool is_remote_plain_http(const char *url)
     return stele_address_split(address, host, &port) != STELE_OK || !stele_host_is_loopback(host);
 }
 
+/* Only a warning: the node reads the file again while it runs. */
+static void check_key_file(struct stele_node_config *config, const struct stele_listener *listener, const char *path)
+{
+    struct stele_mem mem;
+    struct stele_token_keys *keys = NULL;
+    struct stele_error error = {.text = "none of its keys can verify a signature"};
+    uint8_t *text = NULL;
+    size_t bytes = 0, key_count = 0;
+    stele_mem_init(&mem, stele_heap_source(), 0);
+    struct stele_vfs *vfs = stele_vfs_posix_new(&mem);
+    if (vfs == NULL ||
+        stele_vfs_read_whole(vfs, &mem, STELE_MEM_HOST, path, STELE_KEY_SET_BYTES_MAX, &text, &bytes) != STELE_OK)
+        stele_config_report(config, STELE_LEVEL_WARN, NULL,
+                            "listener %s: cannot read the key set %.300s, so no token can log in until it is there",
+                            listener->name, path);
+    else if (stele_token_keys_read(&mem, text, bytes, &keys, &key_count, &error) != STELE_OK || key_count == 0)
+        stele_config_report(config, STELE_LEVEL_WARN, NULL,
+                            "listener %s: no token can log in with the key set %.300s: %s", listener->name, path,
+                            error.text);
+    stele_token_keys_free(keys);
+    stele_mem_free(&mem, text);
+    stele_vfs_posix_free(vfs);
+}
+
 static void check_offer(struct stele_node_config *config, const struct stele_listener *listener,
                         const struct stele_key_source *source)
 {
@@ -161,10 +189,8 @@ static void check_offer(struct stele_node_config *config, const struct stele_lis
         stele_config_report(config, STELE_LEVEL_ERROR, NULL,
                             "listener %s: sasl.oauthbearer.jwks.endpoint.ca.location: cannot read %.300s",
                             listener->name, source->ca_file);
-    if (source->path != NULL && access(source->path, R_OK) != 0)
-        stele_config_report(config, STELE_LEVEL_WARN, NULL,
-                            "listener %s: cannot read the key set %.300s, so no token can log in until it is there",
-                            listener->name, source->path);
+    if (source->path != NULL)
+        check_key_file(config, listener, source->path);
 }
 
 void stele_config__check_oauth(struct stele_node_config *config, const struct stele_listeners *listeners,

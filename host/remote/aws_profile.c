@@ -60,3 +60,26 @@ const char *stele_aws_profile_s3_endpoint(const struct stele_aws_profile *profil
         return out_value;
     return stele_aws_profile_get(profile, "endpoint_url", out_value, bytes);
 }
+
+bool stele_aws_profile_is_ambiguous(struct stele_mem *mem, const char *url, struct stele_error *out_warning)
+{
+    static const char *const names[] = {
+        "aws_access_key_id", "aws_secret_access_key", "aws_session_token", "region", "endpoint_url", "ca_bundle"};
+    struct stele_aws_profile profile;
+    const char *found = NULL;
+    if (strncmp(url, "s3://", 5) != 0)
+        return false;
+    stele_aws_profile_open(&profile, mem);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(names) * STELE_AWS_PROFILE_PARTS && found == NULL; i++) {
+        const struct stele_aws_profile_part part = profile.parts[i / STELE_ARRAY_LEN(names)];
+        const char *name = names[i % STELE_ARRAY_LEN(names)];
+        found = stele_aws_has_twice(part.text, part.section, name) ? name : NULL;
+    }
+    if (found != NULL)
+        (void)stele_error_set(
+            out_warning, STELE_INVALID_CONFIG,
+            "the AWS profile '%.64s' sets %s twice in one file, and the first value applies; remove one", profile.name,
+            found);
+    stele_aws_profile_close(&profile);
+    return found != NULL;
+}

@@ -3,6 +3,7 @@
 #define STELE_HOST_REMOTE_AWS_PROFILE_H
 
 #include "base/buf.h"
+#include "base/err.h"
 
 enum { STELE_AWS_PROFILE_PARTS = 3 };
 
@@ -28,5 +29,8 @@ const char *stele_aws_profile_get(const struct stele_aws_profile *profile, const
                                   size_t bytes);
 /** The same for the endpoint of S3: that of the profile's `services` section, or else its own. */
 const char *stele_aws_profile_s3_endpoint(const struct stele_aws_profile *profile, char *out_value, size_t bytes);
+/** Whether `url` is an s3:// URL and a file repeats a setting of the profile. Only a warning, because releases up to
+ * 0.6 accepted such files. */
+bool stele_aws_profile_is_ambiguous(struct stele_mem *mem, const char *url, struct stele_error *out_warning);
 
 #endif

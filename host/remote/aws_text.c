@@ -165,8 +165,9 @@ static bool is_heading_of(struct span line, const char *section)
 }
 
 /* Empty if it is missing. A name without a value opens a block of the lines that are indented below it. `name` must be
- * in the block of `parent`, or in none if that is NULL. Without a `name`, the result is the section's heading. */
-static struct span find_value(const char *text, const char *section, const char *parent, const char *name)
+ * in the block of `parent`, or in none if that is NULL. Without a `name`, the result is the section's heading. The
+ * first `skipped` values do not count. */
+static struct span find_value(const char *text, const char *section, const char *parent, const char *name, int skipped)
 {
     bool is_in_section = false, is_parent = false;
     ptrdiff_t block_indent = PTRDIFF_MAX;
@@ -181,8 +182,8 @@ static struct span find_value(const char *text, const char *section, const char 
                 return line;
             continue;
         }
-        const char *mark = memchr(line.at, '=', (size_t)(line.end - line.at));
-        if (!is_in_section || mark == NULL || strchr("#;", *line.at) != NULL)
+        const char *mark = line.at + strcspn(line.at, "=:\r\n");
+        if (!is_in_section || mark >= line.end || strchr("#;", *line.at) != NULL)
             continue;
         const struct span key = trimmed(line.at, mark), value = value_of(mark + 1, line.end);
         const bool is_nested = line.at - text > block_indent;
@@ -190,7 +191,8 @@ static struct span find_value(const char *text, const char *section, const char 
             is_parent = parent != NULL && spells(key, parent, strncasecmp);
             block_indent = is_parent || mark + 1 == line.end ? line.at - text : PTRDIFF_MAX;
         }
-        if ((is_nested ? is_parent : parent == NULL) && name != NULL && spells(key, name, strncasecmp))
+        if ((is_nested ? is_parent : parent == NULL) && name != NULL && spells(key, name, strncasecmp) &&
+            skipped-- == 0)
             return value;
     }
     return (struct span){text, text};
@@ -208,12 +210,18 @@ static bool copy_span(struct span value, char *out_value, size_t bytes)
 
 bool stele_aws_profile_value(const char *text, const char *section, const char *name, char *out_value, size_t bytes)
 {
-    return copy_span(find_value(text, section, NULL, name), out_value, bytes);
+    return copy_span(find_value(text, section, NULL, name, 0), out_value, bytes);
 }
 
 bool stele_aws_profile_has(const char *text, const char *section, const char *name)
 {
-    const struct span value = find_value(text, section, NULL, name);
+    const struct span value = find_value(text, section, NULL, name, 0);
+    return value.at < value.end;
+}
+
+bool stele_aws_has_twice(const char *text, const char *section, const char *name)
+{
+    const struct span value = find_value(text, section, NULL, name, 1);
     return value.at < value.end;
 }
 
@@ -226,7 +234,7 @@ bool stele_aws_s3_endpoint(const char *text, const char *services, char *out_val
 {
     char section[STELE_AWS_KEY_BYTES + 16];
     (void)snprintf(section, sizeof(section), "services %s", services);
-    return copy_span(find_value(text, section, "s3", "endpoint_url"), out_value, bytes);
+    return copy_span(find_value(text, section, "s3", "endpoint_url", 0), out_value, bytes);
 }
 
 /* Errors. */

@@ -22,10 +22,11 @@ STELE_MUST_CHECK bool stele_aws_keys_from_json(const char *text, struct stele_aw
 STELE_MUST_CHECK bool stele_aws_keys_from_sts(const char *text, struct stele_aws_keys *out_keys);
 
 /** Finds `name` in `[section]` of a credentials or config file, and drops the quotes around its value and a comment
- * behind it. The heading may quote its last word. A name that is nested below another does not count. False if it is
- * missing, empty or too long. */
+ * behind it. The heading may quote its last word. A name that is nested below another does not count. A colon may stand
+ * for the equals sign, and of several values the first applies. False if it is missing, empty or too long. */
 bool stele_aws_profile_value(const char *text, const char *section, const char *name, char *out_value, size_t bytes);
 bool stele_aws_profile_has(const char *text, const char *section, const char *name);
+bool stele_aws_has_twice(const char *text, const char *section, const char *name);
 bool stele_aws_has_section(const char *text, const char *section);
 /** The same for the endpoint of S3 in the section `[services NAME]` of a config file. */
 bool stele_aws_s3_endpoint(const char *text, const char *services, char *out_value, size_t bytes);

@@ -656,6 +656,7 @@ static void test_profiles_as_people_write_them(void **state)
 {
     static const char *const files[][2] = {
         {"\xef\xbb\xbf[p]\r\naws_access_key_id=ID\r\naws_secret_access_key=hush\r\n", ""},
+        {"[p]\naws_access_key_id: ID\naws_secret_access_key : hush=\n", ""},
         {"[p]\raws_access_key_id=ID\raws_secret_access_key=hush\r", ""},
         {"[p]\naws_access_key_id = \"ID\" ; ours\naws_secret_access_key = 'hush'\n", ""},
         {"[p]\naws_access_key_id = ID # ours ; new\naws_secret_access_key = hush\n", "[profile p]\nsso_session = s"},
@@ -665,6 +666,17 @@ static void test_profiles_as_people_write_them(void **state)
     set("AWS_PROFILE", "p");
     for (size_t i = 0; i < STELE_ARRAY_LEN(files); i++) {
         use_files(files[i][0], files[i][1]);
+        assert_signs_as("Credential=ID/", "x-amz-date,");
+    }
+    for (int is_big = 0; is_big < 2; is_big++) { /* UTF-16, at a path that no shell has expanded */
+        use_files("", "");
+        FILE *file = fopen(stele_test_bucket_file(&test, "keys", is_big ? "\xfe\xff" : "\xff\xfe"), "a");
+        assert_non_null(file);
+        for (const char *at = "[p]\r\naws_secret_access_key=hush\r\naws_access_key_id=ID\r\n"; *at != 0; at++)
+            assert_int_equal(fprintf(file, "%c%c", is_big ? 0 : *at, is_big ? *at : 0), 2);
+        assert_int_equal(fclose(file), 0);
+        set("HOME", test.dir);
+        set("AWS_SHARED_CREDENTIALS_FILE", "~/keys");
         assert_signs_as("Credential=ID/", "x-amz-date,");
     }
     assert_true(stele_aws_profile_value("[p]\na = #b;c\"", "p", "a", value, sizeof(value)));

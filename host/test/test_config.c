@@ -116,6 +116,40 @@ static void assert_refused(const char *text, const char *reason)
 
 #define assert_value(name, value) assert_string_equal(stele_settings_text(config.settings, name), value)
 
+static void test_guesses_at_bucket_settings(void **state)
+{
+    static const char *const rows[][2] = {{"remote.storage.access.key", "AWS_ACCESS_KEY_ID"},
+                                          {"remote.storage.secret.key", "AWS_SECRET_ACCESS_KEY"},
+                                          {"remote.storage.bucket", "url=s3://BUCKET"},
+                                          {"rsm.config.storage.s3.bucket.name", "url=s3://BUCKET"},
+                                          {"rsm.config.storage.aws.access.key.id", "AWS_ACCESS_KEY_ID"},
+                                          {"rsm.config.storage.s3.endpoint.url", "use remote.storage.endpoint"},
+                                          {"rsm.config.chunk.size", "is built in"},
+                                          {"remote.storage.regions", "nearest is 'remote.storage.region'"}};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        assert_int_equal(load_with("", rows[i][0], "hunter2"), 1);
+        assert_reported(rows[i][1]);
+        assert_null(strstr(reports, "hunter2"));
+    }
+}
+
+static void test_a_repeated_aws_setting_is_reported(void **state)
+{
+    static const char *const files[] = {"[default]\nregion=a\n[p]\nregion=b", "[default]\nregion=a\nregion=b",
+                                        "[default]\nregion=a\n[p]\n[default]\nregion=b"};
+    (void)state;
+    assert_int_equal(setenv("AWS_CONFIG_FILE", "aws", 1) | unsetenv("AWS_PROFILE") | unsetenv("AWS_DEFAULT_PROFILE"),
+                     0);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(files); i++) {
+        FILE *file = fopen("aws", "w");
+        assert_true(file != NULL && fputs(files[i], file) >= 0 && fclose(file) == 0);
+        assert_accepted("remote.storage.url=s3://logs\nremote.storage.endpoint=http://127.0.0.1:1");
+        assert_int_equal(strstr(reports, "sets region twice") != NULL, i > 0);
+    }
+    assert_int_equal(unlink("aws"), 0);
+}
+
 static void test_all_errors_are_reported(void **state)
 {
     (void)state;
@@ -225,6 +259,19 @@ static void test_kafkas_oauth_settings(void **state)
     assert_null(strstr(reports, "WARN"));
     assert_int_equal(load_with(OAUTH, "listener.security.protocol.map", "CLIENT:PLAINTEXT"), 0);
     assert_non_null(strstr(reports, "asks for no login"));
+    static const char *const key_sets[][2] = {
+        {"-----BEGIN PUBLIC KEY-----", "not a JSON object"},
+        {"", "not a JSON object"},
+        {"{\"keys\":[]}", "no token can log in with"},
+        {"{\"keys\":[{\"kty\":\"OKP\",\"crv\":\"Ed25519\",\"x\":\"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo\"}]}",
+         NULL}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(key_sets); i++) {
+        FILE *file = fopen("keys", "w");
+        assert_true(file != NULL && fputs(key_sets[i][0], file) >= 0 && fclose(file) == 0);
+        assert_int_equal(load_with(OAUTH, OF_CLIENT "sasl.oauthbearer.jwks.endpoint.url", "file:keys"), 0);
+        assert_true(key_sets[i][1] != NULL ? strstr(reports, key_sets[i][1]) != NULL : strstr(reports, "WARN") == NULL);
+        assert_int_equal(unlink("keys"), 0);
+    }
 }
 
 static void test_oauth_has_no_unsafe_mode(void **state)
@@ -948,6 +995,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_all_errors_are_reported),
+        cmocka_unit_test(test_guesses_at_bucket_settings),
+        cmocka_unit_test(test_a_repeated_aws_setting_is_reported),
         cmocka_unit_test(test_kafka_settings),
         cmocka_unit_test(test_kafka_table_has_no_setting_of_ours),
         cmocka_unit_test(test_security_is_never_ignored),
