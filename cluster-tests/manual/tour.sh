@@ -29,6 +29,9 @@ prints() {
     local pattern
     for pattern; do grep -qE -- "$pattern" "$output" || die "does not print '$pattern'"; done
 }
+is_shown() { # every line of the output is a line of the page
+    if [ ! -s "$output" ] || grep -vxFf "$page" "$output"; then die "prints other lines than the page shows"; fi
+}
 silent() { [ ! -s "$output" ] || die "prints something"; }
 # eventually COMMAND...: waits where a reader would not type as fast.
 eventually() {
@@ -55,26 +58,28 @@ expect() {
         "stele topic list" | "stele topic list  "*) prints '^greetings +3 ' ;;
         "stele consume greetings --group "*) prints '^ciao$' '^hallo$' '^buongiorno$' ;;
         "stele consume greetings "*)
+            [[ $page != */cli.md ]] || is_shown
             [ "$(wc -l <"$output")" = 3 ] || die "does not print three records"
             prints '^1/0 de says hallo$' '^0/0 it says ciao$' '^0/1 it says buongiorno$' ;;
         "stele topic offsets "*) prints '^ +total +3$' ;;
         "stele config set "*) silent ;;
-        "stele config describe "*) prints '^retention.ms +3600000 +topic ' ;;
+        "stele config describe "*) is_shown ;;
         "stele config history "*) prints ' retention.ms .* 3600000' ;;
         "stele topic alter "*) stele topic list | grep -E '^events +4 ' >/dev/null || die "adds no partitions" ;;
         "stele log explain "*) prints '^Segments$' '^BASE OFFSET ' 'active' ;;
         "stele log stats "*) prints '^partitions +3$' '^record bytes +3 ' ;;
         "stele bench end-to-end "*) prints '^records +(1[0-9]{3}|2000)$' '^failed +0$' ' P50 .* P99 ' ;;
         "stele node slowlog "*) prints '^TIME ' 'hot|cold' ;;
-        "stele topic trim "*) prints '^ +0 +1$' ;;
+        "stele topic trim "*) is_shown ;;
         "stele topic delete "*) ! stele topic describe scratch &>/dev/null || die "leaves the topic" ;;
         "stele dump --verify "*) prints '0 errors' ;;
         "stele dump "*) prints '^Log starting offset: 0$' '^baseOffset: 0 lastOffset: 1 count: 2 ' ;;
 
-        "stele consume events --last "*) prints '^ada logout source=web$' ;;
         "stele consume events "*) silent ;;
-        "stele consume backup "*) prints '^ada:login$' '^ada:logout$' ;;
-        "stele consume prices "*) prints '^tea=3$' '^tea=NULL$' ;;
+        "stele consume backup "*) is_shown ;;
+        "stele consume prices "*) is_shown; prints '^tea=3$' '^tea=NULL$' ;;
+        "stele produce orders --transactional-id "*) silent ;;
+        "stele consume orders --isolation-level "*) cmp -s orders.txt "$output" || die "prints other records" ;;
 
         # groups.md
         "stele consume orders --group billing --count "*) seq 600 | cmp -s - "$output" || die "prints other records" ;;
