@@ -373,8 +373,10 @@ static void check_waiting(struct stele_survey *survey, const struct mirror *mirr
                is_promotion ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING, &waiting->subjects,
                stele_rule_text(survey, "has not finished the %s of %s", is_promotion ? "promotion" : "truncation",
                                count_of(survey, waiting)));
-    stele_rule_cause(survey, finding, "They %s until then. %zu of them have no leader, and %zu wait for their ISR.",
-                     is_promotion ? "refuse writes" : "copy nothing", waiting->subjects.count - led_count, led_count);
+    stele_rule_cause(survey, finding, "They %s until then. %lld of them %s no leader, and %lld %s for the ISR.",
+                     is_promotion ? "refuse writes" : "copy nothing",
+                     STELE_COUNTED_AS(waiting->subjects.count - led_count, "has", "have"),
+                     STELE_COUNTED_AS(led_count, "waits", "wait"));
     stele_rule_fix(survey, finding, STELE_FIX_STELE,
                    "Bring back the replicas that this lists. The work then finishes by itself.",
                    "topic describe --unhealthy");

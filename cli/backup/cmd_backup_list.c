@@ -270,8 +270,8 @@ static int list(const struct stele_cli *cli, const struct line *line)
         view(cli, document->root, line->wants_all);
     const int64_t corrupt_count = stele_document_get(document->root, "corrupt_snapshots", 0);
     if (status == STELE_CLI_DONE && corrupt_count > 0)
-        status = stele_cli_fail(cli, STELE_CLI_FAILED, "%lld of the points are corrupt, and cannot be restored",
-                                (long long)corrupt_count);
+        status = stele_cli_fail(cli, STELE_CLI_FAILED, "%lld of the points %s corrupt, and cannot be restored",
+                                STELE_COUNTED_AS(corrupt_count, "is", "are"));
     stele_backup_session_close(&session);
     return status;
 }

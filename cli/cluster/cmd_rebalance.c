@@ -1,4 +1,5 @@
 /* cluster rebalance and node decommission: plan reassignments and carry them out. */
+#include "base/plural.h"
 #include "cli/cluster/cluster_layout.h"
 #include "cli/cluster/cordon.h"
 #include "cli/cluster/replica_moves.h"
@@ -161,10 +162,11 @@ static int plan_decommission(const struct command *command, struct stele_layout 
     if (status != STELE_CLI_DONE)
         return status;
     if (out_standing->is_voter && 2 * out_standing->other_voters_online <= out_standing->other_voters)
-        return stele_cli_fail(command->cli, STELE_CLI_FAILED,
-                              "without node %d, %d of %d voters are online, which is no majority; start the other "
-                              "voters, or add one with 'stele quorum add NODE'",
-                              id, out_standing->other_voters_online, out_standing->other_voters);
+        return stele_cli_fail(
+            command->cli, STELE_CLI_FAILED,
+            "without node %d, %d of %lld voter%s would be online, which is no majority; start the other "
+            "voters, or add one with 'stele quorum add NODE'",
+            id, out_standing->other_voters_online, STELE_COUNTED(out_standing->other_voters));
     const struct stele_plan_partition *stuck = stele_plan_drain(&layout->plan, command->node_id);
     if (stuck == NULL)
         return STELE_CLI_DONE;

@@ -1,5 +1,6 @@
 #include "cli/records/outcomes.h"
 
+#include "base/plural.h"
 #include "cli/common/options.h"
 
 #include <stdlib.h>
@@ -139,10 +140,10 @@ static bool say_in_file(const struct stele_outcomes *outcomes, const struct stel
         (void)unlink(path);
         return false;
     }
-    (void)stele_cli_fail(cli, STELE_CLI_FAILED,
-                         "of %ss 1-%llu, %llu were acknowledged and %llu were not; %s lists them", outcomes->unit,
-                         (unsigned long long)outcomes->last_sent, (unsigned long long)outcomes->stored,
-                         (unsigned long long)outcomes->failed, path);
+    (void)stele_cli_fail(cli, STELE_CLI_FAILED, "of %ss 1-%llu, %lld %s acknowledged and %lld %s not; %s lists them",
+                         outcomes->unit, (unsigned long long)outcomes->last_sent,
+                         STELE_COUNTED_AS(outcomes->stored, "was", "were"),
+                         STELE_COUNTED_AS(outcomes->failed, "was", "were"), path);
     return true;
 }
 

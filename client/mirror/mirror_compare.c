@@ -5,6 +5,7 @@
 #include "client/mirror/mirror_compare.h"
 
 #include "base/guard.h"
+#include "base/plural.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -439,8 +440,8 @@ static enum stele_err compare_ends(struct pass *pass, int64_t source_end, int64_
                       (long long)copy_end - 1);
     if (copy_end >= logs->until)
         return STELE_OK;
-    (void)DIFFER(pass, copy_end, "the copy ends here, %lld offsets behind the source",
-                 (long long)(logs->until - copy_end));
+    (void)DIFFER(pass, copy_end, "the copy ends here, %lld offset%s behind the source",
+                 STELE_COUNTED(logs->until - copy_end));
     pass->result->likeness = STELE_COPY_IS_BEHIND;
     return STELE_END;
 }

@@ -2,6 +2,7 @@
  *
  * The source may be in use. So its offsets are read once at the start, the mirror gets some time to reach them, and
  * whatever is newer is only counted. */
+#include "base/plural.h"
 #include "client/mirror/mirror_reader.h"
 
 #include "base/guard.h"
@@ -311,8 +312,8 @@ static bool verify_topic(struct verification *verification, const struct stele_m
     if (copy_count < 0)
         return true;
     if (copy_count < (int64_t)count || (copy_count > (int64_t)count && !logs.is_promoted))
-        add_difference(verification, whole, "it has %zu partitions at the source and %lld in the copy", count,
-                       (long long)copy_count);
+        add_difference(verification, whole, "it has %lld partition%s at the source and %lld in the copy",
+                       STELE_COUNTED(count), (long long)copy_count);
     const struct stele_result result = find_policy(verification->client, topic->name, &logs.is_compacted);
     if (result.code != 0) {
         add_difference(verification, place("unchecked", topic->name, -1, -1), "its cleanup.policy cannot be read: %s",

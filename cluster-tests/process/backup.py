@@ -386,7 +386,7 @@ def history_and_choices(cluster: Cluster) -> None:
     assert done.returncode == 0 and "were not compared" in done.stdout and len(done.stdout.splitlines()) < 30, done
     assert "two copies of this cluster have written" in done.stdout, done
     done = backup("list", url, "--cluster", old_id, "--all")
-    assert done.returncode == 1 and "1 of the points are corrupt" in done.stderr and "credentials" in done.stdout, done
+    assert done.returncode == 1 and "1 of the points is corrupt" in done.stderr and "credentials" in done.stdout, done
 
 
 def a_backup_that_a_restore_could_not_use(cluster: Cluster) -> None:

@@ -1348,7 +1348,7 @@ static void test_a_promotion_that_waits(void **state)
     expect("c:mirrors.promotion_waits");
     sample.partitions[SAMPLE_ORDERS][1].leader_id = -1;
     expect("c:isr.offline c:mirrors.promotion_waits");
-    assert_contains(report.findings[1]->cause, "1 of them have no leader, and 1 wait");
+    assert_contains(report.findings[1]->cause, "1 of them has no leader, and 1 waits");
 }
 
 static void test_names_stay_text(void **state)
