@@ -80,7 +80,7 @@ for times in (20, 80, 320, 1280):
     if lines(got):
         break
 shown = lines(got)
-assert shown and all(re.match(r"\d+ files, [0-9.]+ \S+, \d+ records, 0 e", line) for line in shown), shown
+assert shown and all(re.match(r"\d+ files?, [0-9.]+ \S+, \d+ records?, 0 e", line) for line in shown), shown
 assert gone(got) == b"", got
 for more in (times, 4 * times, 16 * times, 64 * times):
     code, got, out = run(["dump", "--verify", "-o", "json"] + [work + "/damaged"] * more, stdout="terminal")
@@ -104,7 +104,7 @@ def feed(process, got):
             os.close(writer)
             state["done"] = True
 code, got, out = run(["produce", "slow"], stdin=reader, feed=feed)
-assert code == 0 and gone(got) == b"" and all(re.match(r"\d+ records, ", line) for line in lines(got)), (code, got)
+assert code == 0 and gone(got) == b"" and all(re.match(r"\d+ records?, ", line) for line in lines(got)), (code, got)
 
 code, got, out = run(["bench", "produce", "slow", "-s", "2", "-r", "100"])
 assert code == 0 and gone(got) == b"" and lines(got), (code, got)

@@ -42,7 +42,8 @@ def member(name, data):
         text = data.decode()
     except UnicodeDecodeError:
         return f'"{name}_base64":"{base64.b64encode(data).decode()}"'
-    return f'"{name}":"' + re.sub(r'[\x00-\x1f"\\\x7f-\x9f]', lambda match: f"\\u{ord(match[0]):04x}", text) + '"'
+    text = re.sub(r'["\\\n\r\t]', lambda match: json.dumps(match[0])[1:-1], text)
+    return f'"{name}":"' + re.sub(r"[\x00-\x1f\x7f-\x9f]", lambda match: f"\\u{ord(match[0]):04x}", text) + '"'
 
 
 def json_round_trip(cluster):

@@ -301,7 +301,7 @@ static void test_plan_refuses_directories(void **state)
     world_assert_refused(world, PLAN, "is running");
     world->is_running = false;
     world->plan_dirs = 1;
-    world_assert_refused(world, PLAN, "1 of the 3 controllers");
+    world_assert_refused(world, PLAN, "1 of 3 controllers");
     assert_ok(sim_disk_flip(world->disk, METADATA SEGMENT_0, 400, 1));
     world_assert_refused(world, PLAN, "is corrupt");
     world->plan_dirs = 2;
@@ -366,7 +366,7 @@ static void test_undo_and_finish(void **state)
     world_append(world, "/b/orders-1/00000000000000000001.log", 1, "05", "05");
     run_ok(world, APPLY); /* it must not build anew */
     run_ok(world, UNDO);
-    assert_non_null(strstr(world->findings, "L 1 offsets that were written to orders-1"));
+    assert_non_null(strstr(world->findings, "L 1 offset that was written to orders-1"));
     assert_int_equal(world_digest(world, "/"), kafka);
     run_ok(world, APPLY);
     run_ok(world, FINISH);
