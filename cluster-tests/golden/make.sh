@@ -139,7 +139,7 @@ tier() {
     # The request is stored in the metadata. The command fails, because a transaction is open.
     "$bin/stele" backup now --check --timeout 100 >/dev/null 2>&1 || [ $? = 1 ]
     until "$bin/stele" backup status -o json 2>/dev/null | python3 -c 'import json, sys
-sys.exit(("tiered", "current") not in [(row["topic"], row["state"]) for row in json.load(sys.stdin)["topics"]])'; do
+sys.exit(("tiered", "current") not in [(row["topic"], row["state"]) for row in json.load(sys.stdin)["topics"]])' 2>/dev/null; do
         [ $SECONDS -lt $deadline ] || { echo "the backup lacks the tiered topic" >&2 && exit 1; }
         sleep 0.2
     done
