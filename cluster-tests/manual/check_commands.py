@@ -6,8 +6,9 @@ A command is:
 - a code span, an indented line or a line of an unmarked fenced block, if its first word is a program.
 
 Blocks with any other mark (text, python, ...) hold no commands. tour.sh runs the blocks that follow a
-"<!-- tour -->" comment, and cluster-tests/process/operations.py those that follow "<!-- procedure -->". Every other
-command needs a row in commands.txt, except in the tables of docs/kafka-commands.md, which only name equivalents.
+"<!-- tour -->" comment, and all sh blocks of a page with "<!-- walkthrough -->". cluster-tests/process/operations.py
+runs those that follow "<!-- procedure -->". Every other command needs a row in commands.txt, except in the tables of
+docs/kafka-commands.md, which only name equivalents.
 
 On every page, the subcommand and the options of a `stele` command must be in its manual page: the text of --help.
 """
@@ -47,7 +48,9 @@ def commands(page: Path) -> Iterator[tuple[int, str, bool]]:
     language = None  # of the open fenced block
     is_toured = False
     pending = ""
-    for number, raw in enumerate(page.read_text(encoding="utf-8").splitlines(), 1):
+    lines = page.read_text(encoding="utf-8").splitlines()
+    is_walkthrough = "<!-- walkthrough -->" in lines
+    for number, raw in enumerate(lines, 1):
         line = raw.strip()
         text = re.sub(r"(^|\s+)#.*", "", line)
         if line.startswith("```"):
@@ -59,7 +62,7 @@ def commands(page: Path) -> Iterator[tuple[int, str, bool]]:
                 continue
             text, pending = pending + text, ""
             if text and (language or starts_with_program(text, True)):
-                yield number, text, is_toured
+                yield number, text, is_toured or (is_walkthrough and language == "sh")
         elif language is None:
             is_toured = line in ("<!-- tour -->", "<!-- procedure -->")
             if re.match(r"    \S", raw) and starts_with_program(text, True):

@@ -3,10 +3,14 @@
 # current directory. Each line must succeed and have an expectation below. A trailing backslash continues a line, and so
 # does a here-document up to END.
 #
+# A page with the line "<!-- walkthrough -->" carries its own expectations. All its sh blocks run, and each must print
+# the text block that follows it, or nothing if there is none. varying.sed has what may differ.
+#
 # Usage: tour.sh PAGE [LINE TO SKIP...]
 set -eo pipefail
 page=$1
 shift
+varying=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/varying.sed
 work=$(mktemp -d)
 output=$work/output
 touch "$output"
@@ -106,20 +110,62 @@ expect() {
     esac
 }
 
+# Adds $text to $line, and succeeds if the command is then complete.
+completes_line() {
+    line+=$text
+    [[ $text == *\\ || ($line =~ \<\<\'?END && $text != END) ]] || return 0
+    line+=$'\n'
+    return 1
+}
+
+# No process substitution here: it would change the page's $!.
+compare_block() {
+    local printed
+    printed=$(<"$output")
+    sed -Ef "$varying" <<<"$shown" | sed '/./,$!d' >"$work/shown"
+    sed -Ef "$varying" <<<"${printed//"$PWD"//tmp/try}" | sed '/./,$!d' | diff -u "$work/shown" - ||
+        line=$last die "ends a block that prints something else"
+    shown=
+    : >"$output"
+}
+
+walk() {
+    local texts text fence='' shown='' last='' line='' newline
+    mapfile -t texts <"$page"
+    for text in "${texts[@]}"; do
+        case $fence:$text in
+            ':```sh') compare_block; fence=sh ;;
+            ':```text') fence=text newline= ;;
+            *:'```') fence= ;;
+            text:*) shown+=$newline$text newline=$'\n' ;;
+            sh:*)
+                completes_line || continue
+                echo "    $line"
+                eval "$line" >>"$output" 2>&1 || die "gives exit code $?"
+                last=$line line= ;;
+        esac
+    done
+    compare_block
+    [ -n "$last" ] || die "runs nothing"
+    [ -z "$(jobs -pr)" ] || line=$last die "leaves a process running"
+    echo "tour: $page prints what it shows"
+}
+
 # The pages use fixed ports. Do not send their commands to somebody else's node.
-for port in 7835 7851 7852 7853; do
+for port in 7835 7851 7852 7853 7900 19092 19093; do
     if grep -qsE ":$(printf %04X "$port") 0+:0000 0A " /proc/net/tcp /proc/net/tcp6; then
         echo "tour: port $port is in use"
         exit 1
     fi
 done
 unset STELE_BOOTSTRAP STELE_PROFILE
+if grep -qx '<!-- walkthrough -->' "$page"; then
+    walk
+    exit
+fi
 lines=() line=
 while IFS= read -r text; do
-    line+=$text
-    if [[ $text == *\\ || ($line == *'<<END'* && $text != END) ]]; then
-        line+=$'\n'
-    else
+    if completes_line; then
         lines+=("$line")
         line=
     fi
