@@ -15,6 +15,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/**/*.md"))]
 MANUAL = sorted(ROOT.glob("docs/*.md"))
+INDEX = ROOT / "docs/README.md"
 CONTRIBUTING = ROOT / "docs/dev/README.md"
 SOURCE_PATH = r"(?:base|bench|cli|client|cluster-tests|console|coordinator|deploy|docs|doctor|host|json|node|proto|replication|storage|takeover|tools)/[\w./-]*"
 LABEL = r"\b(?:(?:KL|[BDKLMRS])[0-9]{1,2}|T[0-9]{2})\b"
@@ -49,7 +50,9 @@ def broken_references() -> Iterator[str]:
             if not (ROOT / path).exists():
                 yield f"{page.name}: {path} does not exist"
     for page in PAGES[1:]:
-        index = ROOT / "README.md" if page in MANUAL or page == CONTRIBUTING else CONTRIBUTING
+        index = INDEX if page in MANUAL or page == CONTRIBUTING else CONTRIBUTING
+        if page == INDEX:
+            index = ROOT / "README.md"
         if f"({page.relative_to(index.parent)})" not in read(index):
             yield f"{index.relative_to(ROOT)}: no link to {page.relative_to(ROOT)}"
     cited = subprocess.check_output(["git", "grep", "-InoP", r"\bdocs/[\w/-]+\.md"], cwd=ROOT, text=True)
