@@ -139,7 +139,7 @@ walk() {
     mapfile -t texts <"$page"
     for text in "${texts[@]}"; do
         case $fence:$text in
-            ':```sh') compare_block; fence=sh ;;
+            ':```sh') compare_block; fence='sh' ;;
             ':```text') fence=text newline= ;;
             *:'```') fence= ;;
             text:*) shown+=$newline$text newline=$'\n' ;;
