@@ -38,6 +38,7 @@ struct applying {
     int failed_count;
     bool has_timed_out; /* the remaining items are not tried */
     bool is_refused;    /* no item is applied */
+    bool lacks_deny;    /* no ACL that allows is created */
 };
 
 struct item;
@@ -280,6 +281,9 @@ static struct stele_result apply_user(struct applying *applying, struct item *it
 
 static struct stele_result apply_acls(struct applying *applying, struct item *item)
 {
+    if (applying->lacks_deny && item->acls->line->allowed.count > 0)
+        return failure(STELE_INVALID_REQUEST, false,
+                       "nothing is allowed until every deny of the file exists; correct the deny that failed");
     item->outcome = "applied";
     return stele_acl_create(applying->client, item->acls->acls, item->acls->count);
 }
@@ -367,15 +371,26 @@ static void apply(struct applying *applying, struct item item)
     note(applying, &item, result.code != 0 ? result.text : NULL);
 }
 
-/* `visit` is check or apply, and gets each item of the ACLs with this step. */
+/* An ACL that allows must never be in force without the denies that limit it, so those are created first. */
+static void deny(struct applying *applying, struct item item)
+{
+    if (!applying->has_timed_out && !applying->lacks_deny)
+        applying->lacks_deny = attempt(applying, &item).code != 0;
+}
+
+/* `visit` is check, deny or apply, and gets each item of the ACLs with this step. deny gets only their denies. */
 static void visit_acls(struct applying *applying, void (*visit)(struct applying *, struct item), step_fn *step)
 {
     int number = 1;
-    for (const cJSON *json = applying->file.acls; json != NULL; json = json->next) {
-        const struct stele_acl_line line = stele_apply_file_acl(json);
+    for (const cJSON *json = applying->file.acls; json != NULL; json = json->next, number++) {
+        struct stele_acl_line line = stele_apply_file_acl(json);
         struct stele_acl_set set;
         char name[32];
-        (void)snprintf(name, sizeof(name), "item %d", number++);
+        if (visit == deny && line.denied.count == 0)
+            continue;
+        if (visit == deny)
+            line.allowed.count = 0;
+        (void)snprintf(name, sizeof(name), "item %d", number);
         const bool is_read = stele_acl_set_read(applying->cli, &line, STELE_ACL_TO_ADD, &set) == STELE_CLI_DONE;
         visit(applying, (struct item){"acl", name, is_read ? step : lack_memory, .acls = &set});
         stele_acl_set_free(&set);
@@ -453,6 +468,7 @@ static int apply_all(struct applying *applying)
         apply(applying, (struct item){"topic", stele_apply_file_topic(json).name, apply_topic, .json = json});
     for (const cJSON *json = applying->file.users; json != NULL; json = json->next)
         apply(applying, (struct item){"user", stele_apply_file_user(json).name, apply_user, .json = json});
+    visit_acls(applying, deny, apply_acls);
     visit_acls(applying, apply, apply_acls);
     const int count = cJSON_GetArraySize(applying->items);
     const int status = stele_document_show(&applying->document, applying->cli, STELE_CLI_DONE, view);

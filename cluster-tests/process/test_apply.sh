@@ -132,6 +132,17 @@ settle
 "$stele" acl list >said
 ! grep -E 'other|pii' said || die "a refused file created an ACL"
 
+# While the cluster refuses a deny, here for its size, no ACL allows what that deny would have limited.
+names=$(seq -s , -f '"%0250.0f"' 64)
+applies 1 '{"acls": [{"allow": "*", "operation": "Read", "group": "unlimited"},
+    {"allow": "*", "deny": "other", "operation": "Read", "group": "mixed"},
+    {"deny": ['"$names"'], "operation": ["Read", "Describe"], "group": ['"$names"']},
+    {"deny": "other", "operation": "Read", "group": "denied"}]}'
+settle
+"$stele" acl list >listed
+! grep -E 'User:\*' listed || die "an ACL allows although a deny of the file is missing"
+says 'item 1: nothing is allowed until' 'item 3: .*split it' 'item 4 +applied' '3 of 4 items failed'
+
 # A unit accepts such a value, and one that the cluster has already fails no later run.
 applies 0 '{"topics": [{"name": "brief", "config": {"retention.ms": "7ms", "retention.bytes": "10B"}}]}'
 "$stele" topic create zero -c retention.ms=0 >said 2>&1
