@@ -54,7 +54,9 @@ download_source() {
     read -r name source_version < <(field "$1" Source | tr -d '()') || name=$1
     source_version=${source_version:-$(field "$1" Version)}
     mkdir -p "$2"
-    (cd "$2" && quietly private_apt source --download-only --only-source "$name=$source_version")
+    (cd "$2" && quietly private_apt source --download-only --only-source "$name=$source_version") ||
+        die "cannot download $name $source_version, the source of $1. If Debian has replaced that version, run" \
+            "make dist again. Otherwise point apt at a mirror that has the source, or at snapshot.debian.org."
 }
 
 # package_records PACKAGE...: prints them in the form of dpkg's status file.
