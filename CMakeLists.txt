@@ -124,7 +124,8 @@ function(stele_test source)
     add_executable(${name} ${source})
     target_link_libraries(${name} PRIVATE stele_flags stele_test_support ${arg_DEPS})
     if(STELE_HAS_GOLD) # it links the test programs several times faster
-        target_link_options(${name} PRIVATE -fuse-ld=gold)
+        # With --gc-sections, which STELE_STATIC sets, gold fails on the probe notes of libstdc++.a.
+        target_link_options(${name} PRIVATE -fuse-ld=gold LINKER:--no-gc-sections)
     endif()
     add_test(NAME ${name} COMMAND ${name} ${arg_ARGS} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
     if(NOT arg_LABEL)
