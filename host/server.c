@@ -408,11 +408,16 @@ static void topics_created(void *arg)
             (void)snprintf(text, sizeof(text), "KAFKA_CREATE_TOPICS: topic %.249s was not created: %s", topic->name,
                            topic->error.text);
             say(server, STELE_LEVEL_ERROR, text);
-        } else if (topic->found_partition_count != topic->partition_count) {
-            (void)snprintf(text, sizeof(text),
-                           "KAFKA_CREATE_TOPICS: topic %.249s exists, and keeps its partition count of %d instead of "
-                           "%d; see stele topic alter",
-                           topic->name, (int)topic->found_partition_count, (int)topic->partition_count);
+        } else if (topic->found_partition_count != topic->partition_count ||
+                   topic->found_replication_factor != topic->replication_factor || topic->lacks_cleanup_policy) {
+            (void)snprintf(
+                text, sizeof(text),
+                "KAFKA_CREATE_TOPICS: topic %.249s exists, and keeps its partitions and replicas, %d:%d, %s; "
+                "the entry has %d:%d%s%.40s; see stele topic alter, stele reassign and stele config set",
+                topic->name, (int)topic->found_partition_count, (int)topic->found_replication_factor,
+                topic->lacks_cleanup_policy ? "and does not set this cleanup.policy" : "and its configs",
+                (int)topic->partition_count, (int)topic->replication_factor, topic->cleanup_policy != NULL ? ":" : "",
+                topic->cleanup_policy != NULL ? topic->cleanup_policy : "");
             say(server, STELE_LEVEL_WARN, text);
         }
     }
@@ -619,6 +624,7 @@ static bool make_node(struct server *server)
                                          .check_settings = node_check_settings,
                                          .settings_changed = node_settings_changed,
                                          .oldest_io_us = node_oldest_io_us,
+                                         .start_topics = server->options->start_topics,
                                          .sync_us = node_sync_us,
                                          .space_measured = node_space_measured,
                                          .disk_faults = node_disk_faults,

@@ -165,13 +165,13 @@ logged() { # K TEXT...: a thread of the node writes its log
     done
 }
 alone=(KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0 KAFKA_CONTROLLER_LISTENER_NAMES=)
-start 7 "${alone[@]}" KAFKA_CREATE_TOPICS=$'a:2:1, b:1:1:compact,\n c:1:3,d,e:x:1,f:1:0,g/h:1:1,i:1:1:tidy,orders:9:1,'
+start 7 "${alone[@]}" KAFKA_CREATE_TOPICS=$'a:2:1, b:1:1:compact,\n c:1:3,d,e:x:1,f:1:0,g/h:1:1,i:1:1:tidy,orders:9:1:compact,'
 ready 7
 prints 'a:2 b:1 orders:3 ' shapes '[a-i]|orders' -b "$address"
 [[ $("$stele" -b "$address" config describe --topic b --changed) == *compact* ]] || die "b is not compacted"
 logged 7 'ERROR.*topic c was not created: the cluster has 1 node' "'d' is ignored: write NAME:PARTITIONS:REPLICAS" \
     "'e:x:1'.*PARTITIONS must be" "'f:1:0'.*REPLICAS must be" "'g/h:1:1'.*name" "'i:1:1:tidy'.*cleanup.policy" \
-    'WARN.*orders exists, and keeps its partition count of 3'
+    'WARN.*orders exists.* 3:1, and does not set this cleanup.policy; the entry has 9:1:compact'
 echo kept | "$stele" -b "$address" produce a
 end 7 KILL
 # The separator as wurstmeister's manual spells it, after YAML has read it in double quotes and without them.

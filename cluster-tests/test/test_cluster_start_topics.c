@@ -40,6 +40,7 @@ static void ready(struct sim_server *server)
                    {.name = "__consumer_offsets", .partition_count = 1, .replication_factor = 1}},
         .list = {.topics = wish->topics, .count = TOPICS, .timeout_ms = TIMEOUT_S * 1000LL, .done = done, .arg = wish},
         .server = server};
+    server->node->context.options.start_topics = &wish->list;
     stele_node_create_topics(server->node, &wish->list);
     assert_false(stele_node_is_serving(server->node, why));
 }
@@ -55,6 +56,7 @@ static void begin(uint64_t seed, int32_t factor)
     first_factor = factor;
     memset(wishes, 0, sizeof(wishes));
     cluster_nodes_init(&nodes, seed);
+    cluster_nodes_set(&nodes, "auto.create.topics.enable", "true");
     for (int i = 0; i < CLUSTER_NODES; i++)
         nodes.nodes[i].ready = ready;
     cluster_nodes_start(&nodes);
@@ -92,6 +94,25 @@ static void test_a_topic_waits_for_further_brokers_but_not_for_ever(void **state
     cluster_nodes_deinit(&nodes);
 }
 
+static void test_a_client_creates_no_listed_topic_with_the_defaults(void **state)
+{
+    static const char *const names[] = {"first"};
+    const struct stele_request request = {
+        .header.api = STELE_API_METADATA,
+        .body.metadata = {.topics = names, .topic_count = 1, .allow_auto_topic_creation = true}};
+    (void)state;
+    begin(1, 4);
+    cluster_nodes_run(&nodes, 5 * (int64_t)SECOND_US);
+    assert_int_equal(cluster_nodes_ask(&nodes, 1, &request)->body.metadata.topics[0].err,
+                     STELE_UNKNOWN_TOPIC_OR_PARTITION);
+    cluster_nodes_until(&nodes, all_are_done, "the nodes give up");
+    assert_null(topic_at(&nodes.nodes[0], "first"));
+    (void)cluster_nodes_ask(&nodes, 1, &request);
+    cluster_nodes_run(&nodes, SECOND_US);
+    assert_non_null(topic_at(&nodes.nodes[0], "first"));
+    cluster_nodes_deinit(&nodes);
+}
+
 /* cluster_nodes_deinit fails if a node leaves memory behind or does not stop. */
 static void test_nodes_end_in_the_middle(void **state)
 {
@@ -111,6 +132,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_partitions_are_spread_over_all_voters),
         cmocka_unit_test(test_a_topic_waits_for_further_brokers_but_not_for_ever),
+        cmocka_unit_test(test_a_client_creates_no_listed_topic_with_the_defaults),
         cmocka_unit_test(test_nodes_end_in_the_middle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

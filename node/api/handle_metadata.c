@@ -3,6 +3,7 @@
  * view is stale. */
 #include "base/guard.h"
 #include "node/api/auto_create.h"
+#include "node/core/start_topic_list.h"
 #include "node/metadata/metadata_view.h"
 
 struct metadata {
@@ -165,6 +166,9 @@ static void make_missing(struct metadata *metadata)
     struct stele_server_call *call = metadata->call;
     struct stele_services *services = stele_services_of(call->session);
     const struct stele_metadata_request *request = &call->request.body.metadata;
+    const struct stele_start_topic_list *listed = services->node->options.start_topics;
+    if (listed != NULL && listed->count > 0 && !listed->is_done && STELE_GUARD(1943))
+        return;
     metadata->makes = stele_arena_array(&call->arena, request->topic_count, sizeof(struct stele_auto_create *));
     if (metadata->makes == NULL) {
         metadata->has_no_memory = true;

@@ -3,6 +3,8 @@
 #include "base/guard.h"
 #include "node/core/start_topic_list.h"
 
+#include <string.h>
+
 enum { RETRY_MS = 100, VOTERS_WAIT_MS = 5000 };
 
 static int64_t now_ms_of(const struct stele_start_topics *start)
@@ -60,12 +62,18 @@ static void finish(struct stele_start_topics *start)
         if (found != NULL) {
             topic->error = (struct stele_error){.err = STELE_OK};
             topic->found_partition_count = found->partition_count;
+            topic->found_replication_factor = found->partitions[0].state.replicas.count;
+            const struct stele_image_change *policy = stele_image_setting(&found->settings, "cleanup.policy");
+            topic->lacks_cleanup_policy =
+                topic->cleanup_policy != NULL &&
+                (policy == NULL || policy->value == NULL || strcmp(policy->value, topic->cleanup_policy) != 0);
         } else if (topic->error.err == STELE_OK || topic->error.err == STELE_TOPIC_ALREADY_EXISTS) {
             (void)stele_error_set(&topic->error, STELE_REQUEST_TIMED_OUT,
                                   "the time ran out before it was in this node's metadata");
         }
     }
     start->list = NULL;
+    list->is_done = true;
     list->done(list->arg);
 }
 

@@ -12,6 +12,7 @@ struct stele_bucket;
 struct stele_disk_fault;
 struct stele_http_client;
 struct stele_source_host;
+struct stele_start_topic_list;
 struct stele_token_host;
 
 enum { STELE_SHARD_CONTROL = 0, STELE_SHARD_DATA = 1 }; /* data shards are 1..n */
@@ -70,6 +71,9 @@ struct stele_node_options {
     size_t (*disk_faults)(void *arg, int dir, const char *partition, struct stele_arena *arena,
                           const struct stele_disk_fault **out_faults);
     void *arg;
+    /* What the host will pass to stele_node_create_topics. Until that is done, clients' requests create no topic
+     * automatically, because it would lack the listed partitions and replicas. May be NULL. */
+    const struct stele_start_topic_list *start_topics;
 };
 
 /* Exit codes of steled (steled --help names them). */

@@ -10,8 +10,9 @@ struct stele_start_topic {
     const char *cleanup_policy; /* NULL: the default */
 
     /* Results; zero before. */
-    struct stele_error error;      /* why the topic does not exist; OK if it does */
-    int32_t found_partition_count; /* if it exists */
+    struct stele_error error; /* why the topic does not exist; OK if it does, and then the rest is set */
+    int32_t found_partition_count, found_replication_factor;
+    bool lacks_cleanup_policy;
 };
 
 struct stele_start_topic_list {
@@ -21,6 +22,7 @@ struct stele_start_topic_list {
     /* On the control shard, never from inside the call. It is not called once the node has stopped serving. */
     void (*done)(void *arg);
     void *arg;
+    bool is_done; /* a result */
 };
 
 #endif

@@ -338,7 +338,9 @@ static enum stele_err lock_dir(struct stele_log_dirs *dirs, int at, struct stele
                                "%.300s is in use by another process%s; stop it, or choose another directory", dir->path,
                                at > 0 ? ", or log.dirs names it twice" : "");
     if (err != STELE_OK)
-        return stele_error_set(error, err, "%.300s cannot be used: %s", dir->path, stele_err_text(err));
+        return stele_error_set(error, err, "%.300s cannot be used: %s", dir->path,
+                               err == STELE_IO ? "the warning above has the cause, such as its owner or mode"
+                                               : stele_err_text(err));
     return STELE_OK;
 }
 
