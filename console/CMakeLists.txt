@@ -16,6 +16,7 @@ stele_module(console
     SOURCES
         api.c
         api_acls.c
+        api_backup.c
         api_cluster.c
         api_groups.c
         api_mirrors.c
@@ -29,6 +30,7 @@ stele_module(console
         fold.c
         host_check.c
         json_field.c
+        payload.c
         query.c
         record_list.c
         record_match.c

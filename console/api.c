@@ -11,6 +11,7 @@ static const struct stele_console_route routes[] = {
     {.path = "/api/cluster", .run = stele_console_cluster},
     {.path = "/api/quorum", .run = stele_console_quorum},
     {.path = "/api/doctor", .run = stele_console_doctor},
+    {.path = "/api/backup", .run = stele_console_backup},
     {.path = "/api/metrics", .run = stele_console_metrics},
     {.path = "/api/disks", .run = stele_console_disks},
     {.path = "/api/acls", .run = stele_console_acls},

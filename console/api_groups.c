@@ -1,11 +1,23 @@
 /* Pages of consumer groups and of one group's partitions, and the groups' positions in one partition. */
+#include "base/sort.h"
 #include "client/core/client_internal.h"
 #include "console/call.h"
 #include "json/groups.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-enum { CHECKED_GROUPS_MAX = 1000 };
+enum { CHECKED_GROUPS_MAX = 5000 };
+enum order { BY_NAME, BY_RECORDS, BY_SECONDS, BY_COMMIT, ORDER_COUNT };
+/* Each is a member of a group's row. */
+static const char *const orders[ORDER_COUNT] = {"name", "lag_records", "lag_seconds", "commit_time"};
+
+struct ranked {
+    cJSON *row;
+    bool is_known;
+    double rank;  /* the lowest comes first */
+    size_t index; /* in the order of the names */
+};
 
 /* The description with only one topic's offsets, which are next to each other. */
 static struct stele_group_description narrowed(const struct stele_group_description *group, const char *topic)
@@ -33,6 +45,17 @@ static bool reads_topic(struct stele_console_call *call, const char *group_id, i
     return is_reader;
 }
 
+/* `group` may be NULL. */
+static void add_commit_time(struct stele_document *document, cJSON *to, const struct stele_group_description *group)
+{
+    int64_t latest_ms = -1;
+    for (size_t i = 0; group != NULL && i < group->offset_count; i++) {
+        if (group->offsets[i]->offset >= 0 && group->offsets[i]->commit_time_ms > 0)
+            latest_ms = stele_max_i64(latest_ms, group->offsets[i]->commit_time_ms);
+    }
+    stele_document_known(document, to, "commit_time", latest_ms);
+}
+
 static void add_group(struct stele_console_call *call, cJSON *list, struct stele_group_listing listing)
 {
     struct stele_group_description *group = NULL, part;
@@ -43,31 +66,111 @@ static void add_group(struct stele_console_call *call, cJSON *list, struct stele
         part = narrowed(group, call->query->topic);
         listing.offset_count = (int32_t)part.offset_count;
     }
-    stele_json_group_lag(call->document, stele_json_group_listing(call->document, list, &listing),
-                         is_narrowed ? &part : group);
+    cJSON *row = stele_json_group_listing(call->document, list, &listing);
+    stele_json_group_lag(call->document, row, is_narrowed ? &part : group);
+    add_commit_time(call->document, row, is_narrowed ? &part : group);
     stele_group_description_free(group);
 }
 
+static int compare_ranks(const void *a, const void *b)
+{
+    const struct ranked *left = a, *right = b;
+    if (left->is_known != right->is_known)
+        return left->is_known ? -1 : 1;
+    if (left->rank != right->rank)
+        return left->rank < right->rank ? -1 : 1;
+    return left->index < right->index ? -1 : left->index > right->index;
+}
+
+/* Replaces the rows of all groups by the page. Returns how many have an unknown lag, which may be the largest. */
+static int64_t keep_page(struct stele_console_call *call, cJSON *list, enum order order)
+{
+    const size_t count = (size_t)cJSON_GetArraySize(list);
+    struct ranked *all = calloc(count + 1, sizeof(*all));
+    int64_t unknown_count = 0;
+    call->document->is_short |= all == NULL;
+    for (size_t i = 0; all != NULL && i < count; i++) {
+        cJSON *row = cJSON_DetachItemViaPointer(list, list->child);
+        const cJSON *item = cJSON_GetObjectItemCaseSensitive(row, orders[order]);
+        const double rank = order == BY_NAME       ? (double)i
+                            : cJSON_IsRaw(item)    ? strtod(item->valuestring, NULL)
+                            : cJSON_IsNumber(item) ? item->valuedouble
+                                                   : -1;
+        all[i] = (struct ranked){row, rank >= 0, call->query->sort[0] == '-' ? -rank : rank, i};
+    }
+    if (all != NULL)
+        stele_sort(all, count, sizeof(*all), compare_ranks);
+    for (size_t i = 0; all != NULL && i < count; i++) {
+        const int64_t lag = stele_document_get(all[i].row, "lag_records", -1);
+        unknown_count += lag < 0;
+        if ((lag == 0 && strcmp(call->query->state, "lagging") == 0) || !stele_console_count(call) ||
+            !cJSON_AddItemToArray(list, all[i].row))
+            cJSON_Delete(all[i].row);
+    }
+    free(all);
+    return unknown_count;
+}
+
+/* An order or a filter by lag costs one request for each group. Earlier releases accepted any sort and state. */
 struct stele_result stele_console_groups(struct stele_console_call *call)
 {
-    const bool has_topic = call->query->topic[0] != 0;
+    const struct stele_console_query *query = call->query;
+    const char *sort = query->sort + (query->sort[0] == '-');
+    enum order order = ORDER_COUNT - 1;
+    while (order > BY_NAME && strcmp(sort, orders[order]) != 0)
+        order--;
+    const bool has_topic = query->topic[0] != 0;
+    const bool is_ranked = order != BY_NAME || strcmp(query->state, "lagging") == 0;
     struct stele_group_listings *groups = NULL;
     int64_t asked = 0, unchecked = 0;
     struct stele_result result = stele_group_list(call->client, &groups);
     cJSON *list = stele_document_list(call->document, call->document->root, "groups");
     for (size_t i = 0; result.code == 0 && i < groups->group_count; i++) {
-        const struct stele_group_listing *listing = groups->groups[i];
+        const bool is_reversed = !is_ranked && strcmp(query->sort, "-name") == 0;
+        const struct stele_group_listing *listing = groups->groups[is_reversed ? groups->group_count - 1 - i : i];
         if (!stele_console_matches(call, listing->group_id))
             continue;
-        if (has_topic && ++asked > CHECKED_GROUPS_MAX)
+        if ((has_topic || is_ranked) && ++asked > CHECKED_GROUPS_MAX)
             unchecked++;
-        else if ((!has_topic || reads_topic(call, listing->group_id, &unchecked)) && stele_console_count(call))
+        else if ((!has_topic || reads_topic(call, listing->group_id, &unchecked)) &&
+                 (is_ranked || stele_console_count(call)))
             add_group(call, list, *listing);
     }
+    unchecked += is_ranked ? keep_page(call, list, order) : 0;
     stele_document_number(call->document, call->document->root, "unchecked_groups", unchecked);
     stele_console_add_page(call);
     stele_group_listings_free(groups);
     return result;
+}
+
+/* What a share group has lost in all its partitions, and its dead letter topic if the user may know it. */
+static void add_losses(struct stele_console_call *call, const struct stele_group_description *group)
+{
+    static const char *const names[] = {"errors.deadletterqueue.topic.name", NULL};
+    struct stele_document *document = call->document;
+    struct stele_config *config = NULL;
+    struct stele_topic_descriptions *topics = NULL;
+    int64_t dropped = 0, deleted = 0;
+    for (size_t i = 0; i < group->offset_count; i++) {
+        const struct stele_window_description *window = group->offsets[i]->window;
+        if (window == NULL)
+            continue;
+        dropped += stele_max_i64(window->failed_records - window->dead_letters - window->archiving_records, 0);
+        deleted += window->deleted_records;
+    }
+    stele_document_number(document, document->root, "dropped", dropped);
+    stele_document_number(document, document->root, "deleted", deleted);
+    if (stele_console_need_time(call).code != 0 ||
+        stele_config_describe(call->client, STELE_CONFIG_GROUP, group->group_id, names, 0, &config).code != 0)
+        return;
+    const char *topic = config->setting_count == 1 ? config->settings[0]->value : NULL;
+    topic = topic != NULL && topic[0] != 0 ? topic : NULL;
+    const int code =
+        topic != NULL ? stele_topic_describe(call->client, (const char *[]){topic, NULL}, &topics).code : 0;
+    if (code == 0 || code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
+        stele_document_text(document, document->root, "dead_letter_topic", topic);
+    stele_topic_descriptions_free(topics);
+    stele_config_free(config);
 }
 
 static bool is_on_page(void *arg, const struct stele_committed_offset *offset)
@@ -90,6 +193,9 @@ struct stele_result stele_console_group(struct stele_console_call *call)
         return result;
     stele_json_group(document, stele_document_list(document, document->root, "groups"), group, is_on_page, call);
     stele_json_rebalances(document, document->root, group);
+    add_commit_time(document, document->root, group);
+    if (group->is_share)
+        add_losses(call, group);
     stele_console_add_page(call);
     stele_group_description_free(group);
     return result;

@@ -66,6 +66,7 @@ struct step {
     int64_t resume[STELE_CONSOLE_RANGES_MAX];               /* likewise, after a batch that is too large; 0: none */
     size_t open_count;                                      /* ranges that the consumer still reads */
     int64_t records, bytes;                                 /* scanned; the bytes of keys and values */
+    int64_t undecoded;                                      /* records that might match if their schema were known */
     bool has_advanced;
 };
 
@@ -133,7 +134,9 @@ static void scan_record(struct step *step, const struct stele_record_view *recor
     if (record->offset >= step->next[index] && record->offset < query->ranges[index].end) {
         step->records++;
         step->bytes += (int64_t)(record->key_bytes + record->value_bytes);
-        if (stele_console_record_matches(&step->matcher, record)) {
+        const enum stele_console_match match = stele_console_record_matches(&step->matcher, record);
+        step->undecoded += match == STELE_MATCH_UNDECODED;
+        if (match == STELE_MATCH_YES) {
             stele_record_list_add(&step->matches, query->topic, record);
             step->found[index]++;
         }
@@ -178,6 +181,7 @@ static void add_progress(const struct step *step)
         stele_document_known(document, list, NULL, step->resume[i] > 0 ? step->resume[i] : -1);
     stele_document_number(document, document->root, "scanned_records", step->records);
     stele_document_number(document, document->root, "scanned_bytes", step->bytes);
+    stele_document_number(document, document->root, "undecoded_records", step->undecoded);
     stele_document_text(document, document->root, "stalled",
                         step->has_advanced ? NULL
                         : status.code != 0 ? status.text

@@ -54,6 +54,7 @@ static inline bool stele_console_is_under_replicated(const struct stele_partitio
 struct stele_result stele_console_cluster(struct stele_console_call *call);
 struct stele_result stele_console_quorum(struct stele_console_call *call);
 struct stele_result stele_console_doctor(struct stele_console_call *call);
+struct stele_result stele_console_backup(struct stele_console_call *call);
 struct stele_result stele_console_metrics(struct stele_console_call *call);
 struct stele_result stele_console_topics(struct stele_console_call *call);
 struct stele_result stele_console_partitions(struct stele_console_call *call);

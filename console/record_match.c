@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/utf8.h"
 #include "client/admin/admin_select.h"
+#include "console/payload.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -46,6 +47,11 @@ void stele_console_matcher_init(struct stele_console_matcher *matcher, const str
     matcher->query = query;
     stele_console_text_init(&matcher->text, query->text);
     stele_json_field_init(&matcher->field, query->field);
+    const char *at = query->text;
+    size_t count = 0;
+    for (; strspn(at, "0123456789abcdefABCDEF") == 2 && (at[2] == 0 || at[2] == ' '); at += 2 + (at[2] == ' '))
+        matcher->hex[count++] = (uint8_t)strtoul(at, NULL, 16);
+    matcher->hex_count = *at == 0 && count > 1 ? count : 0;
 }
 
 bool stele_console_is_integer(const void *bytes, size_t count, const char *text)
@@ -61,45 +67,88 @@ bool stele_console_is_integer(const void *bytes, size_t count, const char *text)
     return end != text && *end == 0 && (uint64_t)wanted == number;
 }
 
-static bool equals(const void *bytes, size_t count, const char *text)
+/* The outcome of a condition on these bytes. */
+static enum stele_console_match outcome(bool is_met, const void *bytes, size_t count)
 {
-    return bytes != NULL &&
-           ((strlen(text) == count && memcmp(bytes, text, count) == 0) || stele_console_is_integer(bytes, count, text));
+    struct stele_payload_view view;
+    if (is_met)
+        return STELE_MATCH_YES;
+    return stele_payload_needs_schema(bytes, count, &view) ? STELE_MATCH_UNDECODED : STELE_MATCH_NO;
+}
+
+static enum stele_console_match equals(const void *bytes, size_t count, const char *text)
+{
+    if (bytes == NULL)
+        return STELE_MATCH_NO;
+    return outcome((strlen(text) == count && memcmp(bytes, text, count) == 0) ||
+                       stele_console_is_integer(bytes, count, text),
+                   bytes, count);
 }
 
 /* A name may itself contain '='. */
-static bool is_header(const char *text, const char *name, size_t name_bytes, const void *value, size_t value_bytes)
+static enum stele_console_match is_header(const char *text, const char *name, size_t name_bytes, const void *value,
+                                          size_t value_bytes)
 {
     if (strlen(text) < name_bytes || (name_bytes > 0 && memcmp(text, name, name_bytes) != 0))
-        return false;
-    return text[name_bytes] == 0 || (text[name_bytes] == '=' && equals(value, value_bytes, text + name_bytes + 1));
+        return STELE_MATCH_NO;
+    if (text[name_bytes] == '=')
+        return equals(value, value_bytes, text + name_bytes + 1);
+    return text[name_bytes] == 0 ? STELE_MATCH_YES : STELE_MATCH_NO;
 }
 
-static bool has_text(const struct stele_console_matcher *matcher, const void *bytes, size_t count)
+static enum stele_console_match either(enum stele_console_match a, enum stele_console_match b)
 {
-    return bytes != NULL && (stele_console_contains(bytes, count, &matcher->text) ||
-                             stele_console_is_integer(bytes, count, matcher->query->text));
+    return a > b ? a : b;
 }
 
-bool stele_console_record_matches(const struct stele_console_matcher *matcher, const struct stele_record_view *record)
+static enum stele_console_match both(enum stele_console_match a, enum stele_console_match b)
+{
+    return a < b ? a : b;
+}
+
+/* `before` is the outcome for the record's other parts. */
+static enum stele_console_match has_text(const struct stele_console_matcher *matcher, enum stele_console_match before,
+                                         const void *bytes, size_t count)
+{
+    struct stele_payload_view view;
+    if (before == STELE_MATCH_YES || bytes == NULL)
+        return before;
+    if (stele_console_contains(bytes, count, &matcher->text) ||
+        stele_console_is_integer(bytes, count, matcher->query->text))
+        return STELE_MATCH_YES;
+    const bool needs_schema = stele_payload_needs_schema(bytes, count, &view);
+    const bool has_dump = needs_schema || view.count > 0;
+    if (stele_console_contains(view.text, view.count, &matcher->text) ||
+        (has_dump && matcher->hex_count > 0 && memmem(bytes, count, matcher->hex, matcher->hex_count) != NULL))
+        return STELE_MATCH_YES;
+    return needs_schema ? STELE_MATCH_UNDECODED : before;
+}
+
+enum stele_console_match stele_console_record_matches(const struct stele_console_matcher *matcher,
+                                                      const struct stele_record_view *record)
 {
     const struct stele_console_query *query = matcher->query;
     if ((query->time >= 0 && record->timestamp < query->time) ||
-        (query->until >= 0 && record->timestamp > query->until) ||
-        (query->key[0] != 0 && !equals(record->key, record->key_bytes, query->key)) ||
-        (query->field[0] != 0 &&
-         (record->value == NULL || !stele_json_field_matches(&matcher->field, record->value, record->value_bytes))))
-        return false;
-    bool needs_header = query->header[0] != 0;
-    bool needs_text = query->text[0] != 0 && !has_text(matcher, record->key, record->key_bytes) &&
-                      !has_text(matcher, record->value, record->value_bytes);
+        (query->until >= 0 && record->timestamp > query->until) || (query->field[0] != 0 && record->value == NULL))
+        return STELE_MATCH_NO;
+    enum stele_console_match others =
+        query->key[0] != 0 ? equals(record->key, record->key_bytes, query->key) : STELE_MATCH_YES;
+    if (others != STELE_MATCH_NO && query->field[0] != 0)
+        others = both(others, outcome(stele_json_field_matches(&matcher->field, record->value, record->value_bytes),
+                                      record->value, record->value_bytes));
+    if (others == STELE_MATCH_NO)
+        return others;
+    enum stele_console_match header = query->header[0] != 0 ? STELE_MATCH_NO : STELE_MATCH_YES;
+    enum stele_console_match text = query->text[0] != 0 ? STELE_MATCH_NO : STELE_MATCH_YES;
+    text =
+        has_text(matcher, has_text(matcher, text, record->key, record->key_bytes), record->value, record->value_bytes);
     const char *name;
     const void *value;
     size_t position = 0, name_bytes, value_bytes;
-    while ((needs_header || needs_text) &&
+    while (both(header, text) != STELE_MATCH_YES &&
            stele_client__next_header(record, &position, &name, &name_bytes, &value, &value_bytes)) {
-        needs_header = needs_header && !is_header(query->header, name, name_bytes, value, value_bytes);
-        needs_text = needs_text && !has_text(matcher, name, name_bytes) && !has_text(matcher, value, value_bytes);
+        header = either(header, is_header(query->header, name, name_bytes, value, value_bytes));
+        text = has_text(matcher, has_text(matcher, text, name, name_bytes), value, value_bytes);
     }
-    return !needs_header && !needs_text;
+    return both(others, both(header, text));
 }

@@ -28,16 +28,22 @@ struct stele_console_matcher {
     const struct stele_console_query *query; /* borrowed */
     struct stele_console_text text;
     struct stele_json_field field;
+    uint8_t hex[STELE_CONSOLE_TEXT_BYTES / 3 + 1]; /* the bytes that the text spells, as in "ff 00" */
+    size_t hex_count;                              /* 0: it spells fewer than two */
 };
+
+/** UNDECODED: the record fails only conditions that it might meet if its schema were known. */
+enum stele_console_match { STELE_MATCH_NO, STELE_MATCH_UNDECODED, STELE_MATCH_YES };
 
 void stele_console_matcher_init(struct stele_console_matcher *matcher, const struct stele_console_query *query);
 /** Every condition that the query has must hold:
  *  key          equals the key.
- *  text         is contained in the key, the value, or a header's name or value.
+ *  text         is contained in the key, the value, or a header's name or value, or in what a page shows of one.
  *  field        is a field of the value (json_field.h).
  *  header       equals a header's NAME, or its NAME=VALUE.
  *  time, until  are the earliest and the latest timestamp.
  * A key, a text or a header's VALUE also matches the integer that it spells. */
-bool stele_console_record_matches(const struct stele_console_matcher *matcher, const struct stele_record_view *record);
+enum stele_console_match stele_console_record_matches(const struct stele_console_matcher *matcher,
+                                                      const struct stele_record_view *record);
 
 #endif

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import shutil
+import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -90,9 +91,28 @@ class Browser:
             self.until(name, lambda: list(path.parent.iterdir()) == [path] and path.stat().st_size > 0)
             return path.read_bytes()
 
+    def copy(self, label: str) -> str:
+        """Opens the commands, clicks the Copy button of the one with that label, and returns the clipboard."""
+        script = """
+            const label = [...document.querySelectorAll('.commands p')].find((e) => e.textContent.startsWith(arguments[0]));
+            if (label) label.parentNode.open = true;
+            return label?.nextSibling.querySelector('button');
+        """
+        self.driver.execute_cdp_cmd("Browser.grantPermissions", {"permissions": ["clipboardReadWrite"]})
+        self.until(f"the command {label!r}", lambda: self.run(script, label)).click()
+        return self.run("return navigator.clipboard.readText()")
+
     def errors(self) -> list[str]:
         """Script errors and policy violations since the last call. A failed request is neither."""
         return [entry["message"] for entry in self.driver.get_log("browser") if entry["source"] != "network"]
+
+
+def shell(cluster: Cluster, command: str) -> str:
+    """Runs a copied command in a POSIX shell, and returns its output."""
+    environment = {"PATH": f"{cluster.programs.resolve()}:{os.environ['PATH']}", "STELE_BOOTSTRAP": cluster.bootstrap}
+    done = subprocess.run(["sh", "-c", command], env=environment, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 0, done
+    return done.stdout
 
 
 @contextlib.contextmanager

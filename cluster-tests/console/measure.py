@@ -1,10 +1,12 @@
-"""Measures the console's API on one node with 10,000 partitions and a group that has an offset in each.
+"""Measures the console's API on one node with 10,000 partitions and a group that has an offset in each, and on three
+nodes with a backup, 2,000 topics and 2,000 groups.
 
 It reports the node's CPU time, which other work on the machine hardly changes.
 """
 
 import re
 import statistics
+import time
 from pathlib import Path
 
 from harness import Cluster, Node, run_test
@@ -26,6 +28,36 @@ def cpu_ms(node: Node) -> float:
     return sum(int(path.read_text().split()[0]) for path in Path(f"/proc/{node.pid}/task").glob("*/schedstat")) / 1e6
 
 
+def report(cluster: Cluster, requests: list[str]) -> None:
+    for request in requests:
+        costs, times = [], []
+        for _ in range(RUNS):
+            before, start = sum(map(cpu_ms, cluster.nodes)), time.monotonic()
+            status, body = cluster[1].get(f"/api/{request}")
+            times.append(1000 * (time.monotonic() - start))
+            costs.append(sum(map(cpu_ms, cluster.nodes)) - before)
+            assert status == 200 and not re.search('"unchecked_groups":[1-9]', body), body
+        cost, elapsed = statistics.median(costs), statistics.median(times)
+        print(f"{cost:6.1f} ms of CPU {elapsed:6.0f} ms {len(body) / 1024:6.1f} KiB  /api/{request}", flush=True)
+    print("afterwards:", memory(cluster[1]))
+
+
+def many(cluster: Cluster) -> None:
+    (cluster.work / "bucket").mkdir()
+    for node in cluster.nodes:
+        node.settings |= {"remote.storage.url": f"file://{cluster.work}/bucket", "remote.backup.enable": "true"}
+    cluster.start()
+    names = [f"t{n}" for n in range(2000)]
+    cluster.stele("topic", "create", *names, "-r", 1, "-X", "request.timeout.ms=300000", timeout=600)
+    cluster.wait_healthy(300)
+    for name in names:
+        cluster.stele("group", "reset-offsets", f"g{name}", name, "--to", "beginning", "--create")
+    for name in names[::20]:
+        cluster.stele("produce", name, stdin="x\n" * int(name[1:]))
+    print("with the groups:", memory(cluster[1]))
+    report(cluster, ["groups", "groups?sort=-lag_records", "groups?state=lagging", "groups?topic=t0", "backup", "topics?sort=-bytes"])
+
+
 def measure(cluster: Cluster) -> None:
     node = cluster[1]
     print("idle:", memory(node))
@@ -36,15 +68,8 @@ def measure(cluster: Cluster) -> None:
     cluster.wait_healthy(300)
     cluster.stele("group", "reset-offsets", "readers", "wide", "--to", "beginning", "--create")
     print("with the partitions:", memory(node))
-    for request in REQUESTS:
-        costs = []
-        for _ in range(RUNS):
-            before = cpu_ms(node)
-            status, body = node.get(f"/api/{request}")
-            costs.append(cpu_ms(node) - before)
-            assert status == 200, body
-        print(f"{statistics.median(costs):6.1f} ms {len(body) / 1024:6.1f} KiB  /api/{request}", flush=True)
-    print("afterwards:", memory(node))
+    report(cluster, REQUESTS)
 
 
 run_test(measure, size=1)
+run_test(many, start=False)

@@ -221,6 +221,52 @@ def searches_records(cluster: Cluster) -> None:
     assert api(node, "acls") == {"acls": [], "authorizer": False, "first": 0, "total": 0}
 
 
+def ranks_groups(cluster: Cluster) -> None:
+    node = cluster[1]
+    for topic in ["new", "old"]:
+        cluster.create_topic(topic, 1, {"retention.ms": -1})
+    produce(cluster, "new", [{"value": "x"}] * 10)
+    produce(cluster, "old", [{"value": "x", "timestamp": 1000}])
+    for group, topic, offset in [("c", "old", 0), ("a", "new", 10), ("d", "new", 1), ("b", "new", 8)]:
+        cluster.stele("group", "reset-offsets", group, topic, "--to", offset, "--create")
+    for query, expected, total in [
+        ("", "abcd", 4), ("sort=-name&limit=3", "dcb", 4), ("sort=-lag_records", "dbca", 4), ("sort=lag_records", "acbd", 4),
+        ("sort=-lag_records&first=1&limit=2", "bc", 4), ("sort=-lag_seconds&limit=1", "c", 4), ("sort=commit_time", "cadb", 4),
+        ("state=lagging", "bcd", 3), ("state=lagging&sort=-name&topic=new", "db", 2), ("state=lagging&filter=a", "", 0),
+        ("sort=size&state=any", "abcd", 4),
+    ]:  # fmt: skip
+        page = api(node, f"groups?{query}")
+        assert ("".join(g["name"] for g in page["groups"]), page["total"], page["unchecked_groups"]) == (expected, total, 0), query
+    committed = cluster.json("group", "describe", "a")["groups"][0]["partitions"][0]["commit_time"]
+    assert api(node, "groups")["groups"][0]["commit_time"] == api(node, "group?group=a")["commit_time"] == committed
+
+
+def shows_the_backup(cluster: Cluster) -> None:
+    node, bucket = cluster[1], cluster.work / "bucket"
+    assert (api(node, "backup")["state"], api(node, "backup")["lost_offsets"]) == ("off", None)
+    bucket.mkdir()
+    restart(cluster, {"remote.storage.url": f"file://{bucket}", "remote.backup.enable": "true"})
+    for topic in ["few", "many", "none"]:
+        cluster.create_topic(topic, 2)
+    cluster.stele("backup", "now")
+    backup, status = api(node, "backup"), cluster.json("backup", "status")
+    assert (backup["state"], backup["lost_offsets"], backup["topics"]) == ("current", 0, []), backup
+    assert backup["oldest_snapshot_ms"] == status["oldest_snapshot_ms"] <= backup["snapshot_ms"] <= status["snapshot_ms"]
+    assert str(bucket) not in str(backup)
+
+    bucket.rename(cluster.work / "away")
+    bucket.touch()
+    for topic, count in [("few", 2), ("many", 30)]:
+        cluster.stele("produce", topic, stdin="x\n" * count)
+    backup = api(node, "backup")
+    assert backup["state"] != "current" and backup["lost_offsets"] == 32, backup
+    cluster.stele("backup", "now", "--timeout", 1000, check=False)
+    wait_for("both failures", lambda: [row["state"] for row in api(node, "backup")["topics"]] == ["failing"] * 2)
+    backup = api(node, "backup?limit=1")
+    assert (backup["state"], backup["total"], backup["lost_offsets"]) == ("failing", 2, 32), backup
+    assert [(row["topic"], row["lost_offsets"], bool(row["failure"])) for row in backup["topics"]] == [("many", 30, True)]
+
+
 def names_partitions_that_it_cannot_read(cluster: Cluster) -> None:
     node = cluster[1]
     cluster.create_topic("orders", 4)
@@ -309,5 +355,5 @@ def starts_lazily_and_stays_bounded(cluster: Cluster) -> None:
 
 SETTINGS = {"log.cleaner.backoff.ms": 100, "offsets.topic.num.partitions": 1}
 ON_ONE_NODE = [shares_its_json_with_the_command_line, pages_records, searches_records, checks_the_host_and_hides_records]
-run_test(*ON_ONE_NODE, names_partitions_that_it_cannot_read, size=1, settings=SETTINGS)
+run_test(*ON_ONE_NODE, ranks_groups, shows_the_backup, names_partitions_that_it_cannot_read, size=1, settings=SETTINGS)
 run_test(starts_lazily_and_stays_bounded, start=False)

@@ -3,7 +3,7 @@
 import subprocess
 from urllib.parse import quote
 
-from browser import Browser, browser
+from browser import Browser, browser, shell
 from harness import Cluster, run_test
 from records import produce
 
@@ -137,6 +137,13 @@ def groups_and_segments(cluster: Cluster, page: Browser) -> None:
     consumer = cluster.spawn(member, stdout=subprocess.DEVNULL)
     page.column("Groups", 0, [GROUP, "slow"])
     page.column("Groups", 4, ["0", "44"])
+    assert all(row[6].endswith(" ago") for row in page.rows("Groups"))
+    page.click("Lag (records)")
+    page.column("Groups", 0, ["slow", GROUP])
+    page.click("With lag")
+    page.column("Groups", 0, ["slow"])
+    assert page.run("return document.querySelector('.meter rect').getBBox().width") < 1
+    page.click("All")
     assert_markup_stayed_text(page)
     page.click(GROUP)
     page.column("Members", 0, [f"client{MARKUP}"])
@@ -175,20 +182,87 @@ def share_group(cluster: Cluster, page: Browser) -> None:
     # Partition, start offset and backlog; then in flight, retrying, failed and dead letters.
     expected = [["jobs-0", "1", "3", "1", "0", "1", "1"]]
     page.until("the window", lambda: [row[:3] + row[4:8] for row in page.rows("Offsets")] == expected)
-    for tile in ["Backlog3", "In flight1", "Retrying0", "Dead letters1", "Members1"]:
+    for tile in ["Backlog3", "In flight1", "Retrying0", "Failed1", "Dead letters1", "Skipped0", "Members1"]:
         page.see(tile)
     page.column("Members", 0, [MARKUP])
     assert_markup_stayed_text(page)
     worker.kill()
     worker.wait()
+    page.click("dlq.jobs")
+    page.see("dlq.jobs", "h1")
     for topic in ["jobs", "dlq.jobs"]:
         cluster.stele("topic", "delete", topic)
+
+
+def commands(cluster: Cluster, page: Browser) -> None:
+    """A share group loses jobs. The commands that the pages offer work, whatever the names."""
+    topic, group = "-jobs", "-a 'b\" $(echo c) `d` \\ \t\x1b\u202e\u00a0ü!\n"
+    cluster.stele("topic", "create", "--", topic)
+    cluster.stele("produce", "--", topic, stdin="a\nb\nc\nd\ne\n")
+    cluster.stele("config", "set", f"--group={group}", "share.auto.offset.reset=earliest", "share.delivery.count.limit=1")
+
+    def fail_jobs(count: int) -> None:
+        cluster.stele("consume", f"--share-group={group}", "--exec", "false", "-n", count, "--", topic, check=False)
+
+    fail_jobs(2)
+    cluster.stele("topic", "trim", "--before", 3, "--", f"{topic}/0")
+    fail_jobs(1)
+    page.open(cluster[1], f"groups/{quote(group)}")
+    for text in ["Failed3", "Skipped1"]:
+        page.see(text, ".tile.critical")
+    page.see("3 jobs failed without a dead letter. Deleted before the group finished them: 1 offset. The group has no", ".notice")
+    shell(cluster, page.copy("Keep failed jobs"))
+    page.see("Failed jobs go to dlq.-a", ".notice")
+    (letters,) = page.texts(".notice a")
+    fail_jobs(1)
+    page.see("Dead letters1", ".tile")
+    assert shell(cluster, page.copy("Run the dead letters").replace("PROGRAM", "cat -n 1")) == "e"
+    for label in ["Skip what is unread", "Read everything again"]:
+        shell(cluster, page.copy(label))
+    page.see("Backlog0", ".tile")
+    shell(cluster, page.copy("Read everything again").replace(" --dry-run", ""))
+    page.see("Backlog2", ".tile")
+    shell(cluster, page.copy("Delete the group"))
+    assert group not in [row["name"] for row in cluster.json("group", "list")["groups"]]
+
+    page.open(cluster[1], f"topics/{topic}?record=0/3")
+    shell(cluster, page.copy("Send the record again"))
+    assert cluster.stele("consume", "--to", "end", "--", topic).stdout.split() == ["d", "e", "d"]
+    page.open(cluster[1], f"topics/{topic}/settings")
+    shell(cluster, page.copy("Change a setting").replace("NAME=VALUE", "retention.ms=123456789"))
+    page.see("123456789", "td")
+    shell(cluster, page.copy("Add partitions").replace("COUNT", "2"))
+    cluster.stele("topic", "delete", "--", topic, letters)
+
+
+def backup(cluster: Cluster) -> None:
+    (cluster.work / "bucket").mkdir()
+    cluster[1].settings |= {"remote.storage.url": f"file://{cluster.work}/bucket", "remote.backup.enable": "true"}
+    cluster.start()
+    cluster.create_topic("orders")
+    cluster.stele("produce", "orders", stdin="a\nb\n")
+    with browser(cluster) as page:
+        page.open(cluster[1])
+        shell(cluster, page.copy("Upload what waits"))
+        page.open(cluster[1])
+        page.see("Current", 'section[aria-label="Backup"] .badge')
+        page.see("Points in time to restore: from 2")
+        page.see("A restore would now lose 0 offsets")
+        assert "POINT" in shell(cluster, page.copy("List every point"))
+        (cluster.work / "bucket").rename(cluster.work / "away")
+        cluster.stele("produce", "orders", stdin="c\n")
+        page.open(cluster[1])
+        page.column("Backup", 2, ["1"])
 
 
 def charts(cluster: Cluster, page: Browser) -> None:
     producer = cluster.command("bench", "produce", "wide", "--rate", 50, "-s", 600)
     load = cluster.spawn(producer, stdout=subprocess.DEVNULL)
     page.open(cluster[1], "metrics")
+    page.click("Pause")  # so the charts get one sample only
+    page.until("a line in each chart", lambda: page.run("return document.querySelectorAll('svg:has(path.mean)').length") == 6)
+    page.click("Paused")
+    page.until("a rate", lambda: not page.texts(".legend strong")[0].startswith("mean"))
     page.see("KiB/s", 'section[aria-label="Throughput"] .legend.series0')
     page.see("s", 'section[aria-label="Request latency"] .legend.series1 strong')
     assert page.texts('section[aria-label="Throughput"] path.line')
@@ -215,6 +289,7 @@ def transactions(cluster: Cluster, page: Browser) -> None:
     page.open(cluster[1], "transactions")
     page.column("Open transactions", 0, [GROUP])
     page.column("Blocked partitions", 3, [GROUP])
+    abort = page.copy("Abort")
     assert page.rows("Blocked partitions")[0][:2] == ["paid-0", "2"]
     assert_markup_stayed_text(page)
     page.open(cluster[1], "topics/paid/0/records")
@@ -227,7 +302,7 @@ def transactions(cluster: Cluster, page: Browser) -> None:
     page.see(f"{GROUP} has blocked read_committed consumers of partition 0 at offset 2", ".notice")
     assert_markup_stayed_text(page)
 
-    cluster.stele("txn", "abort", GROUP, "--yes")
+    shell(cluster, f"{abort} --yes")
     producer.kill()
     page.open(cluster[1], "topics/paid/0/records?tail=1")
     page.column("Records", 3, ["plain", "committed"])
@@ -290,9 +365,9 @@ def mirrors(cluster: Cluster, page: Browser) -> None:
         page.column("Mirrors", 6, ["0"])
         assert page.rows("Mirrored topics")[2][2].startswith("Refused ")
         assert_markup_stayed_text(page)
-        cluster.stele("mirror", "pause", "old")
+        shell(cluster, page.copy("Pause old"))
         assert cluster.json("mirror", "list")["mirrors"][0]["paused"]
-        cluster.stele("mirror", "resume", "old")
+        shell(cluster, page.copy("Resume old"))
         source.stele("topic", "delete", "gone")
         page.column("Partitions that need attention", 1, ["Source deleted"])
         page.column("Mirrors", 1, ["Stopped"])
@@ -307,6 +382,7 @@ def mirrors(cluster: Cluster, page: Browser) -> None:
 def outages(cluster: Cluster, page: Browser) -> None:
     page.open(cluster[1])
     page.see("3 of 3")
+    page.see("Off", 'section[aria-label="Backup"] .badge')
     cluster[3].kill()
     page.column("Nodes", 1, ["Online", "Online", "Fenced"])
     page.open(cluster[1])
@@ -335,7 +411,7 @@ def pages(cluster: Cluster) -> None:
     with browser(cluster) as page:
         for part in [
             lists, records, search, groups_and_segments, share_group, charts, transactions, users_and_quotas, phone,
-            mirrors, outages,
+            commands, mirrors, outages,
         ]:  # fmt: skip
             part(cluster, page)
 
@@ -348,3 +424,4 @@ run_test(
         "mirror.poll.interval.ms": 200,
     },
 )
+run_test(backup, size=1, start=False)

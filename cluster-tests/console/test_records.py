@@ -1,6 +1,7 @@
 """A topic's newest records, searches, binary values and downloads in headless Chromium, on three nodes."""
 
 import json
+import random
 import struct
 import subprocess
 import time
@@ -177,6 +178,57 @@ def binary_values(cluster: Cluster, page: Browser) -> None:
     assert page.run("return window.ran") is None
 
 
+def varint(number: int) -> bytes:
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+
+def message(choose: random.Random, depth: int = 0) -> bytes:
+    """A Protobuf message with fields of every type."""
+    real = choose.choice([0.0, 0.1, -43.5, 1e21, 1.5e20, 1e-6, 1e-7, 1234568.5, float("inf"), float("nan"), choose.uniform(0, 999)])
+    inner = choose.choice([b"", 'Zürich "a\\b"\t'.encode(), choose.randbytes(3), message(choose, depth + 1) if depth < 2 else b"x"])
+    fields = [
+        (0, varint(choose.getrandbits(choose.choice([3, 20, 64])))), (2, varint(len(inner)) + inner),
+        (1, choose.choice([struct.pack("<d", real), struct.pack("<q", choose.randrange(-9, 9999)), choose.randbytes(8)])),
+        (5, choose.choice([struct.pack("<f", real), choose.randbytes(4)])),
+    ]  # fmt: skip
+    return b"".join(varint(choose.randrange(1, 40) << 3 | kind) + body for kind, body in choose.sample(fields, 2))
+
+
+def search_finds_what_is_shown(cluster: Cluster, page: Browser) -> None:
+    """The page and the node each decode Protobuf, and must agree."""
+    choose = random.Random(1)
+    cluster.create_topic("fields")
+    produce(cluster, "fields", [{"value": framed(7, b"\0" + message(choose)) if n % 2 else message(choose)} for n in range(200)])
+    page.open(cluster[1], "topics/fields")
+    page.click("200 rows")
+    page.until("the records", lambda: len(page.rows(NEWEST)) == 200)
+    shown = {int(row[1]): row[VALUE].partition("Protobuf ")[2] for row in page.rows(NEWEST) if "Protobuf " in row[VALUE]}
+    assert len(shown) > 190
+    for offset, text in shown.items():
+        query = f"topic=fields&ranges=0:{offset}-{offset + 1}&text={quote(text[:240])}"
+        assert json.loads(cluster[1].get(f"/api/search?{query}")[1])["records"], text
+
+    page.open(cluster[1], "topics/typed/search?text=150")
+    page.see("Incomplete.1 found in 5 records", ".progress")
+    page.see("Not fully searched: 3 records with binary data", ".notice.warning")
+
+
+def matches_are_downloaded_in_full(cluster: Cluster, page: Browser) -> None:
+    cluster.create_topic("mixed", 1, {"message.timestamp.after.max.ms": 2**63 - 1})
+    produce(cluster, "mixed", [{"key": "k", "timestamp": 1000, **record} for record in [
+        {"value": 'a "\n\u202e'}, {"value": None}, {"value": b"\xff" * 5000}, {"headers": [("h", "v" * 2000)]},
+        {"headers": [("h", "v")] * 70}, {"timestamp": 1_798_500_000_000_000_001}, {"key": "other"},
+    ]])  # fmt: skip
+    printed = cluster.stele("consume", "mixed", "-n", 6, "-o", "json").stdout
+    page.open(cluster[1], "topics/mixed/search?key=k")
+    page.see("Complete.6 found", ".progress")
+    saved = page.download("Download matches", "mixed-matches.jsonl")
+    assert [json.loads(line) for line in saved.splitlines()] == [json.loads(line) for line in printed.splitlines()]
+    cluster.stele("topic", "trim", "mixed/0", "--before", 3)
+    page.click("Download matches")
+    page.see("No file was saved. At offset 2 of partition 0", ".notice.critical")
+
+
 def integers(cluster: Cluster, page: Browser) -> None:
     cluster.create_topic("counts")
     produce(cluster, "counts", [
@@ -224,7 +276,8 @@ def records(cluster: Cluster) -> None:
     with browser(cluster) as page:
         for part in [
             newest_across_partitions, newest_behind_gaps, newest_whatever_the_timestamps, search_shares_its_limit,
-            large_batches, white_space, binary_values, integers, a_node_is_down, hidden_records,
+            large_batches, white_space, binary_values, search_finds_what_is_shown, matches_are_downloaded_in_full,
+            integers, a_node_is_down, hidden_records,
         ]:  # fmt: skip
             part(cluster, page)
 

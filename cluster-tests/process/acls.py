@@ -67,7 +67,7 @@ def check_console(node):
     for path in (
         "cluster", "doctor", "disks", "acls", "blockers", "records?topic=payroll&partition=0", "ranges?topic=payroll",
         "search?topic=payroll&ranges=0:0-1", "settings?topic=payroll", "settings?topic=shop.orders",
-        "users", "quotas", "download?topic=payroll&partition=0&offset=0&part=value",
+        "users", "quotas", "backup", "download?topic=payroll&partition=0&offset=0&part=value",
     ):  # fmt: skip
         status, body = console(node, f"/api/{path}", "alice:secret")
         assert status == 403 and "not authorized" in json.loads(body)["error"], (path, body)
@@ -175,6 +175,8 @@ def plant_hidden_names(cluster):
         producer.stdin.flush()
     for group in "hidden-group", "shown":
         cluster.stele("group", "reset-offsets", group, "hidden-topic", "shown", "--create", "--to", "earliest")
+    cluster.stele("group", "reset-offsets", "shown-share", "shown", "--create", "--share", "--to", "earliest")
+    cluster.stele("config", "set", "--group", "shown-share", "errors.deadletterqueue.topic.name=dlq.hidden-topic")
     cluster.stele("user", "create", "hidden-user", stdin="secret\n")
     cluster.stele("quota", "set", "--user", "hidden-user", "--produce", "1MiB")
     wait_for("the open transactions", lambda: len(json.loads(console(cluster[1], "/api/blockers", "admin:admin-secret")[1])["blocks"]) == 2)
@@ -187,7 +189,7 @@ def no_console_route_reveals_a_hidden_name(cluster):
     plant_hidden_names(cluster)
     for user in "nobody", "monitor", "owner":
         cluster.stele("user", "create", user, stdin="secret\n")
-    change(cluster, "add", "--allow", "owner", "--operation", "All", "--topic", "shown", "--group", "shown")
+    change(cluster, "add", "--allow", "owner", "--operation", "All", "--topic", "shown", "--group", "shown", "--group", "shown-share")
     change(cluster, "add", "--allow", "monitor", "--operation", "Describe", "--cluster")
     seen = ""
     for route in routes:
@@ -206,6 +208,11 @@ def no_console_route_reveals_a_hidden_name(cluster):
             if responses[0][0] != 200 or (present[0], absent[0]) != (200, 200):  # a listing changes with time
                 assert str(present).replace("hidden-", "absent-") == str(absent), (user, route, present, absent)
     assert all(name in seen for name in ("hidden-topic-copy", "hidden-id", "hidden-group", "hidden-user")), routes
+    for login, topic in ("admin:admin-secret", "dlq.hidden-topic"), ("owner:secret", "left out"):
+        status, body = console(cluster[1], "/api/group?group=shown-share", login)
+        assert (status, json.loads(body).get("dead_letter_topic", "left out")) == (200, topic), body
+    ranked = json.loads(console(cluster[1], "/api/groups?state=lagging", "monitor:secret")[1])
+    assert ranked["unchecked_groups"] == ranked["total"] == 3, ranked
 
     status = User(cluster, cluster.sasl_properties("monitor", "secret")).stele("mirror", "status", "old", "-o", "json")
     assert json.loads(status.stdout)["mirrors"][0]["hidden_topics"] == 1 and "may not describe (1)" in status.stderr, status

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The web console: its API and access rules, its pages in headless Chromium, and its decoders.
+# The web console: its API and access rules, its pages in headless Chromium, its decoders and its quoting.
 #   test_console.sh [DIRECTORY OF THE PROGRAMS]
 set -e
 here=$(dirname "${BASH_SOURCE[0]}")
@@ -8,3 +8,4 @@ for part in api pages records; do
 done
 command -v node >/dev/null || { echo "needs Node.js; run tools/deps.sh full" && exit 77; }
 node "$here/../../console/test/test_payload.js"
+node "$here/../../console/test/test_shell.js"

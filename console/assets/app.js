@@ -155,6 +155,10 @@ main.addEventListener('click', ({ target }) => {
   const isReload = target instanceof HTMLAnchorElement && target.href === location.href;
   if (isReload) refreshAll();
   if (!(target instanceof HTMLElement)) return;
+  if ('copy' in target.dataset) {
+    getSelection()?.selectAllChildren(/** @type {Node} */ (target.previousSibling));
+    document.execCommand('copy'); // navigator.clipboard needs HTTPS
+  }
   const action = isReload && target.closest('.choice') ? 'forget' : target.dataset.search;
   if (!action) return;
   readerAction(action);

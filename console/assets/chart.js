@@ -4,7 +4,7 @@ import { h } from './dom.js';
 import * as format from './format.js';
 import { card } from './widgets.js';
 
-/** @typedef {{name: string, values: (number | null)[]}} Series a value for each time; null leaves a gap */
+/** @typedef {{name: string, values: (number | null)[]}} Series the mean, then a value for each time; null leaves a gap */
 
 const SPAN_MIN_MS = 30000;
 const COLOURS = 6;
@@ -51,10 +51,15 @@ export function chart(title, times, series, show, base = 1000) {
   const tip = (index) =>
     [
       `${format.time(times[index]).slice(11, 19)} UTC`,
-      ...series.map(({ name, values }) => `${name}: ${show(values[index])}`),
+      ...series.map(({ name, values }) => `${name}: ${show(values[index + 1])}`),
     ].join('\n');
   const legend = series.map(({ name, values }, index) =>
-    h(`span.legend.series${index % COLOURS}`, {}, `${name} `, h('strong', {}, show(values.at(-1) ?? null))),
+    h(
+      `span.legend.series${index % COLOURS}`,
+      {},
+      `${name} `,
+      h('strong', {}, times.length > 1 ? show(values.at(-1) ?? null) : `mean ${show(values[0])}`),
+    ),
   );
   return card(
     title,
@@ -71,10 +76,11 @@ export function chart(title, times, series, show, base = 1000) {
         'svg',
         { viewBox: '0 0 100 100', preserveAspectRatio: 'none', role: 'img', 'aria-label': title },
         h('path.grid', { d: 'M0,0 H100 M0,50 H100 M0,100 H100' }),
-        series.map(({ values }, index) =>
+        series.map(({ values: [mean, ...values] }, index) =>
           h(
             `g.series${index % COLOURS}`,
             {},
+            mean !== null && h('path.mean', { d: `M0,${100 - (100 * mean) / top} H100` }, h('title', {}, show(mean))),
             shapes(
               xs,
               values.map((value) => (value === null ? null : 100 - (100 * value) / top)),
@@ -89,5 +95,6 @@ export function chart(title, times, series, show, base = 1000) {
       ),
       h('span.axis', {}, h('span', {}, `${format.duration(Math.round(span / 1000) * 1000)} ago`), h('span', {}, 'now')),
     ),
+    h('span.muted', {}, 'dashed: the mean since the nodes started'),
   );
 }

@@ -66,6 +66,11 @@ export function seconds(value) {
   return value === 0 ? '0 s' : duration(value === null ? null : value * 1000);
 }
 
+/** @param {number | null} ms a Unix time, which is compared with the browser's clock */
+export function ago(ms) {
+  return ms === null ? UNKNOWN : `${seconds(Math.max(Math.round((Date.now() - ms) / 1000), 0))} ago`;
+}
+
 /**
  * A producer can set a timestamp that is negative, or that no calendar has.
  * @param {number} ms

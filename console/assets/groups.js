@@ -4,22 +4,28 @@ import { watch } from './api.js';
 import { exact, h } from './dom.js';
 import * as format from './format.js';
 import { route } from './route.js';
+import { quoted, stele } from './shell.js';
 import {
   PAGE_ROWS,
   badge,
   card,
   choice,
+  commands,
   filter,
   heading,
   link,
   loaded,
   meter,
+  notice,
   pager,
+  sorter,
   table,
   tiles,
 } from './widgets.js';
 
-/** @import {Group, GroupListing, Responses} from './types.js' */
+/** @import {Group, GroupListing, GroupPage} from './types.js' */
+
+const FULL_BAR_MIN = 10_000; // records; a small lag must not look large
 
 /** @param {string} state of a group or a member */
 function stateBadge(state) {
@@ -31,27 +37,37 @@ function stateBadge(state) {
  * @param {{lag_records: number | null}[]} rows
  */
 function lagCell(rows) {
-  const largest = Math.max(1, ...rows.map((row) => row.lag_records ?? 0));
+  const largest = Math.max(FULL_BAR_MIN, ...rows.map((row) => row.lag_records ?? 0));
   return (/** @type {typeof rows[0]} */ row) => [
     format.count(row.lag_records),
     meter((row.lag_records ?? 0) / largest),
   ];
 }
 
+/** @param {{commit_time?: number | null}} row */
+function commitCell({ commit_time: ms = null }) {
+  return h('time', { title: ms !== null && `${format.time(ms)} UTC` }, format.ago(ms));
+}
+
 /**
  * @param {GroupListing[]} groups
  * @param {import('./dom.js').Child} none
  */
-export function groupTable(groups, none) {
+function groupTable(groups, none) {
   return table(
     groups,
     [
-      ['Group', (group) => [link(group.name, ['groups', group.name]), group.type && [' ', badge('share')]], 'name'],
+      [
+        sorter('Group', 'name', false),
+        (group) => [link(group.name, ['groups', group.name]), group.type && [' ', badge('share')]],
+        'name',
+      ],
       ['State', (group) => stateBadge(group.state)],
       ['Members', (group) => format.count(group.members), 'number'],
       ['Partitions', (group) => format.count(group.offsets), 'number'],
-      ['Lag (records)', lagCell(groups), 'number'],
-      ['Lag (time)', (group) => format.seconds(group.lag_seconds), 'number'],
+      [sorter('Lag (records)', 'lag_records'), lagCell(groups), 'number'],
+      [sorter('Lag (time)', 'lag_seconds'), (group) => format.seconds(group.lag_seconds), 'number'],
+      [sorter('Last commit', 'commit_time', false), commitCell, 'number'],
       ['Coordinator', (group) => group.coordinator !== null && `Node ${group.coordinator}`],
     ],
     none,
@@ -59,21 +75,30 @@ export function groupTable(groups, none) {
   );
 }
 
+/**
+ * @param {import('./dom.js').Child} none
+ * @param {string} [topic] only its groups, and their lag in it
+ */
+export function groupsCard(none, topic) {
+  const { filter: text, first, sort, state } = route().parameters;
+  const source = watch('api/groups', { topic, filter: text, first, sort, state }, topic || sort || state ? 5000 : 3000);
+  const unchecked = source.value?.unchecked_groups ?? 0;
+  return card(
+    'Groups',
+    [
+      unchecked > 0 && notice('warning', `${format.plural(unchecked, 'group')} could not be checked; use the filter.`),
+      loaded(source, ({ groups }) => groupTable(groups, text || first || state ? 'No group matches.' : none)),
+      pager(source.value),
+    ],
+    topic && h('span.muted', {}, 'partitions and lag in this topic'),
+    choice('state', { All: '', 'With lag': 'lagging' }),
+    filter('Filter groups'),
+  );
+}
+
 export function groupsPage() {
-  const { filter: text, first } = route().parameters;
-  const source = watch('api/groups', { filter: text, first }, 3000);
-  const none =
-    text || first
-      ? 'No group matches.'
-      : ['There are no consumer groups yet. Start one with ', h('code', {}, 'stele consume orders --group billing')];
-  return [
-    heading('Consumer groups'),
-    card(
-      'Groups',
-      [loaded(source, ({ groups }) => groupTable(groups, none)), pager(source.value)],
-      filter('Filter groups'),
-    ),
-  ];
+  const example = h('code', {}, 'stele consume orders --group billing');
+  return [heading('Consumer groups'), groupsCard(['There are no consumer groups yet. Start one with ', example])];
 }
 
 /** @param {Group} group */
@@ -94,6 +119,7 @@ function partitionTable({ partitions }) {
       ['High watermark', (row) => format.count(row.high_watermark), 'number'],
       ['Lag (records)', lagCell(partitions), 'number'],
       ['Lag (time)', (row) => format.seconds(row.lag_seconds), 'number'],
+      ['Last commit', commitCell, 'number'],
       ['Owner', (row) => row.owner && [exact(row.client_id), ' ', h('span.muted.mono', {}, exact(row.owner))], 'name'],
     ],
     text || first || state ? 'No partition matches.' : 'The group has no offsets.',
@@ -132,6 +158,7 @@ function windowTable({ partitions }) {
       ['Retrying', (row) => format.count(row.retrying ?? null), 'number'],
       ['Failed', (row) => format.count(row.failed ?? null), 'number'],
       ['Dead letters', (row) => format.count(row.dead_letters ?? null), 'number'],
+      ['Skipped', (row) => format.count(row.deleted ?? null), 'number'],
       ['Blocked by', obstacleCell, 'name'],
     ],
     text || first || state ? 'No partition matches.' : 'The group has read no partition.',
@@ -139,28 +166,65 @@ function windowTable({ partitions }) {
   );
 }
 
-/** @param {Group} group */
-function consumerTiles(group) {
+/** @param {GroupPage} page */
+function consumerTiles(page) {
+  const [group] = page.groups;
   return [
     { label: 'Lag (records)', value: format.count(group.lag_records) },
     { label: 'Lag (time)', value: format.seconds(group.lag_seconds) },
+    { label: 'Last commit', value: commitCell(page) },
     { label: 'Members', value: format.count(group.members.length) },
     { label: group.classic_protocol_type ? 'Generation' : 'Group epoch', value: format.count(group.group_epoch) },
     { label: 'Assignor', value: group.assignor ?? 'none' },
-    { label: 'Coordinator', value: `Node ${group.coordinator}` },
   ];
 }
 
-/** @param {Group} group a share group */
-function shareTiles(group) {
+/**
+ * @param {GroupPage} page of a share group
+ * @returns {Parameters<typeof tiles>[0]}
+ */
+function shareTiles({ groups: [group], dropped, deleted }) {
   return [
     { label: 'Backlog', value: format.count(group.lag_records) },
     { label: 'In flight', value: format.count(group.in_flight ?? null) },
     { label: 'Retrying', value: format.count(group.retrying ?? null) },
+    { label: 'Failed', value: format.count(group.failed), tone: dropped ? 'critical' : group.failed ? 'warning' : '' },
     { label: 'Dead letters', value: format.count(group.dead_letters ?? null) },
+    { label: 'Skipped', value: format.count(deleted), tone: deleted ? 'critical' : '' },
     { label: 'Members', value: format.count(group.members.length) },
-    { label: 'Coordinator', value: `Node ${group.coordinator}` },
   ];
+}
+
+/** @param {GroupPage} page of a share group */
+function lossNotice({ dropped, deleted, dead_letter_topic: topic }) {
+  if (!dropped && !deleted && topic === undefined) return null;
+  return notice(
+    dropped || deleted ? 'critical' : 'info',
+    dropped ? `${format.plural(dropped, 'job')} failed without a dead letter. ` : null,
+    deleted ? `Deleted before the group finished them: ${format.plural(deleted, 'offset')}. ` : null,
+    topic && ['Failed jobs go to ', link(topic, ['topics', topic]), '.'],
+    topic === null && 'The group has no dead letter topic, so it drops a job that fails for good.',
+  );
+}
+
+/** @param {GroupPage} page */
+function groupCommands({ groups: [{ name }], dead_letter_topic: topic }) {
+  const reset = (/** @type {string} */ to) => stele(`group reset-offsets --all-topics --to=${to} --dry-run`, name);
+  const letters = `dlq.${name.replace(/[^\w.-]/g, '_').slice(0, 200)}`;
+  const [config, retry] = ['errors.deadletterqueue', quoted(`${name}-retry`)];
+  return commands({
+    'Read everything again: stop the members, and remove --dry-run to apply it': reset('earliest'),
+    'Skip what is unread, in the same way': reset('latest'),
+    'Keep failed jobs in a dead letter topic':
+      topic === null &&
+      `${stele(`topic create -c ${config}.group.enable=true -c max.message.bytes=1050000`, letters)} && ` +
+        stele(`config set --group=${quoted(name)} ${config}.topic.name=${letters} ${config}.copy.record.enable=true`),
+    'Run the dead letters through PROGRAM; a letter without a copy of its record is empty':
+      topic &&
+      `${stele(`config set --group=${retry} share.auto.offset.reset=earliest`)} && ` +
+        stele(`consume --share-group=${retry} --idle-timeout=10000 --exec=PROGRAM`, topic),
+    'Delete the group and its offsets': stele('group delete', name),
+  });
 }
 
 /** @param {Group} group */
@@ -193,14 +257,15 @@ function memberTable({ members }) {
   ];
 }
 
-/** @param {Responses['api/group']} page */
+/** @param {GroupPage} page */
 function groupView(page) {
   const [group] = page.groups;
   return [
-    tiles(group.type ? shareTiles(group) : consumerTiles(group)),
+    tiles(group.type ? shareTiles(page) : consumerTiles(page)),
+    lossNotice(page),
     card(
       'Offsets',
-      [group.type ? windowTable(group) : partitionTable(group), pager(page)],
+      [group.type ? windowTable(group) : partitionTable(group), pager(page), groupCommands(page)],
       choice('state', { All: '', 'With lag': 'lagging' }),
       filter('Filter partitions'),
     ),
@@ -235,6 +300,7 @@ export function groupPage(name) {
       group && stateBadge(group.state),
       group?.type && badge('share group'),
       group?.classic_protocol_type && badge('classic protocol'),
+      group && h('span.muted.end', {}, `Coordinator: node ${group.coordinator}`),
     ),
     loaded(source, groupView),
   ];

@@ -20,21 +20,37 @@ let points = [];
 /** @type {{time: number, nodes: NodeMetrics[]}} */
 let last = { time: 0, nodes: [] };
 
-/** @param {NodeMetrics[]} nodes */
-function addSample(nodes) {
+/** @type {Point} the means since each node started, which the first sample already gives */
+let means = { time: 0, nodes: new Map(), total: {} };
+
+/**
+ * @param {NodeMetrics[]} nodes
+ * @param {(node: number) => Pick<NodeMetrics, 'uptime_ms' | 'metrics'> | undefined} earlier
+ */
+function ratesSince(nodes, earlier) {
   /** @type {Point} */
   const point = { time: Date.now(), nodes: new Map(), total: {} };
-  for (const now of point.time - last.time < GAP_MS ? nodes : []) {
-    const before = last.nodes.find(({ node }) => node === now.node);
-    if (!before?.uptime_ms || !now.uptime_ms || now.uptime_ms <= before.uptime_ms) continue; // down or restarted
+  for (const now of nodes) {
+    const before = earlier(now.node);
+    const ms = (now.uptime_ms ?? 0) - (before?.uptime_ms ?? Infinity);
+    if (!before || ms <= 0) continue; // down or restarted
     /** @type {Rates} */
     const rates = {};
     for (const [name, value] of Object.entries(now.metrics)) {
-      rates[name] = (1000 * Math.max(value - (before.metrics[name] ?? 0), 0)) / (now.uptime_ms - before.uptime_ms);
+      rates[name] = (1000 * Math.max(value - (before.metrics[name] ?? 0), 0)) / ms;
       point.total[name] = (point.total[name] ?? 0) + rates[name];
     }
     point.nodes.set(now.node, rates);
   }
+  return point;
+}
+
+/** @param {NodeMetrics[]} nodes */
+function addSample(nodes) {
+  const point = ratesSince(Date.now() - last.time < GAP_MS ? nodes : [], (id) =>
+    last.nodes.find(({ node }) => node === id),
+  );
+  means = ratesSince(nodes, () => ({ uptime_ms: 0, metrics: {} }));
   points = [...points.filter(({ time }) => time > point.time - HISTORY_MS), point];
   last = { time: point.time, nodes };
 }
@@ -99,7 +115,7 @@ function consumed(rates) {
 function ofCluster(lines) {
   return Object.entries(lines).map(([name, value]) => ({
     name,
-    values: points.map((point) => (point.nodes.size > 0 ? value(point.total) : null)),
+    values: [means, ...points].map((point) => (point.nodes.size > 0 ? value(point.total) : null)),
   }));
 }
 
@@ -107,7 +123,7 @@ function ofCluster(lines) {
 function ofNodes(value) {
   return last.nodes.map(({ node }) => ({
     name: `Node ${node}`,
-    values: points.map((point) => point.nodes.get(node)).map((rates) => (rates ? value(rates) : null)),
+    values: [means, ...points].map((point) => point.nodes.get(node)).map((rates) => (rates ? value(rates) : null)),
   }));
 }
 

@@ -4,7 +4,21 @@ import { watch } from './api.js';
 import { h } from './dom.js';
 import * as format from './format.js';
 import { route } from './route.js';
-import { badge, card, empty, filter, heading, link, loaded, notice, pager, sentence, table } from './widgets.js';
+import { stele } from './shell.js';
+import {
+  badge,
+  card,
+  commands,
+  empty,
+  filter,
+  heading,
+  link,
+  loaded,
+  notice,
+  pager,
+  sentence,
+  table,
+} from './widgets.js';
 
 /** @import {Lag, Mirror} from './types.js' */
 
@@ -68,6 +82,16 @@ function mirrorsCard(mirrors) {
       ],
       '',
       (row) => row.name,
+    ),
+    commands(
+      Object.fromEntries(
+        mirrors.flatMap(({ name, state }) => [
+          state === 'paused'
+            ? [`Resume ${name}`, stele('mirror resume', name)]
+            : [`Pause ${name}`, stele('mirror pause', name)],
+          [`Compare ${name} with its source`, stele('mirror verify', name)],
+        ]),
+      ),
     ),
   ]);
 }

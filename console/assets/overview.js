@@ -1,16 +1,18 @@
 // The cluster's health: counts, the doctor's findings, the nodes, and two charts.
 
 import { watch } from './api.js';
+import { backupCard } from './backup.js';
 import { h } from './dom.js';
 import * as format from './format.js';
 import { overviewCharts } from './metrics.js';
 import { href } from './route.js';
-import { badge, card, empty, heading, link, loaded, notice, table, tiles } from './widgets.js';
+import { badge, card, copyable, empty, heading, link, loaded, notice, table, tiles } from './widgets.js';
 
 /** @import {Cluster, Finding, Member, Quorum, Report} from './types.js' */
 /** @import {Tone} from './widgets.js' */
 
 const FINDINGS_MAX = 50;
+const BACKUP_LEVEL = 7;
 /** @type {Record<string, [string, Tone]>} */
 const SEVERITIES = {
   ok: ['Healthy', 'good'],
@@ -84,7 +86,7 @@ function findingView(finding) {
             fix.text,
             fix.on_node && " Run this on the node's machine:",
           ),
-          fix.command && h('pre.command', {}, fix.command),
+          fix.command && copyable(fix.command),
         ]),
       ),
   );
@@ -147,6 +149,7 @@ export function overviewPage() {
     loaded(cluster, counts),
     card('Doctor', loaded(doctor, findings)),
     overviewCharts(),
+    cluster.value && !cluster.value.local && cluster.value.level >= BACKUP_LEVEL && backupCard(),
     cluster.value && card('Nodes', nodes(cluster.value, quorum.value)),
   ];
 }

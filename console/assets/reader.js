@@ -38,9 +38,12 @@ export class Reader {
   /** Starts or continues the work. */
   async run() {}
 
+  /** Saves what it has found as a file. */
+  async download() {}
+
   /**
    * Waits while the node runs other searches. Returns nothing if the request failed or the reader was cancelled.
-   * @template {'api/ranges' | 'api/search' | 'api/records'} Path
+   * @template {'api/ranges' | 'api/search' | 'api/records' | 'api/download'} Path
    * @param {Path} path
    * @param {Parameters} parameters
    * @param {AbortSignal} signal
@@ -115,9 +118,10 @@ export function pageReader(create) {
   return /** @type {Kind} */ (present.reader);
 }
 
-/** @param {string} action "cancel", "continue", or "forget", after which the next render starts anew */
+/** @param {string} action "cancel", "continue", "download", or "forget", after which the next render starts anew */
 export function readerAction(action) {
   if (action === 'continue') present?.reader.run();
+  else if (action === 'download') present?.reader.download();
   else present?.reader.cancel();
   if (action === 'forget') present = undefined;
 }

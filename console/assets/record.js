@@ -6,7 +6,8 @@ import * as format from './format.js';
 import { decode, hexDump, indented, integer, unescaped } from './payload.js';
 import { hex } from './protobuf.js';
 import { href, hrefWith, queryString, route } from './route.js';
-import { badge, button, card, empty, loaded, table } from './widgets.js';
+import { stele } from './shell.js';
+import { badge, button, card, commands, empty, loaded, table } from './widgets.js';
 
 /** @import {Child} from './dom.js' */
 /** @import {Payload} from './payload.js' */
@@ -122,6 +123,18 @@ function recordView(topic, record) {
 }
 
 /**
+ * @param {string} topic
+ * @param {LogRecord} record
+ */
+function recordCommands(topic, { partition, offset }) {
+  const print = stele(`consume --from=${offset} --to=${offset + 1} -o json`, `${topic}/${partition}`);
+  return commands({
+    'Print the record': print,
+    'Send the record again': `${print} | ${stele('produce --input=json --timestamp=now', topic)}`,
+  });
+}
+
+/**
  * The card of the record that the address selects, if it selects one.
  * @param {string} topic
  * @param {number} [only] the partition of the page; without it, the address has PARTITION/OFFSET
@@ -135,7 +148,7 @@ export function recordCard(topic, only) {
     only === undefined ? `Partition ${partition}, offset ${offset}` : `Offset ${offset}`,
     loaded(source, ({ records: [record] }) =>
       String(record?.offset) === offset
-        ? recordView(topic, record)
+        ? [recordView(topic, record), recordCommands(topic, record)]
         : empty(`The partition has no record at offset ${offset}, or it is not committed.`),
     ),
     only === undefined && button('Browse from here', href(['topics', topic, partition, 'records'], { offset })),

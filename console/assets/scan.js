@@ -11,6 +11,7 @@ export const RUN_MATCHES = 100;
 export const RUN_BYTES = 2 ** 30;
 export const RUN_RECORDS = 10_000_000;
 export const MATCHES_MAX = 1000;
+const FILE_BYTES_MAX = 256 * 2 ** 20;
 
 /**
  * @param {LogRecord} a
@@ -33,6 +34,10 @@ export class Scan extends Reader {
   skipped = [];
   records = 0;
   bytes = 0;
+  /** records that might match if their schema were known */
+  undecoded = 0;
+  isDownloading = false;
+  downloadError = '';
 
   /**
    * @param {string} topic
@@ -87,8 +92,40 @@ export class Scan extends Reader {
     if (!response) return false;
     this.records += response.scanned_records;
     this.bytes += response.scanned_bytes;
+    this.undecoded += response.undecoded_records ?? 0;
     this.matches = [...this.matches, ...response.records].sort(byTime);
     return true;
+  }
+
+  /** The file has every match in full, or it is not saved. A match that the list has truncated is read again. */
+  async download() {
+    const { signal } = (this.abort = new AbortController());
+    [this.isDownloading, this.downloadError] = [true, ''];
+    const lines = [];
+    let bytes = 0;
+    for (const record of this.matches) {
+      const { partition, offset } = record;
+      const isPartial = (/** @type {object} */ part) =>
+        Object.keys(part).some((name) => /_(bytes|count|digits)$/.test(name));
+      const line = [record, ...record.headers].some(isPartial)
+        ? await this.get('api/download', { partition, offset, part: 'record' }, signal)
+        : JSON.stringify(record);
+      if (line === undefined || (bytes += line.length) > FILE_BYTES_MAX) {
+        const reason = line ? 'it would exceed 256 MiB; narrow the search' : this.failure.error;
+        this.downloadError = signal.aborted
+          ? ''
+          : `No file was saved. At offset ${offset} of partition ${partition}, ${reason}.`;
+        break;
+      }
+      lines.push(`${line}\n`);
+    }
+    if (lines.length === this.matches.length) {
+      const href = URL.createObjectURL(new Blob(lines));
+      Object.assign(document.createElement('a'), { href, download: `${this.topic}-matches.jsonl` }).click();
+      URL.revokeObjectURL(href);
+    }
+    this.isDownloading = false;
+    polling.onResponse();
   }
 
   /** Starts the search, or continues it where it stopped, until it reaches the end or a limit. */

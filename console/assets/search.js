@@ -43,11 +43,13 @@ function form(topic) {
 
 /** @param {Scan} scan */
 function outcome(scan) {
+  if (scan.isDownloading) return 'Downloading…';
   if (scan.state === 'running')
     return scan.failure.status === 429 ? 'Waiting for other searches on this node…' : 'Searching…';
   if (scan.state === 'cancelled') return 'Cancelled.';
   if (scan.state === 'failed') return 'Failed.';
-  if (scan.state === 'complete') return scan.skipped.length + scan.gaps.length > 0 ? 'Incomplete.' : 'Complete.';
+  if (scan.state === 'complete')
+    return scan.skipped.length + scan.gaps.length + scan.undecoded > 0 ? 'Incomplete.' : 'Complete.';
   if (scan.matches.length >= MATCHES_MAX) return `Stopped at ${format.count(MATCHES_MAX)} matches; narrow the search.`;
   return `Paused at the limit of ${RUN_MATCHES} matches, ${format.amount(RUN_RECORDS)} records or ${format.bytes(RUN_BYTES)}.`;
 }
@@ -57,7 +59,8 @@ function progress(scan) {
   const share = scan.progress;
   const unknown = scan.skipped.filter(({ partition }) => !scan.ranges.some((range) => range.partition === partition));
   const canContinue = scan.state !== 'complete' && scan.matches.length < MATCHES_MAX;
-  const [action, label] = scan.state === 'running' ? ['cancel', 'Cancel'] : ['continue', 'Continue'];
+  const isBusy = scan.state === 'running' || scan.isDownloading;
+  const [action, label] = isBusy ? ['cancel', 'Cancel'] : ['continue', 'Continue'];
   return h(
     'div.progress',
     { 'data-key': 'progress' },
@@ -70,7 +73,11 @@ function progress(scan) {
       `${format.bytes(scan.bytes)} · ${Math.floor(100 * share)}% of the offsets`,
       unknown.length > 0 && ` in ${scan.ranges.length} of ${scan.ranges.length + unknown.length} partitions`,
     ),
-    canContinue && h('button.end', { 'data-search': action }, label),
+    h('span.end'),
+    !isBusy &&
+      scan.matches.length > 0 &&
+      h('button', { 'data-key': 'file', 'data-search': 'download' }, 'Download matches'),
+    (canContinue || isBusy) && h('button', { 'data-key': 'run', 'data-search': action }, label),
   );
 }
 
@@ -102,8 +109,16 @@ function results(scan) {
     state === 'failed' && notice(failure.status === 403 ? 'info' : 'critical', sentence(failure.error ?? '')),
     skippedNotice(skipped, 'could not be searched'),
     gapsNotice(gaps, 'Not searched'),
+    scan.undecoded > 0 &&
+      notice(
+        'warning',
+        `Not fully searched: ${format.plural(scan.undecoded, 'record')} with binary data, such as Avro or Protobuf. `,
+        'Without a schema, only what this console shows of a record can match: no field names, enum names or Avro numbers.',
+      ),
+    scan.downloadError && notice('critical', scan.downloadError),
     coverage(scan),
-    (matches.length > 0 || state === 'complete') && recordTable(matches, 'No record matches.'),
+    (matches.length > 0 || state === 'complete') &&
+      recordTable(matches, scan.undecoded > 0 ? 'No match was found.' : 'No record matches.'),
   ];
 }
 

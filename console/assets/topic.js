@@ -3,9 +3,10 @@
 import { watch } from './api.js';
 import { h } from './dom.js';
 import * as format from './format.js';
-import { groupTable } from './groups.js';
+import { groupsCard } from './groups.js';
 import { href, route } from './route.js';
-import { badge, card, choice, filter, heading, link, loaded, notice, pager, table, tiles } from './widgets.js';
+import { quoted, stele } from './shell.js';
+import { badge, card, choice, commands, filter, heading, link, loaded, notice, table, tiles } from './widgets.js';
 
 /** @import {Setting} from './types.js' */
 
@@ -72,7 +73,11 @@ export function topicSettingsPage(topic) {
     topicHeading(topic),
     card(
       'Effective settings',
-      loaded(watch('api/settings', { topic }, 10000), ({ settings }) =>
+      loaded(watch('api/settings', { topic }, 10000), ({ settings }) => [
+        commands({
+          'Change a setting': stele(`config set --topic=${quoted(topic)} NAME=VALUE`),
+          'Add partitions, which maps keys to other ones': stele('topic alter --partitions=COUNT', topic),
+        }),
         table(
           settings.filter(isShown).sort((a, b) => a.name.localeCompare(b.name)),
           [
@@ -85,7 +90,7 @@ export function topicSettingsPage(topic) {
           'No setting matches.',
           (setting) => setting.name,
         ),
-      ),
+      ]),
       choice('changed', { All: '', Changed: '1' }),
       filter('Filter settings'),
     ),
@@ -94,22 +99,5 @@ export function topicSettingsPage(topic) {
 
 /** @param {string} topic */
 export function topicGroupsPage(topic) {
-  const { filter: text, first } = route().parameters;
-  const source = watch('api/groups', { topic, filter: text, first }, 5000);
-  const unchecked = source.value?.unchecked_groups ?? 0;
-  const none = text || first ? 'No group matches.' : 'No group has offsets or assigned partitions in this topic.';
-  return [
-    topicHeading(topic),
-    card(
-      'Groups',
-      [
-        unchecked > 0 &&
-          notice('warning', `${format.plural(unchecked, 'group')} could not be checked; use the filter.`),
-        loaded(source, ({ groups }) => groupTable(groups, none)),
-        pager(source.value),
-      ],
-      h('span.muted', {}, 'partitions and lag in this topic'),
-      filter('Filter groups'),
-    ),
-  ];
+  return [topicHeading(topic), groupsCard('No group has offsets or assigned partitions in this topic.', topic)];
 }

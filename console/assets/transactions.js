@@ -4,7 +4,8 @@ import { watch } from './api.js';
 import { h } from './dom.js';
 import * as format from './format.js';
 import { route } from './route.js';
-import { badge, card, filter, heading, link, loaded, notice, pager, table } from './widgets.js';
+import { quoted, stele } from './shell.js';
+import { badge, card, commands, copyable, filter, heading, link, loaded, notice, pager, table } from './widgets.js';
 
 /** @import {Blocker, Transaction} from './types.js' */
 
@@ -18,11 +19,11 @@ function owner(blocker) {
 /** @param {Blocker} blocker */
 function blockerStatus({ status, reason, topic, partition, start_offset: offset }) {
   if (status === 'live') return badge('Open', 'info');
-  const command = `stele txn abort --topic=${topic} --partition=${partition} --start-offset=${offset}`;
+  const command = stele(`txn abort --topic=${quoted(topic)} --partition=${partition} --start-offset=${offset}`);
   return [
     status === 'hanging' ? badge('Hanging', 'critical') : badge('Not verified', 'warning'),
     h('span.muted', {}, ` ${reason}`),
-    status === 'hanging' && h('div', {}, h('code', {}, command)),
+    status === 'hanging' && copyable(command),
   ];
 }
 
@@ -96,6 +97,7 @@ export function transactionsPage() {
             ['Partitions', (row) => format.count(row.partition_count), 'number'],
             ['Producer id', (row) => row.producer_id, 'number'],
             ['Coordinator', (row) => row.coordinator, 'number'],
+            ['', (row) => commands({ 'Abort the transaction': stele('txn abort', row.transactional_id) })],
           ],
           text || open ? 'No transactional id matches.' : 'No transaction is open.',
           (row) => row.producer_id,

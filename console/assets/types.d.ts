@@ -50,6 +50,17 @@ export interface Report {
   not_checked: { check: string; reason: string }[];
 }
 
+export interface Backup extends Page {
+  state: string;
+  failure: string | null;
+  interval_ms: number;
+  snapshot_ms: Known;
+  oldest_snapshot_ms: Known;
+  lost_offsets: Known;
+  hidden_topics: number;
+  topics: { topic: string; state: string; lost_offsets: Known; failure: string | null }[];
+}
+
 export interface NodeMetrics {
   node: number;
   error: string | null;
@@ -185,6 +196,7 @@ export interface GroupListing {
   coordinator: Known;
   lag_records: Known;
   lag_seconds: Known;
+  commit_time?: Known;
 }
 export interface Group {
   name: string;
@@ -216,6 +228,8 @@ export interface Group {
     retrying?: number;
     failed?: number;
     dead_letters?: number;
+    deleted?: number;
+    commit_time: Known;
     blocking_offset?: Known;
     blocking_deliveries?: Known;
     blocking_ms?: Known;
@@ -227,6 +241,14 @@ export interface Group {
     owner: string | null;
     client_id: string | null;
   }[];
+}
+export interface GroupPage extends Page {
+  groups: Group[];
+  rebalances: Rebalance[];
+  commit_time?: Known;
+  dropped?: number;
+  deleted?: number;
+  dead_letter_topic?: string | null;
 }
 export interface Rebalance {
   time: Known;
@@ -314,17 +336,19 @@ export interface Responses {
   'api/cluster': Cluster;
   'api/quorum': Quorum;
   'api/doctor': Report;
+  'api/backup': Backup;
   'api/metrics': { nodes: NodeMetrics[] };
   'api/topics': Page & { topics: TopicListing[] };
   'api/partitions': Page & { topics: Topic[] };
   'api/log': Page & { logs: Log[] };
   'api/positions': { groups: Position[]; unchecked_groups: number };
   'api/groups': Page & { groups: GroupListing[]; unchecked_groups: number };
-  'api/group': Page & { groups: Group[]; rebalances: Rebalance[] };
+  'api/group': GroupPage;
   'api/transactions': Page & { transactions: Transaction[] };
   'api/blockers': Page & { blocks: Blocker[]; all_partitions_checked: boolean };
   'api/mirrors': Page & { mirrors: Mirror[] };
   'api/records': Records;
+  'api/download': string;
   'api/ranges': {
     ranges: { partition: number; start: Known; end: Known; high_watermark: Known; error: string | null }[];
   };
@@ -335,6 +359,7 @@ export interface Responses {
     resume_offsets?: (number | null)[]; // a load balancer may reach an older node
     scanned_records: number;
     scanned_bytes: number;
+    undecoded_records?: number;
     stalled: string | null;
   };
   'api/settings': { settings: Setting[] };

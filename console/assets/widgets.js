@@ -88,6 +88,25 @@ export function empty(...text) {
   return h('p.empty', {}, text);
 }
 
+/** @param {string} text a command for a shell */
+export function copyable(text) {
+  return h('div.copyable', {}, h('pre.command', {}, text), h('button', { 'data-copy': true }, 'Copy'));
+}
+
+/**
+ * The console changes nothing, so it offers commands. Write them with shell.js.
+ * @param {Record<string, string | false | null | undefined>} offers each command by what it does
+ */
+export function commands(offers) {
+  return h(
+    'details.finding.commands',
+    { 'data-key': 'commands' },
+    h('summary', {}, 'Commands'),
+    Object.entries(offers).map(([label, text]) => text && [h('p', {}, label), copyable(text)]),
+    h('p.muted', {}, 'Set STELE_BOOTSTRAP or STELE_PROFILE to this cluster first.'),
+  );
+}
+
 /** @param {string} text */
 export function sentence(text) {
   return `${/^[a-z]+ /.test(text) ? text[0].toUpperCase() + text.slice(1) : text}.`;

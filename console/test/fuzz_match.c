@@ -1,4 +1,5 @@
 /* A search condition, a zero byte, and any bytes as a record's value. */
+#include "console/payload.h"
 #include "console/record_match.h"
 
 #include <string.h>
@@ -43,6 +44,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     (void)stele_console_contains(value, value_bytes, &wanted);
     (void)stele_console_is_integer(value, value_bytes, text);
     check_windows(text, value, value_bytes);
+
+    static struct stele_payload_view view;
+    (void)stele_payload_needs_schema(value, value_bytes, &view);
+    check(view.count < sizeof(view.text) && memchr(view.text, 0, view.count) == NULL);
+
+    static struct stele_console_query query = {.time = -1, .until = -1};
+    struct stele_console_matcher matcher;
+    memcpy(query.text, text, strlen(text) + 1);
+    stele_console_matcher_init(&matcher, &query);
+    check(matcher.hex_count <= sizeof(matcher.hex));
 
     /* A field that has the wanted value exists. */
     struct stele_json_field field;

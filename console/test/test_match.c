@@ -197,12 +197,79 @@ static void test_an_integer_is_found_by_its_number(void **state)
     assert_false(stele_console_is_integer("abcd", 4, "1633837924"));
 }
 
+static enum stele_console_match match(struct stele_console_query query, const char *key, size_t key_bytes,
+                                      const char *value, size_t value_bytes)
+{
+    struct stele_console_matcher matcher;
+    query.time = query.until = -1;
+    stele_console_matcher_init(&matcher, &query);
+    return stele_console_record_matches(
+        &matcher,
+        &(struct stele_record_view){.key = key, .key_bytes = key_bytes, .value = value, .value_bytes = value_bytes});
+}
+
+#define EXPECT(outcome, key, value, ...)                                                                               \
+    assert_int_equal(match((struct stele_console_query){__VA_ARGS__}, key, sizeof(key) - 1, value, sizeof(value) - 1), \
+                     STELE_MATCH_##outcome)
+
+static void test_what_a_page_shows_of_binary_data_is_found(void **state)
+{
+    (void)state;
+    EXPECT(YES, "",
+           "\x08\xe7\xf8\x36\x12\x08"
+           "checkout",
+           .text = "1: 900199 2: \"check");
+    EXPECT(YES, "", "\0\0\0\0\7\0\x12\x03\x08\x96\x01", .text = "2 { 1: 150 }");
+    EXPECT(YES, "", "\0\0\0\0\7\0\x12\x03\x08\x96\x01", .text = "schema 7");
+    EXPECT(YES, "", "\x19\0\0\0\0\0\xc0\x45\x40", .text = "3: 43.5 (or int64 4631318898052956160)");
+    EXPECT(YES, "\0\x0d\xbc\x67", "", .text = "0019");
+    EXPECT(YES, "", "\xfe\x01\xab", .text = "01 AB");
+    EXPECT(NO, "", "AB", .text = "41 42");
+}
+
+static void test_a_record_that_needs_a_schema_is_not_ruled_out(void **state)
+{
+    (void)state;
+    EXPECT(UNDECODED, "",
+           "\0\0\0\0\7\xce\xf1\x6d\x06"
+           "EUR",
+           .text = "900199");                          /* Avro */
+    EXPECT(UNDECODED, "", "\x08\x02", .text = "PAID"); /* an enum */
+    EXPECT(UNDECODED, "", "\x08\x02", .field = "status");
+    EXPECT(UNDECODED,
+           "\0\0\0\0\7\x06"
+           "ada",
+           "tea", .key = "ada", .text = "tea");
+    EXPECT(NO, "bob", "\x08\x02", .key = "ada", .text = "PAID");
+    EXPECT(NO, "\x08\x02", "{}", .field = "status");
+    EXPECT(NO, "\0\0\0\1", "\0\0\0\0\7{\"a\":1}", .text = "PAID");
+    EXPECT(NO, "\n{\"a\":1}\n",
+           "8=FIX.4.4\x01"
+           "9=12\x01",
+           .text = "PAID");
+    EXPECT(YES, "\x08\x02", "\xff", .text = "");
+}
+
+static void test_fields_beyond_the_limit_count_as_undecoded(void **state)
+{
+    static char value[200000];
+    (void)state;
+    for (size_t i = 0; i < sizeof(value); i += 2)
+        memcpy(value + i, i == 0 ? "\x08\x4d" : i + 2 < sizeof(value) ? "\x08\x01" : "\x08\x63", 2);
+    assert_int_equal(match((struct stele_console_query){.text = "77"}, NULL, 0, value, sizeof(value)), STELE_MATCH_YES);
+    assert_int_equal(match((struct stele_console_query){.text = "99"}, NULL, 0, value, sizeof(value)),
+                     STELE_MATCH_UNDECODED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_text_is_found_as_a_person_reads_it),
                                        cmocka_unit_test(test_text_is_found_at_every_position),
                                        cmocka_unit_test(test_the_longest_condition_fits),
                                        cmocka_unit_test(test_an_integer_is_found_by_its_number),
+                                       cmocka_unit_test(test_what_a_page_shows_of_binary_data_is_found),
+                                       cmocka_unit_test(test_a_record_that_needs_a_schema_is_not_ruled_out),
+                                       cmocka_unit_test(test_fields_beyond_the_limit_count_as_undecoded),
                                        cmocka_unit_test(test_a_field_is_found_by_its_path),
                                        cmocka_unit_test(test_a_field_is_found_after_deep_nesting)};
     return cmocka_run_group_tests(tests, NULL, NULL);
