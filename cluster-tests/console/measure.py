@@ -7,8 +7,10 @@ It reports the node's CPU time, which other work on the machine hardly changes.
 import re
 import statistics
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from confluent_kafka.admin import AdminClient, NewTopic
 from harness import Cluster, Node, run_test
 
 PARTITIONS, RUNS = 10_000, 5
@@ -48,11 +50,13 @@ def many(cluster: Cluster) -> None:
         node.settings |= {"remote.storage.url": f"file://{cluster.work}/bucket", "remote.backup.enable": "true"}
     cluster.start()
     names = [f"t{n}" for n in range(2000)]
-    cluster.stele("topic", "create", *names, "-r", 1, "-X", "request.timeout.ms=300000", timeout=600)
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+    for created in admin.create_topics([NewTopic(name, 1, 1) for name in names], request_timeout=300).values():
+        created.result()
     cluster.wait_healthy(300)
-    for name in names:
-        cluster.stele("group", "reset-offsets", f"g{name}", name, "--to", "beginning", "--create")
-    for name in names[::20]:
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda name: cluster.stele("group", "reset-offsets", f"g{name}", name, "--to", 0, "--create"), names))
+    for name in names[100::100]:
         cluster.stele("produce", name, stdin="x\n" * int(name[1:]))
     print("with the groups:", memory(cluster[1]))
     report(cluster, ["groups", "groups?sort=-lag_records", "groups?state=lagging", "groups?topic=t0", "backup", "topics?sort=-bytes"])

@@ -2,6 +2,7 @@
 #include "base/test/support.h"
 #include "console/fold_tables.h"
 #include "console/record_match.h"
+#include "proto/record_batch.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -203,9 +204,11 @@ static enum stele_console_match match(struct stele_console_query query, const ch
     struct stele_console_matcher matcher;
     query.time = query.until = -1;
     stele_console_matcher_init(&matcher, &query);
-    return stele_console_record_matches(
-        &matcher,
-        &(struct stele_record_view){.key = key, .key_bytes = key_bytes, .value = value, .value_bytes = value_bytes});
+    return stele_console_record_matches(&matcher, &(struct stele_record_view){.internal = &(struct stele_record){0},
+                                                                              .key = key,
+                                                                              .key_bytes = key_bytes,
+                                                                              .value = value,
+                                                                              .value_bytes = value_bytes});
 }
 
 #define EXPECT(outcome, key, value, ...)                                                                               \
