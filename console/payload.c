@@ -141,8 +141,7 @@ static void put_bytes(struct stele_payload_view *view, const uint8_t *bytes, siz
     put(view, is_string ? "\"" : count > HEX_BYTES_MAX ? "…>" : ">");
 }
 
-/* False, with the view unchanged: it is no message. */
-/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
+/* False, with the view unchanged: it is no message. DEPTH_MAX bounds the recursion. */
 static bool put_message(struct stele_payload_view *view, struct stele_reader reader, int depth)
 {
     const size_t start = view->count;
