@@ -165,9 +165,10 @@ static void add_losses(struct stele_console_call *call, const struct stele_group
         return;
     const char *topic = config->setting_count == 1 ? config->settings[0]->value : NULL;
     topic = topic != NULL && topic[0] != 0 ? topic : NULL;
-    const int code =
-        topic != NULL ? stele_topic_describe(call->client, (const char *[]){topic, NULL}, &topics).code : 0;
-    if (code == 0 || code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
+    if (topic != NULL)
+        (void)stele_topic_describe(call->client, (const char *[]){topic, NULL}, &topics);
+    const int code = topics != NULL && topics->topic_count == 1 ? topics->topics[0]->code : STELE_UNREACHABLE;
+    if (topic == NULL || code == 0 || code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
         stele_document_text(document, document->root, "dead_letter_topic", topic);
     stele_topic_descriptions_free(topics);
     stele_config_free(config);

@@ -257,8 +257,9 @@ static void test_fields_beyond_the_limit_count_as_undecoded(void **state)
 {
     static char value[200000];
     (void)state;
-    for (size_t i = 0; i < sizeof(value); i += 2)
-        memcpy(value + i, i == 0 ? "\x08\x4d" : i + 2 < sizeof(value) ? "\x08\x01" : "\x08\x63", 2);
+    memset(value, 8, sizeof(value)); /* field 1, again and again */
+    value[1] = 77;
+    value[sizeof(value) - 1] = 99;
     assert_int_equal(match((struct stele_console_query){.text = "77"}, NULL, 0, value, sizeof(value)), STELE_MATCH_YES);
     assert_int_equal(match((struct stele_console_query){.text = "99"}, NULL, 0, value, sizeof(value)),
                      STELE_MATCH_UNDECODED);
