@@ -136,11 +136,19 @@ static void test_a_failure_to_start_is_returned(void **state)
     assert_int_equal(waitpid(-1, NULL, WNOHANG), -1);
 }
 
+static void adopt_orphans(void)
+{
+    if (prctl(PR_SET_CHILD_SUBREAPER, 1) == 0)
+        return;
+    assert_int_equal(errno, EINVAL); /* qemu-user lacks this option */
+    skip();
+}
+
 static void test_the_program_gets_sigterm_when_its_parent_is_killed(void **state)
 {
     int status = 0, signals = 0;
     (void)state;
-    assert_int_equal(prctl(PR_SET_CHILD_SUBREAPER, 1), 0);
+    adopt_orphans();
     if (fork() == 0) {
         struct stele_program program;
         (void)signal(SIGTERM, SIG_IGN);
@@ -158,7 +166,7 @@ static void test_the_whole_group_is_ended_when_the_parent_is_killed(void **state
     int status = 0, ended = 0, fds[2];
     char byte = 0;
     (void)state;
-    assert_int_equal(prctl(PR_SET_CHILD_SUBREAPER, 1), 0);
+    adopt_orphans();
     assert_int_equal(pipe(fds), 0);
     if (fork() == 0) {
         struct stele_program program;

@@ -196,12 +196,12 @@ static struct end *dial_end(int *out_fd)
 }
 
 /* All that comes until the other side closes; false when it never does. */
-static bool drain(int fd, uint8_t *out_bytes, size_t *out_count)
+static bool drain(int fd, uint8_t *out_bytes, size_t room, size_t *out_count)
 {
     *out_count = 0;
     for (int i = 0; i < ROUNDS_MAX; i++) {
         turn();
-        ssize_t got = recv(fd, out_bytes + *out_count, BYTES_MAX - *out_count, MSG_DONTWAIT);
+        ssize_t got = recv(fd, out_bytes + *out_count, room - *out_count, MSG_DONTWAIT);
         if (got == 0 || (got < 0 && errno == ECONNRESET))
             return true;
         if (got > 0)
@@ -296,7 +296,7 @@ static void test_ranges(void **state)
             assert_false(end->is_closed);
             stele_tcp_net(world.tcp)->ops->close(end->conn, false);
         } else {
-            assert_true(drain(fd, got, &count));
+            assert_true(drain(fd, got, sizeof(got), &count));
             assert_int_equal(end->is_closed, !rows[i].is_given_up);
             assert_int_equal(end->why, rows[i].why);
         }
@@ -374,7 +374,7 @@ static void test_a_large_buffer_leaves_in_several_passes(void **state)
     end->queued_bytes = BYTES_MAX;
     const struct stele_piece piece = {.buf = buf, .at = buf->bytes, .bytes = BYTES_MAX};
     assert_ok(stele_tcp_net(world.tcp)->ops->send(end->conn, &piece, 1));
-    (void)drain(fd, got, &count);
+    (void)drain(fd, got, sizeof(got), &count);
     assert_int_equal(count, BYTES_MAX);
     assert_memory_equal(got, buf->bytes, BYTES_MAX);
     assert_in_range(end->most_sent_bytes, 1, 256 << 10);
@@ -401,7 +401,7 @@ static void test_unreadable_ranges(void **state)
         send_range(end, &range, 0, FILE_BYTES);
         sendfile_errno = rows[i].number;
         sendfile_calls_left = rows[i].calls;
-        assert_true(drain(fd, got, &count));
+        assert_true(drain(fd, got, sizeof(got), &count));
         sendfile_errno = 0;
         assert_true(end->is_closed);
         assert_int_equal(end->why, STELE_IO);
@@ -429,7 +429,7 @@ static void test_doors(void **state)
     assert_int_equal(world.end_count, 3);
     assert_int_equal(world.ends[0].door + world.ends[1].door + world.ends[2].door, 1);
     fds[3] = dial(0);
-    assert_true(drain(fds[3], bytes, &count));
+    assert_true(drain(fds[3], bytes, sizeof(bytes), &count));
     assert_int_equal(count, 0);
     assert_int_equal(world.refused[STELE_CONN_OVER_MAX], 1);
     fds[4] = dial(1);
@@ -688,7 +688,7 @@ static void test_move(void **state)
         assert_int_equal(settler.taken, i != ABANDONED);
         stele_tcp_free(tcp);
         stele_loop_free(loop);
-        assert_true(drain(fd, got, &count));
+        assert_true(drain(fd, got, sizeof(got), &count));
         assert_int_equal(count, 0);
         close(fd);
     }
