@@ -245,9 +245,27 @@ static void check_lookups(struct mirror_run *run, const struct mirror_node *lead
     }
 }
 
+/* One may outlast the faults, because a node whose link has failed repeatedly joins an ISR only after some seconds. */
+static void await_reassignment(struct mirror_run *run, int side, const char *topic, int32_t partition)
+{
+    for (const int64_t since_us = run->world.now_us;;) {
+        struct stele_topic_descriptions *all = NULL;
+        const struct stele_result result =
+            stele_topic_describe(run->admins[side], (const char *const[]){topic, NULL}, &all);
+        const bool is_known = result.code == 0 && all->topics[0]->partition_count > (size_t)partition;
+        const struct stele_partition_description *it = is_known ? all->topics[0]->partitions[partition] : NULL;
+        const bool is_settled = is_known && it->adding_count + it->removing_count == 0;
+        stele_topic_descriptions_free(all);
+        if (is_settled)
+            return;
+        mirror_retry(run, &run->operator, since_us, "the end of a reassignment", topic);
+    }
+}
+
 static void audit_partition(struct mirror_run *run, int side, int topic, int32_t partition)
 {
     const struct mirror_topic *it = &run->topics[topic];
+    await_reassignment(run, side, it->name, partition);
     const struct tier_extent extent = tier_describe(run, side, topic, partition);
     for (int i = 0; i < MIRROR_NODES; i++) {
         const struct mirror_node *node = &run->nodes[side][i];
