@@ -205,9 +205,6 @@ static enum stele_err posix_open(struct stele_vfs *vfs, const char *path, unsign
         return err;
     }
     file->entry = entry;
-    /* Even with relatime, the first read after each append would write the inode. Only the owner may set this. */
-    if (entry != NULL)
-        (void)fcntl(fd, F_SETFL, O_NOATIME);
     if (entry != NULL && (mode & O_TRUNC) == 0 && stele_file_is_shared(fd))
         err = note_shared(file, path, truncates);
     if (err == STELE_OK)
