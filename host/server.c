@@ -815,7 +815,9 @@ static bool plan_descriptors(struct server *server)
                                      .data_shards = data_shards(settings),
                                      .job_threads = (int)stele_settings_int(settings, "num.io.threads"),
                                      .log_dirs = 1,
-                                     .open_files_max = (int)stele_settings_int(settings, "open.files.max"),
+                                     .open_files_max = stele_settings_is_set(settings, "open.files.max")
+                                                           ? (int)stele_settings_int(settings, "open.files.max")
+                                                           : STELE_FD_SHARD_FILES,
                                      .has_http = stele_settings_text(settings, "http.listener")[0] != 0};
     needs->remote_threads = offers_oauth(server) ? STELE_HTTP_CLIENT_THREADS : 0;
     if (stele_settings_text(settings, "remote.storage.url")[0] != 0)

@@ -148,6 +148,19 @@ def many_partitions():
     assert "Too many open files" not in node.log()
 
 
+def written_files_stay_open():
+    """The default share of log files is a quarter of the limit, which has room for all 1,200."""
+    node = Node(8000).ready()
+    node.stele("topic", "create", "t", "-p", "1200")
+    node.stele("produce", "t", "-K", ":", text="".join(f"{number}:{number}\n" for number in range(20000)))
+    names = []
+    for link in Path(f"/proc/{node.process.pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            names.append(str(link.readlink()))
+    assert sum("/t-" in name and name.endswith(".log") for name in names) >= 1200
+    node.stop()
+
+
 def many_unsynced_segments():
     node = Node(256).ready()
     producer = Producer(node)
@@ -239,6 +252,7 @@ CASES = [
     limit_too_low,
     idle_connections,
     many_partitions,
+    written_files_stay_open,
     many_unsynced_segments,
     limit_lowered_below_use,
     no_descriptors,

@@ -8,12 +8,15 @@
 /** The event loops of one console request, and its connections to a few nodes. */
 enum { STELE_FD_CONSOLE_REQUEST = 16 };
 
+/** By default, log files get more than a quarter of the limit only to reach this number on each shard. */
+enum { STELE_FD_SHARD_FILES = 512 };
+
 /** What the node is configured to run. */
 struct stele_fd_needs {
     int64_t open_at_start; /* inherited descriptors and listening sockets */
     int data_shards, job_threads, log_dirs;
     int remote_threads; /* of host/remote/transfer_pool.h */
-    int open_files_max; /* open.files.max */
+    int open_files_max; /* open.files.max if it is set, or else STELE_FD_SHARD_FILES */
     bool has_http, has_console;
 };
 
