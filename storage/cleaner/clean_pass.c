@@ -1,11 +1,21 @@
 /* A pass of the cleaner as a sequence of jobs: which segment is read next, which segments become one, and the commits.
  */
 #include "base/check.h"
+#include "base/guard.h"
 #include "storage/cleaner/clean_struct.h"
 
 /* --- begin and end --- */
 
-static struct stele_filter_rules rules_of(const struct stele_log *log, const struct stele_clean_input *input,
+/* The input's time may be behind this node's clock, and catch up later. A delete horizon counts from the later one. */
+static int64_t retention_of(struct stele_env *env, const struct stele_log *log, const struct stele_clean_input *input)
+{
+    const int64_t retention_ms = stele_log_config(log)->delete_retention_ms;
+    const int64_t behind_ms = STELE_GUARD(1944) ? stele_max_i64(stele_env_wall_ms(env) - input->wall_ms, 0) : 0;
+    return retention_ms + stele_min_i64(behind_ms, INT64_MAX - retention_ms);
+}
+
+static struct stele_filter_rules rules_of(struct stele_env *env, const struct stele_log *log,
+                                          const struct stele_clean_input *input,
                                           const struct stele_clean_choice *choice,
                                           const struct stele_clean_options *options)
 {
@@ -23,7 +33,7 @@ static struct stele_filter_rules rules_of(const struct stele_log *log, const str
                                        .is_clock_trusted = input->is_clock_trusted,
                                        .is_incomplete = skips_keys || options->is_incomplete,
                                        .wall_ms = input->wall_ms,
-                                       .delete_retention_ms = stele_log_config(log)->delete_retention_ms,
+                                       .delete_retention_ms = retention_of(env, log, input),
                                        .unpacked_bytes_max = stele_log_config_held_bytes(stele_log_config(log))};
 }
 
@@ -113,7 +123,7 @@ enum stele_err stele_cleaner_begin(struct stele_log *log, const struct stele_cle
         .env = env,
         .dir = stele_log_dir(log),
         .options = *options,
-        .rules = rules_of(log, input, &choice, options),
+        .rules = rules_of(env, log, input, &choice, options),
         .stats = {.first_dirty_offset = choice.first_dirty_offset, .corrupt_offset = -1},
         .last_epoch = INT64_MIN,
         .changed_pos = -1,

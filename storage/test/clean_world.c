@@ -76,8 +76,9 @@ void clean_write(struct clean_world *c, const char *script)
 
 static struct stele_clean_input input_of(const struct clean_world *c)
 {
-    return (struct stele_clean_input){
-        .wall_ms = c->w.test.wall_ms, .is_clock_trusted = c->is_clock_trusted, .tombstone_horizon = c->horizon};
+    return (struct stele_clean_input){.wall_ms = c->w.test.wall_ms - c->reference_lag_ms,
+                                      .is_clock_trusted = c->is_clock_trusted,
+                                      .tombstone_horizon = c->horizon};
 }
 
 struct stele_clean_choice clean_choose(struct clean_world *c)

@@ -13,6 +13,7 @@ struct clean_world {
     struct keyed_model model;
     struct stele_clean_options options;
     bool is_clock_trusted;
+    int64_t reference_lag_ms; /* how far the time that the cleaner is given is behind the local clock */
     int64_t horizon;
     struct stele_clean_stats stats; /* of the last pass */
     int steps;                      /* the same */

@@ -175,6 +175,17 @@ static void a_job_ends_after_step_bytes(void **state)
 
 /* --- tombstones --- */
 
+static void a_lagging_reference_clock_shortens_no_horizon(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "x a Ab |");
+    c->w.test.wall_ms += CLEAN_RETENTION_MS;
+    c->reference_lag_ms = 600;
+    clean_to(c, "0x 2A 3b");
+    c->reference_lag_ms = 0;
+    assert_int_equal(clean_choose(c).next_ms, c->w.test.wall_ms + CLEAN_RETENTION_MS);
+}
+
 static void a_tombstone_goes_in_a_later_pass_after_its_horizon(void **state)
 {
     struct clean_world *c = *state;
@@ -494,6 +505,7 @@ int main(void)
         TEST(a_full_map_cleans_a_part_even_of_one_batch),
         TEST(a_job_ends_after_step_bytes),
         TEST(a_tombstone_goes_in_a_later_pass_after_its_horizon),
+        TEST(a_lagging_reference_clock_shortens_no_horizon),
         TEST(a_replica_that_is_behind_holds_tombstones),
         TEST(a_tombstone_outlives_the_pass_that_removes_its_values),
         TEST(an_untrusted_clock_neither_sets_nor_passes_a_horizon),
