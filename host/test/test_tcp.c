@@ -378,7 +378,7 @@ static void test_many_small_ranges_need_no_sendfile(void **state)
     stele_tcp_net(world.tcp)->ops->close(end->conn, true);
     sendfile_errno = EIO;
     sendfile_calls_left = 0;
-    assert_true(drain(fd, got, &count));
+    assert_true(drain(fd, got, sizeof(got), &count));
     sendfile_errno = 0;
     assert_int_equal(count, RANGES * BYTES);
     for (size_t at = 0; at < count; at++)
