@@ -413,7 +413,8 @@ static void topics_created(void *arg)
             (void)snprintf(
                 text, sizeof(text),
                 "KAFKA_CREATE_TOPICS: topic %.249s exists, and keeps its partitions and replicas, %d:%d, %s; "
-                "the entry has %d:%d%s%.40s; see stele topic alter, stele reassign and stele config set",
+                "the entry has %d:%d%s%.40s; see stele topic alter, stele partition reassign and "
+                "stele config set",
                 topic->name, (int)topic->found_partition_count, (int)topic->found_replication_factor,
                 topic->lacks_cleanup_policy ? "and does not set this cleanup.policy" : "and its configs",
                 (int)topic->partition_count, (int)topic->replication_factor, topic->cleanup_policy != NULL ? ":" : "",
