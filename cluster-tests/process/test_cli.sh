@@ -213,7 +213,7 @@ done
 gives 2 "give the token on standard input" "$stele" user check-token secret
 gives 2 "give the password on standard input" "$stele" user create alice secret
 gives 2 "too many arguments; see" "$stele" user delete alice secret
-"$stele" topic create single
+"$stele" topic create single -p 1
 printf '"\\\t\r\n\1' | "$stele" produce single -D ,
 for words in "consume single -e" "dump $work/data/single-0/00000000000000000000.log --print-records"; do
     # shellcheck disable=SC2086
