@@ -4,6 +4,8 @@
 
 #include "base/err.h"
 
+#include <stdbool.h>
+
 struct stele_start_topic {
     const char *name;
     int32_t partition_count, replication_factor;
