@@ -26,6 +26,7 @@ stele_module(console
         api_topics.c
         api_transactions.c
         api_users.c
+        call.c
         download.c
         fold.c
         host_check.c
