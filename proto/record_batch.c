@@ -269,9 +269,9 @@ enum stele_err stele_record_next(struct stele_record_walker *walker, struct stel
 bool stele_record_header_next(const struct stele_record *record, size_t *inout_pos,
                               struct stele_record_header *out_header)
 {
-    struct stele_reader reader = stele_reader_of(record->headers + *inout_pos, record->headers_bytes - *inout_pos);
-    if (stele_reader_left(&reader) == 0)
+    if (*inout_pos >= record->headers_bytes)
         return false;
+    struct stele_reader reader = stele_reader_of(record->headers + *inout_pos, record->headers_bytes - *inout_pos);
     out_header->key = read_field(&reader, &out_header->key_bytes);
     out_header->value = read_field(&reader, &out_header->value_bytes);
     if (reader.failed)
