@@ -447,7 +447,8 @@ static enum stele_err try_join(const char *protocol_type, const char *protocol, 
     start_classic(c);
     c->classic.protocol_type = protocol_type;
     c->classic.protocol = protocol;
-    snprintf(c->consumer.id, sizeof c->consumer.id, "%s", member_id);
+    assert_true(strlen(member_id) < sizeof c->consumer.id);
+    memmove(c->consumer.id, member_id, strlen(member_id) + 1);
     poll(c);
     crash(c);
     assert_int_equal(machine->end_offset, end_offset);
