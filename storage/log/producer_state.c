@@ -330,9 +330,10 @@ static void apply_data(struct stele_producers *producers, struct stele_known_pro
 {
     classify(producer, header->producer_epoch, header->base_sequence, header->max_timestamp);
     set_epoch(producer, header->producer_epoch);
+    const struct stele_evicted *evicted = &producers->evicted; /* a replay does not know yet whether it is tiered */
     if (producer->is_new && header->base_sequence > 0 && STELE_GUARD(714))
-        producer->lacks_batches = stele_evicted_find(&producers->evicted, producer->id) != NULL ||
-                                  (stele_evicted_has_unseen(&producers->evicted) && STELE_GUARD(1302));
+        producer->lacks_batches = stele_evicted_find(evicted, producer->id) != NULL ||
+                                  (evicted->unseen_below > evicted->window_offset && STELE_GUARD(1302));
     if (producer->is_new && STELE_GUARD(719))
         stele_evicted_cancel(&producers->evicted, producer->id);
     add_batch(producer, header);
@@ -405,6 +406,9 @@ void stele_producers_enter_epoch(struct stele_producers *producers, int32_t lead
     producers->leader_epoch = leader_epoch;
     if (is_promotion && STELE_GUARD(715))
         stele_evicted_clear(&producers->evicted, producers->mem);
+    /* The promotion may be older, if the last epoch was not known. Then the bucket has this cluster's batches. */
+    if (is_promotion && STELE_GUARD(1945))
+        producers->evicted.unseen_below = producers->map_end;
     for (struct stele_known_producer *at = producers->table; is_promotion && at != NULL; at = at->hh.next) {
         if (at->txn_first_offset < 0)
             forget(at);

@@ -54,7 +54,8 @@ bool stele_producers_may_be_evicted(const struct stele_producers *producers, int
 struct stele_evicted *stele_producers_evicted(struct stele_producers *producers);
 /** The lowest offset at which such a batch can end; INT64_MAX: there is none. */
 int64_t stele_producers_evicted_from(const struct stele_producers *producers);
-/** The table lacks the producers of batches below it, because its log began without them. */
+/** The table lacks the producers of batches below it, because its log began without them, or because it forgot them
+ * at what may have been a promotion. */
 int64_t stele_producers_applied_from(const struct stele_producers *producers);
 /** Makes room so that the apply of a batch of this producer, as the last of `batches` batches whose producers are all
  * reserved, cannot fail. The high watermark must not move in between. Errors: NO_MEMORY. */

@@ -199,6 +199,43 @@ static void a_promotion_forgets_the_evicted_producers_too(void **state)
     assert_int_equal(put(w, 1, 1), FIRST_ATTEMPT);
 }
 
+/* The log cannot tell whether a promotion lies just below its first batch. A tiered one must then read the bucket. */
+static void a_log_notes_the_producers_that_it_forgets_long_after_a_promotion(void **state)
+{
+    enum { STOPS, CRASHES, TRUNCATES, RESTARTS, WAYS };
+    struct log_world *w = begin(state);
+    leader_epoch = STELE_PROMOTION_EPOCH_GAP;
+    for (int way = 0; way < WAYS; way++) {
+        const int64_t id = 10 + way;
+        assert_int_equal(put(w, id, 0), FIRST_ATTEMPT);
+        const int64_t start = stele_log_end_offset(w->log) + (way == RESTARTS);
+        assert_ok(way == RESTARTS ? stele_log_restart_at(w->log, start) : stele_log_roll(w->log, STELE_REASON_TIME));
+        stele_log_set_high_watermark(w->log, start);
+        assert_ok(stele_log_set_start_offset(w->log, start));
+        w->open.log_start_offset = start;
+        if (way == STOPS) {
+            world_stop(w);
+            world_open(w);
+            join(w);
+        }
+        leader_epoch += way == RESTARTS ? STELE_PROMOTION_EPOCH_GAP : 0; /* it had stopped following before one */
+        assert_int_equal(put(w, id, 1), FIRST_ATTEMPT);
+        if (way == CRASHES) {
+            assert_ok(stele_log_flush(w->log));
+            world_reopen(w, start, start + 1);
+            join(w);
+        } else if (way == TRUNCATES) {
+            assert_int_equal(put(w, id, 2), FIRST_ATTEMPT);
+            assert_ok(stele_log_truncate(w->log, start + 1));
+        }
+        const struct stele_producers *producers = stele_log_producers(w->log);
+        int64_t below = 0;
+        assert_int_equal(stele_producers_applied_from(producers), start);
+        assert_true(stele_producers_forgotten(producers, &(struct stele_batch_header){.producer_id = id}, &below) > 0);
+        assert_int_equal(below, start);
+    }
+}
+
 static void compaction_keeps_a_first_batch_that_may_be_retried(void **state)
 {
     struct clean_world *c = *state;
@@ -246,6 +283,7 @@ int main(void)
         TEST(a_long_search_goes_on_with_each_attempt),
         TEST(evicted_producers_are_remembered_for_five_minutes),
         TEST(a_promotion_forgets_the_evicted_producers_too),
+        TEST(a_log_notes_the_producers_that_it_forgets_long_after_a_promotion),
         cmocka_unit_test_setup_teardown(compaction_keeps_a_first_batch_that_may_be_retried, clean_set_up,
                                         clean_tear_down),
         cmocka_unit_test(spans_cover_every_producer_also_without_memory),
