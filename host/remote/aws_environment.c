@@ -81,30 +81,32 @@ struct stele_buf *stele_aws_file_read(struct stele_mem *mem, const char *path)
 }
 
 /* Windows PowerShell writes UTF-16 with a byte order mark. A character that is not ASCII becomes the byte 0xff. */
-static void narrow_utf16(struct stele_buf *text)
+static bool narrow_utf16(struct stele_buf *text)
 {
     uint8_t *bytes = text->bytes;
     if (text->count < 2 || (memcmp(bytes, "\xff\xfe", 2) != 0 && memcmp(bytes, "\xfe\xff", 2) != 0))
-        return;
+        return false;
     const size_t low = bytes[0] == 0xfe;
     size_t count = 0;
     for (size_t at = 2; at < text->count; at += 2) /* the final NUL completes a trimmed unit */
         bytes[count++] = bytes[at + 1 - low] == 0 && bytes[at + low] < 0x80 ? bytes[at + low] : 0xff;
     memset(bytes + count, 0, text->count - count);
     text->count = count;
+    return true;
 }
 
-struct stele_buf *stele_aws_shared_file_read(struct stele_mem *mem, const char *variable, const char *name)
+struct stele_buf *stele_aws_shared_file_read(struct stele_mem *mem, const char *variable, const char *name,
+                                             bool *out_is_plain)
 {
     const char *named = stele_aws_variable(variable), *home = stele_aws_variable("HOME");
     const bool is_at_home = named == NULL || strncmp(named, "~/", 2) == 0;
     char path[PATH_MAX];
+    *out_is_plain = false;
     errno = ENOENT;
     if (is_at_home && (home == NULL || (size_t)snprintf(path, sizeof(path), named != NULL ? "%s/%s" : "%s/.aws/%s",
                                                         home, named != NULL ? named + 2 : name) >= sizeof(path)))
         return NULL;
     struct stele_buf *text = stele_aws_file_read(mem, is_at_home ? path : named);
-    if (text != NULL)
-        narrow_utf16(text);
+    *out_is_plain = text != NULL && !narrow_utf16(text) && (named == NULL || !is_at_home);
     return text;
 }

@@ -17,7 +17,9 @@ void stele_aws_host(const char *service, const char *region, struct stele_aws_va
 /** A file of at most 1 MiB, without white space at its end and followed by a NUL. It is wiped when it is freed. NULL,
  * with errno set, if it cannot be read. */
 struct stele_buf *stele_aws_file_read(struct stele_mem *mem, const char *path);
-/** The same for the file that `variable` names, or else ~/.aws/NAME. It expands ~/, and reads ASCII from UTF-16. */
-struct stele_buf *stele_aws_shared_file_read(struct stele_mem *mem, const char *variable, const char *name);
+/** The same for the file that `variable` names, or else ~/.aws/NAME. It expands ~/, and reads ASCII from UTF-16.
+ * `*out_is_plain`: it did neither. */
+struct stele_buf *stele_aws_shared_file_read(struct stele_mem *mem, const char *variable, const char *name,
+                                             bool *out_is_plain);
 
 #endif

@@ -17,14 +17,17 @@ void stele_aws_profile_open(struct stele_aws_profile *profile, struct stele_mem 
     const char *name = stele_aws_variable("AWS_PROFILE");
     name = name != NULL ? name : stele_aws_variable("AWS_DEFAULT_PROFILE");
     profile->name = name != NULL ? name : "default";
-    profile->credentials = stele_aws_shared_file_read(mem, "AWS_SHARED_CREDENTIALS_FILE", "credentials");
+    bool is_plain[2];
+    profile->credentials = stele_aws_shared_file_read(mem, "AWS_SHARED_CREDENTIALS_FILE", "credentials", &is_plain[0]);
     profile->credentials_errno = profile->credentials == NULL ? errno : 0;
-    profile->config = stele_aws_shared_file_read(mem, "AWS_CONFIG_FILE", "config");
+    profile->config = stele_aws_shared_file_read(mem, "AWS_CONFIG_FILE", "config", &is_plain[1]);
     (void)snprintf(profile->section, sizeof(profile->section), "profile %s", profile->name);
     const bool is_default = strcmp(profile->name, "default") == 0;
-    profile->parts[0] = (struct stele_aws_profile_part){text_of(profile->credentials), profile->name};
-    profile->parts[1] = (struct stele_aws_profile_part){is_default ? text_of(profile->config) : "", "default"};
-    profile->parts[2] = (struct stele_aws_profile_part){text_of(profile->config), profile->section};
+    profile->parts[0] = (struct stele_aws_profile_part){text_of(profile->credentials), profile->name, is_plain[0]};
+    profile->parts[1] =
+        (struct stele_aws_profile_part){is_default ? text_of(profile->config) : "", "default", is_plain[1]};
+    profile->parts[2] =
+        (struct stele_aws_profile_part){text_of(profile->config), profile->section, is_plain[1] && !is_default};
 }
 
 void stele_aws_profile_close(struct stele_aws_profile *profile)
@@ -61,6 +64,27 @@ const char *stele_aws_profile_s3_endpoint(const struct stele_aws_profile *profil
     return stele_aws_profile_get(profile, "endpoint_url", out_value, bytes);
 }
 
+bool stele_aws_profile_has_plain(const struct stele_aws_profile *profile, const char *name)
+{
+    for (int i = 0; i < STELE_AWS_PROFILE_PARTS; i++) {
+        if (profile->parts[i].is_plain && stele_aws_has_plain(profile->parts[i].text, profile->parts[i].section, name))
+            return true;
+    }
+    return false;
+}
+
+static const char *ignored_setting(const struct stele_aws_profile *profile)
+{
+    static const char *const names[] = {"role_arn", "credential_process", "sso_session", "sso_start_url"};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(names) * STELE_AWS_PROFILE_PARTS; i++) {
+        const struct stele_aws_profile_part part = profile->parts[i % STELE_AWS_PROFILE_PARTS];
+        const char *name = names[i / STELE_AWS_PROFILE_PARTS];
+        if (stele_aws_profile_has(part.text, part.section, name) && !stele_aws_profile_has_plain(profile, name))
+            return name;
+    }
+    return NULL;
+}
+
 bool stele_aws_profile_is_ambiguous(struct stele_mem *mem, const char *url, struct stele_error *out_warning)
 {
     static const char *const names[] = {
@@ -75,11 +99,18 @@ bool stele_aws_profile_is_ambiguous(struct stele_mem *mem, const char *url, stru
         const char *name = names[i % STELE_ARRAY_LEN(names)];
         found = stele_aws_has_twice(part.text, part.section, name) ? name : NULL;
     }
-    if (found != NULL)
+    const char *ignored = ignored_setting(&profile);
+    if (ignored != NULL)
+        (void)stele_error_set(
+            out_warning, STELE_INVALID_CONFIG,
+            "the AWS profile '%.64s' uses %s, which is not supported and is ignored, so Stele may "
+            "sign with another identity than AWS's tools; name a profile with only keys in AWS_PROFILE",
+            profile.name, ignored);
+    else if (found != NULL)
         (void)stele_error_set(
             out_warning, STELE_INVALID_CONFIG,
             "the AWS profile '%.64s' sets %s twice in one file, and the first value applies; remove one", profile.name,
             found);
     stele_aws_profile_close(&profile);
-    return found != NULL;
+    return ignored != NULL || found != NULL;
 }

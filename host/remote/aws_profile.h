@@ -14,6 +14,7 @@ struct stele_aws_profile {
     /* The sections that may hold the profile, for the functions of aws_text.h. The first one wins. */
     struct stele_aws_profile_part {
         const char *text, *section;
+        bool is_plain; /* release 0.6 read this section too */
     } parts[STELE_AWS_PROFILE_PARTS];
     struct stele_buf *credentials, *config;
     char section[512];
@@ -29,8 +30,10 @@ const char *stele_aws_profile_get(const struct stele_aws_profile *profile, const
                                   size_t bytes);
 /** The same for the endpoint of S3: that of the profile's `services` section, or else its own. */
 const char *stele_aws_profile_s3_endpoint(const struct stele_aws_profile *profile, char *out_value, size_t bytes);
-/** Whether `url` is an s3:// URL and a file repeats a setting of the profile. Only a warning, because releases up to
- * 0.6 accepted such files. */
+/** Whether the profile has `name` in a form that release 0.6 read. Only then may an unsupported setting be refused. */
+bool stele_aws_profile_has_plain(const struct stele_aws_profile *profile, const char *name);
+/** Whether `url` is an s3:// URL, and a file repeats a setting of the profile or has an unsupported one that is not
+ * refused. Only a warning, because releases up to 0.6 accepted such files. */
 bool stele_aws_profile_is_ambiguous(struct stele_mem *mem, const char *url, struct stele_error *out_warning);
 
 #endif

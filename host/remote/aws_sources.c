@@ -151,10 +151,7 @@ static enum stele_err keys_of(struct search *search, struct stele_aws_profile_pa
 /* To go on would sign with another identity than AWS's tools do. */
 static enum stele_err refuse_if_set(struct search *search, const struct stele_aws_profile *profile, const char *name)
 {
-    bool is_set = false;
-    for (int i = 0; i < STELE_AWS_PROFILE_PARTS; i++)
-        is_set = is_set || stele_aws_profile_has(profile->parts[i].text, profile->parts[i].section, name);
-    if (!is_set)
+    if (!stele_aws_profile_has_plain(profile, name))
         return STELE_NOT_FOUND;
     return stele_error_set(search->error, STELE_INVALID_CONFIG,
                            "the profile '%.64s' uses %s, which is not supported; name a profile with keys in "

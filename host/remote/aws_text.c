@@ -150,7 +150,7 @@ static struct span value_of(const char *at, const char *end)
     return quote != NULL && quote + 1 == value.end ? (struct span){value.at + 1, quote} : value;
 }
 
-static bool is_heading_of(struct span line, const char *section)
+static bool is_heading_of(struct span line, const char *section, bool is_plain)
 {
     const char *close = memchr(line.at, ']', (size_t)(line.end - line.at));
     if (close == NULL)
@@ -159,7 +159,7 @@ static bool is_heading_of(struct span line, const char *section)
     const ptrdiff_t kind_bytes = (ptrdiff_t)strcspn(section, " ");
     if (spells(heading, section, strncmp))
         return true;
-    return section[kind_bytes] == ' ' && heading.end - heading.at > kind_bytes &&
+    return !is_plain && section[kind_bytes] == ' ' && heading.end - heading.at > kind_bytes &&
            strncmp(heading.at, section, (size_t)kind_bytes) == 0 && strchr(" \t", heading.at[kind_bytes]) != NULL &&
            spells(value_of(heading.at + kind_bytes, heading.end), section + kind_bytes + 1, strncmp);
 }
@@ -167,7 +167,8 @@ static bool is_heading_of(struct span line, const char *section)
 /* Empty if it is missing. A name without a value opens a block of the lines that are indented below it. `name` must be
  * in the block of `parent`, or in none if that is NULL. Without a `name`, the result is the section's heading. The
  * first `skipped` values do not count. */
-static struct span find_value(const char *text, const char *section, const char *parent, const char *name, int skipped)
+static struct span find_value(const char *text, const char *section, const char *parent, const char *name, int skipped,
+                              bool is_plain)
 {
     bool is_in_section = false, is_parent = false;
     ptrdiff_t block_indent = PTRDIFF_MAX;
@@ -176,13 +177,13 @@ static struct span find_value(const char *text, const char *section, const char 
         end = text + strcspn(text, "\r\n");
         const struct span line = trimmed(text, end);
         if (line.at < line.end && *line.at == '[') {
-            is_in_section = is_heading_of(line, section);
+            is_in_section = is_heading_of(line, section, is_plain);
             block_indent = PTRDIFF_MAX;
             if (is_in_section && name == NULL)
                 return line;
             continue;
         }
-        const char *mark = line.at + strcspn(line.at, "=:\r\n");
+        const char *mark = line.at + strcspn(line.at, is_plain ? "=\r\n" : "=:\r\n");
         if (!is_in_section || mark >= line.end || strchr("#;", *line.at) != NULL)
             continue;
         const struct span key = trimmed(line.at, mark), value = value_of(mark + 1, line.end);
@@ -210,18 +211,24 @@ static bool copy_span(struct span value, char *out_value, size_t bytes)
 
 bool stele_aws_profile_value(const char *text, const char *section, const char *name, char *out_value, size_t bytes)
 {
-    return copy_span(find_value(text, section, NULL, name, 0), out_value, bytes);
+    return copy_span(find_value(text, section, NULL, name, 0, false), out_value, bytes);
 }
 
 bool stele_aws_profile_has(const char *text, const char *section, const char *name)
 {
-    const struct span value = find_value(text, section, NULL, name, 0);
+    const struct span value = find_value(text, section, NULL, name, 0, false);
     return value.at < value.end;
+}
+
+bool stele_aws_has_plain(const char *text, const char *section, const char *name)
+{
+    const struct span value = find_value(text, section, NULL, name, 0, true);
+    return value.at < value.end && stele_aws_profile_has(text, section, name);
 }
 
 bool stele_aws_has_twice(const char *text, const char *section, const char *name)
 {
-    const struct span value = find_value(text, section, NULL, name, 1);
+    const struct span value = find_value(text, section, NULL, name, 1, false);
     return value.at < value.end;
 }
 
@@ -234,7 +241,7 @@ bool stele_aws_s3_endpoint(const char *text, const char *services, char *out_val
 {
     char section[STELE_AWS_KEY_BYTES + 16];
     (void)snprintf(section, sizeof(section), "services %s", services);
-    return copy_span(find_value(text, section, "s3", "endpoint_url", 0), out_value, bytes);
+    return copy_span(find_value(text, section, "s3", "endpoint_url", 0, false), out_value, bytes);
 }
 
 /* Errors. */

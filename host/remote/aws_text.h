@@ -26,6 +26,8 @@ STELE_MUST_CHECK bool stele_aws_keys_from_sts(const char *text, struct stele_aws
  * for the equals sign, and of several values the first applies. False if it is missing, empty or too long. */
 bool stele_aws_profile_value(const char *text, const char *section, const char *name, char *out_value, size_t bytes);
 bool stele_aws_profile_has(const char *text, const char *section, const char *name);
+/** Only with an equals sign, below a heading that is exactly `section`. */
+bool stele_aws_has_plain(const char *text, const char *section, const char *name);
 bool stele_aws_has_twice(const char *text, const char *section, const char *name);
 bool stele_aws_has_section(const char *text, const char *section);
 /** The same for the endpoint of S3 in the section `[services NAME]` of a config file. */

@@ -27,7 +27,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
         STELE_ASSERT(value[0] != '\0' && strchr(value, '\n') == NULL && strstr(text, value) != NULL);
     if (stele_aws_s3_endpoint(text, "local", value, sizeof(value)))
         STELE_ASSERT(value[0] != '\0' && strpbrk(value, "\r\n") == NULL && strstr(text, value) != NULL);
-    if (stele_aws_profile_has(text, "profile p", "region") || stele_aws_has_twice(text, "profile p", "region"))
+    if (stele_aws_has_plain(text, "profile p", "region") || stele_aws_profile_has(text, "profile p", "region") ||
+        stele_aws_has_twice(text, "profile p", "region"))
         STELE_ASSERT(stele_aws_has_section(text, "profile p"));
     if (stele_url_server(text, &server))
         STELE_ASSERT(strstr(server.address, server.host) != NULL && strpbrk(server.address, "@/?# ") == NULL);

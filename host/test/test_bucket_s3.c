@@ -660,6 +660,8 @@ static void test_profiles_as_people_write_them(void **state)
         {"[p]\raws_access_key_id=ID\raws_secret_access_key=hush\r", ""},
         {"[p]\naws_access_key_id = \"ID\" ; ours\naws_secret_access_key = 'hush'\n", ""},
         {"[p]\naws_access_key_id = ID # ours ; new\naws_secret_access_key = hush\n", "[profile p]\nsso_session = s"},
+        {"[p]\naws_access_key_id=ID\naws_secret_access_key=hush\nrole_arn: r=1", "[profile p]\nrole_arn: arn:r"},
+        {"[p]\naws_access_key_id=ID\naws_secret_access_key=hush", "[profile \"p\"]\nrole_arn = r"},
         {"", "[profile p]\naws_access_key_id=ID\naws_secret_access_key=hush\n"}};
     char value[16];
     (void)state;
@@ -708,6 +710,24 @@ static void test_an_unusable_profile_is_named(void **state)
         assert_null(strstr(test.call.text, "hush"));
     }
     assert_int_equal(stele_mock_server_request_count(server), 0);
+}
+
+/* Release 0.6 did not read these settings, and went on to the next source. */
+static void test_a_profile_that_was_accepted_is_not_refused(void **state)
+{
+    static const char *const files[] = {"[default]\nrole_arn: r", "[default]\ncredential_process: a",
+                                        "[profile default]\nsso_session = s"};
+    (void)state;
+    set("AWS_CONTAINER_CREDENTIALS_FULL_URI", stele_mock_server_url(server));
+    for (size_t i = 0; i <= STELE_ARRAY_LEN(files); i++) {
+        use_files("", i < STELE_ARRAY_LEN(files) ? files[i] : "[default]\nrole_arn = r");
+        if (i == STELE_ARRAY_LEN(files)) {
+            set("HOME", test.dir);
+            set("AWS_CONFIG_FILE", "~/config");
+        }
+        respond(200, "", JSON_KEYS);
+        assert_signs_as("Credential=ROLE/", "x-amz-date");
+    }
 }
 
 static void test_a_missing_profile_is_refused(void **state)
@@ -816,6 +836,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_sources, setup_without_keys, teardown),
         cmocka_unit_test_setup_teardown(test_profiles_as_people_write_them, setup_without_keys, teardown),
         cmocka_unit_test_setup_teardown(test_an_unusable_profile_is_named, setup_without_keys, teardown),
+        cmocka_unit_test_setup_teardown(test_a_profile_that_was_accepted_is_not_refused, setup_without_keys, teardown),
         cmocka_unit_test_setup_teardown(test_a_missing_profile_is_refused, setup_without_keys, teardown),
         cmocka_unit_test_setup_teardown(test_renewal, setup_without_keys, teardown),
     };

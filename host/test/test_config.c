@@ -137,7 +137,7 @@ static void test_guesses_at_bucket_settings(void **state)
 static void test_a_repeated_aws_setting_is_reported(void **state)
 {
     static const char *const files[] = {"[default]\nregion=a\n[p]\nregion=b", "[default]\nregion=a\nregion=b",
-                                        "[default]\nregion=a\n[p]\n[default]\nregion=b"};
+                                        "[default]\nregion=a\n[p]\n[default]\nregion=b", "[default]\nrole_arn: r"};
     (void)state;
     assert_int_equal(setenv("AWS_CONFIG_FILE", "aws", 1) | unsetenv("AWS_PROFILE") | unsetenv("AWS_DEFAULT_PROFILE"),
                      0);
@@ -145,7 +145,8 @@ static void test_a_repeated_aws_setting_is_reported(void **state)
         FILE *file = fopen("aws", "w");
         assert_true(file != NULL && fputs(files[i], file) >= 0 && fclose(file) == 0);
         assert_accepted("remote.storage.url=s3://logs\nremote.storage.endpoint=http://127.0.0.1:1");
-        assert_int_equal(strstr(reports, "sets region twice") != NULL, i > 0);
+        assert_int_equal(strstr(reports, "sets region twice") != NULL, i == 1 || i == 2);
+        assert_int_equal(strstr(reports, "uses role_arn") != NULL, i == 3);
     }
     assert_int_equal(unlink("aws"), 0);
 }
