@@ -42,16 +42,19 @@ static void report_unreachable(struct stele_survey *survey, const struct stele_m
     struct stele_finding *finding =
         stele_rule_finding(survey, STELE_CHECK_ADDRESSES, "unreachable", STELE_SEVERITY_CRITICAL, member->id,
                            "Clients on this machine cannot reach node %d at its advertised address", (int)member->id);
+    const char *evidence = member->node != NULL
+                               ? stele_rule_text(survey, "The node responds at %s.", member->node->address)
+                               : "The quorum heard from it a moment ago. It may be restarting or have just stopped, so "
+                                 "run the doctor again. "
+                                 "If this lasts, the address is wrong or blocked.";
     stele_rule_cause(survey, finding, "Node %d advertises %s://%s, which %s. %s", (int)member->id,
-                     survey->facts->listener, member->address, stele_rule_failure(survey, member->endpoint),
-                     member->node != NULL ? stele_rule_text(survey, "The node responds at %s.", member->node->address)
-                                          : "The node runs, so either the address is wrong or a firewall blocks it.");
+                     survey->facts->listener, member->address, stele_rule_failure(survey, member->endpoint), evidence);
     stele_rule_subject(survey, finding, member->address);
     if (member->node == NULL && !member->endpoint->was_accepted && stele_link_is_unreachable(survey, member))
-        stele_rule_fix(
-            survey, finding, STELE_FIX_ON_NODE,
-            "The other nodes do not reach it either. If the address is right, open its port in the firewall.",
-            "nft list ruleset");
+        stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                       "The other nodes do not reach it either. If this lasts and the address is right, open its port "
+                       "in the firewall.",
+                       "nft list ruleset");
     fix_advertised(survey, finding, member, member->node != NULL ? member->node->address : "HOST:PORT");
 }
 

@@ -343,7 +343,7 @@ static void report_filling(const struct disk *disk, int64_t ms)
     finding->weight = -ms;
     stele_rule_cause(survey, finding,
                      "%s are left above the reserve. Topic %s grows most there, by %s per second over the last %s, and "
-                     "retention does not stop it in time.",
+                     "retention does not stop it in time if the writes go on at that average.",
                      stele_rule_size(survey, disk->room_bytes), share.largest->health->topic,
                      stele_rule_size(survey, whole(share.bytes_per_ms * 1000)),
                      stele_rule_span(survey, share.largest->measured_ms));

@@ -3,9 +3,13 @@
 
 #include <stdio.h>
 
+enum { RETURNED_MS = 10000 }; /* for so long after a start, the other nodes' silence may be from the downtime */
+
 static bool reports_silent(const struct stele_member *from, const struct stele_member *to)
 {
     char name[64];
+    if (to->node != NULL && to->node->status != NULL && to->node->status->uptime_ms < RETURNED_MS)
+        return false;
     (void)snprintf(name, sizeof(name), "stele_cluster_link_silent{node=\"%d\"}", (int)to->id);
     return stele_survey_metric(from->node, name) == 1;
 }
@@ -69,7 +73,8 @@ static const char *own_evidence(const struct stele_member *member)
         return "It accepts the doctor's connection, which then stalls. So its large packets are probably lost, as with "
                "a wrong MTU.";
     if (member->node == NULL && endpoint != NULL && !endpoint->was_accepted)
-        return "It connects to the others, but the doctor cannot connect to it either. So a firewall probably closes "
+        return "It reached the others a moment ago, but the doctor cannot connect to it either. It may be restarting. "
+               "If this lasts, a firewall probably closes "
                "its port, or it advertises a wrong address.";
     return NULL;
 }

@@ -190,7 +190,9 @@ static void set_rate(struct stele_survey_replica *replicas, size_t count)
         const struct stele_replica_health *health = replicas[i].health;
         if (health->recent_ms < MEASURED_MIN_MS || health->recent_bytes < 0)
             continue;
-        double rate = (double)health->recent_bytes / (double)health->recent_ms;
+        /* Nothing was written to an empty log since its records were deleted. */
+        const bool is_empty = health->log_start_offset == health->log_end_offset;
+        double rate = is_empty ? 0 : (double)health->recent_bytes / (double)health->recent_ms;
         if (measured_ms == 0 || rate < lowest) {
             lowest = rate;
             measured_ms = health->recent_ms;

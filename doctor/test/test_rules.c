@@ -359,6 +359,8 @@ static void test_a_running_node_behind_a_wrong_address_is_not_down(void **state)
     sample_unreach(&sample, STELE_UNREACHABLE);
     expect("c:addresses.unreachable@3");
     assert_skipped(STELE_CHECK_NODES, "node 3");
+    assert_contains(report.findings[0]->cause, "restarting"); /* the facts of a node that has just stopped */
+    assert_null(strstr(report.findings[0]->cause, "firewall"));
     sample.endpoints[2].err = STELE_REQUEST_TIMED_OUT;
     expect("c:addresses.unreachable@3");
     sample.endpoints[2].was_accepted = true;
@@ -527,6 +529,10 @@ static void test_a_node_that_most_do_not_reach_is_named(void **state)
     sample_set_metric(&sample.of[1], "stele_cluster_link_silent{node=\"3\"}", 1);
     expect("w:nodes.link_cut@2");
     assert_contains(report.findings[0]->cause, "large packets");
+    sample.of[1].status.uptime_ms = 1000; /* it was down */
+    sample_set_metric(&sample.of[1], "stele_cluster_link_silent{node=\"1\"}", 0);
+    sample_set_metric(&sample.of[1], "stele_cluster_link_silent{node=\"3\"}", 0);
+    expect("");
 }
 
 static void miss_node_3(void)
@@ -551,6 +557,7 @@ static void test_a_network_fault_that_also_hits_the_doctor(void **state)
     sample.endpoints[2].was_accepted = false;
     expect("c:nodes.link_cut@3 c:addresses.unreachable@3");
     assert_contains(report.findings[0]->cause, "firewall");
+    assert_contains(report.findings[0]->cause, "restarting");
     assert_contains(report.findings[1]->fixes[0].text, "firewall");
 
     sample.voters[2].last_fetch_ms = 5000;
@@ -670,6 +677,9 @@ static void test_retention_for_a_disk_that_fills(void **state)
     SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->recent_bytes = 10 * SAMPLE_GIB);
     expect("c:disks.filling@1 w:disks.filling@2 w:disks.filling@3"); /* node 1 before its next retention check */
     assert_only_a_trim();
+    assert_contains(report.findings[0]->cause, "if the writes go on");
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->log_start_offset = replica->log_end_offset);
+    expect(""); /* nothing was written since the trim */
 }
 
 static void test_a_tiered_topic_is_never_trimmed(void **state)
