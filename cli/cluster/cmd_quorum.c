@@ -3,6 +3,8 @@
 #include "cli/common/options.h"
 #include "json/cluster.h"
 
+#include <string.h>
+
 enum { NODE_ID_MAX = INT32_MAX };
 
 /* status */
@@ -12,14 +14,23 @@ struct status {
     bool is_local;
 };
 
+static bool has_role(const cJSON *object, const char *role)
+{
+    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, "role"));
+    return text != NULL && strcmp(text, role) == 0;
+}
+
+/* A node remembers the leader of its epoch after that leader has gone, and an observer even remains its follower. */
 static void view_quorum(const struct stele_cli *cli, const cJSON *root)
 {
-    static const struct stele_view_column fields[] = {{"answered_by", "reported by node", STELE_VIEW_TEXT},
-                                                      {"role", "its role", STELE_VIEW_TEXT},
-                                                      {"leader", "leader", STELE_VIEW_TEXT},
-                                                      {"leader_epoch", "leader epoch", STELE_VIEW_TEXT},
-                                                      {"high_watermark", "high watermark", STELE_VIEW_TEXT},
-                                                      {NULL, NULL, STELE_VIEW_TEXT}};
+    const bool is_of_leader = has_role(root, "leader");
+    const struct stele_view_column fields[] = {
+        {"answered_by", "reported by node", STELE_VIEW_TEXT},
+        {"role", "its role", STELE_VIEW_TEXT},
+        {"leader", is_of_leader ? "leader" : "last known leader", STELE_VIEW_TEXT},
+        {"leader_epoch", "leader epoch", STELE_VIEW_TEXT},
+        {"high_watermark", "high watermark", STELE_VIEW_TEXT},
+        {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column columns[] = {{"node", "NODE", STELE_VIEW_COUNT},
                                                        {"role", "ROLE", STELE_VIEW_TEXT},
                                                        {"log_end_offset", "LOG END OFFSET", STELE_VIEW_COUNT},
@@ -29,10 +40,19 @@ static void view_quorum(const struct stele_cli *cli, const cJSON *root)
                                                        {"address", "ADDRESS", STELE_VIEW_TEXT},
                                                        {"directory_id", "DIRECTORY ID", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
-    bool is_of_leader = stele_document_get(root, "answered_by", -1) == stele_document_get(root, "leader", -1);
+    cJSON *members = cJSON_GetObjectItemCaseSensitive(root, "members"), *member;
+    cJSON_ArrayForEach(member, members)
+    {
+        if (!is_of_leader && has_role(member, "leader"))
+            (void)cJSON_SetValuestring(cJSON_GetObjectItemCaseSensitive(member, "role"), "last known leader");
+    }
     stele_view_fields(stdout, root, is_of_leader ? fields + 2 : fields, cli->is_exact);
     puts("");
-    stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "members"), columns, cli->is_exact);
+    stele_view_table(stdout, members, columns, cli->is_exact);
+    if (!is_of_leader)
+        (void)printf("\nNode %lld %s. Without --local and --node, this command asks the leader.\n",
+                     (long long)stele_document_get(root, "answered_by", -1),
+                     has_role(root, "follower") ? "may have lost this leader" : "has no contact with a leader");
 }
 
 static int run_status(const struct stele_cli *cli, void *line)

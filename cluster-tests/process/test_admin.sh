@@ -164,6 +164,9 @@ last=$((6 - killed - leader))
 end "$last" KILL
 deadline=$((SECONDS + 60)) # the leader gives up when it has heard of nobody for a while
 until "$stele" quorum status --local -o json >"$work/json" && [ "$(of 'd["role"]')" != leader ]; do [ $SECONDS -lt $deadline ] || die "it leads alone"; done
+"$stele" quorum status --local >"$work/said" 2>"$work/errors"
+! grep -E '^leader +[0-9]+$|^ *[0-9]+ +leader ' "$work/said" || die "a node that has no leader shows one"
+grep -q "^Node $leader has no contact with a leader" "$work/said" || die "no sign of the missing leader: $(cat "$work/said")"
 gives 1 "--local" "$stele" quorum status
 grep -q "a majority" "$work/errors" || die "what is missing"
 end "$leader" KILL
