@@ -77,14 +77,15 @@ void stele_backup_choice_view(const cJSON *root)
 {
     if (stele_document_get(root, "other_clusters", 0) > 0) {
         const char *advice =
-            !flag_of(root, "has_records")
-                ? "it has no records, so restore a lost cluster with --cluster and one of the other ids"
-            : flag_of(root, "needs_cluster") ? "a restore needs --cluster with that id"
-                                             : "--cluster takes another";
+            flag_of(root, "needs_cluster") ? "a restore needs --cluster with that id" : "--cluster takes another";
         (void)puts("");
         stele_format_line(stdout, "Several clusters have used this URL. This is the backup of %s; %s:",
                           text_of(root, "bucket_id"), advice);
         view_clusters(stdout, root);
+        if (!flag_of(root, "has_records"))
+            (void)printf("%s point has no records. Restore a lost cluster with --cluster and one of the other ids,\n"
+                         "or deleted records with --at and an earlier point.\n",
+                         stele_document_get(root, "point_count", 0) > 0 ? "This backup's newest" : "The chosen");
     }
     if (flag_of(root, "other_writer"))
         (void)puts("\nWARNING: two copies of this cluster have written to the bucket, as after a disk was cloned. The\n"

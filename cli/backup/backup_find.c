@@ -79,9 +79,10 @@ static int judge(const struct stele_cli *cli, const struct stele_backup_session 
     if (problem != NULL)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "%s", problem);
     if (session->backup->source.needs_home && !stele_backup_has_records(&session->backup->source.image))
-        (void)stele_cli_fail(cli, STELE_CLI_DONE,
-                             "warning: this backup has no records, and other clusters have used its URL, so a restore "
-                             "needs --cluster; stele backup list shows their ids");
+        (void)stele_cli_fail(
+            cli, STELE_CLI_DONE,
+            "warning: this backup's newest point has no records, and other clusters have used its URL, so a restore "
+            "needs --cluster; stele backup list shows their ids");
     else if (session->backup->source.needs_home)
         (void)stele_cli_fail(cli, STELE_CLI_DONE,
                              "warning: several clusters have used this URL, so a restore needs --cluster %s",

@@ -31,7 +31,8 @@ static void view_result(const struct stele_backup_session *session, const struct
     stele_leftovers_view(root);
     stele_backup_lag_view(root);
     if (is_whole && !stele_backup_has_records(&backup->source.image))
-        (void)puts("\nThe backup has no records: only its metadata can be restored.");
+        (void)puts(
+            "\nThis point of the backup has no records, only metadata. For earlier points, see 'stele backup list'.");
     else if (is_whole && line->is_quick)
         (void)printf("\nNo object is missing, and the footers of %lld object%s are valid. No records were read.\n",
                      STELE_COUNTED(backup->object_count));

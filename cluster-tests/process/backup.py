@@ -189,6 +189,9 @@ def refusals_and_damage(cluster: Cluster) -> None:
     wait_for_backup(cluster)
     text = cluster.stele("backup", "verify").stdout
     assert "\nSeveral clusters" in text and "one of the other ids" in text and old_id in text, text
+    assert "This point of the backup has no records" in text, text
+    text = cluster.stele("backup", "list").stdout
+    assert "newest point has no records" in text and "--at" in text, text
     cluster[1].kill()
     cluster[1].wipe()
     done = restore("--to", cluster[1].data, "--yes")
