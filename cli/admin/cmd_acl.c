@@ -192,8 +192,10 @@ static int remove_unenforced(const struct stele_cli *cli, struct stele_client *c
         if (stele_acl_why_unenforced(acls->acls[i]) != NULL)
             exact.acls[exact.count++] = *acls->acls[i];
     }
-    const int status = exact.acls != NULL ? remove_acls(cli, client, &exact, document, list)
-                                          : stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
+    const int status = exact.acls == NULL ? stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory")
+                       : exact.count == 0
+                           ? stele_cli_fail(cli, STELE_CLI_MISSING, "nothing to remove: found no unenforced ACL")
+                           : remove_acls(cli, client, &exact, document, list);
     stele_acl_set_free(&exact);
     stele_acls_free(acls);
     return status;
@@ -305,8 +307,8 @@ const struct stele_cli_command stele_cmd_acl_remove = {
     .name = "acl remove",
     .arguments = "",
     .summary = "remove ACLs, and print them",
-    .details = "It takes the options of acl add. An option that is left out matches everything: with only --principal, "
-               "all ACLs of that principal are removed, the denying ones too.",
+    .details = "It takes the options of acl add. An omitted option matches everything: --principal alone removes "
+               "all its ACLs, denies too. Without a match, it exits with 3.",
     .options = change_options,
     .line_bytes = sizeof(struct stele_acl_line),
     .run = run_remove,

@@ -154,6 +154,8 @@ def rights_are_granted_and_revoked(cluster):
     assert any("a new allow ACL cannot match" in node.log_text() for node in cluster.nodes)
     wait_for("the ACLs", lambda: len(cluster.json("acl", "list", "--unenforced")["acls"]) == 2)
     assert len(change(cluster, "remove", "--unenforced")) == 2
+    done = cluster.stele("acl", "remove", "--unenforced", "--principal", "nobody", check=False)
+    assert done.returncode == 3 and "nothing to remove" in done.stderr and "--prefixed" not in done.stderr, done
 
 
 def plant_hidden_names(cluster):
