@@ -46,6 +46,7 @@ for command in 'verify old --wait 0' 'promote old --yes'; do
         grep -qF "[$difference]" "$work/said" || die "$command does not name $difference: $(cat "$work/said")"
     done
 done
+! grep 'release 0\.' "$work/said" || die "the refusal names a release"
 accept=$(sed -n 's/^  stele mirror promote old //p' "$work/said")
 says 0 '[acl:User:alice]' "$stele" mirror failover old --dry-run
 says 1 '"name":' "$stele" mirror promote old --dry-run --accept 'group:*' -o json

@@ -313,7 +313,7 @@ static void check_differences(struct stele_mirror_task *task)
     if (count > 0 && STELE_GUARD(401))
         stele_mirror_task_fail(task, STELE_POLICY_VIOLATION,
                                "nothing is promoted, because the copy and the source have %lld difference%s; remove "
-                               "%s, or accept %s by name with --accept, which stele has from release 0.6 on",
+                               "%s, or accept %s by name with --accept",
                                count, count == 1 ? "" : "s", count == 1 ? "it" : "them", count == 1 ? "it" : "them");
     check_transactions(run);
 }
