@@ -56,6 +56,7 @@ stele_module(cli
         common/connection.c
         common/dead_letters.c
         common/document.c
+        common/file_lock.c
         common/format.c
         common/missing_objects.c
         common/option_hints.c

@@ -1,7 +1,9 @@
 #include "cli/common/option_hints.h"
 
 #include "base/types.h"
+#include "node/core/settings.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static const struct {
@@ -41,4 +43,29 @@ const char *stele_cli_option_hint(const struct stele_cli_command *command, const
             return hints[i].hint;
     }
     return NULL;
+}
+
+void stele_cli_config_hint(struct stele_result *result)
+{
+    static const char *const obsolete[][2] = {
+        {"message.format.version", "records always have format v2, so remove it"},
+        {"message.downconversion.enable", "records always have format v2, so remove it"},
+        {"message.timestamp.difference.max.ms",
+         "use message.timestamp.before.max.ms and message.timestamp.after.max.ms"}};
+    const char *refusal = strstr(result->text, "there is no topic setting '");
+    char prefixed[128] = "log.", *name = prefixed + strlen(prefixed);
+    char *guess = refusal != NULL ? strstr(refusal, "the nearest is") : NULL;
+    if (guess == NULL || sscanf(refusal, "%*[^']'%100[^']", name) != 1)
+        return;
+    const size_t room = sizeof(result->text) - (size_t)(guess - result->text);
+    int count = 0;
+    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    const struct stele_setting_row *row = stele_settings_find(rows, count, name, false, NULL);
+    row = row != NULL ? row : stele_settings_find(rows, count, prefixed, false, NULL);
+    if (row != NULL && row->topic_name != NULL)
+        (void)snprintf(guess, room, "use '%s'", row->topic_name);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(obsolete); i++) {
+        if (strcmp(name, obsolete[i][0]) == 0)
+            (void)snprintf(guess, room, "it is obsolete: %s", obsolete[i][1]);
+    }
 }

@@ -4,6 +4,7 @@
 #include "base/units.h"
 #include "cli/common/connection.h"
 #include "cli/common/format.h"
+#include "cli/common/option_hints.h"
 #include "cli/common/quorum_warning.h"
 #include "host/health.h"
 
@@ -90,8 +91,10 @@ int stele_cli_report(const struct stele_cli *cli, const struct stele_result *res
                               (int)(guess != NULL ? (size_t)(guess - result->text) : strlen(result->text)),
                               result->text);
     }
+    struct stele_result hinted = *result;
+    stele_cli_config_hint(&hinted);
     if (result->code != 0)
-        (void)stele_cli_fail(cli, status, "%s%s", result->text, has_no_way_out ? "; see stele topic list" : "");
+        (void)stele_cli_fail(cli, status, "%s%s", hinted.text, has_no_way_out ? "; see stele topic list" : "");
     return status;
 }
 

@@ -2,6 +2,7 @@
  * set of functions makes both the text and the JSON objects. */
 #include "base/plural.h"
 #include "base/utf8.h"
+#include "cli/common/file_lock.h"
 #include "cli/common/format.h"
 #include "cli/common/options.h"
 #include "cli/common/progress.h"
@@ -19,6 +20,7 @@
 #include "json/tree.h"
 
 #include <cjson/cJSON.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -474,11 +476,28 @@ static void show_progress(void *arg, const char *path, const struct stele_verify
                         STELE_COUNTED(so_far->damages), path);
 }
 
+/* `path` is a log directory, a partition's directory in one, or a file in that. */
+static void warn_if_in_use(const char *path)
+{
+    char *resolved = realpath(path, NULL), *dir = resolved, lock[STELE_PATH_BYTES];
+    for (int level = 0; dir != NULL && level < 3; level++, dir = dirname(dir)) {
+        if (stele_path_join(lock, dir, STELE_LOCK_FILE) == STELE_OK && stele_cli_is_locked(lock)) {
+            stele_format_line(stderr,
+                              "stele dump: warning: a running node or command uses %s, so the result may be wrong "
+                              "for files that change, such as the active segment; stop it and verify again",
+                              dir);
+            break;
+        }
+    }
+    free(resolved);
+}
+
 static void verify_path(struct dump *dump, const char *path)
 {
     struct stele_verify_options options = {
         .is_compacted = dump->is_compacted, .found = print_finding, .went_on = show_progress, .arg = dump};
     struct stele_verify_report report;
+    warn_if_in_use(path);
     enum stele_err err = stele_verify(dump->env, path, &options, &report);
     stele_progress_wipe(&dump->progress);
     if (err != STELE_OK) {

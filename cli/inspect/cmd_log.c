@@ -1,8 +1,10 @@
 /* log explain: what lies on disk of a partition, why, and how long. */
 #include "cli/common/document.h"
 #include "cli/common/options.h"
+#include "storage/files/history.h"
 #include "json/logs.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 struct explain {
@@ -152,6 +154,36 @@ static void drop_events(const cJSON *list, int64_t count_max)
     }
 }
 
+/* False also if the configs cannot be read. */
+static bool rolls_by_lag(struct stele_client *client, const char *topic)
+{
+    static const char *const names[] = {"max.compaction.lag.ms", "segment.ms", NULL};
+    struct stele_config *config = NULL;
+    long long ms[2] = {0, 0};
+    const struct stele_result result = stele_config_describe(client, STELE_CONFIG_TOPIC, topic, names, 0, &config);
+    for (size_t i = 0; result.code == 0 && i < config->setting_count; i++) {
+        if (config->settings[i]->value != NULL)
+            ms[strcmp(config->settings[i]->name, names[0]) != 0] = strtoll(config->settings[i]->value, NULL, 10);
+    }
+    stele_config_free(config);
+    return ms[0] > 0 && ms[0] < ms[1];
+}
+
+/* A log's history records every roll by time as one for segment.ms, and not which limit applied then. */
+static void name_lag(const cJSON *list, const char *part, const char *key)
+{
+    const cJSON *log, *row;
+    cJSON_ArrayForEach(log, list)
+    {
+        cJSON_ArrayForEach(row, cJSON_GetObjectItemCaseSensitive(log, part))
+        {
+            cJSON *reason = cJSON_GetObjectItemCaseSensitive(row, key);
+            if (cJSON_IsString(reason) && strcmp(reason->valuestring, stele_reason_text(STELE_REASON_TIME)) == 0)
+                (void)cJSON_SetValuestring(reason, "age limit reached (now max.compaction.lag.ms)");
+        }
+    }
+}
+
 static int run_explain(const struct stele_cli *cli, void *line)
 {
     const struct explain *explain = line;
@@ -169,13 +201,19 @@ static int run_explain(const struct stele_cli *cli, void *line)
     int called = status = stele_cli_report(cli, &result);
     stele_document_init(&document);
     cJSON *list = stele_document_list(&document, document.root, "logs");
+    bool is_compacted = false;
     for (size_t i = 0; called == STELE_CLI_DONE && i < logs->log_count; i++) {
         const struct stele_log_description *log = logs->logs[i];
+        is_compacted |= log->compaction != NULL;
         if (log->code == 0)
             stele_json_log(&document, list, log);
         else
             status =
                 stele_cli_fail(cli, stele_cli_exit_of(log->code), "%s/%d: %s", log->topic, log->partition, log->text);
+    }
+    if (is_compacted && !stele_cli_is_json(cli) && rolls_by_lag(client, which.topic)) {
+        name_lag(list, "segments", "rolled_because");
+        name_lag(list, "events", "reason");
     }
     stele_log_descriptions_free(logs);
     stele_client_free(client);

@@ -1,5 +1,6 @@
 #include "cli/takeover/posix_host.h"
 
+#include "cli/common/file_lock.h"
 #include "host/disk/vfs_posix.h"
 #include "storage/files/checkpoint.h"
 
@@ -93,13 +94,7 @@ static enum stele_err sync_tree(void *arg, const char *dir)
 static bool is_locked(void *arg, const char *path)
 {
     (void)arg;
-    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    const bool is_held = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-    (void)close(fd);
-    return is_held;
+    return stele_cli_is_locked(path);
 }
 
 /* Linux grants a read lease only on a file that nobody has open for writing. */

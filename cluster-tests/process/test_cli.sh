@@ -44,6 +44,10 @@ gives 0 "" "$stele" topic create orders -p 3 --config retention.ms=86400000
 gives 4 "already exists" "$stele" topic create orders
 gives 0 "" "$stele" topic create orders --if-missing
 gives 1 "nearest is 'retention.ms'" "$stele" topic create other --config retention.mss=1
+for wrong in retention.hours log.retention.minutes; do
+    gives 1 "use 'retention.ms'" "$stele" topic create other --config $wrong=1
+done
+gives 1 "use 'segment.ms'" "$stele" config set --topic orders roll.hours=1
 gives 1 "replication factor cannot be 2" "$stele" topic create other -r 2
 json 'd["created"]' "$stele" topic create empty -r 1
 gives 0 "" "$stele" topic list
@@ -180,6 +184,11 @@ gives 0 "" "$stele" node slowlog
 
 # files
 json 'any(r["kind"] == "verified" and r["damages"] == 0 for r in (d if isinstance(d, list) else [d]))' "$stele" dump --verify "$work/data/empty-0"
+for path in "$work/data" "$work/data/empty-0/" "$work/data/empty-0/00000000000000000000.log"; do
+    gives 0 "warning: a running node" "$stele" dump --verify "$path"
+done
+mkdir "$work/stopped" && cp -r "$work/data/"{.lock,empty-0} "$work/stopped"
+gives 0 "" "$stele" dump --verify "$work/stopped/empty-0"
 gives 2 "FILE|DIR... is missing" "$stele" dump
 
 gives 3 "no such file or directory" "$stele" dump --verify "$work/nowhere"
@@ -221,6 +230,15 @@ for words in "consume single -e" "dump $work/data/single-0/00000000000000000000.
 done
 "$stele" dump --verify "$work/data/single-0" | grep >/dev/null ' 1 batch, 1 record,' || die "a wrong plural"
 "$stele" topic delete single
+"$stele" topic create lagged -c cleanup.policy=compact -c max.compaction.lag.ms=1
+deadline=$((SECONDS + 60))
+until "$stele" log explain lagged -o json | grep >/dev/null "segment.ms reached"; do
+    [ $SECONDS -lt $deadline ] || die "no segment rolls by time"
+    echo k:v | "$stele" produce lagged -K :
+done
+gives 0 "" "$stele" log explain lagged
+grep -q max.compaction.lag.ms "$work/said" && ! grep "segment.ms reached" "$work/said" || die "the wrong limit is named"
+"$stele" topic delete lagged
 gives 2 "the nearest is 'topic create'" "$stele" topic craete x
 gives 2 "the nearest is 'produce'" "$stele" prodcue x
 gives 2 "the nearest is --partitions" "$stele" topic create x --partition 3

@@ -9,7 +9,7 @@ trap '[ -z "$node" ] || kill -KILL "$node" 2>/dev/null || true; rm -rf "$work"' 
 die() { echo "test_progress: $*"; tail -n 20 "$work/steled.log" 2>/dev/null || true; exit 1; }
 
 mkfifo "$work/out"
-"$bin/steled" --data "$work/data-ä" --listen 127.0.0.1:0 >"$work/out" 2>"$work/steled.log" &
+"$bin/steled" --data "$work/data" --listen 127.0.0.1:0 >"$work/out" 2>"$work/steled.log" &
 node=$!
 read -r word address <"$work/out" && [ "$word" = ready ] || die "no ready line"
 export STELE_BOOTSTRAP=$address
@@ -17,7 +17,7 @@ export STELE_BOOTSTRAP=$address
 "$bin/stele" topic create slow -p 1
 seq 1 300000 >"$work/numbers"
 "$bin/stele" produce numbers -l "$work/numbers"
-cp -r "$work/data-ä" "$work/damaged"
+for copy in data-ä damaged; do cp -r "$work/data" "$work/$copy"; done
 log=$(ls -S "$work"/damaged/numbers-*/*.log | sed -n 1p)
 printf 'xxxx' | dd of="$log" bs=1 seek=1000 conv=notrunc status=none
 
