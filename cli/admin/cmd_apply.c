@@ -2,10 +2,12 @@
  * cluster, so it can be repeated after any failure. Nobody reads the log of a job that succeeded, so a value that
  * other commands warn of is refused here, before the first change. */
 #include "base/err.h"
+#include "base/plural.h"
 #include "cli/admin/apply_file.h"
 #include "cli/admin/setting_risks.h"
 #include "cli/common/connection.h"
 #include "cli/common/document.h"
+#include "cli/common/option_hints.h"
 #include "cli/common/options.h"
 #include "host/system/clock.h"
 #include "host/system/password_file.h"
@@ -36,9 +38,13 @@ struct applying {
     struct stele_document document;
     cJSON *items;
     int failed_count;
-    bool has_timed_out; /* the remaining items are not tried */
-    bool is_refused;    /* no item is applied */
-    bool lacks_deny;    /* no ACL that allows is created */
+    bool has_timed_out;        /* the remaining items are not tried */
+    bool is_refused;           /* no item is applied */
+    bool lacks_deny;           /* no ACL that allows is created */
+    struct stele_acls *denies; /* the cluster's */
+    struct deny_use {
+        bool has_principal, has_acl;
+    } * in_file; /* for each of them */
 };
 
 struct item;
@@ -74,8 +80,9 @@ static struct stele_result check_nodes(const struct applying *applying)
         return (struct stele_result){.code = 0};
     struct stele_result result = stele_cluster_describe(applying->client, false, &cluster);
     if (result.code == 0 && (int64_t)cluster->member_count < applying->line->nodes)
-        result = failure(STELE_BROKER_NOT_AVAILABLE, true, "only %zu of %lld nodes have registered; start the others",
-                         cluster->member_count, (long long)applying->line->nodes);
+        result = failure(STELE_BROKER_NOT_AVAILABLE, true, "only %zu of %lld nodes %s registered; start the others",
+                         cluster->member_count, (long long)applying->line->nodes,
+                         cluster->member_count == 1 ? "has" : "have");
     stele_cluster_description_free(cluster);
     return result;
 }
@@ -349,6 +356,7 @@ static struct stele_result attempt(struct applying *applying, struct item *item)
         result = item->step(applying, item);
     }
     applying->has_timed_out = may_pass(&result);
+    stele_cli_config_hint(&result);
     if (result.code != 0)
         (void)stele_cli_fail(applying->cli, STELE_CLI_FAILED, "%s %s: %s", item->kind, item->name, result.text);
     return result;
@@ -378,7 +386,7 @@ static void deny(struct applying *applying, struct item item)
         applying->lacks_deny = attempt(applying, &item).code != 0;
 }
 
-/* `visit` is check, deny or apply, and gets each item of the ACLs with this step. deny gets only their denies. */
+/* `visit` gets each item of the ACLs with this step. deny gets only their denies. */
 static void visit_acls(struct applying *applying, void (*visit)(struct applying *, struct item), step_fn *step)
 {
     int number = 1;
@@ -397,6 +405,64 @@ static void visit_acls(struct applying *applying, void (*visit)(struct applying 
     }
 }
 
+static void find_denies(struct applying *applying, struct item item)
+{
+    for (size_t i = 0; i < applying->denies->acl_count; i++) {
+        const struct stele_acl *stored = applying->denies->acls[i];
+        for (size_t k = 0; k < item.acls->count; k++) {
+            const struct stele_acl *acl = &item.acls->acls[k];
+            if (strcmp(acl->principal, stored->principal) != 0)
+                continue;
+            applying->in_file[i].has_principal = true;
+            applying->in_file[i].has_acl |=
+                acl->permission == stored->permission && acl->operation == stored->operation &&
+                acl->resource_type == stored->resource_type && acl->pattern_type == stored->pattern_type &&
+                strcmp(acl->name, stored->name) == 0 && strcmp(acl->host, stored->host) == 0;
+        }
+    }
+}
+
+static bool has_user(const struct stele_apply_file *file, const char *principal)
+{
+    const cJSON *json = strncmp(principal, "User:", strlen("User:")) == 0 ? file->users : NULL;
+    while (json != NULL && strcmp(stele_apply_file_user(json).name, principal + strlen("User:")) != 0)
+        json = json->next;
+    return json != NULL;
+}
+
+/* A deny that was taken out of the file still wins over what the file allows. Silent if the ACLs cannot be listed. */
+static void warn_of_denies(struct applying *applying)
+{
+    const struct stele_acl filter = {.resource_type = STELE_ACL_ANY,
+                                     .pattern_type = STELE_ACL_ANY,
+                                     .operation = STELE_ACL_ANY,
+                                     .permission = STELE_ACL_DENY};
+    const struct stele_acl *example = NULL;
+    size_t count = 0;
+    if (stele_acl_list(applying->client, &filter, 1, &applying->denies).code == 0)
+        applying->in_file = calloc(applying->denies->acl_count + 1, sizeof(*applying->in_file));
+    if (applying->in_file != NULL)
+        visit_acls(applying, find_denies, NULL);
+    for (size_t i = 0; applying->in_file != NULL && i < applying->denies->acl_count; i++) {
+        const struct stele_acl *acl = applying->denies->acls[i];
+        if (!applying->in_file[i].has_acl &&
+            (applying->in_file[i].has_principal || has_user(&applying->file, acl->principal))) {
+            example = acl;
+            count++;
+        }
+    }
+    if (example != NULL)
+        (void)stele_cli_fail(
+            applying->cli, STELE_CLI_DONE,
+            "warning: the file's principals keep %lld deny ACL%s that the file lacks, such as %s on %s %.100s "
+            "for %.100s; apply deletes nothing, so see stele acl list and stele acl remove",
+            STELE_COUNTED(count), stele_operation_name((enum stele_operation)example->operation),
+            stele_resource_type_name((enum stele_resource_type)example->resource_type), example->name,
+            example->principal);
+    free(applying->in_file);
+    stele_acls_free(applying->denies);
+}
+
 /* After a timeout here, no item is tried. */
 static int check_against_cluster(struct applying *applying)
 {
@@ -409,9 +475,9 @@ static int check_against_cluster(struct applying *applying)
             check(applying, (struct item){"topic", topic.name, check_setting, .setting = setting});
     }
     visit_acls(applying, check, check_matches);
-    return applying->is_refused
-               ? stele_cli_fail(applying->cli, STELE_CLI_FAILED, "nothing was changed; correct or remove these items")
-               : STELE_CLI_DONE;
+    return applying->is_refused ? stele_cli_fail(applying->cli, STELE_CLI_FAILED,
+                                                 "nothing was changed; correct or remove what is listed above")
+                                : STELE_CLI_DONE;
 }
 
 /* Without one wrong deny, the other ACLs would allow more than the file does. So this comes before any change. */
@@ -470,13 +536,15 @@ static int apply_all(struct applying *applying)
         apply(applying, (struct item){"user", stele_apply_file_user(json).name, apply_user, .json = json});
     visit_acls(applying, deny, apply_acls);
     visit_acls(applying, apply, apply_acls);
+    if (!applying->has_timed_out && (applying->file.acls != NULL || applying->file.users != NULL))
+        warn_of_denies(applying);
     const int count = cJSON_GetArraySize(applying->items);
     const int status = stele_document_show(&applying->document, applying->cli, STELE_CLI_DONE, view);
     if (applying->failed_count == 0)
         return status;
     (void)fflush(stdout);
     return stele_cli_fail(applying->cli, applying->has_timed_out ? STELE_CLI_UNREACHABLE : STELE_CLI_FAILED,
-                          "%d of %d items failed%s", applying->failed_count, count,
+                          "%d of %lld item%s failed%s", applying->failed_count, STELE_COUNTED(count),
                           applying->has_timed_out ? "; check the cluster with stele doctor, or raise --timeout" : "");
 }
 

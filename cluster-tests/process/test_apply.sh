@@ -70,6 +70,8 @@ done <<'END'
 END
 applies 5 "$(declared 3 86400000)" --timeout 0 -X request.timeout.ms=200
 says '5 of 5 items failed'
+applies 5 '{"topics": [{"name": "a"}]}' --timeout 0 -X request.timeout.ms=200
+says '1 of 1 item failed'
 
 # It waits for a cluster that has not started yet.
 "$stele" apply <(declared 3 86400000) --nodes 3 --timeout 120 -X request.timeout.ms=1000 >said 2>&1 &
@@ -110,6 +112,16 @@ says 'topic orders: it has 5 partitions, and the number cannot be reduced to 2' 
     '6 of 7 items failed'
 applies 5 '{"topics": [{"name": "orders"}, {"name": "early"}]}' --nodes 4 --timeout 0
 says 'orders +unchanged' 'only 3 of 4 nodes'
+applies 1 '{"topics": [{"name": "a", "config": {"message.format.version": "3.0"}},
+    {"name": "b", "config": {"message.timestamp.difference.max.ms": "1"}}, {"name": "c", "config": {"retention.hours": "1"}}]}'
+says 'a: .*obsolete.*remove it' 'b: .*obsolete.*message.timestamp.before.max.ms' "c: .*use 'retention.ms'"
+
+# A deny that has left the file stays in force.
+for json in '{"acls": [{"allow": "app", "producer": true, "topic": "plain"}]}' \
+    '{"users": [{"name": "app", "password_file": "app"}]}'; do
+    applies 0 "$json"
+    says 'warning: .* 1 deny ACL that the file lacks.*Write on Topic plain for User:app'
+done
 
 # What other commands warn of is refused before any change.
 while IFS='|' read -r config text; do
@@ -150,7 +162,8 @@ applies 0 '{"topics": [{"name": "brief", "config": {"retention.ms": "7ms", "rete
 says 'warning: .*can never match'
 settle
 applies 0 '{"topics": [{"name": "brief", "config": {"retention.ms": "7", "retention.bytes": "10", "segment.ms": "1h"}},
-                       {"name": "zero", "config": {"retention.ms": "0"}}], "acls": ['"$never"']}'
+                       {"name": "zero", "config": {"retention.ms": "0"}}], "acls": ['"$never"',
+                       {"deny": "app", "operation": "Write", "topic": "plain"}]}'
 says 'brief +updated' 'zero +unchanged' 'item 1 +applied'
 ! grep warning said || die "a run that succeeded has a warning"
 
