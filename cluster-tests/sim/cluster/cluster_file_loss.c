@@ -24,6 +24,19 @@ void cluster_note_replica_loss(struct cluster_node *node, const struct cluster_t
         cluster_past_of(node, topic, number)->sent_at_loss = node->run->book.record_count;
 }
 
+void cluster_note_set_aside(struct cluster_node *node, const char *name)
+{
+    const struct cluster_book *book = &node->run->book;
+    for (const struct cluster_topic *topic = book->topics; topic < book->topics + book->life_count; topic++) {
+        for (int number = 0; number < topic->partition_count && !topic->is_gone; number++) {
+            char own[80];
+            (void)snprintf(own, sizeof(own), "%.64s-%d", topic->name, number);
+            if (strcmp(own, name) == 0 && cluster_past_of(node, topic, number)->rot.to > 0)
+                cluster_note_replica_loss(node, topic, number);
+        }
+    }
+}
+
 bool cluster_disk_has_failed(const struct cluster_node *node)
 {
     return node->has_disk_trouble && sim_disk_stats(node->server.disk)->faults > node->failed_calls;

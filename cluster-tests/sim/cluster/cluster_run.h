@@ -507,6 +507,8 @@ struct stele_log_extent cluster_checkpointed(const struct cluster_node *node, co
 /** Any replica of the node may have lost data; only one has. */
 void cluster_note_data_loss(struct cluster_node *node);
 void cluster_note_replica_loss(struct cluster_node *node, const struct cluster_topic *topic, int number);
+/** Injected corruption also costs the replica `name` the later records, when it sets them aside to refetch them. */
+void cluster_note_set_aside(struct cluster_node *node, const char *name);
 /** A call to its disk has failed in this life. A fault that is only armed does not count. */
 bool cluster_disk_has_failed(const struct cluster_node *node);
 /** D32: fails the run unless min.insync.replicas replicas have lost data since the record at `offset` was sent. */

@@ -234,8 +234,10 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
         cluster_strict_unclean(node->run->strict, event->subject);
     if (event->kind == STELE_TRACE_LOG_ROTTED)
         cluster_reach(node->run, CLUSTER_POINT_ROT_TOLD);
-    if (event->kind == STELE_TRACE_REPLICA_SET_ASIDE)
+    if (event->kind == STELE_TRACE_REPLICA_SET_ASIDE) {
+        cluster_note_set_aside(node, event->subject);
         cluster_faults_set_aside(node, (int)event->c - 1);
+    }
     if (event->kind == STELE_TRACE_REPLICA_REPAIRED)
         cluster_reach(node->run, CLUSTER_POINT_REPAIRED);
     if (event->kind == STELE_TRACE_CLEANER_DONE)
