@@ -59,7 +59,7 @@ struct stele_vfs_ops {
     enum stele_err (*allocate)(struct stele_file *file,
                                int64_t bytes); /* reserves space; size becomes at least bytes */
     enum stele_err (*size)(struct stele_file *file, int64_t *out_bytes);
-    /* Whether the open file has no name any more, or fewer than `bytes` bytes. False when that cannot be told. */
+    /* Whether the open file has no name any more, or a size other than `bytes`. False when that cannot be told. */
     bool (*is_lost)(struct stele_file *file, int64_t bytes);
     enum stele_residency (*resident)(struct stele_file *file, int64_t pos,
                                      int64_t bytes); /* "unknown" counts as cold */

@@ -360,7 +360,7 @@ static bool posix_is_lost(struct stele_file *file, int64_t bytes)
     const unsigned mask = STATX_NLINK | STATX_SIZE;
     struct statx stat;
     return statx(fd_of(file), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, mask, &stat) == 0 &&
-           (stat.stx_mask & mask) == mask && (stat.stx_nlink == 0 || (int64_t)stat.stx_size < bytes);
+           (stat.stx_mask & mask) == mask && (stat.stx_nlink == 0 || (int64_t)stat.stx_size != bytes);
 }
 
 /* For file systems without RWF_NOWAIT, such as overlayfs and tmpfs. */

@@ -1,6 +1,7 @@
 #include "storage/segment/segment.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "storage/files/resync.h"
 #include "storage/segment/scan.h"
 
@@ -370,6 +371,29 @@ bool stele_segment_take_write_back(struct stele_segment *seg, const struct stele
     return true;
 }
 
+/* An append would hide that the file was shortened, or overwritten with a longer one. Only preallocation, which may
+ * have been configured differently, leaves bytes behind the end, and those are zeros. Errors: NOT_FOUND, IO. */
+static enum stele_err check_end(const struct stele_segment *seg, const struct stele_log_config *config,
+                                struct stele_file *file)
+{
+    static const uint8_t zeros[64];
+    const struct stele_vfs_ops *ops = file->vfs->ops;
+    uint8_t behind[sizeof(zeros)];
+    int64_t size = 0;
+    if (!ops->is_lost(file, stele_max_i64(seg->bytes, config->preallocate ? config->segment_bytes : 0)))
+        return STELE_OK;
+    enum stele_err err = ops->size(file, &size);
+    if (err != STELE_OK)
+        return err;
+    if (size < seg->bytes || ops->is_lost(file, size))
+        return STELE_NOT_FOUND;
+    const size_t count = (size_t)stele_min_i64(size - seg->bytes, sizeof(behind));
+    err = count > 0 ? stele_file_read(file, behind, count, seg->bytes) : STELE_OK;
+    return err == STELE_END || (err == STELE_OK && memcmp(behind, zeros, count) != 0 && STELE_GUARD(1946))
+               ? STELE_NOT_FOUND
+               : err;
+}
+
 enum stele_err stele_segment_append(struct stele_segment *seg, const struct stele_log_config *config,
                                     const uint8_t *bytes, size_t count, const struct stele_batch_header *headers,
                                     int header_count)
@@ -385,9 +409,9 @@ enum stele_err stele_segment_append(struct stele_segment *seg, const struct stel
         err = stele_cached_file_pin(seg->file, &file);
     if (err != STELE_OK)
         return err;
-    /* A write behind the end of a shortened file would hide the loss in a hole of zeros. */
-    err =
-        file->vfs->ops->is_lost(file, seg->bytes) ? STELE_NOT_FOUND : stele_file_write(file, bytes, count, seg->bytes);
+    err = check_end(seg, config, file);
+    if (err == STELE_OK)
+        err = stele_file_write(file, bytes, count, seg->bytes);
     stele_cached_file_unpin(seg->file);
     if (err != STELE_OK)
         return err;

@@ -99,7 +99,7 @@ void stele_segment_free(struct stele_segment *seg);
 STELE_MUST_CHECK enum stele_err stele_segment_activate(struct stele_segment *seg);
 
 /** Writes one or more batches that lie in `bytes`, updates indexes by facts 3.4. `headers` are their decoded headers.
- * On failure `bytes` stands where it was: the segment may be truncated to it by the caller. */
+ * On failure `bytes` stands where it was, and the caller truncates the file to it before another append. */
 STELE_MUST_CHECK enum stele_err stele_segment_append(struct stele_segment *seg, const struct stele_log_config *config,
                                                      const uint8_t *bytes, size_t count,
                                                      const struct stele_batch_header *headers, int header_count);

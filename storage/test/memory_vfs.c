@@ -222,7 +222,7 @@ static enum stele_err memory_size(struct stele_file *file, int64_t *out_bytes)
 
 static bool memory_is_lost(struct stele_file *file, int64_t bytes)
 {
-    return (int64_t)inode_of(file)->count < bytes;
+    return (int64_t)inode_of(file)->count != bytes;
 }
 
 static enum stele_err memory_map(struct stele_file *file, size_t bytes, const uint8_t **out_bytes)

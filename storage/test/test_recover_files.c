@@ -308,6 +308,21 @@ static void test_rest_of_a_swap_is_finished(void **state)
     world_check_readable(w, 0, 16);
 }
 
+/* As when a backup from before a compaction is copied over the files of a running node. */
+static void test_an_append_notices_a_longer_file(void **state)
+{
+    struct log_world *w = *state;
+    const struct stele_batch_options options = world_options(STELE_NO_PRODUCER_ID, -1, 0);
+    const struct path file = world_file(0, ".log");
+    world_open(w);
+    world_append(w, 1, 0);
+    world_write(w, file, (char[500]){0}, 500, world_size(w, file)); /* as if it were preallocated */
+    world_append(w, 1, 0);
+    world_write(w, file, "older", 5, stele_log_bytes(w->log) + 10);
+    assert_int_not_equal(world_put(w, world_build(w, &options, 2), STELE_ORIGIN_CLIENT, 0), STELE_OK);
+    assert_true(stele_log_has_lost_files(w->log));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -323,6 +338,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_last_segment_goes_on_after_a_start, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_rebuilding_one_index_keeps_all_snapshots, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_rest_of_a_swap_is_finished, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_an_append_notices_a_longer_file, world_set_up, world_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

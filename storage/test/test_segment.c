@@ -641,6 +641,15 @@ static enum stele_err life(void)
     return err == STELE_OK ? stele_segment_seal(world.seg) : err;
 }
 
+/* As the log does. */
+static void drop_failed_write(void)
+{
+    struct stele_file *file = NULL;
+    assert_ok(stele_cached_file_pin(world.seg->file, &file));
+    assert_ok(file->vfs->ops->truncate(file, world.seg->bytes));
+    stele_cached_file_unpin(world.seg->file);
+}
+
 /* Whichever allocation or file call fails, every acknowledged batch is found, and the segment can go on. */
 static void every_call_may_fail(void **state)
 {
@@ -660,6 +669,7 @@ static void every_call_may_fail(void **state)
             memory_vfs_fail(&world.memory, 0, STELE_OK, false);
             segment_world_check_all(&world);
             assert_ok(stele_segment_activate(world.seg));
+            drop_failed_write();
             segment_world_fill(&world, 10);
             assert_ok(stele_segment_seal(world.seg));
             segment_world_reopen(&world);

@@ -304,7 +304,7 @@ static bool sim_is_lost(struct stele_file *handle, int64_t bytes)
 {
     const struct sim_file *file = file_of(handle);
     return file->run == sim_disk_of(handle->vfs)->run &&
-           (file->node->parent[SIM_LIVE] == NULL || file->node->image.bytes < bytes);
+           (file->node->parent[SIM_LIVE] == NULL || file->node->image.bytes != bytes);
 }
 
 static enum stele_residency sim_resident(struct stele_file *handle, int64_t pos, int64_t bytes)
