@@ -103,7 +103,8 @@ static int64_t keep_page(struct stele_console_call *call, cJSON *list, enum orde
     for (size_t i = 0; all != NULL && i < count; i++) {
         const int64_t lag = stele_document_get(all[i].row, "lag_records", -1);
         unknown_count += lag < 0;
-        if ((lag == 0 && strcmp(call->query->state, "lagging") == 0) || !stele_console_count(call) ||
+        const bool is_current = lag == 0 && stele_document_get(all[i].row, "uncommitted_partitions", 0) == 0;
+        if ((is_current && strcmp(call->query->state, "lagging") == 0) || !stele_console_count(call) ||
             !cJSON_AddItemToArray(list, all[i].row))
             cJSON_Delete(all[i].row);
     }
@@ -177,7 +178,7 @@ static void add_losses(struct stele_console_call *call, const struct stele_group
 static bool is_on_page(void *arg, const struct stele_committed_offset *offset)
 {
     struct stele_console_call *call = arg;
-    return (call->query->state[0] == 0 || offset->lag_records > 0) &&
+    return (call->query->state[0] == 0 || offset->lag_records != 0) &&
            stele_console_matches_partition(call, offset->topic, offset->partition) && stele_console_count(call);
 }
 

@@ -173,9 +173,10 @@ static void add_partition(struct stele_document *document, cJSON *list, const st
 
 void stele_json_group_lag(struct stele_document *document, cJSON *row, const struct stele_group_description *group)
 {
-    int64_t records = group != NULL ? 0 : -1, lag_ms = records;
+    int64_t records = group != NULL ? 0 : -1, lag_ms = records, uncommitted = 0;
     for (size_t i = 0; group != NULL && i < group->offset_count; i++) {
         const struct stele_committed_offset *offset = group->offsets[i];
+        uncommitted += offset->offset < 0 && !group->is_share;
         if (offset->offset < 0)
             continue;
         if (records >= 0 && (offset->lag_records < 0 || __builtin_add_overflow(records, offset->lag_records, &records)))
@@ -185,6 +186,8 @@ void stele_json_group_lag(struct stele_document *document, cJSON *row, const str
     }
     stele_document_known(document, row, "lag_records", records);
     add_seconds(document, row, lag_ms);
+    if (uncommitted > 0)
+        stele_document_number(document, row, "uncommitted_partitions", uncommitted);
 }
 
 void stele_json_group(struct stele_document *document, cJSON *list, const struct stele_group_description *group,

@@ -65,16 +65,18 @@ static void view_windows(const struct stele_cli *cli, const cJSON *group)
 
 static void view_groups(const struct stele_cli *cli, const cJSON *list)
 {
-    static const struct stele_view_column fields[] = {{"name", "group", STELE_VIEW_TEXT},
-                                                      {"type", "type", STELE_VIEW_TEXT},
-                                                      {"state", "state", STELE_VIEW_TEXT},
-                                                      {"coordinator", "coordinator", STELE_VIEW_COUNT},
-                                                      {"classic_protocol_type", "classic protocol", STELE_VIEW_TEXT},
-                                                      {"assignor", "assignor", STELE_VIEW_TEXT},
-                                                      {"group_epoch", "group epoch", STELE_VIEW_COUNT},
-                                                      {"lag_records", "lag", STELE_VIEW_COUNT},
-                                                      {"lag_seconds", "lag seconds", STELE_VIEW_COUNT},
-                                                      {NULL, NULL, STELE_VIEW_TEXT}};
+    static const struct stele_view_column fields[] = {
+        {"name", "group", STELE_VIEW_TEXT},
+        {"type", "type", STELE_VIEW_TEXT},
+        {"state", "state", STELE_VIEW_TEXT},
+        {"coordinator", "coordinator", STELE_VIEW_COUNT},
+        {"classic_protocol_type", "classic protocol", STELE_VIEW_TEXT},
+        {"assignor", "assignor", STELE_VIEW_TEXT},
+        {"group_epoch", "group epoch", STELE_VIEW_COUNT},
+        {"lag_records", "lag", STELE_VIEW_COUNT},
+        {"lag_seconds", "lag seconds", STELE_VIEW_COUNT},
+        {"uncommitted_partitions", "partitions without a commit", STELE_VIEW_COUNT},
+        {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column members[] = {{"member_id", "MEMBER", STELE_VIEW_TEXT},
                                                        {"instance_id", "INSTANCE", STELE_VIEW_TEXT},
                                                        {"client_id", "CLIENT", STELE_VIEW_TEXT},

@@ -7,6 +7,7 @@ import select
 import socket
 from typing import Any
 
+from confluent_kafka import Consumer
 from harness import Cluster, Failure, Node, run_test, wait_for
 from records import produce
 
@@ -239,6 +240,16 @@ def ranks_groups(cluster: Cluster) -> None:
         assert ("".join(g["name"] for g in page["groups"]), page["total"], page["unchecked_groups"]) == (expected, total, 0), query
     committed = cluster.json("group", "describe", "a")["groups"][0]["partitions"][0]["commit_time"]
     assert api(node, "groups")["groups"][0]["commit_time"] == api(node, "group?group=a")["commit_time"] == committed
+
+    cluster.create_topic("unread", 2)
+    member = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "e", "enable.auto.commit": False})
+    member.subscribe(["unread"])
+    wait_for("the assignment", lambda: member.poll(0.1) or member.assignment())
+    assert api(node, "groups?state=lagging&filter=e")["total"] == 1
+    assert api(node, "groups?filter=e")["groups"][0]["uncommitted_partitions"] == 2
+    assert api(node, "group?group=e&state=lagging")["total"] == 2
+    assert "partitions without a commit  2" in cluster.stele("group", "describe", "e").stdout
+    member.close()
 
 
 def shows_the_backup(cluster: Cluster) -> None:

@@ -54,6 +54,9 @@ def newest_behind_gaps(cluster: Cluster, page: Browser) -> None:
     page.open(cluster[2], "topics/paid")
     page.column(NEWEST, VALUE, ["committed"])
     page.see("An open transaction hides newer records in partition 0")
+    page.open(cluster[2], "topics/paid/search?text=last")
+    page.see("Incomplete.0 found", ".progress")
+    page.see("behind an open transaction in partition 0", ".notice.warning")
     cluster.stele("txn", "abort", "t", "--yes")
     producer.kill()
     page.until("the marker", lambda: not json.loads(cluster[2].get("/api/blockers")[1])["blocks"])
@@ -216,7 +219,7 @@ def search_finds_what_is_shown(cluster: Cluster, page: Browser) -> None:
 def matches_are_downloaded_in_full(cluster: Cluster, page: Browser) -> None:
     cluster.create_topic("mixed", 1, {"message.timestamp.after.max.ms": 2**63 - 1})
     produce(cluster, "mixed", [{"key": "k", "timestamp": 1000, **record} for record in [
-        {"value": 'a "\n\u202e'}, {"value": None}, {"value": b"\xff" * 5000}, {"headers": [("h", "v" * 2000)]},
+        {"value": 'a "\n\u202e', "timestamp": 2000}, {"value": None}, {"value": b"\xff" * 5000}, {"headers": [("h", "v" * 2000)]},
         {"headers": [("h", "v")] * 70}, {"timestamp": 1_798_500_000_000_000_001}, {"key": "other"},
     ]])  # fmt: skip
     printed = cluster.stele("consume", "mixed", "-n", 6, "-o", "json").stdout

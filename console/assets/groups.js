@@ -27,6 +27,11 @@ import {
 
 const FULL_BAR_MIN = 10_000; // records; a small lag must not look large
 
+/** @param {{uncommitted_partitions?: number}} group whose lag leaves these partitions out */
+function uncommittedBadge({ uncommitted_partitions: count }) {
+  return count ? [badge(`${format.plural(count, 'partition')} without a commit`, 'warning'), ' '] : null;
+}
+
 /** @param {string} state of a group or a member */
 function stateBadge(state) {
   return badge(state, /^stable$/i.test(state) ? 'good' : state === 'Empty' ? '' : 'warning');
@@ -34,11 +39,12 @@ function stateBadge(state) {
 
 /**
  * A cell with a row's lag, and a bar that compares it with the largest on the page.
- * @param {{lag_records: number | null}[]} rows
+ * @param {{lag_records: number | null, uncommitted_partitions?: number}[]} rows
  */
 function lagCell(rows) {
   const largest = Math.max(FULL_BAR_MIN, ...rows.map((row) => row.lag_records ?? 0));
   return (/** @type {typeof rows[0]} */ row) => [
+    uncommittedBadge(row),
     format.count(row.lag_records),
     meter((row.lag_records ?? 0) / largest),
   ];
@@ -299,6 +305,7 @@ export function groupPage(name) {
       link('Groups', ['groups']),
       group && stateBadge(group.state),
       group?.type && badge('share group'),
+      group && uncommittedBadge(group),
       group?.classic_protocol_type && badge('classic protocol'),
       group && h('span.muted.end', {}, `Coordinator: node ${group.coordinator}`),
     ),

@@ -32,6 +32,8 @@ export class Scan extends Reader {
   matches = [];
   /** @type {Skipped[]} partitions that cannot be searched to their end */
   skipped = [];
+  /** @type {number[]} the partitions in which an open transaction hides records */
+  blocked = [];
   records = 0;
   bytes = 0;
   /** records that might match if their schema were known */
@@ -66,11 +68,12 @@ export class Scan extends Reader {
     const { partition: only, time, last } = this.conditions;
     const response = await this.get('api/ranges', { partition: only, time }, signal);
     if (!response) return false;
-    for (const { partition, start, end, error } of response.ranges) {
+    for (const { partition, start, end, high_watermark: watermark, error } of response.ranges) {
       if (start === null || end === null) {
         this.skipped.push({ partition, reason: error ?? '' });
         continue;
       }
+      if (end < (watermark ?? end)) this.blocked.push(partition);
       const next = Math.max(start, end - (Number(last) || Infinity));
       this.ranges.push({ partition, start: next, next, end, stalls: 0 });
     }
@@ -97,13 +100,17 @@ export class Scan extends Reader {
     return true;
   }
 
-  /** The file has every match in full, or it is not saved. A match that the list has truncated is read again. */
+  /**
+   * The file has every match in full, or it is not saved. A match that the list has truncated is read again. The order
+   * is that of the offsets, so that producing the file keeps the order of each key.
+   */
   async download() {
     const { signal } = (this.abort = new AbortController());
     [this.isDownloading, this.downloadError] = [true, ''];
     const lines = [];
     let bytes = 0;
-    for (const record of this.matches) {
+    const inOrder = [...this.matches].sort((a, b) => a.partition - b.partition || a.offset - b.offset);
+    for (const record of inOrder) {
       const { partition, offset } = record;
       const isPartial = (/** @type {object} */ part) =>
         Object.keys(part).some((name) => /_(bytes|count|digits)$/.test(name));

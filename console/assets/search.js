@@ -49,7 +49,9 @@ function outcome(scan) {
   if (scan.state === 'cancelled') return 'Cancelled.';
   if (scan.state === 'failed') return 'Failed.';
   if (scan.state === 'complete')
-    return scan.skipped.length + scan.gaps.length + scan.undecoded > 0 ? 'Incomplete.' : 'Complete.';
+    return scan.skipped.length + scan.gaps.length + scan.blocked.length + scan.undecoded > 0
+      ? 'Incomplete.'
+      : 'Complete.';
   if (scan.matches.length >= MATCHES_MAX) return `Stopped at ${format.count(MATCHES_MAX)} matches; narrow the search.`;
   return `Paused at the limit of ${RUN_MATCHES} matches, ${format.amount(RUN_RECORDS)} records or ${format.bytes(RUN_BYTES)}.`;
 }
@@ -103,12 +105,14 @@ function coverage({ state, ranges }) {
 
 /** @param {Scan} scan */
 function results(scan) {
-  const { state, failure, skipped, gaps, matches } = scan;
+  const { state, failure, skipped, gaps, blocked, matches } = scan;
   return [
     progress(scan),
     state === 'failed' && notice(failure.status === 403 ? 'info' : 'critical', sentence(failure.error ?? '')),
     skippedNotice(skipped, 'could not be searched'),
     gapsNotice(gaps, 'Not searched'),
+    blocked.length > 0 &&
+      notice('warning', `Not searched: the records behind an open transaction in ${format.partitions(blocked)}.`),
     scan.undecoded > 0 &&
       notice(
         'warning',
@@ -118,7 +122,7 @@ function results(scan) {
     scan.downloadError && notice('critical', scan.downloadError),
     coverage(scan),
     (matches.length > 0 || state === 'complete') &&
-      recordTable(matches, scan.undecoded > 0 ? 'No match was found.' : 'No record matches.'),
+      recordTable(matches, scan.undecoded + blocked.length > 0 ? 'No match was found.' : 'No record matches.'),
   ];
 }
 

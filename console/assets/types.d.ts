@@ -188,6 +188,7 @@ export interface Position {
 }
 
 export interface GroupListing {
+  uncommitted_partitions?: number;
   name: string;
   type: 'share' | null;
   state: string;
@@ -199,6 +200,7 @@ export interface GroupListing {
   commit_time?: Known;
 }
 export interface Group {
+  uncommitted_partitions?: number;
   name: string;
   state: string;
   coordinator: Known;
