@@ -296,7 +296,7 @@ def transactions(cluster: Cluster, page: Browser) -> None:
     page.column("Records", 3, ["committed"])
     page.see("An open transaction hides the records from offset 2 on")
     page.open(cluster[1], "topics/paid/search?run=1")
-    page.see("Complete.1 found", ".progress")
+    page.see("Incomplete.1 found", ".progress")
     page.until("a second of blocking", lambda: cluster.json("txn", "describe", GROUP)["blocks"][0]["blocked_ms"] > 1000)
     page.open(cluster[1], "topics/paid")
     page.see(f"{GROUP} has blocked read_committed consumers of partition 0 at offset 2", ".notice")
