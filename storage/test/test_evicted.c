@@ -200,7 +200,7 @@ static void a_promotion_forgets_the_evicted_producers_too(void **state)
 }
 
 /* The log cannot tell whether a promotion lies just below its first batch. A tiered one must then read the bucket. */
-static void a_log_notes_the_producers_that_it_forgets_long_after_a_promotion(void **state)
+static void test_forgotten_producers_are_noted_long_after_a_promotion(void **state)
 {
     enum { STOPS, CRASHES, TRUNCATES, RESTARTS, WAYS };
     struct log_world *w = begin(state);
@@ -283,7 +283,7 @@ int main(void)
         TEST(a_long_search_goes_on_with_each_attempt),
         TEST(evicted_producers_are_remembered_for_five_minutes),
         TEST(a_promotion_forgets_the_evicted_producers_too),
-        TEST(a_log_notes_the_producers_that_it_forgets_long_after_a_promotion),
+        TEST(test_forgotten_producers_are_noted_long_after_a_promotion),
         cmocka_unit_test_setup_teardown(compaction_keeps_a_first_batch_that_may_be_retried, clean_set_up,
                                         clean_tear_down),
         cmocka_unit_test(spans_cover_every_producer_also_without_memory),
