@@ -197,7 +197,9 @@ static void summarize(struct command *command, bool shows_all)
         return;
     stele_document_text(document, document->root, "states", text);
     const int64_t lost = stele_document_get(document->root, "lost_offsets", -1);
-    (void)snprintf(text, sizeof(text), "%lld offset%s", STELE_COUNTED(lost));
+    const bool is_failing = command->backup->failure[0] != 0 || command->topic_counts[FAILING] > 0;
+    (void)snprintf(text, sizeof(text), "%lld offset%s%s", STELE_COUNTED(lost),
+                   is_failing ? " or more, because the backup is failing" : "");
     stele_document_text(document, document->root, "loss", lost >= 0 ? text : "not known");
     if (shows_all)
         return;

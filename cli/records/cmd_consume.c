@@ -293,7 +293,8 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_NUMBER,
      .at = offsetof(struct stele_consume, last),
      .max = INT64_MAX,
-     .help = "print the last N records of each partition and exit; it counts offsets, so compaction can leave fewer"},
+     .help = "print the last N records of each partition and exit; it counts offsets, so compaction and transaction "
+             "markers can leave fewer"},
     {.name = "-e",
      .alias = "--exit",
      .kind = STELE_CLI_FLAG,

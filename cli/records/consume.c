@@ -181,6 +181,27 @@ static void note_open_transactions(const struct stele_consume *consume, const ch
                              blocked > 1 ? ", and other partitions are blocked too" : "");
 }
 
+/* One offset for several partitions may lie beyond the end of some, and the wait for those would look like a hang. */
+static void note_short_partitions(const struct stele_consume *consume, const char *topic, int32_t count,
+                                  const struct stele_consume_span *spans, int64_t *out_high_watermarks)
+{
+    int32_t selected = 0, first = -1, short_count = 0;
+    for (int32_t p = 0; p < count; p++)
+        selected += spans[p].is_selected;
+    if (selected < 2 || find_high_watermarks(consume, topic, count, spans, out_high_watermarks).code != 0)
+        return;
+    for (int32_t p = 0; p < count; p++) {
+        if (spans[p].is_selected && out_high_watermarks[p] < consume->to.value && short_count++ == 0)
+            first = p;
+    }
+    if (short_count > 0)
+        (void)stele_cli_fail(consume->cli, STELE_CLI_DONE,
+                             "note: --to %lld waits for new records in %s/%d, which ends at offset %lld%s; "
+                             "--to end reads what is there",
+                             (long long)consume->to.value, topic, first, (long long)out_high_watermarks[first],
+                             short_count > 1 ? ", and in other partitions" : "");
+}
+
 /* With --from -N, the start is N before --to or the end, whichever comes first, but not before the log start. */
 struct stele_result stele_consume_find_spans(const struct stele_consume *consume, const char *topic, int32_t count,
                                              struct stele_consume_span *inout_spans)
@@ -202,6 +223,8 @@ struct stele_result stele_consume_find_spans(const struct stele_consume *consume
         result = find_place(consume, topic, count, inout_spans, to, stops);
     if (result.code == 0 && stops_at_stable)
         note_open_transactions(consume, topic, count, stops, high_watermarks);
+    if (result.code == 0 && to->is_there && to->is_offset && !consume->exits_at_end)
+        note_short_partitions(consume, topic, count, inout_spans, high_watermarks);
     if (result.code == 0 && from->is_from_end)
         result = find_place(consume, topic, count, inout_spans, &end, ends);
     for (int32_t p = 0; p < count; p++) {

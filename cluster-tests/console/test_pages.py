@@ -253,6 +253,9 @@ def backup(cluster: Cluster) -> None:
         cluster.stele("produce", "orders", stdin="c\n")
         page.open(cluster[1])
         page.column("Backup", 2, ["1"])
+        cluster.stele("backup", "now", "--timeout", 1000, check=False)
+        page.see("A restore would now lose 1 offset or more, or fail")
+        assert "or more, because the backup is failing" in cluster.stele("backup", "status", check=False).stdout
 
 
 def charts(cluster: Cluster, page: Browser) -> None:

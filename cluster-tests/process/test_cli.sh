@@ -78,6 +78,7 @@ json '[(t["name"], sum(p["high_watermark"] for p in t["partitions"])) for t in d
 gives 3 "there is no topic" "$stele" consume missing
 gives 3 "" bash -c "echo x | '$stele' produce missing"
 gives 1 "ends at offset" "$stele" consume empty --from 99
+gives 1 "waits for new records in orders/0" "$stele" consume orders --from end --to 9001 --idle-timeout 100
 
 # A tombstone and an empty value stay distinct.
 gives 0 "" "$stele" topic create nulls

@@ -23,8 +23,10 @@ const STATES = {
 function backupView(backup) {
   const { snapshot_ms: newest, oldest_snapshot_ms: oldest, lost_offsets: lost, topics, total } = backup;
   if (backup.state === 'off') return empty('To turn it on, set remote.storage.url and remote.backup.enable=true.');
+  const isFailing = backup.state === 'failing';
+  const loss = `A restore would now lose ${format.plural(lost ?? 0, 'offset')}${isFailing ? ' or more, or fail' : ''}. `;
   const points =
-    `Points in time to restore: ${oldest === null ? '' : `from ${format.time(oldest).slice(0, 19)} `}` +
+    `${isFailing ? 'Points in time that were uploaded' : 'Points in time to restore'}: ${oldest === null ? '' : `from ${format.time(oldest).slice(0, 19)} `}` +
     `up to ${format.time(newest).slice(0, 19)} UTC, ${format.ago(newest)}. `;
   return [
     backup.failure && notice('critical', sentence(backup.failure)),
@@ -33,8 +35,8 @@ function backupView(backup) {
       'p.finding',
       {},
       newest === null ? 'There is nothing to restore yet. ' : points,
-      lost === null ? 'The loss is not known. ' : `A restore would now lose ${format.plural(lost, 'offset')}. `,
-      `The upload interval is ${format.duration(backup.interval_ms)}.`,
+      lost === null ? 'The loss is not known. ' : loss,
+      `The upload interval is ${format.duration(backup.interval_ms)}. The nodes do not notice a change in the bucket at once.`,
     ),
     total > 0 &&
       table(
@@ -56,7 +58,7 @@ function backupView(backup) {
     commands({
       'Upload what waits': 'stele backup now',
       'List every point in time, and what was deleted between them': 'stele backup list --all',
-      'Show every topic': 'stele backup status',
+      'Check the bucket now': 'stele backup status',
     }),
   ];
 }

@@ -225,7 +225,7 @@ function groupCommands({ groups: [{ name }], dead_letter_topic: topic }) {
       topic === null &&
       `${stele(`topic create -c ${config}.group.enable=true -c max.message.bytes=1050000`, letters)} && ` +
         stele(`config set --group=${quoted(name)} ${config}.topic.name=${letters} ${config}.copy.record.enable=true`),
-    'Run the dead letters through PROGRAM; a letter without a copy of its record is empty':
+    'Run the dead letters through PROGRAM, also those of other groups that use the topic; a letter without a copy is empty':
       topic &&
       `${stele(`config set --group=${retry} share.auto.offset.reset=earliest`)} && ` +
         stele(`consume --share-group=${retry} --idle-timeout=10000 --exec=PROGRAM`, topic),
