@@ -245,8 +245,25 @@ static void check_internal_replicas(struct stele_survey *survey, const struct st
                    moves);
 }
 
-/* An internal topic is created at its first use. Kafka's clients wait for that without showing a cause. True: there
- * is a finding. */
+/* An internal topic is created at its first use. Kafka's clients wait for that without showing a cause. */
+static void check_factor(struct stele_survey *survey, const char *topic, const char *setting, const char *user)
+{
+    int64_t needed = 0;
+    for (size_t i = 0; i < survey->facts->node_count; i++)
+        needed = stele_max_i64(needed, stele_survey_number(&survey->facts->nodes[i], setting, 0));
+    if (needed <= (int64_t)survey->member_count || stele_survey_topic(survey, topic) != NULL)
+        return;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_ISR, "internal_topic_needs_nodes", STELE_SEVERITY_WARNING, -1,
+                           "no %s can start, because %s is %lld", user, setting, (long long)needed);
+    stele_rule_subject(survey, finding, topic);
+    stele_rule_cause(survey, finding, "The first one would create %s, but the cluster has only %s.", topic,
+                     stele_rule_count(survey, survey->member_count, "node"));
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Add nodes, or let the cluster choose the replication factor.",
+                   "config set --cluster %s=-1", setting);
+}
+
+/* The same wait because of a cordon. True: there is a finding. */
 static bool check_cordon(struct stele_survey *survey, const char *topic, const char *setting, const char *user,
                          enum stele_severity severity)
 {
@@ -299,6 +316,8 @@ void stele_check_isr(struct stele_survey *survey)
         if (topic->is_internal)
             check_internal_replicas(survey, topic);
     }
+    check_factor(survey, STELE_OFFSETS_TOPIC_NAME, "offsets.topic.replication.factor", "consumer group");
+    check_factor(survey, STELE_TXN_TOPIC_NAME, "transaction.state.log.replication.factor", "transactional producer");
     if (!check_cordon(survey, STELE_OFFSETS_TOPIC_NAME, "offsets.topic.replication.factor", "consumer group",
                       STELE_SEVERITY_WARNING))
         (void)check_cordon(survey, STELE_TXN_TOPIC_NAME, "transaction.state.log.replication.factor",

@@ -107,6 +107,13 @@ const char *stele_rule_join(struct stele_survey *survey, const char *list, const
     return stele_rule_text(survey, "%s%s%s", list, list[0] != 0 ? ", " : "", item);
 }
 
+static bool is_foreign(const struct stele_survey *survey, const struct stele_doctor_endpoint *endpoint)
+{
+    const char *ours = survey->facts->cluster_id;
+    return endpoint->err == STELE_OK && ours != NULL && endpoint->cluster_id != NULL && endpoint->cluster_id[0] != 0 &&
+           strcmp(endpoint->cluster_id, ours) != 0;
+}
+
 const char *stele_rule_failure(struct stele_survey *survey, const struct stele_doctor_endpoint *endpoint)
 {
     if (endpoint->refusal != NULL)
@@ -121,10 +128,8 @@ const char *stele_rule_failure(struct stele_survey *survey, const struct stele_d
         return "closes the connection at once";
     if (endpoint->err != STELE_OK)
         return "does not speak Stele's protocol";
-    const char *ours = survey->facts->cluster_id;
-    bool is_foreign = ours != NULL && endpoint->cluster_id[0] != 0 && strcmp(endpoint->cluster_id, ours) != 0;
-    return is_foreign ? stele_rule_text(survey, "leads to another cluster, %s", endpoint->cluster_id)
-                      : stele_rule_text(survey, "leads to node %d", (int)endpoint->node_id);
+    return is_foreign(survey, endpoint) ? stele_rule_text(survey, "leads to another cluster, %s", endpoint->cluster_id)
+                                        : stele_rule_text(survey, "leads to node %d", (int)endpoint->node_id);
 }
 
 /* Findings */
@@ -239,6 +244,17 @@ void stele_rule_fix_restart(struct stele_survey *survey, struct stele_finding *f
 void stele_rule_fix_start(struct stele_survey *survey, struct stele_finding *finding, int32_t node_id)
 {
     const struct stele_member *member = stele_survey_member(survey, node_id);
+    if (member != NULL && member->endpoint != NULL && is_foreign(survey, member->endpoint)) {
+        stele_rule_fix_restart(
+            survey, finding, node_id,
+            stele_rule_text(survey,
+                            "A node of another cluster runs at the address of node %d. Run the doctor "
+                            "with each address alone to find the node that has an old data directory "
+                            "or a wrong address, and start only that one on the right directory.",
+                            (int)node_id),
+            "");
+        return;
+    }
     bool is_silent = member != NULL && member->endpoint != NULL && member->endpoint->err == STELE_REQUEST_TIMED_OUT;
     stele_rule_fix_restart(
         survey, finding, node_id,

@@ -235,6 +235,12 @@ static void test_nodes_go_down(void **state)
     assert_fix(2, 1, "stele node decommission 3");
     assert_int_equal(report.findings[2]->subject_count, 4);
 
+    const struct stele_doctor_endpoint down = sample.endpoints[2];
+    sample.endpoints[2] = (struct stele_doctor_endpoint){.address = down.address, .node_id = 3, .cluster_id = "theirs"};
+    expect("w:quorum.no_margin w:nodes.down@3 w:isr.under_replicated@3");
+    assert_contains(report.findings[1]->fixes[0].text, "another cluster");
+    sample.endpoints[2] = down;
+
     sample_kill(&sample, STELE_REQUEST_TIMED_OUT);
     sample.facts.quorum = NULL;
     expect("c:quorum.lost w:nodes.down@2 w:nodes.down@3");
@@ -1765,6 +1771,16 @@ static void test_a_cordon_that_blocks_an_internal_topic(void **state)
     expect("");
 }
 
+static void test_an_internal_topic_that_needs_more_nodes(void **state)
+{
+    (void)state;
+    sample_set_setting(&sample.of[0], "offsets.topic.replication.factor", "3", STELE_SETTING_OF_DEFAULT);
+    expect("");
+    sample_set_setting(&sample.of[1], "offsets.topic.replication.factor", "4", STELE_SETTING_OF_DEFAULT);
+    expect("w:isr.internal_topic_needs_nodes");
+    assert_fix(0, 0, "stele config set --cluster offsets.topic.replication.factor=-1");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -1781,6 +1797,7 @@ int main(void)
         TEST(test_a_running_node_behind_a_wrong_address_is_not_down),
         TEST(test_a_stale_bootstrap_address),
         TEST(test_isr),
+        TEST(test_an_internal_topic_that_needs_more_nodes),
         TEST(test_recent_losses),
         TEST(test_diverged_offsets),
         TEST(test_advice_for_a_single_node),
