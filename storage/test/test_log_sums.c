@@ -104,7 +104,7 @@ static void test_restored_segment_without_a_sum(void **state)
     restore_and_read(*state);
 }
 
-/* The backup has the offsets 0 to 2. After the append, the file has its expected size again. */
+/* The backup has the offsets 0 to 2. It has the size of the file, so the append notices nothing. */
 static void test_restored_active_segment(void **state)
 {
     struct log_world *w = *state;
@@ -116,8 +116,9 @@ static void test_restored_active_segment(void **state)
     world_allow_gaps(w, 2);
     assert_ok(world_replicate(w, 2, 0));
     assert_ok(world_replicate(w, 3, 0));
-    world_copy(w, BACKUP, FIRST, 0);
     assert_ok(world_replicate(w, 4, 0));
+    world_copy(w, BACKUP, FIRST, 0);
+    assert_ok(world_replicate(w, 5, 0));
     assert_int_equal(world_read(w, 0, &ignored), STELE_DAMAGED_RANGE);
 }
 
