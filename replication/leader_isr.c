@@ -389,6 +389,24 @@ static void remove_unreachable(struct stele_leader *leader, struct stele_node_se
     }
 }
 
+/* The controller hands the partitions of an unreachable leader only to members of the ISR. */
+static void keep_successors(struct stele_leader *leader, struct stele_node_set *isr)
+{
+    if (isr->count > 1 || !STELE_GUARD(1947)) {
+        return;
+    }
+    struct stele_node_set kept = {.count = 0};
+    for (int32_t i = 0; i < leader->isr.count; i++) {
+        const struct stele_leader_replica *replica = stele_leader__replica(leader, leader->isr.ids[i]);
+        if (leader->isr.ids[i] == leader->node_id ||
+            (replica->status.cannot_fetch && is_within(leader, replica, STELE_HANDOVER_LAG_MS) &&
+             !is_dispensable(leader, (int32_t)(replica - leader->followers)))) {
+            kept.ids[kept.count++] = leader->isr.ids[i];
+        }
+    }
+    *isr = kept;
+}
+
 static bool propose_shrink(struct stele_leader *leader, bool is_scan, struct stele_leader_update *update)
 {
     struct stele_node_set isr = {.count = 0};
@@ -403,6 +421,7 @@ static bool propose_shrink(struct stele_leader *leader, bool is_scan, struct ste
             isr.ids[isr.count++] = node_id;
         }
     }
+    keep_successors(leader, &isr);
     remove_silent(leader, &isr);
     remove_unreachable(leader, &isr);
     if (isr.count == leader->isr.count) {

@@ -261,6 +261,29 @@ static void test_a_leader_that_loses_large_packets_hands_over_to_its_only_follow
     end();
 }
 
+/* The followers have lagged for too long before the controller knows that the leader is unreachable. */
+static void test_an_unreachable_leader_hands_over_despite_a_short_lag_time(void **state)
+{
+    (void)state;
+    for (int phase = 0; phase < 12; phase++) { /* of the leader's check for lagging followers */
+        begin_nodes(1, "replica.lag.time.max.ms", "3000");
+        begin_topic(phase % 2 == 0 ? LED_BY_OTHER : LED_BY_CONTROLLER, 3, phase % 4 < 2 ? NULL : "1");
+        cluster_nodes_run(&cluster, (int64_t)(16 + phase) * SECOND_US / 8);
+        assert_ok(put(-1, 1));
+        const int32_t leader_id = partition()->leader_id;
+        lose_large(leader_id, true); /* only so that the followers lack a record */
+        assert_ok(put_sized(1, 1, 3000));
+        sim_net_firewall(&cluster.world, host_of(leader_id), true);
+        lose_large(leader_id, false);
+        run_seconds(10);
+        assert_int_not_equal(partition()->leader_id, leader_id);
+        assert_ok(put(-1, 1));
+        sim_net_firewall(&cluster.world, host_of(leader_id), false);
+        cluster_nodes_until(&cluster, is_whole, "it is back");
+        end();
+    }
+}
+
 /* The new topic's records are too large for the old leader to fetch, so it does not learn of the handover. */
 static void test_a_leader_that_gets_no_large_packets_sends_writers_away(void **state)
 {
@@ -512,6 +535,7 @@ int main(void)
         cmocka_unit_test(test_the_late_end_of_an_abandoned_connection_fences_no_node),
         cmocka_unit_test(test_a_node_that_accepts_no_connections_gets_no_new_partition),
         cmocka_unit_test(test_a_leader_that_loses_large_packets_hands_over_to_its_only_follower),
+        cmocka_unit_test(test_an_unreachable_leader_hands_over_despite_a_short_lag_time),
         cmocka_unit_test(test_a_leader_that_gets_no_large_packets_sends_writers_away),
         cmocka_unit_test(test_a_controller_that_gets_no_large_packets_resigns),
         cmocka_unit_test(test_the_controller_stays_if_no_node_gets_large_packets),

@@ -278,7 +278,7 @@ static bool is_same_status(const struct stele_node_status *a, const struct stele
 {
     return a->rack == b->rack && a->node_epoch == b->node_epoch && a->is_active == b->is_active &&
            a->is_leaving == b->is_leaving && a->is_silent == b->is_silent && a->is_unsteady == b->is_unsteady &&
-           a->is_unreachable == b->is_unreachable && a->standing == b->standing;
+           a->is_unreachable == b->is_unreachable && a->cannot_fetch == b->cannot_fetch && a->standing == b->standing;
 }
 
 void stele_replica__lead_nodes_changed(struct stele_partition *partition)

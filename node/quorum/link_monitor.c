@@ -33,7 +33,8 @@ struct probed_link {
     int64_t returned_ms;     /* when its last silence ended; INT64_MIN: there was none */
     int64_t failing_from_ms; /* the last response that counts for invariant 4, moved on like quiet_from_ms */
     int64_t stale_ms;        /* invariant 7; 0: no probe was lost */
-    bool is_silent, is_unsteady, is_unreachable;
+    int64_t complained_ms;   /* when it last reported that its fetches from this node fail; INT64_MIN: never */
+    bool is_silent, is_unsteady, is_unreachable, cannot_fetch;
     bool was_excused; /* failing_from_ms was moved to the end of a silence */
     bool loses_large; /* it is unreachable, although connections to it open */
     /* From its last response. */
@@ -92,14 +93,26 @@ static struct stele_node_set set_of(const int32_t *ids, size_t count)
     return set;
 }
 
+/* Otherwise a leader keeps its followers for long enough anyway. */
+static bool has_short_lag_time(const struct stele_link_monitor *monitor)
+{
+    return stele_settings_int(monitor->shard->node->settings, "replica.lag.time.max.ms") < STELE_HANDOVER_LAG_MS;
+}
+
 static void take_failed_leaders(struct probed_link *follower, const struct stele_hello_response *hello)
 {
     for (size_t i = 0; i < hello->failed_leader_count && STELE_GUARD(1577); i++) {
         struct probed_link *leader = find(follower->monitor, hello->failed_leaders[i]);
         if (leader != NULL)
             leader->needs_large = true;
+        const bool is_this_node = hello->failed_leaders[i] == follower->monitor->shard->node->node_id;
+        if (is_this_node && has_short_lag_time(follower->monitor)) {
+            follower->complained_ms = follower->responded_ms;
+            if (!follower->cannot_fetch)
+                check_at(follower->monitor, follower->responded_ms);
+        }
         /* The fault may be the follower's. That matters at once if it is the controller. */
-        if (hello->failed_leaders[i] == follower->monitor->shard->node->node_id ||
+        if (is_this_node ||
             (follower->node_id == follower->monitor->mlog->quorum.election.leader_id && STELE_GUARD(1622)))
             follower->needs_large = true;
     }
@@ -211,7 +224,7 @@ static bool add_link(struct stele_link_monitor *monitor, const struct stele_imag
     link->node_id = member->node_id;
     link->node_epoch = member->node_epoch;
     link->failing_from_ms = now_of(monitor);
-    link->returned_ms = INT64_MIN;
+    link->returned_ms = link->complained_ms = INT64_MIN;
     note_contact(link, now_of(monitor));
     stele_peer_link_init(&link->small.link, monitor->shard, STELE_LANE_PROBE, member->node_id);
     stele_peer_link_init(&link->large.link, monitor->shard, STELE_LANE_PROBE, member->node_id);
@@ -285,6 +298,14 @@ static void judge_reach(struct probed_link *link, int64_t now_ms, int64_t limit_
                                       : "new connections to it fail: check its firewall and its advertised "
                                         "address",
                     link->node_id, 0, 0);
+}
+
+/* After judge_link. A follower reports each failure only briefly, and retries with a backoff. */
+static void judge_fetches(struct probed_link *link, int64_t now_ms)
+{
+    const bool cannot_fetch = !link->is_silent && link->complained_ms > now_ms - STELE_HANDOVER_LAG_MS;
+    link->monitor->changes += cannot_fetch != link->cannot_fetch;
+    link->cannot_fetch = cannot_fetch;
 }
 
 /* Without large packets, this node may not get the metadata that deposes it. */
@@ -405,6 +426,7 @@ static void timer_fired(struct stele_timer *timer)
         note_contact(link, stele_nodes_contact_ms(monitor->shard->nodes, link->node_id));
         judge_link(link, now_ms, limit_ms);
         judge_reach(link, now_ms, limit_ms);
+        judge_fetches(link, now_ms);
         send_probes(link);
         if (!link->is_silent)
             next_ms = stele_min_i64(next_ms, link->quiet_from_ms + limit_ms);
@@ -433,6 +455,7 @@ void stele_link_monitor_describe(const struct stele_link_monitor *monitor, struc
     const bool is_known = link != NULL && link->node_epoch == status->node_epoch;
     status->is_silent = is_known && link->is_silent;
     status->is_unreachable = is_known && link->is_unreachable;
+    status->cannot_fetch = is_known && link->cannot_fetch;
     status->is_unsteady = is_known && link->is_unsteady;
     status->standing = status->node_id == monitor->shard->node->node_id ? monitor->standing : STELE_STANDING_CONNECTED;
 }
