@@ -32,6 +32,7 @@ struct command {
     int64_t missing_count;               /* partitions with missing objects */
     char first_missing[900];
     int topic_counts[STATE_COUNT];
+    bool is_unfindable; /* a restore would not find the latest snapshot */
 };
 
 /* -1: not known. */
@@ -111,7 +112,8 @@ static void add_topic(struct command *command, cJSON *list, const struct stele_b
     for (size_t number = 0; number < topic->partition_count; number++) {
         const int64_t start = offset_of(starts, number), end = offset_of(ends, number);
         const int64_t saved_end = stele_min_i64(stele_max_i64(topic->end_offsets[number], start), end);
-        const bool is_known = start >= 0 && end >= start && failing_count >= 0 && command->backup->has_end_offsets;
+        const bool is_known = start >= 0 && end >= start && failing_count >= 0 && command->backup->has_end_offsets &&
+                              !command->is_unfindable;
         cJSON *item = stele_document_row(document, ranges);
         stele_document_number(document, item, "partition", (int64_t)number);
         stele_document_known(document, item, "backup_end_offset", topic->end_offsets[number]);
@@ -258,6 +260,8 @@ static int judge(const struct stele_cli *cli, const struct command *command)
                               "the cluster has no backup: set remote.storage.url and remote.backup.enable=true");
     if (backup->failure[0] != 0)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "the backup is failing: %s", backup->failure);
+    if (command->is_unfindable)
+        return STELE_CLI_FAILED; /* the search has said why */
     if (command->missing_count > 0)
         return stele_cli_fail(cli, STELE_CLI_FAILED,
                               "the backup is failing: objects are missing in %lld of the partitions, such as %s",
@@ -285,6 +289,12 @@ static int judge(const struct stele_cli *cli, const struct command *command)
     return STELE_CLI_DONE;
 }
 
+static bool claims_a_snapshot(const struct stele_backup_description *backup)
+{
+    return backup->is_enabled && backup->url[0] != 0 && backup->failure[0] == 0 && backup->snapshot_ms >= 0 &&
+           backup->has_end_offsets && strcmp(backup->writer_state, "sole") == 0;
+}
+
 static int show(const struct stele_cli *cli, const cJSON *accepted, bool shows_all)
 {
     int status = STELE_CLI_DONE;
@@ -294,6 +304,8 @@ static int show(const struct stele_cli *cli, const cJSON *accepted, bool shows_a
     const struct stele_result result = stele_backup_describe(command.client, &command.backup);
     status = stele_cli_report_controlled(cli, &result);
     if (result.code == 0) {
+        command.is_unfindable =
+            claims_a_snapshot(command.backup) && stele_backup_find_check(cli, command.backup) != STELE_CLI_DONE;
         stele_document_init(&command.document);
         add_backup(&command);
         if (!stele_cli_is_json(cli))
@@ -302,8 +314,6 @@ static int show(const struct stele_cli *cli, const cJSON *accepted, bool shows_a
     }
     if (status == STELE_CLI_DONE)
         status = judge(cli, &command);
-    if (status == STELE_CLI_DONE)
-        status = stele_backup_find_check(cli, command.backup);
     stele_backup_description_free(command.backup);
     stele_client_free(command.client);
     return status;

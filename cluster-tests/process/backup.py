@@ -409,12 +409,19 @@ def a_backup_that_a_restore_could_not_use(cluster: Cluster) -> None:
         for snapshot in bucket.glob("*/metadata/*.checkpoint"):
             snapshot.unlink(missing_ok=True)
         done = cluster.stele("backup", command, check=False)
-        return done.returncode != 0 and "a restore would not find" in done.stderr
+        if done.returncode == 0 or "a restore would not find" not in done.stderr:
+            return False
+        assert command != "status" or re.search(r"would lose +not known", done.stdout), done
+        return True
 
     for command in "status", "verify":  # snapshots follow `backup now` for some seconds
         wait_for(f"the failure of {command}", lambda command=command: fails_without_snapshots(command))
-    bucket.rename(cluster.work / "aside")
+    (snapshots,) = bucket.glob("*/metadata")
+    snapshots.rename(cluster.work / "snapshots")
+    snapshots.symlink_to(snapshots)  # it cannot be listed
     wait_for("a warning", lambda: "did not check" in cluster.stele("backup", "status").stderr)
+    bucket.rename(cluster.work / "aside")
+    wait_for("the doctor's warning", lambda: "bucket.backup_fails" in cluster.stele("doctor", check=False).stdout)
 
 
 def status_of_many_topics(cluster: Cluster) -> None:

@@ -367,6 +367,40 @@ static void test_turning_the_backup_on_and_a_request_upload_at_once(void **state
     end_with_bucket();
 }
 
+static int32_t described_cause(void)
+{
+    return ask(&(struct stele_request){.header.api = STELE_API_DESCRIBE_BACKUP})->body.describe_backup.cause;
+}
+
+/* No round is due for an hour. */
+static void test_a_description_notices_an_emptied_bucket(void **state)
+{
+    (void)state;
+    begin_with_long_interval();
+    run_ms(60000);
+    const int64_t gets = bucket.started[STELE_BUCKET_GET], puts = bucket.started[STELE_BUCKET_PUT];
+    for (int i = 0; i < 10; i++)
+        assert_int_equal(described_cause(), STELE_BUCKET_OK);
+    run_ms(2000);
+    assert_int_equal(bucket.started[STELE_BUCKET_GET] - gets, 1);
+    assert_int_equal(bucket.started[STELE_BUCKET_PUT], puts);
+
+    bucket.faults.refused_ops = 1 << STELE_BUCKET_GET;
+    assert_int_not_equal(described_cause(), STELE_BUCKET_OK);
+    bucket.faults.refused_ops = 0;
+    run_ms(3000);
+    assert_int_equal(described_cause(), STELE_BUCKET_OK);
+    run_ms(2000);
+
+    while (bucket.count > 0) {
+        char key[STELE_BUCKET_KEY_BYTES];
+        memcpy(key, bucket.objects[0].key, sizeof(key));
+        sim_bucket_remove(&bucket, key);
+    }
+    assert_int_equal(described_cause(), STELE_BUCKET_NO_BUCKET);
+    end_with_bucket();
+}
+
 static int64_t warnings;
 
 static void count_warning(struct sim_server *server, const struct stele_trace_event *event)
@@ -416,6 +450,7 @@ int main(void)
         cmocka_unit_test(test_the_records_before_a_missing_head_stay_readable),
         cmocka_unit_test(test_a_check_ends_the_alarm_of_a_read_only_if_it_has_seen_the_object),
         cmocka_unit_test(test_a_lost_bucket_is_filled_again),
+        cmocka_unit_test(test_a_description_notices_an_emptied_bucket),
         cmocka_unit_test(test_turning_the_backup_on_and_a_request_upload_at_once),
         cmocka_unit_test(test_nodes_that_stop_together_upload_what_waits),
     };

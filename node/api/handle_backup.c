@@ -6,6 +6,7 @@
 
 struct backup_call {
     struct stele_task task;
+    struct stele_marker_waiter waiter;
     struct stele_server_call *call; /* its arena is the control shard's until the task goes home */
     struct stele_services *services;
     enum stele_err err;
@@ -35,14 +36,21 @@ static void came_home(struct stele_task *task)
     stele_server_call_done(state->call);
 }
 
-static void arrived(struct stele_task *task)
+static void describe(struct stele_marker_waiter *waiter)
 {
-    struct backup_call *state = STELE_CONTAINER_OF(task, struct backup_call, task);
+    struct backup_call *state = STELE_CONTAINER_OF(waiter, struct backup_call, waiter);
     struct stele_server_call *call = state->call;
     state->err = stele_snapshot_uploader_describe(&state->services->snapshot_uploader, &call->arena,
                                                   &call->response.body.describe_backup);
-    task->run = came_home;
-    stele_shard_send(state->services->shard, call->shard, task);
+    state->task.run = came_home;
+    stele_shard_send(state->services->shard, call->shard, &state->task);
+}
+
+static void arrived(struct stele_task *task)
+{
+    struct backup_call *state = STELE_CONTAINER_OF(task, struct backup_call, task);
+    state->waiter.done = describe;
+    stele_snapshot_uploader_check(&state->services->snapshot_uploader, &state->waiter);
 }
 
 void stele_handle_describe_backup(struct stele_server_call *call)

@@ -20,6 +20,7 @@ struct stele_bucket_round {
     struct stele_active *active;
     int32_t epoch;
     int64_t fork_id;
+    bool only_checks;
     char home[STELE_BUCKET_HOME_BYTES];
 
     step *next;
@@ -530,6 +531,8 @@ static void marker_read(struct stele_bucket_round *round)
     stele_bucket_marker_explain(round->active->node, &round->call);
     if (round->call.cause != STELE_BUCKET_OK && STELE_GUARD(1280))
         fail_call(round);
+    else if (round->only_checks)
+        end_round(round);
     else
         start_call(round, stele_claim_list(round->home, &round->claims), claims_listed);
 }
@@ -557,7 +560,7 @@ static void marker_put(struct stele_bucket_round *round)
         commit(round, edit_marker, read_marker);
 }
 
-void stele_bucket_round_begin(struct stele_bucket_rounds *rounds)
+void stele_bucket_round_begin(struct stele_bucket_rounds *rounds, bool only_checks)
 {
     struct stele_active *active = rounds->active;
     struct stele_env *env = active->shard->env;
@@ -572,12 +575,14 @@ void stele_bucket_round_begin(struct stele_bucket_rounds *rounds)
     round->active = active;
     round->epoch = active->epoch;
     round->fork_id = record_of(round)->fork_id;
+    round->only_checks = only_checks;
     round->history_offset = -1;
     stele_bucket_home(active->node->cluster_id, round->fork_id, round->home);
     if (!stele_bucket_round_needs_marker(active)) {
         read_marker(round);
         return;
     }
+    STELE_ASSERT(!only_checks);
     if (rounds->memory.marker_id == 0) /* the time of this controller's first attempt */
         rounds->memory.marker_id = stele_max_i64(stele_env_wall_ms(env), 1);
     start_call(round, stele_bucket_marker_write(active->node, rounds->memory.marker_id), marker_put);

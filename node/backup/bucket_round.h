@@ -44,8 +44,9 @@ bool stele_bucket_round_is_wanted(const struct stele_active *active);
 bool stele_bucket_round_backs_up(const struct stele_active *active);
 bool stele_bucket_round_needs_marker(const struct stele_active *active);
 
-/** When it is wanted, and none is under way. `ended` may run inside this call. */
-void stele_bucket_round_begin(struct stele_bucket_rounds *rounds);
+/** When it is wanted, and none is under way. `ended` may run inside this call. With `only_checks`, which needs a
+ * marker, the round ends after it has read the marker. */
+void stele_bucket_round_begin(struct stele_bucket_rounds *rounds, bool only_checks);
 /** Makes the round under way, if any, end soon. Never calls `ended` itself. */
 void stele_bucket_round_cancel(struct stele_bucket_rounds *rounds);
 /** When the node is freed. */

@@ -1,5 +1,6 @@
 #include "node/backup/snapshot_uploader.h"
 
+#include "base/guard.h"
 #include "node/backup/backup_ends.h"
 #include "node/backup/snapshot_history.h"
 #include "node/core/bucket_claim.h"
@@ -15,6 +16,8 @@ enum {
     HURRY_MS = 10000, /* after BACKUP_UPLOAD */
     HURRIED_WAIT_MS = 200,
     HURRIED_ROUND_PARTS = 3, /* meanwhile, rounds take at most this fraction of the time */
+    CHECK_INTERVAL_MS = 2000,
+    CHECK_WAIT_MS = 1000,
 };
 
 static int64_t now_of(const struct stele_snapshot_uploader *uploader)
@@ -43,6 +46,18 @@ static struct stele_bucket_call failure_of(const struct stele_active *active, en
     return failure;
 }
 
+static void release_waiters(struct stele_timer *patience)
+{
+    struct stele_snapshot_uploader *uploader = STELE_CONTAINER_OF(patience, struct stele_snapshot_uploader, patience);
+    stele_timer_cancel(uploader->rounds.active->shard->wheel, patience);
+    while (!stele_list_is_empty(&uploader->waiters)) {
+        struct stele_marker_waiter *waiter =
+            STELE_CONTAINER_OF(uploader->waiters.next, struct stele_marker_waiter, link);
+        stele_list_remove(&waiter->link);
+        waiter->done(waiter);
+    }
+}
+
 static void round_ended(struct stele_bucket_rounds *rounds, enum stele_bucket_cause cause, const char *text,
                         bool has_committed)
 {
@@ -50,7 +65,11 @@ static void round_ended(struct stele_bucket_rounds *rounds, enum stele_bucket_ca
     struct stele_round_schedule *last = &uploader->last;
     struct stele_env *env = rounds->active->shard->env;
     const struct stele_bucket_call failure = failure_of(rounds->active, cause, text);
-    last->took_ms = now_of(uploader) - last->began_ms;
+    if (!uploader->is_checking)
+        last->took_ms = now_of(uploader) - last->began_ms;
+    else if (cause != STELE_BUCKET_OK && cause != STELE_BUCKET_CANCELLED)
+        last->backoff_ms = BACKOFF_MIN_MS; /* whole rounds follow until one succeeds */
+    uploader->is_checking = false;
     if (has_committed)
         last->backoff_ms = 0;
     if (cause != STELE_BUCKET_CANCELLED) {
@@ -64,6 +83,7 @@ static void round_ended(struct stele_bucket_rounds *rounds, enum stele_bucket_ca
         last->cause = failure.cause;
         memcpy(last->failure, failure.text, sizeof(last->failure));
     }
+    release_waiters(&uploader->patience);
     stele_snapshot_uploader_look(uploader);
 }
 
@@ -75,7 +95,7 @@ static void begin_round(struct stele_timer *timer)
     const struct stele_image *image = &active->mlog->image;
     if (!stele_bucket_round_is_wanted(active))
         return;
-    last->began_ms = now_of(uploader);
+    last->began_ms = last->checked_ms = now_of(uploader);
     if (!last->has_begun || last->change_count != image->change_count)
         last->changed_offset = active->mlog->applied_offset;
     if (last->has_begun && last->upload_offset != image->backup.upload_offset)
@@ -86,7 +106,7 @@ static void begin_round(struct stele_timer *timer)
     last->upload_offset = image->backup.upload_offset;
     last->backoff_ms = stele_min_i64(stele_max_i64(2 * last->backoff_ms, BACKOFF_MIN_MS),
                                      stele_max_i64(change_wait_ms(active), REFRESH_MIN_MS));
-    stele_bucket_round_begin(&uploader->rounds);
+    stele_bucket_round_begin(&uploader->rounds, false);
 }
 
 /* A history that is shorter than the interval gets a round of its own, so that deletions do not wait for longer. */
@@ -152,6 +172,8 @@ void stele_snapshot_uploader_init(struct stele_snapshot_uploader *uploader, stru
 {
     *uploader = (struct stele_snapshot_uploader){.rounds = {.active = active, .ended = round_ended}};
     stele_timer_init(&uploader->timer, begin_round);
+    stele_timer_init(&uploader->patience, release_waiters);
+    stele_list_init(&uploader->waiters);
 }
 
 void stele_snapshot_uploader_deinit(struct stele_snapshot_uploader *uploader)
@@ -159,6 +181,7 @@ void stele_snapshot_uploader_deinit(struct stele_snapshot_uploader *uploader)
     if (uploader->rounds.active == NULL)
         return;
     stele_bucket_round_drop(&uploader->rounds);
+    stele_timer_cancel(uploader->rounds.active->shard->wheel, &uploader->patience);
     forget(uploader);
 }
 
@@ -198,6 +221,35 @@ enum stele_err stele_snapshot_uploader_alter(const struct stele_snapshot_uploade
 }
 
 /* DescribeBackup. */
+
+/* After a failure, rounds follow each other anyway. */
+static bool is_check_due(const struct stele_snapshot_uploader *uploader)
+{
+    const struct stele_round_schedule *last = &uploader->last;
+    const struct stele_active *active = uploader->rounds.active;
+    return uploader->rounds.round == NULL && last->has_begun && last->cause == STELE_BUCKET_OK &&
+           last->backoff_ms == 0 && now_of(uploader) - last->checked_ms >= CHECK_INTERVAL_MS &&
+           stele_bucket_round_is_wanted(active) && !stele_bucket_round_needs_marker(active) &&
+           !stele_shard_is_stopped(active->shard) && STELE_GUARD(1948);
+}
+
+void stele_snapshot_uploader_check(struct stele_snapshot_uploader *uploader, struct stele_marker_waiter *waiter)
+{
+    const bool is_due = is_check_due(uploader);
+    if (!is_due && stele_list_is_empty(&uploader->waiters)) {
+        waiter->done(waiter);
+        return;
+    }
+    stele_list_push(&uploader->waiters, &waiter->link);
+    if (!is_due)
+        return;
+    struct stele_shard *shard = uploader->rounds.active->shard;
+    uploader->is_checking = true;
+    uploader->last.checked_ms = now_of(uploader);
+    stele_timer_cancel(shard->wheel, &uploader->timer);
+    stele_shard_arm(shard, &uploader->patience, now_of(uploader) + CHECK_WAIT_MS);
+    stele_bucket_round_begin(&uploader->rounds, true);
+}
 
 static const char *copy_text(struct stele_arena *arena, const char *text)
 {
