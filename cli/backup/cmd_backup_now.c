@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { REPEAT_MS = 5000, CHECK_WATCH_MS = 2000, REASON_BYTES = 700, SHOWN_MAX = 20 };
+enum { REPEAT_MS = 5000, EXPLAIN_MS = 3000, CHECK_WATCH_MS = 2000, REASON_BYTES = 700, SHOWN_MAX = 20 };
 
 struct line {
     struct stele_cli_words words;
@@ -203,13 +203,25 @@ static bool is_complete(const struct tally *tally)
     return tally->has_snapshot && tally->waiting_count == 0;
 }
 
+/* The progress line gives no reason, and only a terminal shows it. */
+static void say_why(const struct command *command)
+{
+    const cJSON *row = cJSON_GetArrayItem(cJSON_GetObjectItemCaseSensitive(command->document.root, "waiting"), 0);
+    const char *topic = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "topic"));
+    const char *reason = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "reason"));
+    if (topic != NULL && reason != NULL)
+        (void)stele_cli_fail(command->cli, STELE_CLI_DONE, "waiting for %s-%d: %s", topic,
+                             (int)stele_document_get(row, "partition", 0), reason);
+}
+
 /* Returns DONE when it has stopped polling, also if the backup is not complete. */
 static int wait_for_backup(struct command *command, bool *out_is_late)
 {
     const struct tally *tally = &command->tally;
     const int64_t start_ms = stele_backup_clock_ms(), until_ms = start_ms + command->line->timeout_ms;
     const int64_t watch_until_ms = start_ms + (command->line->checks ? CHECK_WATCH_MS : 0);
-    int64_t requested_ms = start_ms, hopeful_ms = start_ms;
+    int64_t requested_ms = start_ms, hopeful_ms = start_ms, advanced_ms = start_ms;
+    bool has_said_why = false;
     int status = STELE_CLI_DONE;
     struct stele_progress progress;
     stele_progress_init(&progress);
@@ -224,6 +236,12 @@ static int wait_for_backup(struct command *command, bool *out_is_late)
         if (*out_is_late || now_ms - hopeful_ms >= STELE_BACKUP_LASTING_MS ||
             strcmp(command->backup->writer_state, "stopped") == 0)
             break;
+        advanced_ms = tally->uploaded_offsets != uploaded_offsets ? now_ms : advanced_ms;
+        if (!has_said_why && tally->waiting_count > 0 && !tally->has_lasting && now_ms - advanced_ms >= EXPLAIN_MS) {
+            stele_progress_wipe(&progress);
+            say_why(command);
+            has_said_why = true;
+        }
         if (stele_progress_is_due(&progress))
             stele_progress_show(&progress, "waiting for %lld of %lld partition%s, with %lld offset%s to upload",
                                 (long long)tally->waiting_count, STELE_COUNTED(tally->partition_count),

@@ -264,6 +264,8 @@ static int reassign_now(const struct stele_cli *cli, struct stele_client *client
         (void)stele_cli_fail(cli, status,
                              "any other partitions are being reassigned, but no log_dirs were applied; "
                              "correct the plan and run it again");
+    if (options->is_cancel && status == STELE_CLI_DONE)
+        stele_move_throttle_warn(cli, client, wishes->items, wishes->count);
     if (!options->is_cancel && status == STELE_CLI_DONE)
         status = stele_dir_moves_start_plan(cli, client, wishes->plan);
     if (options->is_wait && status == STELE_CLI_DONE)

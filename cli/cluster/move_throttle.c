@@ -101,9 +101,9 @@ static bool is_moved(const struct stele_partition_wish *wishes, size_t count, co
 }
 
 /* Rates on the cluster would also apply to the lists of topics that do not move, so those are named too. */
-static int refuse_throttles(const struct stele_cli *cli, const struct stele_config *rates,
-                            const struct stele_topic_descriptions *topics, const struct stele_partition_wish *wishes,
-                            size_t count)
+static int name_throttles(const struct stele_cli *cli, int status, const char *text, const struct stele_config *rates,
+                          const struct stele_topic_descriptions *topics, const struct stele_partition_wish *wishes,
+                          size_t count)
 {
     bool has_rates = false, has_any = false;
     for (size_t i = 0; i < rates->setting_count; i++)
@@ -112,19 +112,18 @@ static int refuse_throttles(const struct stele_cli *cli, const struct stele_conf
         has_any = has_lists(topics->topics[i]) && is_moved(wishes, count, topics->topics[i]->name);
     if (!has_rates && !has_any)
         return STELE_CLI_DONE;
-    (void)stele_cli_fail(cli, STELE_CLI_FAILED,
-                         "the cluster or a topic already has a replication throttle. To keep it, give --throttle 0, or "
-                         "for partition reassign no --throttle. If no other command is using it, remove it with:");
+    (void)stele_cli_fail(cli, status, "%s If no other command is using it, remove it with:", text);
     if (has_rates)
         print_removal(NULL);
     for (size_t i = 0; i < topics->topic_count; i++) {
         if (has_lists(topics->topics[i]))
             print_removal(topics->topics[i]->name);
     }
-    return STELE_CLI_FAILED;
+    return status;
 }
 
-int stele_move_throttle_check(const struct stele_cli *cli, struct stele_client *client,
+/* Returns `status` if there is a throttle. */
+static int look_for_throttles(const struct stele_cli *cli, struct stele_client *client, int status, const char *text,
                               const struct stele_partition_wish *wishes, size_t count)
 {
     static const char *const names[] = {LEADER_RATE, FOLLOWER_RATE, NULL};
@@ -133,11 +132,29 @@ int stele_move_throttle_check(const struct stele_cli *cli, struct stele_client *
     struct stele_result result = stele_config_describe(client, STELE_CONFIG_CLUSTER, "", names, 0, &rates);
     if (result.code == 0)
         result = stele_topic_describe(client, NULL, &topics);
-    const int status =
-        result.code == 0 ? refuse_throttles(cli, rates, topics, wishes, count) : stele_cli_report(cli, &result);
+    if (result.code == 0)
+        status = name_throttles(cli, status, text, rates, topics, wishes, count);
+    else if (status != STELE_CLI_DONE) /* a warning needs no further rights */
+        status = stele_cli_report(cli, &result);
     stele_topic_descriptions_free(topics);
     stele_config_free(rates);
     return status;
+}
+
+int stele_move_throttle_check(const struct stele_cli *cli, struct stele_client *client,
+                              const struct stele_partition_wish *wishes, size_t count)
+{
+    return look_for_throttles(cli, client, STELE_CLI_FAILED,
+                              "the cluster or a topic already has a replication throttle. To keep it, give --throttle "
+                              "0, or for partition reassign no --throttle.",
+                              wishes, count);
+}
+
+void stele_move_throttle_warn(const struct stele_cli *cli, struct stele_client *client,
+                              const struct stele_partition_wish *wishes, size_t count)
+{
+    (void)look_for_throttles(cli, client, STELE_CLI_DONE, "warning: a replication throttle is still set.", wishes,
+                             count);
 }
 
 /* Of every topic once. */

@@ -16,6 +16,9 @@ struct stele_move_throttle {
  * the commands that remove every throttle. Returns an exit code. */
 int stele_move_throttle_check(const struct stele_cli *cli, struct stele_client *client,
                               const struct stele_partition_wish *wishes, size_t count);
+/** For cancelled moves: the same as a warning. The throttle stays, because it may be another command's. */
+void stele_move_throttle_warn(const struct stele_cli *cli, struct stele_client *client,
+                              const struct stele_partition_wish *wishes, size_t count);
 /** Bounds what catches up for these wishes to `rate` bytes a second of each node: new replicas on the follower's side,
  * those that there are on the leader's. Anything but STELE_CLI_DONE: said on stderr, and nothing is left of it. */
 int stele_move_throttle_begin(const struct stele_cli *cli, struct stele_client *client, int64_t rate,

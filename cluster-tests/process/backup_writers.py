@@ -85,8 +85,10 @@ def now_a_deletion_and_a_clean_stop(cluster: Cluster) -> None:
     producer.stdin.write(b"1\n")
     wait_for("the open transaction", lambda: cluster.partitions()["ledger", 0]["high_watermark"] == 1)
     assert "ledger-0: an open transaction" in refused(cluster, "backup", "now", "--timeout", 100)
+    waiting = cluster.spawn(cluster.command("backup", "now", "--timeout", 40000), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+    assert waiting.stderr is not None and b"waiting for ledger-0: an open transaction" in waiting.stderr.readline()
     producer.stdin.close()
-    assert producer.wait(60) == 0
+    assert producer.wait(60) == 0 and waiting.wait(60) == 0
     cluster.stele("backup", "now")
 
     produce(cluster, "ledger", range(7))

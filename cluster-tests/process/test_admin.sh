@@ -88,6 +88,7 @@ gives 2 "needs --wait" "$stele" partition reassign --throttle 1000000 "m/1=1,2"
 gives 2 "not a number of bytes" "$stele" partition reassign --wait --throttle fast "m/1=1,2"
 gives 0 "" "$stele" config set leader.replication.throttled.rate=5000 --cluster
 gives 1 "config unset --cluster leader.replication.throttled.rate" "$stele" partition reassign --wait --throttle 1000000 "m/1=1,2"
+gives 0 "throttle is still set" "$stele" partition reassign --cancel --file "$work/plan"
 gives 0 "" "$stele" config unset leader.replication.throttled.rate --cluster
 json_is 'd["partitions"][0]["begun"]' "$stele" partition reassign --wait --throttle 1000000 "m/0=$first,$second"
 json_is 'd["partitions"][0]["begun"]' "$stele" partition reassign --wait --throttle 1000000 "m/0=$third,$first"
