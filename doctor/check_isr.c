@@ -251,15 +251,18 @@ static void check_factor(struct stele_survey *survey, const char *topic, const c
     int64_t needed = 0;
     for (size_t i = 0; i < survey->facts->node_count; i++)
         needed = stele_max_i64(needed, stele_survey_number(&survey->facts->nodes[i], setting, 0));
-    if (needed <= (int64_t)survey->member_count || stele_survey_topic(survey, topic) != NULL)
+    size_t brokers = 0;
+    for (size_t i = 0; i < survey->member_count; i++)
+        brokers += !stele_member_is_only_controller(&survey->members[i]);
+    if (needed <= (int64_t)brokers || stele_survey_topic(survey, topic) != NULL)
         return;
     struct stele_finding *finding =
         stele_rule_finding(survey, STELE_CHECK_ISR, "internal_topic_needs_nodes", STELE_SEVERITY_WARNING, -1,
                            "no %s can start, because %s is %lld", user, setting, (long long)needed);
     stele_rule_subject(survey, finding, topic);
     stele_rule_cause(survey, finding, "The first one would create %s, but the cluster has only %s.", topic,
-                     stele_rule_count(survey, survey->member_count, "node"));
-    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Add nodes, or let the cluster choose the replication factor.",
+                     stele_rule_count(survey, brokers, "broker"));
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Add brokers, or let the cluster choose the replication factor.",
                    "config set --cluster %s=-1", setting);
 }
 

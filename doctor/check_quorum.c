@@ -67,6 +67,35 @@ static void suggest_recovery(struct stele_survey *survey, struct stele_finding *
     }
 }
 
+/* The doctor takes the cluster of the first node that responds, and that node may be the stray one. True: there is a
+ * finding. */
+static bool report_stray(struct stele_survey *survey, const struct voters *voters)
+{
+    const struct stele_member *foreign = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < survey->member_count; i++) {
+        if (survey->members[i].is_voter && stele_member_is_foreign(survey, &survey->members[i])) {
+            foreign = &survey->members[i];
+            count++;
+        }
+    }
+    if (foreign == NULL || count <= voters->count / 2)
+        return false;
+    const int32_t node_id = survey->facts->nodes[0].id;
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_QUORUM, "lost", STELE_SEVERITY_CRITICAL, -1,
+        "Node %d has no quorum, because most of its voters' addresses lead to another cluster", (int)node_id);
+    stele_rule_cause(
+        survey, finding,
+        "Node %d belongs to cluster %s, and %s to cluster %s. Node %d probably runs on an old data directory.",
+        (int)node_id, stele_rule_prose(survey, survey->facts->cluster_id), stele_rule_prose(survey, foreign->address),
+        stele_rule_prose(survey, foreign->endpoint->cluster_id), (int)node_id);
+    finding->fixes[finding->fix_count++] = (struct stele_fix){
+        .text = "Check the other cluster before you change any node.",
+        .command = stele_rule_text(survey, "stele -b %s doctor", stele_rule_quote(survey, foreign->address))};
+    return true;
+}
+
 static void report_lost(struct stele_survey *survey, const struct voters *voters)
 {
     struct stele_finding *finding =
@@ -187,7 +216,8 @@ void stele_check_quorum(struct stele_survey *survey)
     struct voters voters = count_voters(survey);
     /* A leader takes some seconds to notice that it has lost its majority. */
     if (survey->facts->quorum == NULL || voters.missing_count > (voters.count - 1) / 2) {
-        report_lost(survey, &voters);
+        if (!report_stray(survey, &voters))
+            report_lost(survey, &voters);
         return;
     }
     if (voters.missing_count > 0 && voters.count - voters.missing_count - voters.wiped_count <= voters.count / 2 + 1)

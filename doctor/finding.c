@@ -241,10 +241,15 @@ void stele_rule_fix_restart(struct stele_survey *survey, struct stele_finding *f
                    options[0] != 0 ? " " : "", options);
 }
 
+bool stele_member_is_foreign(const struct stele_survey *survey, const struct stele_member *member)
+{
+    return member != NULL && member->endpoint != NULL && is_foreign(survey, member->endpoint);
+}
+
 void stele_rule_fix_start(struct stele_survey *survey, struct stele_finding *finding, int32_t node_id)
 {
     const struct stele_member *member = stele_survey_member(survey, node_id);
-    if (member != NULL && member->endpoint != NULL && is_foreign(survey, member->endpoint)) {
+    if (stele_member_is_foreign(survey, member)) {
         stele_rule_fix_restart(
             survey, finding, node_id,
             stele_rule_text(survey,

@@ -52,6 +52,8 @@ const struct stele_member *stele_survey_member(const struct stele_survey *survey
 bool stele_member_is_up(const struct stele_member *member);
 /** Whether the node takes part in the quorum and accepts the doctor's connection, but responds at no address. */
 bool stele_member_hangs(const struct stele_member *member);
+/** Whether the node responds, and is a dedicated controller. */
+bool stele_member_is_only_controller(const struct stele_member *member);
 /** Whether the node responds, and an operator has cordoned it. */
 bool stele_member_has_cordon(const struct stele_member *member);
 const struct stele_described_topic *stele_survey_topic(const struct stele_survey *survey, const char *name);
@@ -123,6 +125,8 @@ void stele_rule_fix_restart(struct stele_survey *survey, struct stele_finding *f
 void stele_rule_skip(struct stele_survey *survey, enum stele_check check, const char *format, ...) STELE_PRINTF(3, 4);
 /** Notes that `what` was not checked on the responding nodes that do not report their replicas. */
 void stele_rule_skip_without_replicas(struct stele_survey *survey, enum stele_check check, const char *what);
+/** Whether a node of another cluster responds at the member's address. False for NULL. */
+bool stele_member_is_foreign(const struct stele_survey *survey, const struct stele_member *member);
 /** What happened at an endpoint, as the end of a sentence that begins with its address. */
 const char *stele_rule_failure(struct stele_survey *survey, const struct stele_doctor_endpoint *endpoint);
 

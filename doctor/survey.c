@@ -45,13 +45,18 @@ bool stele_member_hangs(const struct stele_member *member)
            member->endpoint->err == STELE_REQUEST_TIMED_OUT;
 }
 
-/* A dedicated controller is shown as cordoned too. */
-bool stele_member_has_cordon(const struct stele_member *member)
+bool stele_member_is_only_controller(const struct stele_member *member)
 {
     const struct stele_described_setting *roles =
         member->node != NULL ? stele_survey_setting(member->node, "process.roles") : NULL;
+    return roles != NULL && roles->value != NULL && strcmp(roles->value, "controller") == 0;
+}
+
+/* A dedicated controller is shown as cordoned too. */
+bool stele_member_has_cordon(const struct stele_member *member)
+{
     return member->registration != NULL && member->registration->is_cordoned && member->node != NULL &&
-           (roles == NULL || roles->value == NULL || strcmp(roles->value, "controller") != 0);
+           !stele_member_is_only_controller(member);
 }
 
 static struct stele_member *add_member(struct stele_survey *survey, int32_t id)

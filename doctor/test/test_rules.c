@@ -248,6 +248,15 @@ static void test_nodes_go_down(void **state)
     assert_contains(report.findings[0]->fixes[0].text, "paused");
     assert_fix(0, 1, "steled --node 3 USUAL_OPTIONS");
     assert_skipped(STELE_CHECK_ISR, "stale");
+
+    for (int i = 1; i < 3; i++) {
+        sample.endpoints[i] = (struct stele_doctor_endpoint){
+            .address = sample.endpoints[i].address, .node_id = i + 1, .cluster_id = "theirs"};
+    }
+    expect("c:quorum.lost w:nodes.down@2 w:nodes.down@3");
+    assert_contains(report.findings[0]->cause, "old data directory");
+    assert_int_equal(report.findings[0]->fix_count, 1); /* no recovery of the quorum */
+    assert_fix(0, 0, "stele -b n3:7835 doctor");
 }
 
 static void test_voters_that_run_but_do_not_vote(void **state)
@@ -1779,6 +1788,11 @@ static void test_an_internal_topic_that_needs_more_nodes(void **state)
     sample_set_setting(&sample.of[1], "offsets.topic.replication.factor", "4", STELE_SETTING_OF_DEFAULT);
     expect("w:isr.internal_topic_needs_nodes");
     assert_fix(0, 0, "stele config set --cluster offsets.topic.replication.factor=-1");
+    sample.of[1].setting_rows[0].value = "3";
+    expect("");
+    sample_set_setting(&sample.of[2], "process.roles", "controller", STELE_SETTING_OF_DEFAULT);
+    expect("w:isr.internal_topic_needs_nodes");
+    assert_contains(report.findings[0]->cause, "only 2 brokers");
 }
 
 int main(void)
