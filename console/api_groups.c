@@ -144,6 +144,20 @@ struct stele_result stele_console_groups(struct stele_console_call *call)
     return result;
 }
 
+/* False too if the user may not know. */
+static bool refuses_dead_letters(struct stele_console_call *call, const char *topic)
+{
+    static const char *const names[] = {"errors.deadletterqueue.group.enable", NULL};
+    struct stele_config *config = NULL;
+    if (stele_console_need_time(call).code != 0 ||
+        stele_config_describe(call->client, STELE_CONFIG_TOPIC, topic, names, 0, &config).code != 0)
+        return false;
+    const char *value = config->setting_count == 1 ? config->settings[0]->value : NULL;
+    const bool refuses = value != NULL && strcmp(value, "false") == 0;
+    stele_config_free(config);
+    return refuses;
+}
+
 /* What a share group has lost in all its partitions, and its dead letter topic if the user may know it. */
 static void add_losses(struct stele_console_call *call, const struct stele_group_description *group)
 {
@@ -171,6 +185,10 @@ static void add_losses(struct stele_console_call *call, const struct stele_group
     const int code = topics != NULL && topics->topic_count == 1 ? topics->topics[0]->code : STELE_UNREACHABLE;
     if (topic == NULL || code == 0 || code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
         stele_document_text(document, document->root, "dead_letter_topic", topic);
+    if (topic != NULL && code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
+        stele_document_text(document, document->root, "dead_letter_problem", "missing");
+    else if (topic != NULL && code == 0 && refuses_dead_letters(call, topic))
+        stele_document_text(document, document->root, "dead_letter_problem", "not_enabled");
     stele_topic_descriptions_free(topics);
     stele_config_free(config);
 }

@@ -202,31 +202,40 @@ function shareTiles({ groups: [group], dropped, deleted }) {
 }
 
 /** @param {GroupPage} page of a share group */
-function lossNotice({ dropped, deleted, dead_letter_topic: topic }) {
+function lossNotice({ dropped, deleted, dead_letter_topic: topic, dead_letter_problem: problem }) {
   if (!dropped && !deleted && topic === undefined) return null;
   return notice(
-    dropped || deleted ? 'critical' : 'info',
+    dropped || deleted ? 'critical' : problem ? 'warning' : 'info',
     dropped ? `${format.plural(dropped, 'job')} failed without a dead letter. ` : null,
     deleted ? `Deleted before the group finished them: ${format.plural(deleted, 'offset')}. ` : null,
-    topic && ['Failed jobs go to ', link(topic, ['topics', topic]), '.'],
+    topic && !problem && ['Failed jobs go to ', link(topic, ['topics', topic]), '.'],
+    problem &&
+      `The dead letter topic ${topic} ${problem === 'missing' ? 'does not exist' : 'takes no dead letters'}. ` +
+        'A failed job waits for its dead letter, so the group can stop.',
     topic === null && 'The group has no dead letter topic, so it drops a job that fails for good.',
   );
 }
 
 /** @param {GroupPage} page */
-function groupCommands({ groups: [{ name }], dead_letter_topic: topic }) {
+function groupCommands({ groups: [{ name }], dead_letter_topic: topic, dead_letter_problem: problem }) {
   const reset = (/** @type {string} */ to) => stele(`group reset-offsets --all-topics --to=${to} --dry-run`, name);
   const letters = `dlq.${name.replace(/[^\w.-]/g, '_').slice(0, 200)}`;
   const [config, retry] = ['errors.deadletterqueue', quoted(`${name}-retry`)];
+  const create = (/** @type {string} */ created) =>
+    stele(`topic create -c ${config}.group.enable=true -c max.message.bytes=1050000`, created);
   return commands({
     'Read everything again: stop the members, and remove --dry-run to apply it': reset('earliest'),
     'Skip what is unread, in the same way': reset('latest'),
     'Keep failed jobs in a dead letter topic':
       topic === null &&
-      `${stele(`topic create -c ${config}.group.enable=true -c max.message.bytes=1050000`, letters)} && ` +
+      `${create(letters)} && ` +
         stele(`config set --group=${quoted(name)} ${config}.topic.name=${letters} ${config}.copy.record.enable=true`),
+    'Create the dead letter topic': topic && problem === 'missing' && create(topic),
+    'Let the topic take dead letters':
+      topic && problem === 'not_enabled' && stele(`config set --topic=${quoted(topic)} ${config}.group.enable=true`),
     'Run the dead letters through PROGRAM, also those of other groups that use the topic; a letter without a copy is empty':
       topic &&
+      problem !== 'missing' &&
       `${stele(`config set --group=${retry} share.auto.offset.reset=earliest`)} && ` +
         stele(`consume --share-group=${retry} --idle-timeout=10000 --exec=PROGRAM`, topic),
     'Delete the group and its offsets': stele('group delete', name),

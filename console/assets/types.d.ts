@@ -251,6 +251,7 @@ export interface GroupPage extends Page {
   dropped?: number;
   deleted?: number;
   dead_letter_topic?: string | null;
+  dead_letter_problem?: 'missing' | 'not_enabled';
 }
 export interface Rebalance {
   time: Known;
