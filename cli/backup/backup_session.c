@@ -203,7 +203,7 @@ void stele_backup_session_try(struct stele_backup_session *session, const struct
     if (err != STELE_OK)
         return;
     struct stele_error warning;
-    if (!session->is_quiet && stele_aws_profile_is_ambiguous(&session->mem, line->bucket.url, &warning))
+    if (!session->is_quiet && stele_aws_profile_has_warning(&session->mem, line->bucket.url, &warning))
         (void)stele_cli_fail(cli, STELE_CLI_DONE, "warning: %s", warning.text);
     session->vfs = stele_vfs_posix_new(&session->mem);
     if (session->vfs != NULL)

@@ -239,7 +239,7 @@ void stele_config_finish(struct stele_node_config *config)
                             error.text);
     struct stele_mem mem;
     stele_mem_init(&mem, stele_heap_source(), 0);
-    if (stele_aws_profile_is_ambiguous(&mem, stele_settings_text(config->settings, "remote.storage.url"), &error))
+    if (stele_aws_profile_has_warning(&mem, stele_settings_text(config->settings, "remote.storage.url"), &error))
         stele_config_report(config, STELE_LEVEL_WARN, NULL, "%s", error.text);
     stele_config__check_tls(config);
     stele_config__check_sasl(config);

@@ -9,8 +9,9 @@ enum { STELE_AWS_PROFILE_PARTS = 3 };
 
 /** Do not copy it. */
 struct stele_aws_profile {
-    const char *name;      /* AWS_PROFILE, AWS_DEFAULT_PROFILE or "default" */
-    int credentials_errno; /* why the credentials file could not be read, or 0 */
+    const char *name;         /* AWS_PROFILE, AWS_DEFAULT_PROFILE or "default" */
+    const char *ignored_name; /* AWS_DEFAULT_PROFILE, if that profile cannot be used; otherwise NULL */
+    int credentials_errno;    /* why the credentials file could not be read, or 0 */
     /* The sections that may hold the profile, for the functions of aws_text.h. The first one wins. */
     struct stele_aws_profile_part {
         const char *text, *section;
@@ -23,8 +24,6 @@ struct stele_aws_profile {
 /** A file that cannot be read counts as empty. */
 void stele_aws_profile_open(struct stele_aws_profile *profile, struct stele_mem *mem);
 void stele_aws_profile_close(struct stele_aws_profile *profile);
-/** Whether a file has a section for it. */
-bool stele_aws_profile_exists(const struct stele_aws_profile *profile);
 /** Returns `out_value`, or NULL if `name` is missing, empty or too long. */
 const char *stele_aws_profile_get(const struct stele_aws_profile *profile, const char *name, char *out_value,
                                   size_t bytes);
@@ -32,8 +31,10 @@ const char *stele_aws_profile_get(const struct stele_aws_profile *profile, const
 const char *stele_aws_profile_s3_endpoint(const struct stele_aws_profile *profile, char *out_value, size_t bytes);
 /** Whether the profile has `name` in a form that release 0.6 read. Only then may an unsupported setting be refused. */
 bool stele_aws_profile_has_plain(const struct stele_aws_profile *profile, const char *name);
-/** Whether `url` is an s3:// URL, and a file repeats a setting of the profile or has an unsupported one that is not
- * refused. Only a warning, because releases up to 0.6 accepted such files. */
-bool stele_aws_profile_is_ambiguous(struct stele_mem *mem, const char *url, struct stele_error *out_warning);
+/** Whether the part has half a key pair, in a form that release 0.6 did not read. */
+bool stele_aws_profile_ignores_keys(const struct stele_aws_profile_part *part);
+/** Whether `url` is an s3:// URL, and the profile is missing, repeats a setting, or has one that is ignored. Only a
+ * warning, because releases up to 0.6 accepted all that. */
+bool stele_aws_profile_has_warning(struct stele_mem *mem, const char *url, struct stele_error *out_warning);
 
 #endif

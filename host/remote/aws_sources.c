@@ -137,7 +137,7 @@ static enum stele_err keys_of(struct search *search, struct stele_aws_profile_pa
     (void)stele_aws_profile_value(profile.text, profile.section, "aws_session_token", found.token, sizeof(found.token));
     const bool is_valid = stele_aws_keys_set(search->keys, found.id, found.secret, found.token);
     stele_wipe(&found, sizeof(found));
-    if (!has_id && !has_secret)
+    if ((!has_id && !has_secret) || stele_aws_profile_ignores_keys(&profile))
         return STELE_NOT_FOUND;
     if (is_valid)
         return STELE_OK;
@@ -169,11 +169,6 @@ static enum stele_err from_profile(struct search *search, const struct stele_aws
     if (failure != 0 && failure != ENOENT && failure != ENOTDIR && (failure != EACCES || is_named))
         return unreadable(search, "the file");
     search->lacks_named_file = failure != 0 && is_named;
-    if (strcmp(profile->name, "default") != 0 && !stele_aws_profile_exists(profile) && STELE_GUARD(1704))
-        return stele_error_set(search->error, STELE_INVALID_CONFIG,
-                               "the profile '%.64s' is in neither the credentials file nor the config file; add it, or "
-                               "correct or unset AWS_PROFILE and AWS_DEFAULT_PROFILE",
-                               profile->name);
     enum stele_err err = refuse_if_set(search, profile, "role_arn");
     for (int i = 0; i < STELE_AWS_PROFILE_PARTS && err == STELE_NOT_FOUND; i++)
         err = keys_of(search, profile->parts[i]);

@@ -716,7 +716,7 @@ static void test_an_unusable_profile_is_named(void **state)
 static void test_a_profile_that_was_accepted_is_not_refused(void **state)
 {
     static const char *const files[] = {"[default]\nrole_arn: r", "[default]\ncredential_process: a",
-                                        "[profile default]\nsso_session = s"};
+                                        "[profile default]\nsso_session = s", "[default]\naws_access_key_id: ID"};
     (void)state;
     set("AWS_CONTAINER_CREDENTIALS_FULL_URI", stele_mock_server_url(server));
     for (size_t i = 0; i <= STELE_ARRAY_LEN(files); i++) {
@@ -730,20 +730,24 @@ static void test_a_profile_that_was_accepted_is_not_refused(void **state)
     }
 }
 
-static void test_a_missing_profile_is_refused(void **state)
+/* As in release 0.6. The configuration's check warns of each. */
+static void test_a_profile_that_cannot_be_used_is_passed_over(void **state)
 {
+    static const char keys[] = "[default]\naws_access_key_id=ID\naws_secret_access_key=hush";
     (void)state;
+    set("AWS_DEFAULT_PROFILE", "p");
+    use_files(keys, "");
+    assert_signs_as("Credential=ID/", "x-amz-date");
+    use_files(keys, "[profile p]\nrole_arn = r");
+    assert_signs_as("Credential=ID/", "x-amz-date");
     set("AWS_PROFILE", "prdo");
-    set("AWS_CONTAINER_CREDENTIALS_FULL_URI", stele_mock_server_url(server));
-    respond(200, "", JSON_KEYS);
-    respond(204, "", "");
-    use_files("[prod]\naws_access_key_id=ID\naws_secret_access_key=hush", "[profile role]");
+    use_files(keys, "");
     assert_int_equal(stele_test_bucket_delete(&test, "c/a"), STELE_BUCKET_CREDENTIALS);
-    assert_has(test.call.text, "'prdo' is in neither");
-    set("AWS_PROFILE", "role");
-    stele_test_bucket_open(&test, &options);
-    assert_ok(stele_test_bucket_delete(&test, "c/a"));
-    assert_has(head(1), "Credential=ROLE/");
+    assert_has(test.call.text, "add the profile 'prdo'");
+    set("AWS_CONTAINER_CREDENTIALS_FULL_URI", stele_mock_server_url(server));
+    use_files(keys, "");
+    respond(200, "", JSON_KEYS);
+    assert_signs_as("Credential=ROLE/", "x-amz-date");
 }
 
 static int64_t minutes;
@@ -837,7 +841,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_profiles_as_people_write_them, setup_without_keys, teardown),
         cmocka_unit_test_setup_teardown(test_an_unusable_profile_is_named, setup_without_keys, teardown),
         cmocka_unit_test_setup_teardown(test_a_profile_that_was_accepted_is_not_refused, setup_without_keys, teardown),
-        cmocka_unit_test_setup_teardown(test_a_missing_profile_is_refused, setup_without_keys, teardown),
+        cmocka_unit_test_setup_teardown(test_a_profile_that_cannot_be_used_is_passed_over, setup_without_keys,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_renewal, setup_without_keys, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

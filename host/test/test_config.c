@@ -134,10 +134,11 @@ static void test_guesses_at_bucket_settings(void **state)
     }
 }
 
-static void test_a_repeated_aws_setting_is_reported(void **state)
+static void test_a_flawed_aws_profile_is_reported(void **state)
 {
     static const char *const files[] = {"[default]\nregion=a\n[p]\nregion=b", "[default]\nregion=a\nregion=b",
-                                        "[default]\nregion=a\n[p]\n[default]\nregion=b", "[default]\nrole_arn: r"};
+                                        "[default]\nregion=a\n[p]\n[default]\nregion=b", "[default]\nrole_arn: r",
+                                        "[default]\naws_access_key_id: a"};
     (void)state;
     assert_int_equal(setenv("AWS_CONFIG_FILE", "aws", 1) | unsetenv("AWS_PROFILE") | unsetenv("AWS_DEFAULT_PROFILE"),
                      0);
@@ -147,6 +148,15 @@ static void test_a_repeated_aws_setting_is_reported(void **state)
         assert_accepted("remote.storage.url=s3://logs\nremote.storage.endpoint=http://127.0.0.1:1");
         assert_int_equal(strstr(reports, "sets region twice") != NULL, i == 1 || i == 2);
         assert_int_equal(strstr(reports, "uses role_arn") != NULL, i == 3);
+        assert_int_equal(strstr(reports, "half a key pair") != NULL, i == 4);
+    }
+    static const char *const cases[][2] = {{"AWS_DEFAULT_PROFILE", "AWS_DEFAULT_PROFILE is ignored"},
+                                           {"AWS_PROFILE", "'prdo' is in neither"}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        assert_int_equal(setenv(cases[i][0], "prdo", 1), 0);
+        assert_accepted("remote.storage.url=s3://logs\nremote.storage.endpoint=http://127.0.0.1:1");
+        assert_non_null(strstr(reports, cases[i][1]));
+        assert_int_equal(unsetenv(cases[i][0]), 0);
     }
     assert_int_equal(unlink("aws"), 0);
 }
@@ -997,7 +1007,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_all_errors_are_reported),
         cmocka_unit_test(test_guesses_at_bucket_settings),
-        cmocka_unit_test(test_a_repeated_aws_setting_is_reported),
+        cmocka_unit_test(test_a_flawed_aws_profile_is_reported),
         cmocka_unit_test(test_kafka_settings),
         cmocka_unit_test(test_kafka_table_has_no_setting_of_ours),
         cmocka_unit_test(test_security_is_never_ignored),
