@@ -23,7 +23,9 @@
  *     is open in its own: the election may have lost the marker that compaction relied on. Otherwise it keeps its log,
  *     which may have the only intact copy of a batch.
  *  7. Only the truncation shows which transactions it opens again. A replica therefore checks its own log right after
- *     it, before it leads or a fetch can make it count as in sync. */
+ *     it, before it leads or a fetch can make it count as in sync.
+ *  8. A follower needs a response for the check of invariant 6. Until then its fetches say `may_discard`, and do not
+ *     bring it into the ISR. */
 #ifndef STELE_REPLICATION_COMPACTION_H
 #define STELE_REPLICATION_COMPACTION_H
 

@@ -49,6 +49,7 @@ struct stele_fetch_line {
     int64_t known_high_watermark;
     int64_t cleaned_offset; /* of a replica; else 0 */
     bool is_disk_full;      /* of a replica: it cannot append, and wants no records */
+    bool may_discard;       /* of a replica: the response may make it discard its log (replication/compaction.h) */
     bool may_stream;        /* of a replica: it wants records ahead of its next fetch (replication/fetch_stream.h) */
     bool continues_stream;  /* of a replica: it only acknowledges, and has refused nothing that was sent */
 };

@@ -123,14 +123,19 @@ bool stele_follower_may_have_diverged(const struct stele_follower *follower, con
     return follower->unclean_epoch > 0 && !follower->is_relied_on && follows_unclean_election(follower, log);
 }
 
-/* Invariants 4 and 6 of compaction.h. True: the update is now a restart. A replica that is back in the ISR has made
- * this check since the election, though a restart of its node made it forget. */
+/* Invariant 6 of compaction.h. A replica that is back in the ISR has made this check since the election, though a
+ * restart of its node made it forget. */
+static bool is_unchecked(const struct stele_follower *follower, const struct stele_log_view *log)
+{
+    return log->start_offset < log->end_offset && follows_unclean_election(follower, log) && !follower->is_relied_on;
+}
+
+/* Invariants 4 and 6 of compaction.h. True: the update is now a restart. */
 static bool refill(struct stele_follower *follower, const struct stele_follower_event *event, int64_t kept_end,
                    struct stele_follower_update *update)
 {
-    const bool is_unclean = follows_unclean_election(follower, &event->log) && !follower->is_relied_on;
     const enum stele_refill_reason reason =
-        stele_compaction_must_refill(&event->log, kept_end, &event->answer, is_unclean);
+        stele_compaction_must_refill(&event->log, kept_end, &event->answer, is_unchecked(follower, &event->log));
     if (reason == STELE_REFILL_NONE || event->answer.log_start_offset < 0) {
         return false;
     }
@@ -467,6 +472,7 @@ bool stele_follower_fetch(struct stele_follower *follower, int64_t now_ms, const
         .known_high_watermark = follower->is_read_from ? log->high_watermark : STELE_HIGH_WATERMARK_NO_WAKE,
         .cleaned_offset = log->cleaned_offset,
         .is_disk_full = log->is_disk_full,
+        .may_discard = is_unchecked(follower, log),
     };
     return true;
 }

@@ -366,7 +366,7 @@ static void believe(struct stele_leader *leader, const struct stele_leader_event
     replica->is_disk_full = line->is_disk_full;
     replica->damaged_offset = line->damaged_offset >= 0 ? line->damaged_offset : STELE_OFFSET_NONE;
     replica->node_epoch = fetch->fetcher_epoch;
-    replica->has_fetched = true;
+    replica->has_fetched = !line->may_discard || !STELE_GUARD(1949);
     if (replica->damaged_offset >= 0) {
         STELE_REACHED(leader, STELE_LEADER_REACHED_DAMAGED);
     }

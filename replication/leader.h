@@ -119,7 +119,7 @@ struct stele_leader_replica {
     int64_t node_epoch; /* of the last accepted fetch; -1: none */
     int64_t end_offset, synced_offset, start_offset, damaged_offset;
     int64_t cleaned_offset; /* of its last fetch; 0: not known */
-    bool has_fetched;       /* in this leader epoch, and since it last fell silent */
+    bool has_fetched;       /* in this leader epoch, since it last fell silent, and last without may_discard */
     bool is_disk_full;      /* of its last fetch */
     int64_t returned_ms;    /* when its last silence ended; INT64_MIN: there was none */
 

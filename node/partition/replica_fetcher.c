@@ -337,7 +337,7 @@ static bool is_said(const struct stele_replica_line *line, const struct stele_fo
            is_same_ticket(&line->asked[0].ticket, &question->ticket) && a->synced_offset == b->synced_offset &&
            a->log_start_offset == b->log_start_offset && a->damaged_offset == b->damaged_offset &&
            a->known_high_watermark == b->known_high_watermark && a->cleaned_offset == b->cleaned_offset &&
-           a->is_disk_full == b->is_disk_full && a->may_stream == b->may_stream;
+           a->is_disk_full == b->is_disk_full && a->may_discard == b->may_discard && a->may_stream == b->may_stream;
 }
 
 /* Of the request that is being made. */
@@ -376,6 +376,7 @@ static void add_line(struct stele_replica_fetcher *fetcher, struct stele_replica
                                        .damaged_offset = question.line.damaged_offset,
                                        .cleaned_offset = question.line.cleaned_offset,
                                        .is_disk_full = question.line.is_disk_full,
+                                       .may_discard = question.line.may_discard,
                                        .may_stream = question.line.may_stream,
                                        .continues_stream = question.line.continues_stream,
                                        .doubted_offset = stele_replica__doubted_offset(partition)};

@@ -125,6 +125,7 @@ static enum stele_err take_line(struct stele_replica_part *part, const struct st
                                     .known_high_watermark = in->known_high_watermark,
                                     .cleaned_offset = stele_max_i64(in->cleaned_offset, 0),
                                     .is_disk_full = in->is_disk_full,
+                                    .may_discard = in->may_discard,
                                     .may_stream = in->may_stream && part->question.window_bytes > 0,
                                     .continues_stream = in->continues_stream && part->question.window_bytes > 0};
     struct stele_partition *partition = stele_partition_find(part->shard, &key);
@@ -365,7 +366,7 @@ static struct look look_at(struct stele_replica_part *part, struct stele_replica
     }
     read(part, &look, bytes_left, is_first);
     look.has_reason = look.has_reason || look.answer.err != STELE_OK || look.hold != NULL ||
-                      look.answer.gap_end_offset > 0 ||
+                      look.answer.gap_end_offset > 0 || (in->line.may_discard && in->sent_high_watermark < 0) ||
                       (in->sent_start_offset >= 0 && look.answer.log_start_offset != in->sent_start_offset);
     return look;
 }

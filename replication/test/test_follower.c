@@ -88,6 +88,18 @@ static void test_question(void **state)
     assert_false(ask(&fixture));
 }
 
+static void test_a_fetch_says_when_the_log_may_be_discarded(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    begin(&fixture, 10);
+    assert_false(fixture.question.line.may_discard);
+    record_unclean_election(&fixture, 5);
+    assert_true(ask(&fixture) && fixture.question.line.may_discard);
+    step(&fixture, answer_of(&fixture));
+    assert_true(ask(&fixture) && !fixture.question.line.may_discard);
+}
+
 /* Records first, then the watermark, then the start, each within its bounds (2.7). */
 static void test_answer_with_records(void **state)
 {
@@ -553,6 +565,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_question),
+        cmocka_unit_test(test_a_fetch_says_when_the_log_may_be_discarded),
         cmocka_unit_test(test_answer_with_records),
         cmocka_unit_test(test_stale_answers_are_dropped),
         cmocka_unit_test(test_keeps_committed),

@@ -1074,6 +1074,22 @@ static void test_unreachable_follower_joins_only_when_needed(void **state)
     assert_int_equal(fixture.leader.isr_state, STELE_ISR_EXPAND);
 }
 
+static void test_follower_that_may_discard_its_log_does_not_join(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    begin_without_silent(&fixture);
+    set_silent(&fixture, C, false);
+    struct stele_leader_event event = fetch_of(&fixture, C, 10);
+    event.line.may_discard = true;
+    step(&fixture, event);
+    assert_int_equal(fixture.update.answer.err, STELE_OK);
+    tick(&fixture, 1);
+    assert_int_equal(fixture.leader.isr_state, STELE_ISR_COMMITTED);
+    fetch(&fixture, C, 10);
+    assert_int_equal(fixture.leader.isr_state, STELE_ISR_EXPAND);
+}
+
 static void test_last_unreachable_follower_stays_as_successor(void **state)
 {
     (void)state;
@@ -1097,6 +1113,7 @@ int main(void)
         cmocka_unit_test(test_watermark_does_not_wait_for_a_backlog),
         cmocka_unit_test(test_cut_off_leader_names_silent_successors),
         cmocka_unit_test(test_unreachable_follower_joins_only_when_needed),
+        cmocka_unit_test(test_follower_that_may_discard_its_log_does_not_join),
         cmocka_unit_test(test_last_unreachable_follower_stays_as_successor),
         cmocka_unit_test(test_unsteady_follower_joins_only_when_needed),
         cmocka_unit_test(test_watermark_is_the_smallest_of_the_set),
