@@ -19,8 +19,8 @@ struct stele_bucket_round {
     struct stele_bucket_rounds *rounds;
     struct stele_active *active;
     int32_t epoch;
-    int64_t fork_id;
     bool only_checks;
+    int64_t fork_id;
     char home[STELE_BUCKET_HOME_BYTES];
 
     step *next;
