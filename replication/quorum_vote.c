@@ -54,6 +54,18 @@ static bool is_vote_malformed(const struct stele_quorum *quorum, const struct st
            (last_epoch == request->epoch && !is_pre_vote) || stele_replica_key_equal(&request->from, &quorum->self);
 }
 
+/* The voter refused this node's pre-vote while it heard the leader, which it no longer does. With a silent third voter
+ * the round would last for its whole timeout, although only this node can win. */
+static void repeat_pre_vote(struct stele_quorum *quorum, int32_t node_id)
+{
+    const int32_t at = stele_voters_find_node(stele_quorum_voters(quorum), node_id);
+    if (quorum->role == STELE_QUORUM_PROSPECTIVE && at >= 0 && (quorum->refused_mask & UINT32_C(1) << at) != 0 &&
+        STELE_GUARD(1950)) {
+        quorum->refused_mask &= ~(UINT32_C(1) << at);
+        quorum->is_round_unsent = true;
+    }
+}
+
 void stele_quorum__vote_request(struct stele_quorum *quorum, struct stele_quorum_update *update,
                                 const struct stele_quorum_request *request)
 {
@@ -79,6 +91,9 @@ void stele_quorum__vote_request(struct stele_quorum *quorum, struct stele_quorum
     if (grants && !is_log_up_to_date(quorum, request)) {
         STELE_REACHED(quorum, STELE_QUORUM_REACHED_VOTE_REFUSED_FOR_LOG);
         grants = false;
+        if (request->u.vote.is_pre_vote) {
+            repeat_pre_vote(quorum, request->from.node_id);
+        }
     }
     if (!grants && request->u.vote.is_pre_vote) {
         STELE_REACHED(quorum, STELE_QUORUM_REACHED_PRE_VOTE_REFUSED);

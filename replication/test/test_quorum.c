@@ -134,6 +134,35 @@ static void fetch(struct fixture *fixture, int32_t from, int64_t offset)
     step(fixture, &event);
 }
 
+/* Voter 2 is silent. Voter 1 refuses while it hears the leader, and then asks itself, with a shorter log. */
+static void test_a_pre_vote_is_repeated_for_a_voter_that_cannot_win(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    struct stele_quorum_start start = start_of(3);
+    start.end_offset = 5;
+    begin(&fixture, &start);
+    fixture.now_ms = fixture.quorum.role_deadline_ms;
+    step_kind(&fixture, STELE_QUORUM_TIMER);
+    struct stele_quorum_event refusal = {.kind = STELE_QUORUM_ANSWER};
+    refusal.u.answer.answer = (struct stele_quorum_answer){.kind = STELE_QUORUM_VOTE,
+                                                           .generation = fixture.quorum.round_generation,
+                                                           .from = 1,
+                                                           .leader_id = STELE_NO_NODE};
+    step(&fixture, &refusal);
+    assert_int_equal(fixture.quorum.role, STELE_QUORUM_PROSPECTIVE);
+    struct stele_quorum_event request = request_of(STELE_QUORUM_VOTE, 1, 0);
+    request.u.request.request.u.vote.is_pre_vote = true;
+    request.u.request.request.u.vote.end_offset = 4;
+    step(&fixture, &request);
+    assert_false(fixture.update.answer.u.is_granted);
+    assert_int_equal(fixture.update.send_count, 2);
+    step(&fixture, &request);
+    assert_int_equal(fixture.update.send_count, 0); /* once for each refusal */
+    grant(&fixture, 1);
+    assert_int_equal(fixture.quorum.role, STELE_QUORUM_CANDIDATE);
+}
+
 /* Every state of the file gives its role: who led does not lead that epoch again, who voted keeps its vote. */
 static void test_start(void **state)
 {
@@ -930,6 +959,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_start),
+        cmocka_unit_test(test_a_pre_vote_is_repeated_for_a_voter_that_cannot_win),
         cmocka_unit_test(test_refusals),
         cmocka_unit_test(test_vote_once),
         cmocka_unit_test(test_b63_stale_votes),
