@@ -45,6 +45,7 @@ def add_foreign_objects() -> None:
     command = ["curl", "-fsS", "--fail-early", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", keys]
     command += ["-X", "PUT", "-d", "x", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "--parallel"]
     command += ["--parallel-max", "4", "-H", "Content-Type: text/plain", "--no-progress-meter"]
+    command += ["--retry", "5"]  # a busy store responds with 503, which S3 tells its clients to retry
     subprocess.run([*command, f"{ENDPOINT}/logs/team/prod/{{.other,0}}/[0-1000]"], check=True, timeout=300)
 
 
