@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_tiers.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
+#include "node/partition/partition_replica.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -555,6 +556,12 @@ static bool lost_unsynced_segment(const struct look *look)
            stele_log_damage_offset(log) >= cluster_probe_opened_at(look->of);
 }
 
+/* A leader can lose a hole by deleting records. Until the new log start offset is on its disk, a crash undoes that. */
+static bool may_get_its_hole_back(const struct look *look)
+{
+    return look->of->replica.role == STELE_REPLICA_LEADER && stele_replica__view(look->of).unsynced_deletions > 0;
+}
+
 /* D33: a log with a hole never follows. One that lost files is compared as a whole when it is back in the ISR. */
 static void check_refilled(struct look *look)
 {
@@ -569,7 +576,7 @@ static void check_refilled(struct look *look)
     if (replica->files == CLUSTER_FILES_INTACT && lost_unsynced_segment(look))
         replica->files = CLUSTER_FILES_REFILLING;
     if (replica->files == CLUSTER_FILES_REFILLING && state->leader_id != STELE_NO_NODE && !has_hole &&
-        stele_node_set_has(&state->isr, look->node->number + 1)) {
+        stele_node_set_has(&state->isr, look->node->number + 1) && !may_get_its_hole_back(look)) {
         replica->files = CLUSTER_FILES_INTACT;
         replica->checked_to = 0;
     }
