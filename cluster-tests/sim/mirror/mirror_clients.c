@@ -286,11 +286,15 @@ static void watch_records(struct mirror_actor *self, struct cluster_kafka *kafka
     const int side = mirror_copy_of(self->era), node = (int)mirror_draw(run, 0, MIRROR_NODES - 1);
     const int64_t fetch_offset = log->end_offset;
     log->count = 0;
+    log->may_overlap = true; /* the old source's batches end at other offsets */
     (void)mirror_log_fetch(run, &kafkas[node], &run->nodes[side][node], false, log);
     if (self->era > 0 && has_given_up_records(partition, log)) {
         log->end_offset = fetch_offset;
         return;
     }
+    if (log->count > 0 && log->entries[0].batch.base_offset < fetch_offset)
+        sim_world_fail(&run->world, "MR1: the batch after offset %lld of %s-%d is out of order",
+                       (long long)fetch_offset, topic->name, (int)log->partition);
     for (int64_t i = 0; i < log->count; i++) {
         if (log->entries[i].tag >= 0)
             partition->seen_end = log->entries[i].offset + 1;

@@ -57,7 +57,9 @@ static void add_batch(struct mirror_run *run, struct mirror_log *log, const uint
 {
     struct stele_batch_header batch;
     struct stele_record_walker walker;
-    if (stele_batch_check(bytes, count, &batch) != STELE_OK || batch.base_offset < log->end_offset)
+    const bool may_overlap = log->may_overlap && log->count == 0;
+    if (stele_batch_check(bytes, count, &batch) != STELE_OK ||
+        (may_overlap && batch.record_count > 0 ? stele_batch_last_offset(&batch) : batch.base_offset) < log->end_offset)
         sim_world_fail(&run->world, "MR1: the batch after offset %lld of %s-%d is corrupt or out of order",
                        (long long)log->end_offset, run->topics[log->topic].name, (int)log->partition);
     log->end_offset = stele_batch_last_offset(&batch) + 1;

@@ -113,6 +113,7 @@ struct mirror_log {
     struct mirror_entry *entries;
     int64_t count, capacity;
     int64_t start_offset, end_offset; /* of what has been read; only tier_read sets the start */
+    bool may_overlap;                 /* the first batch may contain end_offset; the owner then judges it */
 };
 
 /* The clusters. */
