@@ -49,7 +49,7 @@ foreach(scenario
     "s61-cleaned-and-forced 0 -"
     "s62-late-marker 251 ST5|ST6 1"
     "s63-late-admission 245 ST5|ST9 1"
-    "s64-lost-decision 60 ST2|ST5|ST9 1"
+    "s64-lost-decision 60 ST5|ST9 1"
     "s65-commits-without-power 540 ST11"
     "s66-commit-after-metadata-failure 0 -"
     "s70-stalls 0 -"
