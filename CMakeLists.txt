@@ -9,6 +9,7 @@ option(STELE_DCHECKS "Costly assertions" OFF)
 option(STELE_MUTATIONS "Safety guards can be switched off at run time; for tests only" OFF)
 option(STELE_FUZZ "Build the libFuzzer harnesses (clang)" OFF)
 option(STELE_FUZZ_TRACING "Trace comparisons for libFuzzer, which slows every other test of the build" ON)
+option(STELE_CCACHE "Compile through ccache, if it is installed" OFF)
 set(STELE_SANITIZE "" CACHE STRING "Sanitizers, for instance address,undefined")
 
 set(CMAKE_C_STANDARD 11)
@@ -17,6 +18,12 @@ set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_C_VISIBILITY_PRESET hidden)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+
+find_program(CCACHE_PROGRAM ccache)
+if(STELE_CCACHE AND CCACHE_PROGRAM AND NOT CMAKE_C_COMPILER_LAUNCHER)
+    # With relative paths, every clone finds the objects of the others.
+    set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${CCACHE_PROGRAM})
+endif()
 
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(EVENT REQUIRED IMPORTED_TARGET libevent_core)

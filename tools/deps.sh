@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the missing packages on Debian 12 or 13:  deps.sh [LEVEL]. Each level up to long includes those above it.
 #   build    compiling and running Stele (default)
-#   dev      cmocka, for STELE_BUILD_TESTS
+#   dev      cmocka, for STELE_BUILD_TESTS, and ccache
 #   test     the benchmark's client libraries, kcat, and a JDK with Maven for Kafka's tools
 #   lint     the linters
 #   full     clang and its sanitizers, Chromium, chaos and package
@@ -21,7 +21,7 @@ set -euo pipefail
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev libssl-dev
     zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libxxhash-dev uthash-dev libcjson-dev libpcre2-dev
     libcurl4-openssl-dev libexpat1-dev python3 zstd)
-dev=("${build[@]}" libcmocka-dev)
+dev=("${build[@]}" libcmocka-dev ccache)
 test=("${dev[@]}" git iproute2 binutils tar librdkafka-dev libnats-dev kcat openssl ca-certificates)
 command -v javac >/dev/null || test+=(default-jdk-headless)
 command -v mvn >/dev/null || test+=(maven)
