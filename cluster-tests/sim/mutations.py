@@ -15,6 +15,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 LIST = "cluster-tests/sim/mutations.txt"
+FIRST_NAMED = 2000  # guards from this number on must have a name
 ROW = re.compile(r" +(?P<program>[\w-]+)(?: (?P<test>[a-z]\w+))??(?: (?P<seeds>\d+))?(?P<long> long)?")
 
 # The kinds of runs of the cluster simulator, and their options.
@@ -75,11 +76,40 @@ def read_list() -> tuple[set[int], list[Row]]:
 
 def search_sources(pattern: str) -> set[str]:
     command = ["git", "grep", "--untracked", "-hoP", pattern, "--", "*.c", "*.h", ":!base/guard.h"]
-    return set(subprocess.check_output(command, cwd=ROOT, text=True).split())
+    result = subprocess.run(command, cwd=ROOT, text=True, stdout=subprocess.PIPE)
+    if result.returncode != 1:  # 1 means that nothing matched
+        result.check_returncode()
+    return set(result.stdout.splitlines())
+
+
+def guard_names() -> list[tuple[str, int]]:
+    """Returns the name and the number of each constant `GUARD_NAME = NUMBER` in the sources."""
+    definitions = (text.split(" = ") for text in search_sources(r"\bGUARD_\w+ = \d+"))
+    return sorted((name, int(number)) for name, number in definitions)
+
+
+def guard_number(text: str) -> int:
+    """Converts a guard's name or number. Raises ValueError for an unknown name."""
+    return dict(guard_names()).get(text) or int(text)
 
 
 def list_errors(listed: set[int], rows: list[Row]) -> Iterator[str]:
-    guards = {int(guard) for guard in search_sources(r"STELE_GUARD\(\K\d+")}
+    used = search_sources(r"STELE_GUARD\(\K\w+")
+    guards = {int(guard) for guard in used if guard.isdigit()}
+    for guard in sorted(guards):
+        if guard >= FIRST_NAMED:
+            yield f"M{guard} needs a name: define `enum {{ GUARD_NAME = {guard} }};` and write STELE_GUARD(GUARD_NAME)"
+    named = set()
+    for name, guard in guard_names():
+        if name not in used:
+            yield f"{name} is defined, but no STELE_GUARD uses it"
+        if name in named or guard in guards:
+            yield f"{name} = {guard}: another guard has this name or this number"
+        named.add(name)
+        guards.add(guard)
+    for name in sorted(used - named):
+        if not name.isdigit():
+            yield f"STELE_GUARD({name}) needs a constant of the form `GUARD_NAME = NUMBER`"
     for guard in sorted(guards - {row.guard for row in rows}):
         yield f"M{guard} has no row in {LIST}"
     for guard in sorted(listed - guards):
@@ -167,7 +197,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("programs", nargs="?", default="build/dev/bin", help="the directory of the programs")
     parser.add_argument("--quick", action="store_true", help="leave out the long rows")
-    parser.add_argument("--only", type=int, metavar="GUARD", help="run the rows of one guard")
+    parser.add_argument("--only", type=guard_number, metavar="GUARD", help="run one guard, by its name or number")
     parser.add_argument("--third", type=int, choices=range(3), help="run the guards whose number has this remainder")
     parser.add_argument("--check-list", action="store_true", help="run nothing; compare the list with the sources")
     options = parser.parse_args()
