@@ -13,10 +13,13 @@ if(NOT STELE_SANITIZE) # a sanitizer's symbols are the program's
 endif()
 set_target_properties(stele_shared PROPERTIES OUTPUT_NAME stele VERSION ${PROJECT_VERSION} SOVERSION 0
     EXPORT_NAME stele LINK_DEPENDS ${map} LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib LINKER_LANGUAGE C)
-# A parent project (FetchContent, add_subdirectory) gets the public header only, and the installed package's target names.
+# A parent project (FetchContent, add_subdirectory) gets the public headers only, and the installed package's target names.
 set(public_headers ${PROJECT_BINARY_DIR}/include)
-file(MAKE_DIRECTORY ${public_headers})
-file(CREATE_LINK ${PROJECT_SOURCE_DIR}/client/stele.h ${public_headers}/stele.h SYMBOLIC COPY_ON_ERROR)
+file(MAKE_DIRECTORY ${public_headers}/stele)
+file(GLOB headers CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}/client ${PROJECT_SOURCE_DIR}/client/stele/*.h)
+foreach(header stele.h ${headers})
+    file(CREATE_LINK ${PROJECT_SOURCE_DIR}/client/${header} ${public_headers}/${header} SYMBOLIC COPY_ON_ERROR)
+endforeach()
 target_include_directories(stele_shared INTERFACE
     $<BUILD_INTERFACE:${public_headers}> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 add_library(stele::stele ALIAS stele_shared)
@@ -63,6 +66,7 @@ install(TARGETS stele_shared EXPORT stele-targets LIBRARY DESTINATION ${CMAKE_IN
 install(EXPORT stele-targets NAMESPACE stele:: DESTINATION ${package})
 install(FILES ${static} DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(FILES ${PROJECT_SOURCE_DIR}/client/stele.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/stele DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/stele.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/stele-config.cmake ${CMAKE_CURRENT_BINARY_DIR}/stele-config-version.cmake
     DESTINATION ${package})
@@ -86,7 +90,8 @@ foreach(path README.md LICENSE SECURITY.md base/err.def base/trace.def client/st
     cmake_path(GET path PARENT_PATH directory)
     install(FILES ${PROJECT_SOURCE_DIR}/${path} DESTINATION ${CMAKE_INSTALL_DOCDIR}/${directory})
 endforeach()
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/examples DESTINATION ${CMAKE_INSTALL_DOCDIR}/client)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/examples ${PROJECT_SOURCE_DIR}/client/stele
+    DESTINATION ${CMAKE_INSTALL_DOCDIR}/client)
 install(FILES ${PROJECT_SOURCE_DIR}/proto/stele.proto DESTINATION ${CMAKE_INSTALL_DATADIR}/stele)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 install(FILES ${CMAKE_CURRENT_SOURCE_DIR}/steled.conf.example DESTINATION ${CMAKE_INSTALL_DOCDIR})

@@ -24,6 +24,7 @@ declare -A below=(
 for folder in "${!below[@]}"; do
     while IFS=: read -r file _ include; do
         [[ $file == */test/* ]] && continue # tests may look at the simulated disk and the test support
+        [[ $file == client/stele.h && $include == *\"stele/* ]] && continue # paths as they are installed
         target=$(sed -E 's/.*"([^"/]*)\/.*/\1/' <<<"$include")
         [[ " ${below[$folder]} " == *" $target "* ]] || complain "$file includes $include: not below $folder"
     done < <(grep -rnE '^#include "[a-z-]+/' "$folder" --include='*.[ch]' 2>/dev/null)
@@ -98,7 +99,7 @@ check_order() {
 }
 check_order storage files segment piece log recovery cleaner dirs inspect
 check_order coordinator common patterns share . state transactions members classic+consumer+offsets+groups
-check_order client . core admin mirror consumer group share producer examples
+check_order client stele . core admin mirror consumer group share producer examples
 check_order host system disk tls net remote token client http config .
 check_order cli common records admin cluster inspect mirror takeover backup .
 check_order node core metadata call quorum tier partition controller broker coordinator share mirror upload backup net observe access api kafka .

@@ -7,6 +7,19 @@
 #include <stdio.h>
 #include <string.h>
 
+const char *stele_code_name(int code)
+{
+    switch (code) {
+#define STELE_ERR(name, number, class, text)                                                                           \
+    case STELE_ERR_##name:                                                                                             \
+        return #name;
+#include "base/err.def"
+#undef STELE_ERR
+    default:
+        return "UNKNOWN";
+    }
+}
+
 const char *stele_version(void)
 {
     return STELE_VERSION;

@@ -1,4 +1,4 @@
-"""libstele, through ctypes. The structures are those of client/stele.h; STELE_LIBRARY names the shared library."""
+"""libstele, through ctypes. The structures are those of client/stele/; STELE_LIBRARY names the shared library."""
 
 import math
 import os

@@ -22,7 +22,10 @@ for file in "$root"/docs/man/*.1; do
 done
 "$root/cluster-tests/manual/check_pages.py" "$prefix/share/doc/stele" ||
     die "the installed manual has dead links; add their files to deploy/CMakeLists.txt"
-[ "$(find "$prefix/include" -type f | wc -l)" = 1 ] || die "more headers than one"
+diff <(cd "$prefix/include" && find . -type f | sort) <(cd "$root/client" && find ./stele.h ./stele -type f | sort) ||
+    die "the installed headers are not the public ones"
+gcc -std=c99 -Wall -Wextra -Wpedantic -Werror -fsyntax-only -x c "$prefix"/include/stele/*.h ||
+    die "a header does not compile alone"
 
 # The library shows what its header declares, each name with its version, and nothing else.
 nm -D --defined-only "$lib/libstele.so" | awk '$2 != "A" {print $3}' | sort >"$work/shown"
@@ -47,6 +50,8 @@ done
 # shellcheck disable=SC2046,SC2086
 gcc $warn "$examples/produce.c" $(pkg-config --cflags stele) "$lib/libstele.a" $(pkg-config --static --libs stele | sed 's/-lstele//') -o "$work/produce.static"
 if command -v g++ >/dev/null; then
+    g++ -Wall -Wextra -Wpedantic -Werror -fsyntax-only -x c++ "$prefix"/include/stele/*.h ||
+        die "a header does not compile alone as C++"
     echo '#include <stele.h>
 int main() { return stele_version()[0] == 0; }' >"$work/plus.cc"
     # shellcheck disable=SC2046

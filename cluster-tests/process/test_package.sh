@@ -17,7 +17,7 @@ done
 
 for file in stele/{usr/bin/{stele,steled},etc/stele/steled.conf,usr/share/man/man1/steled.1.gz} \
     stele/usr/share/doc/stele/{steled.conf.example,monitoring/dashboard.json} libstele0/usr/lib/libstele.so.0 \
-    libstele-dev/usr/{include/stele.h,lib/libstele.a,lib/pkgconfig/stele.pc,share/stele/stele.proto} \
+    libstele-dev/usr/{include/stele{,/client}.h,lib/libstele.a,lib/pkgconfig/stele.pc,share/stele/stele.proto} \
     libstele-dev/usr/share/doc/libstele-dev/examples/consume_group.c; do
     [ -f "$file" ] || die "$file is missing"
 done

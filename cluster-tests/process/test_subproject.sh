@@ -41,7 +41,7 @@ ctest --test-dir "$out" --show-only | grep -x 'Total Tests: 0' || die "Stele add
 commands=$(grep "\"command\".* -c $work/app/" "$out/compile_commands.json")
 ! grep -E ' -(W|f|D|O|std)' <<<"$commands" || die "compiler flags leak into the parent"
 grep -oE " -I${out}[^ ]*" <<<"$commands" | cut -c 4- | while read -r directory; do
-    [ "$(ls "$directory")" = stele.h ] || die "the parent sees more than stele.h in $directory"
+    [ "$(ls -m "$directory")" = "stele, stele.h" ] || die "the parent sees more than the public headers in $directory"
 done
 ! objdump -p "$out/consume" | grep 'NEEDED *libstele' || die "stele::stele_static links the shared library"
 
