@@ -225,7 +225,10 @@ def read_schema(file: Descriptor) -> tuple[dict[str, list[str]], dict[str, Messa
     enums: dict[str, list[str]] = {}
     for index, enum in enumerate(file.children(FILE_ENUM)):
         notes, values = annotations(enum.text(NAME), FILE_ENUM, index), enum.children(ENUM_VALUE)
+        is_generated = notes.take("generated")
         notes.reject_rest()
+        if is_generated:
+            continue
         if [value.numbers[VALUE_NUMBER] for value in values] != list(range(len(values))):
             raise notes.error("the values must count up from 0 without gaps")
         enums[enum.text(NAME)] = [f"STELE_{value.text(NAME)}" for value in values]

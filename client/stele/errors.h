@@ -1,4 +1,4 @@
-/* libstele: error codes. tools/generate_errors.py writes this file from base/err.def; do not edit it.
+/* libstele: error codes. tools/generate_codes.py writes this file from base/err.def; do not edit it.
  *
  * Every `code` in the library has one of these values. Those below 1000 have Kafka's names and numbers. Those from 1000
  * up arise in the library. A number never changes its meaning, and a later release may add codes.
