@@ -28,15 +28,19 @@ stele_module(client
         consumer/consumer_session.c
         consumer/consumer_status.c
         consumer/records.c
+        core/calls.c
         core/client.c
         core/client_sasl.c
         core/client_settings.c
+        core/client_token.c
         core/coordinator_link.c
+        core/events.c
         core/group_member.c
         core/leaders.c
         core/nodes.c
         core/partition_set.c
         core/refresh.c
+        core/turn.c
         group/group_commit.c
         group/group_consumer.c
         group/group_partitions.c

@@ -1,7 +1,10 @@
 # The part that libstele needs. It must not use the node.
 add_library(stele_host_client OBJECT
+    client/client_fd.c
     client/client_host.c
+    client/client_process.c
     client/client_thread.c
+    client/client_wait.c
     client/tokens.c
     disk/io_watch.c
     net/conn_limits.c

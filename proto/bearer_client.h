@@ -17,6 +17,9 @@ struct stele_token_source {
      * failure too. Errors: UNREACHABLE (a later call may succeed), SASL_AUTHENTICATION_FAILED; `error` says why. */
     enum stele_err (*get)(struct stele_token_source *source, char out_token[STELE_BEARER_BYTES_MAX + 1],
                           struct stele_error *error);
+    /* The same, but it returns LOCKED instead of running or waiting for a callback. NULL: `get` has none. */
+    enum stele_err (*try_get)(struct stele_token_source *source, char out_token[STELE_BEARER_BYTES_MAX + 1],
+                              struct stele_error *error);
 };
 
 /** Why this cannot be sent as a token, as a constant sentence that does not quote it. NULL: it can. */

@@ -20,8 +20,13 @@ enum {
     QUEUED_BYTES_MAX = 8 << 20, /* beyond it nothing more is handed to the net */
     STALL_MS = 1000,
     STALL_WAITS = 2,
+    LATE_MS = 100,             /* a tick that comes this long after a deadline follows a pause of the application */
+    LATE_TICKS_READY = 1,      /* to read what the tick before has written */
+    LATE_TICKS_CONNECTING = 4, /* the name lookup, TCP and TLS make progress that the link does not see */
     SET_UP_FRAME_BYTES_MAX = 1 << 20, /* until the other side is known */
 };
+
+enum { GUARD_PAUSE_IS_NO_TIMEOUT = 2404 };
 
 /* Doubled with every attempt, 20 % more or less by chance so that many clients do not come at once. */
 void stele_backoff_next(struct stele_backoff *backoff, struct stele_env *env, int64_t first_ms, int64_t most_ms)
@@ -91,6 +96,16 @@ static void note_activity(struct stele_link *link)
 {
     link->active_ms = stele_env_mono_ms(link->group->env);
     link->active_waits = link->group->waits;
+    link->late_ticks = 0;
+}
+
+static void tell_client(const struct stele_link *link, enum stele_err why, const char *text)
+{
+    struct stele_link_client *client = link->group->client;
+    if (client == NULL)
+        return;
+    client->has_progressed = true;
+    client->changed(client, link, why, text);
 }
 
 static void start_timeout(struct stele_link *link, struct stele_call *call)
@@ -102,7 +117,8 @@ static void start_timeout(struct stele_link *link, struct stele_call *call)
 static void forget_connection(struct stele_link *link)
 {
     link->conn = NULL;
-    link->is_ready = link->is_relogin_due = false;
+    link->is_ready = link->is_relogin_due = link->awaits_token = false;
+    link->late_ticks = 0;
     link->relogin_ms = INT64_MAX;
     link->failure = STELE_OK;
     link->queued_bytes = 0;
@@ -138,6 +154,7 @@ static void link_down_with(struct stele_link *link, enum stele_err why, const ch
         group->is_trouble_refusal = why < STELE_IO && why != STELE_REQUEST_TIMED_OUT;
     }
     link->refusal = group->rejections_max > 0 && stele_sasl_is_refusal(why) ? why : STELE_OK;
+    tell_client(link, why, text);
     forget_connection(link);
     stele_backoff_next(&link->backoff, group->env, group->backoff_ms, group->backoff_max_ms);
     for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next) {
@@ -238,7 +255,8 @@ static void send_waiting(struct stele_link *link)
         struct stele_call *call = STELE_CONTAINER_OF(at, struct stele_call, link);
         if (call->is_sent || !is_served(link, call))
             continue;
-        if (link->sent_count >= sent_max || link->queued_bytes > QUEUED_BYTES_MAX || link->login != NULL)
+        if (link->sent_count >= sent_max || link->queued_bytes > QUEUED_BYTES_MAX || link->login != NULL ||
+            link->awaits_token)
             break;
         link->is_relogin_due =
             STELE_GUARD(953) && link->relogin_ms < INT64_MAX && stele_env_mono_ms(link->group->env) >= link->relogin_ms;
@@ -272,6 +290,7 @@ static void hello_done(struct stele_call *call, enum stele_err err, const struct
         link->rejections = link->passed_over = 0;
         link->backoff = (struct stele_backoff){0};
         link->group->trouble[0] = 0;
+        tell_client(link, STELE_OK, "");
         send_waiting(link);
         if (link->changed != NULL)
             link->changed(link, STELE_OK);
@@ -362,7 +381,7 @@ static void log_in(struct stele_link *link, const struct stele_sasl_authenticate
             send_waiting(link);
         else
             say_hello(link);
-    } else {
+    } else if (!link->awaits_token) {
         drop_link_with(link, err, error.text);
     }
 }
@@ -388,6 +407,7 @@ static void on_sent(void *arg, size_t queued_bytes)
 {
     struct stele_link *link = arg;
     link->queued_bytes = queued_bytes;
+    link->late_ticks = queued_bytes > 0 ? 0 : link->late_ticks; /* a large request takes several polls */
     send_waiting(link);
 }
 
@@ -453,6 +473,8 @@ static void take_frame(struct stele_link *link)
     link->incoming = NULL;
     link->head_bytes = 0;
     enum stele_err err = stele_response_decode(&group->arena, frame->bytes, link->message_bytes, &response);
+    if (group->client != NULL)
+        group->client->has_progressed = true;
     finish_oneway(link);
     struct stele_call *call = err == STELE_OK ? call_of(link, &response.header) : NULL;
     if (err == STELE_OK && call == NULL)
@@ -572,6 +594,26 @@ static void refuse_call(struct stele_link *link)
         return;
     }
     link->may_refuse = false;
+}
+
+/* The node is not to blame for the steps that nobody took while the application paused. */
+static void excuse_pause(struct stele_link *link, int64_t now_ms)
+{
+    const int64_t until_ms = now_ms + stele_min_i64(STALL_MS, link->group->request_timeout_ms);
+    int64_t first_ms = is_connecting(link) ? link->set_up_ms : INT64_MAX;
+    if (link->conn == NULL || stele_min_i64(first_ms, link->due_ms) > now_ms - LATE_MS ||
+        link->late_ticks >= (link->is_ready ? LATE_TICKS_READY : LATE_TICKS_CONNECTING))
+        return;
+    for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next)
+        first_ms = stele_min_i64(first_ms, STELE_CONTAINER_OF(at, struct stele_call, link)->deadline_ms);
+    if (first_ms > now_ms - LATE_MS)
+        return;
+    link->late_ticks++;
+    link->set_up_ms = stele_max_i64(link->set_up_ms, until_ms);
+    for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next) {
+        struct stele_call *call = STELE_CONTAINER_OF(at, struct stele_call, link);
+        call->deadline_ms = stele_max_i64(call->deadline_ms, until_ms);
+    }
 }
 
 /* A sent call that is late closes the connection: its answer would be taken for the next one's. */
@@ -755,12 +797,14 @@ void stele_link_tick(struct stele_link *link, int64_t now_ms)
     finish_oneway(link);
     if (link->sent_count < sent_count) /* no response will arrive to send those that wait */
         send_waiting(link);
-    if (link->is_relogin_due) {
+    if (link->is_relogin_due || link->awaits_token) {
         link->is_relogin_due = false;
         log_in(link, NULL);
     }
     refuse_call(link);
     follow_scout(link, now_ms);
+    if (link->group->client != NULL && STELE_GUARD(GUARD_PAUSE_IS_NO_TIMEOUT))
+        excuse_pause(link, now_ms);
     expire_calls(link, now_ms);
     connect_when_needed(link, now_ms);
     if (link->refusal != STELE_OK)

@@ -69,6 +69,17 @@ struct stele_backoff {
  * so that many do not come at once. */
 void stele_backoff_next(struct stele_backoff *backoff, struct stele_env *env, int64_t first_ms, int64_t most_ms);
 
+/** What all links of one libstele client share, whatever their group. Such a link may be ticked long after its
+ * deadline, because the application has paused; it then gives the node a little more time, a few times in a row. */
+struct stele_link_client {
+    /* A link has become ready (OK), or is about to lose its connection or attempt; `text` says why. */
+    void (*changed)(struct stele_link_client *links, const struct stele_link *link, enum stele_err why,
+                    const char *text);
+    /* As `get` of a stele_token_source. LOCKED: the link waits, and calls again in each tick. */
+    enum stele_err (*get_token)(struct stele_link_client *links, char *out_token, struct stele_error *error);
+    bool has_progressed; /* a response has come or a connection has ended; the owner clears this */
+};
+
 /** What the links of one program have in common. The texts are the owner's. */
 struct stele_link_group {
     struct stele_env *env;
@@ -76,7 +87,8 @@ struct stele_link_group {
     /* If set, each link runs its deadlines on this wheel, which must need no memory to arm a timer. Otherwise the owner
      * calls stele_link_tick at stele_link_deadline. */
     struct stele_timing_wheel *wheel;
-    void *owner; /* for the owner's callbacks */
+    void *owner;                      /* for the owner's callbacks */
+    struct stele_link_client *client; /* NULL outside of libstele */
     enum stele_mem_tag tag;
     struct stele_arena arena; /* scratch of encoding and decoding */
     uint64_t next_correlation_id;
@@ -150,6 +162,8 @@ struct stele_link {
     int64_t relogin_ms;                /* from then on a call waits for a re-authentication; INT64_MAX: never */
     int64_t session_end_ms;            /* the node may refuse requests from then on */
     bool is_relogin_due;               /* a call waits for it: begun by the next tick */
+    bool awaits_token;                 /* its login begins in a tick in which `get_token` has one */
+    int32_t late_ticks;                /* that extended its deadlines, since it was last active */
     struct stele_timer timer;          /* with the group's `wheel`; it may be early */
     uint8_t head[8];
     size_t head_bytes;

@@ -32,7 +32,9 @@ static enum stele_err begin_bearer(struct stele_link_group *group, struct stele_
     login->bearer = stele_mem_alloc(group->env->mem, group->tag, sizeof(*login->bearer));
     if (login->bearer == NULL)
         return stele_error_set(error, STELE_NO_MEMORY, "out of memory");
-    const enum stele_err err = tokens->get(tokens, login->bearer->token, error);
+    const enum stele_err err = group->client != NULL
+                                   ? group->client->get_token(group->client, login->bearer->token, error)
+                                   : tokens->get(tokens, login->bearer->token, error);
     if (err == STELE_OK)
         login->bearer_bytes = stele_bearer_message(login->bearer->token, "", login->bearer->message);
     return err;
@@ -102,7 +104,10 @@ enum stele_err stele_link_login__next(struct stele_link *link, const struct stel
     struct stele_link_group *group = link->group;
     const enum stele_err err = response == NULL ? begin(link, error) : step(link, response, error);
     const int64_t now_ms = stele_env_mono_ms(group->env);
-    if (err == STELE_OK) {
+    link->awaits_token = response == NULL && err == STELE_LOCKED;
+    if (link->awaits_token) {
+        stele_link_login__end(link);
+    } else if (err == STELE_OK) {
         link->login->sent_ms = now_ms;
         write_request(link, response == NULL, out_request);
     } else if (response == NULL && link->is_ready && now_ms < link->session_end_ms && STELE_GUARD(956)) {

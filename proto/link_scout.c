@@ -83,9 +83,13 @@ void stele_link_scout__arm(struct stele_link *link, int64_t now_ms)
     link->scout_count = 0;
 }
 
-/* The scout's own link is never ticked: it makes one attempt, and has no scout or timeout of its own. */
+/* The scout's own link is ticked only to take a token: it makes one attempt, and has no scout of its own. */
 bool stele_link_scout__tick(struct stele_link *link, int64_t now_ms, char out_address[STELE_ADDRESS_BYTES])
 {
+    if (link->scout != NULL && link->scout->link.awaits_token) {
+        link->scout->link.scout_ms = INT64_MAX;
+        stele_link_tick(&link->scout->link, now_ms);
+    }
     if (link->scout != NULL && link->scout->has_won) {
         scout_address(&link->scout->link, out_address);
         stele_link_scout__end(link);

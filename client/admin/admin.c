@@ -43,9 +43,17 @@ int64_t stele_client__attempt_until(const struct stele_client *client, const str
     return stele_min_i64(until, stele_client__now_ms(client) + attempt_ms);
 }
 
+static enum stele_err end_by_wake(struct stele_waited *waited)
+{
+    waited->is_done = waited->is_final = true;
+    waited->err = stele_error_set(waited->error, STELE_CANCELLED, STELE_WOKEN_TEXT);
+    return waited->err;
+}
+
 enum stele_err stele_client__wait_once(struct stele_client *client, struct stele_waited *waited,
                                        struct stele_request *request, int64_t until)
 {
+    STELE_CALL_OR(client, STELE_INVALID_ARGUMENT); /* TRANSITIONAL */
     struct stele_client_node *node = waited->node != NULL ? waited->node : &client->any;
     waited->client = client;
     waited->call = (struct stele_call){.done = waited_done};
@@ -53,12 +61,19 @@ enum stele_err stele_client__wait_once(struct stele_client *client, struct stele
     waited->is_done = false;
     waited->is_final = false;
     waited->error->text[0] = 0;
-    waited->err = stele_client__call(node, waited->purpose, &waited->call, request, NULL);
+    (void)stele_client__catch_up(client);
+    waited->err = stele_client__is_woken(client)
+                      ? end_by_wake(waited)
+                      : stele_client__call(node, waited->purpose, &waited->call, request, NULL);
     if (waited->err != STELE_OK)
         return waited->err;
     stele_client__give_up_at(node, waited->purpose, &waited->call, until);
     while (!waited->is_done) {
-        (void)stele_client_poll(client, 1000);
+        (void)stele_client__poll(client, NULL, stele_client__now_ms(client) + 1000);
+        if (!waited->is_done && stele_client__is_woken(client)) {
+            stele_client__cancel(node, waited->purpose, &waited->call);
+            return end_by_wake(waited);
+        }
         if (!waited->is_done && stele_client__is_unreached(node, waited->purpose, &waited->call)) {
             stele_client__cancel(node, waited->purpose, &waited->call);
             waited->err = STELE_UNREACHABLE;
@@ -111,10 +126,10 @@ static enum stele_err try_once(struct stele_client *client, struct stele_waited 
 bool stele_client__wait_to_retry(struct stele_client *client, struct stele_backoff *backoff, enum stele_err err,
                                  int64_t until)
 {
-    if (!stele_client__retry(client, backoff, err) || backoff->at_ms >= until)
+    STELE_CALL_OR(client, false); /* TRANSITIONAL */
+    if (stele_client__is_woken(client) || !stele_client__retry(client, backoff, err) || backoff->at_ms >= until)
         return false;
-    for (int64_t now = stele_client__now_ms(client); now < backoff->at_ms; now = stele_client__now_ms(client))
-        (void)stele_client_poll(client, (int)(backoff->at_ms - now));
+    (void)stele_client__pause(client, backoff->at_ms); /* the next attempt reports a wake-up */
     return true;
 }
 

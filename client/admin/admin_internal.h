@@ -2,6 +2,7 @@
 #ifndef STELE_CLIENT_ADMIN_INTERNAL_H
 #define STELE_CLIENT_ADMIN_INTERNAL_H
 
+#include "client/core/calls.h"
 #include "client/core/nodes.h"
 
 /** A call that somebody waits for; `take` sees the answer while it lives and says in `err` how it went. */

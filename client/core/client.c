@@ -1,7 +1,9 @@
-/* A client: its connections, producers and consumers, and the poll that drives them. */
+/* A client: its creation, and the helpers that all of its parts use. */
 #include "client/core/nodes.h"
 
-#include "base/check.h"
+#include "client/core/calls.h"
+#include "client/core/client_token.h"
+#include "client/core/events.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -112,63 +114,6 @@ static enum stele_err take_bootstrap(struct stele_client *client, const char *gi
     return STELE_OK;
 }
 
-static struct stele_client_part *part_of(struct stele_list *link)
-{
-    return STELE_CONTAINER_OF(link, struct stele_client_part, link);
-}
-
-static void tick_parts(struct stele_list *parts, int64_t now_ms)
-{
-    for (struct stele_list *at = parts->next; at != parts; at = at->next) {
-        struct stele_client_part *part = part_of(at);
-        part->tick(part, now_ms);
-    }
-}
-
-static void tick(struct stele_client *client)
-{
-    int64_t now_ms = stele_client__now_ms(client);
-    stele_client__tick_nodes(client, now_ms);
-    tick_parts(&client->producers, now_ms);
-    tick_parts(&client->consumers, now_ms);
-}
-
-static int64_t parts_deadline(struct stele_list *parts)
-{
-    int64_t deadline = INT64_MAX;
-    for (struct stele_list *at = parts->next; at != parts; at = at->next) {
-        struct stele_client_part *part = part_of(at);
-        deadline = stele_min_i64(deadline, part->deadline(part));
-    }
-    return deadline;
-}
-
-int64_t stele_client__deadline(struct stele_client *client)
-{
-    int64_t deadline = stele_min_i64(parts_deadline(&client->producers), parts_deadline(&client->consumers));
-    deadline = client->group.has_queued ? 0 : deadline;
-    return stele_min_i64(deadline, stele_client__nodes_deadline(client));
-}
-
-int stele_client_poll(struct stele_client *client, int wait_ms)
-{
-    int64_t until = stele_client__now_ms(client) + wait_ms;
-    STELE_ASSERT(!client->is_polling);
-    client->is_polling = true;
-    client->callbacks = 0;
-    client->has_news = false;
-    tick(client);
-    client->group.has_queued = false; /* the driver hands over before it waits */
-    int64_t deadline = stele_client__deadline(client);
-    client->driver->wait(client->driver,
-                         client->callbacks > 0 || client->has_news ? 0 : stele_min_i64(until, deadline));
-    client->group.waits++;
-    client->group.has_queued = false; /* and again at the end */
-    tick(client);
-    client->is_polling = false;
-    return client->callbacks;
-}
-
 /* What the settings say of connections. */
 static void set_up_group(struct stele_client *client)
 {
@@ -201,6 +146,14 @@ enum stele_err stele_client__new(struct stele_client_driver *driver, const char 
     stele_link_group_init(&client->group, driver->env, driver->net, STELE_MEM_CLIENT);
     stele_list_init(&client->producers);
     stele_list_init(&client->consumers);
+    stele_list_init(&client->suspensions);
+    stele_list_init(&client->posted);
+    client->turned_ms = stele_client__now_ms(client);
+    client->watched_until_ms = INT64_MIN;
+    client->links.changed = stele_client__link_changed;
+    client->links.get_token = stele_client__token_for_link;
+    client->group.client = &client->links;
+    stele_client__events_init(client);
     stele_client__nodes_init(client);
     client->is_cluster = strchr(bootstrap, ',') != NULL;
     client->bootstrap = stele_mem_string(mem, STELE_MEM_CLIENT, bootstrap);
@@ -224,25 +177,43 @@ enum stele_err stele_client__new(struct stele_client_driver *driver, const char 
     return STELE_OK;
 }
 
-/* The members are leaked: their thread may have been changing them when the process forked. */
 void stele_client__begin_free(struct stele_client *client)
 {
-    if (client->driver->leave_parent != NULL && client->driver->leave_parent(client->driver))
-        client->members = NULL;
+    if (stele_client__lock(client, false))
+        stele_client__leave(&client);
+}
+
+/* Why the client cannot be freed now; NULL: it can. */
+static const char *obstacle_to_free(struct stele_client *client)
+{
+    if (!stele_list_is_empty(&client->producers) || !stele_list_is_empty(&client->consumers))
+        return "stele_client_free did nothing: free the client's producers, consumers and transactors first";
+    for (struct stele_list *at = client->suspensions.next; at != &client->suspensions; at = at->next) {
+        if (!STELE_CONTAINER_OF(at, struct stele_client_suspension, link)->holder.is_background)
+            return "stele_client_free did nothing: a call or callback of the client is still running";
+    }
+    return NULL;
 }
 
 void stele_client_free(struct stele_client *client)
 {
-    if (client == NULL)
+    if (client == NULL || !stele_client__lock(client, false))
         return;
-    stele_client__begin_free(client);
-    stele_client__free_members(client);
-    STELE_ASSERT(stele_list_is_empty(&client->producers));
-    STELE_ASSERT(stele_list_is_empty(&client->consumers));
+    const char *obstacle = obstacle_to_free(client);
+    stele_client__leave_quickly(&client);
+    if (obstacle != NULL) {
+        if (client->driver->warn != NULL) /* no log callback may ever run again */
+            client->driver->warn(obstacle);
+        return;
+    }
+    if (client->driver->threads != NULL)
+        client->driver->threads->stop(client->driver);
     struct stele_mem *mem = client->env->mem;
     struct stele_client_driver *driver = client->driver;
     stele_client__nodes_deinit(client);
     stele_link_group_deinit(&client->group);
+    stele_client__events_deinit(client);
+    stele_client__expire_token(client, INT64_MAX);
     stele_client__forget_credentials(client);
     stele_settings_free(client->settings);
     stele_mem_free(mem, client->bootstrap);

@@ -9,19 +9,24 @@
 #include "proto/link.h"
 #include "proto/sasl.h"
 
-struct stele_client_part;
+#include <stdatomic.h>
+
+struct stele_client_driver;
 struct stele_token_source;
 
-/** The thread that sends a client's group heartbeats. It has an env and a net of its own. */
-struct stele_client_thread {
-    struct stele_env *env;
-    struct stele_net *net;
-    void (*lock)(struct stele_client_thread *thread); /* recursive */
-    void (*unlock)(struct stele_client_thread *thread);
-    void (*wake)(struct stele_client_thread *thread);        /* makes it look at its part's deadline again */
-    void (*wake_client)(struct stele_client_thread *thread); /* ends the current or the next wait of the driver */
-    void (*stop)(struct stele_client_thread *thread);        /* joins it; the caller may then use `env` and `net` */
-    void (*free)(struct stele_client_thread *thread);
+/** What a driver with threads adds (client/core/calls.h). All but `lock`, `stop` and `wake` need the lock. */
+struct stele_client_threads {
+    /* Takes the lock, unless this thread holds it, and returns the thread's id. With `claims`, the first call after a
+     * fork decides which process keeps the client. */
+    uintptr_t (*lock)(struct stele_client_driver *driver, bool claims);
+    void (*unlock)(struct stele_client_driver *driver);
+    bool (*start)(struct stele_client_driver *driver);      /* the I/O thread, if it does not run. False: it cannot */
+    void (*stop)(struct stele_client_driver *driver);       /* before the client is freed */
+    void (*interrupt)(struct stele_client_driver *driver);  /* wakes the thread that waits for the sockets */
+    void (*review)(struct stele_client_driver *driver);     /* the same, if there is news or it has more to do */
+    void (*announce)(struct stele_client_driver *driver);   /* wakes every other call that waits */
+    void (*await_news)(struct stele_client_driver *driver); /* sleeps, unlocked, until `announce` at the latest */
+    void (*wake)(struct stele_client_driver *driver);       /* like `announce`, but safe in a signal handler */
 };
 
 /** Waits until something happened or until_ms (monotonic) passed, and runs the net's handlers. Owned by the client. */
@@ -30,12 +35,7 @@ struct stele_client_driver {
     void (*free)(struct stele_client_driver *driver);
     /* Writes what is queued, without running handlers. May be NULL. */
     void (*flush)(struct stele_client_driver *driver);
-    /* Sets *out_thread, then starts a thread that ticks `part`. False: it cannot. NULL: heartbeats run inside poll. */
-    bool (*start_thread)(struct stele_client_driver *driver, struct stele_client_part *part,
-                         struct stele_client_thread **out_thread);
-    /* Makes it safe to close connections in a child process. True: the heartbeat thread was left behind in the parent.
-     * May be NULL. */
-    bool (*leave_parent)(struct stele_client_driver *driver);
+    const struct stele_client_threads *threads; /* NULL: one thread uses the client, and it has no I/O thread */
     /* As stele_password_read_file (host/system/password_file.h). May be NULL. */
     enum stele_err (*read_password)(const char *path, char *out_password, struct stele_error *error);
     /* The source of the client's OAuth tokens, which the driver owns. `path` is "" or a token file, and is borrowed.
@@ -68,6 +68,57 @@ struct stele_client_node {
     int64_t silent_until_ms; /* a metadata request timed out: other nodes are preferred until then */
 };
 
+/** What a producer or consumer is to its client. Only `tick` and `deadline` are required. */
+struct stele_client_part {
+    struct stele_list link;
+    void (*tick)(struct stele_client_part *part, int64_t now_ms);
+    /* When `tick` has something to do. Nothing else makes a sleeping thread tick, and a deadline that a tick does not
+     * clear makes it spin. */
+    int64_t (*deadline)(const struct stele_client_part *part);
+    /* When the application must make a call, such as `next`; for its own event loop. */
+    int64_t (*call_deadline)(const struct stele_client_part *part);
+    /* The connection to that node for produces is gone; of producers alone. */
+    void (*cut_off)(struct stele_client_part *part, const struct stele_client_node *node);
+    /* Runs the callbacks that were queued when it began, each between stele_client__suspend and resume, and returns
+     * their number. See stele_client__post. */
+    int (*dispatch)(struct stele_client_part *part);
+    /* Another process keeps the client after a fork. Cancel every request that changes something, and give up producer
+     * ids, sessions and acquired records. The rules of a turn apply. */
+    void (*forked)(struct stele_client_part *part);
+
+    struct stele_list posted_link;
+    uint32_t wakes;    /* the client's, when it last took one */
+    int waiting_calls; /* that still use the handle while the lock is released; it is not freed then */
+    bool is_muted;     /* it is being freed, and gets no more dispatches */
+};
+
+/** The call that holds a client's lock. */
+struct stele_client_holder {
+    uintptr_t thread;
+    int depth;
+    uint32_t wakes;     /* the client's, when the call began */
+    bool is_background; /* it is the I/O thread */
+};
+
+/** The state of events.c. */
+struct client_events {
+    struct stele_client_part part; /* in no list of parts */
+    struct client_listeners {
+        void (*on_error)(void *arg, const struct stele_client_error *error);
+        void (*on_log)(void *arg, const struct stele_client_log *line);
+        void *error_arg, *log_arg;
+        int log_level;
+    } listeners;
+    struct stele_list queue;
+    int count;
+    struct reported_error {
+        uint32_t address_hash;
+        enum stele_err err;
+        int64_t quiet_until_ms;
+    } reported[64];
+    struct stele_client_stats statistics;
+};
+
 struct stele_client {
     struct stele_client_driver *driver;
     struct stele_env *env;
@@ -82,30 +133,50 @@ struct stele_client {
     bool was_bootstrap_turn;
     bool is_cluster;                        /* more than one was, or is among the bootstrap addresses */
     struct stele_list producers, consumers; /* of struct stele_client_part; transactors are among the consumers */
-    struct group_members *members;          /* NULL until a consumer subscribes */
-    uint64_t order; /* grows with each begin of a transaction and each loss of partitions, to order them */
-    int callbacks;
-    bool is_polling;
-    bool has_news; /* for the caller of this poll, which therefore does not wait */
+    uint64_t order;  /* grows with each begin of a transaction and each loss of partitions, to order them */
+    int callbacks;   /* TRANSITIONAL */
+    bool is_polling; /* TRANSITIONAL */
+
+    struct stele_link_client links;
+    struct client_events events;
+    struct {
+        struct fetched_token *fetched; /* NULL: none */
+        bool is_wanted, is_fetching;
+    } token; /* client_token.c */
+
+    /* See calls.h. */
+    struct stele_client_holder holder;
+    struct stele_list suspensions;        /* of struct stele_client_suspension */
+    struct stele_list posted;             /* parts with queued callbacks */
+    struct stele_client_part *dispatched; /* whose callbacks are running; NULL: none */
+    uintptr_t dispatcher;                 /* on this thread */
+    int64_t turned_ms;                    /* of the last turn */
+    int64_t watched_until_ms;             /* when the watching thread wakes; INT64_MIN: none sleeps */
+    _Atomic uint32_t wakes;               /* calls of stele_client_wake */
+    bool is_watched;                      /* a thread waits for the sockets */
+    bool has_news; /* for the application: calls that wait check their conditions, and the next poll does not sleep */
+    bool is_unusable; /* this process forked from one in which another thread was in a call */
 };
 
-/** What a producer or consumer is to its client. */
-struct stele_client_part {
-    struct stele_list link;
-    void (*tick)(struct stele_client_part *part, int64_t now_ms);
-    int64_t (*deadline)(const struct stele_client_part *part);
-    /* The connection to that node for produces is gone; of producers alone. */
-    void (*cut_off)(struct stele_client_part *part, const struct stele_client_node *node);
-};
+/* turn.c */
 
-/** The monotonic ms when the client has something to do by itself; INT64_MAX: never. 0 when something waits to be
- * handed to the net by the driver. */
+/** When the next turn is due (monotonic ms); INT64_MAX: never. 0 if something waits to be written. */
+int64_t stele_client__turn_deadline(struct stele_client *client);
+/** The same for an application's own loop, which must also run callbacks and call `next` in time. */
 int64_t stele_client__deadline(struct stele_client *client);
+/** After a pause without turns, reads what has arrived; call it before queueing a request outside of a turn. It runs
+ * response handlers, but keeps the lock. Returns the monotonic time. */
+int64_t stele_client__catch_up(struct stele_client *client);
+/** Another process keeps the client after a fork. The driver then closes all connections. */
+void stele_client__lose_to_fork(struct stele_client *client);
 
-/** To be called first by everything that frees a handle, which a forked child may do. */
+/** TRANSITIONAL */
 void stele_client__begin_free(struct stele_client *client);
-/** Stops the heartbeat thread (group_member.c). */
-void stele_client__free_members(struct stele_client *client);
+
+/* group_member.c */
+
+/** Whether a consumer of this client is subscribed, or is still leaving its group. */
+bool stele_client__has_members(const struct stele_client *client);
 
 /** Queues a request; `call->done` is called exactly once, from poll, unless cancelled. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_client__call(struct stele_client_node *node, enum stele_purpose purpose,

@@ -391,6 +391,7 @@ void stele_coordinator__init(struct coordinator_link *coordinator, const struct 
     group->client_id = client->group.client_id;
     group->software_name = client->group.software_name;
     group->cluster_id = "";
+    group->client = client->group.client;
     group->request_timeout_ms = patience_ms;
     group->set_up_timeout_ms = stele_min_i64(patience_ms, client->group.set_up_timeout_ms);
     group->backoff_ms = group->backoff_max_ms = LINK_BACKOFF_MS;

@@ -1,6 +1,6 @@
 /* A connection to the coordinator of one group or transactional id. It finds the coordinator through any node, and
  * finds it again quickly after a failure. While the coordinator is silent, it asks the other nodes whether there is a
- * new one. It shares nothing that changes with its client, so it can run on the heartbeat thread. */
+ * new one. */
 #ifndef STELE_CLIENT_COORDINATOR_LINK_H
 #define STELE_CLIENT_COORDINATOR_LINK_H
 
@@ -61,7 +61,7 @@ bool stele_coordinator__poke(struct coordinator_link *coordinator);
 /** Moves all timeouts `ms` later, for time in which the connection was not polled. */
 void stele_coordinator__postpone(struct coordinator_link *coordinator, int64_t ms);
 void stele_coordinator__tick(struct coordinator_link *coordinator, int64_t now_ms);
-/** Tells the client, on its own thread, that requests wait to be written. */
+/** Tells the client that requests wait to be written. */
 void stele_coordinator__tell_queued(struct coordinator_link *coordinator, struct stele_client *client);
 /** When tick has something to do; INT64_MAX: never. */
 int64_t stele_coordinator__deadline(const struct coordinator_link *coordinator);

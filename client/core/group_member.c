@@ -1,10 +1,9 @@
-/* Everything in a member is guarded by the thread's lock, except its atomics. Only the thread that runs the members
- * touches their connections. */
 #include "client/core/group_member.h"
 
+#include "client/core/calls.h"
 #include "client/core/coordinator_link.h"
+#include "client/core/events.h"
 
-#include <stdatomic.h>
 #include <string.h>
 
 enum {
@@ -15,17 +14,9 @@ enum {
     UNNAMED_RETRY_MS = 200, /* between requests for an assignment that had a topic without a name */
 };
 
-/* All members of one client. */
-struct group_members {
+struct group_member {
     struct stele_client_part part;
     struct stele_client *client;
-    struct stele_client_thread *thread; /* NULL: `part` is among the client's consumers */
-    struct stele_list members;
-};
-
-struct group_member {
-    struct stele_list link;
-    struct group_members *all;
     struct stele_env *env;
     struct stele_arena texts; /* holds the next five */
     const char *group_id, *member_id, *instance_id, *assignor, *rack;
@@ -38,7 +29,7 @@ struct group_member {
     const char *pattern;
     size_t topic_count;
     bool is_share; /* it owns no partitions, and its session timeout is the group's */
-    bool is_subscribed, is_freed;
+    bool is_subscribed;
 
     enum { MEMBER_OUT, MEMBER_IN, MEMBER_LEAVING } phase;
     int32_t epoch, coordinator_id, grace_ms;
@@ -57,37 +48,19 @@ struct group_member {
     int64_t contact_ms; /* the connection was open until about then */
     int64_t session_until_ms, leave_until_ms, notice_ms;
 
-    _Atomic int64_t poll_until_ms, deliver_until_ms;
-    _Atomic bool has_news;
+    int64_t poll_until_ms, deliver_until_ms;
+    bool has_news;
 };
 
-static void lock(const struct group_members *all)
+/* After a change by the application's call. */
+static void tick_soon(const struct group_member *member)
 {
-    if (all->thread != NULL)
-        all->thread->lock(all->thread);
-}
-
-static void unlock(const struct group_members *all)
-{
-    if (all->thread != NULL)
-        all->thread->unlock(all->thread);
-}
-
-/* After a change by the application's thread. */
-static void unlock_and_wake(const struct group_members *all)
-{
-    unlock(all);
-    if (all->thread != NULL)
-        all->thread->wake(all->thread);
+    stele_client__due(member->client, 0);
 }
 
 static void tell_consumer(struct group_member *member)
 {
-    member->has_news = true;
-    if (member->all->thread != NULL)
-        member->all->thread->wake_client(member->all->thread);
-    else
-        member->all->client->has_news = true;
+    member->has_news = member->client->has_news = true;
 }
 
 /* Leaving and losing */
@@ -106,6 +79,8 @@ static void end_membership(struct group_member *member, bool tells_coordinator)
 
 static void lose(struct group_member *member, const struct stele_error *reason, bool tells_coordinator)
 {
+    stele_client__log(member->client, STELE_LOG_LEVEL_WARNING, "no longer a member of group %s: %s", member->group_id,
+                      reason->text);
     member->news.loss = *reason;
     end_membership(member, tells_coordinator);
     tell_consumer(member);
@@ -172,6 +147,9 @@ static void extend_session(struct group_member *member, const struct stele_group
 {
     int64_t now_ms = stele_env_mono_ms(member->env);
     bool was_out_of_contact = now_ms >= member->deliver_until_ms;
+    if (member->epoch == 0)
+        stele_client__log(member->client, STELE_LOG_LEVEL_INFO, "joined group %s as %s", member->group_id,
+                          member->member_id);
     member->epoch = response->member_epoch;
     member->coordinator_id = member->coordinator.node_id;
     member->grace_ms = member->instance_id != NULL ? member->session_ms : response->disconnect_grace_ms;
@@ -222,10 +200,8 @@ static void heartbeat_done(struct stele_call *call, enum stele_err err, const st
     struct group_member *member = STELE_CONTAINER_OF(call, struct group_member, call);
     const struct stele_group_heartbeat_response *response =
         err == STELE_OK ? &answer->response->body.group_heartbeat : NULL;
-    lock(member->all);
     member->is_calling = false;
     take_response(member, response != NULL ? response->err : err, response);
-    unlock(member->all);
 }
 
 /* Requests */
@@ -391,7 +367,7 @@ static int64_t member_deadline(const struct group_member *member)
 {
     const struct coordinator_link *coordinator = &member->coordinator;
     int64_t deadline = stele_coordinator__deadline(coordinator);
-    if (member->is_freed || coordinator->has_dropped || may_join(member))
+    if (coordinator->has_dropped || may_join(member))
         return 0;
     if (member->phase == MEMBER_OUT)
         return deadline;
@@ -407,91 +383,41 @@ static int64_t member_deadline(const struct group_member *member)
     return stele_min_i64(deadline, stele_min_i64(member->poll_until_ms, member->notice_ms));
 }
 
-/* The members of a client */
+/* The member as a part of its client */
 
-static struct group_member *member_of(struct stele_list *link)
+static void tick(struct stele_client_part *part, int64_t now_ms)
 {
-    return STELE_CONTAINER_OF(link, struct group_member, link);
+    struct group_member *member = STELE_CONTAINER_OF(part, struct group_member, part);
+    tick_member(member, now_ms);
+    stele_coordinator__tell_queued(&member->coordinator, member->client);
 }
 
-static void destroy(struct group_member *member)
+static int64_t deadline(const struct stele_client_part *part)
 {
+    return member_deadline((const struct group_member *)part);
+}
+
+/* Its member id is the other process's, so it never joins again. */
+static void forked(struct stele_client_part *part)
+{
+    struct group_member *member = STELE_CONTAINER_OF(part, struct group_member, part);
+    end_membership(member, false);
     member->phase = MEMBER_OUT;
-    stele_coordinator__deinit(&member->coordinator);
-    stele_list_remove(&member->link);
-    stele_partition_set__clear(&member->target);
-    stele_partition_set__clear(&member->taken);
-    stele_partition_set__clear(&member->kept);
-    stele_arena_deinit(&member->subscription);
-    stele_arena_deinit(&member->texts);
-    stele_mem_free(member->env->mem, member);
+    stele_coordinator__close(&member->coordinator);
+    (void)stele_error_set(&member->news.failure, STELE_INVALID_ARGUMENT, STELE_FORKED_CONSUMER_TEXT);
+    member->is_subscribed = false;
+    tell_consumer(member);
 }
 
-static void tick_all(struct stele_client_part *part, int64_t now_ms)
+bool stele_client__has_members(const struct stele_client *client)
 {
-    struct group_members *all = STELE_CONTAINER_OF(part, struct group_members, part);
-    lock(all);
-    for (struct stele_list *at = all->members.next, *next; at != &all->members; at = next) {
-        struct group_member *member = member_of(at);
-        next = at->next;
-        if (member->is_freed) {
-            destroy(member);
-            continue;
-        }
-        tick_member(member, now_ms);
-        if (all->thread == NULL && member->coordinator.group.has_queued)
-            all->client->group.has_queued = true;
-        member->coordinator.group.has_queued = false;
+    for (struct stele_list *at = client->consumers.next; at != &client->consumers; at = at->next) {
+        const struct stele_client_part *part = STELE_CONTAINER_OF(at, struct stele_client_part, link);
+        const struct group_member *member = part->tick == tick ? (const struct group_member *)part : NULL;
+        if (member != NULL && (member->is_subscribed || member->phase != MEMBER_OUT))
+            return true;
     }
-    unlock(all);
-}
-
-static int64_t deadline_of_all(const struct stele_client_part *part)
-{
-    const struct group_members *all = (const struct group_members *)part;
-    int64_t deadline = INT64_MAX;
-    lock(all);
-    for (struct stele_list *at = all->members.next; at != &all->members; at = at->next)
-        deadline = stele_min_i64(deadline, member_deadline(member_of(at)));
-    unlock(all);
-    return deadline;
-}
-
-static struct group_members *members_of(struct stele_client *client)
-{
-    if (client->members != NULL)
-        return client->members;
-    struct group_members *all = stele_mem_alloc(client->env->mem, STELE_MEM_CLIENT, sizeof(*all));
-    if (all == NULL)
-        return NULL;
-    all->client = client;
-    all->part = (struct stele_client_part){.tick = tick_all, .deadline = deadline_of_all};
-    stele_list_init(&all->part.link);
-    stele_list_init(&all->members);
-    if (client->driver->start_thread == NULL) {
-        stele_list_push(&client->consumers, &all->part.link);
-    } else if (!client->driver->start_thread(client->driver, &all->part, &all->thread)) {
-        stele_mem_free(client->env->mem, all);
-        return NULL;
-    }
-    client->members = all;
-    return all;
-}
-
-void stele_client__free_members(struct stele_client *client)
-{
-    struct group_members *all = client->members;
-    if (all == NULL)
-        return;
-    if (all->thread != NULL)
-        all->thread->stop(all->thread);
-    while (!stele_list_is_empty(&all->members))
-        destroy(member_of(all->members.next));
-    if (all->thread != NULL)
-        all->thread->free(all->thread);
-    stele_list_remove(&all->part.link);
-    stele_mem_free(client->env->mem, all);
-    client->members = NULL;
+    return false;
 }
 
 /* The consumer's side */
@@ -528,8 +454,8 @@ struct group_member *stele_member__new(struct stele_client *client, const struct
                                        const char *member_id, bool is_share)
 {
     struct stele_mem *mem = client->env->mem;
-    struct group_members *all = members_of(client);
-    struct group_member *member = all == NULL ? NULL : stele_mem_alloc(mem, STELE_MEM_CLIENT, sizeof(*member));
+    /* TRANSITIONAL: start the thread here */
+    struct group_member *member = stele_mem_alloc(mem, STELE_MEM_CLIENT, sizeof(*member));
     if (member == NULL)
         return NULL;
     struct stele_arena *texts = &member->texts;
@@ -544,19 +470,17 @@ struct group_member *stele_member__new(struct stele_client *client, const struct
         stele_mem_free(mem, member);
         return NULL;
     }
-    member->all = all;
+    member->client = client;
     member->is_share = is_share;
     if (is_share)
         member->instance_id = member->assignor = NULL;
-    member->env = all->thread != NULL ? all->thread->env : client->env;
+    member->env = client->env;
     member->coordinator_id = -1;
     set_times(member, settings);
-    stele_coordinator__init(&member->coordinator, client, member->env,
-                            all->thread != NULL ? all->thread->net : client->driver->net, member->group_id,
+    stele_coordinator__init(&member->coordinator, client, member->env, client->driver->net, member->group_id,
                             member->patience_ms);
-    lock(all);
-    stele_list_push(&all->members, &member->link);
-    unlock(all);
+    member->part = (struct stele_client_part){.tick = tick, .deadline = deadline, .forked = forked};
+    stele_client__add_part(client, &client->consumers, &member->part);
     return member;
 }
 
@@ -564,16 +488,15 @@ void stele_member__free(struct group_member *member)
 {
     if (member == NULL)
         return;
-    struct group_members *all = member->all;
-    if (all != all->client->members)
-        return; /* left behind by a fork */
-    if (all->thread == NULL) {
-        destroy(member);
-        return;
-    }
-    lock(all);
-    member->is_freed = true;
-    unlock_and_wake(all);
+    member->phase = MEMBER_OUT;
+    stele_coordinator__deinit(&member->coordinator);
+    stele_client__remove_part(&member->part);
+    stele_partition_set__clear(&member->target);
+    stele_partition_set__clear(&member->taken);
+    stele_partition_set__clear(&member->kept);
+    stele_arena_deinit(&member->subscription);
+    stele_arena_deinit(&member->texts);
+    stele_mem_free(member->env->mem, member);
 }
 
 enum stele_err stele_member__subscribe(struct group_member *member, const char *const *topics, size_t topic_count,
@@ -590,7 +513,6 @@ enum stele_err stele_member__subscribe(struct group_member *member, const char *
         stele_arena_deinit(&arena);
         return STELE_NO_MEMORY;
     }
-    lock(member->all);
     stele_arena_deinit(&member->subscription);
     member->subscription = arena;
     member->topics = names;
@@ -600,36 +522,30 @@ enum stele_err stele_member__subscribe(struct group_member *member, const char *
         member->poll_until_ms = stele_env_mono_ms(member->env) + member->poll_interval_ms;
     member->is_subscribed = member->must_send_all = member->is_urgent = true;
     member->news.failure.err = STELE_OK;
-    unlock_and_wake(member->all);
+    tick_soon(member);
     return STELE_OK;
 }
 
 void stele_member__dropped(struct group_member *member)
 {
-    lock(member->all);
     stele_partition_set__clear(&member->taken);
     stele_partition_set__clear(&member->kept);
     member->news.loss.err = STELE_OK;
     member->poll_until_ms = stele_env_mono_ms(member->env) + member->poll_interval_ms;
-    unlock_and_wake(member->all);
+    tick_soon(member);
 }
 
 void stele_member__leave(struct group_member *member)
 {
-    lock(member->all);
     member->is_subscribed = false;
     member->news.failure.err = member->news.notice.err = STELE_OK;
     end_membership(member, true);
-    unlock(member->all);
     stele_member__dropped(member);
 }
 
 bool stele_member__is_leaving(struct group_member *member)
 {
-    lock(member->all);
-    bool is_leaving = member->phase == MEMBER_LEAVING;
-    unlock(member->all);
-    return is_leaving;
+    return member->phase == MEMBER_LEAVING;
 }
 
 void stele_member__polled(struct group_member *member, int64_t now_ms)
@@ -640,9 +556,8 @@ void stele_member__polled(struct group_member *member, int64_t now_ms)
     member->poll_until_ms = now_ms + member->poll_interval_ms;
     if (now_ms < until_ms)
         return;
-    lock(member->all);
     check_poll_interval(member, now_ms, until_ms);
-    unlock_and_wake(member->all);
+    tick_soon(member);
 }
 
 bool stele_member__may_deliver(const struct group_member *member, int64_t now_ms)
@@ -657,17 +572,14 @@ bool stele_member__has_news(const struct group_member *member)
 
 void stele_member__take_news(struct group_member *member, struct member_news *out_news)
 {
-    lock(member->all);
     member->has_news = false;
     *out_news = member->news;
     member->news.notice.err = STELE_OK;
-    unlock(member->all);
 }
 
 const struct partition_set *stele_member__take_target(struct group_member *member, bool *out_is_first)
 {
     const struct partition_set *target = NULL;
-    lock(member->all);
     if (member->is_target_new) {
         stele_partition_set__clear(&member->kept);
         member->kept = member->taken;
@@ -676,30 +588,24 @@ const struct partition_set *stele_member__take_target(struct group_member *membe
         *out_is_first = member->is_first_target;
         member->is_target_new = member->is_first_target = false;
     }
-    unlock(member->all);
     return target;
 }
 
 void stele_member__released(struct group_member *member)
 {
-    lock(member->all);
     if (!stele_partition_set__is_subset(member->kept, member->taken))
         member->must_send_owned = true;
     stele_partition_set__clear(&member->kept);
-    unlock_and_wake(member->all);
+    tick_soon(member);
 }
 
 struct member_identity stele_member__identity(struct group_member *member)
 {
-    lock(member->all);
-    struct member_identity identity = {.epoch = member->epoch, .coordinator_id = member->coordinator_id};
-    unlock(member->all);
-    return identity;
+    return (struct member_identity){.epoch = member->epoch, .coordinator_id = member->coordinator_id};
 }
 
 void stele_member__hurry(struct group_member *member)
 {
-    lock(member->all);
     member->is_urgent = true;
-    unlock_and_wake(member->all);
+    tick_soon(member);
 }

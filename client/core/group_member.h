@@ -1,6 +1,6 @@
 /* A consumer's membership in its consumer group (KIP-848) or share group: heartbeats, the member epoch and the
- * assignment. Members run on the client's heartbeat thread, or inside stele_client_poll where the driver has no
- * threads. The functions here are called by the application's thread.
+ * assignment. A member is a part of its client, and the I/O thread keeps it alive. The functions here need the
+ * client's lock.
  *
  * Invariants
  *  1. At most one heartbeat is in flight, so the coordinator never sees an epoch that this member has already replaced.
@@ -20,10 +20,14 @@ struct group_member;
     "the node runs a release without share groups and group configs; upgrade every node, then run: stele cluster "     \
     "level 7"
 
+/** The text, with INVALID_ARGUMENT, for a consumer whose membership stayed with another process. */
+#define STELE_FORKED_CONSUMER_TEXT                                                                                     \
+    "this consumer belongs to another process since fork; create a new one in this process"
+
 /** A new random member id. */
 void stele_member__make_id(struct stele_env *env, char out_id[STELE_UUID_TEXT_BYTES]);
-/** Copies what it needs of `settings`. Starts the client's heartbeat thread if needed. NULL: out of memory or threads.
- */
+/** Copies what it needs of `settings`. Starts the client's I/O thread, whatever io.thread is. NULL: out of memory or
+ * threads. */
 STELE_MUST_CHECK struct group_member *stele_member__new(struct stele_client *client,
                                                         const struct stele_settings *settings, const char *member_id,
                                                         bool is_share);
@@ -38,9 +42,9 @@ bool stele_member__is_leaving(struct group_member *member);
 
 /** The application is polling. If max.poll.interval.ms has passed since the last call, the partitions are lost. */
 void stele_member__polled(struct group_member *member, int64_t now_ms);
-/** False while the coordinator may have given this member's partitions to others. Takes no lock. */
+/** False while the coordinator may have given this member's partitions to others. */
 bool stele_member__may_deliver(const struct group_member *member, int64_t now_ms);
-/** Whether there is something for take_news or take_target. Takes no lock. */
+/** Whether there is something for take_news or take_target. */
 bool stele_member__has_news(const struct group_member *member);
 
 /** An `err` of OK means none. */

@@ -37,6 +37,6 @@ STELE_MUST_CHECK enum stele_err stele_mirror_reader_read(struct stele_mirror_rea
 void stele_mirror_reader_deinit(struct stele_mirror_reader *reader);
 
 /** Does nothing for `ms`, but keeps the client's connections served. */
-void stele_client__pause(struct stele_client *client, int64_t ms);
+void stele_client__pause_for(struct stele_client *client, int64_t ms);
 
 #endif

@@ -110,7 +110,7 @@ static bool wait_a_moment(struct verification *verification)
 {
     const int64_t pause_ms = stele_min_i64(verification->wait_left_ms, PAUSE_MS);
     verification->wait_left_ms -= pause_ms;
-    stele_client__pause(verification->client, pause_ms);
+    stele_client__pause_for(verification->client, pause_ms);
     return pause_ms > 0;
 }
 

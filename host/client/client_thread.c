@@ -1,131 +1,120 @@
-#include "host/client/client_thread.h"
+/* The I/O thread, which makes a client's turns while no caller does (host/client/host_driver.h). */
+#include "host/client/host_driver.h"
 
-#include "host/net/tcp.h"
 #include "host/system/clock.h"
-#include "host/system/loop.h"
 #include "host/system/thread.h"
 
-/* Ends a loop's wait. A task can be in a mailbox only once. */
-struct waker {
-    struct stele_task task;
-    struct stele_env *env;
-    _Atomic bool is_posted;
-};
+#include <sys/eventfd.h>
 
-struct client_thread {
-    struct stele_client_thread handle;
-    struct stele_mem *mem;
-    struct stele_client_part *part;
-    struct stele_loop *loop;
-    struct stele_tcp *tcp;
-    pthread_t id;
-    pthread_mutex_t mutex;
-    struct waker own, client;
-};
+/* While callers keep making turns, the thread checks this seldom whether they have stopped. */
+enum { STANDBY_MS = 20 };
 
-static struct client_thread *thread_of(struct stele_client_thread *handle)
+static void clear_bell(const struct io_thread *thread)
 {
-    return STELE_CONTAINER_OF(handle, struct client_thread, handle);
+    eventfd_t count = 0;
+    (void)eventfd_read(thread->bell_fd, &count);
 }
 
-static void woken(struct stele_task *task)
+/* `other_fd` may be -1, and `wait_ms` -1 for no limit. */
+static void sleep_on_bell(const struct io_thread *thread, int other_fd, int wait_ms)
 {
-    STELE_CONTAINER_OF(task, struct waker, task)->is_posted = false;
+    struct pollfd polled[] = {{.fd = thread->bell_fd, .events = POLLIN}, {.fd = other_fd, .events = POLLIN}};
+    if (poll(polled, STELE_ARRAY_LEN(polled), wait_ms) > 0 && polled[0].revents != 0)
+        clear_bell(thread);
 }
 
-static void post(struct waker *waker)
+static bool is_needed(const struct io_thread *thread)
 {
-    if (!atomic_exchange(&waker->is_posted, true))
-        waker->env->ops->post(waker->env, &waker->task);
+    const int64_t caller_ms = thread->caller_ms;
+    return caller_ms >= 0 && stele_clock_mono_us() / 1000 - caller_ms >= STELE_TURN_INTERVAL_MS;
 }
 
-static void wake(struct stele_client_thread *handle)
+/* It takes no lock, so that a busy caller pays nothing. A caller that sleeps for long wakes the thread afterwards. */
+static void stand_by(struct io_thread *thread)
 {
-    post(&thread_of(handle)->own);
+    int wait_ms = STELE_TURN_INTERVAL_MS;
+    while (!thread->is_stopping && !is_needed(thread)) {
+        const int64_t caller_ms = thread->caller_ms;
+        if (caller_ms < 0 && stele_clock_mono_us() / 1000 + caller_ms >= STANDBY_MS) {
+            thread->is_parked = true;
+            wait_ms = thread->caller_ms == caller_ms ? -1 : 0;
+        }
+        sleep_on_bell(thread, -1, wait_ms);
+        wait_ms = wait_ms < 0 ? STELE_TURN_INTERVAL_MS : STANDBY_MS;
+    }
 }
 
-static void wake_client(struct stele_client_thread *handle)
+static bool may_turn(const struct host_driver *driver)
 {
-    post(&thread_of(handle)->client);
+    return !driver->claim.is_open && !driver->claim.is_exiting;
 }
 
-static void lock(struct stele_client_thread *handle)
+static void turn_and_watch(struct host_driver *driver)
 {
-    pthread_mutex_lock(&thread_of(handle)->mutex);
+    const int64_t until_ms = stele_client__background_turn(driver->client);
+    if (driver->client->has_news || driver->client->links.has_progressed)
+        stele_host__announce(&driver->driver);
+    if (driver->watcher != WATCHER_NONE) { /* a caller came during a token callback */
+        stele_host__review(&driver->driver);
+        return;
+    }
+    stele_host__watch(driver, WATCHER_THREAD, until_ms);
+    if (driver->thread.polled.count > 0 && driver->thread.polled.at[0].revents != 0)
+        clear_bell(&driver->thread);
 }
 
-static void unlock(struct stele_client_thread *handle)
+static void rest(struct host_driver *driver)
 {
-    pthread_mutex_unlock(&thread_of(handle)->mutex);
-}
-
-static void stop(struct stele_client_thread *handle)
-{
-    stele_loop_stop(thread_of(handle)->loop);
-    pthread_join(thread_of(handle)->id, NULL);
-}
-
-static void free_thread(struct stele_client_thread *handle)
-{
-    struct client_thread *thread = thread_of(handle);
-    stele_tcp_free(thread->tcp);
-    stele_loop_free(thread->loop);
-    pthread_mutex_destroy(&thread->mutex);
-    stele_mem_free(thread->mem, thread);
-}
-
-static int64_t part_deadline(void *arg)
-{
-    struct client_thread *thread = arg;
-    return thread->part->deadline(thread->part);
-}
-
-static void part_tick(void *arg)
-{
-    struct client_thread *thread = arg;
-    thread->part->tick(thread->part, stele_clock_mono_us() / 1000);
+    struct stele_client_suspension suspension;
+    const bool is_allowed = may_turn(driver);
+    const int children_fd = driver->claim.is_exiting ? -1 : driver->claim.children_fd[0];
+    stele_client__suspend(driver->client, &suspension);
+    if (is_allowed)
+        stand_by(&driver->thread);
+    else
+        sleep_on_bell(&driver->thread, children_fd, -1);
+    stele_client__resume(driver->client, &suspension);
 }
 
 static void *run(void *arg)
 {
-    stele_loop_run(((struct client_thread *)arg)->loop);
+    struct host_driver *driver = arg;
+    struct stele_client *client = driver->client;
+    (void)pthread_setname_np(pthread_self(), "stele-io");
+    (void)stele_client__lock(client, false);
+    client->holder.is_background = true;
+    while (!driver->thread.is_stopping) {
+        if (driver->claim.is_open && !driver->claim.is_exiting && stele_host__are_children_gone(driver))
+            stele_host__after_fork(driver, true);
+        if (may_turn(driver) && is_needed(&driver->thread))
+            turn_and_watch(driver);
+        else
+            rest(driver);
+    }
+    client->holder.is_background = false;
+    stele_client__leave_quickly(&client);
     return NULL;
 }
 
-bool stele_client_thread_start(struct stele_client_driver *driver, struct stele_tls *tls,
-                               struct stele_client_part *part, struct stele_client_thread **out_thread)
+bool stele_host__start(struct stele_client_driver *handle)
 {
-    struct stele_mem *mem = driver->env->mem;
-    pthread_mutexattr_t recursive;
-    struct client_thread *thread = stele_mem_alloc(mem, STELE_MEM_HOST, sizeof(*thread));
-    if (thread == NULL)
-        return false;
-    pthread_mutexattr_init(&recursive);
-    pthread_mutexattr_settype(&recursive, PTHREAD_MUTEX_RECURSIVE);
-    pthread_mutex_init(&thread->mutex, &recursive);
-    pthread_mutexattr_destroy(&recursive);
-    thread->mem = mem;
-    thread->part = part;
-    thread->loop = stele_loop_new(&(struct stele_loop_options){.mem = mem});
-    thread->tcp = thread->loop == NULL ? NULL : stele_tcp_new(thread->loop);
-    if (thread->tcp != NULL && stele_tcp_look_up_aside(thread->tcp, stele_addresses_find) == STELE_OK) {
-        thread->handle = (struct stele_client_thread){.env = stele_loop_env(thread->loop),
-                                                      .net = stele_tcp_net(thread->tcp),
-                                                      .lock = lock,
-                                                      .unlock = unlock,
-                                                      .wake = wake,
-                                                      .wake_client = wake_client,
-                                                      .stop = stop,
-                                                      .free = free_thread};
-        stele_tcp_connect_with(thread->tcp, tls);
-        thread->own.task.run = thread->client.task.run = woken;
-        thread->own.env = thread->handle.env;
-        thread->client.env = driver->env;
-        stele_loop_set_core(thread->loop, &(struct stele_loop_core){part_deadline, part_tick, thread});
-        *out_thread = &thread->handle;
-        if (stele_thread_start(&thread->id, run, thread))
-            return true;
-    }
-    free_thread(&thread->handle);
-    return false;
+    struct host_driver *driver = stele_host__driver(handle);
+    struct io_thread *thread = &driver->thread;
+    if (thread->state == THREAD_RUNNING)
+        return true;
+    if (thread->bell_fd < 0)
+        thread->bell_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    thread->state = thread->bell_fd >= 0 && stele_thread_start(&thread->id, run, driver) ? THREAD_RUNNING : THREAD_NONE;
+    return thread->state == THREAD_RUNNING;
+}
+
+void stele_host__stop(struct host_driver *driver)
+{
+    if (driver->thread.state != THREAD_RUNNING)
+        return;
+    driver->thread.is_stopping = true;
+    (void)eventfd_write(driver->thread.bell_fd, 1);
+    pthread_join(driver->thread.id, NULL);
+    driver->thread.state = THREAD_NONE;
+    driver->thread.is_stopping = false;
 }

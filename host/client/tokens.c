@@ -111,9 +111,14 @@ static enum stele_err call_back(struct stele_tokens *tokens, char *out_token, st
     return STELE_OK;
 }
 
+static bool is_callback_due(const struct stele_tokens *tokens)
+{
+    return tokens->kept == NULL || (STELE_GUARD(951) && tokens->wall_ms() >= tokens->refresh_ms);
+}
+
 static enum stele_err get_of_callback(struct stele_tokens *tokens, char *out_token, struct stele_error *error)
 {
-    if (tokens->kept == NULL || (STELE_GUARD(951) && tokens->wall_ms() >= tokens->refresh_ms)) {
+    if (is_callback_due(tokens)) {
         const enum stele_err err = call_back(tokens, out_token, error);
         const int64_t now_ms = tokens->wall_ms();
         if (err == STELE_OK || tokens->kept == NULL || now_ms >= tokens->expiry_ms || !STELE_GUARD(952))
@@ -147,6 +152,23 @@ static enum stele_err get(struct stele_token_source *source, char out_token[STEL
     return err;
 }
 
+static enum stele_err try_get(struct stele_token_source *source, char out_token[STELE_BEARER_BYTES_MAX + 1],
+                              struct stele_error *error)
+{
+    struct stele_tokens *tokens = STELE_CONTAINER_OF(source, struct stele_tokens, source);
+    enum stele_err err = STELE_OK;
+    if (pthread_mutex_trylock(&tokens->mutex) != 0)
+        return STELE_LOCKED;
+    if (tokens->callback == NULL)
+        err = get_of_file(tokens->path, out_token, error);
+    else if (is_callback_due(tokens))
+        err = STELE_LOCKED;
+    else
+        memcpy(out_token, tokens->kept, strlen(tokens->kept) + 1);
+    pthread_mutex_unlock(&tokens->mutex);
+    return err;
+}
+
 enum stele_err stele_tokens_check(struct stele_tokens *tokens, struct stele_error *error)
 {
     char *token = malloc(STELE_BEARER_BYTES_MAX + 1);
@@ -160,7 +182,7 @@ enum stele_err stele_tokens_check(struct stele_tokens *tokens, struct stele_erro
 
 void stele_tokens_init(struct stele_tokens *tokens, const char *path, int64_t (*wall_ms)(void))
 {
-    *tokens = (struct stele_tokens){.source.get = get, .path = path, .wall_ms = wall_ms};
+    *tokens = (struct stele_tokens){.source = {.get = get, .try_get = try_get}, .path = path, .wall_ms = wall_ms};
     pthread_mutex_init(&tokens->mutex, NULL);
 }
 
@@ -171,6 +193,17 @@ void stele_tokens_set_callback(struct stele_tokens *tokens, stele_token_callback
     tokens->arg = arg;
     forget(tokens);
     pthread_mutex_unlock(&tokens->mutex);
+}
+
+/* The kept token is leaked if a thread of the parent may have been replacing it. */
+void stele_tokens_after_fork(struct stele_tokens *tokens)
+{
+    if (pthread_mutex_trylock(&tokens->mutex) == 0) {
+        pthread_mutex_unlock(&tokens->mutex);
+        return;
+    }
+    pthread_mutex_init(&tokens->mutex, NULL);
+    tokens->kept = NULL;
 }
 
 void stele_tokens_deinit(struct stele_tokens *tokens)

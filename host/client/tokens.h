@@ -24,6 +24,8 @@ struct stele_tokens {
 void stele_tokens_init(struct stele_tokens *tokens, const char *path, int64_t (*wall_ms)(void));
 /** The callback replaces the file, and an earlier callback with its token. */
 void stele_tokens_set_callback(struct stele_tokens *tokens, stele_token_callback *callback, void *arg);
+/** In a forked child, before it has other threads. */
+void stele_tokens_after_fork(struct stele_tokens *tokens);
 /** No other thread may use it any more. */
 void stele_tokens_deinit(struct stele_tokens *tokens);
 

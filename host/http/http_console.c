@@ -121,10 +121,11 @@ static bool copy_token(void *arg, struct stele_token *token)
 /* The only place where a request gets its client. Requests share no client, and none stays connected between them. */
 static void serve(struct pending *pending)
 {
-    enum { WITHOUT_LOGIN = 2 };
+    enum { WITHOUT_LOGIN = 3 };
     const struct entrance *entrance = entrance_of(pending);
     const bool has_token = pending->credentials.mechanism == STELE_SASL_OAUTHBEARER;
     struct stele_setting settings[] = {{"client.id", "stele-console"},
+                                       {"io.thread", "false"},
                                        {"request.timeout.ms", CALL_TIMEOUT_MS},
                                        {"security.protocol", entrance->has_tls ? "sasl_ssl" : "sasl_plaintext"},
                                        {"ssl.ca.location", has_token ? pending->console->token_ca : ""},

@@ -216,7 +216,7 @@ void stele_lookups_free(struct stele_lookups *lookups)
     stele_mem_free(lookups->mem, lookups);
 }
 
-/* A thread may have held the lock. The eventfd stays shared, which at worst wakes a loop for nothing. */
+/* A thread may have held the lock. With a shared eventfd, one process could take the wake-up of the other. */
 void stele_lookups_after_fork(struct stele_lookups *lookups)
 {
     struct box *box = lookups->box;
@@ -224,6 +224,7 @@ void stele_lookups_after_fork(struct stele_lookups *lookups)
     stele_list_init(&box->running);
     stele_list_init(&box->finished);
     box->refs = 1;
+    stele_fd_replace(box->fd, eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
 }
 
 /* One whose asker went away, and whose thread still waits. */

@@ -50,6 +50,7 @@ void stele_tcp__mark_dirty(struct stele_conn *conn)
     if (conn->is_dirty)
         return;
     conn->is_dirty = true;
+    conn->tcp->changes++;
     stele_list_push(&conn->tcp->dirty, &conn->dirty_link);
 }
 
@@ -405,6 +406,7 @@ enum stele_err stele_tcp__conn_set_fd(struct stele_conn *conn, int fd)
         event_assign(&conn->write_event, base, fd, EV_WRITE, write_ready, conn) != 0)
         return STELE_NO_MEMORY;
     conn->fd = fd;
+    conn->tcp->changes++;
     if (fd >= 0)
         set_options(fd);
     return STELE_OK;
@@ -502,4 +504,16 @@ struct stele_net *stele_tcp_net(struct stele_tcp *tcp)
 int stele_tcp_count(const struct stele_tcp *tcp)
 {
     return tcp->count;
+}
+
+/* Backwards, because handlers may open new connections. Closed ones stay in the list until the next iteration. */
+void stele_tcp_end_all(struct stele_tcp *tcp, enum stele_err why)
+{
+    for (struct stele_list *at = tcp->conns.prev; at != &tcp->conns; at = at->prev)
+        stele_tcp__conn_lost(STELE_CONTAINER_OF(at, struct stele_conn, link), why);
+}
+
+uint64_t stele_tcp_changes(const struct stele_tcp *tcp)
+{
+    return tcp->changes;
 }

@@ -43,6 +43,10 @@ STELE_MUST_CHECK enum stele_err stele_tcp_connect_using(struct stele_net *net, s
 
 /** Makes a net that a child process has inherited safe to free. */
 void stele_tcp_after_fork(struct stele_tcp *tcp);
+/** Closes every outgoing connection without writing to it, and tells its handler `why`. Not from a handler. */
+void stele_tcp_end_all(struct stele_tcp *tcp, enum stele_err why);
+/** A number that grows whenever a socket is opened or closed, or gets bytes to write. */
+uint64_t stele_tcp_changes(const struct stele_tcp *tcp);
 
 /** A bound socket that does not listen yet; port 0 takes a free one, an address without a host (base/address.h) every
  * interface. Errors: UNREACHABLE (address not known or in use), INVALID_ARGUMENT; `error` names it. */

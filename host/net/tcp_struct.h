@@ -31,6 +31,7 @@ struct stele_tcp {
     struct stele_list conns, dirty;
     struct stele_little_reads *little_reads; /* NULL until it is needed; empty between flushes */
     int count;
+    uint64_t changes;
     struct stele_list pending; /* accepted connections without a slot, oldest first */
     int pending_count;
 

@@ -9,6 +9,7 @@
 #include "host/system/log_sink.h"
 
 #include <event2/event.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
@@ -385,4 +386,25 @@ void stele_loop_stop(struct stele_loop *loop)
 {
     loop->is_stopping = true;
     wake(loop);
+}
+
+void stele_loop_wake(struct stele_loop *loop)
+{
+    (void)eventfd_write(loop->mail_fd, 1);
+}
+
+void stele_fd_replace(int fd, int fresh)
+{
+    if (fresh < 0 || fresh == fd)
+        return;
+    (void)dup3(fresh, fd, O_CLOEXEC);
+    close(fresh);
+}
+
+/* The timer stays shared: a client's loop never arms it. */
+void stele_loop_after_fork(struct stele_loop *loop)
+{
+    stele_fd_replace(loop->mail_fd, eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
+    stele_prng_init(&loop->prng, stele_clock_entropy(), stele_clock_entropy());
+    (void)event_reinit(loop->base); /* it closes the shared epoll set before anything can fail */
 }

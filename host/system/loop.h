@@ -63,5 +63,11 @@ void stele_loop_run(struct stele_loop *loop);
 void stele_loop_run_once(struct stele_loop *loop, int64_t wait_ms);
 /** Ends stele_loop_run after its current iteration; from any thread. */
 void stele_loop_stop(struct stele_loop *loop);
+/** Makes one of the loop's descriptors readable until the next iteration; from any thread or signal handler. */
+void stele_loop_wake(struct stele_loop *loop);
+/** In a forked child: gives the loop descriptors and random numbers of its own. Call it after stele_tcp_after_fork. */
+void stele_loop_after_fork(struct stele_loop *loop);
+/** Moves the descriptor `fresh` to the number `fd`, closing what was there. Does nothing if `fresh` is negative. */
+void stele_fd_replace(int fd, int fresh);
 
 #endif
