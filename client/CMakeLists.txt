@@ -23,10 +23,12 @@ stele_module(client
         admin/admin_txn.c
         admin/admin_users.c
         consumer/consumer.c
+        consumer/consumer_buffer.c
         consumer/consumer_fetch.c
         consumer/consumer_reset.c
         consumer/consumer_session.c
         consumer/consumer_status.c
+        consumer/consumer_topics.c
         consumer/records.c
         core/calls.c
         core/client.c
@@ -41,6 +43,7 @@ stele_module(client
         core/partition_set.c
         core/refresh.c
         core/turn.c
+        group/group_assign.c
         group/group_commit.c
         group/group_consumer.c
         group/group_partitions.c
@@ -96,6 +99,7 @@ stele_test(test/test_consumer_reset.c DEPS stele_client_peer)
 stele_test(test/test_frozen.c DEPS stele_client_peer)
 stele_test(test/test_group_commit.c DEPS stele_client_peer)
 stele_test(test/test_group_consumer.c DEPS stele_client_peer)
+stele_test(test/test_group_topics.c DEPS stele_client_peer)
 stele_test(test/test_partitioner.c DEPS stele::client)
 stele_test(test/test_producer.c DEPS stele_client_peer)
 stele_test(test/test_producer_abort.c DEPS stele_client_peer)

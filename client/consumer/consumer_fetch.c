@@ -17,7 +17,6 @@
 #include <stdio.h>
 
 enum {
-    READY_MAX = 2,     /* ranges held unread before the next request waits */
     DEFERRED_MIN = 64, /* a smaller request is not too large: a refusal means that the node is short of memory */
 };
 
@@ -41,23 +40,26 @@ static void connection_changed(struct stele_link *link, enum stele_err err)
     if (err == STELE_OK)
         return;
     stele_refresh__note(&consumer->refresh, STELE_CLOSED);
-    for (int32_t i = 0; i < consumer->partitions; i++) {
-        if (consumer->assigned[i]->fetcher == fetcher)
-            consumer->assigned[i]->replica_id = -1;
+    consumer->scan_ms = 0;
+    for (int32_t i = 0; i < consumer->active_count; i++) {
+        if (consumer->active[i]->fetcher == fetcher)
+            consumer->active[i]->replica_id = -1;
     }
 }
 
-void stele_fetcher__init(struct fetcher *fetcher, struct stele_consumer *consumer, struct stele_client_node *node)
+static void init_fetcher(struct fetcher *fetcher, struct stele_consumer *consumer, struct stele_client_node *node)
 {
     fetcher->consumer = consumer;
     fetcher->node = node;
+    fetcher->last_served.partition = -1;
+    stele_list_init(&fetcher->arrived);
     stele_link_init(&fetcher->connection, &consumer->client->group);
     fetcher->connection.next_address = fetch_address;
     fetcher->connection.changed = connection_changed;
     stele_list_push(&consumer->fetchers, &fetcher->link);
 }
 
-void stele_fetcher__close(struct fetcher *fetcher)
+static void free_fetcher(struct fetcher *fetcher)
 {
     if (fetcher->is_calling)
         stele_link_cancel(&fetcher->connection, &fetcher->call);
@@ -68,6 +70,13 @@ void stele_fetcher__close(struct fetcher *fetcher)
     stele_link_close(&fetcher->connection);
     stele_fetcher__free_session(fetcher);
     stele_list_remove(&fetcher->link);
+    stele_mem_free(fetcher->consumer->client->env->mem, fetcher);
+}
+
+void stele_consumer__free_fetchers(struct stele_consumer *consumer)
+{
+    while (!stele_list_is_empty(&consumer->fetchers))
+        free_fetcher(fetcher_of(consumer->fetchers.next));
 }
 
 /* NULL: no memory. */
@@ -79,18 +88,20 @@ static struct fetcher *find_fetcher(struct stele_consumer *consumer, struct stel
     }
     struct fetcher *fetcher = stele_mem_alloc(consumer->client->env->mem, STELE_MEM_CLIENT, sizeof(*fetcher));
     if (fetcher != NULL)
-        stele_fetcher__init(fetcher, consumer, node);
+        init_fetcher(fetcher, consumer, node);
     return fetcher;
 }
 
 /* NULL: not known. */
 static struct stele_client_node *node_to_ask(const struct stele_consumer *consumer, const struct assigned *assigned)
 {
-    if (assigned->partition >= consumer->leaders.count)
+    if (assigned->partition >= assigned->topic->leaders.count)
         return NULL; /* a coordinator assigned it before the metadata came */
+    if (stele_consumer__is_replaced(assigned->topic))
+        return NULL; /* the leaders and their epochs are those of the new topic */
     struct stele_client_node *replica =
         assigned->replica_id < 0 ? NULL : stele_client__node(consumer->client, assigned->replica_id);
-    return replica != NULL ? replica : stele_leaders__route(&consumer->leaders, assigned->partition);
+    return replica != NULL ? replica : stele_leaders__route(&assigned->topic->leaders, assigned->partition);
 }
 
 static bool is_at_stalled_replica(const struct assigned *assigned, int64_t now_ms)
@@ -109,7 +120,7 @@ static void read_at_leader(struct stele_consumer *consumer)
 /* Invariant 1. */
 static void follow_leader(struct stele_consumer *consumer, struct assigned *assigned, int64_t now_ms)
 {
-    bool is_new = stele_leaders__look(&consumer->leaders, assigned->partition);
+    bool is_new = stele_leaders__look(&assigned->topic->leaders, assigned->partition);
     if (is_new)
         assigned->backoff.at_ms = 0;
     if (is_new || now_ms >= assigned->replica_until_ms)
@@ -212,13 +223,13 @@ static void take_records(struct stele_consumer *consumer, struct assigned *assig
     for (size_t i = 0; i < result->aborted_count; i++)
         ready->aborted[i] = result->aborted[i];
     stele_sort(ready->aborted, ready->aborted_count, sizeof(ready->aborted[0]), compare_aborted);
-    stele_list_init(&ready->link);
-    stele_list_push(&consumer->ready, &ready->link);
+    stele_consumer__add_ready(assigned->fetcher, ready);
+    assigned->fetcher->last_served = (struct partition_key){result->topic_id, result->partition};
     assigned->backoff.at_ms = 0;
 }
 
 /* True when the answer says who leads instead. */
-static bool take_hint(struct stele_consumer *consumer, const struct stele_fetch_result *result,
+static bool take_hint(struct assigned *assigned, const struct stele_fetch_result *result,
                       const struct stele_answer *answer)
 {
     const struct stele_fetch_response *fetch = &answer->response->body.fetch;
@@ -227,7 +238,7 @@ static bool take_hint(struct stele_consumer *consumer, const struct stele_fetch_
                                      .epoch = result->current_leader_epoch,
                                      .nodes = fetch->nodes,
                                      .node_count = fetch->node_count};
-    return stele_leaders__hint(&consumer->leaders, &hint);
+    return stele_leaders__hint(&assigned->topic->leaders, &hint);
 }
 
 /* A replica may lag behind, or not be one any more: the leader is asked what it does not answer. The pause keeps one
@@ -266,28 +277,24 @@ static bool take_replica(struct stele_consumer *consumer, struct assigned *assig
 
 /* What a node said of where the log ends, as a replica or in an earlier epoch, before it came to lead: the offset may
  * be right there. */
-static bool is_outdated(const struct stele_consumer *consumer, const struct assigned *assigned,
-                        const struct stele_fetch_result *result)
+static bool is_outdated(const struct assigned *assigned, const struct stele_fetch_result *result)
 {
     bool moves = result->err == STELE_OFFSET_OUT_OF_RANGE || (result->err == STELE_OK && result->diverging_epoch >= 0);
-    return moves && assigned->asked_epoch != stele_leaders__epoch(&consumer->leaders, assigned->partition);
+    return moves && assigned->asked_epoch != stele_leaders__epoch(&assigned->topic->leaders, assigned->partition);
 }
 
 static void take_result(struct fetcher *fetcher, const struct stele_fetch_result *result,
                         const struct stele_answer *answer, const uint8_t *at, size_t served)
 {
     struct stele_consumer *consumer = fetcher->consumer;
-    if (result->partition < 0 || result->partition >= consumer->partitions ||
-        !stele_uuid_equal(&result->topic_id, &consumer->topic_id))
-        return;
-    struct assigned *assigned = consumer->assigned[result->partition];
-    if (!assigned->is_assigned || assigned->asked_by != fetcher || assigned->fetcher != fetcher)
+    struct assigned *assigned = stele_consumer__find(consumer, &result->topic_id, result->partition);
+    if (assigned == NULL || assigned->asked_by != fetcher || assigned->fetcher != fetcher)
         return;
     if (result->err == STELE_OK && !assigned->needs_reset) /* a session tells of the end of an error only once */
         assigned->last_err = STELE_OK;
     if (assigned->generation != assigned->asked_generation)
         return;
-    if (leave_replica(consumer, assigned, result) || is_outdated(consumer, assigned, result))
+    if (leave_replica(consumer, assigned, result) || is_outdated(assigned, result))
         return;
     if (result->err == STELE_THROTTLING_QUOTA_EXCEEDED && served > 0 &&
         answer->response->body.fetch.result_count >= DEFERRED_MIN) { /* invariant 3 */
@@ -306,8 +313,8 @@ static void take_result(struct fetcher *fetcher, const struct stele_fetch_result
                                      consumer->isolation == STELE_READ_COMMITTED ? result->last_stable_offset
                                                                                  : result->high_watermark);
     } else {
-        if (!take_hint(consumer, result, answer))
-            stele_refresh__note(&consumer->refresh, result->err);
+        if (!take_hint(assigned, result, answer))
+            stele_refresh__note_topic(&consumer->refresh, &assigned->topic->refresh, result->err);
         take_refusal(consumer, assigned, result->err, result->damaged_end_offset);
     }
 }
@@ -317,6 +324,7 @@ static void fetch_done(struct stele_call *call, enum stele_err err, const struct
     struct fetcher *fetcher = STELE_CONTAINER_OF(call, struct fetcher, call);
     struct stele_consumer *consumer = fetcher->consumer;
     fetcher->is_calling = false;
+    consumer->scan_ms = 0;
     const bool is_incremental = fetcher->session.is_used && fetcher->session.next_epoch > 1;
     stele_fetcher__take_session(fetcher, err == STELE_OK ? &answer->response->body.fetch : NULL);
     if (err == STELE_OK)
@@ -328,8 +336,8 @@ static void fetch_done(struct stele_call *call, enum stele_err err, const struct
         stele_client__wait_before_retry(consumer->client, &fetcher->backoff);
         const char *trouble =
             stele_sasl_is_refusal(err) || err == STELE_TLS_FAILED ? consumer->client->group.trouble : "";
-        if (!stele_client__may_retry(err))
-            consumer->failure = stele_client__failure(err, "topic '%.200s': %.290s", consumer->topic,
+        if (!stele_client__may_retry(err) && consumer->topic_count > 0)
+            consumer->failure = stele_client__failure(err, "topic '%.200s': %.290s", consumer->topics[0]->name,
                                                       trouble[0] != 0 ? trouble : stele_err_text(err));
         return;
     }
@@ -345,12 +353,13 @@ static void fetch_done(struct stele_call *call, enum stele_err err, const struct
         size_t bytes = fetch->results[i].records_bytes;
         if (bytes > left) {
             (void)stele_client__retry(consumer->client, &fetcher->backoff, STELE_CLOSED);
-            return; /* fewer records than it says: what came so far is good, the rest is asked for again */
+            break; /* fewer records than it says: what came so far is good, the rest is asked for again */
         }
         take_result(fetcher, &fetch->results[i], answer, at, served);
         at += bytes;
         left -= bytes;
     }
+    stele_list_remove(&fetcher->arrived);
 }
 
 /* Requests */
@@ -365,10 +374,13 @@ static bool is_wanted(const struct assigned *assigned, int64_t now_ms)
 static size_t list_wanted(struct fetcher *fetcher, int64_t now_ms, bool only_deferred)
 {
     struct stele_consumer *consumer = fetcher->consumer;
+    const bool is_top_up = stele_consumer__is_full(consumer);
     size_t count = 0;
     for (int32_t i = 0; i < consumer->active_count; i++) {
         struct assigned *assigned = consumer->active[i];
         if (assigned->fetcher != fetcher || !is_wanted(assigned, now_ms))
+            continue;
+        if (is_top_up && !stele_list_is_empty(&assigned->ready))
             continue;
         if (only_deferred && (!assigned->is_deferred || count == fetcher->deferred_max))
             continue;
@@ -376,9 +388,9 @@ static size_t list_wanted(struct fetcher *fetcher, int64_t now_ms, bool only_def
         struct stele_fetch_partition *asked = &consumer->asked[count++];
         assigned->asked_generation = assigned->generation;
         assigned->asked_by = fetcher;
-        assigned->asked_epoch = stele_leaders__epoch(&consumer->leaders, assigned->partition);
+        assigned->asked_epoch = stele_leaders__epoch(&assigned->topic->leaders, assigned->partition);
         *asked = (struct stele_fetch_partition){STELE_FETCH_PARTITION_OF_CONSUMER};
-        asked->topic_id = consumer->topic_id;
+        asked->topic_id = assigned->topic->topic_id;
         asked->partition = assigned->partition;
         asked->fetch_offset = assigned->fetched;
         asked->max_bytes = assigned->max_bytes;
@@ -389,7 +401,7 @@ static size_t list_wanted(struct fetcher *fetcher, int64_t now_ms, bool only_def
     return count;
 }
 
-static void start_fetch(struct fetcher *fetcher, int64_t now_ms)
+static void start_fetch(struct fetcher *fetcher, int64_t now_ms, int32_t max_bytes)
 {
     struct stele_consumer *consumer = fetcher->consumer;
     size_t deferred = fetcher->deferred_max > 0 ? list_wanted(fetcher, now_ms, true) : 0;
@@ -398,16 +410,18 @@ static void start_fetch(struct fetcher *fetcher, int64_t now_ms)
     size_t count = deferred > 0 ? deferred : list_wanted(fetcher, now_ms, false);
     if (count == 0)
         return;
+    const bool is_partial = deferred > 0 || stele_consumer__is_full(consumer);
     const char *rack = now_ms >= consumer->rack_from_ms ? stele_settings_text(consumer->settings, "client.rack") : "";
     struct stele_request request = {
         .header.api = STELE_API_FETCH,
-        .body.fetch = {STELE_FETCH_OF_CONSUMER, .max_wait_ms = deferred > 0 ? 0 : consumer->max_wait_ms,
+        .body.fetch = {STELE_FETCH_OF_CONSUMER, .max_wait_ms = is_partial ? 0 : consumer->max_wait_ms,
                        .min_bytes = (int32_t)stele_settings_int(consumer->settings, "fetch.min.bytes"),
-                       .max_bytes = (int32_t)stele_settings_int(consumer->settings, "fetch.max.bytes"),
-                       .isolation = consumer->isolation, .partitions = consumer->asked, .partition_count = count,
-                       .rack = rack}};
-    if (deferred == 0)
+                       .max_bytes = max_bytes, .isolation = consumer->isolation, .partitions = consumer->asked,
+                       .partition_count = count, .rack = rack}};
+    if (!is_partial)
         stele_fetcher__use_session(fetcher, &request.body.fetch);
+    if (request.body.fetch.session_id == 0)
+        stele_fetcher__rotate(fetcher, count);
     fetcher->call = (struct stele_call){.done = fetch_done, .may_trickle = true};
     stele_list_init(&fetcher->call.link);
     fetcher->is_calling = true;
@@ -420,48 +434,10 @@ static void start_fetch(struct fetcher *fetcher, int64_t now_ms)
     (void)stele_client__retry(consumer->client, &fetcher->backoff, STELE_NO_MEMORY);
 }
 
-/* Nothing is asked for while enough lies ready. */
-static bool is_full(const struct stele_consumer *consumer)
-{
-    int count = 0;
-    for (const struct stele_list *at = consumer->ready.next; at != &consumer->ready && count < READY_MAX; at = at->next)
-        count++;
-    return count == READY_MAX;
-}
-
 /* A fetch without the partition whose first offset is about to be known would wait for records of the others alone. */
 static bool is_starting(const struct fetcher *fetcher)
 {
     return fetcher->is_resetting && fetcher->is_starting;
-}
-
-/* Fetchers that handlers or the loop make known come at the end. */
-/* It was made anew: what is known of leaders and their epochs is the new one's, and a node that does not know yet may
- * take them for those of the one that this consumer reads. */
-static bool is_of_another_topic(const struct stele_consumer *consumer)
-{
-    return !stele_uuid_equal(&consumer->leaders.topic_id, &consumer->topic_id);
-}
-
-void stele_consumer__tick(struct stele_client_part *part, int64_t now_ms)
-{
-    struct stele_consumer *consumer = STELE_CONTAINER_OF(part, struct stele_consumer, part);
-    for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next)
-        stele_client__tick_link(fetcher_of(at)->node, &fetcher_of(at)->connection, now_ms);
-    if (consumer->leaders.count < consumer->partitions && !is_of_another_topic(consumer) &&
-        !consumer->refresh.is_asking && consumer->refresh.backoff.attempts == 0)
-        stele_refresh__note(&consumer->refresh, STELE_LEADER_NOT_AVAILABLE);
-    stele_refresh__tick(&consumer->refresh, now_ms);
-    if (is_of_another_topic(consumer))
-        return;
-    for (int32_t i = 0; i < consumer->active_count; i++)
-        follow_leader(consumer, consumer->active[i], now_ms);
-    stele_consumer__drive_resets(consumer, now_ms);
-    for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next) {
-        struct fetcher *fetcher = fetcher_of(at);
-        if (!fetcher->is_calling && now_ms >= fetcher->backoff.at_ms && !is_full(consumer) && !is_starting(fetcher))
-            start_fetch(fetcher, now_ms);
-    }
 }
 
 /* When the partition is to be asked for, or its leader found. */
@@ -477,20 +453,59 @@ static int64_t assigned_deadline(const struct stele_consumer *consumer, const st
                                                        : stele_max_i64(assigned->backoff.at_ms, fetcher->backoff.at_ms);
 }
 
+/* Returns how many nodes are read from. */
+static int32_t follow_leaders(struct stele_consumer *consumer, int64_t now_ms)
+{
+    int32_t node_count = 0;
+    for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next)
+        fetcher_of(at)->partition_count = 0;
+    for (int32_t i = 0; i < consumer->active_count; i++) {
+        struct assigned *assigned = consumer->active[i];
+        follow_leader(consumer, assigned, now_ms);
+        if (assigned->fetcher != NULL && assigned->fetcher->partition_count++ == 0)
+            node_count++;
+    }
+    return node_count;
+}
+
+static void scan(struct stele_consumer *consumer, int64_t now_ms)
+{
+    const int32_t max_bytes = stele_consumer__fetch_bytes(consumer, follow_leaders(consumer, now_ms));
+    stele_consumer__drive_resets(consumer, now_ms);
+    for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers && max_bytes > 0; at = at->next) {
+        struct fetcher *fetcher = fetcher_of(at);
+        consumer->fetched_ms = now_ms;
+        if (fetcher->partition_count > 0 && !fetcher->is_calling && now_ms >= fetcher->backoff.at_ms &&
+            !is_starting(fetcher))
+            start_fetch(fetcher, now_ms, max_bytes);
+    }
+    consumer->wants_top_up = false;
+    consumer->scan_ms = stele_consumer__reset_deadline(consumer);
+    if (stele_consumer__is_full(consumer))
+        return;
+    for (int32_t i = 0; i < consumer->active_count; i++)
+        consumer->scan_ms = stele_min_i64(consumer->scan_ms, assigned_deadline(consumer, consumer->active[i]));
+}
+
+void stele_consumer__tick(struct stele_client_part *part, int64_t now_ms)
+{
+    struct stele_consumer *consumer = STELE_CONTAINER_OF(part, struct stele_consumer, part);
+    for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next) {
+        struct fetcher *fetcher = fetcher_of(at);
+        stele_client__tick_link(fetcher->node, &fetcher->connection, now_ms);
+        stele_fetcher__tick_reset(fetcher);
+    }
+    stele_refresh__tick(&consumer->refresh, now_ms);
+    if (now_ms >= consumer->scan_ms || now_ms >= stele_consumer__stall_ms(&consumer->refresh, now_ms))
+        scan(consumer, now_ms);
+}
+
 int64_t stele_consumer__deadline(const struct stele_client_part *part)
 {
     const struct stele_consumer *consumer =
         (const struct stele_consumer *)(const void *)((const char *)part - offsetof(struct stele_consumer, part));
-    bool is_over = is_of_another_topic(consumer);
-    int64_t deadline = stele_refresh__deadline(&consumer->refresh);
-    if (!is_over)
-        deadline = stele_min_i64(deadline, stele_consumer__reset_deadline(consumer));
-    for (const struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next) {
-        const struct fetcher *fetcher =
-            (const struct fetcher *)(const void *)((const char *)at - offsetof(struct fetcher, link));
-        deadline = stele_min_i64(deadline, stele_link_deadline(&fetcher->connection));
-    }
-    for (int32_t i = 0; i < consumer->active_count && !is_over && !is_full(consumer); i++)
-        deadline = stele_min_i64(deadline, assigned_deadline(consumer, consumer->active[i]));
+    int64_t deadline = stele_min_i64(consumer->scan_ms, stele_refresh__deadline(&consumer->refresh));
+    for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next)
+        deadline = stele_min_i64(deadline, stele_link_deadline(&fetcher_of(at)->connection));
     return deadline;
 }

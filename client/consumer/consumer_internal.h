@@ -1,6 +1,13 @@
-/* The inside of a consumer: consumer.c (the calls of the public header), consumer_fetch.c (fetches), consumer_session.c
- * (fetch sessions), consumer_reset.c (where a partition goes on), consumer_status.c (what keeps it from reading) and
- * records.c (walking what came). */
+/* The inside of a consumer. The public one reads one topic; the one inside a group consumer reads any number.
+ *
+ *   consumer.c          the public calls
+ *   consumer_topics.c   topics, and their assigned partitions
+ *   consumer_fetch.c    fetch requests and responses
+ *   consumer_session.c  fetch sessions
+ *   consumer_buffer.c   fetched records that are not read yet: their order and their byte budget
+ *   consumer_reset.c    offset lookups and resets
+ *   consumer_status.c   what keeps it from reading
+ *   records.c           walking the fetched batches */
 #ifndef STELE_CLIENT_CONSUMER_INTERNAL_H
 #define STELE_CLIENT_CONSUMER_INTERNAL_H
 
@@ -8,9 +15,15 @@
 #include "client/core/refresh.h"
 #include "proto/record_batch.h"
 
+struct partition_key {
+    struct stele_uuid topic_id;
+    int32_t partition;
+};
+
 struct held_partition {
     int64_t fetch_offset;
-    int32_t partition, max_bytes, current_leader_epoch, last_fetched_epoch;
+    struct partition_key key;
+    int32_t max_bytes, current_leader_epoch, last_fetched_epoch;
 };
 
 /* A fetch session, as the node holds it after the latest request. */
@@ -18,7 +31,7 @@ struct fetcher_session {
     int32_t id; /* 0: none, or the response is outstanding */
     int32_t next_epoch;
     bool is_used;                        /* by the pending request */
-    struct held_partition *held, *spare; /* by partition number */
+    struct held_partition *held, *spare; /* sorted by key */
     struct stele_forgotten_partition *forgotten;
     size_t count, capacity; /* of `held`; of each array */
 };
@@ -33,13 +46,29 @@ struct fetcher {
     bool is_calling;
     struct fetcher_session session;
     struct stele_backoff backoff;
-    size_t deferred_max;          /* deferred partitions in one request */
-    struct stele_call reset_call; /* looks up the offsets of its partitions that need a reset */
-    bool is_resetting;            /* that call is pending */
-    bool is_starting;             /* and is for a partition that has no position yet */
+    int32_t partition_count;          /* read from this node, as of the last scan */
+    struct partition_key last_served; /* the last partition that a response had records for */
+    struct stele_list arrived;        /* the ranges of the response that is being handled */
+    size_t deferred_max;              /* deferred partitions in one request */
+    struct stele_call reset_call;     /* looks up the offsets of its partitions that need a reset */
+    bool is_resetting;                /* that call is pending */
+    bool is_starting;                 /* and is for a partition that has no position yet */
+};
+
+struct consumer_topic {
+    struct stele_consumer *consumer;
+    struct stele_uuid topic_id;
+    struct stele_leaders leaders;
+    struct stele_refresh_topic refresh;
+    struct assigned **assigned; /* by partition */
+    int32_t partitions;
+    char name[];
 };
 
 struct assigned {
+    struct consumer_topic *topic;
+    struct stele_list ready; /* its fetched ranges, in order */
+    struct stele_list turn;  /* in the consumer's `turns` while it has any */
     int32_t partition;
     bool is_assigned, is_paused;
     bool is_deferred;                      /* it has records, for which the node's last response had no room */
@@ -75,6 +104,7 @@ enum reset_to { RESET_TO_LATEST, RESET_TO_EARLIEST, RESET_NEVER, RESET_BY_AGE };
 /* An answer's bytes of one partition that are not read yet: whole batches. */
 struct ready {
     struct stele_list link;
+    struct stele_list siblings; /* a ring of the ranges that share the frame */
     struct stele_buf *frame;
     struct assigned *assigned;
     uint32_t generation;
@@ -89,24 +119,28 @@ struct stele_consumer {
     struct stele_client *client;
     struct stele_client_part part;
     struct stele_settings *settings;
-    char *topic;
-    struct stele_uuid topic_id;
-    struct stele_leaders leaders;
-    int32_t partitions;
-    struct assigned **assigned; /* one a partition of the topic */
-    /* Those that are assigned, by number. A poll walks only these: a member may read one partition of thousands. */
+    struct consumer_topic **topics; /* sorted by id */
+    size_t topic_count;
+    size_t partition_count, partition_room; /* of all topics; of `active` and `asked` */
+    /* The assigned partitions, sorted by key. A scan walks only these: a member may read one partition of thousands. */
     struct assigned **active;
     int32_t active_count;
+    int64_t scan_ms;                     /* when a tick next has to walk them; whatever changes one sets it to 0 */
     struct stele_fetch_partition *asked; /* room for a request */
     enum stele_isolation isolation;
     int32_t max_wait_ms; /* fetch.max.wait.ms */
     bool check_crcs;
-    bool follows_coordinator;   /* which tells of new partitions, and revokes a topic that was deleted */
-    struct stele_list fetchers; /* `any` is the first */
-    struct fetcher any;
-    struct stele_list ready;
+    bool follows_coordinator; /* which tells of new partitions, and revokes a topic that was deleted */
+    struct stele_list fetchers;
     struct stele_refresh refresh;
     int64_t rack_from_ms; /* since when client.rack is told; before, leaders are read themselves */
+
+    struct stele_list turns; /* partitions with fetched ranges; the first is being read */
+    int64_t turn_records;    /* in the batches that it has begun in this turn */
+    size_t ready_count;      /* ranges */
+    int64_t held_bytes;      /* of their frames */
+    int64_t fetched_ms;      /* when fetching was last allowed */
+    bool wants_top_up;       /* see consumer_buffer.c */
 
     enum reset_to reset_to;
     int64_t reset_age_ms;
@@ -127,8 +161,8 @@ struct stele_consumer {
     struct assigned *failed;     /* whose failure it is; NULL: the whole consumer's */
 };
 
-struct ready *stele_consumer__first_ready(const struct stele_consumer *consumer);
-void stele_consumer__free_ready(struct stele_consumer *consumer, struct ready *ready);
+/* consumer_topics.c */
+
 /** No retry can mend it: told once what was read before is given out. */
 void stele_consumer__fail(struct stele_consumer *consumer, struct assigned *assigned, enum stele_err err,
                           const char *text);
@@ -142,14 +176,49 @@ void stele_consumer__refetch(struct stele_consumer *consumer, struct assigned *a
 /** Asking begins again at `offset`, and what came before is forgotten. */
 void stele_consumer__restart(struct assigned *assigned, int64_t offset);
 
-/** A consumer of a topic whose id is known. It does not poll, and has no partitions until it grows. NULL: no memory. */
-STELE_MUST_CHECK struct stele_consumer *stele_consumer__open(struct stele_client *client,
-                                                             const struct stele_settings *settings, const char *topic,
-                                                             const struct stele_uuid *topic_id);
+/** Below, equal to or above 0. */
+int stele_consumer__compare_keys(const struct partition_key *a, const struct partition_key *b);
+/** Takes over `leaders`, which need only the topic's id. The topic has no partitions until it grows. NULL: no memory.
+ */
+STELE_MUST_CHECK struct consumer_topic *stele_consumer__add_topic(struct stele_consumer *consumer, const char *name,
+                                                                  const struct stele_leaders *leaders);
+/** Frees the topic with its fetched records. The last one takes the connections with it. */
+void stele_consumer__remove_topic(struct consumer_topic *topic);
 /** Makes room for at least `partitions`. Errors: NO_MEMORY; then there are as many as could be made. */
-STELE_MUST_CHECK enum stele_err stele_consumer__grow(struct stele_consumer *consumer, int32_t partitions);
+STELE_MUST_CHECK enum stele_err stele_consumer__grow(struct consumer_topic *topic, int32_t partitions);
+/** Whether the metadata shows another topic under its name. */
+bool stele_consumer__is_replaced(const struct consumer_topic *topic);
+/** NULL: the partition is not assigned. */
+struct assigned *stele_consumer__find(const struct stele_consumer *consumer, const struct stele_uuid *topic_id,
+                                      int32_t partition);
 /** Assigns a partition. `leader_epoch` is that of the record before `offset`, or -1. */
-void stele_consumer__start(struct stele_consumer *consumer, int32_t partition, int64_t offset, int32_t leader_epoch);
+void stele_consumer__start(struct assigned *assigned, int64_t offset, int32_t leader_epoch);
+void stele_consumer__stop(struct assigned *assigned);
+void stele_consumer__set_paused(struct assigned *assigned, bool is_paused);
+/** -1: not assigned, or not known yet. */
+int64_t stele_consumer__position(const struct assigned *assigned);
+
+/* consumer.c */
+
+/** A consumer without topics. Does not poll. Errors: INVALID_CONFIG, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_consumer__open(struct stele_client *client, const struct stele_setting *settings,
+                                                     struct stele_consumer **out_consumer, struct stele_error *error);
+/** Like stele_consumer_assign_at for a partition that exists, but it does not wait for the offset. */
+void stele_consumer__start_at_time(struct stele_consumer *consumer, int32_t partition, int64_t time_ms);
+
+/* consumer_buffer.c */
+
+/** Takes ownership of a range of the response that `fetcher` is handling. */
+void stele_consumer__add_ready(struct fetcher *fetcher, struct ready *ready);
+/** The range that is being read, or is next. NULL: none. */
+struct ready *stele_consumer__first_ready(const struct stele_consumer *consumer);
+void stele_consumer__free_ready(struct stele_consumer *consumer, struct ready *ready);
+/** Between two batches: moves on to the next partition if this one has had its share, and then returns true. */
+bool stele_consumer__take_turns(struct stele_consumer *consumer);
+/** Whether enough is fetched that only a top-up may be sent. */
+bool stele_consumer__is_full(const struct stele_consumer *consumer);
+/** The max_bytes of a fetch from one of `node_count` nodes; 0: none may be sent now. */
+int32_t stele_consumer__fetch_bytes(const struct stele_consumer *consumer, int32_t node_count);
 
 /* records.c */
 
@@ -159,16 +228,18 @@ bool stele_consumer__take(struct stele_consumer *consumer, struct stele_record_v
 
 /* consumer_fetch.c */
 
-void stele_fetcher__init(struct fetcher *fetcher, struct stele_consumer *consumer, struct stele_client_node *node);
-void stele_fetcher__close(struct fetcher *fetcher);
+/** No partition may be left. */
+void stele_consumer__free_fetchers(struct stele_consumer *consumer);
 void stele_consumer__tick(struct stele_client_part *part, int64_t now_ms);
 int64_t stele_consumer__deadline(const struct stele_client_part *part);
 
 /* consumer_session.c */
 
-/** Makes a full request open or continue the session. Its partitions are the consumer's `asked`, sorted by number.
+/** Makes a full request open or continue the session. Its partitions are the consumer's `asked`, sorted by key.
  * Without memory it stays as it is. */
 void stele_fetcher__use_session(struct fetcher *fetcher, struct stele_fetch_request *request);
+/** Makes a full request start behind the partition that was served last. In a session the node does that. */
+void stele_fetcher__rotate(const struct fetcher *fetcher, size_t count);
 /** At the end of every fetch. `response` NULL: none came. */
 void stele_fetcher__take_session(struct fetcher *fetcher, const struct stele_fetch_response *response);
 void stele_fetcher__free_session(struct fetcher *fetcher);
@@ -187,15 +258,17 @@ STELE_MUST_CHECK enum stele_err stele_consumer__read_reset(const struct stele_se
                                                            enum reset_to *out_reset_to, int64_t *out_age_ms,
                                                            struct stele_error *error);
 /** Assigns a partition at a time or a STELE_TIME_ value, without polling. Its position is -1 until that is found. */
-void stele_consumer__start_at_time(struct stele_consumer *consumer, int32_t partition, int64_t time_ms);
+void stele_consumer__start_by_time(struct assigned *assigned, int64_t time_ms);
 /** The same where auto.offset.reset says. With `none` the partition fails. */
-void stele_consumer__start_by_policy(struct stele_consumer *consumer, int32_t partition);
+void stele_consumer__start_by_policy(struct assigned *assigned);
 /** The node says that the partition holds [log_start, log_end), and not the position. */
 void stele_consumer__out_of_range(struct stele_consumer *consumer, struct assigned *assigned, int64_t log_start,
                                   int64_t log_end);
 /** The leader's log is not the one that was read. */
 void stele_consumer__diverged(struct stele_consumer *consumer, struct assigned *assigned,
                               const struct stele_fetch_result *result);
+/** Ends an offset lookup whose node cannot be reached. */
+void stele_fetcher__tick_reset(struct fetcher *fetcher);
 void stele_consumer__drive_resets(struct stele_consumer *consumer, int64_t now_ms);
 int64_t stele_consumer__reset_deadline(const struct stele_consumer *consumer);
 /** Like stele_consumer_next, but it does not poll: the code is END when no fetched record is left. */

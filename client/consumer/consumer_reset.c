@@ -70,7 +70,8 @@ static bool is_due(const struct stele_consumer *consumer, const struct assigned 
 {
     bool is_walked = consumer->is_walking && consumer->walked == assigned;
     return assigned->is_assigned && !is_walked && assigned->needs_reset && !assigned->is_paused &&
-           assigned->err == STELE_OK && assigned->position >= assigned->fetched;
+           assigned->err == STELE_OK && assigned->position >= assigned->fetched &&
+           !stele_consumer__is_replaced(assigned->topic);
 }
 
 static void tell(struct stele_consumer *consumer, const struct assigned *assigned, int64_t old)
@@ -81,7 +82,7 @@ static void tell(struct stele_consumer *consumer, const struct assigned *assigne
                                 .new_offset = assigned->position,
                                 .log_start = assigned->log_start,
                                 .log_end = assigned->log_end,
-                                .topic = consumer->topic,
+                                .topic = assigned->topic->name,
                                 .text = text};
     bool is_below = assigned->log_start < 0 || old < assigned->log_start;
     reset.reason = is_below ? STELE_RESET_BELOW_START : STELE_RESET_ABOVE_END;
@@ -96,7 +97,7 @@ static void tell(struct stele_consumer *consumer, const struct assigned *assigne
     if (assigned->diverging_end >= 0)
         reset.repeated = old - reset.new_offset; /* with other records, as far as there are some yet */
     (void)snprintf(text, sizeof(text), "%.100s-%d: offset %lld is %s; continuing at %lld (auto.offset.reset=%.40s)",
-                   consumer->topic, assigned->partition, (long long)old, why, (long long)reset.new_offset,
+                   assigned->topic->name, assigned->partition, (long long)old, why, (long long)reset.new_offset,
                    stele_settings_text(consumer->settings, "auto.offset.reset"));
     consumer->client->callbacks++;
     if (consumer->on_reset != NULL)
@@ -141,7 +142,7 @@ static void take_offset(struct stele_consumer *consumer, struct assigned *assign
         return; /* it was assigned anew or paused meanwhile */
     assigned->last_err = err;
     if (err != STELE_OK) {
-        stele_refresh__note(&consumer->refresh, err);
+        stele_refresh__note_topic(&consumer->refresh, &assigned->topic->refresh, err);
         if (!stele_client__retry(consumer->client, &assigned->backoff, err))
             stele_consumer__fail(consumer, assigned, err, STELE_CLIENT_ERR_TEXT(err, "Describe"));
     } else if (offset >= 0) {
@@ -158,6 +159,7 @@ static void end_request(struct fetcher *fetcher, enum stele_err err)
 {
     struct stele_consumer *consumer = fetcher->consumer;
     fetcher->is_resetting = false;
+    consumer->scan_ms = 0;
     for (int32_t i = 0; i < consumer->active_count; i++) {
         if (consumer->active[i]->reset_by == fetcher)
             take_offset(consumer, consumer->active[i], err, -1);
@@ -170,9 +172,9 @@ static void reset_done(struct stele_call *call, enum stele_err err, const struct
     struct stele_consumer *consumer = fetcher->consumer;
     for (size_t i = 0; err == STELE_OK && i < answer->response->body.list_offsets.result_count; i++) {
         const struct stele_list_offsets_result *result = &answer->response->body.list_offsets.results[i];
-        if (result->partition >= 0 && result->partition < consumer->partitions &&
-            consumer->assigned[result->partition]->reset_by == fetcher)
-            take_offset(consumer, consumer->assigned[result->partition], result->err, result->offset);
+        struct assigned *assigned = stele_consumer__find(consumer, &result->topic_id, result->partition);
+        if (assigned != NULL && assigned->reset_by == fetcher)
+            take_offset(consumer, assigned, result->err, result->offset);
     }
     end_request(fetcher, err == STELE_OK ? STELE_UNKNOWN_SERVER_ERROR : err);
 }
@@ -193,18 +195,19 @@ static int64_t time_wanted(const struct stele_consumer *consumer, const struct a
     return assigned->position < 0 ? assigned->start_time : time_of_policy(consumer);
 }
 
-void stele_consumer__start_at_time(struct stele_consumer *consumer, int32_t partition, int64_t time_ms)
+void stele_consumer__start_by_time(struct assigned *assigned, int64_t time_ms)
 {
-    stele_consumer__start(consumer, partition, -1, -1);
-    consumer->assigned[partition]->needs_reset = true;
-    consumer->assigned[partition]->start_time = time_ms;
+    stele_consumer__start(assigned, -1, -1);
+    assigned->needs_reset = true;
+    assigned->start_time = time_ms;
 }
 
-void stele_consumer__start_by_policy(struct stele_consumer *consumer, int32_t partition)
+void stele_consumer__start_by_policy(struct assigned *assigned)
 {
-    stele_consumer__start_at_time(consumer, partition, time_of_policy(consumer));
+    struct stele_consumer *consumer = assigned->topic->consumer;
+    stele_consumer__start_by_time(assigned, time_of_policy(consumer));
     if (consumer->reset_to == RESET_NEVER)
-        stele_consumer__fail(consumer, consumer->assigned[partition], STELE_OFFSET_OUT_OF_RANGE,
+        stele_consumer__fail(consumer, assigned, STELE_OFFSET_OUT_OF_RANGE,
                              "the group has no committed offset and auto.offset.reset is none; seek to an offset");
 }
 
@@ -233,9 +236,9 @@ static void ask(struct fetcher *fetcher, int64_t now_ms)
         fetcher->is_starting = fetcher->is_starting || assigned->position < 0;
         if (wanted != NULL)
             wanted[count++] = (struct stele_list_offsets_partition){
-                .topic_id = consumer->topic_id,
+                .topic_id = assigned->topic->topic_id,
                 .partition = assigned->partition,
-                .current_leader_epoch = stele_leaders__epoch(&consumer->leaders, assigned->partition),
+                .current_leader_epoch = stele_leaders__epoch(&assigned->topic->leaders, assigned->partition),
                 .timestamp = time_wanted(consumer, assigned)};
     }
     struct stele_request request = {
@@ -251,16 +254,16 @@ static void ask(struct fetcher *fetcher, int64_t now_ms)
     stele_mem_free(mem, wanted);
 }
 
+void stele_fetcher__tick_reset(struct fetcher *fetcher)
+{
+    if (!fetcher->is_resetting || !stele_client__is_unreached(fetcher->node, STELE_FOR_CONTROL, &fetcher->reset_call))
+        return;
+    stele_client__cancel(fetcher->node, STELE_FOR_CONTROL, &fetcher->reset_call);
+    end_request(fetcher, STELE_UNREACHABLE);
+}
+
 void stele_consumer__drive_resets(struct stele_consumer *consumer, int64_t now_ms)
 {
-    for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next) {
-        struct fetcher *fetcher = STELE_CONTAINER_OF(at, struct fetcher, link);
-        if (!fetcher->is_resetting ||
-            !stele_client__is_unreached(fetcher->node, STELE_FOR_CONTROL, &fetcher->reset_call))
-            continue;
-        stele_client__cancel(fetcher->node, STELE_FOR_CONTROL, &fetcher->reset_call);
-        end_request(fetcher, STELE_UNREACHABLE);
-    }
     for (int32_t i = 0; i < consumer->active_count; i++) {
         struct assigned *assigned = consumer->active[i];
         if (!is_due(consumer, assigned) || now_ms < assigned->backoff.at_ms)

@@ -30,14 +30,14 @@ static bool reserve(struct fetcher *fetcher, size_t count)
 
 static bool is_same(const struct held_partition *a, const struct held_partition *b)
 {
-    return a->partition == b->partition && a->fetch_offset == b->fetch_offset && a->max_bytes == b->max_bytes &&
+    return a->fetch_offset == b->fetch_offset && a->max_bytes == b->max_bytes &&
            a->current_leader_epoch == b->current_leader_epoch && a->last_fetched_epoch == b->last_fetched_epoch;
 }
 
 static void forget(struct fetcher *fetcher, struct stele_fetch_request *request, const struct held_partition *held)
 {
     fetcher->session.forgotten[request->forgotten_count++] =
-        (struct stele_forgotten_partition){.topic_id = fetcher->consumer->topic_id, .partition = held->partition};
+        (struct stele_forgotten_partition){.topic_id = held->key.topic_id, .partition = held->key.partition};
 }
 
 void stele_fetcher__use_session(struct fetcher *fetcher, struct stele_fetch_request *request)
@@ -56,12 +56,14 @@ void stele_fetcher__use_session(struct fetcher *fetcher, struct stele_fetch_requ
     request->partition_count = 0;
     for (size_t i = 0; i < count; i++) {
         const struct stele_fetch_partition *wanted = &asked[i];
-        session->spare[i] = (struct held_partition){wanted->fetch_offset, wanted->partition, wanted->max_bytes,
+        const struct partition_key key = {wanted->topic_id, wanted->partition};
+        session->spare[i] = (struct held_partition){wanted->fetch_offset, key, wanted->max_bytes,
                                                     wanted->current_leader_epoch, wanted->last_fetched_epoch};
-        for (; at < old_count && old[at].partition < wanted->partition; at++)
+        for (; at < old_count && stele_consumer__compare_keys(&old[at].key, &key) < 0; at++)
             forget(fetcher, request, &old[at]);
-        const bool is_held = at < old_count && is_same(&old[at], &session->spare[i]) && wanted->doubted_offset < 0;
-        at += at < old_count && old[at].partition == wanted->partition;
+        const bool is_known = at < old_count && stele_consumer__compare_keys(&old[at].key, &key) == 0;
+        const bool is_held = is_known && is_same(&old[at], &session->spare[i]) && wanted->doubted_offset < 0;
+        at += is_known;
         if (!is_held)
             asked[request->partition_count++] = *wanted;
     }
@@ -80,4 +82,27 @@ void stele_fetcher__take_session(struct fetcher *fetcher, const struct stele_fet
     if (fetcher->session.is_used)
         fetcher->session.id = response != NULL && response->err == STELE_OK ? response->session_id : 0;
     fetcher->session.is_used = false;
+}
+
+static void reverse(struct stele_fetch_partition *partitions, size_t count)
+{
+    for (size_t i = 0; i < count / 2; i++) {
+        const struct stele_fetch_partition first = partitions[i];
+        partitions[i] = partitions[count - 1 - i];
+        partitions[count - 1 - i] = first;
+    }
+}
+
+void stele_fetcher__rotate(const struct fetcher *fetcher, size_t count)
+{
+    struct stele_fetch_partition *asked = fetcher->consumer->asked;
+    size_t served = 0;
+    for (; served < count; served++) {
+        const struct partition_key key = {asked[served].topic_id, asked[served].partition};
+        if (stele_consumer__compare_keys(&key, &fetcher->last_served) > 0)
+            break;
+    }
+    reverse(asked, served);
+    reverse(asked + served, count - served);
+    reverse(asked, count);
 }

@@ -2,6 +2,7 @@
 #include "client/consumer/consumer_internal.h"
 
 #include <stdio.h>
+#include <string.h>
 
 int64_t stele_fetcher__stall_ms(const struct fetcher *fetcher)
 {
@@ -20,22 +21,18 @@ int64_t stele_consumer__stall_ms(const struct stele_refresh *refresh, int64_t no
     for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next) {
         const struct fetcher *fetcher = STELE_CONTAINER_OF(at, struct fetcher, link);
         int64_t at_ms = stele_fetcher__stall_ms(fetcher);
-        bool counts = at_ms > now_ms;
-        for (int32_t i = 0; i < consumer->active_count && !counts; i++)
-            counts = consumer->active[i]->fetcher == fetcher;
-        if (counts)
+        if (at_ms > now_ms || fetcher->partition_count > 0)
             earliest_ms = stele_min_i64(earliest_ms, at_ms);
     }
     return earliest_ms;
 }
 
-static enum stele_err obstacle_of(const struct stele_consumer *consumer, const struct assigned *assigned,
-                                  int64_t now_ms)
+static enum stele_err obstacle_of(const struct assigned *assigned, int64_t now_ms)
 {
     const struct fetcher *fetcher = assigned->fetcher;
     if (assigned->is_paused || assigned->err != STELE_OK)
         return STELE_OK;
-    if (stele_leaders__route(&consumer->leaders, assigned->partition) == NULL)
+    if (stele_leaders__route(&assigned->topic->leaders, assigned->partition) == NULL)
         return STELE_LEADER_NOT_AVAILABLE;
     if (fetcher != NULL && (now_ms >= stele_fetcher__stall_ms(fetcher) ||
                             (!fetcher->connection.is_ready && fetcher->connection.backoff.attempts > 0)))
@@ -51,17 +48,18 @@ struct stele_result stele_consumer_status(const struct stele_consumer *consumer)
     int32_t count = 0;
     char more[48] = "";
     for (int32_t i = 0; i < consumer->active_count; i++) {
-        enum stele_err err = obstacle_of(consumer, consumer->active[i], now_ms);
-        if (err != STELE_OK && count++ == 0) {
+        enum stele_err err = obstacle_of(consumer->active[i], now_ms);
+        count += err != STELE_OK;
+        if (err != STELE_OK && (first == NULL || strcmp(consumer->active[i]->topic->name, first->topic->name) < 0)) {
             first = consumer->active[i];
             first_err = err;
         }
     }
     if (first == NULL)
         return stele_client__result(STELE_OK, "");
-    if (stele_refresh__is_topic_missing(&consumer->refresh)) {
+    if (stele_refresh__is_topic_missing(&first->topic->refresh)) {
         struct stele_result result =
-            stele_client__failure(STELE_UNKNOWN_TOPIC_OR_PARTITION, "topic '%.200s' was deleted", consumer->topic);
+            stele_client__failure(STELE_UNKNOWN_TOPIC_OR_PARTITION, "topic '%.200s' was deleted", first->topic->name);
         result.is_retriable = false;
         return result;
     }
@@ -69,11 +67,11 @@ struct stele_result stele_consumer_status(const struct stele_consumer *consumer)
         (void)snprintf(more, sizeof(more), " and %d more partition%s", count - 1, count == 2 ? "" : "s");
     if (first_err == STELE_UNREACHABLE && first->fetcher != NULL) {
         const struct stele_client_node *node = first->fetcher->node;
-        return stele_client__failure(first_err, "cannot read %.200s-%d%s: no response from %.200s", consumer->topic,
+        return stele_client__failure(first_err, "cannot read %.200s-%d%s: no response from %.200s", first->topic->name,
                                      first->partition, more,
                                      node->node_id >= 0 ? node->address : consumer->client->bootstrap);
     }
-    return stele_client__failure(first_err, "cannot read %.200s-%d%s: %s", consumer->topic, first->partition, more,
+    return stele_client__failure(first_err, "cannot read %.200s-%d%s: %s", first->topic->name, first->partition, more,
                                  first_err == STELE_KAFKA_STORAGE_ERROR
                                      ? "the node's disk or the bucket failed; stele doctor names the cause"
                                      : stele_err_text(first_err));

@@ -90,6 +90,7 @@ static enum stele_err look_at_batch(struct stele_consumer *consumer, struct read
         return err;
     consumer->is_walking = true;
     consumer->walked = assigned;
+    consumer->turn_records += header.record_count;
     note_epoch(assigned, &header);
     return STELE_OK;
 }
@@ -110,6 +111,8 @@ static bool next_in_batch(struct stele_consumer *consumer, enum stele_err *out_e
     if (err == STELE_END) { /* a compacted batch ends behind its last record */
         advance(assigned, stele_batch_last_offset(&consumer->walker.header) + 1);
         ready->at += stele_batch_size(ready->at);
+        if (assigned->backoff.at_ms != 0)
+            consumer->scan_ms = 0;
         assigned->backoff = (struct stele_backoff){0};
     }
     consumer->is_walking = false;
@@ -143,6 +146,8 @@ static bool next_record(struct stele_consumer *consumer, enum stele_err *out_err
             stele_consumer__free_ready(consumer, ready);
             continue;
         }
+        if (!consumer->is_walking && stele_consumer__take_turns(consumer))
+            continue;
         if (!consumer->is_walking)
             err = look_at_batch(consumer, ready);
         if (err == STELE_OK && consumer->is_walking && next_in_batch(consumer, &err))

@@ -79,9 +79,9 @@ size_t stele_group__list_positions(const struct stele_group_consumer *consumer, 
         const struct group_topic *topic = &consumer->topics[i];
         for (int32_t p = 0; p < topic->slot_count; p++) {
             const struct group_slot *slot = &topic->slots[p];
-            int64_t position = stele_consumer_position(topic->reader, p);
+            int64_t position = stele_consumer__position(topic->reader->assigned[p]);
             if (position >= 0 && (is_automatic ? position != slot->committed : slot->state == SLOT_ACTIVE))
-                out_offsets[count++] = (struct stele_topic_offset){topic->reader->topic, p, position, NULL};
+                out_offsets[count++] = (struct stele_topic_offset){topic->reader->name, p, position, NULL};
         }
     }
     return count;

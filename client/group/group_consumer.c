@@ -1,7 +1,5 @@
-/* A group consumer's life: subscribing or assigning, next, and closing. */
+/* A group consumer's life: subscribing, next, and closing. */
 #include "client/group/group_internal.h"
-
-#include <string.h>
 
 enum {
     FIND_PATIENCE_MS = 2000,
@@ -41,10 +39,9 @@ static int64_t deadline(const struct stele_client_part *part)
 
 static enum stele_err read_settings(struct stele_group_consumer *consumer, struct stele_error *error)
 {
-    const struct stele_settings *settings = consumer->settings;
+    const struct stele_settings *settings = consumer->reader->settings;
     const char *instance_id = stele_settings_text(settings, "group.instance.id");
-    enum reset_to reset_to;
-    int64_t reset_age_ms;
+    consumer->settings = settings;
     consumer->group_id = stele_settings_text(settings, "group.id");
     consumer->instance_id = instance_id[0] != 0 ? instance_id : NULL;
     consumer->poll_interval_ms = stele_settings_int(settings, "max.poll.interval.ms");
@@ -53,7 +50,7 @@ static enum stele_err read_settings(struct stele_group_consumer *consumer, struc
     consumer->auto_interval_ms = stele_settings_int(settings, "auto.commit.interval.ms");
     if (consumer->group_id[0] == 0)
         return stele_error_set(error, STELE_INVALID_GROUP_ID, "a group consumer needs the setting group.id");
-    return stele_consumer__read_reset(settings, &reset_to, &reset_age_ms, error);
+    return STELE_OK;
 }
 
 struct stele_group_consumer *stele_group_consumer_new(struct stele_client *client, const struct stele_setting *settings,
@@ -62,13 +59,13 @@ struct stele_group_consumer *stele_group_consumer_new(struct stele_client *clien
     struct stele_error error = {.text = ""};
     struct stele_group_consumer *consumer = stele_mem_alloc(client->env->mem, STELE_MEM_CLIENT, sizeof(*consumer));
     enum stele_err err =
-        consumer == NULL ? STELE_NO_MEMORY : stele_client__settings(client, settings, &consumer->settings, &error);
+        consumer == NULL ? STELE_NO_MEMORY : stele_consumer__open(client, settings, &consumer->reader, &error);
     if (err == STELE_OK)
         err = read_settings(consumer, &error);
     if (result != NULL)
         *result = stele_client__result(err, error.text);
     if (err != STELE_OK) {
-        stele_settings_free(consumer != NULL ? consumer->settings : NULL);
+        stele_consumer_free(consumer != NULL ? consumer->reader : NULL);
         stele_mem_free(client->env->mem, consumer);
         return NULL;
     }
@@ -98,7 +95,7 @@ void stele_group_consumer_free(struct stele_group_consumer *consumer)
     stele_group__keep_only(consumer, NULL);
     stele_mem_free(mem, consumer->topics);
     stele_mem_free(mem, consumer->scratch);
-    stele_settings_free(consumer->settings);
+    stele_consumer_free(consumer->reader);
     stele_mem_free(mem, consumer);
 }
 
@@ -117,8 +114,7 @@ void stele_group_consumer_on_rebalance(struct stele_group_consumer *consumer,
 void stele_group_consumer_on_reset(struct stele_group_consumer *consumer,
                                    void (*on_reset)(void *arg, const struct stele_reset *reset), void *arg)
 {
-    consumer->on_reset = on_reset;
-    consumer->reset_arg = arg;
+    stele_consumer_on_reset(consumer->reader, on_reset, arg);
 }
 
 static bool is_in_callback(const struct stele_group_consumer *consumer)
@@ -177,80 +173,9 @@ struct stele_result stele_group_consumer_subscribe_pattern(struct stele_group_co
     return subscribe(consumer, NULL, 0, pattern);
 }
 
-/* Manual assignment */
-
-/* Looks up the id of each partition's topic. */
-static enum stele_err look_up(struct stele_client *client, const struct stele_topic_offset *partitions, size_t count,
-                              struct stele_topic_partitions *out_topics, struct stele_error *error)
+struct stele_result stele_group__check_not_in_callback(const struct stele_group_consumer *consumer)
 {
-    struct stele_leaders leaders = {.client = client};
-    enum stele_err err = STELE_OK;
-    for (size_t i = 0; i < count && err == STELE_OK; i++) {
-        const struct stele_topic_offset *wanted = &partitions[i];
-        if (i == 0 || strcmp(wanted->topic, partitions[i - 1].topic) != 0)
-            err = stele_client__topic_to_use(client, wanted->topic, &leaders, error);
-        if (err == STELE_OK && (wanted->partition < 0 || wanted->partition >= leaders.count))
-            err = stele_error_set(error, STELE_UNKNOWN_TOPIC_OR_PARTITION,
-                                  "topic '%.200s' has partitions 0 to %d, not %d", wanted->topic, leaders.count - 1,
-                                  wanted->partition);
-        out_topics[i] = (struct stele_topic_partitions){.topic_id = leaders.topic_id,
-                                                        .topic = wanted->topic,
-                                                        .partitions = &wanted->partition,
-                                                        .partition_count = 1};
-    }
-    stele_leaders__free(&leaders);
-    return err;
-}
-
-/* The names in `partitions` may belong to readers that this frees, so those of `set` are used. */
-static enum stele_err replace_assignment(struct stele_group_consumer *consumer, const struct partition_set *set,
-                                         const struct stele_topic_offset *partitions,
-                                         const struct stele_topic_partitions *topics, size_t count)
-{
-    if (stele_group__auto_commit(consumer) != STELE_OK)
-        return STELE_NO_MEMORY;
-    stele_group__keep_only(consumer, set);
-    consumer->step = STEP_FETCHING;
-    if (stele_group__add(consumer, set) != STELE_OK) {
-        stele_group__keep_only(consumer, NULL);
-        return STELE_NO_MEMORY;
-    }
-    for (size_t i = 0; i < count; i++) {
-        if (partitions[i].offset != STELE_OFFSET_COMMITTED)
-            (void)stele_group_consumer_seek(consumer, stele_partition_set__name(set, &topics[i].topic_id),
-                                            partitions[i].partition, partitions[i].offset);
-    }
-    return STELE_OK;
-}
-
-struct stele_result stele_group_consumer_assign(struct stele_group_consumer *consumer,
-                                                const struct stele_topic_offset *partitions, size_t count)
-{
-    struct stele_mem *mem = consumer->client->env->mem;
-    struct stele_error error = {.text = ""};
-    struct partition_set *set = NULL;
-    if (is_in_callback(consumer))
-        return refuse_in_callback();
-    if (consumer->is_subscribed)
-        return stele_client__failure(STELE_INVALID_ARGUMENT, "the consumer is subscribed; unsubscribe first");
-    for (size_t i = 0; i < count; i++) {
-        int64_t offset = partitions[i].offset;
-        if (partitions[i].topic == NULL || (offset < STELE_OFFSET_EARLIEST && offset != STELE_OFFSET_COMMITTED))
-            return stele_client__failure(
-                STELE_INVALID_ARGUMENT,
-                "each partition needs a topic, and an offset or STELE_OFFSET_EARLIEST, _LATEST or _COMMITTED");
-    }
-    struct stele_topic_partitions *topics = stele_mem_array(mem, STELE_MEM_CLIENT, count, sizeof(*topics));
-    enum stele_err err =
-        topics == NULL ? STELE_NO_MEMORY : look_up(consumer->client, partitions, count, topics, &error);
-    if (err == STELE_OK) {
-        error.text[0] = 0;
-        set = stele_partition_set__new(mem, topics, count, NULL);
-        err = set == NULL ? STELE_NO_MEMORY : replace_assignment(consumer, set, partitions, topics, count);
-    }
-    stele_partition_set__clear(&set);
-    stele_mem_free(mem, topics);
-    return stele_client__result(err, error.text);
+    return is_in_callback(consumer) ? refuse_in_callback() : stele_client__result(STELE_OK, "");
 }
 
 /* Closing */
@@ -340,10 +265,8 @@ static enum stele_err serve(struct stele_group_consumer *consumer, int64_t now_m
 /* Code 0: none. */
 static struct stele_result lasting_failure(const struct stele_group_consumer *consumer)
 {
-    for (size_t i = 0; i < consumer->topic_count && consumer->failure.err == STELE_OK; i++) {
-        if (consumer->topics[i].reader->failure.code != 0)
-            return consumer->topics[i].reader->failure;
-    }
+    if (consumer->failure.err == STELE_OK)
+        return consumer->reader->failure;
     struct stele_result result = stele_client__result(consumer->failure.err, consumer->failure.text);
     result.is_retriable = false; /* also when the member was fenced */
     return result;
@@ -374,8 +297,11 @@ struct stele_result stele_group_consumer_next(struct stele_group_consumer *consu
             return stele_client__result(err, consumer->notice.text);
         }
         if (err == STELE_OK && (!consumer->is_subscribed || stele_member__may_deliver(consumer->member, now_ms)) &&
-            stele_group__take_record(consumer, out_record, out_topic, &err))
+            stele_consumer__take(consumer->reader, out_record, &err)) {
+            if (out_topic != NULL)
+                *out_topic = consumer->reader->walked->topic->name;
             return stele_client__result(STELE_OK, "");
+        }
         struct stele_result failure = err != STELE_OK ? stele_client__result(err, "") : lasting_failure(consumer);
         if (failure.code != 0 && !has_polled)
             (void)stele_client_poll(client, 0); /* the other partitions go on */

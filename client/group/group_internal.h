@@ -1,8 +1,9 @@
-/* The inside of a group consumer. It reads each topic through a plain consumer (consumer_internal.h), and has two
+/* The inside of a group consumer. It reads all topics through one plain consumer (consumer_internal.h), and has two
  * connections to the coordinator: one for heartbeats (group_member.h), and one for commits and offset fetches, so that
  * a commit never ends a held heartbeat.
  *
  *   group_consumer.c    subscribing, next, closing
+ *   group_assign.c      manual assignment
  *   group_partitions.c  the assigned partitions and their positions
  *   group_rebalance.c   the steps from one assignment to the next
  *   group_requests.c    the ordered queue of commits and offset fetches
@@ -37,7 +38,7 @@ struct group_slot {
 };
 
 struct group_topic {
-    struct stele_consumer *reader; /* has the name and the id */
+    struct consumer_topic *reader; /* has the name and the id */
     struct group_slot *slots;      /* by partition */
     int32_t slot_count;
 };
@@ -72,8 +73,9 @@ enum group_step {
 struct stele_group_consumer {
     struct stele_client_part part;
     struct stele_client *client;
-    struct stele_settings *settings;
-    const char *group_id, *instance_id; /* in `settings`; instance_id NULL: none */
+    struct stele_consumer *reader;
+    const struct stele_settings *settings; /* the reader's */
+    const char *group_id, *instance_id;    /* in `settings`; instance_id NULL: none */
     char member_id[STELE_UUID_TEXT_BYTES];
     struct group_member *member; /* NULL until it first subscribes */
     bool is_subscribed, is_in_callback;
@@ -87,8 +89,6 @@ struct stele_group_consumer {
     size_t slot_total;                  /* slots that are not NONE */
     struct stele_topic_offset *scratch; /* room for all of them, for a rebalance event */
     size_t scratch_room;
-    size_t turn;   /* the topic that is being read, */
-    int turn_left; /* and for how many more records */
 
     enum group_step step;
     const struct partition_set *target;
@@ -114,10 +114,14 @@ struct stele_group_consumer {
     struct stele_result auto_result; /* of the last one */
 
     void (*on_rebalance)(void *arg, const struct stele_rebalance *event);
-    void (*on_reset)(void *arg, const struct stele_reset *reset);
     group_commit_done on_auto_commit;
-    void *rebalance_arg, *reset_arg, *auto_commit_arg;
+    void *rebalance_arg, *auto_commit_arg;
 };
+
+/* group_consumer.c */
+
+/** Errors: INVALID_ARGUMENT, in a callback, which must not change the assignment or take records. */
+struct stele_result stele_group__check_not_in_callback(const struct stele_group_consumer *consumer);
 
 /* group_partitions.c */
 
@@ -127,7 +131,7 @@ struct group_slot *stele_group__slot(const struct stele_group_consumer *consumer
 /** Adds the partitions of `set` that are missing, as FETCHING. Errors: NO_MEMORY, after adding some. */
 STELE_MUST_CHECK enum stele_err stele_group__add(struct stele_group_consumer *consumer,
                                                  const struct partition_set *set);
-/** Drops the partitions outside of `set`, and frees the readers that have none left. */
+/** Drops the partitions outside of `set`, and frees the topics that have none left. */
 void stele_group__keep_only(struct stele_group_consumer *consumer, const struct partition_set *set);
 /** Writes the partitions in `state` that are outside of `set` to `scratch`, and returns their number. The offset is the
  * position of an ACTIVE one, and otherwise the committed offset. */
@@ -141,9 +145,6 @@ size_t stele_group__count_needing_offsets(const struct stele_group_consumer *con
 void stele_group__start_at_committed(struct group_topic *topic, int32_t partition);
 /** Starts reading the FETCHED partitions. */
 void stele_group__start_fetched(struct stele_group_consumer *consumer);
-/** The next record that has been fetched, taking the topics in turn. Errors: NO_MEMORY. */
-bool stele_group__take_record(struct stele_group_consumer *consumer, struct stele_record_view *out_record,
-                              const char **out_topic, enum stele_err *out_err);
 
 /* group_rebalance.c. These run callbacks, so they are not called from poll. */
 

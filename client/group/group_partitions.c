@@ -1,11 +1,9 @@
-/* The partitions of a group consumer, and the plain consumers that read them. */
+/* The partitions of a group consumer. */
 #include "client/group/group_internal.h"
 
 #include "base/check.h"
 
 #include <string.h>
-
-enum { TURN_RECORDS = 500 }; /* of one topic in a row, while others have some too */
 
 /* The index of the topic, or where it would be inserted. */
 static size_t topic_index(const struct stele_group_consumer *consumer, const char *name, bool *out_is_found)
@@ -14,7 +12,7 @@ static size_t topic_index(const struct stele_group_consumer *consumer, const cha
     *out_is_found = false;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        int order = strcmp(consumer->topics[middle].reader->topic, name);
+        int order = strcmp(consumer->topics[middle].reader->name, name);
         if (order == 0) {
             *out_is_found = true;
             return middle;
@@ -44,13 +42,6 @@ struct group_slot *stele_group__slot(const struct stele_group_consumer *consumer
 
 /* Adding and dropping */
 
-static void reader_was_reset(void *arg, const struct stele_reset *reset)
-{
-    struct stele_group_consumer *consumer = arg;
-    if (consumer->on_reset != NULL)
-        consumer->on_reset(consumer->reset_arg, reset);
-}
-
 /* NULL: no memory. */
 static struct group_topic *find_or_add_topic(struct stele_group_consumer *consumer, const struct set_partition *item)
 {
@@ -63,12 +54,11 @@ static struct group_topic *find_or_add_topic(struct stele_group_consumer *consum
     if (topics == NULL)
         return NULL;
     consumer->topics = topics;
-    struct stele_consumer *reader =
-        stele_consumer__open(consumer->client, consumer->settings, item->topic, &item->topic_id);
+    const struct stele_leaders leaders = {.client = consumer->client, .topic_id = item->topic_id};
+    struct consumer_topic *reader = stele_consumer__add_topic(consumer->reader, item->topic, &leaders);
     if (reader == NULL)
         return NULL;
-    reader->follows_coordinator = consumer->is_subscribed;
-    stele_consumer_on_reset(reader, reader_was_reset, consumer);
+    consumer->reader->follows_coordinator = consumer->is_subscribed;
     memmove(&topics[index + 1], &topics[index], (consumer->topic_count++ - index) * sizeof(*topics));
     topics[index] = (struct group_topic){.reader = reader};
     return &topics[index];
@@ -133,7 +123,7 @@ static bool keep_in_topic(struct stele_group_consumer *consumer, struct group_to
             has_any = true;
             continue;
         }
-        stele_consumer_unassign(topic->reader, i);
+        stele_consumer__stop(topic->reader->assigned[i]);
         topic->slots[i].state = SLOT_NONE;
         consumer->slot_total--;
     }
@@ -149,7 +139,7 @@ void stele_group__keep_only(struct stele_group_consumer *consumer, const struct 
             consumer->topics[kept++] = *topic;
             continue;
         }
-        stele_consumer_free(topic->reader);
+        stele_consumer__remove_topic(topic->reader);
         stele_mem_free(consumer->client->env->mem, topic->slots);
     }
     consumer->topic_count = kept;
@@ -165,8 +155,8 @@ size_t stele_group__list(const struct stele_group_consumer *consumer, enum slot_
             if (topic->slots[p].state != state || stele_partition_set__has(set, &topic->reader->topic_id, p))
                 continue;
             int64_t offset =
-                state == SLOT_ACTIVE ? stele_consumer_position(topic->reader, p) : topic->slots[p].committed;
-            consumer->scratch[count++] = (struct stele_topic_offset){topic->reader->topic, p, offset, NULL};
+                state == SLOT_ACTIVE ? stele_consumer__position(topic->reader->assigned[p]) : topic->slots[p].committed;
+            consumer->scratch[count++] = (struct stele_topic_offset){topic->reader->name, p, offset, NULL};
         }
     }
     return count;
@@ -204,16 +194,16 @@ static void activate(struct group_topic *topic, int32_t partition)
     topic->slots[partition].state = SLOT_ACTIVE;
     topic->slots[partition].rewound = 0;
     if (topic->slots[partition].is_paused)
-        stele_consumer_pause(topic->reader, partition);
+        stele_consumer__set_paused(topic->reader->assigned[partition], true);
 }
 
 void stele_group__start_at_committed(struct group_topic *topic, int32_t partition)
 {
     const struct group_slot *slot = &topic->slots[partition];
     if (slot->committed >= 0)
-        stele_consumer__start(topic->reader, partition, slot->committed, slot->committed_epoch);
+        stele_consumer__start(topic->reader->assigned[partition], slot->committed, slot->committed_epoch);
     else
-        stele_consumer__start_by_policy(topic->reader, partition);
+        stele_consumer__start_by_policy(topic->reader->assigned[partition]);
     activate(topic, partition);
 }
 
@@ -238,7 +228,7 @@ struct stele_result stele_group_consumer_rewind(struct stele_group_consumer *con
         for (int32_t p = 0; p < topic->slot_count; p++) {
             if (topic->slots[p].state != SLOT_ACTIVE)
                 continue;
-            stele_consumer_unassign(topic->reader, p);
+            stele_consumer__stop(topic->reader->assigned[p]);
             topic->slots[p].rewound = consumer->next_serial + 1;
             consumer->has_rewound = true;
         }
@@ -279,9 +269,9 @@ struct stele_result stele_group_consumer_seek(struct stele_group_consumer *consu
     if (found == NULL)
         return result;
     if (offset >= 0)
-        stele_consumer__start(found->reader, partition, offset, -1);
+        stele_consumer__start(found->reader->assigned[partition], offset, -1);
     else
-        stele_consumer__start_at_time(found->reader, partition, offset);
+        stele_consumer__start_by_time(found->reader->assigned[partition], offset);
     activate(found, partition);
     return result;
 }
@@ -296,7 +286,7 @@ struct stele_result stele_group_consumer_seek_time(struct stele_group_consumer *
     struct group_topic *found = assigned_topic(consumer, topic, partition, &result);
     if (found == NULL)
         return result;
-    stele_consumer__start_at_time(found->reader, partition, time_ms);
+    stele_consumer__start_by_time(found->reader->assigned[partition], time_ms);
     activate(found, partition);
     return result;
 }
@@ -308,7 +298,7 @@ struct stele_result stele_group_consumer_pause(struct stele_group_consumer *cons
     struct group_topic *found = assigned_topic(consumer, topic, partition, &result);
     if (found != NULL) {
         found->slots[partition].is_paused = true;
-        stele_consumer_pause(found->reader, partition);
+        stele_consumer__set_paused(found->reader->assigned[partition], true);
     }
     return result;
 }
@@ -320,7 +310,7 @@ struct stele_result stele_group_consumer_resume(struct stele_group_consumer *con
     struct group_topic *found = assigned_topic(consumer, topic, partition, &result);
     if (found != NULL) {
         found->slots[partition].is_paused = false;
-        stele_consumer_resume(found->reader, partition);
+        stele_consumer__set_paused(found->reader->assigned[partition], false);
     }
     return result;
 }
@@ -329,17 +319,15 @@ int64_t stele_group_consumer_position(const struct stele_group_consumer *consume
 {
     struct group_topic *found = NULL;
     const struct group_slot *slot = stele_group__slot(consumer, topic, partition, &found);
-    return slot != NULL && slot->state == SLOT_ACTIVE ? stele_consumer_position(found->reader, partition) : -1;
+    return slot != NULL && slot->state == SLOT_ACTIVE ? stele_consumer__position(found->reader->assigned[partition])
+                                                      : -1;
 }
 
 struct stele_result stele_group_consumer_status(const struct stele_group_consumer *consumer)
 {
-    struct stele_result status = stele_client__result(STELE_OK, "");
     if (consumer->unstable.err != STELE_OK && stele_group__count_needing_offsets(consumer) > 0)
         return stele_client__result(consumer->unstable.err, consumer->unstable.text);
-    for (size_t i = 0; i < consumer->topic_count && status.code == 0; i++)
-        status = stele_consumer_status(consumer->topics[i].reader);
-    return status;
+    return stele_consumer_status(consumer->reader);
 }
 
 size_t stele_group_consumer_assignment(const struct stele_group_consumer *consumer,
@@ -352,33 +340,10 @@ size_t stele_group_consumer_assignment(const struct stele_group_consumer *consum
             if (!is_assigned(consumer, &topic->slots[p]))
                 continue;
             if (count < capacity)
-                out_partitions[count] = (struct stele_topic_offset){topic->reader->topic, p,
-                                                                    stele_consumer_position(topic->reader, p), NULL};
+                out_partitions[count] = (struct stele_topic_offset){
+                    topic->reader->name, p, stele_consumer__position(topic->reader->assigned[p]), NULL};
             count++;
         }
     }
     return count;
-}
-
-bool stele_group__take_record(struct stele_group_consumer *consumer, struct stele_record_view *out_record,
-                              const char **out_topic, enum stele_err *out_err)
-{
-    *out_err = STELE_OK;
-    for (size_t tried = 0; consumer->topic_count > 0 && tried <= consumer->topic_count; tried++) {
-        if (consumer->turn_left == 0 || consumer->turn >= consumer->topic_count) {
-            consumer->turn = (consumer->turn + 1) % consumer->topic_count;
-            consumer->turn_left = TURN_RECORDS;
-        }
-        struct stele_consumer *reader = consumer->topics[consumer->turn].reader;
-        if (stele_consumer__take(reader, out_record, out_err)) {
-            consumer->turn_left--;
-            if (out_topic != NULL)
-                *out_topic = reader->topic;
-            return true;
-        }
-        if (*out_err != STELE_OK)
-            return false;
-        consumer->turn_left = 0;
-    }
-    return false;
 }

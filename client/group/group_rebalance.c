@@ -49,7 +49,7 @@ static size_t revoke(struct stele_group_consumer *consumer, const struct partiti
         struct group_topic *topic = NULL;
         const struct stele_topic_offset *revoked = &consumer->scratch[i];
         stele_group__slot(consumer, revoked->topic, revoked->partition, &topic)->state = SLOT_REVOKED;
-        stele_consumer_pause(topic->reader, revoked->partition);
+        stele_consumer__set_paused(topic->reader->assigned[revoked->partition], true);
     }
     return count;
 }

@@ -206,7 +206,7 @@ static enum stele_err send_fetch(struct group_request *request, int32_t epoch, s
         const struct group_topic *topic = &consumer->topics[i];
         for (int32_t p = 0; p < topic->slot_count; p++) {
             if (stele_group__needs_offset(&topic->slots[p]))
-                partitions[used++] = (struct stele_group_partition){topic->reader->topic, p};
+                partitions[used++] = (struct stele_group_partition){topic->reader->name, p};
         }
     }
     struct stele_request message = {.header.api = STELE_API_OFFSET_FETCH,

@@ -3,6 +3,7 @@
 #include "proto/frame.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { PIPE_BYTES_MAX = 64 << 20 };
@@ -24,7 +25,7 @@ struct stele_conn {
     /* a fetch that waits */
     bool is_parked;
     struct stele_request parked;
-    struct stele_fetch_partition parked_partitions[PEER_PARTITIONS];
+    struct stele_fetch_partition parked_partitions[PEER_LISTED_MAX];
     char parked_rack[32];
     int64_t parked_until_ms;
 };
@@ -467,12 +468,19 @@ static bool sends_elsewhere(const struct stele_conn *conn, const struct stele_re
     return conn->peer->replica_id > 0 && !is_replica(conn) && request->body.fetch.rack[0] != 0;
 }
 
+/* The id of an alias is its number, followed by zeros. */
+static bool has_topic(const struct peer *peer, const struct stele_uuid *id)
+{
+    return stele_uuid_equal(id, &peer->topic_id) ||
+           (id->bytes[1] == 0 && id->bytes[0] > 0 && id->bytes[0] <= peer->alias_count);
+}
+
 static void answer_fetch(struct stele_conn *conn, const struct stele_request *request)
 {
     struct peer *peer = conn->peer;
     struct stele_metadata_node nodes[PEER_NODES];
     size_t node_count = 0;
-    struct stele_fetch_result results[PEER_PARTITIONS];
+    struct stele_fetch_result results[PEER_LISTED_MAX];
     struct pipe records = {0};
     size_t count = request->body.fetch.partition_count;
     for (size_t i = 0; i < count; i++) {
@@ -505,7 +513,7 @@ static void answer_fetch(struct stele_conn *conn, const struct stele_request *re
             continue;
         }
         results[i].err = take_err(peer->fetch_errs, &peer->fetch_err_count);
-        if (!stele_uuid_equal(&partition->topic_id, &peer->topic_id))
+        if (!has_topic(peer, &partition->topic_id))
             results[i].err = STELE_UNKNOWN_TOPIC_ID;
         if (partition->fetch_offset >= peer->damaged_from && partition->fetch_offset < peer->damaged_to)
             results[i].err = STELE_CORRUPT_MESSAGE;
@@ -517,7 +525,8 @@ static void answer_fetch(struct stele_conn *conn, const struct stele_request *re
         else if (peer->node_count > 0 && results[i].err != STELE_CORRUPT_MESSAGE &&
                  find_divergence(log, partition, &results[i]))
             results[i].err = STELE_OK;
-        else if (results[i].err == STELE_OK)
+        else if (results[i].err == STELE_OK &&
+                 (!peer->limits_fetches || before < (size_t)request->body.fetch.max_bytes))
             read_log(peer, log, partition, &records);
         results[i].records_bytes = (uint32_t)(records.count - before);
     }
@@ -549,7 +558,7 @@ static void on_fetch(struct stele_conn *conn, const struct stele_request *reques
     if (conn->node != NULL)
         conn->node->fetches++;
     assert_false(conn->is_parked);
-    assert_true(request->body.fetch.partition_count <= PEER_PARTITIONS);
+    assert_true(request->body.fetch.partition_count <= PEER_LISTED_MAX);
     if (has_news(conn, request)) {
         answer_fetch(conn, request);
         return;
@@ -562,6 +571,20 @@ static void on_fetch(struct stele_conn *conn, const struct stele_request *reques
     (void)snprintf(conn->parked_rack, sizeof(conn->parked_rack), "%s", request->body.fetch.rack);
     conn->parked.body.fetch.rack = conn->parked_rack; /* the request is gone by then */
     conn->parked_until_ms = now_ms(peer) + request->body.fetch.max_wait_ms;
+}
+
+static struct stele_metadata_topic describe(const struct stele_conn *conn, const char *name,
+                                            struct stele_metadata_topic known)
+{
+    const long alias = name[0] == 'a' ? strtol(name + 1, NULL, 10) : 0;
+    struct stele_metadata_topic other = {.err = STELE_UNKNOWN_TOPIC_OR_PARTITION, .name = name};
+    if (alias > 0 && alias <= conn->peer->alias_count) {
+        known.name = name;
+        known.topic_id = (struct stele_uuid){{(uint8_t)alias}};
+    }
+    if (conn->peer->other_topic != NULL)
+        conn->peer->other_topic(conn->node, &other);
+    return strcmp(name, known.name) == 0 ? known : other;
 }
 
 static void on_metadata(struct stele_conn *conn, const struct stele_request *request)
@@ -593,18 +616,18 @@ static void on_metadata(struct stele_conn *conn, const struct stele_request *req
         {.name = "apple", .topic_id = peer->topic_id, .partitions = partitions, .partition_count = 2}};
     if (conn->node != NULL && conn->node->has_old_topic)
         memset(topics[1].topic_id.bytes, 0x11, sizeof(topics[1].topic_id.bytes));
-    struct stele_metadata_topic unknown = {.err = STELE_UNKNOWN_TOPIC_OR_PARTITION};
+    struct stele_metadata_topic named[PEER_LISTED_MAX];
     struct stele_response response = {.body.metadata = {.controller_id = 1,
                                                         .topics = topics,
                                                         .topic_count = 3,
                                                         .nodes = nodes,
                                                         .node_count = (size_t)peer->node_count}};
     if (!asked->all_topics) {
-        assert_in_range(asked->topic_count, 0, 1);
-        unknown.name = asked->topic_count == 0 ? "" : asked->topics[0];
-        if (peer->other_topic != NULL)
-            peer->other_topic(conn->node, &unknown);
-        response.body.metadata.topics = strcmp(unknown.name, peer->topic) == 0 ? &topics[1] : &unknown;
+        assert_in_range(asked->topic_count, 0, PEER_LISTED_MAX);
+        for (size_t i = 0; i < asked->topic_count; i++)
+            named[i] = describe(conn, asked->topics[i], topics[1]);
+        peer->last_topic_count = asked->topic_count;
+        response.body.metadata.topics = named;
         response.body.metadata.topic_count = asked->topic_count;
     }
     response.body.metadata.err = peer->metadata_err;
@@ -614,16 +637,16 @@ static void on_metadata(struct stele_conn *conn, const struct stele_request *req
 static void on_list_offsets(struct stele_conn *conn, const struct stele_request *request)
 {
     struct peer *peer = conn->peer;
-    struct stele_list_offsets_result results[PEER_PARTITIONS];
+    struct stele_list_offsets_result results[PEER_LISTED_MAX];
     size_t count = request->body.list_offsets.partition_count;
     if (conn->node != NULL)
         conn->node->lists++;
-    assert_in_range(count, 1, PEER_PARTITIONS);
+    assert_in_range(count, 1, PEER_LISTED_MAX);
     for (size_t i = 0; i < count; i++) {
         const struct stele_list_offsets_partition *asked = &request->body.list_offsets.partitions[i];
         const struct peer_log *log = &peer->logs[asked->partition];
         results[i] = (struct stele_list_offsets_result){
-            .topic_id = peer->topic_id, .partition = asked->partition, .offset = peer->by_time, .timestamp = -1};
+            .topic_id = asked->topic_id, .partition = asked->partition, .offset = peer->by_time, .timestamp = -1};
         if (asked->timestamp == STELE_TIME_LATEST)
             results[i].offset =
                 log->end_offset -

@@ -72,6 +72,8 @@ struct peer {
     /* Fills in Metadata for a topic other than `topic`, as that node knows it. NULL: such a topic is unknown. */
     void (*other_topic)(const struct peer_node *node, struct stele_metadata_topic *topic);
     int32_t listed_count; /* if not 0, Metadata lists this many partitions; those without a log share leaders in turn */
+    int alias_count;      /* the topics "a1" to "a<alias_count>" exist too, with the logs and leaders of `topic` */
+    bool limits_fetches;  /* a response gets no further partition's records once it has max_bytes */
     const char *topic;
     const char *address; /* at which it is; elsewhere is nobody */
     struct stele_uuid topic_id;
@@ -124,9 +126,10 @@ struct peer {
     /* what it saw */
     char addresses[64]; /* that were tried, one behind the other */
     int connects, produces, fetches, metadatas, creates, inits, duplicates;
-    bool may_make;        /* the last one: a missing topic */
-    int produce_requests; /* also those that it did not answer */
-    int64_t last_time;    /* that was asked for */
+    bool may_make;           /* the last one: a missing topic */
+    int produce_requests;    /* also those that it did not answer */
+    int64_t last_time;       /* that was asked for */
+    size_t last_topic_count; /* of a Metadata request */
     int32_t last_acks;
     size_t last_setting_count;
     int32_t last_replicas; /* of a topic that was made */

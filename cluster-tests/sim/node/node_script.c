@@ -230,7 +230,7 @@ static void take_consumer(struct run_client *self, int topic)
     struct run_consumer *consumer = &self->consumers[topic];
     consumer->owner = self;
     consumer->topic = topic;
-    consumer->life = model_life(self->run, topic, &consumer->consumer->topic_id);
+    consumer->life = model_life(self->run, topic, &consumer->consumer->topics[0]->topic_id);
     stele_consumer_on_reset(consumer->consumer, on_reset, consumer);
     for (int i = 0; i < RUN_PARTITIONS_MAX; i++)
         consumer->expected[i] = -1;

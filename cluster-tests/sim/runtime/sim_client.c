@@ -127,12 +127,12 @@ void sim_client_force_producer_id(struct stele_producer *producer, int64_t produ
 
 struct stele_uuid sim_client_reads(const struct stele_consumer *consumer)
 {
-    return consumer->topic_id;
+    return consumer->topics[0]->topic_id;
 }
 
 int32_t sim_client_consumer_partitions(const struct stele_consumer *consumer)
 {
-    return consumer->partitions;
+    return consumer->topics[0]->partitions;
 }
 
 int32_t sim_client_producer_partitions(const struct stele_producer *producer)
