@@ -7,10 +7,10 @@
  * and wait for a line on standard input, so that the caller can sample the servers' CPU time around the measured part
  * alone. Results are one line of JSON. */
 #include "bench/bench_load.h"
-#include "bench/bench_util.h"
 
 #include <malloc.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +25,7 @@ struct options {
     int64_t ms;        /* a producer also stops after this time */
     int64_t size;      /* of a value, in bytes */
     int64_t producers; /* each has its own client and thread */
+    int64_t threads;   /* that share each producer; several send whole multiples of POLL_EVERY records */
     int64_t window;    /* most unacknowledged records of a producer */
     int64_t rate;      /* records per second, with one producer and one partition; 0: unlimited */
 };
@@ -34,6 +35,7 @@ struct producer {
     const struct load_backend *backend;
     const struct options *options;
     int64_t sent, acknowledged;
+    _Atomic int64_t shared_sent, shared_acknowledged; /* instead, with several threads */
     double start_s;
     double *latency_s; /* of each record if there is a rate, else NULL */
     pthread_t thread;
@@ -51,11 +53,18 @@ void load_fail(const char *message)
     _exit(1); /* exit handlers would race with the client threads */
 }
 
+static double now_s(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+}
+
 static struct stopwatch stopwatch_now(void)
 {
     struct timespec cpu;
     (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
-    return (struct stopwatch){bench_now_s(), (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9};
+    return (struct stopwatch){now_s(), (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9};
 }
 
 /* The caller closes the JSON object. */
@@ -82,8 +91,12 @@ static double scheduled_s(const struct producer *producer, int64_t record)
 void load_acknowledged(struct load_client *client)
 {
     struct producer *producer = (struct producer *)client;
+    if (producer->options->threads > 1) {
+        producer->shared_acknowledged++;
+        return;
+    }
     if (producer->latency_s != NULL)
-        producer->latency_s[producer->acknowledged] = bench_now_s() - scheduled_s(producer, producer->acknowledged);
+        producer->latency_s[producer->acknowledged] = now_s() - scheduled_s(producer, producer->acknowledged);
     producer->acknowledged++;
 }
 
@@ -96,7 +109,7 @@ static void send_record(struct producer *producer)
 /* Both libraries take timeouts in whole milliseconds, so this polls only while a record is unacknowledged. */
 static void wait_until(struct producer *producer, double due_s)
 {
-    while (producer->sent > producer->acknowledged && bench_now_s() < due_s)
+    while (producer->sent > producer->acknowledged && now_s() < due_s)
         producer->backend->poll(&producer->client, 1);
     struct timespec due = {.tv_sec = (time_t)due_s};
     due.tv_nsec = (long)((due_s - (double)due.tv_sec) * 1e9);
@@ -108,16 +121,51 @@ static void *run_producer(void *arg)
     struct producer *producer = arg;
     const struct options *options = producer->options;
     double end_s = producer->start_s + (double)options->ms / 1000;
-    while (producer->sent < options->records && bench_now_s() < end_s) {
+    while (producer->sent < options->records && now_s() < end_s) {
         if (options->rate > 0)
             wait_until(producer, scheduled_s(producer, producer->sent));
         send_record(producer);
         if (options->rate > 0 || producer->sent % POLL_EVERY == 0)
-            producer->backend->poll(&producer->client, 0); /* libstele has no thread of its own */
+            producer->backend->poll(&producer->client, 0);
         while (producer->sent - producer->acknowledged >= options->window)
             producer->backend->poll(&producer->client, 100);
     }
     producer->backend->flush(&producer->client);
+    return NULL;
+}
+
+static void *run_sharing_thread(void *arg)
+{
+    struct producer *producer = arg;
+    const struct options *options = producer->options;
+    double end_s = producer->start_s + (double)options->ms / 1000;
+    while (producer->shared_sent < options->records && now_s() < end_s) {
+        producer->shared_sent += POLL_EVERY;
+        for (int i = 0; i < POLL_EVERY; i++)
+            producer->backend->send(&producer->client, i % (int)options->partitions, value, (size_t)options->size);
+        producer->backend->poll(&producer->client, 0);
+        while (producer->shared_sent - producer->shared_acknowledged >= options->window)
+            producer->backend->poll(&producer->client, 10);
+    }
+    return NULL;
+}
+
+static void *run_shared_producer(void *arg)
+{
+    struct producer *producer = arg;
+    pthread_t threads[PRODUCERS_MAX];
+    const int64_t count = producer->options->threads;
+    producer->shared_acknowledged = 0;
+    for (int64_t i = 0; i < count; i++) {
+        if (pthread_create(&threads[i], NULL, run_sharing_thread, producer) != 0)
+            load_fail("cannot start a thread");
+    }
+    for (int64_t i = 0; i < count; i++)
+        (void)pthread_join(threads[i], NULL);
+    producer->backend->flush(&producer->client);
+    producer->acknowledged = producer->shared_acknowledged;
+    if (producer->acknowledged != producer->shared_sent)
+        load_fail("the flush ended before every record was acknowledged");
     return NULL;
 }
 
@@ -160,7 +208,8 @@ static void produce(const struct load_backend *backend, const struct load_client
     struct stopwatch start = stopwatch_now();
     for (struct producer *producer = producers; producer < end; producer++) {
         producer->start_s = start.wall_s;
-        if (pthread_create(&producer->thread, NULL, run_producer, producer) != 0)
+        if (pthread_create(&producer->thread, NULL, options->threads > 1 ? run_shared_producer : run_producer,
+                           producer) != 0)
             load_fail("cannot start a thread");
     }
     for (struct producer *producer = producers; producer < end; producer++) {
@@ -197,6 +246,7 @@ static void set_option(struct options *options, const char *name, const char *te
         {"--records", &options->records, INT64_MAX},       {"--ms", &options->ms, INT64_MAX},
         {"--size", &options->size, VALUE_BYTES_MAX},       {"--producers", &options->producers, PRODUCERS_MAX},
         {"--window", &options->window, INT64_MAX},         {"--rate", &options->rate, INT64_MAX},
+        {"--threads", &options->threads, PRODUCERS_MAX},
     };
     char *rest;
     int64_t number = strtoll(text, &rest, 10);
@@ -236,8 +286,9 @@ int main(int argc, char **argv)
         else
             settings[count++] = (struct stele_setting){argv[i], equals + 1};
     }
-    if (options.rate > 0 && (options.producers > 1 || options.partitions > 1 || options.records == INT64_MAX))
-        load_fail("--rate needs --records, one producer and one partition");
+    if (options.rate > 0 &&
+        (options.producers > 1 || options.threads > 1 || options.partitions > 1 || options.records == INT64_MAX))
+        load_fail("--rate needs --records, one producer, one thread and one partition");
 
     /* Batches reuse their pages, or the client's page faults would take CPU time from the servers. */
     (void)mallopt(M_MMAP_THRESHOLD, HEAP_KEPT_BYTES);

@@ -4,7 +4,7 @@
 
 #include "client/stele.h"
 
-/** One client, owned by one thread at a time. */
+/** One client. With --threads, several threads call send and poll at once. */
 struct load_client {
     const char *servers, *topic;
     const struct stele_setting *settings; /* topic settings for create, client settings otherwise */
