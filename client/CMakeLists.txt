@@ -55,8 +55,15 @@ stele_module(client
         mirror/mirror_verify.c
         producer/partitioner.c
         producer/producer.c
+        producer/producer_append.c
+        producer/producer_pause.c
+        producer/producer_report.c
+        producer/producer_request.c
+        producer/producer_seal.c
         producer/producer_send.c
         producer/producer_split.c
+        producer/producer_status.c
+        producer/producer_topics.c
         producer/transactor.c
         producer/transactor_offsets.c
         producer/transactor_steps.c
@@ -104,6 +111,8 @@ stele_test(test/test_partitioner.c DEPS stele::client)
 stele_test(test/test_producer.c DEPS stele_client_peer)
 stele_test(test/test_producer_abort.c DEPS stele_client_peer)
 stele_test(test/test_producer_once.c DEPS stele_client_peer)
+stele_test(test/test_producer_pace.c DEPS stele_client_peer)
+stele_test(test/test_producer_topics.c DEPS stele_client_peer)
 stele_test(test/test_transactor.c DEPS stele_client_peer)
 stele_test(test/test_mirror_compare.c DEPS stele::client)
 stele_test(test/test_share_delivery.c DEPS stele_client_peer)

@@ -137,12 +137,12 @@ static void warn_of_stall(struct stele_sender *sender)
         sender->has_warned = false;
     } else if (!sender->has_warned && now_ms - sender->stalled_since_ms >= STALL_NOTICE_MS) {
         sender->has_warned = true;
-        const char *error = stele_producer__last_error(sender->producer);
+        const struct stele_result error = stele_producer__last_error(sender->producer);
         stele_progress_wipe(&sender->progress);
         (void)stele_cli_fail(sender->cli, STELE_CLI_DONE,
                              "no acknowledgement for %d s; retrying until delivery.timeout.ms; %s%s",
-                             STALL_NOTICE_MS / 1000, error != NULL ? "last error: " : "see stele topic describe ",
-                             error != NULL ? error : sender->topic);
+                             STALL_NOTICE_MS / 1000, error.code != 0 ? "last error: " : "see stele topic describe ",
+                             error.code != 0 ? error.text : sender->topic);
     }
 }
 

@@ -81,7 +81,8 @@ static bool is_doubtful(struct stele_refresh *refresh, struct stele_refresh_topi
                         const struct stele_uuid *topic_id)
 {
     bool is_told = topic->is_other_told && stele_uuid_equal(&topic->other_id, topic_id);
-    bool is_other = refresh->client->is_cluster && !stele_uuid_equal(&topic->leaders->topic_id, topic_id);
+    bool is_other = refresh->client->is_cluster && topic->leaders->count > 0 &&
+                    !stele_uuid_equal(&topic->leaders->topic_id, topic_id);
     topic->is_other_told = is_other && !is_told && refresh->node->node_id >= 0; /* `any` may be the next one */
     topic->other_id = *topic_id;
     if (topic->is_other_told)
@@ -104,10 +105,10 @@ static const struct stele_metadata_topic *find(const struct stele_metadata_respo
 static enum stele_err take_topic(struct stele_refresh *refresh, struct stele_refresh_topic *topic,
                                  const struct stele_metadata_topic *found)
 {
+    if (found != NULL && found->err != STELE_OK)
+        return found->err;
     if (found == NULL || found->partition_count == 0)
         return STELE_UNKNOWN_TOPIC_OR_PARTITION;
-    if (found->err != STELE_OK)
-        return found->err;
     if (is_doubtful(refresh, topic, &found->topic_id)) {
         refresh->is_urgent = true; /* another node is asked */
         return STELE_UNKNOWN_TOPIC_ID;
@@ -121,6 +122,7 @@ static enum stele_err take_topic(struct stele_refresh *refresh, struct stele_ref
 
 static void note_outcome(struct stele_refresh *refresh, struct stele_refresh_topic *topic, enum stele_err err)
 {
+    topic->last_err = err;
     if (err != STELE_UNKNOWN_TOPIC_OR_PARTITION)
         topic->missing_count = 0;
     else if (topic->missing_count < MISSING_RESPONSES)
@@ -177,6 +179,10 @@ static void refresh_done(struct stele_call *call, enum stele_err err, const stru
             refresh->node->silent_until_ms = stele_client__now_ms(refresh->client) + SILENT_MS;
     }
     if (err != STELE_OK) {
+        for (struct stele_list *at = refresh->topics.next; at != &refresh->topics; at = at->next) {
+            if (topic_of(at)->is_requested)
+                topic_of(at)->last_err = err;
+        }
         ask_again(refresh);
         return;
     }
@@ -279,6 +285,8 @@ static enum stele_err send_request(struct stele_refresh *refresh, int64_t now_ms
         count = choose_topics(refresh, true, names);
     struct stele_request request = {.header.api = STELE_API_METADATA,
                                     .body.metadata = {.topics = names, .topic_count = count}};
+    for (struct stele_list *at = refresh->topics.next; at != &refresh->topics && refresh->creates_topics; at = at->next)
+        request.body.metadata.allow_auto_topic_creation |= topic_of(at)->leaders->count == 0;
     enum stele_err err = stele_client__call(refresh->node, STELE_FOR_CONTROL, &refresh->call, &request, NULL);
     stele_mem_free(mem, names);
     return err;

@@ -20,10 +20,11 @@ struct stele_refresh_topic {
     /* Called when `leaders` has been updated. After an error the topic is requested again. */
     enum stele_err (*changed)(struct stele_refresh_topic *topic);
     struct stele_uuid other_id;
-    int32_t missing_count; /* responses in a row that did not know the topic */
-    bool is_other_told;    /* the last response had `other_id` instead of the known id */
-    bool is_stale;         /* the next request names it */
-    bool is_requested;     /* the pending request does */
+    enum stele_err last_err; /* of the last request that named it */
+    int32_t missing_count;   /* responses in a row that did not know the topic */
+    bool is_other_told;      /* the last response had `other_id` instead of the known id */
+    bool is_stale;           /* the next request names it */
+    bool is_requested;       /* the pending request does */
 };
 
 struct stele_refresh {
@@ -36,6 +37,7 @@ struct stele_refresh {
     struct stele_client_node *node; /* that is asked */
     struct stele_call call;
     bool is_asking, is_asking_all, is_urgent;
+    bool creates_topics; /* the owner's: a request that names a topic without known partitions may create topics */
     struct stele_backoff backoff;
     int32_t timeouts;                           /* of urgent requests, in a row */
     const struct stele_client_node *other_from; /* sent an `other_id`; NULL: none, or the next node was silent */

@@ -1,21 +1,13 @@
-/* The calls of the public header. Records gather in one batch a partition; a full or old one is sealed and sent
- * (producer_send.c). */
+/* Creating, flushing and freeing a producer. */
 #include "client/admin/admin_internal.h"
 #include "client/producer/producer_internal.h"
 #include "client/producer/transactor_internal.h"
 
 #include "base/check.h"
 
-#include <stdio.h>
 #include <string.h>
 
-enum {
-    HEADERS_MAX = 256,
-    RECORD_BYTES_MAX = 1 << 29,
-    RECORD_BYTES_AROUND = 32, /* at most, of lengths and times around key and value */
-    TAGS_FIRST = 64,
-    WINDOW_MAX = 5 /* batches that a log knows */
-};
+enum { WINDOW_MAX = 5 /* batches that a log knows */ };
 
 static int codec_level(const struct stele_settings *settings, enum stele_codec codec)
 {
@@ -53,6 +45,9 @@ static enum stele_err read_settings(struct stele_producer *producer, struct stel
     const struct stele_settings *settings = producer->settings;
     const char *acks = stele_settings_text(settings, "acks");
     producer->acks = strcmp(acks, "0") == 0 ? 0 : strcmp(acks, "1") == 0 ? 1 : -1;
+    stele_refresh__init_empty(&producer->refresh, producer->client, settings);
+    producer->refresh.stall_ms = stele_producer__stall_ms;
+    producer->refresh.creates_topics = stele_settings_bool(settings, "allow.auto.create.topics");
     producer->retries_max = (int32_t)stele_settings_int(settings, "retries");
     producer->linger_ms = stele_settings_int(settings, "linger.ms");
     producer->warns_of_zero = stele_settings_bool(settings, "warn.zero.timestamp");
@@ -101,129 +96,47 @@ static enum stele_err first_identity(struct stele_producer *producer, struct ste
     return stele_client__wait_for(producer->client, &waited, &request);
 }
 
-static void free_queue(struct part_queue *queue)
-{
-    struct stele_producer *producer = queue->producer;
-    struct stele_mem *mem = producer->client->env->mem;
-    for (struct sealed *first = stele_producer__first(queue); first != NULL; first = stele_producer__first(queue)) {
-        if (first->is_calling)
-            stele_client__cancel(queue->node, STELE_FOR_PRODUCE, &first->call);
-        first->is_calling = false;
-        stele_producer__free_sealed(first);
-    }
-    stele_list_remove(&queue->changed_link);
-    stele_batch_builder_free(queue->builder);
-    stele_mem_free(mem, queue->tags);
-    stele_mem_free(mem, queue->last_error);
-    stele_mem_free(mem, queue);
-}
-
-static struct part_queue *new_queue(struct stele_producer *producer, int32_t partition)
-{
-    struct stele_mem *mem = producer->client->env->mem;
-    struct part_queue *queue = stele_mem_alloc(mem, STELE_MEM_CLIENT, sizeof(*queue));
-    if (queue == NULL)
-        return NULL;
-    queue->producer = producer;
-    queue->partition = partition;
-    queue->identity = producer->identity;
-    stele_list_init(&queue->sealed);
-    stele_list_init(&queue->changed_link);
-    queue->builder = stele_batch_builder_new(mem, &producer->options);
-    if (queue->builder != NULL)
-        return queue;
-    stele_mem_free(mem, queue);
-    return NULL;
-}
-
-/* Errors: NO_MEMORY; then there are as many as could be made. */
-static enum stele_err make_queues(struct stele_producer *producer, int32_t count)
-{
-    struct part_queue **queues = stele_mem_resize(producer->client->env->mem, STELE_MEM_CLIENT, producer->queues,
-                                                  (size_t)count * sizeof(struct part_queue *));
-    if (queues == NULL)
-        return STELE_NO_MEMORY;
-    producer->queues = queues;
-    for (; producer->queue_count < count; producer->queue_count++) {
-        queues[producer->queue_count] = new_queue(producer, producer->queue_count);
-        if (queues[producer->queue_count] == NULL)
-            return STELE_NO_MEMORY;
-    }
-    return STELE_OK;
-}
-
-/* A topic that was deleted and made anew gets what waits. */
-static enum stele_err topic_changed(struct stele_refresh *refresh, const struct stele_uuid *topic_id,
-                                    int32_t partitions)
-{
-    struct stele_producer *producer = STELE_CONTAINER_OF(refresh, struct stele_producer, refresh);
-    producer->scan_ms = 0;
-    enum stele_err err = partitions > producer->queue_count ? make_queues(producer, partitions) : STELE_OK;
-    if (err != STELE_OK)
-        return err;
-    if (!stele_uuid_equal(topic_id, &producer->topic_id)) {
-        for (int32_t i = 0; i < producer->queue_count; i++)
-            producer->queues[i]->has_footing = false; /* its logs know nothing of this producer */
-    }
-    producer->topic_id = *topic_id;
-    producer->partitions = partitions;
-    producer->sticky = producer->sticky % partitions;
-    return STELE_OK;
-}
-
-/* A node that starts forgets the producers whose last records were deleted (producer_send.c, invariant 6). */
-static void cut_off(struct stele_client_part *part, const struct stele_client_node *node)
-{
-    struct stele_producer *producer = STELE_CONTAINER_OF(part, struct stele_producer, part);
-    for (int32_t i = 0; i < producer->queue_count; i++) {
-        struct part_queue *queue = producer->queues[i];
-        if (queue->node != node)
-            continue;
-        queue->has_footing = false;
-        stele_refresh__note(&producer->refresh, STELE_CLOSED); /* with acks=0 nothing else tells of a new leader */
-    }
-}
-
-/* Connections are shared by the client's producers. Only a stalled one is worth a search of the queues. */
-static int64_t stall_ms(const struct stele_refresh *refresh, int64_t now_ms)
-{
-    const struct stele_producer *producer =
-        (const void *)((const char *)refresh - offsetof(struct stele_producer, refresh));
-    struct stele_list *nodes = &producer->client->nodes;
-    if (stele_transactor__is_hurried(producer->transactor, now_ms))
-        return now_ms;
-    int64_t earliest_ms = INT64_MAX;
-    for (struct stele_list *at = nodes->next; at != nodes && producer->pending > 0; at = at->next) {
-        const struct stele_client_node *node = STELE_CONTAINER_OF(at, struct stele_client_node, link);
-        int64_t at_ms = stele_link_stall_ms(&node->links[STELE_FOR_PRODUCE], 0);
-        bool counts = at_ms > now_ms;
-        for (int32_t i = 0; i < producer->queue_count && !counts; i++)
-            counts = producer->queues[i]->node == node && producer->queues[i]->calling_count > 0;
-        if (counts)
-            earliest_ms = stele_min_i64(earliest_ms, at_ms);
-    }
-    return earliest_ms;
-}
-
-static enum stele_err set_up(struct stele_producer *producer)
-{
-    struct stele_env *env = producer->client->env;
-    producer->topic_id = producer->leaders.topic_id;
-    producer->partitions = producer->leaders.count;
-    /* Many short-lived producers must not all begin with partition 0. */
-    producer->sticky = (int32_t)(env->ops->random(env) % (uint64_t)producer->partitions);
-    stele_refresh__init(&producer->refresh, &producer->leaders, producer->settings, producer->topic);
-    producer->refresh.changed = topic_changed;
-    producer->refresh.stall_ms = stall_ms;
-    return make_queues(producer, producer->partitions);
-}
-
 static struct identity transactor_identity(const struct stele_transactor *transactor)
 {
     return (struct identity){transactor->identity.producer_id, (int16_t)transactor->identity.producer_epoch};
 }
 
-/* `transactor` may be NULL. */
+/* Waits for the topic's metadata and a producer id. */
+static enum stele_err bind_topic(struct stele_producer *producer, const char *name, struct stele_error *error)
+{
+    enum stele_err err = stele_producer__topic(producer, name, &producer->topic, error);
+    if (err == STELE_OK)
+        err = stele_client__topic_to_use(producer->client, name, &producer->topic->leaders, error);
+    if (err == STELE_OK && producer->transactor != NULL) /* it may have changed during the wait */
+        producer->identity = transactor_identity(producer->transactor);
+    else if (err == STELE_OK && producer->is_idempotent)
+        err = first_identity(producer, error);
+    return err == STELE_OK ? stele_producer__start_topic(producer->topic) : err;
+}
+
+static void init(struct stele_producer *producer, struct stele_client *client, struct stele_transactor *transactor)
+{
+    producer->client = client;
+    producer->transactor = transactor;
+    producer->identity = transactor != NULL ? transactor_identity(transactor) : (struct identity){.producer_id = -1};
+    producer->part = (struct stele_client_part){.tick = stele_producer__tick,
+                                                .deadline = stele_producer__deadline,
+                                                .cut_off = stele_producer__cut_off,
+                                                .dispatch = stele_producer__dispatch,
+                                                .forked = stele_producer__forked};
+    stele_list_init(&producer->part.link);
+    stele_list_init(&producer->part.posted_link);
+    stele_list_init(&producer->uncompressed);
+    stele_list_init(&producer->transactor_link);
+    stele_list_init(&producer->active);
+    stele_list_init(&producer->unknown);
+    stele_list_init(&producer->changed);
+    stele_list_init(&producer->gathering);
+    stele_list_init(&producer->requests);
+    stele_list_init(&producer->reports);
+}
+
+/* `transactor` and `topic` may be NULL. */
 static struct stele_producer *new_producer(struct stele_client *client, struct stele_transactor *transactor,
                                            const char *topic, const struct stele_setting *settings,
                                            void (*delivered)(void *arg, const struct stele_delivery *delivery),
@@ -233,41 +146,44 @@ static struct stele_producer *new_producer(struct stele_client *client, struct s
     struct stele_producer *producer = stele_mem_alloc(client->env->mem, STELE_MEM_CLIENT, sizeof(*producer));
     enum stele_err err = producer == NULL ? STELE_NO_MEMORY : STELE_OK;
     if (err == STELE_OK) {
-        producer->client = producer->leaders.client = client;
+        init(producer, client, transactor);
         producer->delivered = delivered;
         producer->arg = arg;
-        producer->transactor = transactor;
-        stele_list_init(&producer->transactor_link);
-        producer->part = (struct stele_client_part){
-            .tick = stele_producer__tick, .deadline = stele_producer__deadline, .cut_off = cut_off};
-        stele_list_init(&producer->part.link);
-        stele_list_init(&producer->changed);
-        producer->topic = stele_mem_string(client->env->mem, STELE_MEM_CLIENT, topic);
-        err = producer->topic == NULL ? STELE_NO_MEMORY
-                                      : stele_client__settings(client, settings, &producer->settings, &error);
+        producer->shares_requests = topic == NULL;
+        err = stele_client__settings(client, settings, &producer->settings, &error);
     }
     if (err == STELE_OK)
         err = read_settings(producer, &error);
-    if (err == STELE_OK && transactor != NULL)
-        err = stele_transactor__claim(transactor, topic, &producer->claim, &error);
-    if (err == STELE_OK)
-        err = stele_client__topic_to_use(client, topic, &producer->leaders, &error);
-    if (err == STELE_OK && transactor != NULL)
-        producer->identity = transactor_identity(transactor);
-    else if (err == STELE_OK && producer->is_idempotent)
-        err = first_identity(producer, &error);
-    if (err == STELE_OK)
-        err = set_up(producer);
+    if (err == STELE_OK && topic != NULL)
+        err = bind_topic(producer, topic, &error);
     if (result != NULL)
         *result = stele_client__result(err, error.text);
     if (err != STELE_OK) {
         stele_producer_free(producer);
         return NULL;
     }
-    stele_list_push(&client->producers, &producer->part.link);
+    stele_client__add_part(client, &client->producers, &producer->part);
+    stele_client__start_thread(client);
     if (transactor != NULL)
         stele_list_push(&transactor->producers, &producer->transactor_link);
     return producer;
+}
+
+struct stele_producer *stele_producer_open(struct stele_client *client, const struct stele_setting *settings,
+                                           void (*delivered)(void *arg, const struct stele_delivery *delivery),
+                                           void *arg, struct stele_result *result)
+{
+    STELE_CALL_NEW(client, result);
+    return new_producer(client, NULL, NULL, settings, delivered, arg, result);
+}
+
+struct stele_producer *
+stele_transactor_producer_open(struct stele_transactor *transactor, const struct stele_setting *settings,
+                               void (*delivered)(void *arg, const struct stele_delivery *delivery), void *arg,
+                               struct stele_result *result)
+{
+    STELE_CALL_NEW(STELE_CLIENT_OF(transactor), result);
+    return new_producer(transactor->client, transactor, NULL, settings, delivered, arg, result);
 }
 
 struct stele_producer *stele_producer_new(struct stele_client *client, const char *topic,
@@ -275,6 +191,8 @@ struct stele_producer *stele_producer_new(struct stele_client *client, const cha
                                           void (*delivered)(void *arg, const struct stele_delivery *delivery),
                                           void *arg, struct stele_result *result)
 {
+    STELE_CALL_NEW(client, result);
+    STELE_REQUIRE_NEW(topic, result);
     return new_producer(client, NULL, topic, settings, delivered, arg, result);
 }
 
@@ -282,229 +200,92 @@ struct stele_producer *stele_transactor_producer_new(
     struct stele_transactor *transactor, const char *topic, const struct stele_setting *settings,
     void (*delivered)(void *arg, const struct stele_delivery *delivery), void *arg, struct stele_result *result)
 {
+    STELE_CALL_NEW(STELE_CLIENT_OF(transactor), result);
+    STELE_REQUIRE_NEW(topic, result);
     return new_producer(transactor->client, transactor, topic, settings, delivered, arg, result);
 }
 
-/* A log that knows the producer id demands sequence 0 in a new epoch, so the queues keep their footing. */
 void stele_producer__begin(struct stele_producer *producer)
 {
-    const struct identity identity = transactor_identity(producer->transactor);
-    STELE_ASSERT(producer->pending == 0);
+    STELE_ASSERT(producer->unsettled == 0);
     producer->is_aborted = producer->is_aborted && !producer->is_dropping;
     producer->is_dropping = false;
-    if (identity.producer_id == producer->identity.producer_id && identity.epoch == producer->identity.epoch)
-        return;
-    producer->identity = identity;
-    for (int32_t i = 0; i < producer->queue_count; i++) {
-        struct part_queue *queue = producer->queues[i];
-        queue->has_footing = queue->has_footing && queue->identity.producer_id == identity.producer_id;
-        queue->identity = identity;
-        queue->next_sequence = 0;
-        queue->is_broken = false;
-    }
-}
-
-static enum stele_err reserve_tag(struct part_queue *queue)
-{
-    int32_t count = stele_batch_builder_count(queue->builder);
-    if (count < queue->tag_capacity)
-        return STELE_OK;
-    int32_t capacity = queue->tag_capacity == 0 ? TAGS_FIRST : queue->tag_capacity * 2;
-    uint64_t *tags = stele_mem_resize(queue->producer->client->env->mem, STELE_MEM_CLIENT, queue->tags,
-                                      (size_t)capacity * sizeof(*tags));
-    if (tags == NULL)
-        return STELE_NO_MEMORY;
-    queue->tags = tags;
-    queue->tag_capacity = capacity;
-    return STELE_OK;
-}
-
-/* By key; without one to the partition whose batch is being built, the next one after it was sealed. */
-static int32_t choose_partition(const struct stele_producer *producer, const struct stele_record_in *record)
-{
-    if (record->key != NULL)
-        return stele_partition_of_key(record->key, (size_t)record->key_bytes, producer->partitions);
-    return producer->sticky;
-}
-
-/* A batch that this record would overfill is sealed first. */
-static enum stele_err make_room(struct part_queue *queue, size_t bytes)
-{
-    size_t used = stele_batch_builder_bytes(queue->builder);
-    if (stele_batch_builder_count(queue->builder) == 0 || used + bytes <= queue->producer->batch_bytes)
-        return STELE_OK;
-    enum stele_err err = stele_producer__seal(queue);
-    if (err == STELE_OK)
-        stele_producer__drive(queue, stele_client__now_ms(queue->producer->client));
-    return err;
-}
-
-/* Another record like the last one, or like most, would not go in: to send only when it comes is to wait in vain. */
-static bool is_full(const struct part_queue *queue, size_t last_bytes)
-{
-    size_t used = stele_batch_builder_bytes(queue->builder), count = (size_t)stele_batch_builder_count(queue->builder);
-    size_t next = count == 1 ? 0 : stele_min_size(last_bytes, RECORD_BYTES_AROUND + used / count);
-    return used >= queue->producer->batch_bytes || used + next > queue->producer->batch_bytes;
-}
-
-static struct stele_result add_record(struct stele_producer *producer, int32_t partition,
-                                      const struct stele_record_in *record, uint64_t tag)
-{
-    if (producer->is_aborted) {
-        struct stele_result result = stele_client__result(STELE_CANCELLED, "the producer was aborted");
-        result.is_retriable = false;
-        return result;
-    }
-    partition = partition >= 0 ? partition : choose_partition(producer, record);
-    if (partition >= producer->partitions)
-        return stele_client__failure(STELE_NOT_FOUND, "topic '%.200s' has partitions 0 to %d, not %d", producer->topic,
-                                     producer->partitions - 1, partition);
-    struct part_queue *queue = producer->queues[partition];
-    size_t bytes = RECORD_BYTES_AROUND + (size_t)record->key_bytes + (size_t)record->value_bytes;
-    for (int32_t i = 0; i < record->header_count; i++)
-        bytes += 10 + (size_t)record->headers[i].key_bytes + (size_t)record->headers[i].value_bytes;
-    if (bytes + STELE_BATCH_HEADER_BYTES > producer->record_bytes_max)
-        return stele_client__failure(STELE_MESSAGE_TOO_LARGE,
-                                     "a record of %zu bytes for topic '%.200s' is larger than max.request.size=%zu",
-                                     bytes + STELE_BATCH_HEADER_BYTES, producer->topic, producer->record_bytes_max);
-    if (producer->buffered_bytes + (int64_t)bytes > producer->buffer_bytes_max && producer->pending > 0)
-        return stele_client__result(STELE_NO_MEMORY, "buffer.memory is reached; poll, then try again");
-    stele_producer__touch(queue);
-    enum stele_err err = make_room(queue, bytes);
-    if (err == STELE_OK)
-        err = reserve_tag(queue);
-    size_t before = stele_batch_builder_bytes(queue->builder);
-    int32_t at = stele_batch_builder_count(queue->builder);
-    if (err == STELE_OK)
-        err = stele_batch_builder_add(queue->builder, record);
-    if (err != STELE_OK)
-        return stele_client__result(err, "");
-    producer->buffered_bytes += (int64_t)stele_batch_builder_bytes(queue->builder) - (int64_t)(at == 0 ? 0 : before);
-    queue->tags[at] = tag;
-    producer->pending++;
-    if (at == 0) {
-        int64_t now_ms = stele_client__now_ms(producer->client);
-        queue->linger_ms = now_ms + producer->linger_ms;
-        queue->deadline_ms = now_ms + producer->delivery_timeout_ms;
-    }
-    if (is_full(queue, bytes))
-        queue->linger_ms = 0;
-    return stele_client__result(STELE_OK, "");
-}
-
-static struct stele_result check_transaction(const struct stele_transactor *transactor)
-{
-    if (transactor->state == TRANSACTOR_OPEN && transactor->failure.err == STELE_OK)
-        return stele_client__result(STELE_OK, "");
-    const struct stele_txn_result refusal = stele_transactor__check_open(transactor);
-    enum stele_err err = transactor->state == TRANSACTOR_FENCED ? STELE_PRODUCER_FENCED : STELE_INVALID_TXN_STATE;
-    struct stele_result result =
-        stele_client__result(refusal.outcome == STELE_TXN_MUST_ABORT ? STELE_TRANSACTION_ABORTABLE : err, refusal.text);
-    result.is_retriable = false;
-    return result;
-}
-
-/* A record that is refused for good fails its transaction, like one that fails later. */
-static void tell_transactor(struct stele_transactor *transactor, const struct stele_result *result)
-{
-    if (transactor == NULL || transactor->state != TRANSACTOR_OPEN)
-        return;
-    if (result->code == STELE_OK)
-        stele_transactor__note_work(transactor);
-    else if (!result->is_retriable)
-        stele_transactor__fail(transactor, (enum stele_err)result->code, result->text);
-}
-
-struct stele_result stele_producer__send_record(struct stele_producer *producer, int32_t partition,
-                                                const struct stele_record_in *record, uint64_t tag)
-{
-    if (producer->transactor == NULL)
-        return add_record(producer, partition, record, tag);
-    struct stele_result result = check_transaction(producer->transactor);
-    if (result.code == STELE_OK)
-        result = add_record(producer, partition, record, tag);
-    if (result.code == STELE_OK)
-        producer->claim->has_sent = true;
-    tell_transactor(producer->transactor, &result);
-    return result;
-}
-
-/* A copy of old records can have this timestamp, so it is neither refused nor replaced. */
-static void warn_of_zero(struct stele_producer *producer, const struct stele_message *message)
-{
-    char text[600];
-    producer->warns_of_zero = false;
-    (void)snprintf(text, sizeof(text),
-                   "a record for topic '%.249s' has timestamp 0, the year 1970, so retention may delete it at once%s; "
-                   "initialize struct stele_message with STELE_MESSAGE_INIT, or set warn.zero.timestamp=false if you "
-                   "mean it",
-                   producer->topic, message->partition == 0 ? ", and goes to partition 0 whatever its key" : "");
-    if (producer->client->driver->warn != NULL)
-        producer->client->driver->warn(text);
-}
-
-struct stele_result stele_producer_send(struct stele_producer *producer, const struct stele_message *message,
-                                        uint64_t tag)
-{
-    struct stele_header_in headers[HEADERS_MAX];
-    bool is_too_large = message->key_bytes > RECORD_BYTES_MAX || message->value_bytes > RECORD_BYTES_MAX ||
-                        message->header_count > HEADERS_MAX;
-    for (size_t i = 0; i < message->header_count && !is_too_large; i++) {
-        size_t key_bytes = strlen(message->headers[i].key);
-        is_too_large = key_bytes > RECORD_BYTES_MAX || message->headers[i].value_bytes > RECORD_BYTES_MAX;
-        headers[i] = (struct stele_header_in){.key = message->headers[i].key,
-                                              .key_bytes = (int32_t)key_bytes,
-                                              .value = message->headers[i].value,
-                                              .value_bytes = (int32_t)message->headers[i].value_bytes};
-    }
-    if (is_too_large) {
-        const struct stele_result result =
-            stele_client__failure(STELE_TOO_LARGE,
-                                  "a record of topic '%.200s' has more than %d headers, or a key or value of more "
-                                  "than %d bytes",
-                                  producer->topic, (int)HEADERS_MAX, (int)RECORD_BYTES_MAX);
-        tell_transactor(producer->transactor, &result);
-        return result;
-    }
-    if (message->timestamp == 0 && producer->warns_of_zero)
-        warn_of_zero(producer, message);
-    const struct stele_record_in record = {
-        .timestamp = message->timestamp == -1 ? stele_env_wall_ms(producer->client->env) : message->timestamp,
-        .key = message->key,
-        .value = message->value,
-        .key_bytes = (int32_t)message->key_bytes,
-        .value_bytes = (int32_t)message->value_bytes,
-        .headers = headers,
-        .header_count = (int32_t)message->header_count};
-    return stele_producer__send_record(producer, message->partition, &record, tag);
+    producer->identity = transactor_identity(producer->transactor);
 }
 
 void stele_producer__stop_lingering(struct stele_producer *producer)
 {
-    for (int32_t i = 0; i < producer->queue_count; i++) {
-        struct part_queue *queue = producer->queues[i];
-        queue->linger_ms = 0;
-        if (stele_batch_builder_count(queue->builder) > 0)
-            stele_producer__touch(queue);
+    for (struct stele_list *at = producer->active.next; at != &producer->active; at = at->next) {
+        const struct producer_topic *topic = stele_producer__active(at);
+        for (int32_t i = 0; i < topic->queue_count; i++) {
+            struct part_queue *queue = topic->queues[i];
+            queue->linger_ms = 0;
+            if (stele_batch_builder_count(queue->builder) > 0)
+                stele_producer__touch(queue);
+        }
     }
+}
+
+static bool starts_by(const struct stele_list *parcels, uint64_t serial)
+{
+    return !stele_list_is_empty(parcels) && stele_producer__parcel(parcels->next)->serial <= serial;
+}
+
+static bool has_unsettled(const struct producer_topic *topic, uint64_t serial)
+{
+    for (int32_t i = 0; i < topic->queue_count && topic->unsettled > 0; i++) {
+        const struct part_queue *queue = topic->queues[i];
+        if (starts_by(&queue->sealed, serial) ||
+            (stele_batch_builder_count(queue->builder) > 0 && queue->serial <= serial))
+            return true;
+    }
+    return starts_by(&topic->waiting, serial);
+}
+
+/* Whether the parcels up to `serial` are reported. Inside a callback no other one can run, so outcomes suffice. */
+static bool is_flushed(const struct stele_producer *producer, uint64_t serial, bool is_nested)
+{
+    if (producer->serial == serial)
+        return (is_nested ? producer->unsettled : producer->pending) == 0;
+    for (struct stele_list *at = producer->reports.next; at != &producer->reports && !is_nested; at = at->next) {
+        if (stele_producer__parcel(at)->serial <= serial)
+            return false;
+    }
+    for (struct stele_list *at = producer->active.next; at != &producer->active; at = at->next) {
+        if (has_unsettled(stele_producer__active(at), serial))
+            return false;
+    }
+    return true;
 }
 
 struct stele_result stele_producer_flush(struct stele_producer *producer, int wait_ms)
 {
-    int64_t until = wait_ms < 0 ? INT64_MAX : stele_client__now_ms(producer->client) + wait_ms;
+    STELE_CALL(STELE_CLIENT_OF(producer));
+    struct stele_client *client = producer->client;
+    const int64_t until_ms = wait_ms < 0 ? INT64_MAX : stele_client__now_ms(client) + wait_ms;
+    const uint64_t serial = producer->serial;
+    const bool is_nested = stele_client__is_in_callback(client);
+    if (is_nested && wait_ms != 0 && client->dispatched == &producer->part)
+        stele_producer__release(stele_producer__parcel(producer->reports.next));
     stele_producer__stop_lingering(producer);
-    while (producer->pending > 0) {
-        int64_t left = until - stele_client__now_ms(producer->client);
-        if (left <= 0)
+    for (bool has_polled = false; !is_flushed(producer, serial, is_nested); has_polled = true) {
+        if (stele_client__is_woken(client))
+            return stele_client__woken();
+        if (is_nested && stele_producer__is_held(producer))
+            return stele_producer__held_result();
+        if (has_polled && stele_client__now_ms(client) >= until_ms)
             return stele_client__result(STELE_REQUEST_TIMED_OUT, "the flush timed out with records still pending");
-        (void)stele_client_poll(producer->client, (int)stele_min_i64(left, 1000));
+        (void)stele_client__poll(client, &producer->part, until_ms);
     }
     return stele_client__result(STELE_OK, "");
 }
 
 size_t stele_producer_pending(const struct stele_producer *producer)
 {
-    return producer->pending;
+    STELE_QUICK_CALL_OR(STELE_CLIENT_OF(producer), 0);
+    if (!stele_client__is_in_callback(producer->client))
+        return producer->pending;
+    return producer->pending - (size_t)producer->reported;
 }
 
 void stele_producer_free(struct stele_producer *producer)
@@ -512,21 +293,18 @@ void stele_producer_free(struct stele_producer *producer)
     if (producer == NULL)
         return;
     struct stele_mem *mem = producer->client->env->mem;
-    stele_client__begin_free(producer->client);
-    stele_list_remove(&producer->part.link);
+    STELE_CALL_FREE(producer->client, &producer->part);
+    stele_client__remove_part(&producer->part);
     producer->is_ending = true;
     stele_list_remove(&producer->transactor_link);
-    stele_transactor__release(producer->transactor, producer->claim);
     if (producer->transactor != NULL && producer->pending > 0)
         stele_transactor__fail(producer->transactor, STELE_CANCELLED, "a producer was freed with pending records");
     if (producer->is_asking)
         stele_client__cancel(&producer->client->any, STELE_FOR_CONTROL, &producer->identity_call);
-    stele_refresh__stop(&producer->refresh);
-    for (int32_t i = 0; i < producer->queue_count; i++)
-        free_queue(producer->queues[i]);
-    stele_leaders__free(&producer->leaders);
-    stele_mem_free(mem, producer->queues);
-    stele_mem_free(mem, producer->topic);
+    stele_producer__cancel_requests(producer, true);
+    while (!stele_list_is_empty(&producer->reports))
+        stele_producer__free_parcel(stele_producer__parcel(producer->reports.next));
+    stele_producer__free_topics(producer);
     stele_settings_free(producer->settings);
     stele_mem_free(mem, producer);
 }

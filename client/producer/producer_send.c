@@ -16,7 +16,7 @@
  *     With idempotence, the batch that goes and those in front of it are no more than a log remembers, so that it
  *     knows each again.
  *  3. Without sequences one batch of a queue is under way at a time, so that a retry never overtakes.
- *  4. A batch is out of its queue before its records are told of: the callback may send.
+ *  4. Nothing here calls the application: a batch with an outcome leaves its queue for producer_report.c.
  *  5. With idempotence, a doubtful batch keeps its producer id, epoch and sequence.
  *  6. Several batches of a queue are under way only while the log is known to have the producer's state: without it a
  *     log takes any sequence, so that a batch could overtake one that was refused. It is known by an answer of the
@@ -32,7 +32,6 @@
 #include "base/check.h"
 #include "base/guard.h"
 
-#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -42,40 +41,36 @@ enum {
 
 struct sealed *stele_producer__first(const struct part_queue *queue)
 {
-    return stele_list_is_empty(&queue->sealed) ? NULL : STELE_CONTAINER_OF(queue->sealed.next, struct sealed, link);
-}
-
-void stele_producer__touch(struct part_queue *queue)
-{
-    if (stele_list_is_empty(&queue->changed_link))
-        stele_list_push(&queue->producer->changed, &queue->changed_link);
+    return stele_list_is_empty(&queue->sealed) ? NULL
+                                               : STELE_CONTAINER_OF(queue->sealed.next, struct sealed, parcel.link);
 }
 
 static struct sealed *sealed_of(struct stele_list *link)
 {
-    return STELE_CONTAINER_OF(link, struct sealed, link);
+    return STELE_CONTAINER_OF(link, struct sealed, parcel.link);
 }
 
 static void take_out(struct sealed *sealed)
 {
     struct part_queue *queue = sealed->queue;
-    STELE_ASSERT(!sealed->is_calling);
-    stele_list_remove(&sealed->link);
-    stele_list_init(&sealed->link);
+    STELE_ASSERT(sealed->request == NULL);
+    stele_list_remove(&sealed->parcel.link);
     queue->sealed_count--;
     queue->acked_count -= sealed->is_acked;
     queue->unstamped_count -= !sealed->is_stamped;
+    stele_buf_unref(sealed->batch);
+    sealed->batch = NULL;
+    if (sealed->plain.builder != NULL) {
+        STELE_ASSERT(!stele_list_is_empty(&sealed->plain.link));
+        stele_list_remove(&sealed->plain.link);
+        stele_batch_builder_free(sealed->plain.builder);
+    }
 }
 
 void stele_producer__free_sealed(struct sealed *sealed)
 {
-    struct stele_producer *producer = sealed->queue->producer;
-    if (!stele_list_is_empty(&sealed->link))
-        take_out(sealed);
-    producer->buffered_bytes -= (int64_t)sealed->batch->count;
-    stele_buf_unref(sealed->batch);
-    stele_mem_free(producer->client->env->mem, sealed->tags);
-    stele_mem_free(producer->client->env->mem, sealed);
+    take_out(sealed);
+    stele_producer__free_parcel(&sealed->parcel);
 }
 
 /* `text` NULL forgets it, and so does a lack of memory. */
@@ -86,53 +81,24 @@ static void set_last_error(struct part_queue *queue, const char *text)
     queue->last_error = text != NULL ? stele_mem_string(mem, STELE_MEM_CLIENT, text) : NULL;
 }
 
-const char *stele_producer__last_error(const struct stele_producer *producer)
+/* Invariants 2 and 4. */
+void stele_producer__settle(struct part_queue *queue, enum stele_err err, const char *text)
 {
-    for (int32_t i = 0; i < producer->queue_count; i++) {
-        if (producer->queues[i]->last_error != NULL && producer->queues[i]->sealed_count > 0)
-            return producer->queues[i]->last_error;
-    }
-    return NULL;
-}
-
-/* Tells of every record of the first batch, then forgets it (invariants 2 and 4). */
-static void settle(struct part_queue *queue, enum stele_err err, const char *text)
-{
-    struct stele_producer *producer = queue->producer;
     struct sealed *sealed = stele_producer__first(queue);
-    struct stele_delivery delivery = {.partition = queue->partition, .offset = -1};
-    delivery.is_in_doubt = err != STELE_OK && sealed->is_doubtful;
-    bool has_offset = err == STELE_OK && sealed->acked_offset >= 0;
-    delivery.result = err == STELE_OK
-                          ? stele_client__result(err, "")
-                          : stele_client__failure(err, "%.200s-%d: %.250s", producer->topic, queue->partition, text);
-    if (err == STELE_OK)
-        delivery.durability = (int)sealed->acked_durability;
-    else if (producer->has_sequences && sealed->is_stamped)
+    if (err != STELE_OK && queue->producer->has_sequences && sealed->is_stamped)
         queue->is_broken = true; /* its sequences stay unused */
     if (err == STELE_OK && queue->last_error != NULL)
         set_last_error(queue, NULL);
     take_out(sealed);
     queue->backoff = (struct stele_backoff){0};
-    if (err != STELE_OK && producer->transactor != NULL)
-        stele_transactor__fail(producer->transactor, err, delivery.result.text);
-    for (int32_t i = 0; i < sealed->count; i++) {
-        delivery.tag = sealed->tags[i];
-        if (has_offset)
-            delivery.offset = sealed->acked_offset + i;
-        producer->pending--;
-        producer->client->callbacks++;
-        if (producer->delivered != NULL)
-            producer->delivered(producer->arg, &delivery);
-    }
-    stele_producer__free_sealed(sealed);
+    stele_producer__report(&sealed->parcel, err, text);
 }
 
 static void settle_acked(struct part_queue *queue)
 {
     for (struct sealed *first = stele_producer__first(queue); first != NULL && first->is_acked;
          first = stele_producer__first(queue))
-        settle(queue, STELE_OK, "");
+        stele_producer__settle(queue, STELE_OK, "");
 }
 
 /* What a node says only when it did not write the batch. Of an earlier request with it that tells nothing. */
@@ -186,14 +152,14 @@ static bool is_identity_error(enum stele_err err)
 /* Invariant 5. */
 static bool keeps_sequence(const struct sealed *sealed)
 {
-    return sealed->is_doubtful && sealed->queue->producer->is_idempotent;
+    return sealed->parcel.is_doubtful && sealed->queue->producer->is_idempotent;
 }
 
 /* An acknowledged batch goes again (invariant 9). If that fails, its delivery is in doubt. */
 static void unack(struct sealed *sealed)
 {
     sealed->is_acked = false;
-    sealed->is_doubtful = true;
+    sealed->parcel.is_doubtful = true;
     sealed->queue->acked_count--;
 }
 
@@ -203,9 +169,9 @@ static void repeat_overtaken(const struct sealed *stored)
     struct part_queue *queue = stored->queue;
     if (queue->producer->is_idempotent || queue->acked_count == 0)
         return;
-    for (struct stele_list *at = stored->link.next; at != &queue->sealed; at = at->next) {
+    for (struct stele_list *at = stored->parcel.link.next; at != &queue->sealed; at = at->next) {
         struct sealed *later = sealed_of(at);
-        if (later->is_acked && later->acked_offset < stored->acked_offset)
+        if (later->is_acked && later->parcel.offset < stored->parcel.offset)
             unack(later);
     }
 }
@@ -219,7 +185,7 @@ static void unstamp(struct part_queue *queue)
             unack(sealed); /* the first batch will be stored after it */
         if (keeps_sequence(sealed) || sealed->is_acked || !sealed->is_stamped)
             continue;
-        STELE_ASSERT(!sealed->is_calling);
+        STELE_ASSERT(sealed->request == NULL);
         sealed->is_stamped = false;
         queue->unstamped_count++;
     }
@@ -242,26 +208,29 @@ static void fail_first(struct sealed *sealed, enum stele_err err, const char *te
 {
     struct part_queue *queue = sealed->queue;
     struct stele_client *client = queue->producer->client;
-    if (is_too_large(err) && sealed->count > 1) {
+    if (is_too_large(err) && sealed->parcel.count > 1) {
         enum stele_err split_err = stele_producer__split(queue);
         if (split_err == STELE_OK)
             return;
         err = split_err == STELE_NO_MEMORY ? split_err : err;
     }
+    stele_producer__attend(queue->producer, stele_client__now_ms(client));
     bool is_mended = mend_identity(sealed, err);
     bool may_retry = is_mended || (stele_client__may_retry(err) && !is_identity_error(err));
     /* Without idempotence the application has not asked for sequences, so `retries` does not limit their repair. */
     bool has_retry =
         queue->backoff.attempts < queue->producer->retries_max || (is_mended && !queue->producer->is_idempotent);
-    if (may_retry && has_retry && stele_client__now_ms(client) < sealed->deadline_ms) {
+    if (may_retry && has_retry && stele_client__now_ms(client) < sealed->parcel.deadline_ms) {
         set_last_error(queue, text);
+        queue->last_err = err;
+        queue->producer->totals.retries++;
         stele_client__wait_before_retry(client, &queue->backoff);
         return;
     }
-    if (is_identity_error(err) && sealed->is_doubtful && queue->producer->transactor == NULL)
+    if (is_identity_error(err) && sealed->parcel.is_doubtful && queue->producer->transactor == NULL)
         text = "an earlier request got no response, and the log can no longer tell whether it stored the record; read "
                "the end of the partition before you send it again";
-    settle(queue, err, text);
+    stele_producer__settle(queue, err, text);
     settle_acked(queue);
 }
 
@@ -270,11 +239,8 @@ static void call_back_unsent(struct part_queue *queue, struct stele_list *from)
 {
     for (struct stele_list *at = from->next; at != &queue->sealed; at = at->next) {
         struct sealed *sealed = sealed_of(at);
-        if (!sealed->is_calling || sealed->call.is_sent)
-            continue;
-        stele_client__cancel(queue->node, STELE_FOR_PRODUCE, &sealed->call);
-        sealed->is_calling = false;
-        queue->calling_count--;
+        if (sealed->request != NULL && !sealed->request->call.is_sent)
+            stele_producer__withdraw(sealed->request);
     }
 }
 
@@ -290,12 +256,12 @@ static void leave_node(struct part_queue *queue, int64_t now_ms)
                            : stele_link_stall_ms(&queue->node->links[STELE_FOR_PRODUCE], 0);
     for (struct stele_list *at = queue->sealed.next; at != &queue->sealed; at = at->next) {
         struct sealed *sealed = sealed_of(at);
-        if (!sealed->is_calling)
+        if (sealed->request == NULL)
             continue;
-        if (sealed->call.is_sent && producer->is_idempotent)
-            stele_client__give_up_at(queue->node, STELE_FOR_PRODUCE, &sealed->call, until_ms);
-        if (sealed->call.is_sent && producer->retries_max > 0 && now_ms >= stall_ms)
-            stele_client__give_up_at(queue->node, STELE_FOR_PRODUCE, &sealed->call, now_ms);
+        if (sealed->request->call.is_sent && producer->is_idempotent)
+            stele_client__give_up_at(queue->node, STELE_FOR_PRODUCE, &sealed->request->call, until_ms);
+        if (sealed->request->call.is_sent && producer->retries_max > 0 && now_ms >= stall_ms)
+            stele_client__give_up_at(queue->node, STELE_FOR_PRODUCE, &sealed->request->call, now_ms);
     }
     call_back_unsent(queue, &queue->sealed);
 }
@@ -303,10 +269,10 @@ static void leave_node(struct part_queue *queue, int64_t now_ms)
 /* Whether batches may go to the node that leads now (invariant 7). */
 static bool follow_leader(struct part_queue *queue, int64_t now_ms)
 {
-    struct stele_client_node *node = stele_leaders__route(&queue->producer->leaders, queue->partition);
+    struct stele_client_node *node = stele_leaders__route(&queue->topic->leaders, queue->partition);
     if (node != queue->node && queue->calling_count > 0)
         leave_node(queue, now_ms);
-    if (stele_leaders__look(&queue->producer->leaders, queue->partition)) {
+    if (stele_leaders__look(&queue->topic->leaders, queue->partition)) {
         queue->backoff.at_ms = 0;
         queue->has_footing = false;
     }
@@ -318,62 +284,47 @@ static bool follow_leader(struct part_queue *queue, int64_t now_ms)
     return true;
 }
 
-static const struct stele_produce_result *result_of(const struct sealed *sealed, const struct stele_answer *answer)
-{
-    if (answer->response == NULL)
-        return NULL;
-    const struct stele_produce_response *produced = &answer->response->body.produce;
-    bool is_ours = produced->result_count == 1 && produced->results[0].partition == sealed->queue->partition;
-    return is_ours ? &produced->results[0] : NULL;
-}
-
 /* True when the answer says who leads instead. */
-static bool take_hint(struct stele_producer *producer, const struct stele_produce_result *result,
-                      const struct stele_answer *answer)
+static bool take_hint(struct producer_topic *topic, const struct stele_produce_result *result,
+                      const struct stele_response *response)
 {
-    if (result == NULL || !stele_uuid_equal(&result->topic_id, &producer->leaders.topic_id))
+    if (result == NULL || !stele_uuid_equal(&result->topic_id, &topic->leaders.topic_id))
         return false;
-    const struct stele_produce_response *produced = &answer->response->body.produce;
+    const struct stele_produce_response *produced = &response->body.produce;
     struct stele_leader_hint hint = {.partition = result->partition,
                                      .node_id = result->current_leader_id,
                                      .epoch = result->current_leader_epoch,
                                      .nodes = produced->nodes,
                                      .node_count = produced->node_count};
-    return stele_leaders__hint(&producer->leaders, &hint);
+    return stele_leaders__hint(&topic->leaders, &hint);
 }
 
-static void produce_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+void stele_producer__take_result(struct sealed *sealed, const struct stele_call *call, enum stele_err err,
+                                 const struct stele_produce_result *result, const struct stele_response *response)
 {
-    struct sealed *sealed = STELE_CONTAINER_OF(call, struct sealed, call);
     struct part_queue *queue = sealed->queue;
     struct stele_producer *producer = queue->producer;
-    const struct stele_produce_result *result = result_of(sealed, answer);
-    sealed->is_calling = false;
-    queue->calling_count--;
-    if (producer->is_ending)
-        return;
-    stele_producer__touch(queue);
     if (err == STELE_OK && !call->is_oneway)
         err = result == NULL ? STELE_UNKNOWN_SERVER_ERROR : result->err;
     if (err == STELE_OK) {
         sealed->is_acked = true;
-        sealed->acked_offset = result == NULL ? -1 : result->base_offset;
-        sealed->acked_durability = result == NULL ? STELE_DURABILITY_NONE : result->durability;
+        sealed->parcel.offset = result == NULL ? -1 : result->base_offset;
+        sealed->parcel.durability = result == NULL ? STELE_DURABILITY_NONE : result->durability;
         repeat_overtaken(sealed);
         queue->acked_count++;
         /* The batch may be from before the producer had sequences, or the answer of a topic that was made anew. */
         queue->has_footing = (sealed->is_stamped || !STELE_GUARD(305)) && result != NULL &&
-                             stele_uuid_equal(&result->topic_id, &producer->topic_id);
+                             stele_uuid_equal(&result->topic_id, &queue->topic->id);
         queue->acked_ms = stele_client__now_ms(producer->client);
         settle_acked(queue);
         return;
     }
     if (call->is_sent && (result == NULL || !is_refusal(err)))
-        sealed->is_doubtful = true;
+        sealed->parcel.is_doubtful = true;
     queue->has_footing = false;
-    if (!take_hint(producer, result, answer))
-        stele_refresh__note(&producer->refresh, err);
-    call_back_unsent(queue, &sealed->link); /* they would only be refused */
+    if (!take_hint(queue->topic, result, response))
+        stele_refresh__note_topic(&queue->producer->refresh, &queue->topic->refresh, err);
+    call_back_unsent(queue, &sealed->parcel.link); /* they would only be refused */
     if (sealed != stele_producer__first(queue))
         return; /* it goes again, after those in front of it */
     const char *text = stele_err_text(err);
@@ -387,17 +338,31 @@ static void produce_done(struct stele_call *call, enum stele_err err, const stru
 /* Identities */
 
 /* A producer without idempotence has got its first id. A batch that is under way has no sequence. */
-static void begin_sequences(struct stele_producer *producer)
+static void begin_sequences(struct producer_topic *topic)
 {
-    producer->has_sequences = true;
-    for (int32_t i = 0; i < producer->queue_count; i++) {
-        struct part_queue *queue = producer->queues[i];
-        queue->identity = producer->identity;
+    for (int32_t i = 0; i < topic->queue_count; i++) {
+        struct part_queue *queue = topic->queues[i];
+        queue->identity = topic->producer->identity;
         queue->has_footing = false;
         queue->unstamped_count = queue->sealed_count;
         for (struct stele_list *at = queue->sealed.next; at != &queue->sealed; at = at->next)
             sealed_of(at)->is_stamped = false;
     }
+}
+
+/* The cluster refuses the first producer id. The next batch requests one again. */
+static void fail_without_identity(struct stele_producer *producer)
+{
+    for (struct stele_list *at = producer->active.next; at != &producer->active; at = at->next) {
+        struct producer_topic *topic = stele_producer__active(at);
+        for (int32_t i = 0; i < topic->queue_count; i++) {
+            const struct stele_result why = stele_producer__obstacle(topic, topic->queues[i]);
+            while (topic->queues[i]->sealed_count > 0 && stele_producer__first(topic->queues[i])->batch != NULL)
+                stele_producer__settle(topic->queues[i], producer->identity_err, why.text);
+        }
+    }
+    producer->wants_identity = false;
+    producer->scan_ms = 0;
 }
 
 static void identity_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
@@ -406,11 +371,14 @@ static void identity_done(struct stele_call *call, enum stele_err err, const str
     producer->is_asking = false;
     if (err == STELE_OK)
         err = answer->response->body.init_producer_id.err;
+    producer->identity_err = err;
     if (err != STELE_OK) {
         if (!producer->has_sequences && !stele_client__may_retry(err)) { /* it can do without */
             producer->window = 1;
             producer->wants_identity = false;
         }
+        if (stele_producer__lacks_identity(producer) && !stele_client__may_retry(err))
+            fail_without_identity(producer);
         stele_client__wait_before_retry(producer->client, &producer->identity_backoff);
         return;
     }
@@ -419,8 +387,9 @@ static void identity_done(struct stele_call *call, enum stele_err err, const str
     producer->wants_identity = false;
     producer->scan_ms = 0;
     producer->identity_backoff = (struct stele_backoff){0};
-    if (!producer->has_sequences)
-        begin_sequences(producer);
+    for (int32_t i = 0; i < producer->topic_count && !producer->has_sequences; i++)
+        begin_sequences(producer->topics[i]);
+    producer->has_sequences = true;
 }
 
 static void ask_identity(struct stele_producer *producer)
@@ -482,7 +451,7 @@ static enum stele_err stamp(struct sealed *sealed)
                                  queue->identity.epoch, queue->next_sequence);
     sealed->is_stamped = true;
     queue->unstamped_count--;
-    queue->next_sequence = stele_sequence_add(queue->next_sequence, sealed->count);
+    queue->next_sequence = stele_sequence_add(queue->next_sequence, sealed->parcel.count);
     return STELE_OK;
 }
 
@@ -498,90 +467,17 @@ static int32_t window_of(const struct part_queue *queue)
 /* The next batch that may go (invariants 1 and 3); NULL: none before an answer comes. */
 static struct sealed *next_to_send(const struct part_queue *queue)
 {
-    int32_t passed = 0, position = 0, window = queue->producer->is_aborted ? 0 : window_of(queue);
+    int32_t passed = 0, position = 0,
+            window = queue->producer->is_aborted || queue->producer->holding_failures > 0 ? 0 : window_of(queue);
     for (struct stele_list *at = queue->sealed.next; at != &queue->sealed && position < window; at = at->next) {
         struct sealed *sealed = sealed_of(at);
         position++;
-        passed += sealed->is_calling;
-        if (sealed->is_calling || sealed->is_acked)
+        passed += sealed->request != NULL;
+        if (sealed->request != NULL || sealed->is_acked)
             continue;
-        return passed == queue->calling_count ? sealed : NULL;
+        return passed == queue->calling_count && sealed->batch != NULL ? sealed : NULL;
     }
     return NULL;
-}
-
-static enum stele_err start_call(struct sealed *sealed)
-{
-    struct part_queue *queue = sealed->queue;
-    struct stele_producer *producer = queue->producer;
-    if (producer->has_sequences && !sealed->is_stamped) {
-        enum stele_err err = stamp(sealed);
-        if (err != STELE_OK)
-            return err;
-    }
-    struct stele_produce_partition partition = {
-        .topic_id = producer->topic_id, .partition = queue->partition, .records_bytes = (uint32_t)sealed->batch->count};
-    struct stele_request request = {.header.api = STELE_API_PRODUCE,
-                                    .body.produce = {.acks = producer->acks,
-                                                     .timeout_ms = producer->request_timeout_ms,
-                                                     .partitions = &partition,
-                                                     .partition_count = 1}};
-    if (producer->transactor != NULL)
-        request.body.produce.transactional_id = producer->transactor->id;
-    sealed->call = (struct stele_call){.done = produce_done, .is_oneway = producer->acks == 0, .may_queue = true};
-    stele_list_init(&sealed->call.link);
-    sealed->is_calling = true;
-    queue->calling_count++;
-    enum stele_err err = stele_client__call(queue->node, STELE_FOR_PRODUCE, &sealed->call, &request, sealed->batch);
-    if (err == STELE_OK) {
-        stele_client__give_up_at(queue->node, STELE_FOR_PRODUCE, &sealed->call, sealed->deadline_ms);
-        return STELE_OK;
-    }
-    sealed->is_calling = false;
-    queue->calling_count--;
-    return err;
-}
-
-/* Takes the batch being built out of the builder. */
-enum stele_err stele_producer__seal(struct part_queue *queue)
-{
-    struct stele_producer *producer = queue->producer;
-    struct stele_mem *mem = producer->client->env->mem;
-    struct stele_batch_options options = producer->options;
-    int32_t count = stele_batch_builder_count(queue->builder);
-    size_t plain_bytes = stele_batch_builder_bytes(queue->builder);
-    bool is_stamped =
-        !producer->has_sequences || (queue->unstamped_count == 0 && !queue->is_broken && !queue->needs_identity);
-    struct sealed *sealed = stele_mem_alloc(mem, STELE_MEM_CLIENT, sizeof(*sealed));
-    if (sealed == NULL)
-        return STELE_NO_MEMORY;
-    if (producer->has_sequences && is_stamped) {
-        options.producer_id = queue->identity.producer_id;
-        options.producer_epoch = queue->identity.epoch;
-        options.base_sequence = queue->next_sequence;
-    }
-    stele_batch_builder_set_options(queue->builder, &options);
-    enum stele_err err = stele_batch_builder_finish(queue->builder, &sealed->batch);
-    if (err != STELE_OK) {
-        stele_mem_free(mem, sealed);
-        return err;
-    }
-    producer->buffered_bytes += (int64_t)sealed->batch->count - (int64_t)plain_bytes;
-    sealed->queue = queue;
-    sealed->tags = queue->tags;
-    sealed->count = count;
-    sealed->deadline_ms = queue->deadline_ms;
-    sealed->is_stamped = is_stamped;
-    queue->tags = NULL;
-    queue->tag_capacity = 0;
-    stele_list_push(&queue->sealed, &sealed->link);
-    queue->sealed_count++;
-    queue->unstamped_count += !is_stamped;
-    if (producer->has_sequences && is_stamped)
-        queue->next_sequence = stele_sequence_add(queue->next_sequence, count);
-    if (producer->sticky == queue->partition)
-        producer->sticky = (queue->partition + 1) % producer->partitions;
-    return STELE_OK;
 }
 
 /* Whether the batch being built is sealed once its time has come: not while others wait, it fills on meanwhile. */
@@ -597,10 +493,12 @@ static void send_next(struct part_queue *queue, int64_t now_ms)
          next = next_to_send(queue)) {
         if ((queue->is_broken || queue->needs_identity) && !keeps_sequence(next) && !renew_identity(queue))
             return;
-        if (start_call(next) != STELE_OK) { /* out of memory */
+        if (queue->producer->has_sequences && !next->is_stamped && stamp(next) != STELE_OK) { /* out of memory */
             stele_client__wait_before_retry(queue->producer->client, &queue->backoff);
             return;
         }
+        if (stele_producer__request(next) != STELE_OK)
+            return;
     }
 }
 
@@ -611,7 +509,7 @@ static bool is_held_back(const struct part_queue *queue, int64_t now_ms)
            (queue->sealed_count > 1 || (stele_batch_builder_count(queue->builder) > 0 && now_ms >= queue->linger_ms));
 }
 
-void stele_producer__drive(struct part_queue *queue, int64_t now_ms)
+static void drive(struct part_queue *queue, int64_t now_ms)
 {
     if (now_ms - queue->acked_ms >= FOOTING_MS)
         queue->has_footing = false;
@@ -625,53 +523,71 @@ void stele_producer__drive(struct part_queue *queue, int64_t now_ms)
         queue->producer->wants_identity = true;
 }
 
-static void settle_expired(struct part_queue *queue)
+/* An abort has already set the deadline of the requests that it found sent. */
+static bool may_expire(const struct sealed *first)
 {
-    char text[STELE_ERROR_TEXT_BYTES] = "delivery.timeout.ms expired before the record was acknowledged";
-    if (queue->last_error != NULL)
-        (void)snprintf(text, sizeof(text), "delivery.timeout.ms expired; last error: %s", queue->last_error);
-    settle(queue, STELE_REQUEST_TIMED_OUT, text);
+    return first != NULL && first->batch != NULL && (first->request == NULL || !first->queue->producer->is_aborted);
 }
 
-/* What waited too long between two tries. Those behind the first one are looked at when they are first. */
+/* What waited too long. Those behind the first one are looked at when they are first. */
 static void expire(struct part_queue *queue, int64_t now_ms)
 {
     struct sealed *first = stele_producer__first(queue);
-    for (; first != NULL && !first->is_calling && now_ms >= first->deadline_ms; first = stele_producer__first(queue)) {
-        if (queue->producer->is_aborted)
-            settle(queue, STELE_CANCELLED,
-                   queue->producer->is_dropping ? "the transaction was aborted or has failed"
-                                                : "the producer was aborted");
-        else
-            settle_expired(queue);
+    for (; may_expire(first) && now_ms >= first->parcel.deadline_ms; first = stele_producer__first(queue)) {
+        if (first->request != NULL && first->request->call.is_sent) {
+            stele_client__give_up_at(queue->node, STELE_FOR_PRODUCE, &first->request->call, now_ms);
+            return;
+        }
+        const struct stele_result why = stele_producer__expiry(queue->topic, queue);
+        if (first->request != NULL) {
+            call_back_unsent(queue, &queue->sealed);
+            stele_refresh__note_topic(&queue->producer->refresh, &queue->topic->refresh, STELE_REQUEST_TIMED_OUT);
+        }
+        stele_producer__settle(queue, (enum stele_err)why.code, why.text);
         settle_acked(queue);
+    }
+}
+
+static void abort_queue(struct part_queue *queue)
+{
+    queue->linger_ms = queue->deadline_ms = 0;
+    for (struct stele_list *at = queue->sealed.next; at != &queue->sealed; at = at->next)
+        sealed_of(at)->parcel.deadline_ms = 0;
+}
+
+static void stop_sending(struct stele_producer *producer, int wait_ms)
+{
+    stele_client__due(producer->client, 0);
+    int64_t until_ms = wait_ms < 0 ? INT64_MAX : stele_client__now_ms(producer->client) + wait_ms;
+    stele_producer__cancel_requests(producer, false);
+    for (struct stele_list *at = producer->requests.next; at != &producer->requests; at = at->next) {
+        struct produce_request *request = STELE_CONTAINER_OF(at, struct produce_request, link);
+        stele_client__give_up_at(request->node, STELE_FOR_PRODUCE, &request->call, until_ms);
+        for (int32_t i = 0; i < request->count && !producer->is_aborted; i++)
+            stele_client__give_up_at(request->node, STELE_FOR_PRODUCE, &request->call,
+                                     request->batches[i]->parcel.deadline_ms);
+    }
+    producer->is_aborted = true;
+    producer->is_dropping = false;
+    producer->scan_ms = 0;
+    for (struct stele_list *at = producer->active.next; at != &producer->active; at = at->next) {
+        struct producer_topic *topic = stele_producer__active(at);
+        for (int32_t i = 0; i < topic->queue_count; i++)
+            abort_queue(topic->queues[i]);
     }
 }
 
 void stele_producer_abort(struct stele_producer *producer, int wait_ms)
 {
-    int64_t until_ms = wait_ms < 0 ? INT64_MAX : stele_client__now_ms(producer->client) + wait_ms;
-    producer->is_aborted = true;
-    producer->is_dropping = false;
-    producer->scan_ms = 0;
-    for (int32_t i = 0; i < producer->queue_count; i++) {
-        struct part_queue *queue = producer->queues[i];
-        queue->linger_ms = queue->deadline_ms = 0;
-        call_back_unsent(queue, &queue->sealed);
-        for (struct stele_list *at = queue->sealed.next; at != &queue->sealed; at = at->next) {
-            struct sealed *sealed = sealed_of(at);
-            sealed->deadline_ms = 0;
-            if (sealed->is_calling)
-                stele_client__give_up_at(queue->node, STELE_FOR_PRODUCE, &sealed->call, until_ms);
-        }
-    }
+    STELE_QUICK_CALL_OR(STELE_CLIENT_OF(producer), );
+    stop_sending(producer, wait_ms);
 }
 
 /* The new epoch fences a batch that is in flight, so its response is not worth a long wait. */
 void stele_producer__drop(struct stele_producer *producer)
 {
     const bool is_for_good = producer->is_aborted && !producer->is_dropping;
-    stele_producer_abort(producer, (int)stele_settings_int(producer->client->settings, "retry.backoff.max.ms"));
+    stop_sending(producer, (int)stele_settings_int(producer->client->settings, "retry.backoff.max.ms"));
     producer->is_dropping = !is_for_good;
 }
 
@@ -680,12 +596,12 @@ static int64_t queue_deadline(const struct part_queue *queue)
     int64_t deadline = INT64_MAX;
     const struct sealed *first = stele_producer__first(queue), *next = next_to_send(queue);
     bool waits_for_identity = queue->needs_identity || (queue->is_broken && queue->identity.epoch == INT16_MAX);
-    const struct stele_client_node *node = stele_leaders__route(&queue->producer->leaders, queue->partition);
+    const struct stele_client_node *node = stele_leaders__route(&queue->topic->leaders, queue->partition);
     bool waits_for_node = node == NULL || node != queue->node;
     if (may_seal(queue))
         deadline = queue->linger_ms;
-    if (first != NULL && !first->is_calling)
-        deadline = stele_min_i64(deadline, first->deadline_ms);
+    if (may_expire(first))
+        deadline = stele_min_i64(deadline, first->parcel.deadline_ms);
     if (waits_for_node && queue->calling_count > 0 && queue->producer->retries_max > 0)
         deadline = stele_min_i64(deadline, stele_link_stall_ms(&queue->node->links[STELE_FOR_PRODUCE], 0));
     if (next != NULL && !waits_for_node &&
@@ -698,11 +614,11 @@ static void tick_queue(struct part_queue *queue, int64_t now_ms)
 {
     stele_list_remove(&queue->changed_link);
     expire(queue, now_ms);
-    stele_producer__drive(queue, now_ms);
+    drive(queue, now_ms);
     queue->producer->scan_ms = stele_min_i64(queue->producer->scan_ms, queue_deadline(queue));
 }
 
-/* Those of now only: a callback may send. */
+/* Those of now only: one queue may touch others. */
 static void tick_changed(struct stele_producer *producer, int64_t now_ms)
 {
     struct stele_list *last = producer->changed.prev;
@@ -717,22 +633,39 @@ static int64_t scan_deadline(const struct stele_producer *producer)
 {
     if (producer->scan_ms == 0)
         return 0;
-    return stele_max_i64(producer->scan_ms, producer->scanned_ms + producer->queue_count / SCANNED_PER_MS);
+    return stele_max_i64(producer->scan_ms, producer->rescan_ms);
+}
+
+static void scan(struct stele_producer *producer, int64_t now_ms)
+{
+    int64_t scanned = 0;
+    producer->scan_ms = INT64_MAX;
+    producer->was_cluster = producer->client->is_cluster;
+    for (struct stele_list *at = producer->active.next; at != &producer->active;) {
+        struct producer_topic *topic = stele_producer__active(at);
+        at = at->next;
+        for (int32_t i = 0; i < topic->queue_count; i++)
+            tick_queue(topic->queues[i], now_ms);
+        scanned += topic->queue_count;
+        producer->scan_ms = stele_min_i64(producer->scan_ms, stele_producer__retire(topic, now_ms));
+    }
+    producer->rescan_ms = now_ms + scanned / SCANNED_PER_MS;
 }
 
 void stele_producer__tick(struct stele_client_part *part, int64_t now_ms)
 {
     struct stele_producer *producer = STELE_CONTAINER_OF(part, struct stele_producer, part);
-    if (now_ms >= scan_deadline(producer) || producer->was_cluster != producer->client->is_cluster) {
-        producer->scan_ms = INT64_MAX;
-        producer->scanned_ms = now_ms;
-        producer->was_cluster = producer->client->is_cluster;
-        for (int32_t i = 0; i < producer->queue_count; i++)
-            tick_queue(producer->queues[i], now_ms);
-    } else {
+    if (stele_producer__is_held(producer))
+        return;
+    stele_producer__attend(producer, now_ms);
+    if (now_ms >= scan_deadline(producer) || producer->was_cluster != producer->client->is_cluster)
+        scan(producer, now_ms);
+    else
         tick_changed(producer, now_ms);
-    }
-    stele_refresh__tick(&producer->refresh, now_ms);
+    if (stele_producer__compress_some(producer))
+        tick_changed(producer, now_ms);
+    stele_producer__submit(producer);
+    stele_producer__tick_topics(producer, now_ms);
     if (producer->wants_identity && !producer->is_asking && now_ms >= producer->identity_backoff.at_ms)
         ask_identity(producer);
 }
@@ -741,9 +674,12 @@ int64_t stele_producer__deadline(const struct stele_client_part *part)
 {
     const struct stele_producer *producer =
         (const struct stele_producer *)(const void *)((const char *)part - offsetof(struct stele_producer, part));
-    int64_t deadline = stele_min_i64(stele_refresh__deadline(&producer->refresh), scan_deadline(producer));
-    if (!stele_list_is_empty(&producer->changed))
+    if (stele_producer__is_held(producer))
+        return INT64_MAX;
+    if (!stele_list_is_empty(&producer->changed) || !stele_list_is_empty(&producer->uncompressed))
         return 0;
+    int64_t deadline = stele_min_i64(stele_producer__topics_deadline(producer), scan_deadline(producer));
+    deadline = stele_min_i64(deadline, stele_producer__attend_deadline(producer));
     if (producer->wants_identity && !producer->is_asking)
         deadline = stele_min_i64(deadline, producer->identity_backoff.at_ms);
     return deadline;

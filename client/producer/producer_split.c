@@ -39,7 +39,7 @@ static enum stele_err make_half(struct stele_record_walker *walker, const struct
     struct stele_producer *producer = whole->queue->producer;
     struct stele_mem *mem = producer->client->env->mem;
     struct stele_batch_options options = half_options(whole, walker, from);
-    int32_t count = from == 0 ? whole->count / 2 : whole->count - from;
+    int32_t count = from == 0 ? whole->parcel.count / 2 : whole->parcel.count - from;
     struct sealed *half = stele_mem_alloc(mem, STELE_MEM_CLIENT, sizeof(*half));
     uint64_t *tags = stele_mem_array(mem, STELE_MEM_CLIENT, (size_t)count, sizeof(*tags));
     struct stele_batch_builder *builder = stele_batch_builder_new(mem, &options);
@@ -54,14 +54,14 @@ static enum stele_err make_half(struct stele_record_walker *walker, const struct
         stele_mem_free(mem, half);
         return err;
     }
-    memcpy(tags, whole->tags + from, (size_t)count * sizeof(*tags));
+    memcpy(tags, whole->parcel.tags + from, (size_t)count * sizeof(*tags));
     half->queue = whole->queue;
-    half->tags = tags;
-    half->count = count;
-    half->deadline_ms = whole->deadline_ms;
-    half->is_doubtful = whole->is_doubtful;
+    half->parcel = whole->parcel;
+    half->parcel.charged_bytes = (int64_t)half->batch->count;
+    half->parcel.tags = tags;
+    half->parcel.count = count;
     half->is_stamped = whole->is_stamped;
-    stele_list_init(&half->link);
+    stele_list_init(&half->parcel.link);
     *out_half = half;
     return STELE_OK;
 }
@@ -70,17 +70,17 @@ static void discard_half(struct sealed *half)
 {
     struct stele_mem *mem = half->queue->producer->client->env->mem;
     stele_buf_unref(half->batch);
-    stele_mem_free(mem, half->tags);
+    stele_mem_free(mem, half->parcel.tags);
     stele_mem_free(mem, half);
 }
 
 static void put_first(struct sealed *sealed)
 {
     struct part_queue *queue = sealed->queue;
-    queue->producer->buffered_bytes += (int64_t)sealed->batch->count;
+    queue->producer->buffered_bytes += sealed->parcel.charged_bytes;
     queue->sealed_count++;
     queue->unstamped_count += !sealed->is_stamped;
-    stele_list_push(queue->sealed.next, &sealed->link); /* before the first one of now */
+    stele_list_push(queue->sealed.next, &sealed->parcel.link); /* before the first one of now */
 }
 
 enum stele_err stele_producer__split(struct part_queue *queue)
@@ -93,7 +93,7 @@ enum stele_err stele_producer__split(struct part_queue *queue)
         return err;
     err = make_half(&walker, whole, 0, &first);
     if (err == STELE_OK)
-        err = make_half(&walker, whole, first->count, &second);
+        err = make_half(&walker, whole, first->parcel.count, &second);
     stele_record_walker_deinit(&walker);
     if (err != STELE_OK) {
         if (first != NULL)

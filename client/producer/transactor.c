@@ -1,8 +1,7 @@
 /* The public calls of a transactor. They check its state, start the steps (transactor_steps.c), and wait. */
+#include "client/core/events.h"
 #include "client/producer/producer_internal.h"
 #include "client/producer/transactor_internal.h"
-
-#include "base/check.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -28,6 +27,12 @@ static struct stele_txn_result done(void)
 static struct stele_txn_result refuse(const char *text)
 {
     return stele_transactor__result(STELE_TXN_REFUSED, STELE_INVALID_ARGUMENT, "%s", text);
+}
+
+struct stele_txn_result stele_transactor__refusal(const struct stele_transactor *transactor)
+{
+    const struct stele_result refusal = stele_client__refusal(STELE_CLIENT_OF(transactor));
+    return refuse(refusal.text);
 }
 
 /* The result of a call that the transactor's state does not allow. */
@@ -144,6 +149,7 @@ static enum stele_err set_up(struct stele_transactor *transactor, const char *id
 struct stele_transactor *stele_transactor_new(struct stele_client *client, const char *transactional_id,
                                               const struct stele_setting *settings, struct stele_result *result)
 {
+    STELE_CALL_NEW(client, result);
     struct stele_error error = {.text = ""};
     struct stele_transactor *transactor = stele_mem_alloc(client->env->mem, STELE_MEM_CLIENT, sizeof(*transactor));
     enum stele_err err = STELE_NO_MEMORY;
@@ -157,15 +163,15 @@ struct stele_transactor *stele_transactor_new(struct stele_client *client, const
         stele_mem_free(client->env->mem, transactor);
         return NULL;
     }
-    transactor->part =
-        (struct stele_client_part){.tick = stele_transactor__tick, .deadline = stele_transactor__deadline};
+    transactor->part = (struct stele_client_part){
+        .tick = stele_transactor__tick, .deadline = stele_transactor__deadline, .forked = stele_transactor__forked};
     transactor->identity = (struct stele_txn_identity){-1, -1};
     stele_list_init(&transactor->producers);
     stele_list_init(&transactor->claims);
     stele_list_init(&transactor->offsets.requests);
     stele_coordinator__init(&transactor->coordinator, client, client->env, client->driver->net, "", FIND_PATIENCE_MS);
     transactor->coordinator.transactional_id = transactor->id;
-    stele_list_push(&client->consumers, &transactor->part.link); /* which are ticked after the producers */
+    stele_client__add_part(client, &client->consumers, &transactor->part); /* which are ticked after the producers */
     return transactor;
 }
 
@@ -174,9 +180,13 @@ void stele_transactor_free(struct stele_transactor *transactor)
     if (transactor == NULL)
         return;
     struct stele_mem *mem = transactor->client->env->mem;
-    STELE_ASSERT(stele_list_is_empty(&transactor->producers));
-    stele_client__begin_free(transactor->client);
-    stele_list_remove(&transactor->part.link);
+    STELE_CALL_FREE(transactor->client, &transactor->part);
+    if (!stele_list_is_empty(&transactor->producers)) {
+        stele_client__warn(transactor->client,
+                           "a transactor was not freed, because it has producers; free those first");
+        return;
+    }
+    stele_client__remove_part(&transactor->part);
     stele_transactor__reset_claims(transactor);
     stele_transactor__free_offsets(transactor);
     stele_coordinator__deinit(&transactor->coordinator);
@@ -186,6 +196,7 @@ void stele_transactor_free(struct stele_transactor *transactor)
 
 struct stele_txn_identity stele_transactor_identity(const struct stele_transactor *transactor)
 {
+    STELE_QUICK_CALL_OR(STELE_CLIENT_OF(transactor), ((struct stele_txn_identity){-1, -1}));
     return transactor->identity;
 }
 
@@ -201,18 +212,18 @@ static bool may_be_committed(const struct stele_transactor *transactor)
     return transactor->is_in_doubt || (transactor->step == TXN_STEP_END && transactor->is_calling);
 }
 
-/* Why the records or offsets are not acknowledged yet; "" if nothing has gone wrong. */
-static const char *flush_trouble(const struct stele_transactor *transactor)
+/* Why the records or offsets are not acknowledged yet; code 0 if nothing has gone wrong. */
+static struct stele_result flush_trouble(const struct stele_transactor *transactor)
 {
     const struct offset_sender *offsets = &transactor->offsets;
     for (struct stele_list *at = transactor->producers.next; at != &transactor->producers; at = at->next) {
-        const char *text = stele_producer__last_error(STELE_CONTAINER_OF(at, struct stele_producer, transactor_link));
-        if (text != NULL)
-            return text;
+        const struct stele_result error =
+            stele_producer__last_error(STELE_CONTAINER_OF(at, struct stele_producer, transactor_link));
+        if (error.code != 0)
+            return error;
     }
-    return offsets->request_count > 0 && offsets->coordinator.trouble.err != STELE_OK
-               ? offsets->coordinator.trouble.text
-               : "";
+    return stele_client__result(offsets->request_count > 0 ? offsets->coordinator.trouble.err : STELE_OK,
+                                offsets->coordinator.trouble.text);
 }
 
 static struct stele_txn_result unfinished(const struct stele_transactor *transactor)
@@ -220,11 +231,11 @@ static struct stele_txn_result unfinished(const struct stele_transactor *transac
     const struct stele_error *trouble = &transactor->coordinator.trouble;
     const char *why = trouble->err != STELE_OK ? trouble->text : "the transaction coordinator has not responded yet";
     if (transactor->step == TXN_STEP_FLUSH || transactor->step == TXN_STEP_DRAIN) {
-        why = flush_trouble(transactor);
+        const struct stele_result last = flush_trouble(transactor);
         return stele_transactor__result(STELE_TXN_RETRY, STELE_REQUEST_TIMED_OUT,
                                         "%zu records and %zu offset commits are still pending%s%.400s",
                                         stele_transactor__pending(transactor), transactor->offsets.request_count,
-                                        why[0] != 0 ? "; last error: " : "", why);
+                                        last.code != 0 ? "; last error: " : "", last.text);
     }
     if (may_be_committed(transactor))
         return stele_transactor__result(STELE_TXN_UNKNOWN, STELE_REQUEST_TIMED_OUT,
@@ -238,11 +249,14 @@ static struct stele_txn_result wait_for_call(struct stele_transactor *transactor
     int64_t left_ms = wait_ms < 0 ? transactor->request_timeout_ms : wait_ms;
     const int64_t until_ms = stele_client__now_ms(client) + left_ms;
     stele_transactor__advance(transactor);
-    /* A callback cannot poll. */
-    while (transactor->step != TXN_STEP_DONE && left_ms > 0 && !client->is_polling) {
-        (void)stele_client_poll(client, (int)stele_min_i64(left_ms, 1000));
+    /* A callback cannot wait: the steps need the delivery callbacks behind it. */
+    while (transactor->step != TXN_STEP_DONE && left_ms > 0 && !stele_client__is_in_callback(client) &&
+           !stele_client__is_woken(client)) {
+        (void)stele_client__poll(client, &transactor->part, until_ms);
         left_ms = until_ms - stele_client__now_ms(client);
     }
+    if (transactor->step != TXN_STEP_DONE && stele_client__is_woken(client))
+        return stele_transactor__result(unfinished(transactor).outcome, STELE_CANCELLED, STELE_WOKEN_TEXT);
     if (transactor->step != TXN_STEP_DONE)
         return unfinished(transactor);
     transactor->call = CALL_NONE;
@@ -253,6 +267,7 @@ static struct stele_txn_result wait_for_call(struct stele_transactor *transactor
 
 struct stele_txn_result stele_transactor_init(struct stele_transactor *transactor, int wait_ms)
 {
+    STELE_TXN_CALL(transactor);
     if (is_idle_in(transactor, TRANSACTOR_NEW)) {
         transactor->identity = (struct stele_txn_identity){-1, -1};
         transactor->call = CALL_INIT;
@@ -266,9 +281,11 @@ struct stele_txn_result stele_transactor_init(struct stele_transactor *transacto
 
 struct stele_txn_result stele_transactor_begin(struct stele_transactor *transactor)
 {
+    STELE_TXN_CALL(transactor);
     if (!is_idle_in(transactor, TRANSACTOR_READY))
         return refuse_now(transactor);
     transactor->state = TRANSACTOR_OPEN;
+    transactor->has_sent = false;
     transactor->begin_order = ++transactor->client->order;
     for (struct stele_list *at = transactor->producers.next; at != &transactor->producers; at = at->next)
         stele_producer__begin(STELE_CONTAINER_OF(at, struct stele_producer, transactor_link));
@@ -277,6 +294,7 @@ struct stele_txn_result stele_transactor_begin(struct stele_transactor *transact
 
 struct stele_txn_result stele_transactor_resume(struct stele_transactor *transactor, struct stele_txn_identity identity)
 {
+    STELE_TXN_CALL(transactor);
     if (identity.producer_id < 0 || identity.producer_epoch < 0 || identity.producer_epoch > INT16_MAX)
         return refuse("resume needs the producer id and epoch of a prepared transaction that is not empty");
     if (!is_idle_in(transactor, TRANSACTOR_NEW))
@@ -304,6 +322,9 @@ static void start_flush(struct stele_transactor *transactor, enum transactor_cal
 struct stele_txn_result stele_transactor_prepare(struct stele_transactor *transactor, int wait_ms,
                                                  struct stele_txn_identity *out_identity)
 {
+    STELE_TXN_CALL(transactor);
+    if (out_identity == NULL)
+        return refuse("stele_transactor_prepare: out_identity must not be NULL");
     start_flush(transactor, CALL_PREPARE);
     if (transactor->call != CALL_PREPARE)
         return refuse_now(transactor);
@@ -316,6 +337,7 @@ struct stele_txn_result stele_transactor_prepare(struct stele_transactor *transa
 
 struct stele_txn_result stele_transactor_commit(struct stele_transactor *transactor, unsigned flags, int wait_ms)
 {
+    STELE_TXN_CALL(transactor);
     start_flush(transactor, CALL_COMMIT);
     if (transactor->call != CALL_COMMIT)
         return refuse_now(transactor);
@@ -325,6 +347,7 @@ struct stele_txn_result stele_transactor_commit(struct stele_transactor *transac
 
 struct stele_txn_result stele_transactor_abort(struct stele_transactor *transactor, int wait_ms)
 {
+    STELE_TXN_CALL(transactor);
     if (transactor->call == CALL_ABORT)
         return wait_for_call(transactor, wait_ms);
     if (!has_transaction(transactor) || may_be_committed(transactor))

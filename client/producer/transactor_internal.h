@@ -17,6 +17,7 @@
 #ifndef STELE_CLIENT_TRANSACTOR_INTERNAL_H
 #define STELE_CLIENT_TRANSACTOR_INTERNAL_H
 
+#include "client/core/calls.h"
 #include "client/core/coordinator_link.h"
 
 enum transactor_state {
@@ -72,6 +73,7 @@ struct stele_transactor {
     uint64_t begin_order;       /* the client's `order` at begin */
     int64_t started_ms;         /* when it got its first record or offset */
     bool needs_end;             /* a coordinator or a partition may know it */
+    bool has_sent;              /* a request, so its timeout runs */
     bool is_resumed;            /* another process may have ended it */
     bool is_in_doubt;           /* a commit may have taken effect */
     struct stele_error failure; /* why it cannot commit; err OK: it can */
@@ -94,8 +96,19 @@ static inline bool stele_transactor__is_hurried(const struct stele_transactor *t
     return transactor != NULL && now_ms < transactor->hurried_until_ms;
 }
 
+/** The first request starts the transaction's timeout, so the I/O thread leaves it to a call. False for NULL. */
+static inline bool stele_transactor__awaits_call(const struct stele_transactor *transactor)
+{
+    return transactor != NULL && transactor->state == TRANSACTOR_OPEN && transactor->needs_end &&
+           !transactor->has_sent && transactor->client->holder.is_background;
+}
+
+/** STELE_CALL in a function that returns a struct stele_txn_result. */
+#define STELE_TXN_CALL(transactor) STELE_CALL_OR(STELE_CLIENT_OF(transactor), stele_transactor__refusal(transactor))
+
 /* transactor.c */
 
+struct stele_txn_result stele_transactor__refusal(const struct stele_transactor *transactor);
 struct stele_txn_result stele_transactor__result(int outcome, enum stele_err err, const char *format, ...)
     STELE_PRINTF(3, 4);
 /** STELE_TXN_DONE if the transaction takes records and offsets now. */
@@ -122,6 +135,7 @@ void stele_transactor__advance(struct stele_transactor *transactor);
 size_t stele_transactor__pending(const struct stele_transactor *transactor);
 void stele_transactor__tick(struct stele_client_part *part, int64_t now_ms);
 int64_t stele_transactor__deadline(const struct stele_client_part *part);
+void stele_transactor__forked(struct stele_client_part *part);
 
 /* transactor_offsets.c */
 

@@ -144,6 +144,7 @@ static void send_first(struct stele_transactor *transactor, int64_t now_ms)
     sender->call = (struct stele_call){.done = request_done};
     stele_list_init(&sender->call.link);
     enum stele_err err = stele_link_call(&coordinator->link, &sender->call, &request, NULL);
+    transactor->has_sent = true;
     sender->is_calling = err == STELE_OK;
     if (err == STELE_OK)
         stele_link_set_deadline(&coordinator->link, &sender->call, now_ms + ATTEMPT_MS);
@@ -156,7 +157,7 @@ void stele_transactor__tick_offsets(struct stele_transactor *transactor, int64_t
     struct offset_sender *sender = &transactor->offsets;
     if (sender->group_id != NULL)
         stele_coordinator__tick(&sender->coordinator, now_ms);
-    if (sender->request_count > 0 && !sender->is_calling)
+    if (sender->request_count > 0 && !sender->is_calling && !stele_transactor__awaits_call(transactor))
         send_first(transactor, now_ms);
     sender->coordinator.is_refused = false;
     stele_coordinator__tell_queued(&sender->coordinator, transactor->client);
@@ -166,7 +167,7 @@ int64_t stele_transactor__offsets_deadline(const struct stele_transactor *transa
 {
     const struct offset_sender *sender = &transactor->offsets;
     const int64_t deadline = sender->group_id != NULL ? stele_coordinator__deadline(&sender->coordinator) : INT64_MAX;
-    if (sender->request_count == 0 || sender->is_calling)
+    if (sender->request_count == 0 || sender->is_calling || stele_transactor__awaits_call(transactor))
         return deadline;
     return is_other_group(sender) ? 0 : stele_min_i64(deadline, stele_coordinator__retry_ms(&sender->coordinator));
 }
@@ -259,6 +260,7 @@ static struct stele_txn_result check_call(const struct stele_transactor *transac
 struct stele_txn_result stele_transactor_send_group_offsets(struct stele_transactor *transactor, const char *group_id,
                                                             const struct stele_topic_offset *offsets, size_t count)
 {
+    STELE_TXN_CALL(transactor);
     const struct stele_txn_offset_commit_request message = {.group_id = group_id, .member_id = "", .member_epoch = -1};
     if (group_id == NULL || group_id[0] == 0 || (offsets == NULL && count > 0))
         return stele_transactor__result(STELE_TXN_REFUSED, STELE_INVALID_ARGUMENT, "a group id and offsets are needed");
@@ -296,8 +298,9 @@ struct stele_txn_result stele_transactor_send_offsets(struct stele_transactor *t
                                                       struct stele_group_consumer *consumer,
                                                       const struct stele_topic_offset *offsets, size_t count)
 {
+    STELE_TXN_CALL(transactor);
     struct stele_mem *mem = transactor->client->env->mem;
-    if (consumer->client != transactor->client || consumer->auto_commits)
+    if (STELE_CLIENT_OF(consumer) != transactor->client || consumer->auto_commits)
         return stele_transactor__result(
             STELE_TXN_REFUSED, STELE_INVALID_ARGUMENT,
             "the consumer must belong to the transactor's client and have enable.auto.commit=false");

@@ -340,3 +340,26 @@ int64_t stele_transactor__deadline(const struct stele_client_part *part)
         stele_min_i64(stele_coordinator__deadline(coordinator), stele_transactor__offsets_deadline(transactor));
     return wants_to_send(transactor) ? stele_min_i64(deadline, stele_coordinator__retry_ms(coordinator)) : deadline;
 }
+
+/* A transactor that has sent nothing yet has nothing to share, and stays usable. */
+void stele_transactor__forked(struct stele_client_part *part)
+{
+    struct stele_transactor *transactor = STELE_CONTAINER_OF(part, struct stele_transactor, part);
+    struct offset_sender *offsets = &transactor->offsets;
+    if (transactor->state == TRANSACTOR_FENCED ||
+        (transactor->state == TRANSACTOR_NEW && transactor->call == CALL_NONE))
+        return;
+    if (transactor->is_calling)
+        stele_link_cancel(&transactor->coordinator.link, &transactor->request);
+    if (offsets->is_calling)
+        stele_link_cancel(&offsets->coordinator.link, &offsets->call);
+    transactor->is_calling = offsets->is_calling = false;
+    stele_transactor__drop_offsets(transactor);
+    transactor->state = TRANSACTOR_FENCED;
+    finish(transactor,
+           stele_transactor__result(
+               transactor->needs_end || transactor->call == CALL_COMMIT ? STELE_TXN_UNKNOWN_FENCED : STELE_TXN_FENCED,
+               STELE_PRODUCER_FENCED,
+               "another process has kept transactional id '%.200s' after fork; create a transactor with another id",
+               transactor->id));
+}

@@ -18,7 +18,12 @@ extern "C" {
  *
  * A call with `wait_ms` polls for at most that long (-1: request.timeout.ms). Its work continues in later polls, and
  * the same call made again reports how it ended. With wait_ms 0 it does not poll: in a loop of your own, repeat it
- * after each stele_client_poll while it returns STELE_TXN_RETRY or STELE_TXN_UNKNOWN. */
+ * after each stele_client_poll while it returns STELE_TXN_RETRY or STELE_TXN_UNKNOWN. Inside a delivery callback,
+ * wait_ms counts as 0. stele_client_wake ends a wait with one of these two outcomes and STELE_ERR_CANCELLED.
+ *
+ * One thread at a time uses a transactor; any thread may send to its producers. The first request of a transaction
+ * starts its timeout, so the I/O thread leaves that request to a call that polls, or waits for the commit. After fork,
+ * an initialized transactor is fenced in every process but the one that keeps the client. */
 
 struct stele_transactor;
 
@@ -55,8 +60,8 @@ struct stele_txn_result {
 STELE_EXPORT struct stele_transactor *stele_transactor_new(struct stele_client *client, const char *transactional_id,
                                                            const struct stele_setting *settings,
                                                            struct stele_result *result);
-/** Free its producers first. An open transaction stays open until its timeout, or the next init with its id. NULL is
- * fine. */
+/** Free its producers first, or it only warns. An open transaction stays open until its timeout, or the next init with
+ * its id. NULL is fine. */
 STELE_EXPORT void stele_transactor_free(struct stele_transactor *transactor);
 /** Like stele_producer_new, for a producer whose records belong to the transactor's transactions. It needs idempotence.
  * `delivered` may be NULL; a delivered record is not committed yet. Send fails with STELE_ERR_INVALID_TXN_STATE outside
@@ -69,6 +74,12 @@ STELE_EXPORT void stele_transactor_free(struct stele_transactor *transactor);
 STELE_EXPORT struct stele_producer *stele_transactor_producer_new(
     struct stele_transactor *transactor, const char *topic, const struct stele_setting *settings,
     void (*delivered)(void *arg, const struct stele_delivery *delivery), void *arg, struct stele_result *result);
+/** The same for stele_producer_open: it returns at once, and serves many topics. Send refuses a topic that another
+ * producer of the transactor has, with STELE_ERR_INVALID_ARGUMENT. */
+STELE_EXPORT struct stele_producer *
+stele_transactor_producer_open(struct stele_transactor *transactor, const struct stele_setting *settings,
+                               void (*delivered)(void *arg, const struct stele_delivery *delivery), void *arg,
+                               struct stele_result *result);
 /** Fences earlier producers with this id, and aborts their open transaction. Call it once, before the first begin. */
 STELE_EXPORT struct stele_txn_result stele_transactor_init(struct stele_transactor *transactor, int wait_ms);
 /** Sends nothing and does not poll. */

@@ -356,36 +356,37 @@ static enum stele_err append(struct peer *peer, struct peer_log *log, const uint
     return err;
 }
 
-static void on_produce(struct stele_conn *conn, const struct stele_request *request, const uint8_t *records)
+/* False: the connection ends. */
+static bool produce_batch(struct stele_conn *conn, const struct stele_request *request,
+                          const struct stele_produce_partition *partition, const uint8_t *records,
+                          struct stele_produce_result *out_result)
 {
     struct peer *peer = conn->peer;
-    const struct stele_produce_partition *partition = &request->body.produce.partitions[0];
-    assert_int_equal(request->body.produce.partition_count, 1);
-    assert_true(partition->partition >= 0 && partition->partition < peer->partition_count);
-    struct peer_log *log = &peer->logs[partition->partition];
+    const bool is_other = peer->other_topic != NULL && partition->topic_id.bytes[0] == PEER_LOG_TOPIC;
+    const int32_t index = is_other ? partition->topic_id.bytes[1] : partition->partition;
+    assert_true(index >= 0 && index < peer->partition_count);
+    struct peer_log *log = &peer->logs[index];
     peer->produces++;
     assert_int_equal(request->body.produce.transactional_id != NULL,
                      (stele_get_i16(records + STELE_BATCH_POS_ATTRIBUTES) & STELE_BATCH_TRANSACTIONAL) != 0);
     peer->last_acks = request->body.produce.acks;
     if (peer->drops_before > 0) {
         peer->drops_before--;
-        conn->is_ending = true;
-        return;
+        return false;
     }
-    struct stele_produce_result result = {.topic_id = peer->topic_id,
+    struct stele_produce_result result = {.topic_id = is_other ? partition->topic_id : peer->topic_id,
                                           .partition = partition->partition,
                                           .base_offset = -1,
                                           .durability = STELE_DURABILITY_WRITTEN,
                                           .current_leader_id = -1,
                                           .current_leader_epoch = -1};
-    struct stele_metadata_node nodes[PEER_NODES];
-    result.err = check_leader(conn, partition->partition, -1);
+    result.err = check_leader(conn, index, -1);
     peer->strays += result.err != STELE_OK;
     if (conn->node != NULL)
         conn->node->produces++;
     if (result.err == STELE_OK)
         result.err = take_err(peer->produce_errs, &peer->produce_err_count);
-    if (!stele_uuid_equal(&partition->topic_id, &peer->topic_id)) {
+    if (!stele_uuid_equal(&partition->topic_id, &result.topic_id)) {
         assert_true(peer->checks_topic_id);
         result.err = STELE_UNKNOWN_TOPIC_ID;
     }
@@ -401,13 +402,32 @@ static void on_produce(struct stele_conn *conn, const struct stele_request *requ
     }
     if (result.err == STELE_OK && peer->drops_after > 0) {
         peer->drops_after--;
-        conn->is_ending = true;
-        return;
+        return false;
     }
-    struct stele_response response = {.body.produce = {.results = &result, .result_count = 1, .nodes = nodes}};
     if (result.err == STELE_NOT_LEADER_OR_FOLLOWER)
-        response.body.produce.node_count =
-            hint(conn, partition->partition, &result.current_leader_id, &result.current_leader_epoch);
+        (void)hint(conn, index, &result.current_leader_id, &result.current_leader_epoch);
+    *out_result = result;
+    return true;
+}
+
+static void on_produce(struct stele_conn *conn, const struct stele_request *request, const uint8_t *records)
+{
+    struct peer *peer = conn->peer;
+    const struct stele_produce_request *produce = &request->body.produce;
+    struct stele_produce_result results[PEER_PARTITIONS];
+    struct stele_metadata_node nodes[PEER_NODES];
+    struct stele_response response = {
+        .body.produce = {.results = results, .result_count = produce->partition_count, .nodes = nodes}};
+    assert_in_range(produce->partition_count, 1, PEER_PARTITIONS);
+    for (size_t i = 0; i < produce->partition_count; i++) {
+        if (!produce_batch(conn, request, &produce->partitions[i], records, &results[i])) {
+            conn->is_ending = true;
+            return;
+        }
+        records += produce->partitions[i].records_bytes;
+        if (results[i].current_leader_id >= 0)
+            response.body.produce.node_count = (size_t)peer->node_count;
+    }
     list_nodes(peer, nodes);
     if (request->body.produce.acks != 0)
         answer(conn, request, &response, NULL);

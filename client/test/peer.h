@@ -11,6 +11,9 @@
 enum { PEER_LISTED_MAX = 400 };
 enum { PEER_PARTITIONS = 4, PEER_PRODUCERS = 8, PEER_BATCHES = 4096, PEER_SCRIPT = 16, PEER_NODES = 4 };
 
+/* A topic of `other_topic` whose id starts with this byte is written to the log that the second byte names. */
+enum { PEER_LOG_TOPIC = 0xd1 };
+
 struct peer_batch {
     uint8_t *bytes;
     size_t count;

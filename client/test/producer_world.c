@@ -1,5 +1,7 @@
 #include "client/test/producer_world.h"
 
+#include "client/core/calls.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -78,4 +80,18 @@ struct stele_producer *world_producer(struct producer_world *world, struct stele
     assert_int_equal(result.code, 0);
     assert_non_null(producer);
     return producer;
+}
+
+void world_sleep(struct peer *peer, int64_t ms)
+{
+    peer->env.mono_us += ms * 1000;
+}
+
+void world_background(struct peer *peer, struct stele_client *client, int64_t ms)
+{
+    for (int64_t i = 0; i < ms; i++) {
+        for (int turns = 0; stele_client__background_turn(client) <= stele_client__now_ms(client); turns++)
+            assert_true(turns < 100);
+        world_sleep(peer, 1);
+    }
 }

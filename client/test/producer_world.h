@@ -31,6 +31,10 @@ void world_delivered(void *arg, const struct stele_delivery *delivery);
 void world_send(struct stele_client *client, struct stele_producer *producer, int32_t partition, int from, int to);
 /** What was acknowledged is where the acknowledgement says. */
 void world_check_stored(struct producer_world *world, int count);
+/** Lets time pass without a turn. */
+void world_sleep(struct peer *peer, int64_t ms);
+/** Lets time pass with the turns that the I/O thread would make. Fails if that would spin. */
+void world_background(struct peer *peer, struct stele_client *client, int64_t ms);
 /** Of the topic "t". */
 struct stele_producer *world_producer(struct producer_world *world, struct stele_client *client,
                                       const struct stele_setting *settings);

@@ -1,5 +1,6 @@
 /* Transactors and transaction administration, against a small model of a coordinator. */
 #include "client/test/peer_group.h"
+#include "client/test/producer_world.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -620,6 +621,65 @@ static struct stele_txn_result send_offset(const char *group_id, int64_t offset)
                                                &(struct stele_topic_offset){"t", 0, offset, NULL}, 1);
 }
 
+static void test_the_thread_starts_no_transaction(void **state)
+{
+    (void)state;
+    start();
+    struct stele_client *client = world.group->client;
+    DONE(stele_transactor_send_group_offsets(world.transactor, "g", &(struct stele_topic_offset){"t", 0, 5, NULL}, 1));
+    world_background(world.peer, client, 500);
+    expect_log("");
+    assert_int_equal(world.peer->produces, 0);
+    assert_int_equal(stele_producer_flush(world.producer, -1).code, 0);
+    assert_int_equal(try_send(0).code, 0);
+    world_background(world.peer, client, 500);
+    assert_int_equal(world.peer->produces, 2);
+    DONE(commit());
+    assert_int_equal(world.delivered, 2);
+    begin_and_send();
+    world_background(world.peer, client, 500);
+    assert_int_equal(world.peer->produces, 2);
+}
+
+static void test_a_forked_copy_is_fenced(void **state)
+{
+    (void)state;
+    start();
+    struct stele_client *client = world.group->client;
+    stele_client__lose_to_fork(client);
+    assert_int_equal(try_send(0).code, STELE_PRODUCER_FENCED);
+    assert_int_equal(commit().outcome, STELE_TXN_UNKNOWN_FENCED);
+    assert_int_equal(stele_transactor_abort(world.transactor, -1).outcome, STELE_TXN_UNKNOWN_FENCED);
+    world_background(world.peer, client, 500);
+    expect_log("");
+    assert_int_equal(world.peer->produces, 0);
+}
+
+static void test_a_producer_of_many_topics(void **state)
+{
+    (void)state;
+    const struct stele_message message = {.partition = 1, .timestamp = -1};
+    create();
+    struct stele_producer *many = stele_transactor_producer_open(world.transactor, NULL, NULL, NULL, NULL);
+    DONE(stele_transactor_init(world.transactor, -1));
+    world.peer->topic = "u";
+    for (int i = 1; i <= 2; i++) {
+        DONE(stele_transactor_begin(world.transactor));
+        assert_int_equal(stele_producer_send_to(many, "u", &message, 0).code, 0);
+        DONE(commit());
+        assert_int_equal(world.peer->logs[1].end_offset, i);
+        DONE(stele_transactor_begin(world.transactor));
+        assert_int_equal(stele_producer_send_to(many, "missing", &message, 0).code, 0);
+        assert_int_equal(commit().outcome, STELE_TXN_MUST_ABORT);
+        DONE(stele_transactor_abort(world.transactor, -1));
+    }
+    group_expect_error(stele_producer_send_to(many, "t", &message, 0), STELE_INVALID_ARGUMENT,
+                       "already has a producer");
+    stele_transactor_free(world.transactor); /* which is refused */
+    assert_int_equal(stele_transactor_begin(NULL).outcome, STELE_TXN_REFUSED);
+    stele_producer_free(many);
+}
+
 static void test_offsets_of_any_group(void **state)
 {
     start();
@@ -918,6 +978,9 @@ int main(void)
         TEST(test_an_unknown_outcome_is_resolved_by_another_commit),
         TEST(test_an_uncertain_commit_is_never_reported_as_failed),
         TEST(test_fencing_is_final),
+        TEST(test_the_thread_starts_no_transaction),
+        TEST(test_a_forked_copy_is_fenced),
+        TEST(test_a_producer_of_many_topics),
         TEST(test_it_goes_on_after_a_timeout),
         TEST(test_resume),
         TEST(test_a_refused_abort_does_not_hide_an_earlier_commit),

@@ -242,7 +242,7 @@ static bool is_of_the_gone(const struct run *run, bool is_synced)
 /* Every request with the record went to the topic that the producer knows now. */
 static bool is_of_one_life(const struct run_producer *producer, const struct run_record *record)
 {
-    return stele_uuid_equal(&record->life->id, &producer->producer->topic_id);
+    return stele_uuid_equal(&record->life->id, &producer->producer->topic->id);
 }
 
 /* A log that holds nothing of a producer any more takes any sequence from it: where short memory refuses one of several

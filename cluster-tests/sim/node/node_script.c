@@ -115,7 +115,7 @@ static bool send_one(struct run_client *self, struct run_producer *producer)
     bool is_last = producer == &self->producers[RUN_PRODUCERS_MAX]; /* that one must arrive */
     struct run_record record = {.producer = producer->number,
                                 .is_once = producer->is_once,
-                                .life = model_life(run, producer->topic, &producer->producer->topic_id),
+                                .life = model_life(run, producer->topic, &producer->producer->topic->id),
                                 .topic = producer->topic,
                                 .partition = -1,
                                 .bytes = is_last ? 100 : (int32_t)draw_bytes(self),
@@ -124,7 +124,7 @@ static bool send_one(struct run_client *self, struct run_producer *producer)
     if (run_chance(self, 1, 10))
         record.timestamp -= run_range(self, 0, 20000);
     if (run_chance(self, 2, 3))
-        record.partition = (int32_t)run_range(self, 0, producer->producer->partitions - 1);
+        record.partition = (int32_t)run_range(self, 0, producer->producer->topic->partitions - 1);
     model_value(tag, value, (size_t)record.bytes);
     (void)snprintf(key, sizeof(key), "key-%d", (int)run_range(self, 0, 20));
     struct stele_message message = {.partition = record.partition,

@@ -115,14 +115,14 @@ void sim_client_start(struct sim_client *client, struct sim_world *world, const 
 
 struct stele_uuid sim_client_writes(const struct stele_producer *producer)
 {
-    return producer->topic_id;
+    return producer->topic->id;
 }
 
 void sim_client_force_producer_id(struct stele_producer *producer, int64_t producer_id)
 {
     producer->identity.producer_id = producer_id;
-    for (int32_t i = 0; i < producer->partitions; i++)
-        producer->queues[i]->identity = producer->identity;
+    for (int32_t i = 0; i < producer->topic->partitions; i++)
+        producer->topic->queues[i]->identity = producer->identity;
 }
 
 struct stele_uuid sim_client_reads(const struct stele_consumer *consumer)
@@ -137,7 +137,7 @@ int32_t sim_client_consumer_partitions(const struct stele_consumer *consumer)
 
 int32_t sim_client_producer_partitions(const struct stele_producer *producer)
 {
-    return producer->partitions;
+    return producer->topic->partitions;
 }
 
 struct stele_uuid sim_client_group_reads(const struct stele_group_consumer *consumer, const char *topic,
