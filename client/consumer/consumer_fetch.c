@@ -490,6 +490,7 @@ static void scan(struct stele_consumer *consumer, int64_t now_ms)
 void stele_consumer__tick(struct stele_client_part *part, int64_t now_ms)
 {
     struct stele_consumer *consumer = STELE_CONTAINER_OF(part, struct stele_consumer, part);
+    atomic_store_explicit(&consumer->is_served, false, memory_order_relaxed);
     for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next) {
         struct fetcher *fetcher = fetcher_of(at);
         stele_client__tick_link(fetcher->node, &fetcher->connection, now_ms);

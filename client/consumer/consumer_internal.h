@@ -11,7 +11,7 @@
 #ifndef STELE_CLIENT_CONSUMER_INTERNAL_H
 #define STELE_CLIENT_CONSUMER_INTERNAL_H
 
-#include "client/core/client_internal.h"
+#include "client/core/calls.h"
 #include "client/core/refresh.h"
 #include "proto/record_batch.h"
 
@@ -73,7 +73,7 @@ struct assigned {
     bool is_assigned, is_paused;
     bool is_deferred;                      /* it has records, for which the node's last response had no room */
     int32_t max_bytes;                     /* of the next fetch; grows when a batch does not fit */
-    int64_t position;                      /* of the next record to give */
+    _Atomic int64_t position;              /* of the next record to give */
     int64_t fetched;                       /* of the next batch to ask for */
     int32_t position_epoch, fetched_epoch; /* of the batch before them; -1: not known */
     int64_t epoch_start;                   /* since where all that was given is of position_epoch */
@@ -88,6 +88,7 @@ struct assigned {
     struct stele_backoff backoff;
     int64_t doubted;            /* the node is to look at what it has there; -1: nothing that came was bad */
     bool needs_reset;           /* the partition does not hold the position */
+    int64_t reset_offset;       /* where `next` is to move it; -1: not known yet */
     bool resets_to_latest;      /* no record is as young as was asked for */
     int64_t log_start, log_end; /* of the partition then */
     int64_t diverging_end;      /* where the leader's log ceases to be the one that was read; -1: it does not */
@@ -146,6 +147,13 @@ struct stele_consumer {
     int64_t reset_age_ms;
     void (*on_reset)(void *arg, const struct stele_reset *reset);
     void *reset_arg;
+    bool has_resets; /* a partition may have a reset_offset */
+
+    /* Within a batch, `next` takes no lock while it has nothing else to do. It then uses only these three fields, the
+     * walker and the position. */
+    _Atomic bool is_served; /* no turn has run since `next` served the client, */
+    int64_t served_ms;      /* at this time */
+    bool has_thread;        /* the I/O thread makes the turns that are due */
 
     /* A caller may lower the limit of a batch after decompression. A larger batch then fails its partition with
      * TOO_LARGE and this text. */
@@ -153,6 +161,7 @@ struct stele_consumer {
     const char *too_large_text; /* static; NULL: the limit is the default */
 
     struct stele_record_walker walker; /* of the batch being read, the first of the first ready range */
+    enum stele_err walk_err;           /* of its last step */
     bool is_walking;
     struct assigned *walked;
     struct stele_record record;
@@ -160,6 +169,14 @@ struct stele_consumer {
     struct stele_result failure; /* code 0: none */
     struct assigned *failed;     /* whose failure it is; NULL: the whole consumer's */
 };
+
+/** `next` is about to return a record. Callbacks may have been queued while it had released the lock. */
+static inline void stele_consumer__note_served(struct stele_consumer *consumer)
+{
+    const struct stele_client *client = consumer->client;
+    atomic_store_explicit(&consumer->is_served, stele_list_is_empty(&client->posted) && !client->token.is_wanted,
+                          memory_order_relaxed);
+}
 
 /* consumer_topics.c */
 
@@ -205,6 +222,8 @@ STELE_MUST_CHECK enum stele_err stele_consumer__open(struct stele_client *client
                                                      struct stele_consumer **out_consumer, struct stele_error *error);
 /** Like stele_consumer_assign_at for a partition that exists, but it does not wait for the offset. */
 void stele_consumer__start_at_time(struct stele_consumer *consumer, int32_t partition, int64_t time_ms);
+/** Like stele_consumer_next, but it does not poll: the code is END when no fetched record is left. */
+struct stele_result stele_consumer__next_fetched(struct stele_consumer *consumer, struct stele_record_view *out_record);
 
 /* consumer_buffer.c */
 
@@ -222,9 +241,14 @@ int32_t stele_consumer__fetch_bytes(const struct stele_consumer *consumer, int32
 
 /* records.c */
 
-/** The next record that has been fetched; does not poll. Errors: NO_MEMORY. */
+/** Applies the resets that are due, and gives the next record that has been fetched. Does not poll, but releases the
+ * lock for on_reset and for decompression. Errors: NO_MEMORY. */
 bool stele_consumer__take(struct stele_consumer *consumer, struct stele_record_view *out_record,
                           enum stele_err *out_err);
+/** The next record of the batch being read, if it has one. Needs no lock. */
+bool stele_consumer__take_in_batch(struct stele_consumer *consumer, struct stele_record_view *out_record);
+/** Gives up the batch being read. */
+void stele_consumer__end_walk(struct stele_consumer *consumer);
 
 /* consumer_fetch.c */
 
@@ -267,11 +291,11 @@ void stele_consumer__out_of_range(struct stele_consumer *consumer, struct assign
 /** The leader's log is not the one that was read. */
 void stele_consumer__diverged(struct stele_consumer *consumer, struct assigned *assigned,
                               const struct stele_fetch_result *result);
+/** Moves the positions whose new offset is known, and calls on_reset with the lock released. Not in a turn. */
+void stele_consumer__apply_resets(struct stele_consumer *consumer);
 /** Ends an offset lookup whose node cannot be reached. */
 void stele_fetcher__tick_reset(struct fetcher *fetcher);
 void stele_consumer__drive_resets(struct stele_consumer *consumer, int64_t now_ms);
 int64_t stele_consumer__reset_deadline(const struct stele_consumer *consumer);
-/** Like stele_consumer_next, but it does not poll: the code is END when no fetched record is left. */
-struct stele_result stele_consumer__next_fetched(struct stele_consumer *consumer, struct stele_record_view *out_record);
 
 #endif

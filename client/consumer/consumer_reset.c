@@ -1,8 +1,9 @@
 /* Where a partition goes on when it does not hold the consumer's position (auto.offset.reset, KIP-1106). A reset begins
- * when what was fetched before is read, and is told of before the first record after it. */
+ * when what was fetched before is read. A turn finds the new offset; `next` moves the position and calls on_reset. */
 #include "client/consumer/consumer_internal.h"
 
 #include "base/iso_duration.h"
+#include "client/core/events.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -69,12 +70,12 @@ void stele_consumer__diverged(struct stele_consumer *consumer, struct assigned *
 static bool is_due(const struct stele_consumer *consumer, const struct assigned *assigned)
 {
     bool is_walked = consumer->is_walking && consumer->walked == assigned;
-    return assigned->is_assigned && !is_walked && assigned->needs_reset && !assigned->is_paused &&
-           assigned->err == STELE_OK && assigned->position >= assigned->fetched &&
+    return assigned->is_assigned && !is_walked && assigned->needs_reset && assigned->reset_offset < 0 &&
+           !assigned->is_paused && assigned->err == STELE_OK && assigned->position >= assigned->fetched &&
            !stele_consumer__is_replaced(assigned->topic);
 }
 
-static void tell(struct stele_consumer *consumer, const struct assigned *assigned, int64_t old)
+static void tell(struct stele_consumer *consumer, const struct assigned *assigned, int64_t old, bool is_truncated)
 {
     char text[320];
     struct stele_reset reset = {.partition = assigned->partition,
@@ -88,33 +89,64 @@ static void tell(struct stele_consumer *consumer, const struct assigned *assigne
     reset.reason = is_below ? STELE_RESET_BELOW_START : STELE_RESET_ABOVE_END;
     const char *why = is_below ? "below the log start offset: its records were deleted"
                                : "above the log end offset: its records were lost";
-    if (assigned->diverging_end >= 0) {
+    if (is_truncated) {
         reset.reason = STELE_RESET_TRUNCATED;
         why = "in a diverged part of the log: the partition was truncated";
     }
     reset.skipped = stele_max_i64(reset.new_offset - old, 0);
     reset.repeated = stele_max_i64(stele_min_i64(old, reset.log_end) - reset.new_offset, 0);
-    if (assigned->diverging_end >= 0)
+    if (is_truncated)
         reset.repeated = old - reset.new_offset; /* with other records, as far as there are some yet */
     (void)snprintf(text, sizeof(text), "%.100s-%d: offset %lld is %s; continuing at %lld (auto.offset.reset=%.40s)",
                    assigned->topic->name, assigned->partition, (long long)old, why, (long long)reset.new_offset,
                    stele_settings_text(consumer->settings, "auto.offset.reset"));
-    consumer->client->callbacks++;
-    if (consumer->on_reset != NULL)
-        consumer->on_reset(consumer->reset_arg, &reset);
+    stele_client__log(consumer->client, STELE_LOG_LEVEL_WARNING, "%s", text);
+    if (consumer->on_reset == NULL)
+        return;
+    struct stele_client_suspension suspension;
+    consumer->part.waiting_calls++;
+    stele_client__suspend(consumer->client, &suspension);
+    consumer->on_reset(consumer->reset_arg, &reset);
+    stele_client__resume(consumer->client, &suspension);
+    consumer->part.waiting_calls--;
 }
 
-static void finish_reset(struct stele_consumer *consumer, struct assigned *assigned, int64_t offset)
+static void move_position(struct stele_consumer *consumer, struct assigned *assigned, int64_t offset)
 {
     int64_t old = assigned->position;
+    const bool is_truncated = assigned->diverging_end >= 0;
     assigned->needs_reset = assigned->resets_to_latest = false;
     assigned->position = offset;
-    assigned->position_epoch = assigned->diverging_end >= 0 ? assigned->diverging_epoch : -1;
+    assigned->position_epoch = is_truncated ? assigned->diverging_epoch : -1;
     assigned->backoff = (struct stele_backoff){0};
     stele_consumer__restart(assigned, offset);
-    if (old >= 0)
-        tell(consumer, assigned, old);
     assigned->diverging_end = -1;
+    if (old >= 0)
+        tell(consumer, assigned, old, is_truncated);
+}
+
+/* A first position replaces none, so a turn may set it. */
+static void finish_reset(struct stele_consumer *consumer, struct assigned *assigned, int64_t offset)
+{
+    if (assigned->position < 0) {
+        move_position(consumer, assigned, offset);
+        return;
+    }
+    assigned->reset_offset = offset;
+    consumer->has_resets = consumer->client->has_news = true;
+}
+
+/* It walks the topics, because on_reset may change `active`. */
+void stele_consumer__apply_resets(struct stele_consumer *consumer)
+{
+    consumer->has_resets = false;
+    for (size_t i = 0; i < consumer->topic_count; i++) {
+        for (int32_t p = 0; p < consumer->topics[i]->partitions; p++) {
+            struct assigned *assigned = consumer->topics[i]->assigned[p];
+            if (assigned->is_assigned && assigned->reset_offset >= 0)
+                move_position(consumer, assigned, assigned->reset_offset);
+        }
+    }
 }
 
 /* Nothing has to be asked for. The leader's log agrees up to the end of the epoch that it names, and has nothing of

@@ -42,6 +42,7 @@ static enum stele_err obstacle_of(const struct assigned *assigned, int64_t now_m
 
 struct stele_result stele_consumer_status(const struct stele_consumer *consumer)
 {
+    STELE_QUICK_CALL(STELE_CLIENT_OF(consumer));
     int64_t now_ms = stele_client__now_ms(consumer->client);
     const struct assigned *first = NULL;
     enum stele_err first_err = STELE_OK;

@@ -16,7 +16,7 @@ void stele_consumer__restart(struct assigned *assigned, int64_t offset)
     assigned->generation++;
     assigned->fetched = offset;
     assigned->fetched_epoch = assigned->position_epoch;
-    assigned->doubted = -1;
+    assigned->doubted = assigned->reset_offset = -1;
     assigned->topic->consumer->scan_ms = 0;
 }
 
@@ -24,6 +24,7 @@ void stele_consumer__fail(struct stele_consumer *consumer, struct assigned *assi
                           const char *text)
 {
     assigned->err = err;
+    consumer->client->has_news = true;
     consumer->failed = assigned;
     consumer->failure = stele_client__failure(err, "%.200s-%d at offset %lld: %.200s", assigned->topic->name,
                                               assigned->partition, (long long)assigned->position, text);
@@ -122,10 +123,8 @@ static void set_active(struct stele_consumer *consumer, struct assigned *assigne
 /* The batch being read is given up when it is of this partition. */
 static void stop_walking(struct stele_consumer *consumer, const struct assigned *assigned)
 {
-    if (!consumer->is_walking || consumer->walked != assigned)
-        return;
-    consumer->is_walking = false;
-    stele_record_walker_deinit(&consumer->walker);
+    if (consumer->is_walking && consumer->walked == assigned)
+        stele_consumer__end_walk(consumer);
 }
 
 void stele_consumer__start(struct assigned *assigned, int64_t offset, int32_t leader_epoch)

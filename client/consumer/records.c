@@ -12,6 +12,25 @@ static enum stele_err begin_walk(const struct stele_consumer *consumer, struct s
     return err == STELE_INVALID_RECORD && consumer->too_large_text != NULL ? STELE_TOO_LARGE : err;
 }
 
+/* Turns only append ranges, so this one stays while the lock is released. */
+static enum stele_err decompress(struct stele_consumer *consumer, const uint8_t *batch, size_t bytes)
+{
+    struct stele_client_suspension suspension;
+    consumer->part.waiting_calls++;
+    stele_client__suspend(consumer->client, &suspension);
+    const enum stele_err err = begin_walk(consumer, &consumer->walker, batch, bytes);
+    stele_client__resume(consumer->client, &suspension);
+    consumer->part.waiting_calls--;
+    return err;
+}
+
+void stele_consumer__end_walk(struct stele_consumer *consumer)
+{
+    consumer->is_walking = false;
+    consumer->walk_err = STELE_OK;
+    stele_record_walker_deinit(&consumer->walker);
+}
+
 /* Moves the aborted transactions of a range past a batch; true when the batch belongs to one. */
 static bool pass_aborted(struct ready *ready, const struct stele_batch_header *header)
 {
@@ -48,7 +67,7 @@ static enum stele_err pass_control(struct stele_consumer *consumer, struct ready
 
 static void advance(struct assigned *assigned, int64_t offset)
 {
-    assigned->position = stele_max_i64(assigned->position, offset);
+    atomic_store_explicit(&assigned->position, stele_max_i64(assigned->position, offset), memory_order_relaxed);
 }
 
 static void note_epoch(struct assigned *assigned, const struct stele_batch_header *header)
@@ -83,7 +102,9 @@ static enum stele_err look_at_batch(struct stele_consumer *consumer, struct read
         ready->at += bytes;
         return STELE_OK;
     }
-    err = begin_walk(consumer, &consumer->walker, ready->at, bytes);
+    err = (header.attributes & STELE_BATCH_CODEC_MASK) != STELE_CODEC_NONE
+              ? decompress(consumer, ready->at, bytes)
+              : begin_walk(consumer, &consumer->walker, ready->at, bytes);
     if (err == STELE_TOO_LARGE)
         assigned->too_large_end = stele_batch_last_offset(&header) + 1;
     if (err != STELE_OK)
@@ -93,72 +114,6 @@ static enum stele_err look_at_batch(struct stele_consumer *consumer, struct read
     consumer->turn_records += header.record_count;
     note_epoch(assigned, &header);
     return STELE_OK;
-}
-
-/* The record after the last one of the batch being read; false at its end. */
-static bool next_in_batch(struct stele_consumer *consumer, enum stele_err *out_err)
-{
-    struct ready *ready = stele_consumer__first_ready(consumer);
-    struct assigned *assigned = consumer->walked;
-    enum stele_err err = stele_record_next(&consumer->walker, &consumer->record);
-    while (err == STELE_OK && consumer->record.offset < assigned->position)
-        err = stele_record_next(&consumer->walker, &consumer->record);
-    *out_err = err == STELE_END ? STELE_OK : err;
-    if (err == STELE_OK) {
-        assigned->position = consumer->record.offset + 1;
-        return true;
-    }
-    if (err == STELE_END) { /* a compacted batch ends behind its last record */
-        advance(assigned, stele_batch_last_offset(&consumer->walker.header) + 1);
-        ready->at += stele_batch_size(ready->at);
-        if (assigned->backoff.at_ms != 0)
-            consumer->scan_ms = 0;
-        assigned->backoff = (struct stele_backoff){0};
-    }
-    consumer->is_walking = false;
-    stele_record_walker_deinit(&consumer->walker);
-    return false;
-}
-
-/* A batch that cannot be read: memory comes back, a bad checksum may be the way's fault, the rest stays as it is. */
-static enum stele_err bad_batch(struct stele_consumer *consumer, struct assigned *assigned, enum stele_err err)
-{
-    if (err == STELE_NO_MEMORY)
-        return err;
-    if (err == STELE_CORRUPT_MESSAGE)
-        stele_consumer__refetch(consumer, assigned, err);
-    else
-        stele_consumer__fail(consumer, assigned, err, stele_consumer__err_text(consumer, err));
-    assigned->generation++; /* the range goes, with everything behind it */
-    return STELE_OK;
-}
-
-/* True with the next record of what has come. Errors: NO_MEMORY (nothing was passed over). */
-static bool next_record(struct stele_consumer *consumer, enum stele_err *out_err)
-{
-    enum stele_err err = STELE_OK;
-    for (;;) {
-        struct ready *ready = stele_consumer__first_ready(consumer);
-        if (ready == NULL)
-            break;
-        struct assigned *assigned = ready->assigned;
-        if (!consumer->is_walking && (ready->generation != assigned->generation || ready->at == ready->end)) {
-            stele_consumer__free_ready(consumer, ready);
-            continue;
-        }
-        if (!consumer->is_walking && stele_consumer__take_turns(consumer))
-            continue;
-        if (!consumer->is_walking)
-            err = look_at_batch(consumer, ready);
-        if (err == STELE_OK && consumer->is_walking && next_in_batch(consumer, &err))
-            return true;
-        if (err != STELE_OK)
-            err = bad_batch(consumer, assigned, err);
-        if (err != STELE_OK)
-            break;
-    }
-    *out_err = err;
-    return false;
 }
 
 static void fill_view(const struct stele_consumer *consumer, struct stele_record_view *out)
@@ -177,41 +132,81 @@ static void fill_view(const struct stele_consumer *consumer, struct stele_record
                                       .internal = record};
 }
 
+bool stele_consumer__take_in_batch(struct stele_consumer *consumer, struct stele_record_view *out_record)
+{
+    while (consumer->is_walking && consumer->walk_err == STELE_OK) {
+        _Atomic int64_t *position = &consumer->walked->position;
+        consumer->walk_err = stele_record_next(&consumer->walker, &consumer->record);
+        if (consumer->walk_err == STELE_OK &&
+            consumer->record.offset >= atomic_load_explicit(position, memory_order_relaxed)) {
+            atomic_store_explicit(position, consumer->record.offset + 1, memory_order_relaxed);
+            fill_view(consumer, out_record);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The batch being read has no further record. After an error the range stays at it. */
+static enum stele_err finish_batch(struct stele_consumer *consumer, struct ready *ready)
+{
+    struct assigned *assigned = ready->assigned;
+    const enum stele_err err = consumer->walk_err;
+    if (err == STELE_END) { /* a compacted batch ends behind its last record */
+        advance(assigned, stele_batch_last_offset(&consumer->walker.header) + 1);
+        ready->at += stele_batch_size(ready->at);
+        if (assigned->backoff.at_ms != 0)
+            consumer->scan_ms = 0;
+        assigned->backoff = (struct stele_backoff){0};
+    }
+    stele_consumer__end_walk(consumer);
+    return err == STELE_END ? STELE_OK : err;
+}
+
+/* A batch that cannot be read: memory comes back, a bad checksum may be the way's fault, the rest stays as it is. */
+static enum stele_err bad_batch(struct stele_consumer *consumer, struct assigned *assigned, enum stele_err err)
+{
+    if (err == STELE_NO_MEMORY)
+        return err;
+    if (err == STELE_CORRUPT_MESSAGE)
+        stele_consumer__refetch(consumer, assigned, err);
+    else
+        stele_consumer__fail(consumer, assigned, err, stele_consumer__err_text(consumer, err));
+    assigned->generation++; /* the range goes, with everything behind it */
+    return STELE_OK;
+}
+
+/* Ends or begins a batch, or moves on to another range. */
+static enum stele_err make_step(struct stele_consumer *consumer, struct ready *ready)
+{
+    enum stele_err err = STELE_OK;
+    struct assigned *assigned = ready->assigned;
+    if (consumer->is_walking)
+        err = finish_batch(consumer, ready);
+    else if (ready->generation != assigned->generation || ready->at == ready->end)
+        stele_consumer__free_ready(consumer, ready);
+    else if (!stele_consumer__take_turns(consumer))
+        err = look_at_batch(consumer, ready);
+    return err == STELE_OK ? STELE_OK : bad_batch(consumer, assigned, err);
+}
+
 bool stele_consumer__take(struct stele_consumer *consumer, struct stele_record_view *out_record,
                           enum stele_err *out_err)
 {
-    if (!next_record(consumer, out_err))
-        return false;
-    fill_view(consumer, out_record);
-    return true;
-}
-
-struct stele_result stele_consumer__next_fetched(struct stele_consumer *consumer, struct stele_record_view *out_record)
-{
-    enum stele_err err = STELE_OK;
-    if (stele_consumer__take(consumer, out_record, &err) || err != STELE_OK)
-        return stele_client__result(err, "");
-    return consumer->failure.code != 0 ? consumer->failure : stele_client__result(STELE_END, "");
-}
-
-struct stele_result stele_consumer_next(struct stele_consumer *consumer, int wait_ms,
-                                        struct stele_record_view *out_record)
-{
-    int64_t until = 0;
-    for (bool has_polled = false;; has_polled = true) {
-        enum stele_err err = STELE_OK;
-        if (stele_consumer__take(consumer, out_record, &err))
-            return stele_client__result(STELE_OK, "");
-        if (err != STELE_OK)
-            return stele_client__result(err, "");
-        if (consumer->failure.code != 0)
-            return consumer->failure;
-        int64_t now_ms = stele_client__now_ms(consumer->client);
-        until = has_polled ? until : now_ms + wait_ms;
-        if (has_polled && now_ms >= until)
-            return stele_client__result(STELE_REQUEST_TIMED_OUT, "no record arrived in time");
-        (void)stele_client_poll(consumer->client, (int)stele_max_i64(until - now_ms, 0));
+    for (*out_err = STELE_OK; *out_err == STELE_OK;) {
+        while (consumer->has_resets)
+            stele_consumer__apply_resets(consumer);
+        if (stele_consumer__take_in_batch(consumer, out_record)) {
+            stele_client__due(consumer->client, consumer->scan_ms);
+            return true;
+        }
+        struct ready *ready = stele_consumer__first_ready(consumer);
+        if (ready == NULL)
+            break;
+        *out_err = make_step(consumer, ready);
     }
+    stele_client__due(consumer->client, consumer->scan_ms);
+    return false;
 }
 
 bool stele_record_view_header(const struct stele_record_view *view, size_t index, const char **out_key,
@@ -219,6 +214,9 @@ bool stele_record_view_header(const struct stele_record_view *view, size_t index
 {
     struct stele_record_header header;
     size_t pos = 0;
+    if (view == NULL || view->internal == NULL || out_key == NULL || out_key_bytes == NULL || out_value == NULL ||
+        out_value_bytes == NULL)
+        return false;
     for (size_t i = 0; i < index; i++) {
         if (!stele_record_header_next(view->internal, &pos, &header))
             return false;

@@ -67,12 +67,16 @@ void stele_client__resume(struct stele_client *client, struct stele_client_suspe
     stele_list_remove(&suspension->link);
 }
 
-void stele_client__start_thread(struct stele_client *client)
+bool stele_client__start_thread(struct stele_client *client)
 {
     const struct stele_client_threads *threads = client->driver->threads;
-    if (threads != NULL && stele_settings_bool(client->settings, "io.thread") && !threads->start(client->driver))
-        stele_client__log(client, STELE_LOG_LEVEL_WARNING,
-                          "cannot start the I/O thread; the client works only inside the calls that poll");
+    if (threads == NULL || !stele_settings_bool(client->settings, "io.thread"))
+        return false;
+    if (threads->start(client->driver))
+        return true;
+    stele_client__log(client, STELE_LOG_LEVEL_WARNING,
+                      "cannot start the I/O thread; the client works only inside the calls that poll");
+    return false;
 }
 
 /* Refusals */

@@ -83,8 +83,9 @@ static inline void stele_client__due(struct stele_client *client, int64_t at_ms)
         client->driver->threads->interrupt(client->driver);
 }
 
-/** Starts the I/O thread, unless io.thread is false or the driver has no threads. The client also works without it. */
-void stele_client__start_thread(struct stele_client *client);
+/** Starts the I/O thread, unless io.thread is false or the driver has no threads. The client also works without it.
+ * Returns whether it runs. */
+bool stele_client__start_thread(struct stele_client *client);
 
 /* The wake-up */
 

@@ -349,15 +349,6 @@ void stele_coordinator__close(struct coordinator_link *coordinator)
     coordinator->is_closing = coordinator->must_close = coordinator->has_served = false;
 }
 
-void stele_coordinator__postpone(struct coordinator_link *coordinator, int64_t ms)
-{
-    struct stele_link *link = &coordinator->link;
-    link->set_up_ms += ms;
-    coordinator->lookout_ms = stele_env_mono_ms(coordinator->group.env) + LOOKOUT_INTERVAL_MS;
-    for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next)
-        STELE_CONTAINER_OF(at, struct stele_call, link)->deadline_ms += ms;
-}
-
 void stele_coordinator__tick(struct coordinator_link *coordinator, int64_t now_ms)
 {
     if (!coordinator->must_close)

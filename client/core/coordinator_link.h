@@ -58,8 +58,6 @@ bool stele_coordinator__is_transient(const struct coordinator_link *coordinator,
 bool stele_coordinator__is_stalled(const struct coordinator_link *coordinator, int64_t now_ms);
 /** Sends a small request, which ends the wait of a held heartbeat. False: try again after the next response. */
 bool stele_coordinator__poke(struct coordinator_link *coordinator);
-/** Moves all timeouts `ms` later, for time in which the connection was not polled. */
-void stele_coordinator__postpone(struct coordinator_link *coordinator, int64_t ms);
 void stele_coordinator__tick(struct coordinator_link *coordinator, int64_t now_ms);
 /** Tells the client that requests wait to be written. */
 void stele_coordinator__tell_queued(struct coordinator_link *coordinator, struct stele_client *client);

@@ -454,7 +454,9 @@ struct group_member *stele_member__new(struct stele_client *client, const struct
                                        const char *member_id, bool is_share)
 {
     struct stele_mem *mem = client->env->mem;
-    /* TRANSITIONAL: start the thread here */
+    const struct stele_client_threads *threads = client->driver->threads;
+    if (threads != NULL && !threads->start(client->driver))
+        return NULL;
     struct group_member *member = stele_mem_alloc(mem, STELE_MEM_CLIENT, sizeof(*member));
     if (member == NULL)
         return NULL;

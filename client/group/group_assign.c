@@ -131,12 +131,15 @@ static enum stele_err replace_assignment(struct stele_group_consumer *consumer, 
 struct stele_result stele_group_consumer_assign(struct stele_group_consumer *consumer,
                                                 const struct stele_topic_offset *partitions, size_t count)
 {
+    STELE_CALL(STELE_CLIENT_OF(consumer));
     struct stele_mem *mem = consumer->client->env->mem;
     struct stele_error error = {.text = ""};
     struct partition_set *set = NULL;
-    const struct stele_result allowed = stele_group__check_not_in_callback(consumer);
-    if (allowed.code != 0)
-        return allowed;
+    if (count > 0) {
+        STELE_REQUIRE(partitions);
+    }
+    if (!stele_group__may_enter(consumer))
+        return stele_group__refusal();
     if (consumer->is_subscribed)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "the consumer is subscribed; unsubscribe first");
     for (size_t i = 0; i < count; i++) {
@@ -147,8 +150,10 @@ struct stele_result stele_group_consumer_assign(struct stele_group_consumer *con
                 "each partition needs a topic, and an offset or STELE_OFFSET_EARLIEST, _LATEST or _COMMITTED");
     }
     struct stele_topic_partitions *topics = stele_mem_array(mem, STELE_MEM_CLIENT, count, sizeof(*topics));
+    stele_group__set_busy(consumer, true);
     enum stele_err err =
         topics == NULL ? STELE_NO_MEMORY : look_up(consumer->client, partitions, count, topics, &error);
+    stele_group__set_busy(consumer, false);
     if (err == STELE_OK) {
         error.text[0] = 0;
         set = stele_partition_set__new(mem, topics, count, NULL);

@@ -39,9 +39,9 @@ void stele_group__fill_partition(struct stele_group_consumer *consumer, const st
         slot->committed = -1;
 }
 
-/* Errors: NO_MEMORY. */
+/* The request stays until a turn ends it. Errors: NO_MEMORY. */
 static enum stele_err queue_commit(struct stele_group_consumer *consumer, const struct stele_topic_offset *offsets,
-                                   size_t count, group_commit_done done, void *arg)
+                                   size_t count, struct group_request **out_request)
 {
     struct group_request *request = NULL;
     size_t bytes =
@@ -52,8 +52,7 @@ static enum stele_err queue_commit(struct stele_group_consumer *consumer, const 
     if (request == NULL)
         return STELE_NO_MEMORY;
     request->is_commit = true;
-    request->done = done;
-    request->arg = arg;
+    *out_request = request;
     request->count = count;
     request->partitions = (struct stele_commit_partition *)(request + 1);
     request->sent = request->partitions + count;
@@ -87,25 +86,15 @@ size_t stele_group__list_positions(const struct stele_group_consumer *consumer, 
     return count;
 }
 
-static void auto_commit_done(void *arg, const struct stele_commit_report *report)
-{
-    struct stele_group_consumer *consumer = arg;
-    consumer->auto_commit_count--;
-    consumer->auto_result = report->result;
-    if (consumer->on_auto_commit != NULL)
-        consumer->on_auto_commit(consumer->auto_commit_arg, report);
-}
-
-static enum stele_err commit_positions(struct stele_group_consumer *consumer, group_commit_done done, void *arg)
+static enum stele_err commit_positions(struct stele_group_consumer *consumer, bool is_automatic,
+                                       struct group_request **out_request)
 {
     struct stele_mem *mem = consumer->client->env->mem;
-    bool is_automatic = done == auto_commit_done;
     struct stele_topic_offset *offsets = stele_mem_array(mem, STELE_MEM_CLIENT, consumer->slot_total, sizeof(*offsets));
     if (offsets == NULL)
         return STELE_NO_MEMORY;
     size_t count = stele_group__list_positions(consumer, is_automatic, offsets);
-    enum stele_err err = is_automatic && count == 0 ? STELE_OK : queue_commit(consumer, offsets, count, done, arg);
-    consumer->auto_commit_count += is_automatic && count > 0 && err == STELE_OK;
+    enum stele_err err = is_automatic && count == 0 ? STELE_OK : queue_commit(consumer, offsets, count, out_request);
     stele_mem_free(mem, offsets);
     return err;
 }
@@ -116,14 +105,34 @@ enum stele_err stele_group__auto_commit(struct stele_group_consumer *consumer)
         return STELE_OK;
     consumer->auto_commit_ms =
         stele_client__now_ms(consumer->client) + stele_max_i64(consumer->auto_interval_ms, AUTO_INTERVAL_MIN_MS);
-    return commit_positions(consumer, auto_commit_done, consumer);
+    struct group_request *request = NULL;
+    const enum stele_err err = commit_positions(consumer, true, &request);
+    if (request != NULL) {
+        request->is_automatic = true;
+        consumer->auto_commit_count++;
+    }
+    return err;
 }
 
 void stele_group_consumer_on_auto_commit(struct stele_group_consumer *consumer,
                                          void (*done)(void *arg, const struct stele_commit_report *report), void *arg)
 {
+    STELE_QUICK_CALL_OR(STELE_CLIENT_OF(consumer), );
     consumer->on_auto_commit = done;
     consumer->auto_commit_arg = arg;
+}
+
+/* Sets *out_request only on success. */
+static struct stele_result start_commit(struct stele_group_consumer *consumer, const struct stele_topic_offset *offsets,
+                                        size_t count, struct group_request **out_request)
+{
+    (void)stele_client__catch_up(consumer->client);
+    if (consumer->commit_count + consumer->finished_count >= COMMITS_MAX)
+        return stele_client__failure(STELE_NO_MEMORY, "%d commits are pending; poll, then try again", COMMITS_MAX);
+    if (offsets == NULL)
+        return stele_client__result(commit_positions(consumer, false, out_request), "");
+    struct stele_result result = stele_client__check_offsets(offsets, count);
+    return result.code != 0 ? result : stele_client__result(queue_commit(consumer, offsets, count, out_request), "");
 }
 
 struct stele_result stele_group_consumer_commit_async(struct stele_group_consumer *consumer,
@@ -131,55 +140,65 @@ struct stele_result stele_group_consumer_commit_async(struct stele_group_consume
                                                       void (*done)(void *arg, const struct stele_commit_report *report),
                                                       void *arg)
 {
-    if (consumer->commit_count >= COMMITS_MAX)
-        return stele_client__failure(STELE_NO_MEMORY, "%d commits are pending; poll, then try again", COMMITS_MAX);
-    if (offsets == NULL)
-        return stele_client__result(commit_positions(consumer, done, arg), "");
-    struct stele_result result = stele_client__check_offsets(offsets, count);
-    return result.code != 0 ? result : stele_client__result(queue_commit(consumer, offsets, count, done, arg), "");
+    STELE_CALL(STELE_CLIENT_OF(consumer));
+    struct group_request *request = NULL;
+    struct stele_result result = start_commit(consumer, offsets, count, &request);
+    if (request == NULL)
+        return result;
+    request->done = done;
+    request->arg = arg;
+    return result;
 }
 
-struct stele_result stele_group__check_may_poll(const struct stele_group_consumer *consumer)
+static struct stele_result refuse_in_callback(void)
 {
-    if (consumer->client->is_polling)
-        return stele_client__failure(STELE_INVALID_ARGUMENT,
-                                     "this call cannot be made from a commit, reset or delivery callback");
-    return stele_client__result(STELE_OK, "");
+    return stele_client__failure(STELE_INVALID_ARGUMENT,
+                                 "this call cannot be made from a commit or delivery callback; use commit_async");
 }
 
-struct awaited_commit {
-    bool is_done;
-    struct stele_result result;
-};
-
-static void awaited_commit_done(void *arg, const struct stele_commit_report *report)
+/* Waits for the requests that are pending now. False: the call was woken, and the last of them is still pending. */
+static bool await_requests(struct stele_group_consumer *consumer)
 {
-    *(struct awaited_commit *)arg = (struct awaited_commit){.is_done = true, .result = report->result};
+    const uint64_t serial = consumer->next_serial;
+    while (stele_group__has_request_before(consumer, serial)) {
+        if (stele_client__is_woken(consumer->client))
+            return false;
+        (void)stele_client__poll(consumer->client, &consumer->part,
+                                 stele_client__now_ms(consumer->client) + consumer->request_timeout_ms);
+    }
+    return true;
 }
 
 struct stele_result stele_group_consumer_commit(struct stele_group_consumer *consumer,
                                                 const struct stele_topic_offset *offsets, size_t count)
 {
-    struct awaited_commit awaited = {.is_done = false};
-    struct stele_result result = stele_group__check_may_poll(consumer);
-    if (result.code == 0)
-        result = stele_group_consumer_commit_async(consumer, offsets, count, awaited_commit_done, &awaited);
-    if (result.code != 0)
+    STELE_CALL(STELE_CLIENT_OF(consumer));
+    if (stele_client__is_in_callback(consumer->client))
+        return refuse_in_callback();
+    struct group_request *request = NULL;
+    struct stele_result result = start_commit(consumer, offsets, count, &request);
+    if (request == NULL)
         return result;
-    while (!awaited.is_done)
-        (void)stele_client_poll(consumer->client, 1000);
-    return awaited.result;
+    request->awaited = &result;
+    if (await_requests(consumer))
+        return result;
+    request->awaited = NULL;
+    return stele_client__woken();
 }
 
 struct stele_result stele_group_consumer_committed(struct stele_group_consumer *consumer,
                                                    const struct stele_partition_choice *partitions, size_t count,
                                                    struct stele_committed_offsets **out_offsets)
 {
-    uint64_t serial = consumer->next_serial;
-    struct stele_result result = stele_group__check_may_poll(consumer);
-    if (result.code != 0)
-        return result;
-    while (stele_group__has_request_before(consumer, serial))
-        (void)stele_client_poll(consumer->client, 1000);
-    return stele_group_offsets(consumer->client, consumer->group_id, partitions, count, out_offsets);
+    STELE_CALL(STELE_CLIENT_OF(consumer));
+    if (stele_client__is_in_callback(consumer->client))
+        return refuse_in_callback();
+    STELE_REQUIRE(out_offsets);
+    if (!await_requests(consumer))
+        return stele_client__woken();
+    consumer->part.waiting_calls++;
+    const struct stele_result result =
+        stele_group_offsets(consumer->client, consumer->group_id, partitions, count, out_offsets);
+    consumer->part.waiting_calls--;
+    return result;
 }

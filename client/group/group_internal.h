@@ -48,11 +48,12 @@ struct group_request {
     struct stele_list link;
     struct stele_group_consumer *consumer;
     struct stele_call call;
-    bool is_commit, is_member, is_done;
+    bool is_commit, is_automatic, is_member, is_done;
     uint64_t serial;
     int64_t deadline_ms;
     int stale_count; /* responses that refused its member epoch */
     struct stele_error error;
+    struct stele_result *awaited; /* of a call that waits for it; NULL: none */
     group_commit_done done;
     void *arg;
     size_t count;
@@ -78,7 +79,8 @@ struct stele_group_consumer {
     const char *group_id, *instance_id;    /* in `settings`; instance_id NULL: none */
     char member_id[STELE_UUID_TEXT_BYTES];
     struct group_member *member; /* NULL until it first subscribes */
-    bool is_subscribed, is_in_callback;
+    bool is_subscribed;
+    bool is_busy; /* next, assign or close is running */
     int64_t poll_interval_ms, request_timeout_ms;
     int64_t called_ms;          /* when next last ran */
     struct stele_error failure; /* reported until the next subscribe; err OK: none */
@@ -106,7 +108,8 @@ struct stele_group_consumer {
     bool is_fetch_queued;
     bool has_rewound;            /* some slot may wait after a rewind */
     struct stele_error unstable; /* why the last offset fetch left out a partition; err OK: it did not */
-    int64_t ticked_ms;
+    struct stele_list finished;  /* commits whose callback is still to run */
+    size_t finished_count;
 
     bool auto_commits;
     int auto_commit_count; /* pending */
@@ -120,8 +123,11 @@ struct stele_group_consumer {
 
 /* group_consumer.c */
 
-/** Errors: INVALID_ARGUMENT, in a callback, which must not change the assignment or take records. */
-struct stele_result stele_group__check_not_in_callback(const struct stele_group_consumer *consumer);
+/** Whether a call may take records or change the assignment. If not, it returns stele_group__refusal. */
+bool stele_group__may_enter(const struct stele_group_consumer *consumer);
+struct stele_result stele_group__refusal(void);
+/** While it is busy, the consumer refuses such calls, and is not freed. */
+void stele_group__set_busy(struct stele_group_consumer *consumer, bool is_busy);
 
 /* group_partitions.c */
 
@@ -146,7 +152,7 @@ void stele_group__start_at_committed(struct group_topic *topic, int32_t partitio
 /** Starts reading the FETCHED partitions. */
 void stele_group__start_fetched(struct stele_group_consumer *consumer);
 
-/* group_rebalance.c. These run callbacks, so they are not called from poll. */
+/* group_rebalance.c. These run callbacks, with the lock released, so they are not called in a turn. */
 
 /** Takes the member's news and makes the steps that are possible now. Errors: NO_MEMORY; a later call continues. */
 STELE_MUST_CHECK enum stele_err stele_group__rebalance(struct stele_group_consumer *consumer);
@@ -166,6 +172,8 @@ bool stele_group__has_request_before(const struct stele_group_consumer *consumer
 void stele_group__expire_requests(struct stele_group_consumer *consumer);
 void stele_group__tick_requests(struct stele_group_consumer *consumer, int64_t now_ms);
 int64_t stele_group__requests_deadline(const struct stele_group_consumer *consumer);
+/** Runs the callbacks of the commits that have finished, and returns their number. */
+int stele_group__dispatch_commits(struct stele_group_consumer *consumer);
 /** Closes the connection and calls no callback. */
 void stele_group__free_requests(struct stele_group_consumer *consumer);
 
@@ -180,7 +188,5 @@ void stele_group__fill_partition(struct stele_group_consumer *consumer, const st
                                  struct stele_commit_partition *out_partition);
 /** With enable.auto.commit, commits the positions that have changed. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_group__auto_commit(struct stele_group_consumer *consumer);
-/** Errors: INVALID_ARGUMENT, if called from a callback that must not poll. */
-struct stele_result stele_group__check_may_poll(const struct stele_group_consumer *consumer);
 
 #endif

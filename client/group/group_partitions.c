@@ -223,6 +223,7 @@ void stele_group__start_fetched(struct stele_group_consumer *consumer)
 
 struct stele_result stele_group_consumer_rewind(struct stele_group_consumer *consumer)
 {
+    STELE_CALL(STELE_CLIENT_OF(consumer));
     for (size_t i = 0; i < consumer->topic_count; i++) {
         struct group_topic *topic = &consumer->topics[i];
         for (int32_t p = 0; p < topic->slot_count; p++) {
@@ -260,6 +261,7 @@ static struct group_topic *assigned_topic(const struct stele_group_consumer *con
 struct stele_result stele_group_consumer_seek(struct stele_group_consumer *consumer, const char *topic,
                                               int32_t partition, int64_t offset)
 {
+    STELE_CALL(STELE_CLIENT_OF(consumer));
     struct stele_result result;
     if (offset < STELE_OFFSET_EARLIEST)
         return stele_client__failure(STELE_INVALID_ARGUMENT,
@@ -279,6 +281,7 @@ struct stele_result stele_group_consumer_seek(struct stele_group_consumer *consu
 struct stele_result stele_group_consumer_seek_time(struct stele_group_consumer *consumer, const char *topic,
                                                    int32_t partition, int64_t time_ms)
 {
+    STELE_CALL(STELE_CLIENT_OF(consumer));
     struct stele_result result;
     if (time_ms < STELE_OFFSET_EARLIEST)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "cannot seek to time %lld: it is before 1970",
@@ -294,6 +297,7 @@ struct stele_result stele_group_consumer_seek_time(struct stele_group_consumer *
 struct stele_result stele_group_consumer_pause(struct stele_group_consumer *consumer, const char *topic,
                                                int32_t partition)
 {
+    STELE_CALL(STELE_CLIENT_OF(consumer));
     struct stele_result result;
     struct group_topic *found = assigned_topic(consumer, topic, partition, &result);
     if (found != NULL) {
@@ -306,6 +310,7 @@ struct stele_result stele_group_consumer_pause(struct stele_group_consumer *cons
 struct stele_result stele_group_consumer_resume(struct stele_group_consumer *consumer, const char *topic,
                                                 int32_t partition)
 {
+    STELE_CALL(STELE_CLIENT_OF(consumer));
     struct stele_result result;
     struct group_topic *found = assigned_topic(consumer, topic, partition, &result);
     if (found != NULL) {
@@ -317,6 +322,7 @@ struct stele_result stele_group_consumer_resume(struct stele_group_consumer *con
 
 int64_t stele_group_consumer_position(const struct stele_group_consumer *consumer, const char *topic, int32_t partition)
 {
+    STELE_QUICK_CALL_OR(STELE_CLIENT_OF(consumer), -1);
     struct group_topic *found = NULL;
     const struct group_slot *slot = stele_group__slot(consumer, topic, partition, &found);
     return slot != NULL && slot->state == SLOT_ACTIVE ? stele_consumer__position(found->reader->assigned[partition])
@@ -325,6 +331,7 @@ int64_t stele_group_consumer_position(const struct stele_group_consumer *consume
 
 struct stele_result stele_group_consumer_status(const struct stele_group_consumer *consumer)
 {
+    STELE_QUICK_CALL(STELE_CLIENT_OF(consumer));
     if (consumer->unstable.err != STELE_OK && stele_group__count_needing_offsets(consumer) > 0)
         return stele_client__result(consumer->unstable.err, consumer->unstable.text);
     return stele_consumer_status(consumer->reader);
@@ -333,13 +340,14 @@ struct stele_result stele_group_consumer_status(const struct stele_group_consume
 size_t stele_group_consumer_assignment(const struct stele_group_consumer *consumer,
                                        struct stele_topic_offset *out_partitions, size_t capacity)
 {
+    STELE_QUICK_CALL_OR(STELE_CLIENT_OF(consumer), 0);
     size_t count = 0;
     for (size_t i = 0; i < consumer->topic_count; i++) {
         const struct group_topic *topic = &consumer->topics[i];
         for (int32_t p = 0; p < topic->slot_count; p++) {
             if (!is_assigned(consumer, &topic->slots[p]))
                 continue;
-            if (count < capacity)
+            if (count < capacity && out_partitions != NULL)
                 out_partitions[count] = (struct stele_topic_offset){
                     topic->reader->name, p, stele_consumer__position(topic->reader->assigned[p]), NULL};
             count++;

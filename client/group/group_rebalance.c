@@ -10,10 +10,13 @@ static void tell(struct stele_group_consumer *consumer, int kind, size_t count, 
         .kind = kind, .reason = reason, .partition_count = count, .partitions = consumer->scratch};
     /* A transaction that ends or begins inside the callback is not affected by the loss. */
     const uint64_t order = ++consumer->client->order;
-    consumer->is_in_callback = true;
-    if (consumer->on_rebalance != NULL)
+    if (consumer->on_rebalance != NULL) {
+        struct stele_client_suspension suspension;
+        stele_client__due(consumer->client, 0); /* for the steps so far */
+        stele_client__suspend(consumer->client, &suspension);
         consumer->on_rebalance(consumer->rebalance_arg, &event);
-    consumer->is_in_callback = false;
+        stele_client__resume(consumer->client, &suspension);
+    }
     if (kind == STELE_REBALANCE_ASSIGNED)
         consumer->is_first_target = false;
     else

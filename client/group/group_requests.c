@@ -11,11 +11,8 @@
 
 enum {
     ATTEMPT_MS = 6000, /* longer than a coordinator waits for replication */
-    /* With requests pending, a poll ticks at least every TICK_MS. A gap above AWAY_MS is the application's time, and
-     * does not count towards timeouts: the response may have been waiting in the socket. */
-    TICK_MS = 250,
-    AWAY_MS = 500,
-    STALE_TRIES = 4, /* after that many refusals of the epoch, the node may be a deposed coordinator */
+    LATE_MS = 500,     /* a deadline that is noticed so late has passed without a turn */
+    STALE_TRIES = 4,   /* after that many refusals of the epoch, the node may be a deposed coordinator */
 };
 
 static struct group_request *request_of(struct stele_list *link)
@@ -240,6 +237,8 @@ static bool try_to_send(struct group_request *request, int64_t now_ms)
         fail(request, STELE_FENCED_MEMBER_EPOCH, "cannot commit: the consumer is not a member of the group now");
     size_t count = request->is_commit ? choose_partitions(request) : stele_group__count_needing_offsets(consumer);
     request->is_done = count == 0 || epoch == 0;
+    if (now_ms - LATE_MS >= request->deadline_ms && coordinator->trouble.err == STELE_OK)
+        request->deadline_ms = now_ms + consumer->request_timeout_ms; /* no attempt has failed yet */
     if (!request->is_done && now_ms >= request->deadline_ms)
         time_out(request);
     if (!request->is_done && coordinator->is_refused)
@@ -284,23 +283,11 @@ static void send_requests(struct stele_group_consumer *consumer, int64_t now_ms)
 
 /* The queue */
 
-static void skip_absence(struct stele_group_consumer *consumer, int64_t now_ms)
-{
-    int64_t away_ms = now_ms - consumer->ticked_ms - AWAY_MS;
-    consumer->ticked_ms = now_ms;
-    if (away_ms <= 0)
-        return;
-    stele_coordinator__postpone(&consumer->coordinator, away_ms);
-    for (struct stele_list *at = consumer->requests.next; at != &consumer->requests; at = at->next)
-        request_of(at)->deadline_ms += away_ms;
-}
-
 void stele_group__enqueue(struct stele_group_consumer *consumer, struct group_request *request)
 {
     struct stele_client *client = consumer->client;
     int64_t now_ms = stele_client__now_ms(client);
     bool was_idle = stele_list_is_empty(&consumer->requests);
-    skip_absence(consumer, now_ms);
     request->consumer = consumer;
     request->is_member = consumer->is_subscribed;
     request->serial = consumer->next_serial++;
@@ -311,7 +298,7 @@ void stele_group__enqueue(struct stele_group_consumer *consumer, struct group_re
         consumer->unsent = &request->link;
     send_requests(consumer, now_ms);
     /* The next poll may be a long way off. Behind other requests, it is left to that poll to write them together. */
-    if (was_idle && !client->is_polling && client->driver->flush != NULL)
+    if (was_idle && client->driver->flush != NULL)
         client->driver->flush(client->driver);
 }
 
@@ -330,7 +317,7 @@ bool stele_group__has_request_before(const struct stele_group_consumer *consumer
     return !stele_list_is_empty(&consumer->requests) && request_of(consumer->requests.next)->serial < serial;
 }
 
-static void report(struct stele_group_consumer *consumer, const struct group_request *request)
+static void finish(struct stele_group_consumer *consumer, struct group_request *request)
 {
     if (!request->is_commit) {
         consumer->is_fetch_queued = false;
@@ -341,29 +328,58 @@ static void report(struct stele_group_consumer *consumer, const struct group_req
                                   "cannot fetch the committed offsets: %.450s", request->error.text);
         return;
     }
-    struct stele_commit_report outcome = {.result = stele_client__result(request->error.err, request->error.text),
-                                          .offset_count = request->count,
-                                          .offsets = request->offsets,
-                                          .codes = request->codes};
     consumer->commit_count--;
-    if (request->done != NULL)
-        request->done(request->arg, &outcome);
+    if (request->awaited != NULL)
+        *request->awaited = stele_client__result(request->error.err, request->error.text);
+    if (request->is_automatic) {
+        consumer->auto_commit_count--;
+        consumer->auto_result = stele_client__result(request->error.err, request->error.text);
+    }
 }
 
-/* Those of now only: a callback may make another commit that ends at once. */
-static void report_finished(struct stele_group_consumer *consumer)
+static void finish_requests(struct stele_group_consumer *consumer)
 {
-    uint64_t end_serial = consumer->next_serial;
-    while (stele_group__has_request_before(consumer, end_serial) && request_of(consumer->requests.next)->is_done) {
+    while (!stele_list_is_empty(&consumer->requests) && request_of(consumer->requests.next)->is_done) {
         struct group_request *request = request_of(consumer->requests.next);
         if (consumer->unsent == &request->link)
             consumer->unsent = request->link.next;
         stele_list_remove(&request->link);
         consumer->client->has_news = true;
-        consumer->client->callbacks += request->done != NULL;
-        report(consumer, request);
+        finish(consumer, request);
+        if (request->done == NULL && !request->is_automatic) {
+            stele_mem_free(consumer->client->env->mem, request);
+            continue;
+        }
+        stele_list_push(&consumer->finished, &request->link);
+        consumer->finished_count++;
+        stele_client__post(consumer->client, &consumer->part);
+    }
+}
+
+int stele_group__dispatch_commits(struct stele_group_consumer *consumer)
+{
+    int callbacks = 0;
+    for (size_t left = consumer->finished_count; left > 0 && !consumer->part.is_muted; left--) {
+        struct stele_client_suspension suspension;
+        struct group_request *request = request_of(consumer->finished.next);
+        const group_commit_done done = request->is_automatic ? consumer->on_auto_commit : request->done;
+        void *arg = request->is_automatic ? consumer->auto_commit_arg : request->arg;
+        const struct stele_commit_report report = {.result =
+                                                       stele_client__result(request->error.err, request->error.text),
+                                                   .offset_count = request->count,
+                                                   .offsets = request->offsets,
+                                                   .codes = request->codes};
+        consumer->finished_count--;
+        if (done != NULL) {
+            stele_client__suspend(consumer->client, &suspension);
+            done(arg, &report);
+            stele_client__resume(consumer->client, &suspension);
+            callbacks++;
+        }
+        stele_list_remove(&request->link);
         stele_mem_free(consumer->client->env->mem, request);
     }
+    return callbacks;
 }
 
 /* The heartbeats notice a silent coordinator sooner than a commit does. */
@@ -379,12 +395,11 @@ static void follow_member(struct stele_group_consumer *consumer)
 
 void stele_group__tick_requests(struct stele_group_consumer *consumer, int64_t now_ms)
 {
-    skip_absence(consumer, now_ms);
     if (consumer->is_subscribed && !stele_list_is_empty(&consumer->requests))
         follow_member(consumer);
     stele_coordinator__tick(&consumer->coordinator, now_ms);
     send_requests(consumer, now_ms);
-    report_finished(consumer);
+    finish_requests(consumer);
 }
 
 int64_t stele_group__requests_deadline(const struct stele_group_consumer *consumer)
@@ -397,7 +412,7 @@ int64_t stele_group__requests_deadline(const struct stele_group_consumer *consum
     if (has_room(consumer))
         deadline = stele_min_i64(deadline, stele_min_i64(request_of(consumer->unsent)->deadline_ms,
                                                          stele_coordinator__retry_ms(&consumer->coordinator)));
-    return stele_min_i64(deadline, consumer->ticked_ms + TICK_MS);
+    return deadline;
 }
 
 void stele_group__expire_requests(struct stele_group_consumer *consumer)
@@ -409,12 +424,18 @@ void stele_group__expire_requests(struct stele_group_consumer *consumer)
     }
 }
 
+static void free_list(struct stele_mem *mem, struct stele_list *requests)
+{
+    while (!stele_list_is_empty(requests)) {
+        struct group_request *request = request_of(requests->next);
+        stele_list_remove(&request->link);
+        stele_mem_free(mem, request);
+    }
+}
+
 void stele_group__free_requests(struct stele_group_consumer *consumer)
 {
     stele_coordinator__deinit(&consumer->coordinator);
-    while (!stele_list_is_empty(&consumer->requests)) {
-        struct group_request *request = request_of(consumer->requests.next);
-        stele_list_remove(&request->link);
-        stele_mem_free(consumer->client->env->mem, request);
-    }
+    free_list(consumer->client->env->mem, &consumer->requests);
+    free_list(consumer->client->env->mem, &consumer->finished);
 }

@@ -45,8 +45,8 @@ struct stele_reset {
 STELE_EXPORT struct stele_consumer *stele_consumer_new(struct stele_client *client, const char *topic,
                                                        const struct stele_setting *settings,
                                                        struct stele_result *result);
-/** `on_reset` is called, from poll, before the first record after a reset. NULL: never. With auto.offset.reset=none
- * nothing is reset: next says STELE_ERR_OFFSET_OUT_OF_RANGE. */
+/** `on_reset` is called inside next, before the first record after a reset. It may assign or pause, but not call next.
+ * NULL: never. With auto.offset.reset=none nothing is reset: next says STELE_ERR_OFFSET_OUT_OF_RANGE. */
 STELE_EXPORT void stele_consumer_on_reset(struct stele_consumer *consumer,
                                           void (*on_reset)(void *arg, const struct stele_reset *reset), void *arg);
 /** How many partitions the topic has, as far as is known: it may grow. */
@@ -58,6 +58,8 @@ STELE_EXPORT struct stele_result stele_consumer_assign(struct stele_consumer *co
  * STELE_OFFSET_. Polls. */
 STELE_EXPORT struct stele_result stele_consumer_assign_at(struct stele_consumer *consumer, int32_t partition,
                                                           int64_t time_ms);
+/* Pause, resume and unassign only warn if the partition does not exist. */
+
 /** Gives no record of `partition` until it is resumed at the same position. */
 STELE_EXPORT void stele_consumer_pause(struct stele_consumer *consumer, int32_t partition);
 STELE_EXPORT void stele_consumer_resume(struct stele_consumer *consumer, int32_t partition);
@@ -68,7 +70,8 @@ STELE_EXPORT void stele_consumer_unassign(struct stele_consumer *consumer, int32
 STELE_EXPORT int64_t stele_consumer_position(const struct stele_consumer *consumer, int32_t partition);
 /** The next record, waiting up to wait_ms; polls. STELE_ERR_REQUEST_TIMED_OUT: none came in time. Records of one
  * partition come in offset order. An error of a partition that no retry can mend comes after the records read before
- * it, and again until the partition is assigned anew. */
+ * it, and again until the partition is assigned anew. STELE_ERR_CANCELLED: stele_client_wake was called, and no record
+ * is ready. A negative wait_ms does not wait. Partitions take turns of about 500 records. */
 STELE_EXPORT struct stele_result stele_consumer_next(struct stele_consumer *consumer, int wait_ms,
                                                      struct stele_record_view *out_record);
 /** Why assigned partitions cannot be read now, which next does not report while it retries. A retriable result names a

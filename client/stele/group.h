@@ -34,7 +34,7 @@ STELE_EXPORT struct stele_result stele_group_consumer_close(struct stele_group_c
 STELE_EXPORT void stele_group_consumer_free(struct stele_group_consumer *consumer);
 
 /** Joins the group, or replaces the subscription. `topics` ends with NULL; they need not exist yet. Does not poll: next
- * reports the coordinator's errors. From now on the client's heartbeat thread keeps the membership alive, as long as
+ * reports the coordinator's errors. From now on the client's I/O thread keeps the membership alive, as long as
  * next is called at least every max.poll.interval.ms. */
 STELE_EXPORT struct stele_result stele_group_consumer_subscribe(struct stele_group_consumer *consumer,
                                                                 const char *const *topics);
@@ -71,7 +71,7 @@ struct stele_rebalance {
     const struct stele_topic_offset *partitions; /* sorted by topic and partition */
 };
 
-/** `on_rebalance` runs inside next, unsubscribe and close. Unlike other callbacks it may make calls that poll, such as
+/** `on_rebalance` runs inside next, unsubscribe and close. It may make calls that poll, such as
  * commit. It must not call next, subscribe, assign, unsubscribe, close or free. */
 STELE_EXPORT void
 stele_group_consumer_on_rebalance(struct stele_group_consumer *consumer,
@@ -85,6 +85,7 @@ STELE_EXPORT void stele_group_consumer_on_reset(struct stele_group_consumer *con
  * *out_topic (`out_topic` may be NULL) are valid until the next call of next, seek, pause, assign, unsubscribe or
  * close. Errors:
  *  - STELE_ERR_REQUEST_TIMED_OUT: no record came in time.
+ *  - STELE_ERR_CANCELLED: stele_client_wake was called, and no record is ready.
  *  - is_retriable, for example STELE_ERR_COORDINATOR_NOT_AVAILABLE after request.timeout.ms without a coordinator: the
  *    consumer keeps trying.
  *  - The coordinator refused the member, for example STELE_ERR_INVALID_SESSION_TIMEOUT, STELE_ERR_UNSUPPORTED_VERSION,
@@ -130,7 +131,11 @@ struct stele_commit_report {
  * STELE_ERR_UNKNOWN_MEMBER_ID or STELE_ERR_FENCED_MEMBER_EPOCH (no longer a member; or not subscribed, and the group
  * has members), STELE_ERR_STALE_MEMBER_EPOCH (the partition is not owned), STELE_ERR_UNKNOWN_TOPIC_OR_PARTITION (no
  * such partition), STELE_ERR_REQUEST_TIMED_OUT, STELE_ERR_COORDINATOR_LOAD_IN_PROGRESS,
- * STELE_ERR_COORDINATOR_NOT_AVAILABLE or STELE_ERR_NOT_COORDINATOR (no coordinator in time). */
+ * STELE_ERR_COORDINATOR_NOT_AVAILABLE or STELE_ERR_NOT_COORDINATOR (no coordinator in time).
+ *
+ * Any thread may commit, also while another is in next; a commit or delivery callback must use commit_async. A position
+ * includes the record that next returned last. After STELE_ERR_CANCELLED, from stele_client_wake, the commit goes on.
+ */
 STELE_EXPORT struct stele_result stele_group_consumer_commit(struct stele_group_consumer *consumer,
                                                              const struct stele_topic_offset *offsets, size_t count);
 /** The same without polling; copies `offsets`. If it returns 0, `done` (may be NULL) is called once from a later poll,
