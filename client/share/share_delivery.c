@@ -13,6 +13,7 @@ enum {
     LATE_PARTS_PER_LOCK = 8,
     UNPACKED_BYTES_MAX = 1 << 30,
 };
+enum { GUARD_RECREATED_TOPIC_WAITS = 2000, GUARD_ACK_KEEPS_ITS_TOPIC = 2001 };
 
 struct share_delivery *stele_share__delivery_after(const struct stele_share_consumer *consumer,
                                                    const struct share_delivery *delivery)
@@ -37,10 +38,32 @@ static struct share_slot *find_slot(struct share_delivery *delivery, int64_t off
     return NULL;
 }
 
+static bool is_returned(const struct share_slot *slot)
+{
+    return slot->state == SLOT_HELD || slot->state == SLOT_LOST;
+}
+
+/* The record that was returned under this name and not acknowledged since, or NULL. Invariants 3 and 5 allow one. */
+static struct share_slot *find_returned(const struct stele_share_consumer *consumer, const char *topic,
+                                        int32_t partition, int64_t offset, struct share_delivery **out_delivery)
+{
+    SHARE_EACH_DELIVERY(delivery, consumer)
+    {
+        struct share_slot *slot =
+            delivery->held_count > 0 && delivery->partition == partition && strcmp(delivery->topic->name, topic) == 0
+                ? find_slot(delivery, offset)
+                : NULL;
+        *out_delivery = delivery;
+        if (slot != NULL && is_returned(slot))
+            return slot;
+    }
+    return NULL;
+}
+
 static void finish(struct share_delivery *delivery, struct share_slot *slot)
 {
     delivery->waiting_count -= slot->state == SLOT_WAITING;
-    delivery->held_count -= slot->state == SLOT_HELD;
+    delivery->held_count -= is_returned(slot);
     slot->state = SLOT_DONE;
 }
 
@@ -92,8 +115,15 @@ static void lose_slot(struct share_delivery *delivery, struct share_slot *slot, 
 
 void stele_share__lose(struct share_delivery *delivery, enum stele_err err, const char *text)
 {
-    for (size_t i = 0; i < delivery->slot_count; i++)
-        lose_slot(delivery, &delivery->slots[i], err, text);
+    for (size_t i = 0; i < delivery->slot_count; i++) {
+        struct share_slot *slot = &delivery->slots[i];
+        const bool was_returned = is_returned(slot);
+        lose_slot(delivery, slot, err, text);
+        if (was_returned) {
+            slot->state = SLOT_LOST;
+            delivery->held_count++;
+        }
+    }
 }
 
 /* Arrival. */
@@ -286,6 +316,10 @@ bool stele_share__take(struct stele_share_consumer *consumer, int64_t now_ms)
             lose_slot(delivery, slot, STELE_INVALID_RECORD_STATE, "");
         if (slot->state != SLOT_WAITING)
             continue;
+        struct share_delivery *other = NULL;
+        if (STELE_GUARD(GUARD_RECREATED_TOPIC_WAITS) &&
+            find_returned(consumer, delivery->topic->name, delivery->partition, slot->offset, &other) != NULL)
+            return false; /* invariant 5 */
         const enum stele_err err = seek(consumer, delivery, slot->offset);
         if (err == STELE_OK && consumer->record.offset == slot->offset) {
             hand_over(consumer, delivery, slot, now_ms);
@@ -305,44 +339,47 @@ bool stele_share__take(struct stele_share_consumer *consumer, int64_t now_ms)
 
 /* Acknowledgements. */
 
-/* NULL: the application does not hold that record. */
-static struct share_slot *find_held(const struct stele_share_consumer *consumer, const char *topic, int32_t partition,
-                                    int64_t offset, struct share_delivery **out_delivery)
+/* Whether `name` is the very string that the records of a topic other than `topic` carry. */
+static bool is_name_of_another(const struct share_topic *topic, const char *name)
 {
-    SHARE_EACH_DELIVERY(delivery, consumer)
-    {
-        struct share_slot *slot =
-            delivery->held_count > 0 && delivery->partition == partition && strcmp(delivery->topic->name, topic) == 0
-                ? find_slot(delivery, offset)
-                : NULL;
-        *out_delivery = delivery;
-        if (slot != NULL && slot->state == SLOT_HELD)
-            return slot;
+    for (const struct share_topic *it = topic->consumer->topics; name != topic->name && it != NULL; it = it->next) {
+        if (it->name == name)
+            return STELE_GUARD(GUARD_ACK_KEEPS_ITS_TOPIC);
     }
+    return false;
+}
+
+/* NULL: the application does not hold that record. */
+static struct share_slot *acknowledge(struct stele_share_consumer *consumer, const char *topic, int32_t partition,
+                                      int64_t offset, enum stele_share_ack_type type)
+{
+    struct share_delivery *delivery = NULL;
+    struct share_slot *slot = find_returned(consumer, topic, partition, offset, &delivery);
+    if (slot == NULL || is_name_of_another(delivery->topic, topic))
+        return NULL;
+    if (slot->state == SLOT_HELD) {
+        queue(delivery, slot, type, true);
+        return slot;
+    }
+    if (type != STELE_SHARE_RENEW)
+        finish(delivery, slot);
     return NULL;
 }
 
 bool stele_share__acknowledge(struct stele_share_consumer *consumer, const char *topic, int32_t partition,
                               int64_t offset, enum stele_share_ack_type type)
 {
-    struct share_delivery *delivery = NULL;
-    struct share_slot *slot = find_held(consumer, topic, partition, offset, &delivery);
-    if (slot != NULL)
-        queue(delivery, slot, type, true);
-    return slot != NULL;
+    return acknowledge(consumer, topic, partition, offset, type) != NULL;
 }
 
 bool stele_share__release_for(struct stele_share_consumer *consumer, const struct stele_share_record *record,
                               int32_t pause_ms)
 {
-    struct share_delivery *delivery = NULL;
     struct share_slot *slot =
-        find_held(consumer, record->topic, record->view.partition, record->view.offset, &delivery);
-    if (slot == NULL)
-        return false;
-    queue(delivery, slot, STELE_SHARE_RELEASE, true);
-    slot->queued.pause_ms = pause_ms;
-    return true;
+        acknowledge(consumer, record->topic, record->view.partition, record->view.offset, STELE_SHARE_RELEASE);
+    if (slot != NULL)
+        slot->queued.pause_ms = pause_ms;
+    return slot != NULL;
 }
 
 struct stele_share_lock stele_share__lock_of(const struct stele_share_consumer *consumer,
@@ -350,8 +387,9 @@ struct stele_share_lock stele_share__lock_of(const struct stele_share_consumer *
 {
     struct share_delivery *delivery = NULL;
     const struct share_slot *slot =
-        find_held(consumer, record->topic, record->view.partition, record->view.offset, &delivery);
-    if (slot == NULL || stele_client__now_ms(consumer->client) >= slot->until_ms)
+        find_returned(consumer, record->topic, record->view.partition, record->view.offset, &delivery);
+    if (slot == NULL || slot->state != SLOT_HELD || is_name_of_another(delivery->topic, record->topic) ||
+        stele_client__now_ms(consumer->client) >= slot->until_ms)
         return (struct stele_share_lock){.is_held = false};
     return (struct stele_share_lock){
         .is_held = true, .has_pauses = delivery->session->has_pauses, .lock_ms = delivery->lock_ms};
@@ -378,7 +416,7 @@ void stele_share__forget_held(struct stele_share_consumer *consumer)
     SHARE_EACH_DELIVERY(delivery, consumer)
     {
         for (size_t i = 0; delivery->held_count > 0 && i < delivery->slot_count; i++) {
-            if (delivery->slots[i].state == SLOT_HELD)
+            if (is_returned(&delivery->slots[i]))
                 finish(delivery, &delivery->slots[i]);
         }
     }

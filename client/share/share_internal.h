@@ -6,7 +6,9 @@
  *     forgotten, and their acknowledgements fail. No acknowledgement is sent twice.
  *  2. A session has one request at a time, so an acknowledgement is never applied to a later delivery of its offset.
  *  3. Of two deliveries of an offset, only the later can be returned or acknowledged.
- *  4. An offset is acknowledged as a gap only if all batches before it were valid. */
+ *  4. An offset is acknowledged as a gap only if all batches before it were valid.
+ *  5. An acknowledgement names its topic without the id. So a record waits while the application has yet to acknowledge
+ *     the same offset of another topic with that name. */
 #ifndef STELE_CLIENT_SHARE_SHARE_INTERNAL_H
 #define STELE_CLIENT_SHARE_SHARE_INTERNAL_H
 
@@ -70,7 +72,8 @@ struct share_slot {
     int64_t offset;
     int64_t until_ms; /* about when its lock expires */
     int32_t delivery_count;
-    enum { SLOT_WAITING, SLOT_HELD, SLOT_DONE } state; /* HELD: returned, and not yet accepted, released or rejected */
+    /* HELD: returned, and not yet accepted, released or rejected. LOST: the same, but its lock is lost. */
+    enum { SLOT_WAITING, SLOT_HELD, SLOT_LOST, SLOT_DONE } state;
     bool is_unrenewable;
     struct share_ack queued, sent;
 };
@@ -81,13 +84,13 @@ struct share_delivery {
     struct share_session *session;
     struct share_topic *topic;
     int32_t partition, lock_ms;
-    struct stele_buf *frame; /* NULL once no record waits */
-    const uint8_t *at, *end; /* the batches that are not begun */
-    int64_t check_ms;        /* when its locks are looked at next */
-    bool is_sent;            /* the session's pending request has acknowledgements of it */
-    size_t waiting_count, held_count, queued_count;
-    size_t next_slot, slot_count; /* no slot below next_slot waits */
-    struct share_slot slots[];    /* by offset */
+    struct stele_buf *frame;                        /* NULL once no record waits */
+    const uint8_t *at, *end;                        /* the batches that are not begun */
+    int64_t check_ms;                               /* when its locks are looked at next */
+    bool is_sent;                                   /* the session's pending request has acknowledgements of it */
+    size_t waiting_count, held_count, queued_count; /* held_count includes SLOT_LOST */
+    size_t next_slot, slot_count;                   /* no slot below next_slot waits */
+    struct share_slot slots[];                      /* by offset */
 };
 
 struct stele_share_consumer {
@@ -141,7 +144,7 @@ STELE_MUST_CHECK enum stele_err stele_share__deliver(struct share_session *sessi
                                                      const struct stele_share_result *result, struct stele_buf *frame,
                                                      const uint8_t *batches, int32_t lock_ms);
 bool stele_share__has_waiting(const struct stele_share_consumer *consumer);
-/** Puts the next waiting record into `current`. False: there is none, or `notice` is set. */
+/** Puts the next waiting record into `current`. False: there is none, it must wait, or `notice` is set. */
 bool stele_share__take(struct stele_share_consumer *consumer, int64_t now_ms);
 /** Ends the validity of `current`. */
 void stele_share__end_walk(struct stele_share_consumer *consumer);

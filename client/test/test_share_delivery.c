@@ -22,9 +22,18 @@ static void note_outcome(void *arg, const struct stele_share_outcome *outcome)
                    outcome->code);
 }
 
-static int begin(void **state)
+static void assign(void)
 {
     static const int32_t partition = 0;
+    const struct stele_topic_partitions topic = {
+        .topic_id = peer.topic_id, .topic = "t", .partitions = &partition, .partition_count = 1};
+    struct partition_set *set = stele_partition_set__new(client->env->mem, &topic, 1, NULL);
+    assert_int_equal(stele_share__assign(consumer, set), STELE_OK);
+    stele_partition_set__clear(&set);
+}
+
+static int begin(void **state)
+{
     const struct stele_setting settings[] = {{"group.id", "g"}, {NULL, NULL}};
     (void)state;
     outcomes[0] = 0;
@@ -32,11 +41,7 @@ static int begin(void **state)
     client = peer_client(&peer, NULL);
     consumer = stele_share_consumer_new(client, settings, NULL);
     stele_share_consumer_on_outcome(consumer, note_outcome, NULL);
-    const struct stele_topic_partitions topic = {
-        .topic_id = peer.topic_id, .topic = "t", .partitions = &partition, .partition_count = 1};
-    struct partition_set *set = stele_partition_set__new(client->env->mem, &topic, 1, NULL);
-    assert_int_equal(stele_share__assign(consumer, set), STELE_OK);
-    stele_partition_set__clear(&set);
+    assign();
     session = stele_share__session(consumer, &client->any);
     session->sent_ms = stele_client__now_ms(client);
     for (int i = 0; i < 3; i++) /* offsets 0 to 2, 3 to 5 and 6 to 8 */
@@ -218,6 +223,57 @@ static void test_the_end_of_a_session_fails_its_acknowledgements(void **state)
     assert_int_equal(stele_share_consumer_commit(consumer, 0).code, 0);
 }
 
+/* The application holds offset 0 of "t" when offset 0 of a new "t" arrives. Returns the first record's topic. */
+static const char *recreate_topic(void)
+{
+    assert_int_equal(deliver(0x1, 0, 0, 1), STELE_OK);
+    assert_int_equal(take(0), 0);
+    peer.topic_id.bytes[0] ^= 1;
+    assign();
+    assert_int_equal(deliver(0x1, 0, 0, 1), STELE_OK);
+    return consumer->current.topic;
+}
+
+static void test_a_recreated_topic_waits_for_the_old_record(void **state)
+{
+    (void)state;
+    (void)recreate_topic();
+    assert_int_equal(take(0), -1);
+    assert_int_equal(acknowledge(0, STELE_ACK_ACCEPT), 0);
+    assert_int_equal(take(0), 0);
+    assert_int_equal(acknowledge(0, STELE_ACK_RELEASE), 0);
+    expect_sent("0-0:1 ");
+    confirm();
+    stele_share__tick_deliveries(consumer, later(0));
+    expect_sent("0-0:2 ");
+}
+
+static void test_a_recreated_topic_waits_for_a_lost_record(void **state)
+{
+    (void)state;
+    (void)recreate_topic();
+    stele_share__lose(stele_share__delivery_after(consumer, NULL), STELE_CLOSED, "");
+    stele_share__tick_deliveries(consumer, later(0));
+    assert_int_equal(acknowledge(0, STELE_ACK_RENEW), STELE_INVALID_RECORD_STATE);
+    assert_int_equal(take(0), -1);
+    assert_int_equal(acknowledge(0, STELE_ACK_ACCEPT), STELE_INVALID_RECORD_STATE);
+    assert_int_equal(take(0), 0);
+    assert_int_equal(acknowledge(0, STELE_ACK_RELEASE), 0);
+}
+
+static void test_a_late_acknowledgement_spares_a_recreated_topic(void **state)
+{
+    (void)state;
+    const char *old_topic = recreate_topic();
+    stele_share__tick_deliveries(consumer, later(2 * LOCK_MS));
+    assert_int_equal(deliver(0x1, 0, 0, 2), STELE_OK);
+    assert_int_equal(take(0), 0);
+    assert_int_equal(stele_share_consumer_acknowledge(consumer, old_topic, 0, 0, STELE_ACK_ACCEPT).code,
+                     STELE_INVALID_RECORD_STATE);
+    assert_int_equal(acknowledge(0, STELE_ACK_RELEASE), 0);
+    expect_sent("0-0:2 ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -228,6 +284,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_an_expired_lock_does_not_fail_other_acknowledgements, begin, end),
         cmocka_unit_test_setup_teardown(test_a_close_releases_only_the_records_that_were_returned, begin, end),
         cmocka_unit_test_setup_teardown(test_the_end_of_a_session_fails_its_acknowledgements, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_recreated_topic_waits_for_the_old_record, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_recreated_topic_waits_for_a_lost_record, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_late_acknowledgement_spares_a_recreated_topic, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
