@@ -94,6 +94,7 @@ target_link_libraries(stele_client_peer PRIVATE stele_flags PUBLIC stele::client
 
 stele_test(test/test_admin.c DEPS stele_client_peer)
 stele_test(test/test_admin_backup.c DEPS stele_client_peer)
+stele_test(test/test_admin_calls.c DEPS stele_client_peer)
 stele_test(test/test_admin_cluster.c DEPS stele_client_peer)
 stele_test(test/test_admin_groups.c DEPS stele_client_peer)
 stele_test(test/test_admin_mirrors.c DEPS stele_client_peer)

@@ -1,11 +1,29 @@
 /* What the admin calls share: polling until they are answered, and the objects that answers become. */
 #include "client/admin/admin_internal.h"
 
+#include "base/guard.h"
+
 #include <stdio.h>
 #include <string.h>
 
 enum { QUICK_ATTEMPT_MS = 1000, QUICK_DOUBLINGS_MAX = 20 };
 enum { OTHER_NODE_MS = 500, OTHER_NODES_MS = 2000, PASSED_OVER_MS = 15000 };
+enum { GUARD_ADMIN_CALLS_SHARE_A_LINK = 2500, GUARD_WAKE_VOIDS_RESULT = 2501 };
+
+struct stele_result stele_client__bad_array(const char *function, const char *array, size_t count)
+{
+    if (count <= INT32_MAX)
+        return stele_client__null_argument(function, array);
+    return stele_client__failure(STELE_INVALID_ARGUMENT, "%s: %s cannot have %zu elements", function, array, count);
+}
+
+enum stele_err stele_client__unless_woken(const struct stele_client *client, enum stele_err err,
+                                          struct stele_error *error)
+{
+    if (stele_client__is_woken(client) && STELE_GUARD(GUARD_WAKE_VOIDS_RESULT))
+        return stele_error_set(error, STELE_CANCELLED, STELE_WOKEN_TEXT);
+    return err;
+}
 
 static void waited_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
 {
@@ -50,10 +68,21 @@ static enum stele_err end_by_wake(struct stele_waited *waited)
     return waited->err;
 }
 
+/* Responses come in order, and a timeout closes the connection. So an attempt that is queued behind the admin call of
+ * another thread or a callback must not time out first. */
+static int64_t outlast_earlier_calls(const struct stele_link *link, const struct stele_call *call, int64_t until)
+{
+    for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next) {
+        const struct stele_call *other = STELE_CONTAINER_OF(at, struct stele_call, link);
+        if (other != call && other->done == waited_done && STELE_GUARD(GUARD_ADMIN_CALLS_SHARE_A_LINK))
+            until = stele_max_i64(until, other->deadline_ms);
+    }
+    return until;
+}
+
 enum stele_err stele_client__wait_once(struct stele_client *client, struct stele_waited *waited,
                                        struct stele_request *request, int64_t until)
 {
-    STELE_CALL_OR(client, STELE_INVALID_ARGUMENT); /* TRANSITIONAL */
     struct stele_client_node *node = waited->node != NULL ? waited->node : &client->any;
     waited->client = client;
     waited->call = (struct stele_call){.done = waited_done};
@@ -67,7 +96,8 @@ enum stele_err stele_client__wait_once(struct stele_client *client, struct stele
                       : stele_client__call(node, waited->purpose, &waited->call, request, NULL);
     if (waited->err != STELE_OK)
         return waited->err;
-    stele_client__give_up_at(node, waited->purpose, &waited->call, until);
+    stele_client__give_up_at(node, waited->purpose, &waited->call,
+                             outlast_earlier_calls(&node->links[waited->purpose], &waited->call, until));
     while (!waited->is_done) {
         (void)stele_client__poll(client, NULL, stele_client__now_ms(client) + 1000);
         if (!waited->is_done && stele_client__is_woken(client)) {
@@ -100,6 +130,8 @@ static bool ask_other_nodes(struct stele_client *client, struct stele_waited *wa
                 stele_client__prefer_node(client, waited->node);
             return true;
         }
+        if (waited->err == STELE_CANCELLED)
+            break;
         waited->node->silent_until_ms = stele_client__now_ms(client) + PASSED_OVER_MS;
     }
     return false;
@@ -126,8 +158,7 @@ static enum stele_err try_once(struct stele_client *client, struct stele_waited 
 bool stele_client__wait_to_retry(struct stele_client *client, struct stele_backoff *backoff, enum stele_err err,
                                  int64_t until)
 {
-    STELE_CALL_OR(client, false); /* TRANSITIONAL */
-    if (stele_client__is_woken(client) || !stele_client__retry(client, backoff, err) || backoff->at_ms >= until)
+    if (err == STELE_CANCELLED || !stele_client__retry(client, backoff, err) || backoff->at_ms >= until)
         return false;
     (void)stele_client__pause(client, backoff->at_ms); /* the next attempt reports a wake-up */
     return true;
@@ -212,6 +243,7 @@ static bool is_retry_hopeless(const struct stele_client *client, const struct st
 enum stele_err stele_client__wait_for(struct stele_client *client, struct stele_waited *waited,
                                       struct stele_request *request)
 {
+    STELE_CALL_OR(client, STELE_INVALID_ARGUMENT); /* TRANSITIONAL */
     int64_t until = stele_client__until_ms(client);
     struct stele_backoff backoff = {0};
     struct tries tries = {.told.text = ""};
@@ -219,7 +251,7 @@ enum stele_err stele_client__wait_for(struct stele_client *client, struct stele_
     do {
         int64_t start_ms = stele_client__now_ms(client);
         err = try_once(client, waited, request, stele_client__attempt_until(client, request, &backoff, until), until);
-        if (err == STELE_OK)
+        if (err == STELE_OK || err == STELE_CANCELLED)
             return err;
         note_try(&tries, waited, err);
         waited->is_repeated = waited->is_repeated || may_have_taken_effect(waited, err);

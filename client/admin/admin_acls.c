@@ -96,6 +96,8 @@ static enum stele_err check_level(struct stele_client *client, const struct stel
 
 struct stele_result stele_acl_create(struct stele_client *client, const struct stele_acl *acls, size_t count)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE_ARRAY(acls, count);
     struct stele_error error = {.text = ""};
     struct stele_waited waited = {.take = take_created, .error = &error, .is_change = true};
     enum stele_err err = check_level(client, acls, count, &error);
@@ -151,12 +153,18 @@ static struct stele_result select_acls(struct stele_client *client, enum stele_a
 struct stele_result stele_acl_list(struct stele_client *client, const struct stele_acl *filters, size_t count,
                                    struct stele_acls **out_acls)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE_ARRAY(filters, count);
+    STELE_REQUIRE(out_acls);
     return select_acls(client, STELE_API_DESCRIBE_ACLS, filters, count, out_acls);
 }
 
 struct stele_result stele_acl_delete(struct stele_client *client, const struct stele_acl *filters, size_t count,
                                      struct stele_acls **out_deleted)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE_ARRAY(filters, count);
+    STELE_REQUIRE(out_deleted);
     return select_acls(client, STELE_API_DELETE_ACLS, filters, count, out_deleted);
 }
 
@@ -191,6 +199,13 @@ struct stele_result stele_acl_explain_with_groups(struct stele_client *client, c
                                                   const char *const *groups, size_t group_count,
                                                   struct stele_acl_decision **out_decision)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(access);
+    STELE_REQUIRE_ARRAY(groups, group_count);
+    for (size_t i = 0; i < group_count; i++) {
+        STELE_REQUIRE(groups[i]);
+    }
+    STELE_REQUIRE(out_decision);
     struct stele_error error = {.text = ""};
     struct stele_acl_decision *decision = stele_answer_new(client, sizeof(*decision));
     struct explaining explaining = {{.take = take_decision, .error = &error, .arg = decision}, group_count};

@@ -63,6 +63,8 @@ static void take_backup(struct stele_waited *waited, const struct stele_response
 
 struct stele_result stele_backup_describe(struct stele_client *client, struct stele_backup_description **out_backup)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_backup);
     struct stele_error error = {.text = ""};
     struct stele_backup_description *backup = stele_answer_new(client, sizeof(*backup));
     struct stele_waited waited = {.take = take_backup, .error = &error, .arg = backup};
@@ -90,6 +92,7 @@ static void take_altered(struct stele_waited *waited, const struct stele_respons
 struct stele_result stele_backup_alter(struct stele_client *client, enum stele_backup_change change,
                                        int64_t *out_metadata_offset)
 {
+    STELE_CALL(client);
     static const enum stele_backup_action actions[] = {[STELE_ALTER_BACKUP_UPLOAD] = STELE_BACKUP_UPLOAD,
                                                        [STELE_ALTER_BACKUP_CHECK] = STELE_BACKUP_CHECK,
                                                        [STELE_ALTER_BACKUP_OTHER_WRITER_GONE] =

@@ -380,12 +380,15 @@ static enum stele_err run(struct search *search, struct stele_error *error)
 struct stele_result stele_txn_find_blockers(struct stele_client *client, const char *const *topics,
                                             struct stele_txn_blockers **out_blockers)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_blockers);
     struct stele_error error = {.text = ""};
     struct search search = {
         .client = client, .topics = topics, .answer = stele_answer_new(client, sizeof(**out_blockers))};
     void *made = NULL;
     enum stele_err err = search.answer == NULL ? STELE_NO_MEMORY : run(&search, &error);
-    struct stele_result result = stele_answer_finish(err, &error, search.answer, &made);
+    struct stele_result result =
+        stele_answer_finish(stele_client__unless_woken(client, err, &error), &error, search.answer, &made);
     if (result.code == 0)
         *out_blockers = made;
     return result;

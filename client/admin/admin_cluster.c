@@ -64,6 +64,8 @@ static void take_cluster(struct stele_waited *waited, const struct stele_respons
 struct stele_result stele_cluster_describe(struct stele_client *client, bool is_local,
                                            struct stele_cluster_description **out_cluster)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_cluster);
     struct stele_error error = {.text = ""};
     struct stele_cluster_description *cluster = stele_answer_new(client, sizeof(*cluster));
     enum stele_err err = cluster == NULL ? STELE_NO_MEMORY : STELE_OK;
@@ -97,6 +99,7 @@ static void take_unregistered(struct stele_waited *waited, const struct stele_re
 
 struct stele_result stele_cluster_unregister(struct stele_client *client, int32_t node_id)
 {
+    STELE_CALL(client);
     struct stele_error error = {.text = ""};
     struct stele_waited waited = {
         .take = take_unregistered, .error = &error, .is_change = true, .gone_err = STELE_BROKER_ID_NOT_REGISTERED};
@@ -112,6 +115,7 @@ static void take_level(struct stele_waited *waited, const struct stele_response 
 
 struct stele_result stele_cluster_set_level(struct stele_client *client, int32_t level)
 {
+    STELE_CALL(client);
     struct stele_error error = {.text = ""};
     struct stele_waited waited = {.take = take_level, .error = &error};
     struct stele_request request = {.header.api = STELE_API_UPDATE_LEVEL, .body.update_level.level = level};

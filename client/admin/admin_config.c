@@ -69,6 +69,8 @@ static enum stele_err check_kind(struct stele_client *client, int kind, struct s
 struct stele_result stele_config_describe(struct stele_client *client, int kind, const char *subject,
                                           const char *const *names, unsigned with, struct stele_config **out_config)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_config);
     struct stele_error error = {.text = ""};
     struct stele_config *config = NULL;
     size_t count = 0;
@@ -240,6 +242,8 @@ static struct stele_result alter(struct stele_client *client, int kind, const ch
         err = stele_client__wait_for(client, &waited, &request);
         if (err == STELE_OK && count > 0)
             check_nodes(client, &request.body.alter_settings, &collected);
+        if (shadows != NULL && shadows->unchecked_count > 0)
+            err = stele_client__unless_woken(client, err, &error);
     }
     return stele_client__result(err, error.text);
 }
@@ -247,6 +251,7 @@ static struct stele_result alter(struct stele_client *client, int kind, const ch
 struct stele_result stele_config_alter(struct stele_client *client, int kind, const char *subject,
                                        const struct stele_setting *settings, bool is_check)
 {
+    STELE_CALL(client);
     return alter(client, kind, subject, settings, is_check, NULL);
 }
 
@@ -254,6 +259,8 @@ struct stele_result stele_config_alter_with_shadows(struct stele_client *client,
                                                     const struct stele_setting *settings, bool is_check,
                                                     struct stele_config_shadows **out_shadows)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_shadows);
     struct stele_config_shadows *shadows = stele_answer_new(client, sizeof(*shadows));
     if (shadows == NULL)
         return stele_client__failure(STELE_NO_MEMORY, "memory ran out");

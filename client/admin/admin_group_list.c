@@ -43,6 +43,8 @@ static int compare_groups(const void *a, const void *b)
 
 struct stele_result stele_group_list(struct stele_client *client, struct stele_group_listings **out_groups)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_groups);
     static const struct listing_kind kind = {.noun = "groups",
                                              .topic = "__consumer_offsets",
                                              .unsupported_text = STELE_NO_GROUPS_TEXT,

@@ -53,13 +53,12 @@ enum stele_err stele_client__learn_nodes(struct stele_client *client, struct ste
 bool stele_client__wait_for_groups(struct stele_client *client, struct stele_backoff *backoff, enum stele_err err,
                                    int64_t until)
 {
-    if (stele_err_class(err) != STELE_CLASS_RETRIABLE)
+    if (stele_err_class(err) != STELE_CLASS_RETRIABLE || err == STELE_CANCELLED)
         return false;
     stele_backoff_next(backoff, client->env, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
     if (backoff->at_ms >= until)
         return false;
-    for (int64_t now = stele_client__now_ms(client); now < backoff->at_ms; now = stele_client__now_ms(client))
-        (void)stele_client_poll(client, (int)(backoff->at_ms - now));
+    (void)stele_client__pause(client, backoff->at_ms);
     return true;
 }
 
@@ -334,6 +333,8 @@ static void take_group(struct stele_waited *waited, const struct stele_response 
 struct stele_result stele_group_describe(struct stele_client *client, const char *group_id, unsigned with,
                                          struct stele_group_description **out_group)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_group);
     struct stele_request request = {
         .header.api = STELE_API_DESCRIBE_GROUP,
         .body.describe_group = {.group_id = group_id, .with_lag = (with & STELE_GROUP_WITH_LAG) != 0}};
@@ -364,6 +365,7 @@ static void take_deletion(struct stele_waited *waited, const struct stele_respon
 
 struct stele_result stele_group_delete(struct stele_client *client, const char *group_id)
 {
+    STELE_CALL(client);
     struct stele_error error = {.text = ""};
     struct stele_waited waited = {
         .take = take_deletion, .error = &error, .is_change = true, .gone_err = STELE_GROUP_ID_NOT_FOUND};
@@ -410,6 +412,9 @@ struct stele_result stele_group_offsets(struct stele_client *client, const char 
                                         const struct stele_partition_choice *partitions, size_t count,
                                         struct stele_committed_offsets **out_offsets)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE_ARRAY(partitions, partitions != NULL ? count : 0);
+    STELE_REQUIRE(out_offsets);
     struct stele_result result;
     void *made = NULL;
     count = partitions == NULL ? 0 : count;
@@ -495,6 +500,9 @@ struct stele_result stele_group_offsets_alter(struct stele_client *client, const
                                               const struct stele_topic_offset *offsets, size_t count,
                                               struct stele_partition_results **out_outcomes)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE_ARRAY(offsets, count);
+    STELE_REQUIRE(out_outcomes);
     return alter_offsets(client, group_id, false, offsets, count, out_outcomes);
 }
 
@@ -502,6 +510,9 @@ struct stele_result stele_share_group_offsets_alter(struct stele_client *client,
                                                     const struct stele_topic_offset *offsets, size_t count,
                                                     struct stele_partition_results **out_outcomes)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE_ARRAY(offsets, count);
+    STELE_REQUIRE(out_outcomes);
     return alter_offsets(client, group_id, true, offsets, count, out_outcomes);
 }
 
@@ -537,6 +548,9 @@ struct stele_result stele_group_offsets_delete(struct stele_client *client, cons
                                                const struct stele_partition_choice *partitions, size_t count,
                                                struct stele_partition_results **out_outcomes)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE_ARRAY(partitions, count);
+    STELE_REQUIRE(out_outcomes);
     return delete_offsets(client, group_id, false, partitions, count, out_outcomes);
 }
 
@@ -544,5 +558,8 @@ struct stele_result stele_share_group_offsets_delete(struct stele_client *client
                                                      const struct stele_partition_choice *partitions, size_t count,
                                                      struct stele_partition_results **out_outcomes)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE_ARRAY(partitions, count);
+    STELE_REQUIRE(out_outcomes);
     return delete_offsets(client, group_id, true, partitions, count, out_outcomes);
 }

@@ -1,9 +1,19 @@
-/* What the admin calls share: a call that polls until it is answered, and the object that its answer becomes. */
+/* What the admin calls share: a call that polls until it is answered, and the object that its answer becomes.
+ * Functions that take a client need its lock. Across a poll they may keep its nodes, which are never removed. */
 #ifndef STELE_CLIENT_ADMIN_INTERNAL_H
 #define STELE_CLIENT_ADMIN_INTERNAL_H
 
 #include "client/core/calls.h"
 #include "client/core/nodes.h"
+
+/** Like STELE_REQUIRE for an array, which may be NULL if it is empty. It also refuses a count that was negative. */
+#define STELE_REQUIRE_ARRAY(array, count)                                                                              \
+    if ((count) > ((array) != NULL ? (size_t)INT32_MAX : 0))                                                           \
+    return stele_client__bad_array(__func__, #array, count)
+struct stele_result stele_client__bad_array(const char *function, const char *array, size_t count);
+/** CANCELLED if the call was woken, otherwise `err`. For a call that reports failed requests inside its result. */
+STELE_MUST_CHECK enum stele_err stele_client__unless_woken(const struct stele_client *client, enum stele_err err,
+                                                           struct stele_error *error);
 
 /** A call that somebody waits for; `take` sees the answer while it lives and says in `err` how it went. */
 struct stele_waited {
@@ -38,7 +48,8 @@ STELE_MUST_CHECK enum stele_err stele_client__wait_once(struct stele_client *cli
  * another node or a new leader. Its time doubles with each retry, so a slow node still gets to respond. */
 int64_t stele_client__attempt_until(const struct stele_client *client, const struct stele_request *request,
                                     const struct stele_backoff *backoff, int64_t until);
-/** Polls until a failed try may be made again. False: that is not before `until`, or never. */
+/** Polls until a failed try may be made again. False: that is not before `until`, or never. A wake-up ends the
+ * pause, and the next attempt reports it. */
 bool stele_client__wait_to_retry(struct stele_client *client, struct stele_backoff *backoff, enum stele_err err,
                                  int64_t until);
 /** Gives a failure a text, unless the node gave one; returns the failure. */

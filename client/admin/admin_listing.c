@@ -126,7 +126,7 @@ static enum stele_err ask_node(struct round *round, struct stele_client_node *no
     round->trouble = error;
     if (stele_answer_of(round->listing.object)->is_out_of_memory)
         return STELE_NO_MEMORY;
-    return stele_err_class(err) == STELE_CLASS_RETRIABLE ? STELE_OK : err;
+    return stele_err_class(err) == STELE_CLASS_RETRIABLE && err != STELE_CANCELLED ? STELE_OK : err;
 }
 
 static enum stele_err check_coverage(const struct round *round, struct stele_error *error)

@@ -353,7 +353,7 @@ static enum stele_err ask(struct stele_client *client, struct part *part, unsign
     int64_t until = stele_client__until_ms(client);
     enum stele_err err =
         waited.node == NULL ? STELE_LEADER_NOT_AVAILABLE : stele_client__wait_once(client, &waited, &request, until);
-    if (err == STELE_OK || err == STELE_NO_MEMORY || !stele_client__may_retry(err))
+    if (err == STELE_OK || err == STELE_NO_MEMORY || err == STELE_CANCELLED || !stele_client__may_retry(err))
         return err;
     part->failure = err;
     make_unknown(part, err); /* the others are of interest all the same */
@@ -447,6 +447,8 @@ static struct stele_result describe_logs(struct search search, unsigned with, st
 struct stele_result stele_topic_logs(struct stele_client *client, const char *topic, int32_t partition, unsigned with,
                                      struct stele_log_descriptions **out_logs)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_logs);
     return describe_logs((struct search){.client = client, .topic = topic, .partition_wanted = partition}, with,
                          out_logs);
 }
@@ -455,6 +457,8 @@ struct stele_result stele_client__selected_logs(struct stele_client *client, con
                                                 stele_partition_filter *is_wanted, void *arg,
                                                 struct stele_log_descriptions **out_logs)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_logs);
     struct search search = {
         .client = client, .topic = topic, .partition_wanted = -1, .is_wanted = is_wanted, .arg = arg};
     return describe_logs(search, 0, out_logs);

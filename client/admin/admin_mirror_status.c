@@ -323,6 +323,8 @@ static enum stele_err add_partitions(struct stele_client *client, const char *na
 struct stele_result stele_mirror_describe(struct stele_client *client, const char *name, unsigned with,
                                           struct stele_mirror_descriptions **out_mirrors)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_mirrors);
     struct stele_error error = {.text = ""};
     if (name != NULL && name[0] == 0)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "the name of the mirror is empty");
@@ -339,7 +341,8 @@ struct stele_result stele_mirror_describe(struct stele_client *client, const cha
                               name);
     if (err == STELE_OK && (with & STELE_MIRROR_WITH_PARTITIONS) != 0)
         err = add_partitions(client, request.body.describe_mirrors.name, mirrors, &error);
-    const struct stele_result result = stele_answer_finish(err, &error, mirrors, &made);
+    const struct stele_result result =
+        stele_answer_finish(stele_client__unless_woken(client, err, &error), &error, mirrors, &made);
     if (result.code == 0)
         *out_mirrors = made;
     return result;

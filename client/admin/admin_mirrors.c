@@ -226,11 +226,12 @@ struct stele_result stele_mirror_create(struct stele_client *client, const char 
                                         const struct stele_setting *settings, unsigned flags,
                                         struct stele_mirror_outcome **out_outcome)
 {
+    if (out_outcome != NULL)
+        *out_outcome = NULL;
+    STELE_CALL(client);
     const char *changed[STELE_ARRAY_LEN(fields)];
     struct stele_alter_mirror_request request =
         new_request((flags & STELE_MIRROR_FAIL_BACK) != 0 ? STELE_MIRROR_ADOPT : STELE_MIRROR_CREATE, name, flags);
-    if (out_outcome != NULL)
-        *out_outcome = NULL;
     request.definition.groups = ".*";
     struct stele_result result = take_settings(&request, changed, settings);
     request.changed_count = 0;
@@ -244,16 +245,18 @@ struct stele_result stele_mirror_alter(struct stele_client *client, const char *
                                        const struct stele_setting *settings, unsigned flags,
                                        struct stele_mirror_outcome **out_outcome)
 {
-    const char *changed[STELE_ARRAY_LEN(fields)];
-    struct stele_alter_mirror_request request = new_request(STELE_MIRROR_ALTER, name, flags);
     if (out_outcome != NULL)
         *out_outcome = NULL;
+    STELE_CALL(client);
+    const char *changed[STELE_ARRAY_LEN(fields)];
+    struct stele_alter_mirror_request request = new_request(STELE_MIRROR_ALTER, name, flags);
     const struct stele_result result = take_settings(&request, changed, settings);
     return result.code != 0 ? result : send_definition(client, &request, out_outcome);
 }
 
 struct stele_result stele_mirror_delete(struct stele_client *client, const char *name)
 {
+    STELE_CALL(client);
     const struct stele_alter_mirror_request request = new_request(STELE_MIRROR_DELETE, name, 0);
     return send_change(client, &request, NULL);
 }
@@ -273,11 +276,12 @@ struct stele_result stele_mirror_act(struct stele_client *client, const char *na
                                      const char *const *topics, unsigned flags,
                                      struct stele_mirror_outcome **out_outcome)
 {
+    if (out_outcome != NULL)
+        *out_outcome = NULL;
+    STELE_CALL(client);
     static const enum stele_mirror_action actions[] = {[STELE_MIRROR_DO_PROMOTE] = STELE_MIRROR_PROMOTE,
                                                        [STELE_MIRROR_DO_FAILOVER] = STELE_MIRROR_FAILOVER,
                                                        [STELE_MIRROR_DO_ACCEPT_GAPS] = STELE_MIRROR_ACCEPT_GAPS};
-    if (out_outcome != NULL)
-        *out_outcome = NULL;
     if (action < STELE_MIRROR_DO_PROMOTE || action > STELE_MIRROR_DO_ACCEPT_GAPS)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "%d is not a STELE_MIRROR_DO_ value", action);
     return send_for_topics(client, new_request(actions[action], name, flags), topics, out_outcome);
@@ -287,9 +291,10 @@ struct stele_result stele_mirror_promote(struct stele_client *client, const char
                                          const char *const *accepted, unsigned flags,
                                          struct stele_mirror_outcome **out_outcome)
 {
-    struct stele_alter_mirror_request request = new_request(STELE_MIRROR_PROMOTE, name, flags);
     if (out_outcome != NULL)
         *out_outcome = NULL;
+    STELE_CALL(client);
+    struct stele_alter_mirror_request request = new_request(STELE_MIRROR_PROMOTE, name, flags);
     request.accepted = accepted;
     while (accepted != NULL && accepted[request.accepted_count] != NULL)
         request.accepted_count++;
@@ -300,11 +305,12 @@ struct stele_result stele_mirror_truncate(struct stele_client *client, const cha
                                           const struct stele_mirror_outcome *confirmed, unsigned flags,
                                           struct stele_mirror_outcome **out_outcome)
 {
+    if (out_outcome != NULL)
+        *out_outcome = NULL;
+    STELE_CALL(client);
     struct stele_alter_mirror_request request = new_request(STELE_MIRROR_TRUNCATE, name, flags);
     const size_t count = confirmed != NULL ? confirmed->partition_count : 0;
     struct stele_mirror_loss *losses = stele_answer_new(client, (count + 1) * sizeof(*losses));
-    if (out_outcome != NULL)
-        *out_outcome = NULL;
     if (losses == NULL)
         return stele_client__result(STELE_NO_MEMORY, "");
     for (size_t i = 0; i < count; i++) {

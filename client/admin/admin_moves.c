@@ -56,6 +56,9 @@ struct stele_result stele_replicas_move(struct stele_client *client, int32_t nod
                                         const struct stele_replica_move *moves, size_t count,
                                         struct stele_partition_results **out_outcomes)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE_ARRAY(moves, count);
+    STELE_REQUIRE(out_outcomes);
     struct stele_mem *mem = client->env->mem;
     struct stele_error error = {.text = ""};
     struct stele_moved_replica *replicas = stele_mem_array(mem, STELE_MEM_CLIENT, count + 1, sizeof(*replicas));
@@ -138,6 +141,8 @@ static void take_described(struct stele_waited *waited, const struct stele_respo
 struct stele_result stele_replicas_describe(struct stele_client *client, int32_t node_id, const char *const *topics,
                                             struct stele_placed_replicas **out_placed)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_placed);
     struct stele_error error = {.text = ""};
     struct stele_placed_replicas *placed = stele_answer_new(client, sizeof(*placed));
     struct stele_waited waited = {.take = take_described, .error = &error, .arg = placed};

@@ -86,6 +86,8 @@ static void take_node(struct stele_waited *waited, const struct stele_response *
 struct stele_result stele_node_describe(struct stele_client *client, bool with_metrics, int32_t slow_max,
                                         struct stele_node_description **out_node)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_node);
     struct stele_error error = {.text = ""};
     struct stele_node_description *node = stele_answer_new(client, sizeof(*node));
     enum stele_err err = node == NULL ? STELE_NO_MEMORY : STELE_OK;
@@ -106,6 +108,8 @@ struct stele_result stele_node_describe(struct stele_client *client, bool with_m
 struct stele_result stele_client__node_metrics(struct stele_client *client, int32_t node_id, int timeout_ms,
                                                struct stele_node_description **out_node)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_node);
     struct stele_error error = {.text = ""};
     struct stele_node_description *node = stele_answer_new(client, sizeof(*node));
     struct stele_waited waited = {

@@ -27,6 +27,9 @@ static void take_offset(struct stele_waited *waited, const struct stele_response
 struct stele_result stele_offset_at(struct stele_client *client, const char *topic, int32_t partition, int64_t time_ms,
                                     int64_t *out_offset)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(topic);
+    STELE_REQUIRE(out_offset);
     return stele_client__offset_at(client, topic, partition, time_ms, stele_client__isolation(client->settings),
                                    out_offset);
 }
@@ -34,6 +37,9 @@ struct stele_result stele_offset_at(struct stele_client *client, const char *top
 struct stele_result stele_client__offset_at(struct stele_client *client, const char *topic, int32_t partition,
                                             int64_t time_ms, enum stele_isolation isolation, int64_t *out_offset)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(topic);
+    STELE_REQUIRE(out_offset);
     struct stele_error error = {.text = ""};
     struct stele_list_offsets_partition wanted = {
         .partition = partition, .current_leader_epoch = -1, .timestamp = time_ms};
@@ -149,7 +155,7 @@ static enum stele_err ask_leaders(struct search *search)
     search->err = STELE_LEADER_NOT_AVAILABLE;
     for (struct stele_list *at = client->nodes.next; at != &client->nodes; at = at->next) {
         enum stele_err err = ask_node(search, STELE_CONTAINER_OF(at, struct stele_client_node, link));
-        if (err != STELE_OK && !stele_client__may_retry(err))
+        if (err == STELE_CANCELLED || (err != STELE_OK && !stele_client__may_retry(err)))
             return err;
         search->err = err != STELE_OK ? err : search->err;
     }
@@ -232,12 +238,18 @@ static struct stele_result find_offsets(struct stele_client *client, const char 
 struct stele_result stele_topic_offsets(struct stele_client *client, const char *topic, int64_t time_ms,
                                         struct stele_offsets **out_offsets)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(topic);
+    STELE_REQUIRE(out_offsets);
     return find_offsets(client, topic, time_ms, stele_client__isolation(client->settings), out_offsets);
 }
 
 struct stele_result stele_client__high_watermarks(struct stele_client *client, const char *topic,
                                                   struct stele_offsets **out_offsets)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(topic);
+    STELE_REQUIRE(out_offsets);
     return find_offsets(client, topic, STELE_OFFSET_LATEST, STELE_READ_UNCOMMITTED, out_offsets);
 }
 

@@ -99,6 +99,15 @@ struct stele_result stele_partitions_reassign_if(struct stele_client *client, co
                                                  const struct stele_partition_expectation *expectations, size_t count,
                                                  struct stele_partition_results **out_outcomes)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE_ARRAY(wishes, count);
+    STELE_REQUIRE(out_outcomes);
+    for (size_t i = 0; i < count; i++) {
+        STELE_REQUIRE_ARRAY(wishes[i].replicas, wishes[i].replicas != NULL ? wishes[i].replica_count : 0);
+        if (expectations != NULL && expectations[i].replicas != NULL) {
+            STELE_REQUIRE_ARRAY(expectations[i].replicas, expectations[i].replica_count);
+        }
+    }
     struct stele_mem *mem = client->env->mem;
     struct stele_reassigned_partition *partitions =
         stele_mem_array(mem, STELE_MEM_CLIENT, count + 1, sizeof(*partitions));
@@ -162,6 +171,9 @@ struct stele_result stele_partitions_elect(struct stele_client *client, bool is_
                                            const struct stele_partition_choice *choices, size_t count,
                                            struct stele_partition_results **out_outcomes)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE_ARRAY(choices, count);
+    STELE_REQUIRE(out_outcomes);
     struct stele_mem *mem = client->env->mem;
     struct stele_partition_name *names = stele_mem_array(mem, STELE_MEM_CLIENT, count + 1, sizeof(*names));
     if (names == NULL)

@@ -118,12 +118,14 @@ static enum stele_err ask(struct stele_client *client, bool is_local, struct wan
             return err;
         waited.node = err == STELE_NOT_CONTROLLER ? look_for(client, wanted->leader_id, until) : NULL;
     } while (stele_client__wait_to_retry(client, &backoff, err, until));
-    return stele_client__explain(client, &waited);
+    return stele_client__unless_woken(client, stele_client__explain(client, &waited), error);
 }
 
 struct stele_result stele_quorum_describe(struct stele_client *client, bool is_local,
                                           struct stele_quorum_description **out_quorum)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_quorum);
     struct stele_error error = {.text = ""};
     struct wanted wanted = {.quorum = stele_answer_new(client, sizeof(*wanted.quorum))};
     enum stele_err err = wanted.quorum == NULL ? STELE_NO_MEMORY : ask(client, is_local, &wanted, &error);
@@ -167,15 +169,18 @@ static struct stele_result alter(struct stele_client *client, enum stele_voter_c
 
 struct stele_result stele_quorum_add(struct stele_client *client, int32_t node_id, const char *directory_id)
 {
+    STELE_CALL(client);
     return alter(client, STELE_VOTER_ADD, node_id, directory_id);
 }
 
 struct stele_result stele_quorum_remove(struct stele_client *client, int32_t node_id, const char *directory_id)
 {
+    STELE_CALL(client);
     return alter(client, STELE_VOTER_REMOVE, node_id, directory_id);
 }
 
 struct stele_result stele_quorum_readmit(struct stele_client *client, int32_t node_id, const char *directory_id)
 {
+    STELE_CALL(client);
     return alter(client, STELE_VOTER_READMIT, node_id, directory_id);
 }

@@ -22,6 +22,8 @@ static void take_quotas(struct stele_waited *waited, const struct stele_response
 
 struct stele_result stele_quota_list(struct stele_client *client, const char *user, struct stele_quotas **out_quotas)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_quotas);
     struct stele_error error = {.text = ""};
     struct stele_quotas *quotas = stele_answer_new(client, sizeof(*quotas));
     struct stele_waited waited = {.take = take_quotas, .error = &error, .arg = quotas};
@@ -45,6 +47,8 @@ static void take_altered(struct stele_waited *waited, const struct stele_respons
 
 struct stele_result stele_quota_alter(struct stele_client *client, const struct stele_quota *quota)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(quota);
     struct stele_error error = {.text = ""};
     struct stele_waited waited = {.take = take_altered, .error = &error};
     struct stele_request request = {.header.api = STELE_API_ALTER_QUOTA,

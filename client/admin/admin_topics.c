@@ -38,6 +38,8 @@ static void take_list(struct stele_waited *waited, const struct stele_response *
 
 struct stele_result stele_topic_list(struct stele_client *client, struct stele_topics **out_topics)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_topics);
     struct stele_error error = {.text = ""};
     struct stele_topics *topics = stele_answer_new(client, sizeof(*topics));
     enum stele_err err = topics == NULL ? STELE_NO_MEMORY : STELE_OK;
@@ -142,6 +144,8 @@ static void take_descriptions(struct stele_waited *waited, const struct stele_re
 struct stele_result stele_topic_describe(struct stele_client *client, const char *const *topics,
                                          struct stele_topic_descriptions **out_topics)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_topics);
     struct stele_error error = {.text = ""};
     struct stele_topic_descriptions *descriptions = stele_answer_new(client, sizeof(*descriptions));
     enum stele_err err = descriptions == NULL ? STELE_NO_MEMORY : STELE_OK;
@@ -187,6 +191,8 @@ static void take_created(struct stele_waited *waited, const struct stele_respons
 struct stele_result stele_topic_create_replicated(struct stele_client *client, const char *topic, int32_t partitions,
                                                   int32_t replicas, const struct stele_setting *settings)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(topic);
     struct stele_setting_pair pairs[64];
     size_t count = 0;
     struct stele_error error = {.text = ""};
@@ -224,6 +230,8 @@ static void take_deleted(struct stele_waited *waited, const struct stele_respons
 
 struct stele_result stele_topic_delete(struct stele_client *client, const char *topic)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(topic);
     struct stele_error error = {.text = ""};
     struct stele_waited waited = {.take = take_deleted,
                                   .error = &error,
@@ -248,6 +256,8 @@ static void take_grown(struct stele_waited *waited, const struct stele_response 
 
 struct stele_result stele_topic_grow(struct stele_client *client, const char *topic, int32_t partitions)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(topic);
     struct stele_error error = {.text = ""};
     struct stele_waited waited = {
         .take = take_grown, .error = &error, .arg = (void *)(uintptr_t)topic, .is_change = true};
@@ -273,6 +283,8 @@ static void take_records_deleted(struct stele_waited *waited, const struct stele
 struct stele_result stele_records_delete(struct stele_client *client, const char *topic, int32_t partition,
                                          int64_t offset, int64_t *out_start)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(topic);
     struct stele_error error = {.text = ""};
     struct stele_delete_records_partition wanted = {
         .partition = partition, .current_leader_epoch = -1, .offset = offset};

@@ -81,6 +81,8 @@ struct stele_result stele_client__list_producers(struct stele_client *client, co
 struct stele_result stele_txn_list(struct stele_client *client, unsigned with,
                                    struct stele_txn_listings **out_transactions)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_transactions);
     static const int32_t open_states[] = {STELE_TXN_ONGOING, STELE_TXN_PREPARE_COMMIT, STELE_TXN_PREPARE_ABORT};
     struct stele_request request = {
         .header.api = STELE_API_LIST_TRANSACTIONS,
@@ -209,6 +211,8 @@ static bool has_no_ids(struct stele_client *client)
 struct stele_result stele_txn_describe(struct stele_client *client, const char *transactional_id,
                                        struct stele_txn_description **out_transaction)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_transaction);
     struct stele_error error = {.text = ""};
     if (transactional_id == NULL || transactional_id[0] == 0)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "the transactional id is empty");
@@ -232,6 +236,7 @@ static void take_init(struct stele_waited *waited, const struct stele_response *
 /* InitTransactions would create an id that does not exist, so it is described first. */
 struct stele_result stele_txn_terminate(struct stele_client *client, const char *transactional_id)
 {
+    STELE_CALL(client);
     struct stele_error error = {.text = ""};
     struct stele_txn_description *description = NULL;
     struct stele_result result = stele_txn_describe(client, transactional_id, &description);
@@ -317,6 +322,9 @@ static struct stele_result describe_producers(struct stele_client *client, const
 struct stele_result stele_producers_describe(struct stele_client *client, const char *topic, int32_t partition,
                                              struct stele_producer_descriptions **out_producers)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(topic);
+    STELE_REQUIRE(out_producers);
     return describe_producers(client, topic, partition, false, out_producers);
 }
 
@@ -333,6 +341,8 @@ static void take_abort(struct stele_waited *waited, const struct stele_response 
 struct stele_result stele_txn_abort_hanging(struct stele_client *client, const char *topic, int32_t partition,
                                             int64_t start_offset)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(topic);
     struct stele_error error = {.text = ""};
     struct stele_producer_descriptions *open = NULL;
     struct stele_request request = {.header.api = STELE_API_ABORT_HANGING_TXN};

@@ -25,6 +25,8 @@ static void take_users(struct stele_waited *waited, const struct stele_response 
 
 struct stele_result stele_user_list(struct stele_client *client, struct stele_users **out_users)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_users);
     struct stele_error error = {.text = ""};
     struct stele_users *users = stele_answer_new(client, sizeof(*users));
     struct stele_waited waited = {.take = take_users, .error = &error, .arg = users};
@@ -101,6 +103,9 @@ static struct stele_result put_password(struct stele_client *client, struct stel
 struct stele_result stele_user_create(struct stele_client *client, const char *user, const char *password,
                                       const char *mechanism, int32_t iterations)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(user);
+    STELE_REQUIRE(password);
     return put_password(client, (struct stele_alter_user_request){.user = user, .must_not_exist = true}, password,
                         mechanism, iterations);
 }
@@ -108,12 +113,17 @@ struct stele_result stele_user_create(struct stele_client *client, const char *u
 struct stele_result stele_user_set_password(struct stele_client *client, const char *user, const char *password,
                                             const char *mechanism, int32_t iterations)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(user);
+    STELE_REQUIRE(password);
     return put_password(client, (struct stele_alter_user_request){.user = user, .must_exist = true}, password,
                         mechanism, iterations);
 }
 
 struct stele_result stele_user_delete(struct stele_client *client, const char *user)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(user);
     return alter(client, &(struct stele_alter_user_request){.user = user, .must_exist = true, .replaces_all = true});
 }
 
@@ -146,6 +156,9 @@ static void take_verdict(struct stele_waited *waited, const struct stele_respons
 struct stele_result stele_user_check_token(struct stele_client *client, const char *token, const char *listener,
                                            struct stele_token_description **out_description)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(token);
+    STELE_REQUIRE(out_description);
     if (stele_bearer_problem(token) != NULL)
         return stele_client__result(STELE_INVALID_ARGUMENT, stele_bearer_problem(token));
     struct stele_error error = {.text = ""};

@@ -8,13 +8,6 @@
 
 enum { READ_BYTES = 1 << 20, THROTTLED_MS_MAX = 600000 };
 
-void stele_client__pause_for(struct stele_client *client, int64_t ms)
-{
-    const int64_t until = stele_client__now_ms(client) + ms;
-    for (int64_t left_ms; (left_ms = until - stele_client__now_ms(client)) > 0;)
-        (void)stele_client_poll(client, (int)left_ms);
-}
-
 /* The source's offsets */
 
 static int compare_places(const char *left_topic, int32_t left, const char *right_topic, int32_t right)
@@ -163,7 +156,7 @@ static enum stele_err fetch_source(struct stele_mirror_reader *reader, struct re
                                                                  .max_bytes = READ_BYTES}};
     for (int64_t paused_ms = 0;;) {
         struct stele_waited waited = {.take = take_source, .error = &reader->error, .arg = read};
-        stele_client__pause_for(reader->client, reader->throttle_ms);
+        (void)stele_client__pause(reader->client, stele_client__now_ms(reader->client) + reader->throttle_ms);
         paused_ms += reader->throttle_ms;
         read->throttle_ms = 0;
         const enum stele_err err = stele_client__wait_for(reader->client, &waited, &request);

@@ -36,7 +36,4 @@ STELE_MUST_CHECK enum stele_err stele_mirror_reader_read(struct stele_mirror_rea
                                                          int64_t offset, struct stele_batch_range *out_range);
 void stele_mirror_reader_deinit(struct stele_mirror_reader *reader);
 
-/** Does nothing for `ms`, but keeps the client's connections served. */
-void stele_client__pause_for(struct stele_client *client, int64_t ms);
-
 #endif

@@ -105,13 +105,13 @@ static struct stele_mirror_difference place(const char *kind, const char *topic,
     return (struct stele_mirror_difference){.kind = kind, .topic = topic, .partition = partition, .offset = offset};
 }
 
-/* False, at once, when the time to wait is used up. */
+/* False, at once, when the time to wait is used up or the call is woken. */
 static bool wait_a_moment(struct verification *verification)
 {
     const int64_t pause_ms = stele_min_i64(verification->wait_left_ms, PAUSE_MS);
     verification->wait_left_ms -= pause_ms;
-    stele_client__pause_for(verification->client, pause_ms);
-    return pause_ms > 0;
+    return pause_ms > 0 &&
+           stele_client__pause(verification->client, stele_client__now_ms(verification->client) + pause_ms);
 }
 
 static bool is_in_state(const struct stele_mirror_topic_status *topic, const char *state)
@@ -171,8 +171,12 @@ static enum stele_err read_side(void *arg, unsigned side, int64_t offset, struct
     verification->side = side;
     verification->read_bytes += err == STELE_OK && side == STELE_SIDE_SOURCE ? (int64_t)out_range->count : 0;
     so_far.bytes += verification->read_bytes;
-    if (verification->on_progress != NULL)
+    if (verification->on_progress != NULL && err != STELE_CANCELLED) {
+        struct stele_client_suspension suspension;
+        stele_client__suspend(verification->client, &suspension);
         verification->on_progress(verification->arg, &so_far);
+        stele_client__resume(verification->client, &suspension);
+    }
     return err;
 }
 
@@ -532,6 +536,8 @@ struct stele_result stele_mirror_verify_accepting(struct stele_client *client, c
                                                                       const struct stele_mirror_verdict *so_far),
                                                   void *arg, struct stele_mirror_verdict **out_verdict)
 {
+    STELE_CALL(client);
+    STELE_REQUIRE(out_verdict);
     struct stele_mirror_descriptions *mirrors = NULL;
     if (name == NULL || wait_ms < 0 || (topics != NULL && topics[0] == NULL))
         return stele_client__failure(STELE_INVALID_ARGUMENT,
@@ -551,6 +557,8 @@ struct stele_result stele_mirror_verify_accepting(struct stele_client *client, c
         verify(&verification, topics, wait_ms);
     stele_answer_free(verification.view);
     stele_mirror_descriptions_free(mirrors);
+    if (stele_client__is_woken(client)) /* what was not read would count as differences */
+        result = stele_client__woken();
     if (result.code == 0 && stele_answer_of(verification.verdict)->is_out_of_memory)
         result = stele_client__result(STELE_NO_MEMORY, "");
     if (result.code == 0)

@@ -1,6 +1,8 @@
 /* libstele: administration. These rules apply to every call in the admin_ headers.
  *
- * A call polls until it has its response, or until request.timeout.ms has passed.
+ * A call polls until it has its response, or until request.timeout.ms has passed. Several threads may make
+ * calls at once, and so may a callback. stele_client_wake ends a call with STELE_ERR_CANCELLED; a change may still take
+ * effect.
  *
  * An object that a call returns has one free function, which frees everything in it. Free it before the client. Only
  * the library creates these objects, and a later release may add fields at their ends, so lists are arrays of pointers.
