@@ -9,6 +9,7 @@
 #include "host/net/tcp.h"
 #include "host/system/clock.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -17,11 +18,12 @@ enum { QUIET_US = 700000 };
 
 /* A process runs one command. */
 static struct {
+    pthread_mutex_t mutex; /* for the next three, which the I/O threads of all clients use */
     const struct stele_cli *cli;
     size_t failures_left; /* until the warning; 0 after it, or once a node has responded */
     int64_t quiet_until_us;
     char node_address[STELE_ADDRESS_BYTES];
-} state;
+} state = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 /* Properties */
 
@@ -113,7 +115,7 @@ void stele_cli_list_properties(void)
 /* Clients */
 
 /* The client keeps trying, because a script may have started the node a moment ago. */
-static void on_link_change(struct stele_link *link, enum stele_err err)
+static void warn_if_unreachable(const struct stele_link *link, enum stele_err err)
 {
     if (err == STELE_OK)
         state.failures_left = 0;
@@ -133,13 +135,23 @@ static void on_link_change(struct stele_link *link, enum stele_err err)
                              state.cli->bootstrap, stele_tcp_last_failure(link->group->net), seconds);
 }
 
+static void on_link_change(struct stele_link *link, enum stele_err err)
+{
+    pthread_mutex_lock(&state.mutex);
+    warn_if_unreachable(link, err);
+    pthread_mutex_unlock(&state.mutex);
+}
+
+/* The client is new, so it has no I/O thread yet. */
 static void watch_bootstrap(const struct stele_cli *cli, struct stele_client *client)
 {
+    pthread_mutex_lock(&state.mutex);
     state.cli = cli;
     state.quiet_until_us = stele_clock_mono_us() + QUIET_US;
     state.failures_left = 2; /* one more than there are addresses */
     for (const char *at = cli->bootstrap; *at != 0; at++)
         state.failures_left += *at == ',';
+    pthread_mutex_unlock(&state.mutex);
     client->any.links[STELE_FOR_CONTROL].changed = on_link_change;
     client->any.links[STELE_FOR_LOOKING].changed = on_link_change;
 }
@@ -185,20 +197,26 @@ struct stele_client *stele_cli_side_client(const struct stele_cli *cli, const ch
     return stele_cli_new_client(bootstrap, properties.rows, &(struct stele_result){.code = 0});
 }
 
-int stele_cli_go_to_node(struct stele_cli *cli)
+static struct stele_result use_node_address(struct stele_cli *cli, struct stele_client *client)
 {
+    STELE_CALL(client);
     struct stele_error error = {.text = ""};
     struct stele_client_node *node = NULL;
-    int status = STELE_CLI_DONE;
-    struct stele_client *client = stele_cli_client(cli, &status);
-    if (client == NULL)
-        return status;
     enum stele_err err = stele_client__find_node(client, (int32_t)cli->node_id, &node, &error);
-    struct stele_result result = stele_client__result(err, error.text);
     if (err == STELE_OK && client->is_cluster) { /* a single node may advertise an address that cannot be reached */
         (void)snprintf(state.node_address, sizeof(state.node_address), "%s", node->address);
         cli->bootstrap = state.node_address;
     }
+    return stele_client__result(err, error.text);
+}
+
+int stele_cli_go_to_node(struct stele_cli *cli)
+{
+    int status = STELE_CLI_DONE;
+    struct stele_client *client = stele_cli_client(cli, &status);
+    if (client == NULL)
+        return status;
+    const struct stele_result result = use_node_address(cli, client);
     stele_client_free(client);
     return stele_cli_report(cli, &result);
 }

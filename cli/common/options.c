@@ -140,10 +140,10 @@ int stele_cli_fail(const struct stele_cli *cli, int status, const char *format, 
     va_end(arguments);
     char escaped[4 * MESSAGE_BYTES];
     (void)stele_utf8_escape(text, STELE_BACKSLASHES_NONE, escaped, sizeof(escaped)); /* a node escapes its messages */
-    fprintf(stderr, "stele %s: %s", cli->command->name, escaped);
-    fputs(status == STELE_CLI_USAGE ? "; see stele " : "\n", stderr);
-    if (status == STELE_CLI_USAGE)
-        fprintf(stderr, "%s --help\n", cli->command->name);
+    if (status == STELE_CLI_USAGE) /* one call for a line, because a client's I/O thread can warn too */
+        fprintf(stderr, "stele %s: %s; see stele %s --help\n", cli->command->name, escaped, cli->command->name);
+    else
+        fprintf(stderr, "stele %s: %s\n", cli->command->name, escaped);
     return status;
 }
 

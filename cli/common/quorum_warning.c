@@ -4,15 +4,18 @@
 #include "cli/common/options.h"
 #include "client/core/client_internal.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
-/* A process runs one command. */
+/* A process runs one command. `greeted` can run on the I/O thread of any of its clients. */
 static struct {
-    const struct stele_cli *cli;
+    const struct stele_cli *_Atomic cli;
+    pthread_mutex_t mutex;                   /* for `addresses` */
     char addresses[8 * STELE_ADDRESS_BYTES]; /* of the nodes that responded, as a bootstrap list */
-    bool has_warned, has_asked;
-} state;
+    atomic_bool has_warned;
+    bool has_asked;
+} state = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 static void remember(const char *address)
 {
@@ -23,10 +26,11 @@ static void remember(const char *address)
 
 static void greeted(const struct stele_link *link, const struct stele_hello_response *hello)
 {
+    pthread_mutex_lock(&state.mutex);
     remember(link->address);
-    if (hello->quorum_warning == NULL || state.has_warned)
+    pthread_mutex_unlock(&state.mutex);
+    if (hello->quorum_warning == NULL || atomic_exchange(&state.has_warned, true))
         return;
-    state.has_warned = true;
     (void)stele_cli_fail(state.cli, STELE_CLI_FAILED,
                          "warning: %s. Until then, metadata cannot change and may be stale", hello->quorum_warning);
 }
@@ -41,10 +45,14 @@ bool stele_quorum_warning_applies(const struct stele_cli *cli)
 {
     static const struct stele_setting settings[] = {
         {"client.id", "stele"}, {"request.timeout.ms", "1000"}, {NULL, NULL}};
-    if (state.has_warned || state.has_asked || state.addresses[0] == 0)
+    char addresses[sizeof(state.addresses)];
+    pthread_mutex_lock(&state.mutex);
+    memcpy(addresses, state.addresses, sizeof(addresses));
+    pthread_mutex_unlock(&state.mutex);
+    if (state.has_warned || state.has_asked || addresses[0] == 0)
         return state.has_warned;
     state.has_asked = true;
-    struct stele_client *client = stele_cli_side_client(cli, state.addresses, settings);
+    struct stele_client *client = stele_cli_side_client(cli, addresses, settings);
     struct stele_quorum_description *quorum = NULL;
     if (client == NULL)
         return false;

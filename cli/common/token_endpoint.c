@@ -179,6 +179,8 @@ static enum stele_err set_up(const struct stele_settings *settings, struct stele
 
 struct stele_result stele_cli_use_token_endpoint(struct stele_client *client)
 {
+    /* A command frees its clients before it exits, and that waits for a fetch on the I/O thread. */
+    static const struct stele_setting in_background[] = {{PREFIX "background.callback", "true"}, {NULL, NULL}};
     struct stele_error error = {.text = ""};
     if (client->credentials == NULL || client->credentials->mechanism != STELE_SASL_OAUTHBEARER ||
         stele_client__token_file(client->settings)[0] != 0)
@@ -188,6 +190,8 @@ struct stele_result stele_cli_use_token_endpoint(struct stele_client *client)
     pthread_mutex_unlock(&endpoint.mutex);
     if (err == STELE_OK)
         err = stele_tokens_check(&endpoint.tokens, &error);
+    if (err == STELE_OK)
+        err = stele_client__set_all(client->settings, in_background, &error);
     if (err == STELE_OK)
         client->credentials->tokens = &endpoint.tokens.source;
     if (err == STELE_SASL_AUTHENTICATION_FAILED && strpbrk(endpoint.secret, "+%") != NULL &&
