@@ -69,6 +69,8 @@ stele_module(client
         producer/transactor_steps.c
         share/share_consumer.c
         share/share_delivery.c
+        share/share_outcomes.c
+        share/share_record.c
         share/share_routes.c
         share/share_session.c
     DEPS stele::proto)
@@ -116,4 +118,5 @@ stele_test(test/test_producer_pace.c DEPS stele_client_peer)
 stele_test(test/test_producer_topics.c DEPS stele_client_peer)
 stele_test(test/test_transactor.c DEPS stele_client_peer)
 stele_test(test/test_mirror_compare.c DEPS stele::client)
+stele_test(test/test_share_consumer.c DEPS stele_client_peer)
 stele_test(test/test_share_delivery.c DEPS stele_client_peer)

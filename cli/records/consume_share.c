@@ -272,7 +272,9 @@ static void give_back(struct worker *worker, const struct stele_share_record *re
     const struct stele_record_view *view = &record->view;
     const int64_t unconfirmed_before = worker->unconfirmed;
     const int32_t pause_ms = record_pause_ms(worker, record->delivery_count);
-    if (rejects || !stele_share__release_for(worker->consumer, record, pause_ms))
+    if (rejects || stele_share_consumer_release_with_delay(worker->consumer, record->topic, view->partition,
+                                                           view->offset, pause_ms)
+                           .code != 0)
         acknowledge(worker, record->topic, view->partition, view->offset,
                     rejects ? STELE_ACK_REJECT : STELE_ACK_RELEASE);
     const bool has_ended = stele_share_consumer_commit(worker->consumer, -1).code != STELE_REQUEST_TIMED_OUT;
@@ -415,7 +417,8 @@ static void abandon(struct worker *worker, const struct stele_share_record *reco
                       (long long)view->offset, record->topic, view->partition, record->delivery_count,
                       worker->program.words[0]);
     /* The node may still hold it for this worker. */
-    (void)stele_share__release_for(worker->consumer, record, 0);
+    (void)stele_share_consumer_acknowledge(worker->consumer, record->topic, view->partition, view->offset,
+                                           STELE_ACK_RELEASE);
     worker->abandoned++;
     if (find_fate(worker, record->delivery_count) == FATE_DROPPED)
         worker->maybe_dropped++;

@@ -1,25 +1,24 @@
 /* A share consumer's life: subscribing, next, committing and closing. */
 #include "client/share/share_internal.h"
 
+#include "base/guard.h"
+
 #include <string.h>
 
 _Static_assert(STELE_ACK_ACCEPT == (int)STELE_SHARE_ACCEPT && STELE_ACK_RELEASE == (int)STELE_SHARE_RELEASE, "");
 _Static_assert(STELE_ACK_REJECT == (int)STELE_SHARE_REJECT && STELE_ACK_RENEW == (int)STELE_SHARE_RENEW, "");
 
-/* While fetched records last, next still polls this often, to send acknowledgements and to notice a lost session. */
-enum { BUSY_POLL_MS = 5 };
+enum { GUARD_ACCEPT_BEFORE_NEXT_JOB = 2514 };
 
 static void tick(struct stele_client_part *part, int64_t now_ms)
 {
     struct stele_share_consumer *consumer = STELE_CONTAINER_OF(part, struct stele_share_consumer, part);
-    consumer->ticked_ms = now_ms;
     stele_share__tick_deliveries(consumer, now_ms);
     stele_share__tick_routes(consumer, now_ms);
     for (struct share_session *session = consumer->sessions; session != NULL; session = session->next)
         stele_share__tick_session(session, now_ms);
 }
 
-/* Outside of a poll this is for the application's own loop, which also has to call next in time. */
 static int64_t deadline(const struct stele_client_part *part)
 {
     const struct stele_share_consumer *consumer = (const struct stele_share_consumer *)part;
@@ -30,11 +29,50 @@ static int64_t deadline(const struct stele_client_part *part)
     }
     for (const struct share_session *session = consumer->sessions; session != NULL; session = session->next)
         at_ms = stele_min_i64(at_ms, stele_share__session_deadline(session));
-    if (consumer->client->is_polling || !consumer->wants_records)
-        return at_ms;
-    return stele_share__has_waiting(consumer)
-               ? 0
-               : stele_min_i64(at_ms, consumer->called_ms + (consumer->poll_interval_ms + 1LL) / 2);
+    return at_ms;
+}
+
+/* A worker that waits for records tells its member so by then. */
+static int64_t next_call_ms(const struct stele_share_consumer *consumer)
+{
+    return consumer->called_ms + (consumer->poll_interval_ms + 1LL) / 2;
+}
+
+static int64_t call_deadline(const struct stele_client_part *part)
+{
+    const struct stele_share_consumer *consumer = (const struct stele_share_consumer *)part;
+    if (!consumer->wants_records || consumer->is_in_call)
+        return INT64_MAX;
+    int64_t at_ms = stele_share__has_waiting(consumer) ? 0 : next_call_ms(consumer);
+    for (const struct share_session *session = consumer->sessions; session != NULL; session = session->next)
+        at_ms = stele_min_i64(at_ms, stele_share__fetch_due_ms(session));
+    return at_ms;
+}
+
+static void unsubscribe(struct stele_share_consumer *consumer)
+{
+    consumer->wants_records = consumer->is_subscribed = consumer->has_joined = false;
+    consumer->target = NULL;
+}
+
+static void end_sessions(struct stele_share_consumer *consumer, enum stele_err err, const char *text)
+{
+    for (struct share_session *session = consumer->sessions; session != NULL; session = session->next)
+        stele_share__end_session(session, err, text);
+}
+
+/* One that has never subscribed stays usable, as another member. */
+static void forked(struct stele_client_part *part)
+{
+    struct stele_share_consumer *consumer = STELE_CONTAINER_OF(part, struct stele_share_consumer, part);
+    if (consumer->member == NULL) {
+        stele_member__make_id(consumer->client->env, consumer->member_id);
+        return;
+    }
+    consumer->is_forked = true;
+    unsubscribe(consumer);
+    stele_share__unassign(consumer);
+    end_sessions(consumer, STELE_INVALID_ARGUMENT, STELE_FORKED_CONSUMER_TEXT);
 }
 
 static enum stele_err read_settings(struct stele_share_consumer *consumer, struct stele_error *error)
@@ -67,6 +105,7 @@ static enum stele_err refuse_group_configs(const struct stele_setting *settings,
 struct stele_share_consumer *stele_share_consumer_new(struct stele_client *client, const struct stele_setting *settings,
                                                       struct stele_result *result)
 {
+    STELE_CALL_NEW(client, result);
     struct stele_error error = {.text = ""};
     struct stele_share_consumer *consumer = stele_mem_alloc(client->env->mem, STELE_MEM_CLIENT, sizeof(*consumer));
     enum stele_err err = consumer == NULL ? STELE_NO_MEMORY : refuse_group_configs(settings, &error);
@@ -82,12 +121,17 @@ struct stele_share_consumer *stele_share_consumer_new(struct stele_client *clien
         return NULL;
     }
     consumer->client = client;
-    consumer->part = (struct stele_client_part){.tick = tick, .deadline = deadline};
+    consumer->part = (struct stele_client_part){.tick = tick,
+                                                .deadline = deadline,
+                                                .call_deadline = call_deadline,
+                                                .dispatch = stele_share__dispatch,
+                                                .forked = forked};
     consumer->route_ms = INT64_MAX;
-    consumer->ticked_ms = consumer->called_ms = stele_client__now_ms(client);
+    consumer->called_ms = stele_client__now_ms(client);
     stele_member__make_id(client->env, consumer->member_id);
     stele_list_init(&consumer->deliveries);
-    stele_list_push(&client->consumers, &consumer->part.link);
+    stele_client__add_part(client, &client->consumers, &consumer->part);
+    stele_client__start_thread(client);
     return consumer;
 }
 
@@ -95,8 +139,8 @@ void stele_share_consumer_free(struct stele_share_consumer *consumer)
 {
     if (consumer == NULL)
         return;
-    stele_client__begin_free(consumer->client);
-    stele_list_remove(&consumer->part.link);
+    STELE_CALL_FREE(consumer->client, &consumer->part);
+    stele_client__remove_part(&consumer->part);
     stele_share__end_walk(consumer);
     while (!stele_list_is_empty(&consumer->deliveries))
         stele_share__free_delivery(stele_share__delivery_after(consumer, NULL));
@@ -105,6 +149,7 @@ void stele_share_consumer_free(struct stele_share_consumer *consumer)
         consumer->sessions = session->next;
         stele_share__free_session(session);
     }
+    stele_share__free_outcomes(consumer);
     stele_share__free_topics(consumer);
     stele_member__free(consumer->member);
     stele_settings_free(consumer->settings);
@@ -113,26 +158,27 @@ void stele_share_consumer_free(struct stele_share_consumer *consumer)
 
 const char *stele_share_consumer_member_id(const struct stele_share_consumer *consumer)
 {
+    STELE_QUICK_CALL_OR(STELE_CLIENT_OF(consumer), "");
     return consumer->member_id;
 }
 
-void stele_share_consumer_on_outcome(struct stele_share_consumer *consumer,
-                                     void (*done)(void *arg, const struct stele_share_outcome *outcome), void *arg)
+/* Why next, subscribe or close cannot run now; NULL: they can. */
+static const char *refusal_of(const struct stele_share_consumer *consumer)
 {
-    consumer->on_outcome = done;
-    consumer->outcome_arg = arg;
-}
-
-static struct stele_result refuse_in_callback(void)
-{
-    return stele_client__failure(STELE_INVALID_ARGUMENT, "a callback cannot call next, subscribe, commit or close");
+    if (consumer->is_forked)
+        return STELE_FORKED_CONSUMER_TEXT;
+    if (stele_client__is_in_callback(consumer->client))
+        return "a callback cannot call next, subscribe or close";
+    return consumer->is_in_call ? "another thread is in next or close of this consumer; stele_client_wake ends its wait"
+                                : NULL;
 }
 
 struct stele_result stele_share_consumer_subscribe(struct stele_share_consumer *consumer, const char *const *topics)
 {
+    STELE_CALL(STELE_CLIENT_OF(consumer));
     size_t count = 0;
-    if (consumer->client->is_polling)
-        return refuse_in_callback();
+    if (refusal_of(consumer) != NULL)
+        return stele_client__result(STELE_INVALID_ARGUMENT, refusal_of(consumer));
     for (; topics != NULL && topics[count] != NULL; count++) {
         if (topics[count][0] == 0)
             return stele_client__failure(STELE_INVALID_TOPIC_EXCEPTION, "a topic name is empty");
@@ -184,8 +230,10 @@ static void follow_member(struct stele_share_consumer *consumer, int64_t now_ms)
 {
     consumer->called_ms = now_ms;
     stele_member__polled(consumer->member, now_ms);
-    if (stele_member__has_news(consumer->member))
+    if (stele_member__has_news(consumer->member)) {
         take_news(consumer);
+        stele_client__due(consumer->client, 0);
+    }
     if (consumer->target == NULL)
         return;
     if (stele_share__assign(consumer, consumer->target) == STELE_OK)
@@ -194,35 +242,70 @@ static void follow_member(struct stele_share_consumer *consumer, int64_t now_ms)
         consumer->notice = stele_client__result(STELE_NO_MEMORY, "");
 }
 
-struct stele_result stele_share_consumer_next(struct stele_share_consumer *consumer, int wait_ms,
-                                              const struct stele_share_record **out_record)
+/* After a slow job the next is likely slow too, and a crash in it must not repeat the one that is done. True: there are
+ * acknowledgements to send first. */
+static bool hurry_acks(struct stele_share_consumer *consumer, int64_t now_ms)
+{
+    bool has_acks = false;
+    if (now_ms - consumer->called_ms < SHARE_ACK_DELAY_MS || !STELE_GUARD(GUARD_ACCEPT_BEFORE_NEXT_JOB))
+        return false;
+    for (struct share_session *session = consumer->sessions; session != NULL; session = session->next) {
+        if (session->ack_due_ms == INT64_MAX)
+            continue;
+        session->ack_due_ms = 0;
+        has_acks = true;
+    }
+    return has_acks;
+}
+
+/* Puts a record into `current`. */
+static struct stele_result await_record(struct stele_share_consumer *consumer, int wait_ms)
 {
     struct stele_client *client = consumer->client;
-    if (client->is_polling)
-        return refuse_in_callback();
-    if (!consumer->is_subscribed)
-        return stele_client__failure(STELE_INVALID_ARGUMENT, "the share consumer has no subscription");
-    const int64_t until_ms = stele_client__now_ms(client) + wait_ms;
-    if (stele_client__now_ms(client) - consumer->ticked_ms >= BUSY_POLL_MS && stele_share__has_waiting(consumer))
-        (void)stele_client_poll(client, 0);
+    int64_t now_ms = stele_client__now_ms(client);
+    const int64_t until_ms = now_ms + wait_ms;
+    const bool must_send = hurry_acks(consumer, now_ms);
+    if ((must_send || stele_client__needs_poll(client, now_ms)) && stele_share__has_waiting(consumer)) {
+        (void)stele_client__poll(client, &consumer->part, 0);
+        if (must_send && client->driver->flush != NULL) /* they may have had to wait for a response */
+            client->driver->flush(client->driver);
+        now_ms = stele_client__now_ms(client);
+    }
     for (bool has_polled = false;; has_polled = true) {
-        const int64_t now_ms = stele_client__now_ms(client);
         follow_member(consumer, now_ms);
         consumer->wants_records = consumer->notice.code != 0 || !stele_share__take(consumer, now_ms);
-        if (!consumer->wants_records) {
-            *out_record = &consumer->current;
+        if (!consumer->wants_records)
             return stele_client__result(STELE_OK, "");
-        }
         if (consumer->notice.code != 0 || consumer->failure.code != 0) {
             const struct stele_result result = consumer->notice.code != 0 ? consumer->notice : consumer->failure;
             consumer->notice.code = 0;
             return result;
         }
+        if (stele_client__take_wake(client, &consumer->part))
+            return stele_client__woken();
         if (has_polled && now_ms >= until_ms)
             return stele_client__result(STELE_REQUEST_TIMED_OUT, "no record arrived in time");
-        (void)stele_client_poll(
-            client, (int)stele_max_i64(stele_min_i64(until_ms - now_ms, (consumer->poll_interval_ms + 1LL) / 2), 0));
+        (void)stele_client__poll(client, &consumer->part, stele_min_i64(until_ms, next_call_ms(consumer)));
+        now_ms = stele_client__now_ms(client);
     }
+}
+
+struct stele_result stele_share_consumer_next(struct stele_share_consumer *consumer, int wait_ms,
+                                              const struct stele_share_record **out_record)
+{
+    STELE_QUICK_CALL(STELE_CLIENT_OF(consumer));
+    STELE_REQUIRE(out_record);
+    if (refusal_of(consumer) != NULL)
+        return stele_client__result(STELE_INVALID_ARGUMENT, refusal_of(consumer));
+    if (!consumer->is_subscribed)
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "the share consumer has no subscription");
+    consumer->next_thread = consumer->client->holder.thread;
+    consumer->is_in_call = true;
+    const struct stele_result result = await_record(consumer, wait_ms);
+    consumer->is_in_call = false;
+    if (result.code == 0)
+        *out_record = &consumer->current;
+    return result;
 }
 
 static enum stele_err obstacle_of(const struct share_topic *topic, int32_t partition, int64_t now_ms)
@@ -239,6 +322,9 @@ static enum stele_err obstacle_of(const struct share_topic *topic, int32_t parti
 
 struct stele_result stele_share_consumer_status(const struct stele_share_consumer *consumer)
 {
+    STELE_QUICK_CALL(STELE_CLIENT_OF(consumer));
+    if (consumer->is_forked)
+        return stele_client__result(STELE_INVALID_ARGUMENT, STELE_FORKED_CONSUMER_TEXT);
     const int64_t now_ms = stele_client__now_ms(consumer->client);
     if (consumer->is_subscribed && !consumer->has_joined)
         return stele_client__failure(STELE_COORDINATOR_NOT_AVAILABLE,
@@ -264,14 +350,16 @@ struct stele_result stele_share_consumer_status(const struct stele_share_consume
 
 /* Acknowledging. */
 
-struct stele_result stele_share_consumer_acknowledge(struct stele_share_consumer *consumer, const char *topic,
-                                                     int32_t partition, int64_t offset, int type)
+static struct stele_result acknowledge(struct stele_share_consumer *consumer, const char *topic, int32_t partition,
+                                       int64_t offset, struct share_ack ack)
 {
-    if (topic == NULL || type < STELE_ACK_ACCEPT || type > STELE_ACK_RENEW)
-        return stele_client__failure(
-            STELE_INVALID_ARGUMENT,
-            "an acknowledgement needs a topic, and STELE_ACK_ACCEPT, _RELEASE, _REJECT or _RENEW");
-    if (stele_share__acknowledge(consumer, topic, partition, offset, (enum stele_share_ack_type)type))
+    STELE_QUICK_CALL(STELE_CLIENT_OF(consumer));
+    if (consumer->is_forked)
+        return stele_client__result(STELE_INVALID_ARGUMENT, STELE_FORKED_CONSUMER_TEXT);
+    ack.caller = stele_share__reserve_outcome(consumer);
+    if (ack.caller == NULL)
+        return stele_client__result(STELE_NO_MEMORY, "");
+    if (stele_share__acknowledge(consumer, topic, partition, offset, ack))
         return stele_client__result(STELE_OK, "");
     return stele_client__failure(
         STELE_INVALID_RECORD_STATE,
@@ -279,22 +367,41 @@ struct stele_result stele_share_consumer_acknowledge(struct stele_share_consumer
         (long long)offset, topic, partition);
 }
 
-static bool has_pending_acks(const struct stele_share_consumer *consumer)
+struct stele_result stele_share_consumer_acknowledge(struct stele_share_consumer *consumer, const char *topic,
+                                                     int32_t partition, int64_t offset, int type)
 {
-    SHARE_EACH_DELIVERY(delivery, consumer)
-    {
-        if (delivery->queued_count > 0 || delivery->is_sent)
-            return true;
-    }
-    return false;
+    if (topic == NULL || type < STELE_ACK_ACCEPT || type > STELE_ACK_RENEW)
+        return stele_client__failure(
+            STELE_INVALID_ARGUMENT,
+            "an acknowledgement needs a topic, and STELE_ACK_ACCEPT, _RELEASE, _REJECT or _RENEW");
+    return acknowledge(consumer, topic, partition, offset, (struct share_ack){.type = (uint8_t)type});
 }
 
-/* False: the time is up. */
-static bool poll_until(struct stele_client *client, int64_t until_ms)
+struct stele_result stele_share_consumer_release_with_delay(struct stele_share_consumer *consumer, const char *topic,
+                                                            int32_t partition, int64_t offset, int32_t delay_ms)
 {
-    const int64_t left_ms = stele_max_i64(until_ms - stele_client__now_ms(client), 0);
-    (void)stele_client_poll(client, (int)stele_min_i64(left_ms, 1000));
-    return left_ms > 0;
+    STELE_REQUIRE(topic);
+    if (delay_ms < 0)
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "the delay of a release must not be negative: %d",
+                                     delay_ms);
+    return acknowledge(consumer, topic, partition, offset,
+                       (struct share_ack){.type = STELE_SHARE_RELEASE, .pause_ms = delay_ms});
+}
+
+/* False: the time is up, or the call is woken. */
+static bool poll_until(struct stele_share_consumer *consumer, int64_t until_ms)
+{
+    const bool has_time = stele_client__now_ms(consumer->client) < until_ms;
+    (void)stele_client__poll(consumer->client, &consumer->part, until_ms);
+    return has_time && !stele_client__is_woken(consumer->client);
+}
+
+/* Runs the callbacks that are queued now, or waits while another thread does. */
+static void await_callbacks(struct stele_share_consumer *consumer, int64_t until_ms)
+{
+    const uint64_t end = stele_client__is_in_callback(consumer->client) ? 0 : consumer->outcomes.queued;
+    while (consumer->outcomes.dispatched < end && poll_until(consumer, until_ms)) {
+    }
 }
 
 static int64_t end_of_wait(const struct stele_share_consumer *consumer, int wait_ms)
@@ -305,23 +412,24 @@ static int64_t end_of_wait(const struct stele_share_consumer *consumer, int wait
 
 static struct stele_result commit_until(struct stele_share_consumer *consumer, int64_t until_ms)
 {
-    consumer->is_committing = true;
-    while (has_pending_acks(consumer) && poll_until(consumer->client, until_ms)) {
+    const uint64_t commit_count = ++consumer->commit_count;
+    consumer->committing_count++;
+    while (stele_share__has_open_acks(consumer, commit_count) && poll_until(consumer, until_ms)) {
     }
-    consumer->is_committing = false;
-    if (consumer->ack_failure.code == 0)
-        return has_pending_acks(consumer)
-                   ? stele_client__failure(STELE_REQUEST_TIMED_OUT, "the acknowledgements were not confirmed in time")
-                   : stele_client__result(STELE_OK, "");
-    struct stele_result result = consumer->ack_failure;
-    result.is_retriable = false; /* they are not sent again */
-    consumer->ack_failure.code = 0;
-    return result;
+    consumer->committing_count--;
+    await_callbacks(consumer, until_ms);
+    const struct stele_result result = stele_share__take_failure(consumer);
+    if (result.code != 0 || !stele_share__has_open_acks(consumer, commit_count))
+        return result;
+    if (stele_client__is_woken(consumer->client))
+        return stele_client__woken();
+    return stele_client__failure(STELE_REQUEST_TIMED_OUT, "the acknowledgements were not confirmed in time");
 }
 
 struct stele_result stele_share_consumer_commit(struct stele_share_consumer *consumer, int wait_ms)
 {
-    return consumer->client->is_polling ? refuse_in_callback() : commit_until(consumer, end_of_wait(consumer, wait_ms));
+    STELE_CALL(STELE_CLIENT_OF(consumer));
+    return commit_until(consumer, end_of_wait(consumer, wait_ms));
 }
 
 static bool is_open(const struct stele_share_consumer *consumer)
@@ -335,25 +443,28 @@ static bool is_open(const struct stele_share_consumer *consumer)
 
 struct stele_result stele_share_consumer_close(struct stele_share_consumer *consumer, int wait_ms)
 {
-    if (consumer->client->is_polling)
-        return refuse_in_callback();
+    STELE_CALL(STELE_CLIENT_OF(consumer));
+    if (refusal_of(consumer) != NULL)
+        return stele_client__result(STELE_INVALID_ARGUMENT, refusal_of(consumer));
     if (!consumer->is_subscribed)
         return stele_client__result(STELE_OK, "");
     const int64_t until_ms = end_of_wait(consumer, wait_ms);
-    consumer->wants_records = consumer->is_subscribed = consumer->has_joined = false;
+    consumer->is_in_call = true;
+    unsubscribe(consumer);
     stele_share__release_held(consumer); /* the node takes back the rest without counting its delivery */
     const struct stele_result result = commit_until(consumer, until_ms);
-    consumer->target = NULL;
     consumer->is_closing = true;
     stele_share__unassign(consumer);
     stele_member__leave(consumer->member);
-    while (is_open(consumer) && poll_until(consumer->client, until_ms)) {
+    while (is_open(consumer) && poll_until(consumer, until_ms)) {
     }
-    for (struct share_session *session = consumer->sessions; session != NULL; session = session->next)
-        stele_share__end_session(session, STELE_CLOSED, "");
-    (void)stele_client_poll(consumer->client, 0);
+    const bool is_cancelled = result.code == 0 && is_open(consumer) && stele_client__is_woken(consumer->client);
+    end_sessions(consumer, STELE_CLOSED, "");
+    (void)stele_client__poll(consumer->client, &consumer->part, 0);
+    await_callbacks(consumer, until_ms);
     stele_share__end_walk(consumer);
-    consumer->is_closing = false;
-    consumer->failure.code = consumer->notice.code = consumer->ack_failure.code = 0;
-    return result;
+    (void)stele_share__take_failure(consumer);
+    consumer->is_closing = consumer->is_in_call = false;
+    consumer->failure.code = consumer->notice.code = 0;
+    return is_cancelled ? stele_client__woken() : result;
 }

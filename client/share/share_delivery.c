@@ -8,12 +8,12 @@
 
 enum {
     SLOTS_MAX = 100000, /* far above a node's share.partition.max.record.locks */
-    ACK_DELAY_MS = 100,
     CHECKS_PER_LOCK = 4,
     LATE_PARTS_PER_LOCK = 8,
     UNPACKED_BYTES_MAX = 1 << 30,
 };
 enum { GUARD_RECREATED_TOPIC_WAITS = 2000, GUARD_ACK_KEEPS_ITS_TOPIC = 2001 };
+enum { GUARD_ACKS_TAKE_TURNS = 2511, GUARD_COMMIT_IGNORES_LATER_ACKS = 2512 };
 
 struct share_delivery *stele_share__delivery_after(const struct stele_share_consumer *consumer,
                                                    const struct share_delivery *delivery)
@@ -70,8 +70,7 @@ static void finish(struct share_delivery *delivery, struct share_slot *slot)
 static void report(const struct share_delivery *delivery, const struct share_slot *slot, struct share_ack ack,
                    enum stele_err err, const char *text)
 {
-    struct stele_share_consumer *consumer = delivery->session->consumer;
-    if (!ack.is_set || !ack.is_reported)
+    if (!ack.is_set || ack.caller == NULL)
         return;
     const struct stele_share_outcome outcome = {.topic = delivery->topic->name,
                                                 .partition = delivery->partition,
@@ -81,27 +80,38 @@ static void report(const struct share_delivery *delivery, const struct share_slo
                                                 .text = err == STELE_OK ? ""
                                                         : text[0] != 0  ? text
                                                                         : stele_err_text(err)};
-    if (err != STELE_OK && consumer->ack_failure.code == 0)
-        consumer->ack_failure =
-            stele_client__failure(err, "cannot acknowledge offset %lld of %.200s-%d: %.230s", (long long)slot->offset,
-                                  outcome.topic, outcome.partition, outcome.text);
-    if (consumer->on_outcome == NULL)
-        return;
-    consumer->client->callbacks++;
-    consumer->on_outcome(consumer->outcome_arg, &outcome);
+    stele_share__report(delivery->session->consumer, ack.caller, &outcome);
 }
 
-static void queue(struct share_delivery *delivery, struct share_slot *slot, enum stele_share_ack_type type,
-                  bool is_reported)
+/* It replaces a queued renewal. In the last quarter of a lock, nothing is delayed. */
+static void queue_ack(struct share_delivery *delivery, struct share_slot *slot, struct share_ack ack)
 {
     struct share_session *session = delivery->session;
+    struct stele_client *client = session->consumer->client;
     const int64_t due_ms =
-        type == STELE_SHARE_RENEW ? 0 : stele_client__now_ms(session->consumer->client) + ACK_DELAY_MS;
+        ack.type == STELE_SHARE_RENEW
+            ? 0
+            : stele_min_i64(stele_client__now_ms(client) + SHARE_ACK_DELAY_MS, slot->until_ms - delivery->lock_ms / 4);
+    if (slot->queued.is_set && slot->queued.caller != NULL)
+        slot->queued.caller->open_count--;
+    if (ack.caller != NULL)
+        ack.caller->open_count++;
+    ack.is_set = true;
+    ack.commit_count = slot->queued.is_set ? slot->queued.commit_count : session->consumer->commit_count;
     delivery->queued_count += !slot->queued.is_set;
-    slot->queued = (struct share_ack){.type = (uint8_t)type, .is_set = true, .is_reported = is_reported};
-    session->ack_due_ms = stele_min_i64(session->ack_due_ms, due_ms);
-    if (type != STELE_SHARE_RENEW)
+    slot->queued = ack;
+    if (due_ms < session->ack_due_ms) {
+        session->ack_due_ms = due_ms;
+        stele_client__due(client, due_ms);
+    }
+    if (ack.type != STELE_SHARE_RENEW)
         finish(delivery, slot);
+}
+
+/* One of the library's own. */
+static void queue(struct share_delivery *delivery, struct share_slot *slot, enum stele_share_ack_type type)
+{
+    queue_ack(delivery, slot, (struct share_ack){.type = (uint8_t)type});
 }
 
 static void lose_slot(struct share_delivery *delivery, struct share_slot *slot, enum stele_err err, const char *text)
@@ -304,7 +314,7 @@ static void release_unread(struct stele_share_consumer *consumer, struct share_d
         delivery->topic->name, delivery->partition, (long long)delivery->slots[delivery->next_slot].offset);
     for (size_t i = delivery->next_slot; i < delivery->slot_count; i++) {
         if (delivery->slots[i].state == SLOT_WAITING)
-            queue(delivery, &delivery->slots[i], STELE_GUARD(1153) ? STELE_SHARE_RELEASE : STELE_SHARE_GAP, false);
+            queue(delivery, &delivery->slots[i], STELE_GUARD(1153) ? STELE_SHARE_RELEASE : STELE_SHARE_GAP);
     }
 }
 
@@ -331,7 +341,7 @@ bool stele_share__take(struct stele_share_consumer *consumer, int64_t now_ms)
             release_unread(consumer, delivery);
         if (err != STELE_OK && err != STELE_END)
             return false;
-        queue(delivery, slot, STELE_SHARE_GAP, false);
+        queue(delivery, slot, STELE_SHARE_GAP);
     }
     stele_share__end_walk(consumer);
     return false;
@@ -349,42 +359,48 @@ static bool is_name_of_another(const struct share_topic *topic, const char *name
     return false;
 }
 
-/* NULL: the application does not hold that record. */
-static struct share_slot *acknowledge(struct stele_share_consumer *consumer, const char *topic, int32_t partition,
-                                      int64_t offset, enum stele_share_ack_type type)
+bool stele_share__acknowledge(struct stele_share_consumer *consumer, const char *topic, int32_t partition,
+                              int64_t offset, struct share_ack ack)
 {
     struct share_delivery *delivery = NULL;
     struct share_slot *slot = find_returned(consumer, topic, partition, offset, &delivery);
     if (slot == NULL || is_name_of_another(delivery->topic, topic))
-        return NULL;
-    if (slot->state == SLOT_HELD) {
-        queue(delivery, slot, type, true);
-        return slot;
-    }
-    if (type != STELE_SHARE_RENEW)
+        return false;
+    const bool is_held = slot->state == SLOT_HELD;
+    if (is_held)
+        queue_ack(delivery, slot, ack);
+    else if (ack.type != STELE_SHARE_RENEW)
         finish(delivery, slot);
-    return NULL;
+    if (consumer->wants_records && stele_share__has_waiting(consumer)) { /* invariant 5 may have held up next */
+        consumer->client->has_news = true;
+        stele_client__due(consumer->client, 0);
+    }
+    return is_held;
 }
 
-bool stele_share__acknowledge(struct stele_share_consumer *consumer, const char *topic, int32_t partition,
-                              int64_t offset, enum stele_share_ack_type type)
+/* In a busy pool, some acknowledgement is always open. */
+static bool is_from_before(const struct share_ack *ack, uint64_t commit_count)
 {
-    return acknowledge(consumer, topic, partition, offset, type) != NULL;
+    return ack->is_set && (ack->commit_count < commit_count || !STELE_GUARD(GUARD_COMMIT_IGNORES_LATER_ACKS));
 }
 
-bool stele_share__release_for(struct stele_share_consumer *consumer, const struct stele_share_record *record,
-                              int32_t pause_ms)
+bool stele_share__has_open_acks(const struct stele_share_consumer *consumer, uint64_t commit_count)
 {
-    struct share_slot *slot =
-        acknowledge(consumer, record->topic, record->view.partition, record->view.offset, STELE_SHARE_RELEASE);
-    if (slot != NULL)
-        slot->queued.pause_ms = pause_ms;
-    return slot != NULL;
+    SHARE_EACH_DELIVERY(delivery, consumer)
+    {
+        for (size_t i = 0; (delivery->queued_count > 0 || delivery->is_sent) && i < delivery->slot_count; i++) {
+            const struct share_slot *slot = &delivery->slots[i];
+            if (is_from_before(&slot->queued, commit_count) || is_from_before(&slot->sent, commit_count))
+                return true;
+        }
+    }
+    return false;
 }
 
 struct stele_share_lock stele_share__lock_of(const struct stele_share_consumer *consumer,
                                              const struct stele_share_record *record)
 {
+    STELE_QUICK_CALL_OR(consumer->client, (struct stele_share_lock){.is_held = false});
     struct share_delivery *delivery = NULL;
     const struct share_slot *slot =
         find_returned(consumer, record->topic, record->view.partition, record->view.offset, &delivery);
@@ -406,13 +422,14 @@ void stele_share__release_held(struct stele_share_consumer *consumer)
     {
         for (size_t i = 0; delivery->held_count > 0 && i < delivery->slot_count; i++) {
             if (delivery->slots[i].state == SLOT_HELD)
-                queue(delivery, &delivery->slots[i], STELE_SHARE_RELEASE, false);
+                queue(delivery, &delivery->slots[i], STELE_SHARE_RELEASE);
         }
     }
 }
 
 void stele_share__forget_held(struct stele_share_consumer *consumer)
 {
+    STELE_QUICK_CALL_OR(consumer->client, );
     SHARE_EACH_DELIVERY(delivery, consumer)
     {
         for (size_t i = 0; delivery->held_count > 0 && i < delivery->slot_count; i++) {
@@ -424,7 +441,7 @@ void stele_share__forget_held(struct stele_share_consumer *consumer)
 
 /* A partition's acknowledgements fail together, so only those of one turn go together. A group may forbid renewals, and
  * a lock near its end may have expired at the node. */
-enum turn { TURN_RENEWALS, TURN_OTHERS, TURN_LATE_RENEWALS, TURN_LATE_OTHERS, TURN_EXPIRED, TURN_NONE };
+enum turn { TURN_LATE_OTHERS, TURN_OTHERS, TURN_LATE_RENEWALS, TURN_RENEWALS, TURN_EXPIRED, TURN_NONE };
 
 static enum turn turn_of(const struct share_delivery *delivery, const struct share_slot *slot, int64_t now_ms)
 {
@@ -437,6 +454,18 @@ static enum turn turn_of(const struct share_delivery *delivery, const struct sha
     return TURN_EXPIRED;
 }
 
+/* Finished jobs go first. What they have passed over goes next, or a busy pool would let the waiting records expire. */
+static enum turn choose_turn(const struct share_delivery *delivery, int64_t now_ms)
+{
+    bool is_wanted[TURN_NONE + 1] = {false};
+    int turn = STELE_GUARD(GUARD_ACKS_TAKE_TURNS) ? delivery->next_turn : 0;
+    for (size_t i = 0; i < delivery->slot_count; i++)
+        is_wanted[turn_of(delivery, &delivery->slots[i], now_ms)] = true;
+    for (int left = TURN_NONE; left > 0 && !is_wanted[turn]; left--)
+        turn = (turn + 1) % TURN_NONE;
+    return (enum turn)turn;
+}
+
 enum stele_err stele_share__send_acks(struct share_delivery *delivery, struct stele_arena *arena,
                                       struct stele_share_partition *out_partition)
 {
@@ -444,12 +473,10 @@ enum stele_err stele_share__send_acks(struct share_delivery *delivery, struct st
                                     STELE_SHARE_RENEW};
     struct stele_share_ack *acks = stele_arena_array(arena, delivery->queued_count, sizeof(*acks));
     size_t count = 0;
-    enum turn turn = TURN_NONE;
     const int64_t now_ms = stele_client__now_ms(delivery->session->consumer->client);
     if (acks == NULL)
         return STELE_NO_MEMORY;
-    for (size_t i = 0; i < delivery->slot_count; i++)
-        turn = (enum turn)stele_min_i64(turn, turn_of(delivery, &delivery->slots[i], now_ms));
+    const enum turn turn = choose_turn(delivery, now_ms);
     for (size_t i = 0; i < delivery->slot_count; i++) {
         struct share_slot *slot = &delivery->slots[i];
         if (!slot->queued.is_set || turn_of(delivery, slot, now_ms) != turn)
@@ -468,6 +495,7 @@ enum stele_err stele_share__send_acks(struct share_delivery *delivery, struct st
                                                      .pause_ms = slot->sent.pause_ms};
     }
     delivery->is_sent = true;
+    delivery->next_turn = delivery->queued_count > 0 ? ((int)turn + 1) % TURN_NONE : 0;
     *out_partition = (struct stele_share_partition){
         .topic_id = delivery->topic->topic_id, .partition = delivery->partition, .acks = acks, .ack_count = count};
     return STELE_OK;
@@ -498,7 +526,8 @@ void stele_share__acks_done(struct share_delivery *delivery, enum stele_err err,
 
 /* Time. */
 
-/* A record that waits behind a slow one would otherwise use up its deliveries without being tried. */
+/* A record that waits behind a slow one would otherwise use up its deliveries without being tried. Each check
+ * renews it, so that next returns it with most of its lock left. */
 static void check_locks(struct share_delivery *delivery, int64_t now_ms)
 {
     const struct stele_share_consumer *consumer = delivery->session->consumer;
@@ -509,11 +538,13 @@ static void check_locks(struct share_delivery *delivery, int64_t now_ms)
         const int64_t left_ms = slot->until_ms - now_ms;
         if (slot->state == SLOT_DONE || slot->queued.is_set || slot->sent.is_set)
             continue;
-        if (left_ms <= (slot->state == SLOT_WAITING ? 0 : -(int64_t)delivery->lock_ms))
+        if (left_ms <= (slot->state == SLOT_WAITING ? 0 : -(int64_t)delivery->lock_ms)) {
             finish(delivery, slot);
-        else if (slot->state == SLOT_WAITING && left_ms <= (int64_t)delivery->lock_ms * 2 / 3 &&
-                 !slot->is_unrenewable && is_in_use)
-            queue(delivery, slot, STELE_SHARE_RENEW, false);
+            consumer->client->has_news = true; /* next may now fetch, or get past invariant 5 */
+        } else if (slot->state == SLOT_WAITING && left_ms <= (int64_t)delivery->lock_ms * 7 / 8 &&
+                   !slot->is_unrenewable && is_in_use) {
+            queue(delivery, slot, STELE_SHARE_RENEW);
+        }
     }
 }
 

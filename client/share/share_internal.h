@@ -1,5 +1,6 @@
 /* The inside of a share consumer: share_consumer.c (the calls of the public header), share_session.c (the requests to
- * one node), share_routes.c (which partition is fetched where) and share_delivery.c (acquired records).
+ * one node), share_routes.c (which partition is fetched where), share_delivery.c (acquired records) and
+ * share_outcomes.c (how acknowledgements ended).
  *
  * Invariants
  *  1. A record belongs to the session that acquired it. When the session ends, its connection closes, its records are
@@ -8,13 +9,17 @@
  *  3. Of two deliveries of an offset, only the later can be returned or acknowledged.
  *  4. An offset is acknowledged as a gap only if all batches before it were valid.
  *  5. An acknowledgement names its topic without the id. So a record waits while the application has yet to acknowledge
- *     the same offset of another topic with that name. */
+ *     the same offset of another topic with that name.
+ *  6. Only a turn of the thread that calls next starts a fetch, so a worker that is busy elsewhere acquires nothing. */
 #ifndef STELE_CLIENT_SHARE_SHARE_INTERNAL_H
 #define STELE_CLIENT_SHARE_SHARE_INTERNAL_H
 
+#include "client/core/calls.h"
 #include "client/core/group_member.h"
 #include "client/core/refresh.h"
 #include "proto/record_batch.h"
+
+enum { SHARE_ACK_DELAY_MS = 100 }; /* an acknowledgement waits this long for others, or for a fetch */
 
 struct share_route {
     bool is_assigned;
@@ -61,11 +66,31 @@ struct share_session {
     size_t forgotten_count, forgotten_capacity;
 };
 
+/** A thread that acknowledges. Its commit must report its failure, even if another thread's commit has done so. */
+struct share_caller {
+    struct share_caller *next;
+    uintptr_t thread;
+    size_t open_count;           /* its acknowledgements that have not ended */
+    struct stele_result failure; /* the first since its last commit; code 0: none */
+};
+
 struct share_ack {
-    uint8_t type; /* a ShareAckType */
+    struct share_caller *caller; /* NULL: the library has made it, and it is not reported */
+    uint64_t commit_count;       /* the consumer's, when it was made */
+    int32_t pause_ms;            /* of a release */
+    uint8_t type;                /* a ShareAckType */
     bool is_set;
-    bool is_reported; /* it is the application's, not the library's */
-    int32_t pause_ms; /* of a release */
+};
+
+/** The state of share_outcomes.c. */
+struct share_outcomes {
+    void (*callback)(void *arg, const struct stele_share_outcome *outcome);
+    void *arg;
+    struct queued_outcome *ring; /* has room for every acknowledgement that has not ended */
+    size_t capacity;             /* 0, or a power of two */
+    uint64_t queued, dispatched; /* so far */
+    struct share_caller *callers;
+    struct stele_result failure; /* the first since the last commit of any thread; code 0: none */
 };
 
 struct share_slot {
@@ -88,6 +113,7 @@ struct share_delivery {
     const uint8_t *at, *end;                        /* the batches that are not begun */
     int64_t check_ms;                               /* when its locks are looked at next */
     bool is_sent;                                   /* the session's pending request has acknowledgements of it */
+    int next_turn;                                  /* which of its acknowledgements go first */
     size_t waiting_count, held_count, queued_count; /* held_count includes SLOT_LOST */
     size_t next_slot, slot_count;                   /* no slot below next_slot waits */
     struct share_slot slots[];                      /* by offset */
@@ -106,8 +132,13 @@ struct stele_share_consumer {
     const struct partition_set *target; /* the member's, while it is not applied for lack of memory */
     bool is_subscribed, has_joined;
     bool wants_records; /* the last call of next found none */
-    bool is_committing, is_closing;
-    int64_t called_ms, ticked_ms; /* of next; of the last poll */
+    bool is_in_call;    /* of next or close */
+    bool is_closing;
+    bool is_forked;        /* its membership has stayed with another process */
+    int committing_count;  /* calls of commit that wait */
+    uint64_t commit_count; /* calls of commit so far */
+    int64_t called_ms;     /* when next last ran, */
+    uintptr_t next_thread; /* and on which thread */
 
     struct share_topic *topics;
     struct share_session *sessions;
@@ -122,11 +153,9 @@ struct stele_share_consumer {
     bool has_record; /* `record` is the last one that the walker has read */
     struct stele_share_record current;
 
-    struct stele_result failure;     /* returned by next until the next subscribe; code 0: none */
-    struct stele_result notice;      /* returned by next once */
-    struct stele_result ack_failure; /* the first since the last commit */
-    void (*on_outcome)(void *arg, const struct stele_share_outcome *outcome);
-    void *outcome_arg;
+    struct stele_result failure; /* returned by next until the next subscribe; code 0: none */
+    struct stele_result notice;  /* returned by next once */
+    struct share_outcomes outcomes;
 };
 
 #define SHARE_EACH_DELIVERY(delivery, consumer)                                                                        \
@@ -150,7 +179,9 @@ bool stele_share__take(struct stele_share_consumer *consumer, int64_t now_ms);
 void stele_share__end_walk(struct stele_share_consumer *consumer);
 /** False: the application does not hold that record. */
 bool stele_share__acknowledge(struct stele_share_consumer *consumer, const char *topic, int32_t partition,
-                              int64_t offset, enum stele_share_ack_type type);
+                              int64_t offset, struct share_ack ack);
+/** Whether an acknowledgement from before the commit with this number has not ended. */
+bool stele_share__has_open_acks(const struct stele_share_consumer *consumer, uint64_t commit_count);
 /** Releases the records that were returned and not acknowledged. Nothing is reported of that. */
 void stele_share__release_held(struct stele_share_consumer *consumer);
 /** Marks queued acknowledgements as sent, and lists them in `arena`. Errors: NO_MEMORY, with nothing changed. */
@@ -165,6 +196,19 @@ void stele_share__lose(struct share_delivery *delivery, enum stele_err err, cons
 /** Renews the locks of waiting records, and frees the deliveries that have ended. */
 void stele_share__tick_deliveries(struct stele_share_consumer *consumer, int64_t now_ms);
 void stele_share__free_delivery(struct share_delivery *delivery);
+
+/* share_outcomes.c */
+
+/** Makes room for the outcome of one more acknowledgement of this thread. NULL: no memory. */
+STELE_MUST_CHECK struct share_caller *stele_share__reserve_outcome(struct stele_share_consumer *consumer);
+/** Ends an acknowledgement of `caller`, and queues its callback. Copies the text. */
+void stele_share__report(struct stele_share_consumer *consumer, struct share_caller *caller,
+                         const struct stele_share_outcome *outcome);
+/** `dispatch` of the consumer's part. */
+int stele_share__dispatch(struct stele_client_part *part);
+/** The failure that a commit on this thread reports; code 0: none. Clears it, except inside a callback. */
+struct stele_result stele_share__take_failure(struct stele_share_consumer *consumer);
+void stele_share__free_outcomes(struct stele_share_consumer *consumer);
 
 /* share_routes.c */
 
@@ -193,6 +237,8 @@ void stele_share__end_session(struct share_session *session, enum stele_err err,
 int64_t stele_share__stall_ms(const struct share_session *session);
 void stele_share__tick_session(struct share_session *session, int64_t now_ms);
 int64_t stele_share__session_deadline(const struct share_session *session);
+/** When a call of next would start a fetch. */
+int64_t stele_share__fetch_due_ms(const struct share_session *session);
 /** Calls no callback. */
 void stele_share__free_session(struct share_session *session);
 

@@ -5,6 +5,8 @@
 
 #include <stdio.h>
 
+enum { GUARD_ABSENT_WORKER_FETCHES_NOTHING = 2513 };
+
 /* Ending. */
 
 void stele_share__end_session(struct share_session *session, enum stele_err err, const char *text)
@@ -341,14 +343,23 @@ static int64_t ack_deadline(const struct share_session *session)
     const struct stele_share_consumer *consumer = session->consumer;
     if (consumer->is_closing && (session->epoch > 0 || session->is_calling))
         return 0;
-    return consumer->is_committing && session->ack_due_ms != INT64_MAX ? 0 : session->ack_due_ms;
+    return consumer->committing_count > 0 && session->ack_due_ms != INT64_MAX ? 0 : session->ack_due_ms;
 }
 
-static int64_t fetch_deadline(const struct share_session *session)
+int64_t stele_share__fetch_due_ms(const struct share_session *session)
 {
     const struct stele_share_consumer *consumer = session->consumer;
     const bool is_wanted = consumer->wants_records && session->route_count > 0 && !stele_share__has_waiting(consumer);
-    return is_wanted ? session->backoff.at_ms : INT64_MAX;
+    return is_wanted && !session->is_calling ? session->backoff.at_ms : INT64_MAX;
+}
+
+/* Invariant 6. */
+static int64_t fetch_deadline(const struct share_session *session)
+{
+    const struct stele_client_holder *holder = &session->consumer->client->holder;
+    const bool is_worker = !holder->is_background && holder->thread == session->consumer->next_thread;
+    return is_worker || !STELE_GUARD(GUARD_ABSENT_WORKER_FETCHES_NOTHING) ? stele_share__fetch_due_ms(session)
+                                                                          : INT64_MAX;
 }
 
 static int64_t poke_deadline(const struct share_session *session)
@@ -357,7 +368,7 @@ static int64_t poke_deadline(const struct share_session *session)
     if (!session->may_be_held || session->poke.frame != NULL)
         return INT64_MAX;
     const bool is_outdated = session->forgotten_count > 0 || session->addition_count > 0;
-    return is_outdated || (consumer->is_committing && session->has_sent_acks) ? 0 : ack_deadline(session);
+    return is_outdated || (consumer->committing_count > 0 && session->has_sent_acks) ? 0 : ack_deadline(session);
 }
 
 int64_t stele_share__stall_ms(const struct share_session *session)

@@ -744,6 +744,12 @@ static void on_request(struct stele_conn *conn, const struct stele_request *requ
             .err = peer->init_err, .producer_id = 1000 + peer->inits++, .producer_epoch = peer->init_epoch};
         answer(conn, request, &response, NULL);
         break;
+    case STELE_API_SHARE_FETCH:
+    case STELE_API_SHARE_ACKNOWLEDGE: {
+        const struct peer_batch batch = peer->share(request, &response);
+        answer(conn, request, &response, &(struct pipe){.bytes = batch.bytes, .count = batch.count});
+        break;
+    }
     case STELE_API_DELETE_TOPIC:
     case STELE_API_DELETE_RECORDS:
     case STELE_API_DESCRIBE_SETTINGS:

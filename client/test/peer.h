@@ -121,6 +121,8 @@ struct peer {
     int64_t by_time;        /* the offset found for a time */
     /* The other apis: looks at the request and fills the answer. */
     void (*admin)(struct peer *peer, const struct stele_request *request, struct stele_response *response);
+    /* The same for ShareFetch and ShareAcknowledge. Returns the records of the response, which may be empty. */
+    struct peer_batch (*share)(const struct stele_request *request, struct stele_response *response);
     void *admin_arg, *scratch;
     struct stele_aborted_transaction aborted[4];
     size_t aborted_count;

@@ -109,6 +109,12 @@ static void expect_sent(const char *expected)
     assert_string_equal(text, expected);
 }
 
+static void expect_outcomes(const char *expected)
+{
+    (void)stele_share__dispatch(&consumer->part);
+    assert_string_equal(outcomes, expected);
+}
+
 static void confirm(void)
 {
     stele_share__acks_done(stele_share__delivery_after(consumer, NULL), STELE_OK, "");
@@ -130,7 +136,7 @@ static void test_only_acquired_records_are_returned_and_gaps_are_reported(void *
     assert_int_equal(acknowledge(1, STELE_ACK_RELEASE), STELE_INVALID_RECORD_STATE);
     expect_sent("1-2:1 3-5:0 6-6:1 7-7:3 ");
     confirm();
-    assert_string_equal(outcomes, "1:1=0 2:1=0 6:1=0 7:3=0 ");
+    expect_outcomes("1:1=0 2:1=0 6:1=0 7:3=0 ");
     stele_share__tick_deliveries(consumer, later(0));
     assert_null(stele_share__delivery_after(consumer, NULL));
     assert_int_equal(deliver(0x1, 2, 1, 1), STELE_INVALID_RECORD);
@@ -145,7 +151,7 @@ static void test_a_later_delivery_replaces_the_earlier_one(void **state)
     assert_int_equal(take(0), 1);
     assert_int_equal(acknowledge(0, STELE_ACK_ACCEPT), 0);
     assert_int_equal(deliver(0x1, 0, 2, 2), STELE_OK);
-    assert_string_equal(outcomes, "0:1=121 ");
+    expect_outcomes("0:1=121 ");
     assert_int_equal(acknowledge(1, STELE_ACK_ACCEPT), STELE_INVALID_RECORD_STATE);
     assert_int_equal(take(0), 0);
     assert_int_equal(consumer->current.delivery_count, 2);
@@ -170,13 +176,29 @@ static void test_a_waiting_record_is_renewed_or_skipped(void **state)
     assert_int_equal(acknowledge(0, STELE_ACK_ACCEPT), 0);
     session->sent_ms = later(LOCK_MS / 2);
     stele_share__tick_deliveries(consumer, session->sent_ms);
-    expect_sent("1-2:4 ");
-    confirm();
     expect_sent("0-0:1 ");
     confirm();
-    assert_string_equal(outcomes, "0:1=0 ");
+    expect_sent("1-2:4 ");
+    confirm();
+    expect_outcomes("0:1=0 ");
     assert_int_equal(take(LOCK_MS), 1);
     assert_int_equal(take(LOCK_MS / 2 + LOCK_MS), -1);
+}
+
+static void test_accepts_do_not_starve_renewals(void **state)
+{
+    (void)state;
+    assert_int_equal(deliver(0x1, 0, 2, 1), STELE_OK);
+    assert_int_equal(take(0), 0);
+    assert_int_equal(take(0), 1);
+    stele_share__tick_deliveries(consumer, later(LOCK_MS / 2));
+    assert_int_equal(acknowledge(0, STELE_ACK_ACCEPT), 0);
+    expect_sent("0-0:1 ");
+    assert_int_equal(acknowledge(1, STELE_ACK_ACCEPT), 0);
+    confirm();
+    expect_sent("2-2:4 ");
+    confirm();
+    expect_sent("1-1:1 ");
 }
 
 static void test_an_expired_lock_does_not_fail_other_acknowledgements(void **state)
@@ -201,7 +223,7 @@ static void test_a_close_releases_only_the_records_that_were_returned(void **sta
     stele_share__release_held(consumer);
     expect_sent("0-0:2 ");
     confirm();
-    assert_string_equal(outcomes, "");
+    expect_outcomes("");
 }
 
 static void test_the_end_of_a_session_fails_its_acknowledgements(void **state)
@@ -215,7 +237,7 @@ static void test_the_end_of_a_session_fails_its_acknowledgements(void **state)
     assert_int_equal(acknowledge(1, STELE_ACK_ACCEPT), 0);
     stele_share__end_session(session, STELE_NOT_LEADER_OR_FOLLOWER, "");
     stele_share__tick_deliveries(consumer, later(0));
-    assert_string_equal(outcomes, "0:1=6 1:1=6 ");
+    expect_outcomes("0:1=6 1:1=6 ");
     assert_memory_equal(consumer->current.view.value, "r2", 2); /* still borrowed */
     assert_int_equal(acknowledge(2, STELE_ACK_ACCEPT), STELE_INVALID_RECORD_STATE);
     assert_int_equal(take(0), -1);
@@ -281,6 +303,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_later_delivery_replaces_the_earlier_one, begin, end),
         cmocka_unit_test_setup_teardown(test_a_corrupt_batch_is_no_gap, begin, end),
         cmocka_unit_test_setup_teardown(test_a_waiting_record_is_renewed_or_skipped, begin, end),
+        cmocka_unit_test_setup_teardown(test_accepts_do_not_starve_renewals, begin, end),
         cmocka_unit_test_setup_teardown(test_an_expired_lock_does_not_fail_other_acknowledgements, begin, end),
         cmocka_unit_test_setup_teardown(test_a_close_releases_only_the_records_that_were_returned, begin, end),
         cmocka_unit_test_setup_teardown(test_the_end_of_a_session_fails_its_acknowledgements, begin, end),
