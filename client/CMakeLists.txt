@@ -27,8 +27,10 @@ stele_module(client
         consumer/consumer_fetch.c
         consumer/consumer_reset.c
         consumer/consumer_session.c
+        consumer/consumer_stats.c
         consumer/consumer_status.c
         consumer/consumer_topics.c
+        consumer/record_list.c
         consumer/records.c
         core/calls.c
         core/client.c
@@ -109,6 +111,8 @@ stele_test(test/test_consumer_reset.c DEPS stele_client_peer)
 stele_test(test/test_frozen.c DEPS stele_client_peer)
 stele_test(test/test_group_commit.c DEPS stele_client_peer)
 stele_test(test/test_group_consumer.c DEPS stele_client_peer)
+stele_test(test/test_group_pace.c DEPS stele_client_peer)
+stele_test(test/test_group_pools.c DEPS stele_client_peer)
 stele_test(test/test_group_topics.c DEPS stele_client_peer)
 stele_test(test/test_partitioner.c DEPS stele::client)
 stele_test(test/test_producer.c DEPS stele_client_peer)

@@ -222,6 +222,39 @@ struct stele_result stele_consumer_next(struct stele_consumer *consumer, int wai
     return wait_for_record(consumer, wait_ms, out_record);
 }
 
+struct stele_result stele_consumer_next_batch(struct stele_consumer *consumer, int wait_ms, size_t max_records,
+                                              struct stele_record_list **out_list)
+{
+    struct stele_result result = stele_consumer__begin_list(max_records, out_list);
+    STELE_QUICK_CALL(STELE_CLIENT_OF(consumer));
+    struct stele_record_view first;
+    if (result.code == 0)
+        result = stele_consumer_next(consumer, wait_ms, &first);
+    return result.code != 0 ? result : stele_consumer__make_list(consumer, &first, max_records, out_list);
+}
+
+struct stele_result stele_consumer_statistics(const struct stele_consumer *consumer,
+                                              struct stele_consumer_stats *out_stats, size_t size)
+{
+    STELE_QUICK_CALL(STELE_CLIENT_OF(consumer));
+    STELE_REQUIRE(out_stats);
+    stele_consumer__statistics(consumer, consumer->active_count, out_stats, size);
+    return stele_client__result(STELE_OK, "");
+}
+
+struct stele_result stele_consumer_partition_statistics(const struct stele_consumer *consumer, int32_t partition,
+                                                        struct stele_consumer_partition_stats *out_stats, size_t size)
+{
+    STELE_QUICK_CALL(STELE_CLIENT_OF(consumer));
+    STELE_REQUIRE(out_stats);
+    const struct assigned *assigned = find(consumer, partition);
+    if (assigned == NULL)
+        return stele_client__failure(STELE_NOT_FOUND, "%.250s-%d is not assigned to this consumer",
+                                     consumer->topics[0]->name, partition);
+    stele_consumer__partition_statistics(assigned, out_stats, size);
+    return stele_client__result(STELE_OK, "");
+}
+
 void stele_consumer_free(struct stele_consumer *consumer)
 {
     if (consumer == NULL)

@@ -345,6 +345,7 @@ static void fetch_done(struct stele_call *call, enum stele_err err, const struct
     const struct stele_fetch_response *fetch = &answer->response->body.fetch;
     const uint8_t *at = answer->records;
     size_t left = answer->records_bytes, served = 0;
+    stele_fetcher__take_offsets(fetcher, answer);
     if (fetch->is_cut_off) /* it may have a successor without knowing it */
         stele_refresh__note(&consumer->refresh, STELE_LEADER_NOT_AVAILABLE);
     for (size_t i = 0; i < fetch->result_count; i++)
@@ -378,6 +379,8 @@ static size_t list_wanted(struct fetcher *fetcher, int64_t now_ms, bool only_def
     size_t count = 0;
     for (int32_t i = 0; i < consumer->active_count; i++) {
         struct assigned *assigned = consumer->active[i];
+        if (assigned->asked_by == fetcher)
+            assigned->is_in_fetch = false;
         if (assigned->fetcher != fetcher || !is_wanted(assigned, now_ms))
             continue;
         if (is_top_up && !stele_list_is_empty(&assigned->ready))
@@ -388,6 +391,7 @@ static size_t list_wanted(struct fetcher *fetcher, int64_t now_ms, bool only_def
         struct stele_fetch_partition *asked = &consumer->asked[count++];
         assigned->asked_generation = assigned->generation;
         assigned->asked_by = fetcher;
+        assigned->is_in_fetch = true;
         assigned->asked_epoch = stele_leaders__epoch(&assigned->topic->leaders, assigned->partition);
         *asked = (struct stele_fetch_partition){STELE_FETCH_PARTITION_OF_CONSUMER};
         asked->topic_id = assigned->topic->topic_id;

@@ -7,6 +7,8 @@
  *   consumer_buffer.c   fetched records that are not read yet: their order and their byte budget
  *   consumer_reset.c    offset lookups and resets
  *   consumer_status.c   what keeps it from reading
+ *   consumer_stats.c    statistics and the cached lag
+ *   record_list.c       records that the application keeps
  *   records.c           walking the fetched batches */
 #ifndef STELE_CLIENT_CONSUMER_INTERNAL_H
 #define STELE_CLIENT_CONSUMER_INTERNAL_H
@@ -65,12 +67,19 @@ struct consumer_topic {
     char name[];
 };
 
+/* What a node last reported of a partition's log. */
+struct reported_offsets {
+    int64_t start, end; /* -1: nothing yet. With read_committed the end is the last stable offset. */
+    int64_t at_ms;
+};
+
 struct assigned {
     struct consumer_topic *topic;
     struct stele_list ready; /* its fetched ranges, in order */
     struct stele_list turn;  /* in the consumer's `turns` while it has any */
     int32_t partition;
     bool is_assigned, is_paused;
+    bool is_in_fetch;                      /* the pending fetch of asked_by covers it, and has had no result for it */
     bool is_deferred;                      /* it has records, for which the node's last response had no room */
     int32_t max_bytes;                     /* of the next fetch; grows when a batch does not fit */
     _Atomic int64_t position;              /* of the next record to give */
@@ -95,6 +104,8 @@ struct assigned {
     int32_t diverging_epoch;
     int64_t start_time;    /* while `position` is -1: the time, or STELE_TIME_, whose offset is being looked up */
     int64_t too_large_end; /* after the batch that exceeds unpacked_bytes_max; 0: none */
+    struct reported_offsets reported;
+    int64_t stored; /* for a group consumer to commit; -1: none */
 };
 
 /* What is damaged stays so on one node. In a cluster another one is to lead that has it whole. */
@@ -136,12 +147,13 @@ struct stele_consumer {
     struct stele_refresh refresh;
     int64_t rack_from_ms; /* since when client.rack is told; before, leaders are read themselves */
 
-    struct stele_list turns; /* partitions with fetched ranges; the first is being read */
-    int64_t turn_records;    /* in the batches that it has begun in this turn */
-    size_t ready_count;      /* ranges */
-    int64_t held_bytes;      /* of their frames */
-    int64_t fetched_ms;      /* when fetching was last allowed */
-    bool wants_top_up;       /* see consumer_buffer.c */
+    struct stele_list turns;            /* partitions with fetched ranges; the first is being read */
+    int64_t turn_records;               /* in the batches that it has begun in this turn */
+    size_t ready_count;                 /* ranges */
+    int64_t held_bytes;                 /* of their frames */
+    int64_t fetched_ms;                 /* when fetching was last allowed */
+    int64_t fetch_count, fetched_bytes; /* of successful responses */
+    bool wants_top_up;                  /* see consumer_buffer.c */
 
     enum reset_to reset_to;
     int64_t reset_age_ms;
@@ -162,6 +174,7 @@ struct stele_consumer {
 
     struct stele_record_walker walker; /* of the batch being read, the first of the first ready range */
     enum stele_err walk_err;           /* of its last step */
+    struct unpacked_batch *shared;     /* owns the walker's decompressed bytes once a list has them too; or NULL */
     bool is_walking;
     struct assigned *walked;
     struct stele_record record;
@@ -249,6 +262,31 @@ bool stele_consumer__take(struct stele_consumer *consumer, struct stele_record_v
 bool stele_consumer__take_in_batch(struct stele_consumer *consumer, struct stele_record_view *out_record);
 /** Gives up the batch being read. */
 void stele_consumer__end_walk(struct stele_consumer *consumer);
+
+/** The next record of the range being read. False: none, or an error that the next take meets again. Releases the lock
+ * for decompression. */
+bool stele_consumer__take_in_range(struct stele_consumer *consumer, struct stele_record_view *out_record);
+
+/* record_list.c */
+
+/** Checks the arguments of next_batch, and clears *out_list. */
+struct stele_result stele_consumer__begin_list(size_t max_records, struct stele_record_list **out_list);
+/** Makes a list of the record that was just taken and those behind it. Errors: NO_MEMORY; the record is then taken
+ * again. */
+struct stele_result stele_consumer__make_list(struct stele_consumer *consumer, const struct stele_record_view *first,
+                                              size_t max_records, struct stele_record_list **out_list);
+/** NULL is fine. */
+void stele_consumer__release_unpacked(struct stele_mem *mem, struct unpacked_batch *unpacked);
+
+/* consumer_stats.c */
+
+/** For every successful fetch response. */
+void stele_fetcher__take_offsets(const struct fetcher *fetcher, const struct stele_answer *answer);
+/** `partitions` includes those that are assigned, but not started yet. */
+void stele_consumer__statistics(const struct stele_consumer *consumer, int64_t partitions,
+                                struct stele_consumer_stats *out_stats, size_t size);
+void stele_consumer__partition_statistics(const struct assigned *assigned,
+                                          struct stele_consumer_partition_stats *out_stats, size_t size);
 
 /* consumer_fetch.c */
 

@@ -117,6 +117,8 @@ static void move_position(struct stele_consumer *consumer, struct assigned *assi
     const bool is_truncated = assigned->diverging_end >= 0;
     assigned->needs_reset = assigned->resets_to_latest = false;
     assigned->position = offset;
+    if (old >= 0) /* a commit beyond a truncation would skip the records that replace those that were read */
+        assigned->stored = stele_min_i64(assigned->stored, offset);
     assigned->position_epoch = is_truncated ? assigned->diverging_epoch : -1;
     assigned->backoff = (struct stele_backoff){0};
     stele_consumer__restart(assigned, offset);

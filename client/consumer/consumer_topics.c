@@ -139,6 +139,8 @@ void stele_consumer__start(struct assigned *assigned, int64_t offset, int32_t le
                           .partition = assigned->partition,
                           .position = offset,
                           .is_assigned = true,
+                          .reported = assigned->reported,
+                          .stored = -1,
                           .log_start = -1,
                           .log_end = -1,
                           .position_epoch = leader_epoch,
@@ -253,6 +255,7 @@ enum stele_err stele_consumer__grow(struct consumer_topic *topic, int32_t partit
         if (assigned == NULL)
             break;
         assigned->topic = topic;
+        assigned->reported.start = assigned->reported.end = -1;
         assigned->partition = topic->partitions;
         stele_list_init(&assigned->ready);
         stele_list_init(&assigned->turn);

@@ -28,6 +28,8 @@ void stele_consumer__end_walk(struct stele_consumer *consumer)
 {
     consumer->is_walking = false;
     consumer->walk_err = STELE_OK;
+    stele_consumer__release_unpacked(consumer->client->env->mem, consumer->shared);
+    consumer->shared = NULL;
     stele_record_walker_deinit(&consumer->walker);
 }
 
@@ -161,6 +163,17 @@ static enum stele_err finish_batch(struct stele_consumer *consumer, struct ready
     }
     stele_consumer__end_walk(consumer);
     return err == STELE_END ? STELE_OK : err;
+}
+
+bool stele_consumer__take_in_range(struct stele_consumer *consumer, struct stele_record_view *out_record)
+{
+    while (!stele_consumer__take_in_batch(consumer, out_record)) {
+        struct ready *ready = stele_consumer__first_ready(consumer);
+        if (ready->at == ready->end ||
+            (consumer->is_walking ? finish_batch(consumer, ready) : look_at_batch(consumer, ready)) != STELE_OK)
+            return false;
+    }
+    return true;
 }
 
 /* A batch that cannot be read: memory comes back, a bad checksum may be the way's fault, the rest stays as it is. */

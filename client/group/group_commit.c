@@ -78,9 +78,13 @@ size_t stele_group__list_positions(const struct stele_group_consumer *consumer, 
         const struct group_topic *topic = &consumer->topics[i];
         for (int32_t p = 0; p < topic->slot_count; p++) {
             const struct group_slot *slot = &topic->slots[p];
-            int64_t position = stele_consumer__position(topic->reader->assigned[p]);
+            const struct assigned *assigned = topic->reader->assigned[p];
+            const int64_t position = consumer->stores_positions || !assigned->is_assigned
+                                         ? stele_consumer__position(assigned)
+                                         : assigned->stored;
             if (position >= 0 && (is_automatic ? position != slot->committed : slot->state == SLOT_ACTIVE))
-                out_offsets[count++] = (struct stele_topic_offset){topic->reader->name, p, position, NULL};
+                out_offsets[count++] =
+                    (struct stele_topic_offset){topic->reader->name, p, position, slot->stored_metadata};
         }
     }
     return count;
@@ -201,4 +205,47 @@ struct stele_result stele_group_consumer_committed(struct stele_group_consumer *
         stele_group_offsets(consumer->client, consumer->group_id, partitions, count, out_offsets);
     consumer->part.waiting_calls--;
     return result;
+}
+
+static struct stele_result store(struct stele_group_consumer *consumer, const struct stele_topic_offset *offset)
+{
+    struct stele_mem *mem = consumer->client->env->mem;
+    struct stele_result result;
+    const struct group_topic *topic = stele_group__assigned_topic(consumer, offset->topic, offset->partition, &result);
+    if (topic == NULL)
+        return result;
+    struct group_slot *slot = &topic->slots[offset->partition];
+    struct assigned *assigned = topic->reader->assigned[offset->partition];
+    const int64_t position = stele_consumer__position(assigned);
+    if (offset->offset > position)
+        return stele_client__failure(
+            STELE_OFFSET_OUT_OF_RANGE,
+            "cannot store offset %lld of %.250s-%d: it is beyond the position, %lld; to skip records, seek or commit",
+            (long long)offset->offset, offset->topic, offset->partition, (long long)position);
+    char *metadata = offset->metadata != NULL ? stele_mem_string(mem, STELE_MEM_CLIENT, offset->metadata) : NULL;
+    if (metadata == NULL && offset->metadata != NULL)
+        return stele_client__result(STELE_NO_MEMORY, "");
+    stele_mem_free(mem, slot->stored_metadata);
+    slot->stored_metadata = metadata;
+    assigned->stored = offset->offset;
+    return result;
+}
+
+struct stele_result stele_group_consumer_store_offsets(struct stele_group_consumer *consumer,
+                                                       const struct stele_topic_offset *offsets, size_t count)
+{
+    STELE_QUICK_CALL(STELE_CLIENT_OF(consumer));
+    STELE_REQUIRE(offsets);
+    if (consumer->stores_positions)
+        return stele_client__result(STELE_INVALID_ARGUMENT,
+                                    "to store offsets, create the consumer with enable.auto.offset.store=false");
+    struct stele_result first = stele_client__check_offsets(offsets, count);
+    if (first.code != 0)
+        return first;
+    for (size_t i = 0; i < count; i++) {
+        const struct stele_result result = store(consumer, &offsets[i]);
+        if (first.code == 0 && result.code != 0)
+            first = result;
+    }
+    return first;
 }

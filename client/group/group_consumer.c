@@ -51,6 +51,7 @@ static enum stele_err read_settings(struct stele_group_consumer *consumer, struc
     consumer->instance_id = instance_id[0] != 0 ? instance_id : NULL;
     consumer->poll_interval_ms = stele_settings_int(settings, "max.poll.interval.ms");
     consumer->request_timeout_ms = stele_settings_int(settings, "request.timeout.ms");
+    consumer->stores_positions = stele_settings_bool(settings, "enable.auto.offset.store");
     consumer->auto_commits = stele_settings_bool(settings, "enable.auto.commit");
     consumer->auto_interval_ms = stele_settings_int(settings, "auto.commit.interval.ms");
     if (consumer->group_id[0] == 0)
@@ -371,4 +372,15 @@ struct stele_result stele_group_consumer_next(struct stele_group_consumer *consu
         return failure;
     stele_consumer__note_served(reader);
     return succeed(consumer, out_topic);
+}
+
+struct stele_result stele_group_consumer_next_batch(struct stele_group_consumer *consumer, int wait_ms,
+                                                    size_t max_records, struct stele_record_list **out_list)
+{
+    struct stele_result result = stele_consumer__begin_list(max_records, out_list);
+    STELE_QUICK_CALL(STELE_CLIENT_OF(consumer));
+    struct stele_record_view first;
+    if (result.code == 0)
+        result = stele_group_consumer_next(consumer, wait_ms, &first, NULL);
+    return result.code != 0 ? result : stele_consumer__make_list(consumer->reader, &first, max_records, out_list);
 }

@@ -35,6 +35,7 @@ struct group_slot {
     /* Not 0: it is ACTIVE without a position, and waits for an offset fetch whose serial number is at least this
      * minus 1. */
     uint64_t rewound;
+    char *stored_metadata; /* of the stored offset; NULL: none */
 };
 
 struct group_topic {
@@ -112,6 +113,7 @@ struct stele_group_consumer {
     size_t finished_count;
 
     bool auto_commits;
+    bool stores_positions; /* enable.auto.offset.store */
     int auto_commit_count; /* pending */
     int64_t auto_interval_ms, auto_commit_ms;
     struct stele_result auto_result; /* of the last one */
@@ -134,6 +136,9 @@ void stele_group__set_busy(struct stele_group_consumer *consumer, bool is_busy);
 /** NULL: the partition's state is NONE. `out_topic` may be NULL. */
 struct group_slot *stele_group__slot(const struct stele_group_consumer *consumer, const char *topic, int32_t partition,
                                      struct group_topic **out_topic);
+/** Sets *out_result. NULL: the application does not have the partition. */
+struct group_topic *stele_group__assigned_topic(const struct stele_group_consumer *consumer, const char *name,
+                                                int32_t partition, struct stele_result *out_result);
 /** Adds the partitions of `set` that are missing, as FETCHING. Errors: NO_MEMORY, after adding some. */
 STELE_MUST_CHECK enum stele_err stele_group__add(struct stele_group_consumer *consumer,
                                                  const struct partition_set *set);
@@ -179,8 +184,8 @@ void stele_group__free_requests(struct stele_group_consumer *consumer);
 
 /* group_commit.c */
 
-/** Writes at most slot_total positions and returns their number. An automatic commit skips positions that are already
- * committed, and includes partitions that are being revoked. */
+/** Writes at most slot_total positions, or stored offsets, and returns their number. An automatic commit skips
+ * positions that are already committed, and includes partitions that are being revoked. */
 size_t stele_group__list_positions(const struct stele_group_consumer *consumer, bool is_automatic,
                                    struct stele_topic_offset *out_offsets);
 /** Borrows the texts of `offset`. `consumer` may be NULL. */

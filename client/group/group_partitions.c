@@ -124,7 +124,8 @@ static bool keep_in_topic(struct stele_group_consumer *consumer, struct group_to
             continue;
         }
         stele_consumer__stop(topic->reader->assigned[i]);
-        topic->slots[i].state = SLOT_NONE;
+        stele_mem_free(consumer->client->env->mem, topic->slots[i].stored_metadata);
+        topic->slots[i] = (struct group_slot){.state = SLOT_NONE};
         consumer->slot_total--;
     }
     return has_any;
@@ -243,9 +244,8 @@ static bool is_assigned(const struct stele_group_consumer *consumer, const struc
     return slot->state == SLOT_ACTIVE || (!consumer->is_subscribed && slot->state != SLOT_NONE);
 }
 
-/* NULL with *out_result set if it is not assigned. */
-static struct group_topic *assigned_topic(const struct stele_group_consumer *consumer, const char *name,
-                                          int32_t partition, struct stele_result *out_result)
+struct group_topic *stele_group__assigned_topic(const struct stele_group_consumer *consumer, const char *name,
+                                                int32_t partition, struct stele_result *out_result)
 {
     struct group_topic *topic = NULL;
     const struct group_slot *slot = stele_group__slot(consumer, name, partition, &topic);
@@ -267,7 +267,7 @@ struct stele_result stele_group_consumer_seek(struct stele_group_consumer *consu
         return stele_client__failure(STELE_INVALID_ARGUMENT,
                                      "cannot seek to %lld: use an offset, STELE_OFFSET_EARLIEST or STELE_OFFSET_LATEST",
                                      (long long)offset);
-    struct group_topic *found = assigned_topic(consumer, topic, partition, &result);
+    struct group_topic *found = stele_group__assigned_topic(consumer, topic, partition, &result);
     if (found == NULL)
         return result;
     if (offset >= 0)
@@ -286,7 +286,7 @@ struct stele_result stele_group_consumer_seek_time(struct stele_group_consumer *
     if (time_ms < STELE_OFFSET_EARLIEST)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "cannot seek to time %lld: it is before 1970",
                                      (long long)time_ms);
-    struct group_topic *found = assigned_topic(consumer, topic, partition, &result);
+    struct group_topic *found = stele_group__assigned_topic(consumer, topic, partition, &result);
     if (found == NULL)
         return result;
     stele_consumer__start_by_time(found->reader->assigned[partition], time_ms);
@@ -299,7 +299,7 @@ struct stele_result stele_group_consumer_pause(struct stele_group_consumer *cons
 {
     STELE_CALL(STELE_CLIENT_OF(consumer));
     struct stele_result result;
-    struct group_topic *found = assigned_topic(consumer, topic, partition, &result);
+    struct group_topic *found = stele_group__assigned_topic(consumer, topic, partition, &result);
     if (found != NULL) {
         found->slots[partition].is_paused = true;
         stele_consumer__set_paused(found->reader->assigned[partition], true);
@@ -312,7 +312,7 @@ struct stele_result stele_group_consumer_resume(struct stele_group_consumer *con
 {
     STELE_CALL(STELE_CLIENT_OF(consumer));
     struct stele_result result;
-    struct group_topic *found = assigned_topic(consumer, topic, partition, &result);
+    struct group_topic *found = stele_group__assigned_topic(consumer, topic, partition, &result);
     if (found != NULL) {
         found->slots[partition].is_paused = false;
         stele_consumer__set_paused(found->reader->assigned[partition], false);
@@ -354,4 +354,27 @@ size_t stele_group_consumer_assignment(const struct stele_group_consumer *consum
         }
     }
     return count;
+}
+
+struct stele_result stele_group_consumer_statistics(const struct stele_group_consumer *consumer,
+                                                    struct stele_consumer_stats *out_stats, size_t size)
+{
+    STELE_QUICK_CALL(STELE_CLIENT_OF(consumer));
+    STELE_REQUIRE(out_stats);
+    stele_consumer__statistics(consumer->reader, (int64_t)consumer->slot_total, out_stats, size);
+    return stele_client__result(STELE_OK, "");
+}
+
+struct stele_result stele_group_consumer_partition_statistics(const struct stele_group_consumer *consumer,
+                                                              const char *topic, int32_t partition,
+                                                              struct stele_consumer_partition_stats *out_stats,
+                                                              size_t size)
+{
+    STELE_QUICK_CALL(STELE_CLIENT_OF(consumer));
+    STELE_REQUIRE(out_stats);
+    struct stele_result result;
+    const struct group_topic *found = stele_group__assigned_topic(consumer, topic, partition, &result);
+    if (found != NULL)
+        stele_consumer__partition_statistics(found->reader->assigned[partition], out_stats, size);
+    return result;
 }

@@ -83,6 +83,59 @@ STELE_EXPORT bool stele_record_view_header(const struct stele_record_view *recor
                                            size_t *out_key_bytes, const void **out_value, size_t *out_value_bytes);
 STELE_EXPORT void stele_consumer_free(struct stele_consumer *consumer);
 
+/* Records that the application keeps */
+
+/** Consecutive records of one partition. Read-only. Only the library makes one, so it can grow at its end. */
+struct stele_record_list {
+    const char *topic;
+    int32_t partition;
+    int64_t next_offset; /* to store or commit when these records, and all before them, are processed */
+    size_t count;        /* at least 1 */
+    const struct stele_record_view *records;
+};
+
+/** Like next, but gives up to max_records (at most 65,536) of one partition. It waits only for the first. After an
+ * error *out_list is NULL. The position moves behind the records.
+ *
+ * They stay valid until the list is freed, also after the consumer is. They are not copied: a list keeps its whole
+ * fetch response in memory, outside of the consumer's budget, so limit how many you hold. */
+STELE_EXPORT struct stele_result stele_consumer_next_batch(struct stele_consumer *consumer, int wait_ms,
+                                                           size_t max_records, struct stele_record_list **out_list);
+/** From any thread, before the client is freed. NULL is fine. */
+STELE_EXPORT void stele_record_list_free(struct stele_record_list *list);
+
+/* Statistics. Any thread may read them, and they send no request. Pass the size of your struct, which later releases
+ * extend at its end. */
+
+enum { STELE_STAT_UNKNOWN = -1 };
+
+struct stele_consumer_stats {
+    int64_t partitions;         /* assigned */
+    int64_t unknown_partitions; /* of these, those whose lag is unknown */
+    int64_t lag_records;        /* of all partitions; STELE_STAT_UNKNOWN if that of any is */
+    int64_t fetches;            /* responses since the consumer was created */
+    int64_t fetched_bytes;      /* of their record batches, before decompression */
+    int64_t buffered_bytes;     /* of the responses that the consumer holds */
+};
+
+/** Each field can be STELE_STAT_UNKNOWN. The offsets of the log come with fetch responses, so they age while the
+ * partition is paused, is unreachable, or has fetched records that wait to be read. */
+struct stele_consumer_partition_stats {
+    int64_t position;
+    int64_t start_offset; /* of the log */
+    int64_t end_offset;   /* the high watermark; with read_committed, the last stable offset */
+    int64_t lag_records;  /* end_offset - position, so it includes transaction markers and compacted offsets */
+    int64_t age_ms;       /* since a node last confirmed end_offset */
+};
+
+STELE_EXPORT struct stele_result stele_consumer_statistics(const struct stele_consumer *consumer,
+                                                           struct stele_consumer_stats *out_stats, size_t size);
+/** Errors: STELE_ERR_NOT_FOUND, if the partition is not assigned. */
+STELE_EXPORT struct stele_result stele_consumer_partition_statistics(const struct stele_consumer *consumer,
+                                                                     int32_t partition,
+                                                                     struct stele_consumer_partition_stats *out_stats,
+                                                                     size_t size);
+
 #ifdef __cplusplus
 }
 #endif

@@ -18,7 +18,8 @@ struct stele_group_consumer;
  *
  * Settings: those of stele_consumer_new, and group.id (required), group.instance.id ("": not a static member),
  * group.remote.assignor ("": the coordinator's default; uniform, range), enable.auto.commit (true),
- * auto.commit.interval.ms (5000), max.poll.interval.ms (300000), session.timeout.ms (10000).
+ * enable.auto.offset.store (true), auto.commit.interval.ms (5000), max.poll.interval.ms (300000), session.timeout.ms
+ * (10000).
  *
  * An automatic commit is made only inside next, assign, unsubscribe and close. It covers the records that earlier calls
  * of next returned, so finish processing a record before making one of these calls. */
@@ -159,6 +160,35 @@ STELE_EXPORT struct stele_result stele_group_consumer_committed(struct stele_gro
                                                                 const struct stele_partition_choice *partitions,
                                                                 size_t count,
                                                                 struct stele_committed_offsets **out_offsets);
+
+/* Worker pools */
+
+/** As stele_consumer_next_batch, with the rules and errors of stele_group_consumer_next. If the records are processed
+ * after the next such call, set enable.auto.offset.store=false, or they can be committed before that. */
+STELE_EXPORT struct stele_result stele_group_consumer_next_batch(struct stele_group_consumer *consumer, int wait_ms,
+                                                                 size_t max_records,
+                                                                 struct stele_record_list **out_list);
+/** With enable.auto.offset.store=false, stored offsets take the place of positions in automatic commits, and where a
+ * commit or stele_transactor_send_offsets gets NULL. A partition without one is not committed.
+ *
+ * Store the offset behind a record when it and all earlier ones of its partition are processed. The last call counts. A
+ * seek, a rewind or a revocation forgets the offset; the REVOKED callback can still store one. Any thread may call
+ * this. It copies `offsets` and sends nothing. Errors:
+ *  - STELE_ERR_INVALID_ARGUMENT: the setting is true, or an entry is invalid. Nothing is stored.
+ *  - STELE_ERR_NOT_FOUND: a partition is no longer assigned. The others are stored.
+ *  - STELE_ERR_OFFSET_OUT_OF_RANGE: an offset is beyond the position, as after a seek. The others are stored. */
+STELE_EXPORT struct stele_result stele_group_consumer_store_offsets(struct stele_group_consumer *consumer,
+                                                                    const struct stele_topic_offset *offsets,
+                                                                    size_t count);
+
+/** As stele_consumer_statistics. It includes partitions that a rebalance is adding or removing. */
+STELE_EXPORT struct stele_result stele_group_consumer_statistics(const struct stele_group_consumer *consumer,
+                                                                 struct stele_consumer_stats *out_stats, size_t size);
+/** As stele_consumer_partition_statistics. The lag counts from the position, not from the committed offset. */
+STELE_EXPORT struct stele_result
+stele_group_consumer_partition_statistics(const struct stele_group_consumer *consumer, const char *topic,
+                                          int32_t partition, struct stele_consumer_partition_stats *out_stats,
+                                          size_t size);
 
 #ifdef __cplusplus
 }
