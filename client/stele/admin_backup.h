@@ -8,7 +8,13 @@
 extern "C" {
 #endif
 
-/* Backups. They need feature level 7. */
+/* Backups. They need feature level 7.
+ *
+ * To wait for a backup as `stele backup now` does:
+ *  1. Read the end of each partition with stele_topic_offsets.
+ *  2. Call stele_backup_alter with STELE_ALTER_BACKUP_UPLOAD, keep its metadata offset, and repeat it every 5 seconds.
+ *  3. Call stele_backup_describe until has_end_offsets is true, snapshot_offset is above the first metadata offset, and
+ *     end_offsets have reached the ends. */
 
 struct stele_backup_topic {
     const char *name;
