@@ -57,9 +57,10 @@ enter libcjson-dev
 quietly "$triple-gcc" "${flags[@]}" "${hardened[@]}" -DENABLE_LOCALES -c cJSON.c
 "$triple-ar" rcsD "$libraries/libcjson.a" cJSON.o
 
+# The rule for arm64 assembly ignores DEBUG, so the sysroot is part of CC.
 enter libisal-dev
-quietly make -f Makefile.unx -j "$(nproc)" lib units=crc "host_cpu=${triple%%-*}" "CC=$triple-gcc" "AR=$triple-ar" \
-    "DEBUG=${flags[*]} ${hardened[*]}" DEBUG_nasm=
+quietly make -f Makefile.unx -j "$(nproc)" lib units=crc "host_cpu=${triple%%-*}" "AR=$triple-ar" \
+    "CC=$triple-gcc ${flags[*]}" "DEBUG=${hardened[*]}" DEBUG_nasm=
 cp bin/isa-l.a "$libraries/libisal.a"
 
 # Debian's libcurl.a needs LDAP, Kerberos, SSH and more. This one has HTTP and HTTPS, and takes OpenSSL's default CAs.
