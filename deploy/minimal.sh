@@ -22,3 +22,5 @@ done
 for file in /etc/resolv.conf /etc/hosts /etc/ssl/certs/ca-certificates.crt; do
     [ ! -f "$file" ] || { rm -f "$dir$file"; install -D -m 644 "$file" "$dir$file"; }
 done
+# Installing ca-certificates rebuilds the bundle, which must keep the CA of a proxy.
+[ ! -d /usr/local/share/ca-certificates ] || cp -rL /usr/local/share/ca-certificates "$dir/usr/local/share"

@@ -1,40 +1,89 @@
 #!/usr/bin/env bash
-# A new user's first minutes on a new machine: a minimal Debian in a directory, with this machine's way to packages (/etc/apt) and nothing else of
-# it; there `make demo`, then the tour of the README. Takes six minutes or more, root's rights to mount, and the network.
+# Runs the commands of the README and of the GitHub workflow in new Debian roots, where only those commands install
+# packages. It tests the commit HEAD, and needs root and the network.
+#   test_chroot.sh [--keep DIRECTORY] [STEP...]
+# A step is a make target, or `tour` for the README's examples. By default all steps run, which takes about two hours.
+# --keep leaves the roots, with their packages and builds, and the logs in the directory. The next run reuses them.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-[ "$(id -u)" = 0 ] && unshare --mount --pid --fork true 2>/dev/null || { echo "needs root's right to mount"; exit 77; }
-command -v debootstrap >/dev/null || { echo "needs debootstrap: tools/deps.sh long"; exit 77; }
-work=$(mktemp -d)
-# What is mounted is so in the namespaces of the parts below alone, which end with their processes.
-trap 'rm -rf --one-file-system "$work"' EXIT
-die() { echo "test_chroot: $*"; exit 1; }
+die() { echo "test_chroot: $*" && exit 1; }
 
-from=$SECONDS
-"$root/deploy/minimal.sh" "$work/os" || die "minimal.sh"
-echo "a minimal Debian: $((SECONDS - from)) s"
+# job_commands JOB: the shell commands of one of the workflow's jobs.
+job_commands() { sed -n "/^  $1:/,/^\$/s/^ *- run: //p" "$root/.github/workflows/ci.yml"; }
+job_targets() { job_commands "$1" | grep -oP '^make \K.*' || die "the workflow's job '$1' runs no make target" >&2; }
 
-# The checkout: what is committed.
-mkdir -p "$work/os/root/stele"
-git -C "$root" archive HEAD | tar -x -C "$work/os/root/stele"
+# A release is built in a root of its own, so that the packages of the tests cannot hide a missing one.
+steps=()
+declare -A root_of
+test_steps="build demo tour $(job_targets test)"
+dist_steps="dist $(job_targets dist)"
+for step in $test_steps; do steps+=("$step") root_of[$step]="test"; done
+for step in $dist_steps; do steps+=("$step") root_of[$step]=dist; done
 
-# inside COMMAND: in the directory as root, with a /proc and devices, and without this shell's variables.
+work=
+if [ "${1:-}" = --keep ]; then
+    work=$(realpath -m "${2:?--keep needs a directory}")
+    shift 2
+fi
+[ $# -gt 0 ] || set -- "${steps[@]}"
+for step; do [ -n "${root_of[$step]:-}" ] || die "there is no step '$step'; the steps are: ${steps[*]}"; done
+
+unshare --mount --pid --fork true 2>/dev/null || { echo "needs root, to create namespaces" && exit 77; }
+command -v debootstrap >/dev/null || { echo "needs debootstrap: tools/deps.sh long" && exit 77; }
+if [ -z "$work" ]; then
+    work=$(mktemp -d)
+    trap 'rm -rf --one-file-system "$work"' EXIT
+fi
+mkdir -p "$work"
+commit=$(git -C "$root" rev-parse HEAD)
+
+# inside COMMAND: runs it in the clone in $os, without this shell's variables. Its processes and mounts end with it.
 inside() {
-    unshare --mount --pid --fork --kill-child bash -c '
-        set -e
+    # shellcheck disable=SC2016 # the inner shell expands them
+    unshare --mount --pid --fork --kill-child bash -ec '
+        mount --bind "$0" "$0" # a test can create a mount namespace only if / is a mount point
         mount -t proc none "$0/proc"
-        mount --rbind /dev "$0/dev"
-        exec chroot "$0" /usr/bin/env -i HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8 \
-            ${http_proxy:+http_proxy="$http_proxy"} ${https_proxy:+https_proxy="$https_proxy"} bash -c "cd /root/stele && $1"' "$work/os" "$1" </dev/null
+        for directory in /dev /sys; do mount --rbind $directory "$0$directory"; done
+        exec chroot "$0" env -i -C /root/stele HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin LC_ALL=C.UTF-8 \
+            {PIP_CERT,NODE_EXTRA_CA_CERTS,CONDA_SSL_VERIFY}=/etc/ssl/certs/ca-certificates.crt STELE_SKIPS_FAIL=1 \
+            ${http_proxy:+http_proxy="$http_proxy"} ${https_proxy:+https_proxy="$https_proxy"} bash -c "$1; exit"
+    ' "$os" "$1" </dev/null >"$log" 2>&1 || { tail -n 60 "$log" && die "failed: $1"; }
 }
-from=$SECONDS
-inside "apt-get update && apt-get install -y --no-install-recommends make" >"$work/log" 2>&1 || { tail -n 20 "$work/log"; die "apt-get install make"; }
-inside "make demo" >"$work/log" 2>&1 || { tail -n 40 "$work/log"; die "make demo"; }
-grep -qx 'demo: done' "$work/log" || { tail -n 40 "$work/log"; die "make demo does not end well"; }
-echo "make demo, on a machine that had only make: $((SECONDS - from)) s"
-from=$SECONDS
-# The tour serves on the default port, which is this machine's too: one at a time.
-exec 9>"${TMPDIR:-/tmp}/stele-tour.lock"
-flock -w 120 9
-inside "cluster-tests/manual/tour.sh README.md" 9>&-
-echo "the tour: $((SECONDS - from)) s"
+
+# enter_root test|dist: sets $os, creates that root if necessary, and checks out the commit there.
+enter_root() {
+    os=$work/$1.root
+    if [ ! -d "$work/minimal.root" ]; then
+        rm -rf --one-file-system "$work/new.root"
+        "$root/deploy/minimal.sh" "$work/new.root"
+        mv "$work/new.root" "$work/minimal.root"
+    fi
+    if [ ! -f "$os/prepared" ]; then
+        rm -rf --one-file-system "$os"
+        cp -a "$work/minimal.root" "$os"
+        git clone --quiet --no-checkout --no-hardlinks "$root" "$os/root/stele"
+        if [ "$1" = dist ]; then
+            inside "$(job_commands dist | grep '^apt-get')"
+            # The workflow installs it with an action.
+            ! command -v micromamba >/dev/null || install "$(command -v micromamba)" "$os/usr/local/bin"
+        else
+            inside "apt-get update && apt-get install -y --no-install-recommends make"
+        fi
+        touch "$os/prepared"
+    fi
+    git -C "$os/root/stele" fetch --quiet "$root" "$commit"
+    git -C "$os/root/stele" checkout --quiet --force --detach "$commit"
+}
+
+for step; do
+    began=$SECONDS log=$work/$step.log
+    enter_root "${root_of[$step]}"
+    if [ "$step" = tour ]; then
+        # It uses this machine's default port.
+        (flock -w 120 9 && inside "cluster-tests/manual/tour.sh README.md" 9>&-) 9>"${TMPDIR:-/tmp}/stele-tour.lock"
+    else
+        inside "make $step"
+    fi
+    [ "$step" != demo ] || grep -qx 'demo: done' "$log" || { tail -n 40 "$log" && die "make demo stopped early"; }
+    echo "ok: $step, in $((SECONDS - began)) s"
+done
