@@ -9,7 +9,7 @@ enum { TIMEOUT_MS = 2000, NO_TIMEOUT_MS = 1000000, REPLICA_SET_UP_MS_MAX = 5000,
 enum { TXN_TIMEOUT_MS = 4000, TXN_IN_FLIGHT_MAX = 1024 };
 
 struct lane_rule {
-    char client_id[12];
+    char client_id[20];
     enum stele_mem_tag tag;
     int64_t request_timeout_ms, backoff_ms, backoff_max_ms;
     int32_t in_flight_max;

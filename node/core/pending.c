@@ -42,6 +42,11 @@ struct stele_pending *stele_pending_next(struct stele_shard *shard, struct stele
     return at != &shard->pending ? pending_at(at) : NULL;
 }
 
+/* gcc 15 does not see that unlist() takes `last` out of the shard's list again. */
+#pragma GCC diagnostic push
+#if __GNUC__ >= 12
+#pragma GCC diagnostic ignored "-Wdangling-pointer"
+#endif
 /* An entry moves behind `last` before it is told, so no position in the list is kept across a callback. */
 void stele_pending_stop_all(struct stele_shard *shard)
 {
@@ -57,6 +62,7 @@ void stele_pending_stop_all(struct stele_shard *shard)
     }
     unlist(&last);
 }
+#pragma GCC diagnostic pop
 
 bool stele_pending_is_drained(const struct stele_shard *shard)
 {
