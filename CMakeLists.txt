@@ -4,7 +4,7 @@ project(stele VERSION 0.7.0 LANGUAGES C)
 option(STELE_BUILD_PROGRAMS "Build and install steled, stele and their manuals beside libstele" ${PROJECT_IS_TOP_LEVEL})
 option(STELE_BUILD_TESTS "Define the tests, simulators and benchmarks; needs cmocka" OFF)
 option(STELE_STATIC "Link statically, with the libraries of deploy/dist/sysroot.sh" OFF)
-option(STELE_WERROR "Warnings are errors" OFF)
+option(STELE_WERROR "Warnings are errors, unless the compiler is newer than those of CI" OFF)
 option(STELE_DCHECKS "Costly assertions" OFF)
 option(STELE_MUTATIONS "Safety guards can be switched off at run time; for tests only" OFF)
 option(STELE_FUZZ "Build the libFuzzer harnesses (clang)" OFF)
@@ -52,6 +52,15 @@ pkg_check_modules(LIBCURL ${need} libcurl>=7.75) # only its headers: it is loade
 set(STELE_HAS_PROGRAMS OFF)
 if(CJSON_FOUND AND PCRE2_FOUND AND EXPAT_FOUND AND LIBCURL_FOUND)
     set(STELE_HAS_PROGRAMS ON)
+endif()
+
+# A newer compiler has warnings that CI has never seen. They must not stop a user's `make test`.
+set(ci_version_GNU 12)
+set(ci_version_Clang 14)
+string(REGEX MATCH "^[0-9]+" compiler_version "${CMAKE_C_COMPILER_VERSION}")
+if(STELE_WERROR AND compiler_version GREATER "${ci_version_${CMAKE_C_COMPILER_ID}}")
+    message(STATUS "Warnings are not errors: ${CMAKE_C_COMPILER_ID} ${compiler_version} is newer than CI's compiler")
+    set(STELE_WERROR OFF)
 endif()
 
 # Flags for our own code only; generated code does not link this.
