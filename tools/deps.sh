@@ -16,6 +16,7 @@
 #   publish  what uploads a release
 #   docker   chaos, dist, and what deploy/test.sh needs
 #   kubernetes  chaos, dist, and the container runtime of deploy/helm/test.sh
+# Where it cannot install, it looks for the programs and libraries of the build, and names the missing ones.
 set -euo pipefail
 
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev libssl-dev
@@ -36,7 +37,8 @@ browser=(chromium chromium-driver python3-selenium)
 sanitizers=(clang libclang-rt-dev lld)
 full=("${lint[@]}" "${faults[@]}" "${browser[@]}" "${sanitizers[@]}" debhelper)
 
-case ${1:-build} in
+level=${1:-build}
+case $level in
 build) want=("${build[@]}") ;;
 dev) want=("${dev[@]}") ;;
 test) want=("${test[@]}") ;;
@@ -75,9 +77,53 @@ for package in "${want[@]}"; do
 done
 [ ${#missing[@]} -eq 0 ] && exit 0
 
+# need_of PACKAGE: what the build uses of it, on any distribution. Prints nothing if the build works without it.
+need_of() {
+    case $1 in
+    gcc) echo "program ${CC:-cc}" ;;
+    make | cmake | pkg-config | python3) echo "program $1" ;;
+    ninja-build) echo program ninja ;;
+    protobuf-c-compiler) echo program protoc-c ;;
+    libprotobuf-c-dev | libisal-dev | libssl-dev | liblz4-dev | libzstd-dev | libxxhash-dev | libcjson-dev)
+        echo "library ${1%-dev}"
+        ;;
+    libevent-dev) echo library libevent_core ;;
+    zlib1g-dev) echo library zlib ;;
+    libpcre2-dev) echo library libpcre2-8 ;;
+    libcurl4-openssl-dev) echo library libcurl ;;
+    libexpat1-dev) echo library expat ;;
+    libcmocka-dev) echo library cmocka ;;
+    libsnappy-dev) echo header snappy-c.h ;;
+    uthash-dev) echo header uthash.h ;;
+    esac
+}
+has_program() { command -v "${1%% *}"; }
+has_library() { pkg-config --exists "$1"; }
+# shellcheck disable=SC2086 # They can have several words.
+has_header() { ${CC:-cc} ${CFLAGS:-} -E -x c - <<<"#include <$1>"; }
+
+# check_only REASON: exits with 1 if the build lacks something.
+check_only() {
+    local kind name absent=() unknown=()
+    for package in "${missing[@]}"; do
+        read -r kind name <<<"$(need_of "$package")"
+        if [ -z "$kind" ]; then
+            unknown+=("$package")
+        elif ! "has_$kind" "$name" >/dev/null 2>&1; then
+            absent+=("  the $kind $name (on Debian: $package)")
+        fi
+    done
+    [[ $level == build || ${#unknown[@]} -eq 0 ]] ||
+        echo "deps.sh: $1. If a step fails, install these Debian packages or their equivalents: ${unknown[*]}"
+    [ ${#absent[@]} -gt 0 ] || exit 0
+    printf '%s\n' "deps.sh: $1. Install these, with their development files:" "${absent[@]}"
+    exit 1
+}
+
+{ has_program apt-get && has_program dpkg-query; } >/dev/null || check_only "this machine has no apt" >&2
 sudo=()
 if [ "$(id -u)" -ne 0 ]; then
-    command -v sudo >/dev/null || { echo "deps.sh: run as root, or install: ${missing[*]}" >&2; exit 1; }
+    has_program sudo >/dev/null || check_only "installing packages needs root or sudo" >&2
     sudo=(sudo)
 fi
 echo "installing: ${missing[*]}"
