@@ -207,9 +207,8 @@ if(STELE_BUILD_TESTS)
     add_subdirectory(cluster-tests)
     add_subdirectory(bench)
     find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)
-    add_test(NAME tools_analyzed_files COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/test/test_analyzed_files.py)
     add_test(NAME tools_generated_codes COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/generate_codes.py --check)
-    set_tests_properties(tools_analyzed_files tools_generated_codes PROPERTIES LABELS unit)
+    set_tests_properties(tools_generated_codes PROPERTIES LABELS unit)
 
     # Tests run this code too briefly to repay optimizing it. The preset for long fuzzing optimizes all.
     if(STELE_DCHECKS AND NOT (STELE_FUZZ AND STELE_FUZZ_TRACING))

@@ -1,19 +1,31 @@
 #!/usr/bin/env bash
 # Checks the format of every C, JavaScript and CSS file. Lints every C, shell, Python and JavaScript file that
 # tools/lint-exempt.txt does not list. Covers untracked files too. Needs a build's headers and compile commands.
-#   lint.sh [--changed] [BUILD DIRECTORY]      default: build/dev
+#   lint.sh [--changed] [--analyze-all] [BUILD DIRECTORY] [FILE...]      default: build/dev, and all files
 # --changed: only the files that changed since the last run that passed.
-# The static analyzer, which is most of the cost, runs only on the files that tools/analyzed_files.py prints.
+# --analyze-all: the static analyzer also runs on tests, benchmarks and headers.
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
-only_changed=false
-[ "${1:-}" != --changed ] || { only_changed=true && shift; }
-build=${1:-build/dev}
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+only_changed=false build=build/dev tidy_options=() named=()
+for argument; do
+    if [ "$argument" = --changed ]; then
+        only_changed=true
+    elif [ "$argument" = --analyze-all ]; then
+        tidy_options+=("$argument")
+    elif [ -f "$argument/compile_commands.json" ]; then
+        build=$(realpath "$argument")
+    elif [ -f "$argument" ]; then
+        named+=("$(realpath --relative-to="$root" "$argument")")
+    else
+        echo "lint.sh: '$argument' is not a file, a configured build directory, --changed or --analyze-all" >&2 && exit 2
+    fi
+done
+cd "$root"
 state=build/lint venv=build/lint-venv node_tools=build/lint-node exempt_list=tools/lint-exempt.txt
 status=0
 
 mkdir -p "$state"
-touch "$state/started"
+[ ${#named[@]} -gt 0 ] || touch "$state/started"
 declare -A exempt
 while read -r file; do
     exempt[$file]=1
@@ -22,15 +34,13 @@ done <"$exempt_list"
 
 git ls-files -z --cached --others --exclude-standard -- ':!*/corpus/*' >"$state/files"
 mapfile -d '' files <"$state/files"
-if $only_changed && [ -f "$state/passed" ] &&
-    [ -z "$(find tools/{lint.sh,eslint.config.cjs} .clang-{format,tidy} .prettierrc.json -cnewer "$state/passed")" ]; then
+if [ ${#named[@]} -gt 0 ]; then
+    files=("${named[@]}")
+elif $only_changed && [ -f "$state/passed" ] &&
+    [ -z "$(find tools/{lint.sh,tidy.py,eslint.config.cjs} .clang-{format,tidy} .prettierrc.json -cnewer "$state/passed")" ]; then
     # The change time also catches a file that was renamed.
     mapfile -d '' files < <(find "${files[@]}" -maxdepth 0 -cnewer "$state/passed" -print0 2>/dev/null)
 fi
-
-declare -A is_analyzed
-tools/analyzed_files.py >"$state/analyzed"
-while read -r file; do is_analyzed[$file]=1; done <"$state/analyzed"
 
 formatted=() sources=() headers=() shell=() python=() typed=() javascript=() web=()
 for file in "${files[@]}"; do
@@ -71,12 +81,6 @@ if [ ${#web[@]} -gt 0 ] && [ ! -x "$node_tools/node_modules/.bin/tsc" ]; then
     npm install --silent --prefix "$node_tools" --ignore-scripts --no-audit --no-fund \
         eslint@9.39.1 @eslint/js@9.39.1 prettier@3.6.2 typescript@5.9.3
 fi
-# clang-tidy analyzes a file once for each compile command. Keep the one that defines the most macros.
-python3 -c '
-import json, sys
-commands = sorted(json.load(sys.stdin), key=lambda entry: entry["command"].count(" -D"))
-json.dump(list({entry["file"]: entry for entry in commands}.values()), sys.stdout)
-' <"$build/compile_commands.json" >"$state/compile_commands.json"
 
 each 100 clang-format --dry-run --Werror -- "${formatted[@]}"
 each 100 shellcheck --external-sources -- "${shell[@]}"
@@ -90,27 +94,10 @@ each 100 env NODE_PATH="$node_tools/node_modules" "$node_tools/node_modules/.bin
     --config tools/eslint.config.cjs -- "${javascript[@]}"
 [ ${#web[@]} -eq 0 ] || "$node_tools/node_modules/.bin/tsc" --project console/tsconfig.json || status=1
 
-analyzed_count=0
-# tidy CHECKS WARNING -- FILE...: runs clang-tidy, with CHECKS added to those of .clang-tidy and a warning option.
-tidy() {
-    local file analyzed=() others=()
-    # With its default budget of 225,000 nodes for each function, the analyzer spends minutes in uthash's macros.
-    local command=(clang-tidy --quiet --extra-arg=-fno-caret-diagnostics -p "$state" "--extra-arg=$2"
-        --extra-arg=-Wno-error # as with the analyzer; .clang-tidy makes every warning an error
-        --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes=20000})
-    for file in "${@:4}"; do
-        if [ -n "${is_analyzed[$file]:-}" ]; then analyzed+=("$file"); else others+=("$file"); fi
-    done
-    # One file at a time: from the second on, the analyzer overlooks va_start.
-    each 1 "${command[@]}" "--checks=$1" -- "${analyzed[@]}"
-    each 8 "${command[@]}" "--checks=$1,-clang-analyzer-*" -- "${others[@]}"
-    analyzed_count=$((analyzed_count + ${#analyzed[@]}))
-}
-tidy '' -Wunused-function -- "${sources[@]}"
-# A header does not call its own inline functions, and its structs group their fields by purpose, not by size.
-tidy -clang-analyzer-optin.performance.Padding -Wno-unused-function -- "${headers[@]}"
+[ $((${#sources[@]} + ${#headers[@]})) -eq 0 ] ||
+    tools/tidy.py "${tidy_options[@]}" "$build" "${sources[@]}" "${headers[@]}" || status=1
 
 echo "lint: ${#sources[@]} sources, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files," \
-    "${#javascript[@]} JavaScript files; the analyzer ran on $analyzed_count files"
-[ $status -ne 0 ] || mv "$state/started" "$state/passed"
+    "${#javascript[@]} JavaScript files"
+[[ $status -ne 0 || ${#named[@]} -gt 0 ]] || mv "$state/started" "$state/passed"
 exit $status

@@ -38,7 +38,7 @@ run_seeds() {
         build/dev/bin/stele-sim --half-strict --seed 1000000 --seeds $((20000 * percent / 100))
 }
 
-run_analyzer() { STELE_ANALYZE_HOURS=all tools/lint.sh; }
+run_analyzer() { tools/lint.sh --analyze-all; }
 
 run_asan() { build asan && ctest --preset asan -j "$jobs" -LE 'sim|long|fuzz'; }
 

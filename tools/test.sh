@@ -26,6 +26,7 @@ check_release-build() { cmake --preset "$release_preset" && make build; }
 check_release-sim() { make sim; }
 check_release-tools() { make test-programs bench-programs; }
 check_pipelines() { tools/pipelines.sh; }
+check_tools() { python3 -B -m unittest discover tools/test; }
 check_floors() { tools/floors.sh build/release; }
 
 check_dev-build() { build dev; }
@@ -123,7 +124,7 @@ kind_of() {
             echo script
         fi
         ;;
-    *-build | release-* | pipelines | floors | lint* | unit | asan | *seeds | sim | mutations) echo computing ;;
+    *-build | release-* | pipelines | tools | floors | lint* | unit | asan | *seeds | sim | mutations) echo computing ;;
     *) echo serial ;;
     esac
 }
@@ -204,7 +205,7 @@ start_next() {
 
 # Builds come first, so that no check waits for one.
 test_checks=(release-build dev-build pipelines floors "${test_scripts[@]}" "${manual_scripts[@]}" unit-host unit few-seeds)
-full_checks=(release-tools "${full_scripts[@]}" tsan-build asan-build tsan asan-host fuzz seeds sim mutations lint asan)
+full_checks=(release-tools "${full_scripts[@]}" tsan-build asan-build tsan asan-host fuzz seeds sim mutations tools lint asan)
 case "$*" in
 '') names=("${test_checks[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
