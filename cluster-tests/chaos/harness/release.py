@@ -31,6 +31,9 @@ def build(commit: str, program: Path) -> None:
         source = Path(directory)
         run("git", "-C", ROOT, "archive", "--output", source / "source.tar", commit)
         run("tar", "-C", source, "-xf", source / "source.tar")
-        run("cmake", "-S", source, "--preset", "release", "-DCMAKE_C_FLAGS_RELEASE=-O0 -DNDEBUG", timeout=300)
+        options = ["--preset", "release", "-DCMAKE_C_FLAGS_RELEASE=-O0 -DNDEBUG"]
+        if shutil.which("ccache"):
+            options.append(f"-DCMAKE_C_COMPILER_LAUNCHER=env;CCACHE_BASEDIR={source};ccache")
+        run("cmake", "-S", source, *options, timeout=300)
         run("cmake", "--build", source / "build/release", "--target", "steled", timeout=1800)
         shutil.move(source / "build/release/bin/steled", program)
