@@ -3,7 +3,7 @@
 # tools/lint-exempt.txt does not list. Covers untracked files too. Needs a build's headers and compile commands.
 #   lint.sh [--changed] [--analyze-all] [BUILD DIRECTORY] [FILE...]      default: build/dev, and all files
 # --changed: only the files that changed since the last run that passed.
-# --analyze-all: the static analyzer also runs on tests, benchmarks and headers.
+# --analyze-all: the static analyzer also runs on tests and benchmarks.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 only_changed=false build=build/dev tidy_options=() named=()

@@ -18,8 +18,8 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-# The static analyzer is most of the cost. It sees a header's functions in the sources that call them.
-ANALYZED_ON_REQUEST = re.compile(r"^(cluster-tests|bench)/|/test/|\.h$")
+# The static analyzer doubles the cost of a source file.
+ANALYZED_ON_REQUEST = re.compile(r"^(cluster-tests|bench)/|/test/")
 COMPILER_OPTIONS = [
     "-fno-caret-diagnostics",
     "-Wno-error",  # as with the analyzer; .clang-tidy makes every warning an error
@@ -95,7 +95,7 @@ def run(command: list[str]) -> subprocess.CompletedProcess[str]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--analyze-all", action="store_true", help="run the analyzer on tests and headers too")
+    parser.add_argument("--analyze-all", action="store_true", help="run the analyzer on tests and benchmarks too")
     parser.add_argument("build", type=Path, help="the build directory")
     parser.add_argument("files", nargs="+", type=os.path.relpath)
     options = parser.parse_args()
