@@ -20,7 +20,7 @@ import history
 import report
 import schedule
 from faults import FAULTS
-from harness import Cluster, Failure, Feature, Unavailable, sandbox
+from harness import Cluster, Failure, Feature, Unavailable, sandbox, shape
 from harness.common import ROOT
 from harness.compose import ComposeCluster
 from harness.release import RELEASES, build_steled
@@ -47,7 +47,8 @@ def parse_arguments() -> argparse.Namespace:
     add("--programs", type=Path, default=ROOT / "build/bin", metavar="DIR", help="of steled and stele (build/bin)")
     add("--steled", type=Path, metavar="FILE", help="run this steled instead")
     add("--secure", action="store_true", help="with TLS, SCRAM, ACLs and a quota; the upgrade is left out")
-    add("--upgrade-from", choices=list(RELEASES), default="0.3", help="the release that `upgrade` begins with (0.3)")
+    olds = [name for name in RELEASES if name != "0.3" or not shape.NAME]  # 0.3 runs with settings of its own
+    add("--upgrade-from", choices=olds, default=olds[0], help="the release that `upgrade` begins with (%(default)s)")
     add("--compose", metavar="PROJECT", help="use the containers of this Compose project, and leave them stopped")
     add("--out", type=Path, metavar="DIR", help="a new directory for the results (under build/chaos)")
     add("--recheck", type=Path, metavar="DIR", help="only check the history of an earlier run, and rewrite its report")
@@ -55,6 +56,8 @@ def parse_arguments() -> argparse.Namespace:
     possible = [name for name, fault in FAULTS.items() if fault.for_compose] if options.compose else ALL_FAULTS
     if options.secure and options.compose:
         parser.error("--secure starts its own nodes, and cannot be used with --compose")
+    if shape.NAME and options.compose:
+        parser.error("STELE_SHAPE cannot change the containers of --compose; unset it")
     possible = [name for name in possible if name != UPGRADE or not options.secure]
     options.faults = options.faults or possible
     if unknown := [name for name in options.faults if name not in possible]:
@@ -157,7 +160,7 @@ def main() -> int:
     if importlib.util.find_spec("confluent_kafka") is None:
         print("needs python3-confluent-kafka; run tools/deps.sh chaos")
         return SKIPPED
-    print(f"seed {options.seed}", flush=True)
+    print(f"seed {options.seed}" + (f", STELE_SHAPE={shape.NAME}" if shape.NAME else ""), flush=True)
     try:
         find_library(options.programs.resolve())
         if "native" in options.copiers and not (options.programs / "copy_once").exists():

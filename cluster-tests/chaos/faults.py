@@ -57,6 +57,7 @@ class Fault:
     needs: Feature | None = None
     overlaps: bool = False  # It loses no data and needs no quorum, so another such fault can hit a second node.
     for_compose: bool = False
+    needs_broker: bool = False  # It hits the partition's leader in place of a dedicated controller.
     allowed_exit: int | None = None  # The node may exit by itself with this code.
 
 
@@ -84,7 +85,7 @@ def kill(scene: Scene) -> Steps:
 @fault(for_compose=True)
 def kill_all(scene: Scene) -> Steps:
     scene.target = "all nodes"
-    for node in scene.cluster.nodes:
+    for node in scene.cluster.members:
         node.kill()
     yield
 
@@ -182,7 +183,8 @@ def long_partition(scene: Scene) -> Steps:
 @fault(needs=Feature.NETWORK)
 def closed_port(scene: Scene) -> Steps:
     """The node connects to the others, but nobody can connect to it. It must soon lead nothing."""
-    scene.cluster.network.close_port(scene.node.address)
+    for address in {scene.node.address, scene.node.controller_address} - {""}:
+        scene.cluster.network.close_port(address)
     wait_for(f"the handover of node {scene.node.id}", lambda: not has_successor(scene), interval=0.5)
     yield from until_network_heals(scene)
 
@@ -281,12 +283,12 @@ def slow_syncs(scene: Scene) -> Steps:
     """Every sync of every node takes 700 ms, until the others have replaced the controller that was killed."""
     controller = scene.cluster.controller()
     scene.target, scene.detail = "all nodes", f"the controller, {controller}, is killed"
-    for node in scene.cluster.nodes:
+    for node in scene.cluster.members:
         node.preload.slow_syncs(0.7)
     controller.kill()
     wait_for("a new controller", lambda: scene.cluster.controller_id() != controller.id)
     yield
-    for node in scene.cluster.nodes:
+    for node in scene.cluster.members:
         node.preload.heal_disk()
 
 
@@ -352,12 +354,12 @@ def damage_segment(scene: Scene, damage: Callable[[Path], None]) -> Steps:
     wait_for(f"the release of what {directory.name} set aside", lambda: not any(directory.glob("*.aside-*")))
 
 
-@fault()
+@fault(needs_broker=True)
 def removed_segment(scene: Scene) -> Steps:
     yield from damage_segment(scene, Path.unlink)
 
 
-@fault()
+@fault(needs_broker=True)
 def corrupted_segment(scene: Scene) -> Steps:
     def flip_byte(segment: Path) -> None:
         # The bytes of a value are under the batch's CRC. cluster-tests/kafka/test_flips.sh covers the other fields.
@@ -372,7 +374,7 @@ def corrupted_segment(scene: Scene) -> Steps:
     scene.cluster.stele("config", "unset", "--cluster", *scrubber)
 
 
-@fault()
+@fault(needs_broker=True)
 def removed_partition(scene: Scene) -> Steps:
     directory = scene.node.data / scene.rng.choice(
         [f"{EVENTS.name}-{scene.partition}", f"{STATE.name}-0", "__consumer_offsets-0"]
@@ -435,7 +437,7 @@ def memory_limit(scene: Scene) -> Steps:
         reader.kill()
 
 
-@fault()
+@fault(needs_broker=True)
 def greedy_clients(scene: Scene) -> Steps:
     """Unlike under other faults, the workload must make progress while this one is held."""
     with Greedy(scene.cluster, scene.node) as greedy:
@@ -479,7 +481,7 @@ def replace_disk(scene: Scene) -> Steps:
     scene.cluster.replace_disk(scene.node)
 
 
-@fault()
+@fault(needs_broker=True)
 def replace_node(scene: Scene) -> Steps:
     is_dead = scene.rng.random() < 0.5
     if is_dead:

@@ -85,7 +85,7 @@ class Runner:
             (directory / f"node{node.id}.log").write_text(node.log_text())
 
     def keep_data(self, directory: Path) -> None:
-        for node in self._cluster.nodes:
+        for node in self._cluster.members:
             if node.is_running():
                 node.kill()
             with contextlib.suppress(OSError):  # A fault that was not healed can leave the disk unreadable.
@@ -104,7 +104,7 @@ class Runner:
         directory.mkdir()
         settings = BUCKET | {"remote.storage.url": f"file://{directory}"}
         self._cluster.settings |= settings
-        for node in self._cluster.nodes:
+        for node in self._cluster.members:
             node.settings |= settings
         self._workload.topics.append(TIERED)
         return settings
@@ -120,7 +120,7 @@ class Runner:
         """Release 0.3 serves only one of the clients. A later one is upgraded while all of them run."""
         bucket = self._add_bucket() if self._has_bucket else {}
         if old_steled:
-            for node in self._cluster.nodes:
+            for node in self._cluster.members:
                 node.program = old_steled
                 node.settings = dict(SETTINGS_OF_0_3) if is_0_3 else node.settings
         self._cluster.start()
@@ -177,10 +177,13 @@ class Runner:
     def _carry_out(self, step: Step) -> None:
         rng = random.Random(step.seed)
         partition = rng.randrange(EVENTS.partitions)
-        node = self._find_target(step.role, partition)
-        scenes = {step.fault: Scene(self._cluster, node, partition, self._workload, rng, f"{node} ({step.role})")}
+        role = step.role
+        if role == "controller" and FAULTS[step.fault].needs_broker and self._cluster.controllers:
+            role = "leader"
+        node = self._find_target(role, partition)
+        scenes = {step.fault: Scene(self._cluster, node, partition, self._workload, rng, f"{node} ({role})")}
         if step.second_fault:
-            other = rng.choice([each for each in self._cluster.nodes if each is not node])
+            other = rng.choice([each for each in self._cluster.members if each is not node])
             scenes[step.second_fault] = Scene(self._cluster, other, partition, self._workload, rng, str(other))
         self._allowed_exits = {scene.node.id: FAULTS[name].allowed_exit for name, scene in scenes.items()}
         skipped: dict[str, str] = {}
@@ -231,7 +234,7 @@ class Runner:
             print(flush=True)
 
     def _judge_exits(self) -> None:
-        for node in self._cluster.nodes:
+        for node in self._cluster.members:
             if node.own_exit() is not None:
                 code = node.wait_exit()
                 text = f"exited with {code}: {' | '.join(node.log_text().splitlines()[-2:])}"
@@ -245,7 +248,7 @@ class Runner:
             return all(set(row["lag"]) == {0} for row in self._cluster.partitions().values())
 
         wait_for("all replicas to catch up", are_caught_up)
-        for node in self._cluster.nodes:
+        for node in self._cluster.members:
             with self._reporting("crash"):
                 node.stop()
         first_segments = [

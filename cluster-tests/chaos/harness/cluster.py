@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from . import network, preload, sandbox
+from . import network, preload, sandbox, shape
 from .admin import Admin
 from .certificates import Authority
 from .common import Unavailable, bound_to_parent, wait_for
@@ -30,6 +30,7 @@ class Cluster(Admin):
 
     Without features the nodes listen on free loopback ports, and no privilege is needed. NETWORK and VOLUMES need an
     earlier `sandbox.enter()`, which `run_test` does. A feature that the machine lacks raises Unavailable.
+    STELE_SHAPE can add settings or dedicated controllers (shape.py).
     """
 
     def __init__(
@@ -43,14 +44,15 @@ class Cluster(Admin):
     ) -> None:
         self.programs = programs.resolve()
         self.steled = (steled or programs / "steled").resolve()
-        self.settings = dict(settings or {})  # of nodes that are added later too
+        self.settings = (settings or {}) | shape.SELECTED.settings  # of nodes that are added later too
         self.features = set(features)
-        self.nodes: list[Node] = []  # the current members
+        self.nodes: list[Node] = []  # the current brokers
+        self.controllers: list[Node] = []  # the dedicated ones
         self.work = Path(
             tempfile.mkdtemp(prefix="stele-", dir=sandbox.PRIVATE_DIRECTORY if sandbox.is_entered() else None)
         )
         self._volume_bytes = volume_bytes
-        self.all_nodes: list[Node] = []  # by id, replaced ones included
+        self.all_nodes: list[Node] = []  # replaced ones included
         self._spawned: list[subprocess.Popen[Any]] = []
         self._ports: list[socket.socket] = []
         self._network: network.Network | None = None
@@ -63,6 +65,7 @@ class Cluster(Admin):
                 self.client_properties = self.sasl_properties("admin", "admin-secret")
             self._network = network.Network() if Feature.NETWORK in self.features else None
             self._library = preload.build_library(self.work) if Feature.PRELOAD in self.features else None
+            self.controllers = [self._create_node(node_id, "controller") for node_id in shape.SELECTED.controller_ids]
             for _ in range(size):
                 self.add_node()
         except BaseException:
@@ -88,14 +91,19 @@ class Cluster(Admin):
         shutil.rmtree(self.work)
 
     def __getitem__(self, node_id: int) -> Node:
-        return self.all_nodes[node_id - 1]
+        return {node.id: node for node in self.all_nodes}[node_id]
+
+    @property
+    def members(self) -> list[Node]:
+        """The brokers, then the dedicated controllers."""
+        return self.nodes + self.controllers
 
     @property
     def bootstrap(self) -> str:
         return ",".join(node.address for node in self.nodes)
 
     def node_ids(self) -> list[int]:
-        return [node.id for node in self.nodes]
+        return [node.id for node in self.members]
 
     @property
     def network(self) -> "network.Network":
@@ -148,7 +156,14 @@ class Cluster(Admin):
 
     def add_node(self) -> Node:
         """Creates a node with the next id, and does not start it. In a formed cluster it joins as an observer."""
-        node_id = len(self.all_nodes) + 1
+        node_id = len(self.all_nodes) - len(self.controllers) + 1
+        self.nodes.append(self._create_node(node_id, "broker" if self.controllers else ""))
+        return self.nodes[-1]
+
+    def _peers(self) -> str:
+        return ",".join(f"{node.id}@{node.address}" for node in self.controllers) or self.bootstrap
+
+    def _create_node(self, node_id: int, role: str) -> Node:
         home = self.work / f"node{node_id}"
         volume = Volume(home, self._volume_bytes) if Feature.VOLUMES in self.features else None
         home.mkdir(exist_ok=True)
@@ -161,11 +176,16 @@ class Cluster(Admin):
             log=home.with_suffix(".log"),
             program=self.steled,
             settings=dict(self.settings),
-            peers=lambda: self.bootstrap,
+            peers=self._peers,
+            role=role,
             prefix=self._network.attach(node_id) if self._network else [],
             _volume=volume,
             _preload=preload.Preload(self._library, home.with_suffix(".control")) if self._library else None,
         )
+        if role == "controller":
+            node.controller_address = node.address
+        elif role == "broker":
+            node.controller_address = f"{host}:7834" if self._network else self.free_address()
         if Feature.TLS in self.features:
             node.listener = "SSL"
             node.settings = self.tls_settings(node) | node.settings
@@ -173,12 +193,11 @@ class Cluster(Admin):
             node.listener = "SASL_SSL" if Feature.TLS in self.features else "SASL_PLAINTEXT"
             node.settings.setdefault("sasl.credentials.file", self.credentials_file)
         self.all_nodes.append(node)
-        self.nodes.append(node)
         return node
 
     def start(self) -> None:
         """Starts every node that is not running, and waits until the cluster is healthy."""
-        stopped = [node for node in self.nodes if not node.is_running()]
+        stopped = [node for node in self.members if not node.is_running()]
         for node in stopped:
             node.start(wait=False)
         for node in stopped:
@@ -207,18 +226,20 @@ class Cluster(Admin):
     # The procedures of docs/operations.md. Each ends with a healthy cluster.
 
     def replace_disk(self, node: Node) -> None:
-        """Kills the node, starts it with an empty data directory, and makes it a voter again."""
+        """Kills the node, starts it with an empty data directory, and readmits it unless it is only a broker."""
         node.kill()
         node.wipe()
         node.start()
-        wait_for(f"`stele quorum readmit {node.id}`", lambda: self.stele("quorum", "readmit", node.id))
+        if node.role != "broker":
+            wait_for(f"`stele quorum readmit {node.id}`", lambda: self.stele("quorum", "readmit", node.id))
         self.wait_healthy()
 
     def replace_node(self, old: Node) -> Node:
-        """Moves the replicas and the vote of a node, running or not, to a new node. Returns the new node."""
+        """Moves the replicas and any vote of a broker, running or not, to a new node. Returns the new node."""
         new = self.add_node()
         new.start()
-        wait_for(f"`stele quorum add {new.id}`", lambda: self.stele("quorum", "add", new.id))
+        if not self.controllers:
+            wait_for(f"`stele quorum add {new.id}`", lambda: self.stele("quorum", "add", new.id))
         moves = [
             f"{topic}/{partition}="
             + ",".join(str(new.id if replica == old.id else replica) for replica in row["replicas"])
@@ -227,7 +248,8 @@ class Cluster(Admin):
         ]
         if moves:
             self.stele("partition", "reassign", "--wait", *moves, timeout=300)
-        self.stele("quorum", "remove", old.id)
+        if not self.controllers:
+            self.stele("quorum", "remove", old.id)
         if old.is_running():
             old.stop()
         self.nodes.remove(old)
@@ -237,9 +259,10 @@ class Cluster(Admin):
 
     def upgrade(self, settings: dict[str, object] | None = None) -> None:
         """Restarts each node in turn with `self.steled`, and adds `settings`. The feature level stays."""
-        self.settings |= settings or {}
-        for node in self.nodes:
+        settings = (settings or {}) | shape.SELECTED.settings
+        self.settings |= settings
+        for node in self.members:
             node.stop()
             node.program = self.steled
-            node.settings |= settings or {}
+            node.settings |= settings
             self.start()

@@ -84,7 +84,7 @@ class ComposeCluster(Admin):
         self.programs = programs.resolve()
         self._work = tempfile.TemporaryDirectory(prefix="stele-")
         self.nodes = [Container(k, self._find(project, f"node{k}"), Path(self._work.name)) for k in (1, 2, 3)]
-        self.all_nodes = self.nodes
+        self.all_nodes = self.members = self.nodes
         self.network = ComposeNetwork(self, f"{project}_default")
         ports = [node.inspect()["HostConfig"]["PortBindings"]["7836/tcp"][0]["HostPort"] for node in self.nodes]
         self._bootstrap = ",".join(f"127.0.0.1:{port}" for port in ports)

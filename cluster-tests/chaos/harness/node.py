@@ -12,6 +12,7 @@ from pathlib import Path
 
 from .common import Failure, Unavailable, bound_to_parent, wait_for
 from .preload import Preload
+from .shape import CONTROLLER_SETTINGS
 from .volume import Volume
 
 
@@ -30,6 +31,8 @@ class Node:
     listener: str = "PLAINTEXT"  # its name, and so its protocol unless the settings map it
     environment: dict[str, str] = field(default_factory=dict)
     prefix: list[str] = field(default_factory=list)  # a command that execs steled, such as ["prlimit", "--nofile=64"]
+    role: str = ""  # "broker" or "controller" in a cluster with dedicated controllers
+    controller_address: str = ""  # HOST:PORT of the controller listener, if the node has a role
     _volume: Volume | None = None
     _preload: Preload | None = None
     _process: subprocess.Popen[bytes] | None = None
@@ -65,14 +68,33 @@ class Node:
         """The exit code, or minus the signal, if the node ended and no `wait_exit`, `stop` or `kill` has seen that."""
         return None if self._process is None else self._process.poll()
 
+    def _configure(self) -> list[str]:
+        """Returns the options of steled. A node with a role gets a properties file of its own, as with Kafka."""
+        listeners = f"{self.listener}://{self.address}"
+        settings = {"listeners": listeners, "http.listener": self.http_address, "log.dirs": self.data}
+        if not self.role:
+            pairs = [f"{name}={value}" for name, value in (settings | self.settings).items()]
+            return ["--peers", self.peers(), *(word for pair in pairs for word in ("--set", pair))]
+        settings |= {
+            "process.roles": self.role,
+            "controller.quorum.voters": self.peers(),
+            "controller.listener.names": "CONTROLLER",
+            "listener.security.protocol.map": f"CONTROLLER:{self.listener},{self.listener}:{self.listener}",
+        }
+        if self.role == "controller":
+            settings |= {name: value for name, value in self.settings.items() if name.startswith(CONTROLLER_SETTINGS)}
+            settings["listeners"] = f"CONTROLLER://{self.controller_address}"
+        else:
+            settings |= self.settings
+            settings["listeners"] = f"{settings['listeners']},CONTROLLER://{self.controller_address}"
+        file = self.log.with_suffix(".properties")
+        file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()).replace("\\", "\\\\"))
+        return ["--config", str(file)]
+
     def start(self, wait: bool = True) -> None:
         """Starts the node. It becomes ready only with a quorum, so start several nodes with `wait=False`."""
         assert not self.is_running(), f"{self} is running"
-        listeners = f"{self.listener}://{self.address}"
-        settings = {"listeners": listeners, "http.listener": self.http_address, "log.dirs": self.data}
-        command = [*self.prefix, str(self.program), "--node", str(self.id), "--peers", self.peers()]
-        for name, value in (settings | self.settings).items():
-            command += ["--set", f"{name}={value}"]
+        command = [*self.prefix, str(self.program), "--node", str(self.id), *self._configure()]
         environment = os.environ | self.environment | (self._preload.environment if self._preload else {})
         with self.log.with_suffix(".out").open("wb") as out, self.log.open("ab") as log:
             self._process = subprocess.Popen(

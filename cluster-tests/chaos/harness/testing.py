@@ -45,12 +45,12 @@ def _run_one(test: Callable[[Cluster], None], cluster: Cluster, start: bool) -> 
         if start:
             cluster.start()
         test(cluster)
-        for node in cluster.nodes:
+        for node in cluster.members:
             assert node.own_exit() is None, f"{node} exited with {node.own_exit()}; if that is right, call wait_exit"
     except Unavailable:
         raise
     except Exception:
-        for node in cluster.nodes:
+        for node in cluster.members:
             print(f"--- {node}", *node.log_text().splitlines()[-15:], sep="\n")
         print(f"FAILED: {test.__name__}\n{traceback.format_exc()}")
         sys.exit(1)
