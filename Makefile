@@ -17,7 +17,7 @@ help:
 	@echo "make check           unit tests and lint for what changed, and a few seeds: about a minute"
 	@echo "make test            all unit tests and the main process tests: about 7 minutes after make build"
 	@echo "make test-full       what make test leaves out: lint, sanitizers, clang, fuzzers, 150 seeds, mutations, process tests"
-	@echo "make test-long       all that CI only samples, longer fuzzing, more seeds, valgrind, containers: about three hours"
+	@echo "make test-long       what is too long for CI: compat, chaos, containers, fuzzing, more seeds; stop it, and the next run continues"
 	@echo "make test-dist       make dist, and run its archives and images in empty roots; needs root and micromamba"
 	@echo "make test-arm64      unit tests, golden data, seeds and a mixed cluster under qemu-user; part of make test-long"
 	@echo "make test-compat     the test suites of Kafka clients, and Kafka applications, against three nodes"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Sourced by test.sh and test-long.sh: runs checks, keeps their output in build/logs, and prints the summary.
+# Sourced by test.sh and queue.sh: runs checks, keeps their output in build/logs, and prints the summary.
 # STELE_SKIPS_FAIL=1 turns a skipped check into a failure, unless Maven Central is unreachable.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
@@ -7,7 +7,7 @@ jobs=$(nproc)
 passed=0 unexcused=0 failures=() skips=() results=()
 declare -A running=() # the name of each check that runs, by process id
 work=$(mktemp -d)
-trap 'for pid in "${!running[@]}"; do kill -- "-$pid" 2>/dev/null; done; rm -rf "$work"' EXIT
+trap 'for pid in $(jobs -p); do kill -- "-$pid" 2>/dev/null; done; rm -rf "$work"' EXIT
 began=$SECONDS
 mkdir -p build/logs
 

@@ -1,28 +1,25 @@
 #!/usr/bin/env bash
-# What does not fit into `make test-full`: the tests labelled long, every fuzzer for ten minutes, ten times the crashes and seeds,
-# the unit tests under valgrind, the README's tour on a new machine, a cluster of containers. About three hours on 2 cores; STELE_LONG_PERCENT=1 takes a hundredth of all that can be
-# shortened. Inputs that fuzzers find lie in build/fuzz/corpus and stay. Arguments: only these checks (chroot package dist dockerfile compose kafka-image
-# arm64 chaos-guards long crashes seeds analyzer asan valgrind fuzz).
-names=" $* "
-. "$(dirname "${BASH_SOURCE[0]}")/checks.sh"
-percent=${STELE_LONG_PERCENT:-100}
+# The checks that are too long for CI (docs/dev/tests.md). Stop it at any time; the next run continues.
+#   test-long.sh [NAME...]            runs those that have not passed at this commit; NAME also selects NAME-*
+#   test-long.sh --again [NAME...]    also runs those that have
+#   test-long.sh --list [NAME...]     prints the queue, and the commit at which each check last passed
+# shellcheck source=tools/queue.sh
+. "$(dirname "${BASH_SOURCE[0]}")/queue.sh"
 
-# Each on what it found before and the committed seeds, as ctest gives them.
-run_fuzz() {
-    local seconds=$((600 * percent / 100))
-    build fuzz || return 1
-    ctest --test-dir build/fuzz -L fuzz --show-only=json-v1 | python3 -c '
+# built PRESET COMMAND...
+built() { build "$1" && "${@:2}"; }
+
+# run_fuzzer PROGRAM: for ten CPU minutes, on the committed corpus and on what it found before, in build/fuzz/corpus.
+run_fuzzer() {
+    local corpora
+    build fuzz "$1" || return 1
+    ctest --test-dir build/fuzz -R "^$1\$" --show-only=json-v1 | python3 -c '
 import json, sys
-for test in json.load(sys.stdin)["tests"]:
-    program, *rest = test["command"]
-    dirs = [word for word in rest if not word.startswith("-")]
-    print("\t".join([test["name"], program] + dirs))' >"$work/fuzzers" || return 1
-    export seconds work
-    xargs -d '\n' -P "$jobs" -n 1 bash -c '
-        IFS=$'"'\\t'"' read -r -a words <<<"$0"
-        ASAN_OPTIONS=detect_leaks=1 "${words[1]}" -max_total_time="$seconds" -timeout=10 -rss_limit_mb=2048 \
-            -artifact_prefix=build/fuzz/ "${words[@]:2}" >"$work/${words[0]}" 2>&1 && exit 0
-        echo "${words[0]}:"; tail -n 30 "$work/${words[0]}"; exit 1' <"$work/fuzzers"
+(test,) = json.load(sys.stdin)["tests"]
+print(*(word for word in test["command"][1:] if not word.startswith("-")), sep="\n")' >"$work/corpora" || return 1
+    mapfile -t corpora <"$work/corpora"
+    seq "$jobs" | ASAN_OPTIONS=detect_leaks=1 xargs -P "$jobs" -I {} "build/fuzz/bin/$1" -verbosity=0 -timeout=10 \
+        -max_total_time=$(((6 * percent + jobs - 1) / jobs)) -rss_limit_mb=2048 -artifact_prefix=build/fuzz/ "${corpora[@]}"
 }
 
 # Ten stretches of seeds that `make test-full` does not reach, about 100,000 crashes each.
@@ -30,17 +27,12 @@ run_crashes() {
     seq 1 10 | xargs -P "$jobs" -I N bash -o pipefail -c "build/dev/bin/sim_log_crash --seed N0000 --runs $((1900 * percent / 100)) | tail -n 3"
 }
 
+# run_seeds PRESET FIRST COUNT OPTION...
 run_seeds() {
-    build/dev/bin/stele-sim --one-node --seed 1000000 --seeds $((20000 * percent / 100)) &&
-        build/dev/bin/stele-sim --mirror faults --seed 1000000 --seeds $((2000 * percent / 100)) &&
-        build/dev/bin/stele-sim --tier faults --seed 1000000 --seeds $((1000 * percent / 100)) &&
-        build/dev/bin/stele-sim --tier restore --seed 1000000 --seeds $((1000 * percent / 100)) &&
-        build/dev/bin/stele-sim --half-strict --seed 1000000 --seeds $((20000 * percent / 100))
+    build "$1" sim_cluster && "build/$1/bin/stele-sim" "${@:4}" --seed "$2" --seeds $((($3 * percent + 99) / 100))
 }
 
-run_analyzer() { tools/lint.sh --analyze-all; }
-
-run_asan() { build asan && ctest --preset asan -j "$jobs" -LE 'sim|long|fuzz'; }
+run_compat() { tools/deps.sh compat && STELE_SKIPS_FAIL=1 tools/test.sh "$1"; }
 
 run_valgrind() {
     ctest --test-dir build/dev -L unit --show-only=json-v1 | python3 -c '
@@ -62,20 +54,39 @@ for test in json.load(sys.stdin)["tests"]:
     return 1
 }
 
-wanted() { [ "$names" = "  " ] || [[ "$names" = *" $1 "* ]]; }
-
-! wanted chroot || check chroot deploy/test_chroot.sh
-! wanted package || check package deploy/test_package.sh
-! wanted dist || check dist make -s test-dist
-! wanted dockerfile || check dockerfile deploy/dist/test_dockerfile.sh
-! wanted compose || check compose deploy/test.sh
-! wanted kafka-image || check kafka-image deploy/test_kafka_image.sh
-! wanted arm64 || check arm64 make -s test-arm64
-check dev-build build dev
-! wanted chaos-guards || check chaos-guards cluster-tests/chaos/test_guards.sh
-! wanted long || check long ctest --preset dev -L long --output-on-failure
-for name in crashes seeds analyzer asan valgrind fuzz; do
-    ! wanted "$name" || check "$name" "run_$name"
+# A stop loses the work of the running check, so long ones are split. The bulk of seeds and fuzzing comes last.
+add analyzer built dev tools/lint.sh --analyze-all
+add asan built asan ctest --preset asan -j "$jobs" -LE 'sim|long|fuzz'
+add mutations built dev cluster-tests/sim/test_mutations.sh
+add simulators built dev ctest --preset dev -j "$jobs" -L long -E '^sim_mutations_long$'
+add chaos-plain make -s chaos
+add chaos-secure make -s chaos ARGS=--secure
+for shape in controllers 64-shards 128-mib; do add "chaos-$shape" env STELE_SHAPE=$shape make -s chaos; done
+add chaos-guards cluster-tests/chaos/test_guards.sh
+for script in cluster-tests/compat/test_*.sh; do
+    add "compat-$(basename "${script#*/test_}" .sh)" run_compat "$script"
 done
+add package deploy/test_package.sh
+add dist make -s test-dist
+add arm64 make -s test-arm64
+add dockerfile deploy/dist/test_dockerfile.sh
+add compose deploy/test.sh
+add kafka-image deploy/test_kafka_image.sh
+add kubernetes make -s test-kubernetes
+add chroot deploy/test_chroot.sh
+add valgrind built dev run_valgrind
+add crashes built dev run_crashes
+add seeds-asan-cluster run_seeds asan 2000000 100 --half-strict
+add seeds-asan-one-node run_seeds asan 2000000 1000 --one-node
+add seeds-asan-mirror run_seeds asan 2000000 100 --mirror faults
+add seeds-asan-tier run_seeds asan 2000000 100 --tier faults
+add seeds-one-node run_seeds dev 1000000 20000 --one-node
+add seeds-mirror run_seeds dev 1000000 2000 --mirror faults
+add seeds-tier run_seeds dev 1000000 1000 --tier faults
+add seeds-restore run_seeds dev 1000000 1000 --tier restore
+for source in $(git grep -oP '^ *stele_fuzz\(\K\S+(?=\.c)' -- '*/CMakeLists.txt'); do
+    add "fuzz-${source%%/*}-${source##*fuzz_}" run_fuzzer "fuzz_${source%%/*}_${source##*fuzz_}"
+done
+for part in {0..19}; do add "seeds-cluster-$part" run_seeds dev $((1000000 + part * 1000)) 1000 --half-strict; done
 
-summary
+run_queue "$@"
