@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs the commands of the README and of the GitHub workflow in new Debian roots, where only those commands install
 # packages. It tests the commit HEAD, and needs root and the network.
-#   test_chroot.sh [--keep DIRECTORY] [STEP...]
-# A step is a make target, or `tour` for the README's examples. By default all steps run, which takes about two hours.
+#   test_chroot.sh [--keep DIRECTORY] [STEP... | test-root | dist-root]
+# A step is a make target, or `tour` for the README's examples. By default all steps run.
 # --keep leaves the roots, with their packages and builds, and the logs in the directory. The next run reuses them.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -25,7 +25,12 @@ if [ "${1:-}" = --keep ]; then
     work=$(realpath -m "${2:?--keep needs a directory}")
     shift 2
 fi
-[ $# -gt 0 ] || set -- "${steps[@]}"
+# shellcheck disable=SC2086 # lists of words
+case $* in
+'') set -- "${steps[@]}" ;;
+test-root) set -- $test_steps ;;
+dist-root) set -- $dist_steps ;;
+esac
 for step; do [ -n "${root_of[$step]:-}" ] || die "there is no step '$step'; the steps are: ${steps[*]}"; done
 
 unshare --mount --pid --fork true 2>/dev/null || { echo "needs root, to create namespaces" && exit 77; }

@@ -73,7 +73,8 @@ add dockerfile deploy/dist/test_dockerfile.sh
 add compose deploy/test.sh
 add kafka-image deploy/test_kafka_image.sh
 add kubernetes make -s test-kubernetes
-add chroot deploy/test_chroot.sh
+add chroot-test deploy/test_chroot.sh test-root
+add chroot-dist deploy/test_chroot.sh dist-root
 add valgrind built dev run_valgrind
 add crashes built dev run_crashes
 add seeds-asan-cluster run_seeds asan 2000000 100 --half-strict
