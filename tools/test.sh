@@ -6,6 +6,8 @@
 #   test.sh --ci         the checks of `make test` and `make test-full`, in one schedule
 #   test.sh --compat     the checks of `make test-compat`
 #   test.sh NAME...      only these checks, by the names that the summary shows
+#   test.sh ... --list   prints those checks and their commands, and runs nothing
+# The selection depends only on the files in the tree.
 # shellcheck source=tools/checks.sh
 . "$(dirname "${BASH_SOURCE[0]}")/checks.sh"
 
@@ -56,29 +58,22 @@ check_unit() { unit_tests unit -E "$host_tests"; }
 check_unit-host() { unit_tests unit-host -R "$host_tests"; }
 check_unit-changed() { changed_unit_tests unit -E "$host_tests" && changed_unit_tests unit-host -R "$host_tests"; }
 
-# A number from the id of the last commit that changed the core. Outside a clone it is 0.
-core_commit=$(git log -1 --format=%H -- base proto storage replication coordinator node client doctor \
-    ':!*/test/*' ':!*/examples/*' ':!*/CMakeLists.txt' 2>/dev/null)
-core_number=$((16#0${core_commit:0:7}))
-# With STELE_ONE_THIRD=1, that number chooses a third of the mutations, the fuzzers and the simulations under ASan.
-third=${STELE_ONE_THIRD:+$((core_number % 3))}
-sample=(${third:+-I "$((third + 1)),,3"})
-
 check_seeds() { run_tests dev -R '^cluster_seeds$' -V; }
 check_sim() { run_tests dev -L sim -E '^(cluster_seeds|sim_mutations|sim_scenario_.*_off)$'; }
 check_mutations() {
-    cluster-tests/sim/test_mutations.sh --quick ${third:+--third "$third"} &&
-        run_tests dev -R '^sim_scenario_.*_off$' "${sample[@]}"
+    cluster-tests/sim/test_mutations.sh --quick &&
+        run_tests dev -R '^sim_scenario_.*_off$'
 }
 check_asan-build() { build asan; }
-# Long loops over faults and seeds take every fifth case here. `unit` and `make test-long` take them all.
+# Long loops over faults and seeds take every fifth case here, and the slowest simulations are left out. `unit` and
+# `make test-long` run them all.
 check_asan() {
-    local simulations='^cluster-tests_(cluster_.*|replicas)$|^coordinator_model$|^replication_quorum_world$'
-    STELE_TEST_STRIDE=5 run_tests asan -LE 'sim|long|fuzz' -E "$host_tests|$simulations" &&
-        STELE_TEST_STRIDE=5 run_tests asan -LE 'sim|long|fuzz' -R "$simulations" "${sample[@]}"
+    local slow='^cluster-tests_cluster_(file_loss|forward|frozen|life|repair|transactions|uploads|voters)$'
+    slow+='|^(cluster-tests_replicas|coordinator_model|replication_quorum_world)$'
+    STELE_TEST_STRIDE=5 run_tests asan -LE 'sim|long|fuzz' -E "$host_tests|$slow"
 }
 check_asan-host() { run_tests asan -LE 'sim|long|fuzz' -R "$host_tests"; }
-check_fuzz() { run_tests asan -L fuzz "${sample[@]}"; }
+check_fuzz() { run_tests asan -L fuzz; }
 check_tsan-build() {
     local programs
     mapfile -t programs < <(basename -s .c host/test/test_*.c | sed 's/^test_/host_/')
@@ -206,6 +201,11 @@ start_next() {
 # Builds come first, so that no check waits for one.
 test_checks=(release-build dev-build pipelines floors "${test_scripts[@]}" "${manual_scripts[@]}" unit-host unit few-seeds)
 full_checks=(release-tools "${full_scripts[@]}" tsan-build asan-build tsan asan-host fuzz seeds sim mutations tools lint asan)
+arguments=() only_lists=false
+for argument; do
+    if [ "$argument" = --list ]; then only_lists=true; else arguments+=("$argument"); fi
+done
+set -- "${arguments[@]}"
 case "$*" in
 '') names=("${test_checks[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
@@ -219,6 +219,13 @@ for name in "${names[@]}"; do
         { echo "test.sh: there is no check '$name'" >&2 && exit 2; }
     enqueue "$name"
 done
+if $only_lists; then
+    for name in "${waiting[@]}"; do
+        echo "$name"
+        [[ $name == *.sh ]] || declare -f "check_$name" | sed '1,2d; $d'
+    done
+    exit
+fi
 while [ $((${#waiting[@]} + ${#running[@]})) -gt 0 ]; do
     start_next || wait_for_one
 done

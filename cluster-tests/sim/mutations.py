@@ -198,7 +198,6 @@ def main() -> int:
     parser.add_argument("programs", nargs="?", default="build/dev/bin", help="the directory of the programs")
     parser.add_argument("--quick", action="store_true", help="leave out the long rows")
     parser.add_argument("--only", type=guard_number, metavar="GUARD", help="run one guard, by its name or number")
-    parser.add_argument("--third", type=int, choices=range(3), help="run the guards whose number has this remainder")
     parser.add_argument("--check-list", action="store_true", help="run nothing; compare the list with the sources")
     options = parser.parse_args()
 
@@ -206,7 +205,6 @@ def main() -> int:
     errors = list(list_errors(listed, rows))
     if not options.check_list:
         rows = [row for row in rows if options.only in (None, row.guard) and not (options.quick and row.is_long)]
-        rows = [row for row in rows if options.third in (None, row.guard % 3)]
         if not rows:
             errors.append("no row is selected")
         elif run_rows(ROOT / options.programs, rows) > 0:
