@@ -243,7 +243,6 @@ static bool is_retry_hopeless(const struct stele_client *client, const struct st
 enum stele_err stele_client__wait_for(struct stele_client *client, struct stele_waited *waited,
                                       struct stele_request *request)
 {
-    STELE_CALL_OR(client, STELE_INVALID_ARGUMENT); /* TRANSITIONAL */
     int64_t until = stele_client__until_ms(client);
     struct stele_backoff backoff = {0};
     struct tries tries = {.told.text = ""};
