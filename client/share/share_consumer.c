@@ -258,8 +258,20 @@ static bool hurry_acks(struct stele_share_consumer *consumer, int64_t now_ms)
     return has_acks;
 }
 
-/* Puts a record into `current`. */
-static struct stele_result await_record(struct stele_share_consumer *consumer, int wait_ms)
+/* Why next returns without a record; code 0: it waits. */
+static struct stele_result take_reason_to_stop(struct stele_share_consumer *consumer, bool is_time_up)
+{
+    const struct stele_result result = consumer->notice.code != 0 ? consumer->notice : consumer->failure;
+    consumer->notice.code = 0;
+    if (result.code != 0)
+        return result;
+    if (stele_client__take_wake(consumer->client, &consumer->part))
+        return stele_client__woken();
+    return stele_client__result(is_time_up ? STELE_REQUEST_TIMED_OUT : STELE_OK, "no record arrived in time");
+}
+
+/* Puts a record into `current`. False: see *out_failure. A result is too large to pass on for each record. */
+static bool await_record(struct stele_share_consumer *consumer, int wait_ms, struct stele_result *out_failure)
 {
     struct stele_client *client = consumer->client;
     int64_t now_ms = stele_client__now_ms(client);
@@ -275,16 +287,10 @@ static struct stele_result await_record(struct stele_share_consumer *consumer, i
         follow_member(consumer, now_ms);
         consumer->wants_records = consumer->notice.code != 0 || !stele_share__take(consumer, now_ms);
         if (!consumer->wants_records)
-            return stele_client__result(STELE_OK, "");
-        if (consumer->notice.code != 0 || consumer->failure.code != 0) {
-            const struct stele_result result = consumer->notice.code != 0 ? consumer->notice : consumer->failure;
-            consumer->notice.code = 0;
-            return result;
-        }
-        if (stele_client__take_wake(client, &consumer->part))
-            return stele_client__woken();
-        if (has_polled && now_ms >= until_ms)
-            return stele_client__result(STELE_REQUEST_TIMED_OUT, "no record arrived in time");
+            return true;
+        *out_failure = take_reason_to_stop(consumer, has_polled && now_ms >= until_ms);
+        if (out_failure->code != 0)
+            return false;
         (void)stele_client__poll(client, &consumer->part, stele_min_i64(until_ms, next_call_ms(consumer)));
         now_ms = stele_client__now_ms(client);
     }
@@ -301,11 +307,13 @@ struct stele_result stele_share_consumer_next(struct stele_share_consumer *consu
         return stele_client__failure(STELE_INVALID_ARGUMENT, "the share consumer has no subscription");
     consumer->next_thread = consumer->client->holder.thread;
     consumer->is_in_call = true;
-    const struct stele_result result = await_record(consumer, wait_ms);
+    struct stele_result failure;
+    const bool has_record = await_record(consumer, wait_ms, &failure);
     consumer->is_in_call = false;
-    if (result.code == 0)
-        *out_record = &consumer->current;
-    return result;
+    if (!has_record)
+        return failure;
+    *out_record = &consumer->current;
+    return stele_client__result(STELE_OK, "");
 }
 
 static enum stele_err obstacle_of(const struct share_topic *topic, int32_t partition, int64_t now_ms)

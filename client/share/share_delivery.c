@@ -88,10 +88,9 @@ static void queue_ack(struct share_delivery *delivery, struct share_slot *slot, 
 {
     struct share_session *session = delivery->session;
     struct stele_client *client = session->consumer->client;
-    const int64_t due_ms =
-        ack.type == STELE_SHARE_RENEW
-            ? 0
-            : stele_min_i64(stele_client__now_ms(client) + SHARE_ACK_DELAY_MS, slot->until_ms - delivery->lock_ms / 4);
+    int64_t due_ms = ack.type == STELE_SHARE_RENEW ? 0 : slot->until_ms - delivery->lock_ms / 4;
+    if (session->ack_due_ms == INT64_MAX) /* otherwise an earlier one is due first */
+        due_ms = stele_min_i64(due_ms, stele_client__now_ms(client) + SHARE_ACK_DELAY_MS);
     if (slot->queued.is_set && slot->queued.caller != NULL)
         slot->queued.caller->open_count--;
     if (ack.caller != NULL)

@@ -86,9 +86,10 @@ struct share_ack {
 struct share_outcomes {
     void (*callback)(void *arg, const struct stele_share_outcome *outcome);
     void *arg;
-    struct queued_outcome *ring; /* has room for every acknowledgement that has not ended */
-    size_t capacity;             /* 0, or a power of two */
-    uint64_t queued, dispatched; /* so far */
+    _Atomic uint32_t callback_changes; /* read without the lock, between callbacks */
+    struct queued_outcome *ring;       /* has room for every acknowledgement that has not ended */
+    size_t capacity;                   /* 0, or a power of two */
+    uint64_t queued, dispatched;       /* so far */
     struct share_caller *callers;
     struct stele_result failure; /* the first since the last commit of any thread; code 0: none */
 };

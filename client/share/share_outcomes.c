@@ -5,7 +5,7 @@
 #include "base/guard.h"
 
 enum { GUARD_COMMIT_REPORTS_OWN_FAILURE = 2510 };
-enum { FIRST_CAPACITY = 16 };
+enum { FIRST_CAPACITY = 16, OUTCOMES_PER_UNLOCK = 32 };
 
 struct queued_outcome {
     struct stele_share_outcome outcome;
@@ -87,24 +87,36 @@ void stele_share__report(struct stele_share_consumer *consumer, struct share_cal
     stele_client__post(consumer->client, &consumer->part);
 }
 
+/* Dispatches up to `count` outcomes in one release of the lock. Returns the number of callbacks. */
+static int dispatch_some(struct stele_share_consumer *consumer, size_t count)
+{
+    struct share_outcomes *outcomes = &consumer->outcomes;
+    void (*const callback)(void *arg, const struct stele_share_outcome *outcome) = outcomes->callback;
+    void *const arg = outcomes->arg;
+    const uint32_t callback_changes = outcomes->callback_changes;
+    struct queued_outcome taken[OUTCOMES_PER_UNLOCK]; /* the ring can move */
+    struct stele_client_suspension suspension;
+    size_t done = 0;
+    for (size_t i = 0; i < count; i++)
+        taken[i] = *outcome_at(outcomes, outcomes->dispatched + i);
+    stele_client__suspend(consumer->client, &suspension);
+    for (; done < count && outcomes->callback_changes == callback_changes; done++) {
+        if (callback != NULL)
+            callback(arg, &taken[done].outcome);
+        stele_mem_free(consumer->client->env->mem, taken[done].owned_text);
+    }
+    stele_client__resume(consumer->client, &suspension);
+    outcomes->dispatched += done;
+    return callback != NULL ? (int)done : 0;
+}
+
 int stele_share__dispatch(struct stele_client_part *part)
 {
     struct stele_share_consumer *consumer = STELE_CONTAINER_OF(part, struct stele_share_consumer, part);
-    struct share_outcomes *outcomes = &consumer->outcomes;
+    const struct share_outcomes *outcomes = &consumer->outcomes;
     int count = 0;
-    for (const uint64_t end = outcomes->queued; outcomes->dispatched < end && !part->is_muted; outcomes->dispatched++) {
-        const struct queued_outcome queued = *outcome_at(outcomes, outcomes->dispatched); /* the ring can move */
-        void (*const callback)(void *arg, const struct stele_share_outcome *outcome) = outcomes->callback;
-        void *const arg = outcomes->arg;
-        if (callback != NULL) {
-            struct stele_client_suspension suspension;
-            stele_client__suspend(consumer->client, &suspension);
-            callback(arg, &queued.outcome);
-            stele_client__resume(consumer->client, &suspension);
-            count++;
-        }
-        stele_mem_free(consumer->client->env->mem, queued.owned_text);
-    }
+    for (const uint64_t end = outcomes->queued; outcomes->dispatched < end && !part->is_muted;)
+        count += dispatch_some(consumer, stele_min_size((size_t)(end - outcomes->dispatched), OUTCOMES_PER_UNLOCK));
     return count;
 }
 
@@ -114,6 +126,7 @@ void stele_share_consumer_on_outcome(struct stele_share_consumer *consumer,
     STELE_QUICK_CALL_OR(STELE_CLIENT_OF(consumer), );
     consumer->outcomes.callback = done;
     consumer->outcomes.arg = arg;
+    consumer->outcomes.callback_changes++;
 }
 
 struct stele_result stele_share__take_failure(struct stele_share_consumer *consumer)
