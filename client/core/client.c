@@ -177,12 +177,6 @@ enum stele_err stele_client__new(struct stele_client_driver *driver, const char 
     return STELE_OK;
 }
 
-void stele_client__begin_free(struct stele_client *client)
-{
-    if (stele_client__lock(client, false))
-        stele_client__leave(&client);
-}
-
 /* Why the client cannot be freed now; NULL: it can. */
 static const char *obstacle_to_free(struct stele_client *client)
 {

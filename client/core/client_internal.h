@@ -133,9 +133,7 @@ struct stele_client {
     bool was_bootstrap_turn;
     bool is_cluster;                        /* more than one was, or is among the bootstrap addresses */
     struct stele_list producers, consumers; /* of struct stele_client_part; transactors are among the consumers */
-    uint64_t order;  /* grows with each begin of a transaction and each loss of partitions, to order them */
-    int callbacks;   /* TRANSITIONAL */
-    bool is_polling; /* TRANSITIONAL */
+    uint64_t order; /* grows with each begin of a transaction and each loss of partitions, to order them */
 
     struct stele_link_client links;
     struct client_events events;
@@ -169,9 +167,6 @@ int64_t stele_client__deadline(struct stele_client *client);
 int64_t stele_client__catch_up(struct stele_client *client);
 /** Another process keeps the client after a fork. The driver then closes all connections. */
 void stele_client__lose_to_fork(struct stele_client *client);
-
-/** TRANSITIONAL */
-void stele_client__begin_free(struct stele_client *client);
 
 /* group_member.c */
 

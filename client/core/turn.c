@@ -23,11 +23,9 @@ static void tick_all(struct stele_client *client, int64_t now_ms)
 {
     client->turned_ms = now_ms;
     client->token.is_wanted = false; /* a link that still waits says so again */
-    client->is_polling = true;
     stele_client__tick_nodes(client, now_ms);
     tick_parts(&client->producers, now_ms);
     tick_parts(&client->consumers, now_ms);
-    client->is_polling = false;
     stele_client__expire_token(client, now_ms);
 }
 
@@ -131,17 +129,15 @@ int stele_client__poll(struct stele_client *client, struct stele_client_part *pa
 {
     if (part != NULL)
         part->waiting_calls++;
-    client->callbacks = 0;
     tick(client, stele_client__catch_up(client));
     client->group.has_queued = false;
-    const bool may_sleep = until_ms > client->turned_ms && !client->has_news && client->callbacks == 0 &&
-                           !may_dispatch(client) && !stele_client__is_woken(client);
-    client->is_polling = true;
+    const bool may_sleep =
+        until_ms > client->turned_ms && !client->has_news && !may_dispatch(client) && !stele_client__is_woken(client);
     wait_for_net(client, may_sleep ? stele_min_i64(until_ms, stele_client__turn_deadline(client)) : 0);
     client->group.waits++;
     tick(client, stele_client__now_ms(client));
     pass_news_on(client);
-    const int callbacks = client->callbacks + dispatch(client);
+    const int callbacks = dispatch(client);
     if (client->driver->threads != NULL)
         client->driver->threads->review(client->driver);
     if (part != NULL)
@@ -176,9 +172,7 @@ int64_t stele_client__background_turn(struct stele_client *client)
     if (client->driver->flush != NULL)
         client->driver->flush(client->driver);
     client->group.has_queued = false;
-    client->is_polling = true;
     const int64_t deadline_ms = stele_client__turn_deadline(client);
-    client->is_polling = false;
     client->holder.is_background = was_background;
     return deadline_ms;
 }

@@ -1,13 +1,10 @@
-/* libstele's threads, host names, signals and fork, against a real steled whose path is the argument. The pauses are
- * the slow application. */
-#include "base/test/support.h"
-#include "client/stele.h"
+/* libstele's threads, host names, signals and fork, against a real steled. The pauses are the slow application. */
 #include "host/client/doctor_run.h"
 #include "host/net/tcp.h"
 #include "host/system/clock.h"
 #include "host/system/heap.h"
+#include "host/test/real_node.h"
 
-#include <ftw.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -16,17 +13,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 enum { PATIENCE_MS = 20000 };
-#define SETTINGS(...) ((const struct stele_setting[]){__VA_ARGS__, {NULL, NULL}})
 
-static const char *steled;
-static char directory[] = "/tmp/stele-client-thread.XXXXXX", address[64];
-static pid_t node;
+static const char *address;
 static struct stele_client *client;
 
 struct member {
@@ -36,41 +29,16 @@ struct member {
 
 static int start_node(void **state)
 {
-    int ends[2];
-    (void)state;
-    assert_non_null(mkdtemp(directory));
-    assert_int_equal(pipe(ends), 0);
-    node = fork();
-    if (node == 0) {
-        (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-        (void)dup2(ends[1], STDOUT_FILENO);
-        execl(steled, steled, "--data", directory, "--listen", "127.0.0.1:0", "--set", "offsets.topic.num.partitions=1",
-              (char *)NULL);
-        _exit(1);
-    }
-    close(ends[1]);
-    FILE *output = fdopen(ends[0], "r");
-    assert_int_equal(fscanf(output, "ready %63s", address), 1);
-    (void)fclose(output);
-    client = stele_client_new(address, NULL, NULL);
-    assert_int_equal(stele_topic_create(client, "t", 2, NULL).code, 0);
-    return 0;
-}
-
-static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-    (void)status, (void)kind, (void)place;
-    return remove(path);
+    const int status = real_node_start(state);
+    address = real_node_address();
+    client = real_node_client("t", 2, NULL);
+    return status;
 }
 
 static int stop_node(void **state)
 {
-    (void)state;
-    (void)kill(node, SIGKILL);
-    (void)waitpid(node, NULL, 0);
-    int status = nftw(directory, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
     stele_client_free(client);
-    return status;
+    return real_node_stop(state);
 }
 
 static int64_t now_ms(void)
@@ -333,7 +301,7 @@ static void test_what_ends_a_poll(void **state)
     stele_client_free(idle);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_membership_outlives_the_session_timeout),
@@ -346,8 +314,5 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_child_frees_what_it_inherited),
         cmocka_unit_test(test_what_ends_a_poll),
     };
-    if (argc != 2)
-        return 2;
-    steled = argv[1];
     return cmocka_run_group_tests(tests, start_node, stop_node);
 }

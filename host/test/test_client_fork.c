@@ -1,0 +1,232 @@
+/* A client that a process inherits, against a real steled. */
+#include "host/test/real_node.h"
+
+#include <pthread.h>
+#include <semaphore.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { PATIENCE_S = 60 };
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the sanitizer's name */
+__attribute__((visibility("default"))) const char *__tsan_default_options(void);
+const char *__tsan_default_options(void)
+{
+    return "die_after_fork=0"; /* the child starts a thread */
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+static struct stele_client *client;
+static struct stele_producer *producer;
+static int stored, in_doubt;
+
+static void delivered(void *arg, const struct stele_delivery *delivery)
+{
+    (void)arg;
+    stored += delivery->result.code == 0;
+    in_doubt += delivery->is_in_doubt;
+}
+
+static void send_one(void)
+{
+    const struct stele_message message = STELE_MESSAGE_INIT;
+    assert_int_equal(stele_producer_send(producer, &message, 0).code, 0);
+}
+
+static void store_one(void)
+{
+    const int before = stored;
+    send_one();
+    assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+    assert_true(stored > before);
+}
+
+static void begin(const char *topic, const char *linger_ms)
+{
+    stored = in_doubt = 0;
+    client = real_node_client(topic, 1, NULL);
+    producer = stele_producer_new(client, topic, SETTINGS({"linger.ms", linger_ms}), delivered, NULL, NULL);
+    store_one();
+}
+
+static void end(void)
+{
+    stele_producer_free(producer);
+    stele_client_free(client);
+}
+
+static pid_t start_child(void (*run)(void))
+{
+    (void)fflush(NULL);
+    const pid_t child = fork();
+    if (child != 0)
+        return child;
+    (void)setenv("CMOCKA_TEST_ABORT", "1", 1);
+    (void)alarm(PATIENCE_S);
+    run();
+    _exit(0);
+}
+
+static void await_child(pid_t child)
+{
+    int status = -1;
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+}
+
+static void test_every_child_stores_its_record(void **state)
+{
+    pid_t children[4];
+    (void)state;
+    begin("children", "5");
+    for (int i = 0; i < 3; i++)
+        await_child(start_child(store_one));
+    assert_int_equal(real_node_await_end("children", 0), 4);
+    store_one();
+    for (int i = 0; i < 4; i++)
+        children[i] = start_child(store_one);
+    store_one();
+    for (int i = 0; i < 4; i++)
+        await_child(children[i]);
+    assert_int_equal(real_node_await_end("children", 0), 10);
+    end();
+}
+
+static void carry_on(void)
+{
+    store_one();
+    assert_int_equal(stored, 3);
+    end();
+}
+
+static void test_a_child_that_carries_on_keeps_the_queued_record(void **state)
+{
+    (void)state;
+    begin("alone", "100000");
+    send_one();
+    await_child(start_child(carry_on));
+    store_one();
+    assert_int_equal(stored, 2);
+    assert_int_equal(in_doubt, 1);
+    assert_int_equal(real_node_await_end("alone", 0), 4);
+    end();
+}
+
+static void send_without_polling(void)
+{
+    send_one();
+    assert_int_equal(real_node_await_end("daemon", 2), 2);
+}
+
+static void test_a_child_gets_its_own_thread(void **state)
+{
+    (void)state;
+    begin("daemon", "5");
+    await_child(start_child(send_without_polling));
+    end();
+}
+
+static void run_a_program(void)
+{
+    execl("/bin/true", "true", (char *)NULL);
+    fail();
+}
+
+static void test_the_parent_goes_on_without_a_call(void **state)
+{
+    (void)state;
+    begin("parent", "300");
+    send_one();
+    await_child(start_child(run_a_program));
+    await_child(start_child(end));
+    assert_int_equal(real_node_await_end("parent", 2), 2);
+    store_one();
+    assert_int_equal(stored, 3);
+    end();
+}
+
+static struct stele_group_consumer *member;
+
+static void use_the_parents_member(void)
+{
+    struct stele_record_view record;
+    assert_non_null(strstr(stele_group_consumer_next(member, 0, &record, NULL).text, "fork"));
+    assert_non_null(strstr(
+        stele_group_consumer_commit(member, &(struct stele_topic_offset){"member", 0, 9, NULL}, 1).text, "fork"));
+    store_one();
+    (void)stele_group_consumer_close(member, -1);
+    stele_group_consumer_free(member);
+    end();
+}
+
+static void test_a_member_stays_with_the_parent(void **state)
+{
+    struct stele_record_view record;
+    (void)state;
+    begin("member", "5");
+    member = stele_group_consumer_new(client, SETTINGS({"group.id", "g"}, {"auto.offset.reset", "earliest"}), NULL);
+    assert_int_equal(stele_group_consumer_subscribe(member, (const char *const[]){"member", NULL}).code, 0);
+    assert_int_equal(stele_group_consumer_next(member, PATIENCE_S * 1000, &record, NULL).code, 0);
+    await_child(start_child(use_the_parents_member));
+    assert_int_equal(stele_group_consumer_next(member, PATIENCE_S * 1000, &record, NULL).code, 0);
+    assert_int_equal(record.offset, 1);
+    assert_int_equal(stele_group_consumer_close(member, -1).code, 0);
+    stele_group_consumer_free(member);
+    end();
+}
+
+static sem_t is_inside, may_return;
+
+static void block(void *arg, const struct stele_delivery *delivery)
+{
+    (void)arg, (void)delivery;
+    (void)sem_post(&is_inside);
+    (void)sem_wait(&may_return);
+}
+
+static void *flush(void *arg)
+{
+    (void)stele_producer_flush(arg, -1);
+    return NULL;
+}
+
+static void expect_refusals(void)
+{
+    const struct stele_message message = STELE_MESSAGE_INIT;
+    assert_non_null(strstr(stele_producer_send(producer, &message, 0).text, "create a new client"));
+    assert_int_equal(stele_topic_delete(client, "busy").code, STELE_ERR_INVALID_ARGUMENT);
+    end();
+}
+
+static void test_a_fork_during_a_call_of_another_thread(void **state)
+{
+    pthread_t thread;
+    (void)state;
+    assert_int_equal(sem_init(&is_inside, 0, 0) | sem_init(&may_return, 0, 0), 0);
+    client = real_node_client("busy", 1, NULL);
+    producer = stele_producer_new(client, "busy", NULL, block, NULL, NULL);
+    send_one();
+    assert_int_equal(pthread_create(&thread, NULL, flush, producer), 0);
+    assert_int_equal(sem_wait(&is_inside), 0);
+    await_child(start_child(expect_refusals));
+    assert_int_equal(sem_post(&may_return), 0);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(stele_topic_delete(client, "busy").code, 0);
+    end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_every_child_stores_its_record),
+        cmocka_unit_test(test_a_child_that_carries_on_keeps_the_queued_record),
+        cmocka_unit_test(test_a_child_gets_its_own_thread),
+        cmocka_unit_test(test_the_parent_goes_on_without_a_call),
+        cmocka_unit_test(test_a_member_stays_with_the_parent),
+        cmocka_unit_test(test_a_fork_during_a_call_of_another_thread),
+    };
+    return cmocka_run_group_tests(tests, real_node_start, real_node_stop);
+}
