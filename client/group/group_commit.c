@@ -130,6 +130,8 @@ void stele_group_consumer_on_auto_commit(struct stele_group_consumer *consumer,
 static struct stele_result start_commit(struct stele_group_consumer *consumer, const struct stele_topic_offset *offsets,
                                         size_t count, struct group_request **out_request)
 {
+    if (consumer->is_forked)
+        return stele_client__result(STELE_INVALID_ARGUMENT, STELE_FORKED_CONSUMER_TEXT);
     (void)stele_client__catch_up(consumer->client);
     if (consumer->commit_count + consumer->finished_count >= COMMITS_MAX)
         return stele_client__failure(STELE_NO_MEMORY, "%d commits are pending; poll, then try again", COMMITS_MAX);

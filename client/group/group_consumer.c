@@ -39,7 +39,11 @@ static int dispatch(struct stele_client_part *part)
 /* The other process sends the pending commits. A copy from this one could overwrite its later ones. */
 static void forked(struct stele_client_part *part)
 {
-    stele_group__expire_requests(STELE_CONTAINER_OF(part, struct stele_group_consumer, part));
+    struct stele_group_consumer *consumer = STELE_CONTAINER_OF(part, struct stele_group_consumer, part);
+    stele_group__expire_requests(consumer);
+    consumer->is_forked = consumer->member != NULL;
+    if (!consumer->is_forked) /* it has never subscribed, and stays usable as another member */
+        stele_member__make_id(consumer->client->env, consumer->member_id);
 }
 
 static enum stele_err read_settings(struct stele_group_consumer *consumer, struct stele_error *error)
@@ -155,6 +159,8 @@ static struct stele_result subscribe(struct stele_group_consumer *consumer, cons
 {
     if (!stele_group__may_enter(consumer))
         return stele_group__refusal();
+    if (consumer->is_forked)
+        return stele_client__result(STELE_INVALID_ARGUMENT, STELE_FORKED_CONSUMER_TEXT);
     if (!consumer->is_subscribed && consumer->slot_total > 0)
         return stele_client__failure(STELE_INVALID_ARGUMENT,
                                      "the consumer has manually assigned partitions; unsubscribe first");

@@ -81,7 +81,8 @@ struct stele_group_consumer {
     char member_id[STELE_UUID_TEXT_BYTES];
     struct group_member *member; /* NULL until it first subscribes */
     bool is_subscribed;
-    bool is_busy; /* next, assign or close is running */
+    bool is_forked; /* its member id is another process's */
+    bool is_busy;   /* next, assign or close is running */
     int64_t poll_interval_ms, request_timeout_ms;
     int64_t called_ms;          /* when next last ran */
     struct stele_error failure; /* reported until the next subscribe; err OK: none */

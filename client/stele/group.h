@@ -54,7 +54,7 @@ STELE_EXPORT struct stele_result stele_group_consumer_assign(struct stele_group_
  */
 STELE_EXPORT size_t stele_group_consumer_assignment(const struct stele_group_consumer *consumer,
                                                     struct stele_topic_offset *out_partitions, size_t capacity);
-/** The id that stele_group_describe shows for this member. It never changes. */
+/** The id that stele_group_describe shows for this member. It changes only in a forked process. */
 STELE_EXPORT const char *stele_group_consumer_member_id(const struct stele_group_consumer *consumer);
 
 enum { STELE_REBALANCE_ASSIGNED = 1, STELE_REBALANCE_REVOKED = 2, STELE_REBALANCE_LOST = 3 };

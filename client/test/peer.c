@@ -750,6 +750,7 @@ static void on_request(struct stele_conn *conn, const struct stele_request *requ
         answer(conn, request, &response, &(struct pipe){.bytes = batch.bytes, .count = batch.count});
         break;
     }
+    case STELE_API_SASL_AUTHENTICATE:
     case STELE_API_DELETE_TOPIC:
     case STELE_API_DELETE_RECORDS:
     case STELE_API_DESCRIBE_SETTINGS:

@@ -148,7 +148,8 @@ static void test_the_parent_goes_on_without_a_call(void **state)
     end();
 }
 
-static struct stele_group_consumer *member;
+static struct stele_group_consumer *member, *unused;
+static char unused_id[64];
 
 static void use_the_parents_member(void)
 {
@@ -156,6 +157,9 @@ static void use_the_parents_member(void)
     assert_non_null(strstr(stele_group_consumer_next(member, 0, &record, NULL).text, "fork"));
     assert_non_null(strstr(
         stele_group_consumer_commit(member, &(struct stele_topic_offset){"member", 0, 9, NULL}, 1).text, "fork"));
+    assert_non_null(strstr(stele_group_consumer_subscribe_pattern(member, ".*").text, "fork"));
+    assert_string_not_equal(stele_group_consumer_member_id(unused), unused_id);
+    stele_group_consumer_free(unused);
     store_one();
     (void)stele_group_consumer_close(member, -1);
     stele_group_consumer_free(member);
@@ -170,7 +174,10 @@ static void test_a_member_stays_with_the_parent(void **state)
     member = stele_group_consumer_new(client, SETTINGS({"group.id", "g"}, {"auto.offset.reset", "earliest"}), NULL);
     assert_int_equal(stele_group_consumer_subscribe(member, (const char *const[]){"member", NULL}).code, 0);
     assert_int_equal(stele_group_consumer_next(member, PATIENCE_S * 1000, &record, NULL).code, 0);
+    unused = stele_group_consumer_new(client, SETTINGS({"group.id", "g"}), NULL);
+    (void)snprintf(unused_id, sizeof(unused_id), "%s", stele_group_consumer_member_id(unused));
     await_child(start_child(use_the_parents_member));
+    stele_group_consumer_free(unused);
     assert_int_equal(stele_group_consumer_next(member, PATIENCE_S * 1000, &record, NULL).code, 0);
     assert_int_equal(record.offset, 1);
     assert_int_equal(stele_group_consumer_close(member, -1).code, 0);
