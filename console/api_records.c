@@ -75,19 +75,19 @@ static void add_records(struct reader *reader, int64_t start, int64_t end)
     struct stele_console_call *call = reader->call;
     struct stele_document *document = call->document;
     struct stele_record_view record;
-    struct stele_record_list list = {.field_bytes_max =
-                                         call->limit == 1 ? SINGLE_FIELD_BYTES : STELE_RECORD_LIST_FIELD_BYTES};
+    struct stele_console_records list = {.field_bytes_max =
+                                             call->limit == 1 ? SINGLE_FIELD_BYTES : STELE_RECORD_LIST_FIELD_BYTES};
     int64_t next_offset = start;
     reader->result = stele_consumer_assign(reader->consumer, reader->partition, start);
-    while (!stele_record_list_is_full(&list, call->limit)) {
+    while (!stele_console_records_is_full(&list, call->limit)) {
         if (!next(reader, end, &record)) {
             next_offset = end;
             break;
         }
-        stele_record_list_add(&list, call->query->topic, &record);
+        stele_console_records_add(&list, call->query->topic, &record);
         next_offset = record.offset + 1;
     }
-    stele_record_list_finish(&list, document);
+    stele_console_records_finish(&list, document);
     stele_document_number(document, document->root, "first_offset", start);
     stele_document_number(document, document->root, "next_offset", next_offset);
     stele_document_number(document, document->root, "log_start_offset", reader->log_start);

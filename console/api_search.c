@@ -59,7 +59,7 @@ struct step {
     struct stele_console_call *call;
     struct stele_consumer *consumer;
     struct stele_console_matcher matcher;
-    struct stele_record_list matches;
+    struct stele_console_records matches;
     int64_t next[STELE_CONSOLE_RANGES_MAX];                 /* for each range of the query; it never decreases */
     struct stele_result failures[STELE_CONSOLE_RANGES_MAX]; /* likewise; code 0: none */
     int64_t found[STELE_CONSOLE_RANGES_MAX];                /* likewise, the number of matches */
@@ -137,7 +137,7 @@ static void scan_record(struct step *step, const struct stele_record_view *recor
         const enum stele_console_match match = stele_console_record_matches(&step->matcher, record);
         step->undecoded += match == STELE_MATCH_UNDECODED;
         if (match == STELE_MATCH_YES) {
-            stele_record_list_add(&step->matches, query->topic, record);
+            stele_console_records_add(&step->matches, query->topic, record);
             step->found[index]++;
         }
     }
@@ -151,7 +151,7 @@ static struct stele_result scan(struct step *step)
     struct stele_console_call *call = step->call;
     const int64_t start_ms = stele_client__now_ms(call->client);
     while (step->open_count > 0 && step->bytes < STEP_BYTES &&
-           !stele_record_list_is_full(&step->matches, call->limit) &&
+           !stele_console_records_is_full(&step->matches, call->limit) &&
            stele_client__now_ms(call->client) - start_ms < (step->has_advanced ? STEP_MS : STALL_MS) &&
            !call->request->is_late(call->request)) {
         struct stele_record_view record;
@@ -210,7 +210,7 @@ struct stele_result stele_console_search(struct stele_console_call *call)
     }
     if (result.code == 0)
         result = scan(&step);
-    stele_record_list_finish(&step.matches, call->document);
+    stele_console_records_finish(&step.matches, call->document);
     if (result.code == 0)
         add_progress(&step);
     stele_consumer_free(step.consumer);

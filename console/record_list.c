@@ -9,7 +9,7 @@ enum { HEADERS_MAX = 64, PAGE_BYTES = 2 << 20 };
 
 static void put(void *arg, const void *bytes, size_t count)
 {
-    struct stele_record_list *list = arg;
+    struct stele_console_records *list = arg;
     if (!list->is_short && count > list->capacity - list->bytes) {
         size_t capacity = 2 * (list->bytes + count);
         char *larger = realloc(list->text, capacity);
@@ -23,12 +23,13 @@ static void put(void *arg, const void *bytes, size_t count)
     list->bytes += count;
 }
 
-bool stele_record_list_is_full(const struct stele_record_list *list, int64_t limit)
+bool stele_console_records_is_full(const struct stele_console_records *list, int64_t limit)
 {
     return list->count >= limit || list->bytes >= PAGE_BYTES;
 }
 
-void stele_record_list_add(struct stele_record_list *list, const char *topic, const struct stele_record_view *record)
+void stele_console_records_add(struct stele_console_records *list, const char *topic,
+                               const struct stele_record_view *record)
 {
     const struct stele_json_writer writer = {
         .put = put, .arg = list, .field_bytes_max = list->field_bytes_max, .headers_max = HEADERS_MAX};
@@ -36,7 +37,7 @@ void stele_record_list_add(struct stele_record_list *list, const char *topic, co
     stele_json_record(&writer, topic, record);
 }
 
-void stele_record_list_finish(struct stele_record_list *list, struct stele_document *document)
+void stele_console_records_finish(struct stele_console_records *list, struct stele_document *document)
 {
     put(list, "[", list->count == 0);
     put(list, "]", sizeof("]"));

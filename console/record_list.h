@@ -7,7 +7,7 @@
 
 enum { STELE_RECORD_LIST_FIELD_BYTES = 1024 };
 
-struct stele_record_list {
+struct stele_console_records {
     size_t field_bytes_max; /* a longer key, value or header is truncated */
 
     /* Private; zero at first. */
@@ -18,9 +18,10 @@ struct stele_record_list {
 };
 
 /** Whether the list has `limit` records, or as many bytes as a response should have. */
-bool stele_record_list_is_full(const struct stele_record_list *list, int64_t limit);
-void stele_record_list_add(struct stele_record_list *list, const char *topic, const struct stele_record_view *record);
+bool stele_console_records_is_full(const struct stele_console_records *list, int64_t limit);
+void stele_console_records_add(struct stele_console_records *list, const char *topic,
+                               const struct stele_record_view *record);
 /** Adds the list to the document's root, and frees it. A failed allocation sets the document's is_short. */
-void stele_record_list_finish(struct stele_record_list *list, struct stele_document *document);
+void stele_console_records_finish(struct stele_console_records *list, struct stele_document *document);
 
 #endif
