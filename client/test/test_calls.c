@@ -172,7 +172,7 @@ static void count_warning(const char *text)
 static void call_the_library(void *arg, const struct stele_client_log *line)
 {
     (void)arg, (void)line;
-    assert_int_equal(world.depth++, 0);
+    world.errors += world.depth++;
     if (world.lines++ == 0)
         stele_client__warn(world.client, "another");
     assert_int_equal(stele_topic_create(world.client, "t", 1, NULL).code, 0);
@@ -189,6 +189,7 @@ static void test_a_call_from_a_callback_runs_no_callback(void **state)
     assert_int_equal(stele_client_poll(world.client, 0), 1);
     assert_int_equal(stele_client_poll(world.client, 0), 1);
     assert_int_equal(world.warnings, 2);
+    assert_int_equal(world.errors, 0);
 }
 
 static void test_a_wake_up_between_calls_ends_one_poll(void **state)
