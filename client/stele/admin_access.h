@@ -121,7 +121,7 @@ STELE_EXPORT struct stele_result stele_acl_create(struct stele_client *client, c
 /** Lists the ACLs that any of the filters selects, sorted by resource and principal. */
 STELE_EXPORT struct stele_result stele_acl_list(struct stele_client *client, const struct stele_acl *filters,
                                                 size_t count, struct stele_acls **out_acls);
-/** Deletes them. *out_deleted has an ACL once for each filter that selected it. */
+/** Deletes the ACLs that any of the filters selects. *out_deleted has an ACL once for each filter that selected it. */
 STELE_EXPORT struct stele_result stele_acl_delete(struct stele_client *client, const struct stele_acl *filters,
                                                   size_t count, struct stele_acls **out_deleted);
 STELE_EXPORT void stele_acls_free(struct stele_acls *acls);

@@ -50,12 +50,12 @@ struct stele_node_description {
     const struct stele_slow_description *const *slow; /* the slowest first */
 };
 
-/** The node that answers: with its metrics when asked for, and up to `slow_max` of its slowest requests. */
+/** Describes the responding node, with up to `slow_max` of its slowest requests and optionally its metrics. */
 STELE_EXPORT struct stele_result stele_node_describe(struct stele_client *client, bool with_metrics, int32_t slow_max,
                                                      struct stele_node_description **out_node);
 STELE_EXPORT void stele_node_description_free(struct stele_node_description *node);
 
-/* The metadata quorum: the nodes that vote on what the cluster knows of itself, and those that only follow. */
+/* The metadata quorum. Voters elect the controller; observers only replicate the metadata log. */
 
 struct stele_quorum_member {
     int32_t node_id;
@@ -63,15 +63,15 @@ struct stele_quorum_member {
     const char *host;         /* where the other nodes reach it; "": not known */
     int32_t port;
     bool is_leader, is_voter;
-    int64_t log_end_offset; /* of what it has on its disk; this and the next three as the leader knows */
-    int64_t lag;            /* records that it lacks of those that the leader has */
-    int64_t fetched_ms;     /* since it last asked for more, */
-    int64_t caught_up_ms;   /* and since it last had all */
+    int64_t log_end_offset; /* of its synced log; this and the next three are the leader's view */
+    int64_t lag;            /* records behind the leader */
+    int64_t fetched_ms;     /* the time since its last fetch */
+    int64_t caught_up_ms;   /* the time since it was last caught up */
 };
 
 struct stele_quorum_description {
-    int32_t node_id;  /* which tells this, */
-    const char *role; /* and what it is: "leader", "follower", "candidate", "prospective", "unattached", "resigned" */
+    int32_t node_id;  /* the responding node */
+    const char *role; /* its role: "leader", "follower", "candidate", "prospective", "unattached", "resigned" */
     int32_t leader_id;
     int32_t leader_epoch;
     int64_t high_watermark; /* of the metadata log */
@@ -79,15 +79,15 @@ struct stele_quorum_description {
     const struct stele_quorum_member *const *members; /* voters first; by number */
 };
 
-/** What the leader of the quorum knows, wherever it is; or with is_local what the node that answers knows itself,
- * which is all there is to learn when there is no leader. */
+/** Describes the quorum as its leader sees it. With `is_local`, returns the responding node's own view, which also
+ * works without a leader. */
 STELE_EXPORT struct stele_result stele_quorum_describe(struct stele_client *client, bool is_local,
                                                        struct stele_quorum_description **out_quorum);
 STELE_EXPORT void stele_quorum_description_free(struct stele_quorum_description *quorum);
-/** Makes a node that follows a voter. `directory_id` as in stele_quorum_member; NULL: the one that it has now. */
+/** Makes an observer a voter. `directory_id` is that of stele_quorum_member, or NULL for the node's current one. */
 STELE_EXPORT struct stele_result stele_quorum_add(struct stele_client *client, int32_t node_id,
                                                   const char *directory_id);
-/** Makes a voter one that only follows. */
+/** Makes a voter an observer. */
 STELE_EXPORT struct stele_result stele_quorum_remove(struct stele_client *client, int32_t node_id,
                                                      const char *directory_id);
 /** Lets a voter that lost its disk vote again with the new one. */
@@ -107,9 +107,9 @@ struct stele_member_description {
     int64_t node_epoch;           /* of its present registration */
     const char *rack;             /* "": none */
     const char *software_version; /* "": not known */
-    bool is_fenced;               /* leads nothing: it starts, or was not heard of for too long */
-    bool is_shutting_down;        /* hands over what it leads */
-    int64_t contact_ms;           /* since it was last heard of */
+    bool is_fenced;               /* it cannot lead, for example because its heartbeats stopped */
+    bool is_shutting_down;        /* it is in a controlled shutdown */
+    int64_t contact_ms;           /* the time since its last heartbeat */
     size_t listener_count, directory_count;
     const struct stele_listener_description *const *listeners;
     const char *const *directory_ids;
@@ -121,19 +121,19 @@ struct stele_member_description {
 struct stele_cluster_description {
     const char *cluster_id;
     int32_t controller_id;   /* -1: none */
-    int32_t level;           /* which features may be used: all nodes know that many */
-    int64_t metadata_offset; /* up to which whoever answers knows the metadata log */
+    int32_t level;           /* the feature level */
+    int64_t metadata_offset; /* how far the responding node has the metadata log */
     size_t member_count;
     const struct stele_member_description *const *members; /* by number */
 };
 
-/** What the active controller knows; or with is_local what the node that answers has learned of it. */
+/** Describes the cluster as the active controller sees it, or with `is_local` as the responding node does. */
 STELE_EXPORT struct stele_result stele_cluster_describe(struct stele_client *client, bool is_local,
                                                         struct stele_cluster_description **out_cluster);
 STELE_EXPORT void stele_cluster_description_free(struct stele_cluster_description *cluster);
-/** Forgets a node that is gone for good. What it had of partitions has to be moved before, or it is missed there. */
+/** Unregisters a node that will not return. Reassign its replicas first, or their partitions stay under-replicated. */
 STELE_EXPORT struct stele_result stele_cluster_unregister(struct stele_client *client, int32_t node_id);
-/** Lets features be used that nodes of an older version do not know: there is no way back. */
+/** Raises the feature level. This cannot be undone, and releases that lack the level can no longer join. */
 STELE_EXPORT struct stele_result stele_cluster_set_level(struct stele_client *client, int32_t level);
 
 #ifdef __cplusplus

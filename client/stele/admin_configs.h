@@ -8,10 +8,10 @@
 extern "C" {
 #endif
 
-/* What settings are of. */
+/* The kinds of resource that have settings. */
 enum { STELE_CONFIG_NODE = 0, STELE_CONFIG_CLUSTER = 1, STELE_CONFIG_TOPIC = 2, STELE_CONFIG_GROUP = 3 };
-/* Where a value comes from, the weakest first: the default, the start of the node (file, argument, environment), a
- * change at run time for the cluster, for the node, for the topic or the group. */
+/* The origin of a value, from the lowest precedence to the highest: the default; the node's file, arguments or
+ * environment; a dynamic setting of the cluster, the node, or the topic or group. */
 enum {
     STELE_CONFIG_OF_DEFAULT = 0,
     STELE_CONFIG_OF_START = 1,
@@ -31,7 +31,7 @@ struct stele_config_setting {
     const char *default_value; /* NULL: none */
     bool is_dynamic;           /* may change at run time */
     const char *doc;           /* "" unless asked for */
-    const char *warning;       /* "" or what the rates measured say of it */
+    const char *warning;       /* a warning based on the measured write rates; "": none */
 };
 
 struct stele_config_change {
@@ -39,7 +39,7 @@ struct stele_config_change {
     int kind; /* STELE_CONFIG_ */
     const char *subject;
     const char *name;
-    const char *value; /* NULL: back to what it was without */
+    const char *value; /* NULL: the override was removed */
 };
 
 struct stele_config {
@@ -49,14 +49,15 @@ struct stele_config {
     const struct stele_config_change *const *changes; /* oldest first */
 };
 
-/** Settings of a topic or a group, or with subject "" of the node that answers or of the cluster. The group need not
- * exist. `names` ends with NULL; NULL itself: all. `with`: STELE_CONFIG_WITH_ values added up. */
+/** Describes the settings of the topic or group `subject`; the group need not exist. For the cluster or the responding
+ * node, `subject` is "". `names` is a NULL-terminated list, or NULL for all settings. `with` is a sum of
+ * STELE_CONFIG_WITH_ flags. */
 STELE_EXPORT struct stele_result stele_config_describe(struct stele_client *client, int kind, const char *subject,
                                                        const char *const *names, unsigned with,
                                                        struct stele_config **out_config);
 STELE_EXPORT void stele_config_free(struct stele_config *config);
-/** Changes all of them or none; value NULL takes a setting back to what it is without. is_check: says what would
- * happen and changes nothing. */
+/** Changes the settings atomically. A NULL value removes the override. With `is_check`, it only validates the
+ * change. */
 STELE_EXPORT struct stele_result stele_config_alter(struct stele_client *client, int kind, const char *subject,
                                                     const struct stele_setting *settings, bool is_check);
 
@@ -77,9 +78,9 @@ struct stele_config_shadows {
     const int32_t *unchecked_nodes; /* their start-up configuration could not be checked */
 };
 
-/** Like stele_config_alter, and reports the values that shadow the change: synonyms, node and topic overrides, start-up
- * values. It may query each node, for up to 5 seconds each. A controller of release 0.3 reports none. On success the
- * caller frees *out_shadows. If memory runs out, the change may have been applied. */
+/** Like stele_config_alter, and reports the values that shadow the change: synonyms, node and topic overrides, and
+ * start-up values. It may query each node, for up to 5 seconds each. The report needs a controller of release 0.4 or
+ * later. On success the caller frees *out_shadows. If memory runs out, the change may have been applied. */
 STELE_EXPORT struct stele_result stele_config_alter_with_shadows(struct stele_client *client, int kind,
                                                                  const char *subject,
                                                                  const struct stele_setting *settings, bool is_check,

@@ -147,8 +147,8 @@ STELE_EXPORT struct stele_result stele_group_offsets_delete(struct stele_client 
 STELE_EXPORT struct stele_result stele_share_group_offsets_alter(struct stele_client *client, const char *group_id,
                                                                  const struct stele_topic_offset *offsets, size_t count,
                                                                  struct stele_partition_results **out_outcomes);
-/** Deletes start offsets of such a group, with their windows. STELE_ERR_GROUP_ID_NOT_FOUND: there is no such share
- * group. */
+/** Deletes start offsets and windows of a share group that has no members. STELE_ERR_GROUP_ID_NOT_FOUND: there is no
+ * such share group. */
 STELE_EXPORT struct stele_result stele_share_group_offsets_delete(struct stele_client *client, const char *group_id,
                                                                   const struct stele_partition_choice *partitions,
                                                                   size_t count,

@@ -10,14 +10,14 @@ extern "C" {
 
 struct stele_segment_description {
     int64_t base_offset;
-    int64_t next_offset; /* of the segment after it, or the end */
+    int64_t next_offset; /* the next segment's base offset, or the log end offset */
     int64_t bytes;
     int64_t offset_index_bytes, time_index_bytes, txn_index_bytes;
     int64_t first_timestamp, largest_timestamp;
     int64_t modified_ms;
     const char *rolled_because; /* "" for the active one */
     const char *kept_because;
-    int64_t delete_at_ms;   /* by the rules and rates of now */
+    int64_t delete_at_ms;   /* an estimate from the current retention and write rate */
     int64_t manifest_bytes; /* covered by the checksum in the node's manifest; 0: none yet, or an older node */
 };
 
@@ -31,7 +31,7 @@ struct stele_event_description {
 
 struct stele_damage_description {
     int64_t first_offset, last_offset;
-    int64_t segment_base, pos; /* where: the segment's first offset and the byte in its file */
+    int64_t segment_base, pos; /* the segment's base offset, and the byte position in its file */
 };
 
 struct stele_bucket_description {
@@ -56,9 +56,9 @@ struct stele_replica_description {
     int32_t node_id;
     bool is_in_sync;
     int64_t log_end_offset;
-    int64_t lag;            /* records that it lacks of those that the leader has */
-    int64_t synced_offset;  /* below it all is on its disk */
-    int64_t caught_up_ms;   /* since it last lacked none */
+    int64_t lag;            /* records behind the leader */
+    int64_t synced_offset;  /* the records below it are synced to disk */
+    int64_t caught_up_ms;   /* the time since it was last caught up */
     int64_t cleaned_offset; /* it has compacted everything below; 0: nothing, or it has not told this leader */
 };
 
@@ -89,9 +89,9 @@ struct stele_tier_description {
     int64_t local_start_offset;             /* the leader's */
     int64_t waiting_offsets, waiting_bytes; /* committed but not uploaded; the bytes are an estimate */
     const char *failure;                    /* why an upload, a deletion or a recent read has failed; "": none has */
-    /* A leader whose log ended at superseded_offset has lacked records of a backup that ended at superseded_end_offset.
-     * That backup's objects are kept until the Unix time superseded_until_ms, which is INT64_MAX while no confirmed
-     * clock has set it. All are 0 if none are kept. */
+    /* Set after a leader's log ended at superseded_offset while the backup reached superseded_end_offset. The objects
+     * of that backup are kept until the Unix time superseded_until_ms, which is INT64_MAX until the cluster has
+     * confirmed its clock. All three are 0 if no such objects are kept. */
     int64_t superseded_offset, superseded_end_offset, superseded_until_ms;
     int64_t lost_offset, lost_end_offset; /* objects are missing between these offsets; both are 0 if none are known */
     const char *cause;                    /* of `failure`, as one word such as "denied" or "full"; "ok": none */
@@ -100,7 +100,7 @@ struct stele_tier_description {
 struct stele_log_description {
     const char *topic;
     int32_t partition;
-    int code; /* 0, or why there is no more to tell, with the text of it */
+    int code; /* 0, or why it cannot be described, which `text` explains */
     const char *text;
     const char *directory;
     int32_t leader_epoch;
@@ -108,15 +108,15 @@ struct stele_log_description {
     int64_t recovery_point;
     int64_t bytes;
     int32_t segment_total, producer_total;
-    int64_t bytes_appended; /* since the start of the node, */
-    int64_t appended_ms;    /* in this time */
+    int64_t bytes_appended; /* since the node started */
+    int64_t appended_ms;    /* the period that bytes_appended covers */
     size_t segment_count, event_count, damage_count, histogram_count;
     const struct stele_segment_description *const *segments;
     const struct stele_event_description *const *events; /* oldest first */
     const struct stele_damage_description *const *damages;
     const struct stele_histogram_description *const *histograms;
     int32_t leader_id;          /* -1: none */
-    int64_t epoch_start_offset; /* where the leader began to lead */
+    int64_t epoch_start_offset; /* the first offset of the current leader epoch */
     size_t replica_count;
     const struct stele_replica_description *const *replicas; /* the preferred leader first */
     const struct stele_compaction_description *compaction;   /* NULL: the log is not compacted, and never was */
@@ -132,11 +132,12 @@ struct stele_log_descriptions {
     const struct stele_log_description *const *logs; /* by topic and partition */
 };
 
-/* Segments bring events and damaged ranges with them; stats the histograms, for which every batch header is read. */
+/* SEGMENTS adds segments, events and corrupt ranges. STATS adds histograms, for which the node reads every batch
+ * header. EPOCHS adds the leader epochs. */
 enum { STELE_LOG_WITH_SEGMENTS = 1, STELE_LOG_WITH_STATS = 2, STELE_LOG_WITH_EPOCHS = 4 };
 
-/** The logs of the leaders, with how far the other replicas are. `topic` NULL: those of every topic; `partition` -1:
- * every one. `with`: STELE_LOG_WITH_ values added up. */
+/** Describes the leaders' logs and the progress of their followers. A NULL `topic` selects all topics, and `partition`
+ * -1 all partitions. `with` is a sum of STELE_LOG_WITH_ flags. */
 STELE_EXPORT struct stele_result stele_topic_logs(struct stele_client *client, const char *topic, int32_t partition,
                                                   unsigned with, struct stele_log_descriptions **out_logs);
 STELE_EXPORT void stele_log_descriptions_free(struct stele_log_descriptions *logs);

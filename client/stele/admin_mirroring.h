@@ -101,13 +101,13 @@ struct stele_mirror_difference {
     int64_t offset;
     const char *group_id; /* NULL, unless it concerns a group */
     const char *text;
-    /* By which stele_mirror_promote accepts it, such as "group:billing". Several may share one. "": it has none. */
+    /* The name to accept in stele_mirror_promote, such as "group:billing". It need not be unique, and may be "". */
     const char *name;
     bool is_accepted;
 };
 
-/** What a change concerns. Unlike other objects it is also set after a refusal, to show the cause. It is NULL if no
- * node responded. */
+/** The topics and partitions that a change affects. It is also returned after a refusal, to show the cause, and is NULL
+ * only if no node responded. */
 struct stele_mirror_outcome {
     const char *source_cluster_id;
     size_t topic_count, partition_count, warning_count;

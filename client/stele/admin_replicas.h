@@ -11,12 +11,12 @@ extern "C" {
 struct stele_partition_wish {
     const char *topic;
     int32_t partition;
-    const int32_t *replicas; /* the preferred leader first; NULL: what is under way ends, back to what was before */
+    const int32_t *replicas; /* the preferred leader first; NULL cancels the running reassignment */
     size_t replica_count;
 };
 
-/** Has partitions lie elsewhere, or ends that. The call returns when it has begun: how it goes on is seen by `adding`
- * and `removing` of stele_topic_describe, which are empty at its end, and the replicas of stele_topic_logs. */
+/** Starts or cancels reassignments, and returns without waiting for them. A reassignment has finished when `adding` and
+ * `removing` of stele_topic_describe are empty. stele_topic_logs shows the lag of the new replicas. */
 STELE_EXPORT struct stele_result stele_partitions_reassign(struct stele_client *client,
                                                            const struct stele_partition_wish *wishes, size_t count,
                                                            struct stele_partition_results **out_outcomes);
@@ -28,25 +28,25 @@ struct stele_partition_expectation {
     size_t replica_count;
 };
 
-/** As stele_partitions_reassign, with one expectation for each wish. A partition that differs from it is left as it is
- * and has STELE_ERR_INVALID_UPDATE_VERSION, unless it has the wished replicas already. Below feature level 7 a node of
- * release 0.5 may ignore the expectations, so compare them with stele_topic_describe first. STELE_ERR_INVALID_ARGUMENT:
- * a topic id is not valid. */
+/** Like stele_partitions_reassign, with one expectation for each partition. A partition that does not meet it is
+ * unchanged and gets STELE_ERR_INVALID_UPDATE_VERSION, unless it has the target replicas already. Below feature level
+ * 7, nodes may ignore the expectations, so compare them with stele_topic_describe first. STELE_ERR_INVALID_ARGUMENT: a
+ * topic id is not valid. */
 STELE_EXPORT struct stele_result stele_partitions_reassign_if(struct stele_client *client,
                                                               const struct stele_partition_wish *wishes,
                                                               const struct stele_partition_expectation *expectations,
                                                               size_t count,
                                                               struct stele_partition_results **out_outcomes);
 
-/** Has the preferred leaders lead, where they are in sync and do not; or, is_unclean, the replica that has the most of
- * a partition that has no leader and no replica that could become one without loss: what is lost is told, and lost for
- * good. `count` 0: all partitions that need it. A partition that has that leader already has
+/** Elects each partition's preferred leader, if it is in the ISR. With `is_unclean`, elects the most complete replica
+ * of each partition that has neither a leader nor a safe candidate. That can lose records permanently, and the results
+ * report them. With `count` 0, it covers all partitions that need an election. A partition that needs none gets
  * STELE_ERR_ELECTION_NOT_NEEDED. */
 STELE_EXPORT struct stele_result stele_partitions_elect(struct stele_client *client, bool is_unclean,
                                                         const struct stele_partition_choice *choices, size_t count,
                                                         struct stele_partition_results **out_outcomes);
 
-/* The log directories of a node. Both calls go to the node itself; -1: to whichever answers. */
+/* Log directories. Both calls go to the node `node_id`, or with -1 to any node. */
 
 struct stele_replica_move {
     const char *topic;
@@ -54,10 +54,10 @@ struct stele_replica_move {
     const char *directory; /* one of its log.dirs */
 };
 
-/** Moves replicas of a node to other log directories of it. The call returns when the moves have begun: how they go on
- * is seen by stele_replicas_describe. A second move of a replica takes the place of the first; one to where it lies
- * ends it. STELE_ERR_LOG_DIR_NOT_FOUND of a replica: there is no such directory; STELE_ERR_REPLICA_NOT_AVAILABLE: that
- * node has no such replica; STELE_ERR_KAFKA_STORAGE_ERROR: a directory, or the replica, is offline. */
+/** Starts moving replicas between the log directories of a node; stele_replicas_describe shows the progress. A second
+ * move of a replica replaces the first, and a move to its current directory cancels it. Errors of a replica:
+ * STELE_ERR_LOG_DIR_NOT_FOUND, STELE_ERR_REPLICA_NOT_AVAILABLE (the node has no such replica),
+ * STELE_ERR_KAFKA_STORAGE_ERROR (a directory or the replica is offline). */
 STELE_EXPORT struct stele_result stele_replicas_move(struct stele_client *client, int32_t node_id,
                                                      const struct stele_replica_move *moves, size_t count,
                                                      struct stele_partition_results **out_outcomes);
@@ -68,8 +68,8 @@ struct stele_placed_replica {
     const char *directory;
     int64_t bytes;
     int64_t log_end_offset; /* -1: not known */
-    int64_t lag;            /* records: behind what is committed; of a copy, behind the log */
-    bool is_future;         /* the copy that a move makes; it comes behind the replica */
+    int64_t lag;            /* records behind the high watermark; for a future replica, behind the log */
+    bool is_future;         /* the copy that a move creates, listed after the current replica */
     bool is_offline;
 };
 
@@ -79,7 +79,7 @@ struct stele_placed_replicas {
     const struct stele_placed_replica *const *replicas; /* by topic and partition */
 };
 
-/** In which log directory each replica of a node lies. `topics` ends with NULL; NULL: all. */
+/** Lists a node's replicas with their log directories. `topics` is a NULL-terminated list, or NULL for all. */
 STELE_EXPORT struct stele_result stele_replicas_describe(struct stele_client *client, int32_t node_id,
                                                          const char *const *topics,
                                                          struct stele_placed_replicas **out_placed);

@@ -8,7 +8,7 @@
 extern "C" {
 #endif
 
-/* In the place of a time. */
+/* Special values for a `time_ms` argument. */
 enum { STELE_OFFSET_LATEST = -1, STELE_OFFSET_EARLIEST = -2, STELE_OFFSET_MAX_TIMESTAMP = -3 };
 /* For tiered topics: the start of the local log, the last offset in the bucket, and the first that waits for its
  * upload. The last two give -1 if there is none. They need nodes of release 0.6. */
@@ -39,11 +39,11 @@ struct stele_partition_choice {
 struct stele_partition_result {
     const char *topic;
     int32_t partition;
-    int code;         /* 0, or why it was not done, with the text of it; */
-    const char *text; /* with 0 "", or what there is to say of it: what is known of the loss of an unclean election */
+    int code;                        /* 0, or the partition's error */
+    const char *text;                /* explains the error, or the loss in an unclean election; otherwise "" */
     int32_t leader_id, leader_epoch; /* of an election; -1 otherwise */
-    int64_t lost_first_offset;       /* records that an unclean election gave up: from here to before the next; */
-    int64_t lost_end_offset;         /* -1: none, or nobody knows */
+    int64_t lost_first_offset;       /* the first offset that an unclean election lost */
+    int64_t lost_end_offset;         /* the offset after the last; -1: none, or unknown */
 };
 
 struct stele_partition_results {
