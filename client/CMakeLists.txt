@@ -44,6 +44,7 @@ stele_module(client
         core/nodes.c
         core/partition_set.c
         core/refresh.c
+        core/setting_names.c
         core/turn.c
         group/group_assign.c
         group/group_commit.c
@@ -124,4 +125,5 @@ stele_test(test/test_producer_topics.c DEPS stele_client_peer)
 stele_test(test/test_transactor.c DEPS stele_client_peer)
 stele_test(test/test_mirror_compare.c DEPS stele::client)
 stele_test(test/test_share_consumer.c DEPS stele_client_peer)
+stele_test(test/test_setting_names.c DEPS stele_client_peer)
 stele_test(test/test_share_delivery.c DEPS stele_client_peer)

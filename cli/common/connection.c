@@ -5,7 +5,7 @@
 #include "cli/common/quorum_warning.h"
 #include "cli/common/token_endpoint.h"
 #include "client/admin/admin_internal.h"
-#include "host/client/foreign_properties.h"
+#include "client/core/setting_names.h"
 #include "host/net/tcp.h"
 #include "host/system/clock.h"
 
@@ -43,32 +43,26 @@ static void override_secret(struct stele_cli *cli, const char *name)
 
 int stele_cli_take_properties(struct stele_cli *cli)
 {
-    int count = 0;
-    const struct stele_setting_row *rows = stele_client__setting_rows(&count);
     const int status = stele_cli_read_profile(cli);
     if (status != STELE_CLI_DONE)
         return status;
     cli->profile_property_count = cli->property_count;
     for (size_t i = 0; i < cli->property_texts.count; i++) {
         const char *text = cli->property_texts.items[i], *equals = strchr(text, '=');
-        struct stele_error error = {.text = ""};
         char name[128];
         if (equals == NULL) /* what follows another separator may be a password */
             return stele_cli_fail(cli, STELE_CLI_USAGE, "-X %.*s: want PROPERTY=VALUE, or -X list",
                                   (int)strcspn(text, ": "), text);
         (void)snprintf(name, sizeof(name), "%.*s", (int)(equals - text), text);
-        const struct stele_foreign_property *foreign = stele_foreign_property_find(name, equals + 1);
-        if (foreign != NULL && foreign->use == STELE_FOREIGN_RENAMED)
-            (void)snprintf(name, sizeof(name), "%s", foreign->text);
-        if (strcmp(name, "bootstrap.servers") == 0) {
+        if (stele_client__is_bootstrap_name(name)) {
             cli->bootstrap = equals + 1;
             continue;
         }
-        const struct stele_setting_row *row = stele_settings_find(rows, count, name, false, &error);
-        if (row == NULL)
+        const char *known = stele_client__setting_name(name);
+        if (known == NULL)
             return stele_cli_fail(cli, STELE_CLI_USAGE, "-X %s is not a client property; -X list shows them", name);
-        override_secret(cli, row->name);
-        cli->properties[cli->property_count++] = (struct stele_cli_property){.name = row->name, .value = equals + 1};
+        override_secret(cli, known);
+        cli->properties[cli->property_count++] = (struct stele_cli_property){.name = known, .value = equals + 1};
     }
     return STELE_CLI_DONE;
 }

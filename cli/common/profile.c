@@ -3,6 +3,7 @@
 #include "base/properties.h"
 #include "cli/common/options.h"
 #include "client/core/client_internal.h"
+#include "client/core/setting_names.h"
 #include "host/client/foreign_properties.h"
 #include "host/client/jaas.h"
 
@@ -111,11 +112,9 @@ static const char *take_pem(struct stele_cli *cli, const char *path, const char 
 static const char *take_named(struct stele_cli *cli, const char *path, const char *name, const char *value,
                               const char **out_bootstrap)
 {
-    int count = 0;
-    const struct stele_setting_row *rows = stele_client__setting_rows(&count);
     if (strcmp(name, JAAS) == 0)
         return stele_jaas_read(value, take_jaas_option, &(struct jaas_reading){cli, path});
-    if (strcmp(name, "bootstrap.servers") == 0) {
+    if (stele_client__is_bootstrap_name(name)) {
         char *list = keep_value(path, name, value);
         if (list == NULL)
             return too_many;
@@ -123,8 +122,8 @@ static const char *take_named(struct stele_cli *cli, const char *path, const cha
         *out_bootstrap = list;
         return NULL;
     }
-    const struct stele_setting_row *row = stele_settings_find(rows, count, name, false, NULL);
-    return row != NULL ? add_property(cli, path, row->name, value) : "not a client property; stele -X list shows them";
+    const char *known = stele_client__setting_name(name);
+    return known != NULL ? add_property(cli, path, known, value) : "not a client property; stele -X list shows them";
 }
 
 static const char *take_property(struct stele_cli *cli, const char *path, const struct stele_property *property,
@@ -141,8 +140,8 @@ static const char *take_property(struct stele_cli *cli, const char *path, const 
     }
     if (property->drops_a_backslash)
         return "a backslash before a letter or digit would be dropped: double it to keep it";
-    if (foreign == NULL || foreign->use == STELE_FOREIGN_RENAMED)
-        return take_named(cli, path, foreign != NULL ? foreign->text : property->name, property->value, out_bootstrap);
+    if (foreign == NULL)
+        return take_named(cli, path, property->name, property->value, out_bootstrap);
     return foreign->use == STELE_FOREIGN_PEM ? take_pem(cli, path, foreign->text, property->value) : foreign->text;
 }
 

@@ -129,6 +129,7 @@ static void test_properties_of_other_clients(void **state)
                                "value.serializer=io.confluent.kafka.serializers.KafkaAvroSerializer\n"
                                "schema.registry.url=https://registry.example\n"
                                "compression.codec=lz4\n"
+                               "queue.buffering.max.kbytes=2048\n"
                                "ssl.enabled.protocols=TLSv1.2,TLSv1.1,TLSv1\n"
                                "ssl.truststore.certificates=-----BEGIN CERTIFICATE----- \\\n QUJD \\\n REVG\\\n"
                                "  -----END CERTIFICATE-----\n";
@@ -139,6 +140,7 @@ static void test_properties_of_other_clients(void **state)
     assert_string_equal(errors, "");
     assert_string_equal(cli.bootstrap, "SASL_SSL://a:1,[::1]:2");
     assert_string_equal(stele_cli_property(&cli, "compression.type"), "lz4");
+    assert_string_equal(stele_cli_property(&cli, "queue.buffering.max.kbytes"), "2048");
     assert_string_equal(stele_cli_property(&cli, "ssl.enabled.protocols"), "TLSv1.2");
     FILE *file = fopen(stele_cli_property(&cli, "ssl.ca.location"), "re");
     assert_non_null(file);

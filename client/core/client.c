@@ -155,6 +155,8 @@ enum stele_err stele_client__new(struct stele_client_driver *driver, const char 
     client->group.client = &client->links;
     stele_client__events_init(client);
     stele_client__nodes_init(client);
+    if (bootstrap == NULL || bootstrap[0] == 0)
+        bootstrap = stele_client__bootstrap_setting(settings);
     client->is_cluster = strchr(bootstrap, ',') != NULL;
     client->bootstrap = stele_mem_string(mem, STELE_MEM_CLIENT, bootstrap);
     client->settings = stele_client__settings_new(mem);
@@ -163,6 +165,8 @@ enum stele_err stele_client__new(struct stele_client_driver *driver, const char 
                              : stele_client__set_all(client->settings, settings, error);
     if (err == STELE_OK)
         err = take_bootstrap(client, bootstrap, error);
+    if (err == STELE_OK)
+        err = stele_client__check_bootstrap(client, settings, error);
     if (err == STELE_OK)
         err = stele_client__take_credentials(client, settings, error);
     if (err != STELE_OK) {

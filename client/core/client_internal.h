@@ -197,6 +197,12 @@ STELE_MUST_CHECK enum stele_err stele_client__topic_to_use(struct stele_client *
                                                            struct stele_leaders *leaders, struct stele_error *error);
 /** All at their defaults; NULL without memory. */
 const struct stele_setting_row *stele_client__setting_rows(int *out_count);
+/** The last value of bootstrap.servers in `settings`, or "". */
+const char *stele_client__bootstrap_setting(const struct stele_setting *settings);
+/** Errors: INVALID_CONFIG if that value has other addresses than the client, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_client__check_bootstrap(const struct stele_client *client,
+                                                              const struct stele_setting *settings,
+                                                              struct stele_error *error);
 STELE_MUST_CHECK struct stele_settings *stele_client__settings_new(struct stele_mem *mem);
 STELE_MUST_CHECK enum stele_err stele_client__set_all(struct stele_settings *set, const struct stele_setting *settings,
                                                       struct stele_error *error);

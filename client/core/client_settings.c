@@ -1,6 +1,9 @@
 /* The settings of clients, producers and consumers: Kafka 4's names and defaults. */
 #include "client/core/client_internal.h"
 
+#include "base/address.h"
+#include "client/core/setting_names.h"
+
 #include <string.h>
 
 static const struct stele_setting_row rows[] = {
@@ -153,13 +156,43 @@ enum stele_err stele_client__set_all(struct stele_settings *set, const struct st
     for (; settings != NULL && settings->name != NULL; settings++) {
         if (settings->value == NULL)
             return stele_error_set(error, STELE_INVALID_CONFIG, "%.200s has no value", settings->name);
-        if (strcmp(settings->name, STELE_PASSWORD_SETTING) == 0)
+        if (strcmp(settings->name, STELE_PASSWORD_SETTING) == 0 || stele_client__is_bootstrap_name(settings->name))
             continue;
-        enum stele_err err = stele_settings_set(set, settings->name, settings->value, "call", error);
+        enum stele_err err = stele_client__set(set, settings->name, settings->value, error);
         if (err != STELE_OK)
             return err;
     }
     return STELE_OK;
+}
+
+const char *stele_client__bootstrap_setting(const struct stele_setting *settings)
+{
+    const char *found = "";
+    for (; settings != NULL && settings->name != NULL; settings++) {
+        if (settings->value != NULL && stele_client__is_bootstrap_name(settings->name))
+            found = settings->value;
+    }
+    return found;
+}
+
+enum stele_err stele_client__check_bootstrap(const struct stele_client *client, const struct stele_setting *settings,
+                                             struct stele_error *error)
+{
+    const char *given = stele_client__bootstrap_setting(settings);
+    if (given[0] == 0)
+        return STELE_OK;
+    char *addresses = stele_mem_string(client->env->mem, STELE_MEM_CLIENT, given);
+    if (addresses == NULL)
+        return stele_error_set(error, STELE_NO_MEMORY, "out of memory");
+    stele_address_list_drop_names(addresses);
+    const bool is_same = strcmp(addresses, client->bootstrap) == 0;
+    stele_mem_free(client->env->mem, addresses);
+    if (is_same)
+        return STELE_OK;
+    return stele_error_set(
+        error, STELE_INVALID_CONFIG,
+        "bootstrap.servers=%.150s differs from the client's %.150s: give the addresses once, to stele_client_new",
+        given, client->bootstrap);
 }
 
 /* A producer or consumer shares its client's connections, so it cannot have other protection. */
@@ -189,6 +222,8 @@ enum stele_err stele_client__settings(struct stele_client *client, const struct 
         err = stele_client__set_all(set, settings, error);
     if (err == STELE_OK)
         err = check_security(client, set, settings, error);
+    if (err == STELE_OK)
+        err = stele_client__check_bootstrap(client, settings, error);
     if (err != STELE_OK)
         stele_settings_free(set);
     else

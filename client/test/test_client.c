@@ -50,6 +50,15 @@ static void test_topic_list(void **state)
     stele_client_free(client);
 }
 
+static void test_code_names(void **state)
+{
+    (void)state;
+    assert_string_equal(stele_code_name(7), "REQUEST_TIMED_OUT");
+    assert_string_equal(stele_code_name(-1), "UNKNOWN_SERVER_ERROR");
+    assert_string_equal(stele_code_name(1012), "CANCELLED");
+    assert_string_equal(stele_code_name(999), "UNKNOWN");
+}
+
 /* Creating passes the settings on; a refusal comes back with the node's words. */
 static void test_topic_create(void **state)
 {
@@ -299,6 +308,7 @@ static void test_memory_failures(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_code_names),
         cmocka_unit_test_setup_teardown(test_topic_list, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_topic_create, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_admin_retries, set_up, tear_down),

@@ -11,15 +11,6 @@
 static const char bytes_only[] = "stele reads and writes keys and values as bytes";
 
 static const struct stele_foreign_property properties[] = {
-    {"metadata.broker.list", STELE_FOREIGN_RENAMED, "bootstrap.servers"},
-    {"request.required.acks", STELE_FOREIGN_RENAMED, "acks"},
-    {"compression.codec", STELE_FOREIGN_RENAMED, "compression.type"},
-    {"queue.buffering.max.ms", STELE_FOREIGN_RENAMED, "linger.ms"},
-    {"message.send.max.retries", STELE_FOREIGN_RENAMED, "retries"},
-    {"message.timeout.ms", STELE_FOREIGN_RENAMED, "delivery.timeout.ms"},
-    {"fetch.wait.max.ms", STELE_FOREIGN_RENAMED, "fetch.max.wait.ms"},
-    {"fetch.message.max.bytes", STELE_FOREIGN_RENAMED, "max.partition.fetch.bytes"},
-    {"max.in.flight", STELE_FOREIGN_RENAMED, "max.in.flight.requests.per.connection"},
     {"ssl.truststore.certificates", STELE_FOREIGN_PEM, "ssl.ca.location"},
     {"ssl.keystore.certificate.chain", STELE_FOREIGN_PEM, "ssl.certificate.location"},
     {"ssl.keystore.key", STELE_FOREIGN_PEM, "ssl.key.location"},
@@ -117,7 +108,7 @@ static bool is_own_behaviour(const struct stele_foreign_property *property, cons
         return strncmp(value, "false", strlen("false")) == 0;
     if (strcmp(property->name, "enable.ssl.certificate.verification") == 0)
         return strncmp(value, "true", strlen("true")) == 0;
-    return property->use != STELE_FOREIGN_RENAMED && value[0] == 0;
+    return value[0] == 0;
 }
 
 const struct stele_foreign_property *stele_foreign_property_find(const char *name, const char *value)

@@ -6,7 +6,6 @@
 #include <stddef.h>
 
 enum stele_foreign_use {
-    STELE_FOREIGN_RENAMED, /* `text` is libstele's name */
     STELE_FOREIGN_PEM,     /* the value is PEM text; `text` is the property that names such a file */
     STELE_FOREIGN_IGNORED, /* `text` is NULL, or a warning that stele behaves differently */
     STELE_FOREIGN_REFUSED, /* `text` says why */
