@@ -18,13 +18,12 @@ static void on_reset(void *arg, const struct stele_reset *reset)
 
 static int print_all(struct stele_consumer *consumer)
 {
-    enum { NONE_CAME = 7 };
     for (;;) {
         struct stele_record_view record;
         struct stele_result result = stele_consumer_next(consumer, 1000, &record);
-        if (result.code == NONE_CAME)
+        if (result.code == STELE_ERR_REQUEST_TIMED_OUT)
             return 0;
-        if (result.code != 0) {
+        if (result.code != STELE_ERR_OK) {
             fprintf(stderr, "%s\n", result.text);
             return 1;
         }
@@ -42,7 +41,7 @@ static int run(struct stele_client *client, const char *topic, int64_t from)
     int status = consumer == NULL;
     for (int32_t i = 0; status == 0 && i < stele_consumer_partitions(consumer); i++) {
         result = stele_consumer_assign_at(consumer, i, from);
-        status = result.code != 0;
+        status = result.code != STELE_ERR_OK;
     }
     if (status != 0) {
         fprintf(stderr, "%s\n", result.text);

@@ -31,7 +31,7 @@ static void on_rebalance(void *arg, const struct stele_rebalance *event)
 static void on_auto_commit(void *arg, const struct stele_commit_report *report)
 {
     (void)arg;
-    if (report->result.code != 0)
+    if (report->result.code != STELE_ERR_OK)
         fprintf(stderr, "%s\n", report->result.text);
 }
 
@@ -47,26 +47,25 @@ static bool process(const char *topic, const struct stele_record_view *record)
 
 static int run(struct stele_group_consumer *consumer, const char *subscription, long long count)
 {
-    enum { NONE_CAME = 7 };
     const char *const topics[] = {subscription, NULL};
     stele_group_consumer_on_rebalance(consumer, on_rebalance, NULL);
     stele_group_consumer_on_auto_commit(consumer, on_auto_commit, NULL);
     struct stele_result result = stele_group_consumer_subscribe(consumer, topics);
-    while ((result.code == 0 || result.is_retriable) && !is_stopping && count != 0) {
+    while ((result.code == STELE_ERR_OK || result.is_retriable) && !is_stopping && count != 0) {
         struct stele_record_view record;
         const char *topic;
         result = stele_group_consumer_next(consumer, 200, &record, &topic);
-        if (result.code == 0 && !process(topic, &record))
+        if (result.code == STELE_ERR_OK && !process(topic, &record))
             return 1; /* without close, so this record is not committed */
-        if (result.code == 0)
+        if (result.code == STELE_ERR_OK)
             count--;
-        else if (result.code != NONE_CAME)
+        else if (result.code != STELE_ERR_REQUEST_TIMED_OUT)
             fprintf(stderr, "%s\n", result.text);
     }
     struct stele_result closed = stele_group_consumer_close(consumer, 10000);
-    if (closed.code != 0)
+    if (closed.code != STELE_ERR_OK)
         fprintf(stderr, "%s\n", closed.text);
-    return closed.code != 0 || (result.code != 0 && !result.is_retriable);
+    return closed.code != STELE_ERR_OK || (result.code != STELE_ERR_OK && !result.is_retriable);
 }
 
 int main(int argc, char **argv)

@@ -14,7 +14,7 @@
 #include <string.h>
 #include <time.h>
 
-enum { EXIT_USAGE = 2, EXIT_FENCED = 3, NONE_CAME = 7 };
+enum { EXIT_USAGE = 2, EXIT_FENCED = 3 };
 enum { ROUND_MS = 100, WAIT_MS = 5000, FAILURES_MAX = 50, SETTINGS_MAX = 64, HEADERS_MAX = 256 };
 
 static const char usage[] =
@@ -62,11 +62,11 @@ static long long now_ms(void)
 
 static bool check(struct copier *copier, struct stele_result result)
 {
-    if (result.code != 0)
+    if (result.code != STELE_ERR_OK)
         fprintf(stderr, "%s\n", result.text);
-    if (result.code != 0 && !result.is_retriable)
+    if (result.code != STELE_ERR_OK && !result.is_retriable)
         copier->status = EXIT_FAILURE;
-    return result.code == 0;
+    return result.code == STELE_ERR_OK;
 }
 
 /* Transactions */
@@ -202,7 +202,7 @@ static bool copy_record(struct copier *copier, const struct stele_record_view *r
     for (size_t i = 0; i < message.header_count; i++)
         free((void *)(uintptr_t)headers[i].key);
     copier->records++;
-    return result.code == 0;
+    return result.code == STELE_ERR_OK;
 }
 
 static void copy_some(struct copier *copier)
@@ -212,7 +212,8 @@ static void copy_some(struct copier *copier)
          left_ms = until_ms - now_ms()) {
         struct stele_record_view record;
         const struct stele_result result = stele_group_consumer_next(copier->consumer, (int)left_ms, &record, NULL);
-        if (result.code == NONE_CAME || !check(copier, result) || copier->status != 0 || !copy_record(copier, &record))
+        if (result.code == STELE_ERR_REQUEST_TIMED_OUT || !check(copier, result) || copier->status != 0 ||
+            !copy_record(copier, &record))
             return;
     }
 }
@@ -270,11 +271,11 @@ static bool find_ends(struct copier *copier, const char *topic, struct stele_off
     stele_offsets_free(*inout_ends);
     *inout_ends = NULL;
     struct stele_result result = stele_topic_offsets(copier->client, topic, STELE_OFFSET_LATEST, inout_ends);
-    result.is_retriable = result.is_retriable && result.code != 3; /* the topic does not exist */
+    result.is_retriable = result.is_retriable && result.code != STELE_ERR_UNKNOWN_TOPIC_OR_PARTITION;
     if (!check(copier, result))
         return false;
     for (size_t i = 0; i < (*inout_ends)->partition_count; i++) {
-        if ((*inout_ends)->partitions[i]->code != 0) {
+        if ((*inout_ends)->partitions[i]->code != STELE_ERR_OK) {
             fprintf(stderr, "%s-%zu: %s\n", topic, i, (*inout_ends)->partitions[i]->text);
             (void)stele_client_poll(copier->client, 1000);
             return false;

@@ -5,6 +5,7 @@
  *   ./own_loop 127.0.0.1:7835 numbers */
 #include <stele.h>
 
+#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,70 +13,97 @@
 
 struct state {
     struct stele_producer *producer;
-    char line[4096];
+    char input[1 << 20]; /* read and not sent yet; as large as the default max.request.size */
     size_t bytes;
+    unsigned long long lines; /* sent */
+    bool is_at_end;
     int failed;
 };
 
 static void delivered(void *arg, const struct stele_delivery *delivery)
 {
     struct state *state = arg;
-    if (delivery->result.code == 0) {
+    if (delivery->result.code == STELE_ERR_OK) {
         printf("partition %d offset %lld\n", delivery->partition, (long long)delivery->offset);
         return;
     }
     state->failed = 1;
-    fprintf(stderr, "%s\n", delivery->result.text);
+    stele_producer_abort(state->producer, -1); /* later records must not follow the gap */
+    fprintf(stderr, "line %llu %s: %s\n", (unsigned long long)delivery->tag,
+            delivery->is_in_doubt ? "may be stored" : "is not stored", delivery->result.text);
 }
 
-/* Sends the whole lines that were read; a full buffer shows as a refusal that is retriable. */
+static void read_input(struct state *state)
+{
+    ssize_t count = read(STDIN_FILENO, state->input + state->bytes, sizeof(state->input) - state->bytes);
+    if (count >= 0) {
+        state->bytes += (size_t)count;
+        state->is_at_end = count == 0;
+    } else if (errno != EINTR && errno != EAGAIN) {
+        perror("cannot read the input");
+        state->failed = 1;
+    }
+}
+
+/* Sends the complete lines, and keeps the rest. The last line of the input needs no newline. */
 static void send_lines(struct state *state)
 {
-    for (;;) {
-        char *end = memchr(state->line, '\n', state->bytes);
-        if (end == NULL)
-            return;
-        size_t bytes = (size_t)(end - state->line);
+    size_t sent = 0;
+    while (sent < state->bytes && !state->failed) {
+        const char *line = state->input + sent, *newline = memchr(line, '\n', state->bytes - sent);
         struct stele_message message = STELE_MESSAGE_INIT;
-        message.value = state->line;
-        message.value_bytes = bytes;
-        struct stele_result result = stele_producer_send(state->producer, &message, 0);
-        if (result.code != 0 && result.is_retriable)
-            return; /* tried again when the client had time */
-        if (result.code != 0) {
-            fprintf(stderr, "%s\n", result.text);
+        message.value = line;
+        message.value_bytes = newline != NULL ? (size_t)(newline - line) : state->bytes - sent;
+        if (message.value_bytes == sizeof(state->input)) {
+            fprintf(stderr, "line %llu is not stored: it has %zu bytes or more\n", state->lines + 1,
+                    sizeof(state->input));
+            state->failed = 1;
+            break;
+        }
+        if (newline == NULL && !state->is_at_end)
+            break;
+        struct stele_result result = stele_producer_send(state->producer, &message, state->lines + 1);
+        if (result.code == STELE_ERR_OK) {
+            state->lines++;
+            sent += message.value_bytes + (newline != NULL);
+        } else if (result.is_retriable) {
+            break; /* the producer's buffer is full; a delivery wakes the loop */
+        } else {
+            fprintf(stderr, "line %llu is not stored: %s\n", state->lines + 1, result.text);
             state->failed = 1;
         }
-        state->bytes -= bytes + 1;
-        memmove(state->line, end + 1, state->bytes);
     }
+    state->bytes -= sent;
+    memmove(state->input, state->input + sent, state->bytes);
 }
 
+/* After a failure it sends no more lines, and waits for the outcome of those that it has sent. */
 static int run(struct stele_client *client, struct state *state)
 {
-    int has_input = 1;
-    while (!state->failed && (has_input || stele_producer_pending(state->producer) > 0)) {
+    for (;;) {
+        /* A poll never waits here. Its callbacks may make room for more lines, and new records need another poll. */
+        do
+            send_lines(state);
+        while (stele_client_poll(client, 0) > 0);
+        const bool is_all_sent = state->is_at_end && state->bytes == 0;
+        if ((is_all_sent || state->failed) && stele_producer_pending(state->producer) == 0)
+            return state->failed;
+        const bool wants_input = !state->failed && !state->is_at_end && state->bytes < sizeof(state->input);
         struct pollfd fds[2] = {{.fd = stele_client_fd(client), .events = POLLIN},
-                                {.fd = STDIN_FILENO, .events = POLLIN}};
-        if (!has_input || state->bytes == sizeof(state->line))
-            fds[1].fd = -1;
-        if (poll(fds, 2, stele_client_wait_ms(client)) < 0)
+                                {.fd = wants_input ? STDIN_FILENO : -1, .events = POLLIN}};
+        if (poll(fds, 2, stele_client_wait_ms(client)) < 0 && errno != EINTR) {
+            perror("poll");
             return 1;
-        if (fds[1].fd >= 0 && fds[1].revents != 0) {
-            ssize_t count = read(STDIN_FILENO, state->line + state->bytes, sizeof(state->line) - state->bytes);
-            has_input = count > 0;
-            state->bytes += count > 0 ? (size_t)count : 0;
         }
-        send_lines(state);
-        stele_client_poll(client, 0); /* does what is to do, never waits; callbacks come from here */
+        if (fds[1].revents != 0)
+            read_input(state);
     }
-    return state->failed;
 }
 
 int main(int argc, char **argv)
 {
     struct stele_result result;
-    struct state state = {0};
+    static struct state state;
     int status = 1;
     if (argc != 3) {
         fprintf(stderr, "usage: own_loop HOST:PORT TOPIC\n");

@@ -20,7 +20,7 @@ struct progress {
 static void delivered(void *arg, const struct stele_delivery *delivery)
 {
     struct progress *progress = arg;
-    if (delivery->result.code == 0) {
+    if (delivery->result.code == STELE_ERR_OK) {
         progress->acknowledged++;
         return;
     }
@@ -39,7 +39,7 @@ static bool send_line(struct stele_client *client, struct progress *progress, co
     progress->lines++;
     for (;;) {
         struct stele_result result = stele_producer_send(progress->producer, &message, progress->lines);
-        if (result.code == 0)
+        if (result.code == STELE_ERR_OK)
             return true;
         if (!result.is_retriable) {
             progress->failed++;

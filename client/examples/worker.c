@@ -30,7 +30,7 @@ static int process(const struct stele_share_record *job)
 static void acknowledged(void *arg, const struct stele_share_outcome *outcome)
 {
     (void)arg;
-    if (outcome->code != 0)
+    if (outcome->code != STELE_ERR_OK)
         fprintf(stderr, "%s-%d offset %lld may be delivered again: %s\n", outcome->topic, (int)outcome->partition,
                 (long long)outcome->offset, outcome->text);
 }
@@ -40,14 +40,14 @@ static struct stele_result work(struct stele_share_consumer *consumer, const cha
     const char *const topics[] = {topic, NULL};
     struct stele_result result = stele_share_consumer_subscribe(consumer, topics);
     stele_share_consumer_on_outcome(consumer, acknowledged, NULL);
-    while (!is_stopping && (result.code == 0 || result.is_retriable)) {
+    while (!is_stopping && (result.code == STELE_ERR_OK || result.is_retriable)) {
         const struct stele_share_record *job = NULL;
         result = stele_share_consumer_next(consumer, 200, &job);
-        if (result.code != 0)
+        if (result.code != STELE_ERR_OK)
             continue;
         struct stele_result queued =
             stele_share_consumer_acknowledge(consumer, job->topic, job->view.partition, job->view.offset, process(job));
-        if (queued.code != 0)
+        if (queued.code != STELE_ERR_OK)
             fprintf(stderr, "%s\n", queued.text);
     }
     struct stele_result closed = stele_share_consumer_close(consumer, -1);
@@ -69,9 +69,9 @@ int main(int argc, char **argv)
     signal(SIGTERM, stop);
     if (consumer != NULL)
         result = work(consumer, argv[3]);
-    if (result.code != 0)
+    if (result.code != STELE_ERR_OK)
         fprintf(stderr, "%s\n", result.text);
     stele_share_consumer_free(consumer);
     stele_client_free(client);
-    return result.code != 0;
+    return result.code != STELE_ERR_OK;
 }
