@@ -4,6 +4,7 @@
 #include "node/api/services.h"
 #include "node/core/route.h"
 #include "node/metadata/metadata_view.h"
+#include "node/net/turn_away.h"
 #include "node/observe/observe.h"
 #include "proto/record_batch.h"
 
@@ -124,11 +125,53 @@ static bool admit(struct stele_server_call *call)
     return !call->shard->node->access.is_on || stele_access_guard(call);
 }
 
+/* Logs a violation of the protocol, and closes the connection without a response. */
+static void refuse(struct stele_server_call *call, const char *why)
+{
+    stele_session_note_refusal(call->session, why);
+    stele_server_call_fail(call, why);
+}
+
+/* The same after a response with the reason: in the request's own body if that has an error field, and otherwise in a
+ * Hello body. Only for mistakes that no working client makes, because released ones do not expect that. */
+static void refuse_with_reason(struct stele_server_call *call, enum stele_err err, const char *why)
+{
+    stele_turn_away_for_good(call->session);
+    stele_session_note_refusal(call->session, why);
+    call->request.header.version = 1;
+    call->response.header.api = call->request.header.api;
+    if (!stele_response_replace_by_error(&call->response, err, why)) {
+        call->request.header.api = call->response.header.api = STELE_API_HELLO;
+        call->response.body.hello = (struct stele_hello_response){.err = err, .message = why, .node_id = STELE_NO_NODE};
+    }
+    call->close_why = why;
+    stele_server_call_done(call);
+}
+
+static void refuse_undecoded(struct stele_server_call *call, enum stele_err err)
+{
+    const struct stele_request_header *header = &call->request.header;
+    if (err == STELE_UNSUPPORTED_VERSION && (int)header->api == -1)
+        refuse_with_reason(call, STELE_INVALID_REQUEST, "the request has no api; set it to the ApiKey of its body");
+    else if (err == STELE_UNSUPPORTED_VERSION && header->version == 0)
+        refuse_with_reason(call, err, "the request has no version; set version = 1");
+    else if (err == STELE_UNSUPPORTED_VERSION)
+        refuse(call, "unsupported API or API version; the Hello response lists those that this node serves");
+    else if (err == STELE_INVALID_REQUEST)
+        refuse(call, "a string in the request contains a NUL byte");
+    else if (err == STELE_NO_MEMORY)
+        refuse(call, "the request exceeds the memory limit for one request");
+    else if (header->api == STELE_API_HELLO)
+        refuse_with_reason(call, STELE_INVALID_REQUEST,
+                           "the hello body is missing or invalid; send it even if it is empty");
+    else
+        refuse(call, "the request cannot be decoded, or lacks the body that its api names");
+}
+
 static void route_call(struct stele_server_call *call, const struct stele_route *route)
 {
     if (has_too_many_entries(call)) {
-        STELE_METRIC_ADD(call->shard->env->metrics, connections_refused, 1);
-        stele_server_call_fail(call, "a request has more partition entries than its frame has topic ids or batches");
+        refuse(call, "a request has more partition entries than its frame has topic ids or batches");
         return;
     }
     stele_server_call_charge(call, 0);
@@ -150,27 +193,21 @@ static void dispatch(struct stele_server_call *call)
 {
     size_t message_bytes = (size_t)(call->records - call->frame->bytes);
     enum stele_err err = stele_request_decode(&call->arena, call->frame->bytes, message_bytes, &call->request);
-    if (err == STELE_INVALID_REQUEST && call->session->conn != NULL)
-        stele_trace(call->shard->env, STELE_TRACE_CONN_REFUSED, call->shard->net->ops->peer(call->session->conn),
-                    "a string in the request contains a NUL byte", call->session->id, 0, 0);
     if (err != STELE_OK) {
-        STELE_METRIC_ADD(call->shard->env->metrics, connections_refused, 1);
-        stele_server_call_fail(call, err == STELE_UNSUPPORTED_VERSION ? "unsupported API or API version"
-                                     : err == STELE_NO_MEMORY ? "the request exceeds the memory limit for one request"
-                                                              : "the request cannot be decoded");
+        refuse_undecoded(call, err);
         return;
     }
     if (stele_session_depart(call, &call->request))
         return;
     enum stele_api api = call->request.header.api;
     struct stele_route route = stele_route_of(&call->request);
-    stele_observe_request(call);
     if (!call->session->is_greeted && api != STELE_API_HELLO && api != STELE_API_SASL_AUTHENTICATE) {
-        stele_server_call_fail(call, "the first request must be Hello");
+        refuse_with_reason(call, STELE_INVALID_REQUEST, "the first request must be Hello");
         return;
     }
+    stele_observe_request(call);
     if (call->records_bytes > 0 && (route.flags & STELE_ROUTE_HAS_RECORDS) == 0) {
-        stele_server_call_fail(call, "record batches follow a request that takes none");
+        refuse(call, "record batches follow a request that takes none");
         return;
     }
     route_call(call, &route);

@@ -272,8 +272,20 @@ static int64_t connection_id_of(const struct stele_session *session)
     return session->id * session->shard->node->shard_count + session->shard->index;
 }
 
+/* In a join, no field can mean "unchanged". */
+static void complete_join(struct stele_group_heartbeat_request *request)
+{
+    enum { REBALANCE_TIMEOUT_MS = 300000 }; /* the default of max.poll.interval.ms */
+    if (request->rebalance_timeout_ms == -1 && !request->is_share)
+        request->rebalance_timeout_ms = REBALANCE_TIMEOUT_MS;
+    if (request->topic_count > 0 || (request->pattern != NULL && request->pattern[0] != 0))
+        request->has_subscription = true;
+}
+
 void stele_handle_group_heartbeat(struct stele_server_call *call)
 {
+    if (!call->session->is_kafka && call->request.body.group_heartbeat.member_epoch == STELE_EPOCH_JOIN)
+        complete_join(&call->request.body.group_heartbeat);
     struct group_call *group = begin(call, call->request.body.group_heartbeat.group_id, group_heartbeat_error);
     if (group == NULL)
         return;

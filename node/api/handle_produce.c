@@ -38,6 +38,8 @@ static void fill(struct stele_produce_result *result, const struct stele_produce
                                             .log_start_offset = -1,
                                             .current_leader_id = produce->op.current_leader_id,
                                             .current_leader_epoch = produce->op.current_leader_epoch};
+    if (produce->op.err == STELE_REQUEST_TIMED_OUT && produce->message == NULL)
+        result->message = "the request timed out before the batch was replicated or synced; it may be in the log";
     if (produce->op.err != STELE_OK)
         return;
     result->base_offset = produce->appended.first_offset;

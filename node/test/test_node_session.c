@@ -106,7 +106,8 @@ static void test_manners(void **state)
         struct node_world *world = world_with_topic(seed, 2, &topic_id);
         struct node_conn *conn = node_world_connect(world, 1);
         send_metadata(conn);
-        node_world_run(world);
+        node_conn_take(conn, &answer);
+        assert_string_equal(answer.response.body.hello.message, "the first request must be Hello");
         assert_true(conn->is_closed);
         assert_false(node_conn_poll(conn, &answer));
 
