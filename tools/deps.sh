@@ -2,7 +2,7 @@
 # Installs the missing packages on Debian 12 or 13:  deps.sh [LEVEL]. Each level up to long includes those above it.
 #   build    compiling and running Stele (default)
 #   dev      cmocka, for STELE_BUILD_TESTS, and ccache
-#   test     the benchmark's client libraries, kcat, and a JDK with Maven for Kafka's tools
+#   test     the benchmark's client libraries, kcat, protobuf for Python, and a JDK with Maven for Kafka's tools
 #   lint     the linters
 #   full     clang and its sanitizers, Chromium, chaos and package
 #   long     valgrind, debootstrap and dist
@@ -23,7 +23,8 @@ build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler li
     zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libxxhash-dev uthash-dev libcjson-dev libpcre2-dev
     libcurl4-openssl-dev libexpat1-dev python3 zstd)
 dev=("${build[@]}" libcmocka-dev ccache)
-test=("${dev[@]}" git iproute2 binutils tar librdkafka-dev libnats-dev kcat openssl ca-certificates)
+test=("${dev[@]}" git iproute2 binutils tar librdkafka-dev libnats-dev kcat openssl ca-certificates
+    protobuf-compiler python3-protobuf)
 command -v javac >/dev/null || test+=(default-jdk-headless)
 command -v mvn >/dev/null || test+=(maven)
 scripting=(python3-venv)
