@@ -62,7 +62,8 @@ struct stele_setting {
 
 /** A client that will talk to "HOST:PORT[,HOST:PORT...]". An address may start with a listener name, such as
  * PLAINTEXT://; one that names TLS, such as SSL://, is refused unless security.protocol has TLS. Nothing is sent yet.
- * NULL on failure with *result set (result may be NULL). */
+ * With a NULL or empty `bootstrap`, it reads the setting bootstrap.servers. docs/client-settings.md lists the names of
+ * librdkafka that all handles accept. NULL on failure with *result set (result may be NULL). */
 STELE_EXPORT struct stele_client *stele_client_new(const char *bootstrap, const struct stele_setting *settings,
                                                    struct stele_result *result);
 /** Frees the client; its producers, consumers and transactors must be freed before. Otherwise it only prints a warning.
