@@ -33,6 +33,7 @@ add_library(stele_sim_world STATIC
     sim/runtime/cluster_log.c
     sim/runtime/sim_bucket.c
     sim/runtime/sim_client.c
+    sim/runtime/sim_io_thread.c
     sim/runtime/sim_net.c
     sim/runtime/sim_net_faults.c
     sim/runtime/sim_process.c
@@ -140,6 +141,7 @@ stele_test(test/test_cluster_forward.c DEPS stele_cluster_nodes stele_test_suppo
 stele_test(test/test_cluster_group_client.c DEPS stele_one_partition)
 stele_test(test/test_cluster_no_quorum.c DEPS stele_one_partition)
 target_sources(cluster-tests_cluster_no_quorum PRIVATE sim/cluster/cluster_kafka.c)
+stele_test(test/test_cluster_pace.c DEPS stele_one_partition)
 stele_test(test/test_cluster_producer_ids.c DEPS stele_one_partition)
 stele_test(test/test_cluster_membership.c DEPS stele_one_partition)
 stele_test(test/test_cluster_single.c DEPS stele_one_partition)

@@ -31,6 +31,7 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_limits.c
     sim/cluster/cluster_newcomers.c
     sim/cluster/cluster_operator.c
+    sim/cluster/cluster_pace.c
     sim/cluster/cluster_peer.c
     sim/cluster/cluster_plan.c
     sim/cluster/cluster_quorum.c

@@ -2,6 +2,7 @@
  * it begins anew at any time, at another node. When the faults are over it must be able to finish: everything sent is
  * told of, new records are written to every partition, all that is committed is read. */
 #include "base/check.h"
+#include "cluster-tests/sim/cluster/cluster_pace.h"
 #include "cluster-tests/sim/cluster/cluster_tiers.h"
 #include "cluster-tests/sim/cluster/cluster_times.h"
 
@@ -55,7 +56,8 @@ struct stele_client *cluster_client_new(struct cluster *run, struct sim_client *
 {
     char bootstrap[128] = "";
     int first = (int)stele_prng_range(prng, 0, run->node_count - 1);
-    struct stele_setting settings[] = {{"request.timeout.ms", timeout_ms}, {NULL, NULL}};
+    struct stele_setting settings[] = {
+        {"request.timeout.ms", timeout_ms}, {"io.thread", sim->pace.wants_thread ? "true" : "false"}, {NULL, NULL}};
     struct stele_client *client = NULL;
     struct stele_error error;
     for (int i = 0; i < run->node_count; i++) {
@@ -227,6 +229,7 @@ void cluster_note_delivery(struct cluster *run, const struct sim_client *sim, st
 {
     const struct cluster_record *record = &run->book.records[delivery->tag];
     const struct cluster_strict_topic topic = cluster_strict_topic_of(run->book.topics[record->topic].name, topic_id);
+    sim_io_thread_check_callback(sim);
     sim_world_log(&run->world, "%s: record %llu in partition %d of %s: %s, offset %lld, durability %d",
                   sim->process.name, (unsigned long long)delivery->tag, delivery->partition, topic.id,
                   delivery->result.code == 0 ? "acknowledged" : delivery->result.text, (long long)delivery->offset,
@@ -344,6 +347,7 @@ static bool send_one(struct cluster_client *self, struct cluster_producer *produ
     if (result.code != 0)
         sim_world_fail(&run->world, "record %lld is not taken: %d, %s", (long long)draft.tag, result.code, result.text);
     cluster_draft_sent(run, &draft, topic_id);
+    cluster_pace_pause(self->run, &self->sim);
     return true;
 }
 
@@ -362,6 +366,7 @@ static void produce(struct cluster_client *self)
     }
     if (chance(self, 1, 2))
         (void)stele_client_poll(self->sim.client, (int)draw(self, 0, 50));
+    cluster_pace_pause(self->run, &self->sim);
     if (chance(self, 1, 5))
         (void)stele_producer_flush(producer->producer, (int)draw(self, 0, 3000));
     if (chance(self, 1, 60))
@@ -376,6 +381,13 @@ static void assign(struct cluster_client *self, int32_t partition, int64_t offse
     if (result.code != 0)
         sim_world_fail(&self->run->world, "assign: %s", result.text);
     cluster_reader_assign(&self->reader, partition, offset);
+}
+
+static void on_reset(void *arg, const struct stele_reset *reset)
+{
+    struct cluster_client *self = arg;
+    sim_io_thread_check_callback(&self->sim);
+    cluster_reader_reset(&self->reader, reset);
 }
 
 static bool get_consumer(struct cluster_client *self, int topic)
@@ -412,7 +424,7 @@ static bool get_consumer(struct cluster_client *self, int topic)
     const struct cluster_topic *it = cluster_book_topic(self->run, &id);
     if (it == NULL || it->first != topic)
         sim_world_fail(&self->run->world, "%s reads a topic that no node has", name_of(self));
-    stele_consumer_on_reset(self->consumer, cluster_reader_reset, &self->reader);
+    stele_consumer_on_reset(self->consumer, on_reset, self);
     self->reader.life = it;
     const int32_t count = sim_client_consumer_partitions(self->consumer); /* a lagging node may lack the newest */
     if (count < it->partition_count - it->partitions_added)
@@ -436,6 +448,7 @@ static bool read_one(struct cluster_client *self, int wait_ms)
     if (result.code == (int)STELE_REQUEST_TIMED_OUT || !is_done_with(self, self->reader.life->first, &result, "read"))
         return false;
     cluster_reader_read(&self->reader, &record);
+    cluster_pace_process(self->run, &self->sim, &record);
     return true;
 }
 
@@ -593,5 +606,6 @@ void cluster_clients_start(struct cluster *run)
         client->sim.script = script;
         sim_client_start(&client->sim, &run->world, name,
                          1 + (int64_t)stele_prng_below(sim_stream(&run->world, SIM_STREAM_SETUP), 3000000));
+        cluster_pace_draw(run, &client->sim);
     }
 }

@@ -4,6 +4,7 @@
 
 #include "cluster-tests/sim/cluster/cluster_classic.h"
 #include "cluster-tests/sim/cluster/cluster_mixed.h"
+#include "cluster-tests/sim/cluster/cluster_pace.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
 #include <stdio.h>
@@ -65,6 +66,7 @@ static int life_of(const struct cluster_member *self, const char *name, int32_t 
 static void on_commit(void *arg, const struct stele_commit_report *report)
 {
     struct cluster_member *self = arg;
+    sim_io_thread_check_callback(&self->sim);
     for (size_t i = 0; i < report->offset_count; i++) {
         const struct stele_topic_offset *offset = &report->offsets[i];
         sim_world_log(&self->run->world, "%s: commit %s of %s-%d at %lld: %s", self->sim.process.name,
@@ -99,6 +101,7 @@ static void commit(struct cluster_member *self, const struct stele_topic_offset 
     struct stele_result result = stele_group_consumer_commit_async(self->consumer, offsets, count, on_commit, self);
     if (result.code != 0)
         sim_world_fail(&self->run->world, "%s cannot commit: %s", self->sim.process.name, result.text);
+    cluster_pace_pause(self->run, &self->sim);
     if (waits)
         (void)stele_group_consumer_commit(self->consumer, offsets, 0);
 }
@@ -136,6 +139,7 @@ static void on_rebalance(void *arg, const struct stele_rebalance *event)
     static const char *const kinds[] = {"", "is assigned", "revokes", "has lost"};
     struct cluster_member *self = arg;
     bool is_assigned = event->kind == STELE_REBALANCE_ASSIGNED;
+    sim_io_thread_check_callback(&self->sim);
     if (event->kind == STELE_REBALANCE_REVOKED) {
         commit(self, event->partitions, event->partition_count, chance(self, 1, 2));
         if (!self->run->is_over && chance(self, 1, 4))
@@ -245,6 +249,7 @@ static void read_records(struct cluster_member *self)
         cluster_book_read(run, &run->book.topics[life], &record, false);
         cluster_groups_note_processed(run, life, record.partition, record.offset);
         self->has_news = true;
+        cluster_pace_process(run, &self->sim, &record);
     }
     if (self->has_news && chance(self, 1, 3))
         commit_all(self);
@@ -280,7 +285,7 @@ static void act(struct cluster_member *self)
         stop(self, what < 2);
         sim_client_pause(&self->sim, 1 + sim_draw_log(&self->prng, 20000000));
     } else if (what < 7) { /* the process stalls, and then commits what it had read */
-        sim_client_pause(&self->sim, draw(self, 1000000, 25000000));
+        sim_client_freeze(&self->sim, draw(self, 1000000, 25000000));
         commit_all(self);
     } else if (what < 9) {
         subscribe(self, false);
@@ -341,6 +346,7 @@ void cluster_groups_start(struct cluster *run)
         member->sim.script = script;
         sim_client_start(&member->sim, &run->world, name, stele_prng_range(&prng, 1, 10000000));
         member->sim.net.host = run->clients[i % run->client_count].sim.net.host; /* to share its network faults */
+        cluster_pace_draw(run, &member->sim);
     }
     cluster_classic_start(run);
     cluster_mixed_start(run);

@@ -46,6 +46,8 @@ enum {
     P(ELECTION, "controllers elected")                                                                                 \
     P(METADATA_CHANGE, "metadata changes acknowledged")                                                                \
     P(METADATA_FAILED, "metadata changes failed or unknown")                                                           \
+    P(PAUSE_WITH_THREAD, "long pauses with an I/O thread")                                                             \
+    P(PAUSE_WITHOUT_THREAD, "long pauses without an I/O thread")                                                       \
     P(METADATA_CUT, "cuts of a metadata log")                                                                          \
     P(SNAPSHOT, "metadata snapshots fetched")                                                                          \
     P(RECOVERY, "logs recovered")                                                                                      \

@@ -167,6 +167,8 @@ void cluster_plan_write(const struct cluster_plan *plan, FILE *file)
         (void)fprintf(file, "kafka\n");
     if (frame->newcomers != CLUSTER_NEWCOMERS_NONE)
         (void)fprintf(file, "newcomers%s\n", frame->newcomers == CLUSTER_NEWCOMERS_UNDISTURBED ? " undisturbed" : "");
+    if (frame->has_paces)
+        (void)fprintf(file, "paces\n");
     if (frame->has_bucket)
         (void)fprintf(file, "bucket\n");
     if (frame->lingers)
@@ -467,6 +469,8 @@ static bool take_frame(struct words *words, struct cluster_frame *frame, bool *o
         frame->has_racks = true;
     } else if (take(words, "kafka")) {
         frame->has_kafka = true;
+    } else if (take(words, "paces")) {
+        frame->has_paces = true;
     } else if (take(words, "newcomers")) {
         frame->newcomers = take(words, "undisturbed") ? CLUSTER_NEWCOMERS_UNDISTURBED : CLUSTER_NEWCOMERS_SCRIPTED;
     } else if (take(words, "bucket")) {

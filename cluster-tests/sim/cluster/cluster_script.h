@@ -20,6 +20,7 @@
  *     kafka                                further clients speak Kafka's protocol; only with strict
  *     newcomers                            new clients must work during the faults (cluster_newcomers.h)
  *     newcomers undisturbed                the same, as in a seed: only on nodes that no fault names
+ *     paces                                applications pause and have I/O threads, as in a seed (cluster_pace.h)
  *     bucket                               the nodes have a bucket (cluster_tiers.h); only with strict
  *     lingers                              after a fatal error, a node runs on until it is killed
  *     strict                               faults keep to the budget (cluster_budget.h), and cluster_strict.h checks
@@ -148,6 +149,7 @@ struct cluster_frame {
     bool forces_nothing, has_racks, is_strict, lingers;
     enum cluster_newcomers_mode newcomers;
     bool has_kafka;   /* clients of cluster_kafka_clients.h */
+    bool has_paces;   /* cluster_pace.h */
     bool has_bucket;  /* cluster_tiers.h */
     bool names_racks; /* a file said so, not the seed */
     struct cluster_setting topics[CLUSTER_SETTINGS_MAX], nodes[CLUSTER_SETTINGS_MAX];

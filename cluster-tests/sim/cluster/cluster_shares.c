@@ -2,6 +2,7 @@
  * their locks, leave and crash. When the faults are over, they accept everything. */
 #include "cluster-tests/sim/cluster/cluster_shares.h"
 
+#include "cluster-tests/sim/cluster/cluster_pace.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
 #include <stdio.h>
@@ -71,6 +72,7 @@ static void on_outcome(void *arg, const struct stele_share_outcome *outcome)
     struct worker *self = arg;
     struct cluster *run = self->run;
     int at = 0;
+    sim_io_thread_check_callback(&self->sim);
     sim_world_log(&run->world, "%s: acknowledgement %d of %s-%d at %lld: %s", self->sim.process.name, outcome->type,
                   outcome->topic, outcome->partition, (long long)outcome->offset,
                   outcome->code == 0 ? "confirmed" : outcome->text);
@@ -190,10 +192,12 @@ static void start(struct worker *self)
     static const char *const counts[] = {"5", "50", "500"}, *const timeouts[] = {"2000", "5000", "30000"};
     const struct cluster_book *book = &self->run->book;
     const char *topics[CLUSTER_TOPICS_MAX + 1] = {NULL};
-    const struct stele_setting settings[] = {{"group.id", CLUSTER_SHARE_GROUP},
-                                             {"max.poll.records", counts[draw(self, 0, 2)]},
-                                             {"fetch.max.wait.ms", "500"},
-                                             {NULL, NULL}};
+    const struct stele_setting settings[] = {
+        {"group.id", CLUSTER_SHARE_GROUP},
+        {"max.poll.records", counts[draw(self, 0, 2)]},
+        {"fetch.max.wait.ms", "500"},
+        {"max.poll.interval.ms", self->run->plan.frame.has_paces ? "60000" : "300000"},
+        {NULL, NULL}};
     struct stele_result result;
     for (int i = 0; i < book->topic_count; i++)
         topics[i] = book->topics[i].name;
@@ -229,6 +233,7 @@ static void stop(struct worker *self, bool leaves)
 static void work(struct worker *self)
 {
     struct cluster *run = self->run;
+    const bool may_pause = !run->shares->book.is_steady; /* SH5 needs workers that keep their locks */
     int wait_ms = (int)draw(self, 100, 2000);
     for (int64_t left = draw(self, 1, 200); left > 0 && self->job_count < JOBS_MAX; left--, wait_ms = 0) {
         const struct stele_share_record *record = NULL;
@@ -236,10 +241,14 @@ static void work(struct worker *self)
         if (result.code == (int)STELE_REQUEST_TIMED_OUT || !cluster_call_is_done(run, &self->sim, &result, "next"))
             break;
         receive(self, record);
+        if (may_pause)
+            cluster_pace_process(run, &self->sim, &record->view);
     }
     if (!run->is_over)
         (void)stele_client_poll(self->sim.client, (int)draw(self, 1, 300));
     acknowledge(self, run->is_over || run->shares->book.is_steady ? 100 : 80);
+    if (may_pause)
+        cluster_pace_pause(run, &self->sim);
     if (draw(self, 0, 3) == 0 || self->job_count == JOBS_MAX)
         (void)stele_share_consumer_commit(self->consumer, (int)draw(self, 1, 3000));
 }
@@ -262,7 +271,7 @@ static void script(struct sim_client *sim)
             stop(self, what == 0);
             sim_client_pause(&self->sim, 1 + sim_draw_log(&self->prng, 10000000));
         } else if (what < 4) { /* the process stalls, and then acknowledges what it had */
-            sim_client_pause(&self->sim, draw(self, 1000000, 15000000));
+            sim_client_freeze(&self->sim, draw(self, 1000000, 15000000));
             acknowledge(self, 100);
         } else {
             work(self);
@@ -319,6 +328,7 @@ void cluster_shares_start(struct cluster *run)
         worker->sim.script = script;
         sim_client_start(&worker->sim, &run->world, name, stele_prng_range(&prng, 1, 5000000));
         worker->sim.net.host = run->clients[i % run->client_count].sim.net.host; /* to share its network faults */
+        cluster_pace_draw(run, &worker->sim);
     }
 }
 

@@ -2,6 +2,7 @@
 #include "cluster-tests/sim/cluster/cluster_txns.h"
 
 #include "base/check.h"
+#include "cluster-tests/sim/cluster/cluster_pace.h"
 
 #include <stdio.h>
 
@@ -14,7 +15,10 @@ static bool is_pending(const struct stele_txn_result *result)
 
 static bool retries(struct cluster_transactor *self, const struct stele_txn_result *result)
 {
-    return is_pending(result) && !cluster_transactor_gives_up(self);
+    if (!is_pending(result) || cluster_transactor_gives_up(self))
+        return false;
+    cluster_pace_pause(self->peer.run, &self->peer.sim);
+    return true;
 }
 
 static enum cluster_txn_status status_of(struct cluster_transactor *self, const char *call,
@@ -115,12 +119,14 @@ static enum cluster_txn_status send_records(struct cluster_transactor *self, int
     }
     if (cluster_peer_draw(peer, 0, 1) == 0) /* so that an abort may find them in flight */
         (void)stele_producer_flush(producer->producer, (int)sim_draw_log(&peer->prng, 100));
+    cluster_pace_pause(self->peer.run, &self->peer.sim);
     return CLUSTER_TXN_DONE;
 }
 
 static enum cluster_txn_status send_offset(struct cluster_transactor *self, const struct stele_topic_offset *offset)
 {
     const struct stele_txn_result result = stele_transactor_send_offsets(self->transactor, self->consumer, offset, 1);
+    cluster_pace_pause(self->peer.run, &self->peer.sim);
     return status_of(self, "send offsets", &result);
 }
 

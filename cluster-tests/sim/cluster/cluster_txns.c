@@ -4,6 +4,7 @@
 #include "cluster-tests/sim/cluster/cluster_txns.h"
 
 #include "base/check.h"
+#include "cluster-tests/sim/cluster/cluster_pace.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
 #include <stdio.h>
@@ -354,6 +355,7 @@ void cluster_txns_start(struct cluster *run)
         self->peer.sim.arg = self;
         self->peer.sim.script = script;
         cluster_peer_start(&self->peer, run, i);
+        cluster_pace_draw(run, &self->peer.sim);
     }
     txns->auditor.step = "the producers have not committed a transaction each";
     txns->auditor.peer.sim.arg = &txns->auditor;

@@ -71,6 +71,7 @@ void cluster_plan_fill(struct cluster_plan *plan)
     stele_prng_init(&bucket, plan->seed, STREAM_BUCKET);
     if (plan->frame.is_strict && plan->frame.topic_count == 0 && sim_chance(&bucket, 1, 3))
         plan->frame.has_bucket = true;
+    plan->frame.has_paces = true;
     cluster_newcomers_draw(plan);
     cluster_limits_draw_memory(plan);
     cluster_plan_make(plan, &frame);

@@ -35,18 +35,23 @@ static void yield(struct sim_client *client)
 }
 
 /* As a loop that waits for events: what comes ends the wait, shortly after, together with what comes then. */
-static void client_wait(struct stele_client_driver *driver, int64_t until_ms)
+bool sim_client_wait(struct sim_client *client, int64_t until_ms, int64_t until_us)
 {
-    struct sim_client *client = STELE_CONTAINER_OF(driver, struct sim_client, driver);
     struct sim_world *world = client->world;
-    int64_t after_us = 1;
+    int64_t at_us = 0;
     if (until_ms > stele_env_mono_ms(&client->env.env))
-        after_us = sim_process_world_us(&client->process, stele_min_i64(until_ms, CLOCK_MS_MAX) * 1000) -
-                   sim_world_now_us(world);
-    sim_event_after(world, &client->wake, stele_max_i64(after_us, 1));
+        at_us = sim_process_world_us(&client->process, stele_min_i64(until_ms, CLOCK_MS_MAX) * 1000);
+    sim_event_after(world, &client->wake, stele_max_i64(stele_min_i64(at_us, until_us) - sim_world_now_us(world), 1));
     client->is_waiting = true;
+    client->had_event = false;
     yield(client);
     client->is_waiting = false;
+    return client->had_event;
+}
+
+static void client_wait(struct stele_client_driver *driver, int64_t until_ms)
+{
+    (void)sim_client_wait(STELE_CONTAINER_OF(driver, struct sim_client, driver), until_ms, INT64_MAX);
 }
 
 static void client_driver_free(struct stele_client_driver *driver)
@@ -57,6 +62,7 @@ static void client_driver_free(struct stele_client_driver *driver)
 static void after_event(struct sim_env *env)
 {
     struct sim_client *client = env->owner;
+    client->had_event = true;
     if (client->is_waiting)
         sim_event_hurry(client->world, &client->wake,
                         1 + sim_draw_log(sim_stream(client->world, SIM_STREAM_TIMERS), NEWS_US_MAX));
@@ -70,12 +76,20 @@ static void run_wake(struct sim_event *event)
     client->world->running = NULL;
 }
 
-void sim_client_pause(struct sim_client *client, int64_t us)
+void sim_client_freeze(struct sim_client *client, int64_t us)
 {
     struct sim_world *world = client->world;
     sim_event_after(world, &client->wake, us);
     client->env.busy_us = sim_world_now_us(world) + us + 1; /* what came meanwhile is for the next wait */
     yield(client);
+}
+
+void sim_client_pause(struct sim_client *client, int64_t us)
+{
+    if (client->thread.is_started)
+        sim_io_thread_run(client, sim_world_now_us(client->world) + us);
+    else
+        sim_client_freeze(client, us);
 }
 
 /* makecontext passes integers only. */

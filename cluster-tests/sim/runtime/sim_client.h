@@ -4,6 +4,7 @@
 #define STELE_CLUSTER_TESTS_SIM_SIM_CLIENT_H
 
 #include "client/core/client_internal.h"
+#include "cluster-tests/sim/runtime/sim_io_thread.h"
 #include "cluster-tests/sim/runtime/sim_net.h"
 
 #include <setjmp.h>
@@ -14,6 +15,14 @@ struct sim_context {
     ucontext_t context;
     jmp_buf jump;
     bool has_run;
+};
+
+/** How the application pauses between its calls, in a simulation that draws that. */
+struct sim_pace {
+    struct stele_prng prng;
+    bool wants_thread; /* its io.thread */
+    bool has_short_pauses;
+    int64_t long_pause_at_us; /* world time from which the next one is due */
 };
 
 struct sim_client {
@@ -29,13 +38,20 @@ struct sim_client {
     void (*script)(struct sim_client *client);
     void *arg; /* the script's */
     struct stele_client *client;
-    bool is_waiting, is_done;
+    struct sim_io_thread thread;
+    struct sim_pace pace;
+    bool is_waiting, had_event, is_done;
 };
 
 /** Runs `script` as a program with a client to `bootstrap`, from `after_us` from now on. */
 void sim_client_start(struct sim_client *client, struct sim_world *world, const char *name, int64_t after_us);
-/** From the script: does something else for a while; the library does not run. */
+/** From the script: does something else for a while; only the I/O thread runs, if it has one. */
 void sim_client_pause(struct sim_client *client, int64_t us);
+/** From the script: the whole process stalls, with its I/O thread. */
+void sim_client_freeze(struct sim_client *client, int64_t us);
+/** For drivers: waits for a network event, at most until `until_ms` of the process's monotonic clock or `until_us` of
+ * the world. Returns whether one was handled. */
+bool sim_client_wait(struct sim_client *client, int64_t until_ms, int64_t until_us);
 /** The topic that it reads: one of that name. */
 struct stele_uuid sim_client_reads(const struct stele_consumer *consumer);
 /** The id of the topic that it writes to now. */

@@ -1,5 +1,5 @@
 /* Invariants
- *  1. Handlers are called from events only, never from inside a call, and never after close.
+ *  1. Handlers are called from events and sim_net_flush only, never from inside a call, and never after close.
  *  2. Bytes of one end arrive in the order of their sending, all of them, or a beginning of them and then the end.
  *  3. A link lives until both ends are dead; it is freed by an event of its own, since a caller may still look at it.
  */
@@ -264,6 +264,18 @@ static void run_pump(struct sim_event *event)
         die(conn, true);
     else if (conn->queued_bytes < before && conn->state == SIM_END_OPEN)
         conn->handler->sent(conn->arg, conn->queued_bytes);
+}
+
+void sim_net_flush(struct sim_net *net)
+{
+    for (struct stele_list *at = net->conns.next; at != &net->conns; at = at->next) {
+        struct stele_conn *conn = STELE_CONTAINER_OF(at, struct stele_conn, in_net);
+        if (conn->pump.slot == 0)
+            continue;
+        sim_event_cancel(conn->link->world, &conn->pump);
+        run_pump(&conn->pump);
+        at = &net->conns; /* the list may have changed */
+    }
 }
 
 /* A message begins with the piece that has its head; further pieces may come with other calls. */

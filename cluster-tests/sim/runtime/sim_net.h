@@ -33,6 +33,8 @@ struct sim_net {
     struct stele_list conns; /* its ends that are not dead */
 };
 void sim_net_init(struct sim_net *net, struct sim_env *env);
+/** Writes what is queued now, instead of in the next event of its loop. Reads nothing. */
+void sim_net_flush(struct sim_net *net);
 
 /** Where connections come in. */
 struct sim_listener {
