@@ -11,14 +11,6 @@
 
 enum { PATIENCE_S = 60 };
 
-/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the sanitizer's name */
-__attribute__((visibility("default"))) const char *__tsan_default_options(void);
-const char *__tsan_default_options(void)
-{
-    return "die_after_fork=0"; /* the child starts a thread */
-}
-/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
-
 static struct stele_client *client;
 static struct stele_producer *producer;
 static int stored, in_doubt;
@@ -44,10 +36,24 @@ static void store_one(void)
     assert_true(stored > before);
 }
 
+/* A thread that is still starting may hold a lock of ASan, which the child would then never get. */
+static void await_thread(const char *topic)
+{
+    const struct stele_message message = STELE_MESSAGE_INIT;
+    struct stele_producer *other = stele_producer_open(client, NULL, NULL, NULL, NULL);
+    char name[64];
+    (void)snprintf(name, sizeof(name), "%s-start", topic);
+    assert_int_equal(stele_topic_create(client, name, 1, NULL).code, 0);
+    assert_int_equal(stele_producer_send_to(other, name, &message, 0).code, 0);
+    assert_int_equal(real_node_await_end(name, 1), 1);
+    stele_producer_free(other);
+}
+
 static void begin(const char *topic, const char *linger_ms)
 {
     stored = in_doubt = 0;
     client = real_node_client(topic, 1, NULL);
+    await_thread(topic);
     producer = stele_producer_new(client, topic, SETTINGS({"linger.ms", linger_ms}), delivered, NULL, NULL);
     store_one();
 }
