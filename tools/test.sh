@@ -81,7 +81,8 @@ check_tsan-build() {
 }
 check_tsan() {
     local name status=0
-    run_tests tsan -R '^host_|_vfs' || status=1
+    # TSan cannot start a thread in the child of a process with threads.
+    run_tests tsan -R '^host_|_vfs' -E '^host_client_fork$' || status=1
     for name in shards http listeners failover; do
         "cluster-tests/process/test_$name.sh" "$PWD/build/tsan/bin" || { echo "FAILED: test_$name.sh" && status=1; }
     done
