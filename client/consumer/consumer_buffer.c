@@ -7,9 +7,8 @@
 #include "client/consumer/consumer_internal.h"
 
 enum {
-    READY_MAX = 2,      /* unread ranges at which regular fetches stop */
-    TURN_RECORDS = 500, /* a turn ends with the batch that reaches this */
-    TOP_UP_MS = 500,    /* since the last fetch, at least */
+    READY_MAX = 2,   /* unread ranges at which regular fetches stop */
+    TOP_UP_MS = 500, /* since the last fetch, at least */
 };
 
 void stele_consumer__add_ready(struct fetcher *fetcher, struct ready *ready)
@@ -51,7 +50,7 @@ void stele_consumer__free_ready(struct stele_consumer *consumer, struct ready *r
 
 bool stele_consumer__take_turns(struct stele_consumer *consumer)
 {
-    if (consumer->turn_records < TURN_RECORDS)
+    if (consumer->turn_records < STELE_TURN_RECORDS)
         return false;
     struct stele_list *first = consumer->turns.next;
     consumer->turn_records = 0;

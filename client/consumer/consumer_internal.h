@@ -111,6 +111,8 @@ struct assigned {
 /* What is damaged stays so on one node. In a cluster another one is to lead that has it whole. */
 enum { STELE_DAMAGE_TRIES = 3, STELE_DAMAGE_TRIES_CLUSTER = 12 };
 
+enum { STELE_TURN_RECORDS = 500 }; /* a partition's turn ends with the batch that reaches this */
+
 enum reset_to { RESET_TO_LATEST, RESET_TO_EARLIEST, RESET_NEVER, RESET_BY_AGE };
 
 /* An answer's bytes of one partition that are not read yet: whole batches. */
@@ -162,7 +164,7 @@ struct stele_consumer {
     bool has_resets; /* a partition may have a reset_offset */
 
     /* Within a batch, `next` takes no lock while it has nothing else to do. It then uses only these three fields, the
-     * walker and the position. */
+     * walker, its range, turn_records and the position. */
     _Atomic bool is_served; /* no turn has run since `next` served the client, */
     int64_t served_ms;      /* at this time */
     bool has_thread;        /* the I/O thread makes the turns that are due */
@@ -177,6 +179,7 @@ struct stele_consumer {
     struct unpacked_batch *shared;     /* owns the walker's decompressed bytes once a list has them too; or NULL */
     bool is_walking;
     struct assigned *walked;
+    struct ready *walked_range;
     struct stele_record record;
 
     struct stele_result failure; /* code 0: none */
@@ -258,7 +261,7 @@ int32_t stele_consumer__fetch_bytes(const struct stele_consumer *consumer, int32
  * lock for on_reset and for decompression. Errors: NO_MEMORY. */
 bool stele_consumer__take(struct stele_consumer *consumer, struct stele_record_view *out_record,
                           enum stele_err *out_err);
-/** The next record of the batch being read, if it has one. Needs no lock. */
+/** The next record of the batch being read, or of a like one behind it. Needs no lock. */
 bool stele_consumer__take_in_batch(struct stele_consumer *consumer, struct stele_record_view *out_record);
 /** Gives up the batch being read. */
 void stele_consumer__end_walk(struct stele_consumer *consumer);

@@ -80,6 +80,13 @@ static void note_epoch(struct assigned *assigned, const struct stele_batch_heade
     assigned->epoch_start = stele_max_i64(assigned->position, header->base_offset);
 }
 
+static enum stele_err read_header(const struct stele_consumer *consumer, const uint8_t *batch, size_t bytes,
+                                  struct stele_batch_header *out_header)
+{
+    return consumer->check_crcs ? stele_batch_check(batch, bytes, out_header)
+                                : stele_batch_header_read(batch, bytes, out_header);
+}
+
 /* Looks at the batch at the front of a range: a control batch, an aborted one and one below the position are passed,
  * any other is begun. */
 static enum stele_err look_at_batch(struct stele_consumer *consumer, struct ready *ready)
@@ -87,8 +94,7 @@ static enum stele_err look_at_batch(struct stele_consumer *consumer, struct read
     struct stele_batch_header header;
     struct assigned *assigned = ready->assigned;
     size_t bytes = (size_t)stele_batch_size(ready->at);
-    enum stele_err err = consumer->check_crcs ? stele_batch_check(ready->at, bytes, &header)
-                                              : stele_batch_header_read(ready->at, bytes, &header);
+    enum stele_err err = read_header(consumer, ready->at, bytes, &header);
     if (err == STELE_UNSUPPORTED_FOR_MESSAGE_FORMAT) /* which no log has */
         err = STELE_CORRUPT_MESSAGE;
     if (err != STELE_OK)
@@ -113,6 +119,7 @@ static enum stele_err look_at_batch(struct stele_consumer *consumer, struct read
         return err;
     consumer->is_walking = true;
     consumer->walked = assigned;
+    consumer->walked_range = ready;
     consumer->turn_records += header.record_count;
     note_epoch(assigned, &header);
     return STELE_OK;
@@ -134,9 +141,31 @@ static void fill_view(const struct stele_consumer *consumer, struct stele_record
                                       .internal = record};
 }
 
+/* Begins the next batch if that changes nothing that the lock guards, so that small batches do not pay for the lock.
+ * Any other case, also an error, is left to look_at_batch. */
+static bool walk_on(struct stele_consumer *consumer)
+{
+    struct ready *ready = consumer->walked_range;
+    const struct stele_batch_header *last = &consumer->walker.header;
+    const uint8_t *at = ready->at + stele_batch_size(ready->at);
+    struct stele_batch_header header;
+    if (consumer->walk_err != STELE_END || at == ready->end || ready->aborted_count > 0 ||
+        consumer->turn_records >= STELE_TURN_RECORDS || (last->attributes & STELE_BATCH_CODEC_MASK) != STELE_CODEC_NONE)
+        return false;
+    const size_t bytes = (size_t)stele_batch_size(at);
+    if (read_header(consumer, at, bytes, &header) != STELE_OK || header.attributes != last->attributes ||
+        header.partition_leader_epoch != last->partition_leader_epoch)
+        return false;
+    advance(ready->assigned, stele_batch_last_offset(last) + 1);
+    ready->at = at;
+    consumer->turn_records += header.record_count;
+    consumer->walk_err = begin_walk(consumer, &consumer->walker, at, bytes);
+    return consumer->walk_err == STELE_OK;
+}
+
 bool stele_consumer__take_in_batch(struct stele_consumer *consumer, struct stele_record_view *out_record)
 {
-    while (consumer->is_walking && consumer->walk_err == STELE_OK) {
+    while (consumer->is_walking && (consumer->walk_err == STELE_OK || walk_on(consumer))) {
         _Atomic int64_t *position = &consumer->walked->position;
         consumer->walk_err = stele_record_next(&consumer->walker, &consumer->record);
         if (consumer->walk_err == STELE_OK &&

@@ -52,16 +52,23 @@ bool stele_client__retry(struct stele_client *client, struct stele_backoff *back
     return true;
 }
 
-/* The text is left as it is on success: a result is made for every record. */
-struct stele_result stele_client__result(enum stele_err err, const char *text)
+/* A result is made for every record. Alone in a function, and with its address not taken, it is built in the caller's
+ * memory, and its text is neither cleared nor copied. */
+__attribute__((noinline)) static struct stele_result success(void)
 {
     struct stele_result result;
-    result.code = (int)err;
-    result.is_retriable = err != STELE_OK && stele_client__may_retry(err);
+    result.code = 0;
+    result.is_retriable = false;
     result.text[0] = 0;
-    if (err != STELE_OK)
-        (void)snprintf(result.text, sizeof(result.text), "%s",
-                       text == NULL || text[0] == 0 ? stele_err_text(err) : text);
+    return result;
+}
+
+struct stele_result stele_client__result(enum stele_err err, const char *text)
+{
+    if (err == STELE_OK)
+        return success();
+    struct stele_result result = {.code = (int)err, .is_retriable = stele_client__may_retry(err)};
+    (void)snprintf(result.text, sizeof(result.text), "%s", text == NULL || text[0] == 0 ? stele_err_text(err) : text);
     return result;
 }
 
