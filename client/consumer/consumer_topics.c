@@ -109,12 +109,12 @@ static void set_active(struct stele_consumer *consumer, struct assigned *assigne
     const int32_t index =
         active_index(consumer, &(struct partition_key){assigned->topic->topic_id, assigned->partition});
     struct assigned **place = &consumer->active[index];
-    const size_t tail_bytes = (size_t)(consumer->active_count - index) * sizeof(*place);
+    const size_t tail_bytes = (size_t)(consumer->active_count - index) * sizeof(struct assigned *);
     if (is_active) {
         memmove(place + 1, place, tail_bytes);
         *place = assigned;
     } else {
-        memmove(place, place + 1, tail_bytes - sizeof(*place));
+        memmove(place, place + 1, tail_bytes - sizeof(struct assigned *));
     }
     consumer->active_count += is_active ? 1 : -1;
     assigned->is_assigned = is_active;
@@ -218,7 +218,8 @@ static enum stele_err reserve(struct stele_consumer *consumer, size_t partitions
     if (partitions <= consumer->partition_room)
         return STELE_OK;
     const size_t room = partitions + consumer->partition_room / 4;
-    struct assigned **active = stele_mem_resize(mem, STELE_MEM_CLIENT, consumer->active, room * sizeof(*active));
+    struct assigned **active =
+        stele_mem_resize(mem, STELE_MEM_CLIENT, consumer->active, room * sizeof(struct assigned *));
     if (active == NULL)
         return STELE_NO_MEMORY;
     consumer->active = active;
@@ -246,7 +247,8 @@ enum stele_err stele_consumer__grow(struct consumer_topic *topic, int32_t partit
         return STELE_OK;
     if (reserve(consumer, consumer->partition_count + (size_t)(partitions - topic->partitions)) != STELE_OK)
         return STELE_NO_MEMORY;
-    struct assigned **all = stele_mem_resize(mem, STELE_MEM_CLIENT, topic->assigned, (size_t)partitions * sizeof(*all));
+    struct assigned **all =
+        stele_mem_resize(mem, STELE_MEM_CLIENT, topic->assigned, (size_t)partitions * sizeof(struct assigned *));
     if (all == NULL)
         return STELE_NO_MEMORY;
     topic->assigned = all;
@@ -286,8 +288,8 @@ struct consumer_topic *stele_consumer__add_topic(struct stele_consumer *consumer
 {
     struct stele_mem *mem = consumer->client->env->mem;
     const size_t name_bytes = strlen(name) + 1, index = topic_index(consumer, &leaders->topic_id);
-    struct consumer_topic **topics =
-        stele_mem_resize(mem, STELE_MEM_CLIENT, consumer->topics, (consumer->topic_count + 1) * sizeof(*topics));
+    struct consumer_topic **topics = stele_mem_resize(mem, STELE_MEM_CLIENT, consumer->topics,
+                                                      (consumer->topic_count + 1) * sizeof(struct consumer_topic *));
     if (topics == NULL)
         return NULL;
     consumer->topics = topics;
@@ -301,7 +303,7 @@ struct consumer_topic *stele_consumer__add_topic(struct stele_consumer *consumer
     topic->refresh =
         (struct stele_refresh_topic){.name = topic->name, .leaders = &topic->leaders, .changed = topic_changed};
     stele_refresh__add(&consumer->refresh, &topic->refresh);
-    memmove(&topics[index + 1], &topics[index], (consumer->topic_count++ - index) * sizeof(*topics));
+    memmove(&topics[index + 1], &topics[index], (consumer->topic_count++ - index) * sizeof(struct consumer_topic *));
     topics[index] = topic;
     return topic;
 }
@@ -312,7 +314,7 @@ void stele_consumer__remove_topic(struct consumer_topic *topic)
     struct stele_mem *mem = consumer->client->env->mem;
     const size_t index = topic_index(consumer, &topic->topic_id);
     memmove(&consumer->topics[index], &consumer->topics[index + 1],
-            (--consumer->topic_count - index) * sizeof(*consumer->topics));
+            (--consumer->topic_count - index) * sizeof(struct consumer_topic *));
     for (int32_t i = topic->partitions; i-- > 0;) {
         struct assigned *assigned = topic->assigned[i];
         stele_consumer__stop(assigned);
