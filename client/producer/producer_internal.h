@@ -47,6 +47,7 @@ struct sealed {
         struct stele_batch_options options;
     } plain;
     struct produce_request *request; /* NULL: it is not under way */
+    int64_t requested_ms;            /* of the first request that may have stored it */
     bool is_stamped;                 /* carries a producer id, epoch and sequence */
     bool is_acked;                   /* before those in front of it, which go again */
 };

@@ -34,6 +34,7 @@
 
 #include <string.h>
 
+enum { GUARD_NO_LATE_RETRY = 2600 };
 enum {
     FOOTING_MS = 600000, /* well below producer.id.expiration.ms, after which a log forgets */
     SCANNED_PER_MS = 500,
@@ -155,6 +156,15 @@ static bool keeps_sequence(const struct sealed *sealed)
     return sealed->parcel.is_doubtful && sealed->queue->producer->is_idempotent;
 }
 
+/* A pause postpones a batch's deadline, but not the time at which the log may forget an earlier copy of it. */
+static int64_t expiry_ms(const struct sealed *sealed)
+{
+    if (!keeps_sequence(sealed) || !STELE_GUARD(GUARD_NO_LATE_RETRY))
+        return sealed->parcel.deadline_ms;
+    return stele_min_i64(sealed->parcel.deadline_ms,
+                         sealed->requested_ms + sealed->queue->producer->delivery_timeout_ms);
+}
+
 /* An acknowledged batch goes again (invariant 9). If that fails, its delivery is in doubt. */
 static void unack(struct sealed *sealed)
 {
@@ -220,7 +230,7 @@ static void fail_first(struct sealed *sealed, enum stele_err err, const char *te
     /* Without idempotence the application has not asked for sequences, so `retries` does not limit their repair. */
     bool has_retry =
         queue->backoff.attempts < queue->producer->retries_max || (is_mended && !queue->producer->is_idempotent);
-    if (may_retry && has_retry && stele_client__now_ms(client) < sealed->parcel.deadline_ms) {
+    if (may_retry && has_retry && stele_client__now_ms(client) < expiry_ms(sealed)) {
         set_last_error(queue, text);
         queue->last_err = err;
         queue->producer->totals.retries++;
@@ -497,6 +507,8 @@ static void send_next(struct part_queue *queue, int64_t now_ms)
             stele_client__wait_before_retry(queue->producer->client, &queue->backoff);
             return;
         }
+        if (!next->parcel.is_doubtful)
+            next->requested_ms = now_ms;
         if (stele_producer__request(next) != STELE_OK)
             return;
     }
@@ -533,7 +545,7 @@ static bool may_expire(const struct sealed *first)
 static void expire(struct part_queue *queue, int64_t now_ms)
 {
     struct sealed *first = stele_producer__first(queue);
-    for (; may_expire(first) && now_ms >= first->parcel.deadline_ms; first = stele_producer__first(queue)) {
+    for (; may_expire(first) && now_ms >= expiry_ms(first); first = stele_producer__first(queue)) {
         if (first->request != NULL && first->request->call.is_sent) {
             stele_client__give_up_at(queue->node, STELE_FOR_PRODUCE, &first->request->call, now_ms);
             return;
@@ -601,7 +613,7 @@ static int64_t queue_deadline(const struct part_queue *queue)
     if (may_seal(queue))
         deadline = queue->linger_ms;
     if (may_expire(first))
-        deadline = stele_min_i64(deadline, first->parcel.deadline_ms);
+        deadline = stele_min_i64(deadline, expiry_ms(first));
     if (waits_for_node && queue->calling_count > 0 && queue->producer->retries_max > 0)
         deadline = stele_min_i64(deadline, stele_link_stall_ms(&queue->node->links[STELE_FOR_PRODUCE], 0));
     if (next != NULL && !waits_for_node &&

@@ -6,7 +6,8 @@
  * nothing until that callback has run, so that it can abort. A producer without a callback needs no poll.
  *
  * A long time in which the producer cannot send because the application does not poll counts as only 1/32 of
- * delivery.timeout.ms, or 100 ms if that is more.
+ * delivery.timeout.ms, or 100 ms if that is more. With idempotence it counts in full for a batch whose response was
+ * lost, because a late retry could store that batch twice.
  *
  * After fork, a process that does not keep the client gets a new producer id. It reports the records that had no
  * outcome as STELE_ERR_CANCELLED and in doubt; the process that keeps the client sends them. */
