@@ -10,11 +10,20 @@
 #include <stdlib.h>
 
 static volatile sig_atomic_t is_stopping;
+static struct stele_client *_Atomic client_to_wake;
 
 static void stop(int signal_number)
 {
     (void)signal_number;
     is_stopping = 1;
+    stele_client_wake(client_to_wake); /* NOLINT(bugprone-signal-handler,cert-sig30-c): it is signal-safe */
+}
+
+/* The client reconnects by itself. Without this callback an outage would be silent at first. */
+static void on_error(void *arg, const struct stele_client_error *error)
+{
+    (void)arg;
+    fprintf(stderr, "%s\n", error->result.text);
 }
 
 static void on_rebalance(void *arg, const struct stele_rebalance *event)
@@ -54,12 +63,12 @@ static int run(struct stele_group_consumer *consumer, const char *subscription, 
     while ((result.code == STELE_ERR_OK || result.is_retriable) && !is_stopping && count != 0) {
         struct stele_record_view record;
         const char *topic;
-        result = stele_group_consumer_next(consumer, 200, &record, &topic);
+        result = stele_group_consumer_next(consumer, 10000, &record, &topic);
         if (result.code == STELE_ERR_OK && !process(topic, &record))
             return 1; /* without close, so this record is not committed */
         if (result.code == STELE_ERR_OK)
             count--;
-        else if (result.code != STELE_ERR_REQUEST_TIMED_OUT)
+        else if (result.code != STELE_ERR_REQUEST_TIMED_OUT && result.code != STELE_ERR_CANCELLED)
             fprintf(stderr, "%s\n", result.text);
     }
     struct stele_result closed = stele_group_consumer_close(consumer, 10000);
@@ -79,6 +88,9 @@ int main(int argc, char **argv)
     struct stele_client *client = stele_client_new(argv[1], NULL, &result);
     struct stele_group_consumer *consumer = client == NULL ? NULL : stele_group_consumer_new(client, settings, &result);
     int status = 1;
+    if (client != NULL)
+        stele_client_on_error(client, on_error, NULL);
+    client_to_wake = client;
     signal(SIGINT, stop);
     signal(SIGTERM, stop);
     if (consumer == NULL)
@@ -86,6 +98,7 @@ int main(int argc, char **argv)
     else
         status = run(consumer, argv[2], argc == 5 ? strtoll(argv[4], NULL, 10) : -1);
     stele_group_consumer_free(consumer);
+    client_to_wake = NULL;
     stele_client_free(client);
     return status;
 }

@@ -47,6 +47,7 @@ struct copier {
 
 static volatile sig_atomic_t is_stopping;
 
+/* No stele_client_wake here: next waits for only ROUND_MS, and a commit that is under way should finish. */
 static void stop(int signal_number)
 {
     (void)signal_number;

@@ -3,8 +3,8 @@
  *   cc produce.c $(pkg-config --cflags --libs stele) -o produce
  *   seq 1000 | ./produce 127.0.0.1:7835 numbers
  *
- * Each record's fate comes by a callback, called from inside the calls that poll. The producer is idempotent: a record
- * is in the log once, whatever happens to connections and nodes on the way. */
+ * The library's I/O thread sends records while this program waits for input. A callback reports each outcome, inside
+ * the calls that poll. The producer is idempotent, so its retries store no record twice. */
 #include <stele.h>
 
 #include <stdio.h>
@@ -67,7 +67,7 @@ static int run(struct stele_client *client, const char *topic)
         if (line[bytes - 1] == '\n')
             bytes--;
         if (send_line(client, &progress, line, (size_t)bytes))
-            stele_client_poll(client, 0); /* lets what is ready go out, without waiting */
+            stele_client_poll(client, 0); /* runs the callbacks of earlier lines, without waiting */
     }
     free(line);
     stele_producer_flush(progress.producer, -1); /* waits until every record has its delivery */

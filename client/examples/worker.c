@@ -10,14 +10,23 @@
 #include <stele.h>
 
 static volatile sig_atomic_t is_stopping;
+static struct stele_client *_Atomic client_to_wake;
 
 static void stop(int signal_number)
 {
     (void)signal_number;
     is_stopping = 1;
+    stele_client_wake(client_to_wake); /* NOLINT(bugprone-signal-handler,cert-sig30-c): it is signal-safe */
 }
 
-/* Returns what is to become of the record. */
+/* The client reconnects by itself. Without this callback an outage would be silent at first. */
+static void on_error(void *arg, const struct stele_client_error *error)
+{
+    (void)arg;
+    fprintf(stderr, "%s\n", error->result.text);
+}
+
+/* Returns what is to become of the record. A job that outlasts job->lock_left_ms must send STELE_ACK_RENEW. */
 static int process(const struct stele_share_record *job)
 {
     if (job->view.value == NULL)
@@ -42,7 +51,7 @@ static struct stele_result work(struct stele_share_consumer *consumer, const cha
     stele_share_consumer_on_outcome(consumer, acknowledged, NULL);
     while (!is_stopping && (result.code == STELE_ERR_OK || result.is_retriable)) {
         const struct stele_share_record *job = NULL;
-        result = stele_share_consumer_next(consumer, 200, &job);
+        result = stele_share_consumer_next(consumer, 10000, &job);
         if (result.code != STELE_ERR_OK)
             continue;
         struct stele_result queued =
@@ -60,11 +69,14 @@ int main(int argc, char **argv)
         fprintf(stderr, "usage: worker HOST:PORT GROUP TOPIC\n");
         return 2;
     }
-    /* Take no more records at a time than are processed within the group's lock duration. */
+    /* The slower the jobs, the fewer a worker should take at a time, so that other workers get their part. */
     const struct stele_setting settings[] = {{"group.id", argv[2]}, {"max.poll.records", "100"}, {NULL, NULL}};
     struct stele_result result;
     struct stele_client *client = stele_client_new(argv[1], NULL, &result);
     struct stele_share_consumer *consumer = client != NULL ? stele_share_consumer_new(client, settings, &result) : NULL;
+    if (client != NULL)
+        stele_client_on_error(client, on_error, NULL);
+    client_to_wake = client;
     signal(SIGINT, stop);
     signal(SIGTERM, stop);
     if (consumer != NULL)
@@ -72,6 +84,7 @@ int main(int argc, char **argv)
     if (result.code != STELE_ERR_OK)
         fprintf(stderr, "%s\n", result.text);
     stele_share_consumer_free(consumer);
+    client_to_wake = NULL;
     stele_client_free(client);
     return result.code != STELE_ERR_OK;
 }
