@@ -90,7 +90,7 @@ if(NOT STELE_BUILD_TESTS)
 endif()
 
 # Gives the examples the project's warnings, and the linter a compile command. test_install.sh builds them.
-add_library(stele_client_example OBJECT examples/consume_group.c examples/worker.c)
+add_library(stele_client_example OBJECT examples/consume_group.c examples/pool.c examples/worker.c test/paused_next.c)
 target_include_directories(stele_client_example PRIVATE .)
 target_link_libraries(stele_client_example PRIVATE stele_flags)
 
