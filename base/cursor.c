@@ -187,12 +187,15 @@ static size_t group_count(uint64_t raw)
 
 static void write_groups(struct stele_writer *writer, uint64_t raw)
 {
-    uint8_t *at = take(writer, group_count(raw));
-    if (at == NULL)
+    enum { GROUPS_MAX = 10 };
+    uint8_t *at = writer->at;
+    /* Only near the end must the groups be counted first. */
+    if ((writer->failed || writer->end - at < GROUPS_MAX) && take(writer, group_count(raw)) == NULL)
         return;
     for (; raw > 0x7f; raw >>= 7)
         *at++ = (uint8_t)(raw | 0x80);
-    *at = (uint8_t)raw;
+    *at++ = (uint8_t)raw;
+    writer->at = at;
 }
 
 void stele_write_varint(struct stele_writer *writer, int32_t value)

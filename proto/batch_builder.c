@@ -145,6 +145,11 @@ static int64_t base_timestamp(const struct stele_batch_builder *builder)
     return has_horizon ? builder->options.delete_horizon : builder->first_timestamp;
 }
 
+static bool has_room(const struct stele_batch_builder *builder, size_t bytes)
+{
+    return builder->buf != NULL && builder->buf->count + bytes <= stele_min_size(builder->buf->capacity, INT32_MAX);
+}
+
 /* Key, value and timestamp are taken from `record`, headers from `headers`. */
 static enum stele_err append(struct stele_batch_builder *builder, const struct stele_record_in *record,
                              const struct headers_in *headers)
@@ -152,7 +157,8 @@ static enum stele_err append(struct stele_batch_builder *builder, const struct s
     if (builder->count == INT32_MAX)
         return STELE_TOO_LARGE;
     size_t bytes_max = RECORD_OVERHEAD_MAX + (size_t)record->key_bytes + (size_t)record->value_bytes;
-    enum stele_err err = stele_batch_builder_reserve(builder, bytes_max + headers->encoded_bytes);
+    bytes_max += headers->encoded_bytes;
+    enum stele_err err = has_room(builder, bytes_max) ? STELE_OK : stele_batch_builder_reserve(builder, bytes_max);
     if (err != STELE_OK)
         return err;
     if (builder->count == 0) {

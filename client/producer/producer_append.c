@@ -15,6 +15,7 @@ enum {
     TOPIC_NAME_BYTES_MAX = 249,
 };
 
+#define PER_RECORD static inline __attribute__((always_inline))
 #define NO_PARTITION_FORMAT "topic '%.200s' has partitions 0 to %d, not %d"
 
 /* All bytes of the record follow in the same allocation. */
@@ -106,8 +107,8 @@ static void begin_batch(struct part_queue *queue, const struct parcel *waited)
 }
 
 /* `waited` is NULL for a new record. A batch that the record would overfill is sealed first. */
-static inline enum stele_err append(struct part_queue *queue, const struct stele_record_in *record, size_t bytes,
-                                    uint64_t tag, const struct parcel *waited)
+PER_RECORD enum stele_err append(struct part_queue *queue, const struct stele_record_in *record, size_t bytes,
+                                 uint64_t tag, const struct parcel *waited)
 {
     struct stele_producer *producer = queue->producer;
     size_t before = stele_batch_builder_bytes(queue->builder);
@@ -222,8 +223,8 @@ static enum stele_err check_transaction(const struct stele_transactor *transacto
                            refusal.text);
 }
 
-static enum stele_err add_record(struct producer_topic *topic, int32_t partition, const struct stele_record_in *record,
-                                 uint64_t tag, struct stele_error *error)
+PER_RECORD enum stele_err add_record(struct producer_topic *topic, int32_t partition,
+                                     const struct stele_record_in *record, uint64_t tag, struct stele_error *error)
 {
     struct stele_producer *producer = topic->producer;
     const size_t bytes = bytes_of(record);
@@ -266,6 +267,16 @@ static struct stele_result refuse(struct stele_producer *producer, enum stele_er
     return result;
 }
 
+/* Built in the caller's place. stele_client__result takes the address of its text, so all 512 bytes are copied. */
+static __attribute__((noinline)) struct stele_result accepted(void)
+{
+    struct stele_result result;
+    result.code = 0;
+    result.is_retriable = false;
+    result.text[0] = 0;
+    return result;
+}
+
 static struct stele_result end_send(struct stele_producer *producer, enum stele_err err,
                                     const struct stele_error *error)
 {
@@ -273,7 +284,7 @@ static struct stele_result end_send(struct stele_producer *producer, enum stele_
         return refuse(producer, err, error->text);
     if (!stele_list_is_empty(&producer->uncompressed))
         stele_producer__compress_unlocked(producer);
-    return stele_client__result(STELE_OK, "");
+    return accepted();
 }
 
 struct stele_result stele_producer__send_record(struct stele_producer *producer, int32_t partition,
@@ -299,8 +310,8 @@ static void warn_of_zero(struct producer_topic *topic, const struct stele_messag
     stele_client__warn(producer->client, text);
 }
 
-static enum stele_err add_message(struct producer_topic *topic, const struct stele_message *message, uint64_t tag,
-                                  struct stele_error *error)
+PER_RECORD enum stele_err add_message(struct producer_topic *topic, const struct stele_message *message, uint64_t tag,
+                                      struct stele_error *error)
 {
     struct stele_producer *producer = topic->producer;
     if (message == NULL)
