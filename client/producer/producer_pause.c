@@ -6,12 +6,17 @@
 #include "client/producer/producer_internal.h"
 #include "client/producer/transactor_internal.h"
 
+#include "base/guard.h"
+
+enum { GUARD_PAUSE_POSTPONES = 2301, GUARD_NEW_ID_AFTER_FORK = 2302, GUARD_CALL_STARTS_TRANSACTION = 2303 };
+
 enum { STEPS_PER_TIMEOUT = 32, STEP_MS_MIN = 100 };
 
 bool stele_producer__is_held(const struct stele_producer *producer)
 {
     return !producer->is_aborted &&
-           (producer->holding_failures > 0 || stele_transactor__awaits_call(producer->transactor));
+           (producer->holding_failures > 0 ||
+            (stele_transactor__awaits_call(producer->transactor) && STELE_GUARD(GUARD_CALL_STARTS_TRANSACTION)));
 }
 
 static int64_t step_ms(const struct stele_producer *producer)
@@ -32,7 +37,8 @@ void stele_producer__attend(struct stele_producer *producer, int64_t now_ms)
     const int64_t late_ms = now_ms - producer->attended_ms - step_ms(producer);
     const int64_t latest_ms = now_ms + producer->delivery_timeout_ms; /* for records from within the pause */
     producer->attended_ms = now_ms;
-    if (late_ms < step_ms(producer) || producer->unsettled == 0 || producer->is_aborted)
+    if (late_ms < step_ms(producer) || producer->unsettled == 0 || producer->is_aborted ||
+        !STELE_GUARD(GUARD_PAUSE_POSTPONES))
         return;
     for (struct stele_list *at = producer->active.next; at != &producer->active; at = at->next) {
         struct producer_topic *topic = stele_producer__active(at);
@@ -79,7 +85,8 @@ void stele_producer__forked(struct stele_client_part *part)
     producer->is_ending = true;
     stele_producer__cancel_requests(producer, true);
     producer->is_ending = producer->is_asking = producer->wants_identity = false;
-    producer->identity = (struct identity){.producer_id = -1};
+    if (STELE_GUARD(GUARD_NEW_ID_AFTER_FORK))
+        producer->identity = (struct identity){.producer_id = -1};
     producer->has_sequences = producer->is_idempotent;
     for (int32_t at = 0; at < producer->topic_count; at++) {
         struct producer_topic *topic = producer->topics[at];

@@ -3,6 +3,10 @@
 #include "client/producer/producer_internal.h"
 #include "client/producer/transactor_internal.h"
 
+#include "base/guard.h"
+
+enum { GUARD_FAILURE_HOLDS = 2300 };
+
 void stele_producer__free_parcel(struct parcel *parcel)
 {
     struct stele_producer *producer = parcel->topic->producer;
@@ -62,7 +66,7 @@ void stele_producer__report(struct parcel *parcel, enum stele_err err, const cha
     }
     stele_list_push(&producer->reports, &parcel->link);
     stele_client__post(producer->client, &producer->part);
-    parcel->is_holding = err != STELE_OK;
+    parcel->is_holding = err != STELE_OK && STELE_GUARD(GUARD_FAILURE_HOLDS);
     if (parcel->is_holding && producer->holding_failures++ == 0)
         stele_producer__cancel_requests(producer, false);
 }

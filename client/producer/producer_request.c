@@ -9,8 +9,11 @@
 #include "client/producer/transactor_internal.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 
 #include <string.h>
+
+enum { GUARD_ONE_BATCH_PER_PARTITION = 2304 };
 
 enum {
     SHARED_BATCHES_MAX = 128,
@@ -182,7 +185,7 @@ void stele_producer__submit(struct stele_producer *producer)
 static bool fits(const struct produce_request *request, const struct sealed *sealed)
 {
     for (int32_t i = 0; i < request->count; i++) {
-        if (request->batches[i]->queue == sealed->queue)
+        if (request->batches[i]->queue == sealed->queue && STELE_GUARD(GUARD_ONE_BATCH_PER_PARTITION))
             return false;
     }
     return request->count < SHARED_BATCHES_MAX &&

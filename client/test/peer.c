@@ -420,6 +420,10 @@ static void on_produce(struct stele_conn *conn, const struct stele_request *requ
         .body.produce = {.results = results, .result_count = produce->partition_count, .nodes = nodes}};
     assert_in_range(produce->partition_count, 1, PEER_PARTITIONS);
     for (size_t i = 0; i < produce->partition_count; i++) {
+        for (const struct stele_produce_partition *other = produce->partitions; other < &produce->partitions[i];
+             other++)
+            assert_false(other->partition == produce->partitions[i].partition &&
+                         stele_uuid_equal(&other->topic_id, &produce->partitions[i].topic_id));
         if (!produce_batch(conn, request, &produce->partitions[i], records, &results[i])) {
             conn->is_ending = true;
             return;
