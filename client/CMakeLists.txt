@@ -59,6 +59,7 @@ stele_module(client
         producer/partitioner.c
         producer/producer.c
         producer/producer_append.c
+        producer/producer_control.c
         producer/producer_pause.c
         producer/producer_report.c
         producer/producer_request.c

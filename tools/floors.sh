@@ -107,7 +107,7 @@ check_order node/mirror source definition fetch task inventory copiers survey po
 
 # The folders whose largest cycle has more than five files, with its size. Lower these figures; never raise one. A cycle
 # belongs to the innermost folder that holds all its files.
-cycle_limits='client/producer=6 coordinator=14 host/config=8 host/net=9 node/broker=7
+cycle_limits='coordinator=14 host/config=8 host/net=9 node/broker=7
     node/net=6 storage/log=6'
 
 # check_cycles FOLDER: the strongly connected components of its objects, by the symbols that they use.

@@ -3,8 +3,6 @@
 #include "client/producer/producer_internal.h"
 #include "client/producer/transactor_internal.h"
 
-#include "base/check.h"
-
 #include <string.h>
 
 enum { WINDOW_MAX = 5 /* batches that a log knows */ };
@@ -96,11 +94,6 @@ static enum stele_err first_identity(struct stele_producer *producer, struct ste
     return stele_client__wait_for(producer->client, &waited, &request);
 }
 
-static struct identity transactor_identity(const struct stele_transactor *transactor)
-{
-    return (struct identity){transactor->identity.producer_id, (int16_t)transactor->identity.producer_epoch};
-}
-
 /* Waits for the topic's metadata and a producer id. */
 static enum stele_err bind_topic(struct stele_producer *producer, const char *name, struct stele_error *error)
 {
@@ -108,7 +101,7 @@ static enum stele_err bind_topic(struct stele_producer *producer, const char *na
     if (err == STELE_OK)
         err = stele_client__topic_to_use(producer->client, name, &producer->topic->leaders, error);
     if (err == STELE_OK && producer->transactor != NULL) /* it may have changed during the wait */
-        producer->identity = transactor_identity(producer->transactor);
+        producer->identity = stele_producer__identity_of(producer->transactor);
     else if (err == STELE_OK && producer->is_idempotent)
         err = first_identity(producer, error);
     return err == STELE_OK ? stele_producer__start_topic(producer->topic) : err;
@@ -118,7 +111,8 @@ static void init(struct stele_producer *producer, struct stele_client *client, s
 {
     producer->client = client;
     producer->transactor = transactor;
-    producer->identity = transactor != NULL ? transactor_identity(transactor) : (struct identity){.producer_id = -1};
+    producer->identity =
+        transactor != NULL ? stele_producer__identity_of(transactor) : (struct identity){.producer_id = -1};
     producer->part = (struct stele_client_part){.tick = stele_producer__tick,
                                                 .deadline = stele_producer__deadline,
                                                 .cut_off = stele_producer__cut_off,
@@ -205,27 +199,6 @@ struct stele_producer *stele_transactor_producer_new(
     return new_producer(transactor->client, transactor, topic, settings, delivered, arg, result);
 }
 
-void stele_producer__begin(struct stele_producer *producer)
-{
-    STELE_ASSERT(producer->unsettled == 0);
-    producer->is_aborted = producer->is_aborted && !producer->is_dropping;
-    producer->is_dropping = false;
-    producer->identity = transactor_identity(producer->transactor);
-}
-
-void stele_producer__stop_lingering(struct stele_producer *producer)
-{
-    for (struct stele_list *at = producer->active.next; at != &producer->active; at = at->next) {
-        const struct producer_topic *topic = stele_producer__active(at);
-        for (int32_t i = 0; i < topic->queue_count; i++) {
-            struct part_queue *queue = topic->queues[i];
-            queue->linger_ms = 0;
-            if (stele_batch_builder_count(queue->builder) > 0)
-                stele_producer__touch(queue);
-        }
-    }
-}
-
 static bool starts_by(const struct stele_list *parcels, uint64_t serial)
 {
     return !stele_list_is_empty(parcels) && stele_producer__parcel(parcels->next)->serial <= serial;
@@ -278,14 +251,6 @@ struct stele_result stele_producer_flush(struct stele_producer *producer, int wa
         (void)stele_client__poll(client, &producer->part, until_ms);
     }
     return stele_client__result(STELE_OK, "");
-}
-
-size_t stele_producer_pending(const struct stele_producer *producer)
-{
-    STELE_QUICK_CALL_OR(STELE_CLIENT_OF(producer), 0);
-    if (!stele_client__is_in_callback(producer->client))
-        return producer->pending;
-    return producer->pending - (size_t)producer->reported;
 }
 
 void stele_producer_free(struct stele_producer *producer)

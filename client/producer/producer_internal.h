@@ -7,6 +7,7 @@
  *   producer_send.c     order, sequences and retries of a partition's batches
  *   producer_request.c  Produce requests, which batches can share
  *   producer_split.c    batches that are too large
+ *   producer_control.c  beginning a transaction, ending the linger time, and aborting
  *   producer_report.c   delivery callbacks
  *   producer_pause.c    times at which nothing may be sent, and fork
  *   producer_status.c   status and statistics */
@@ -52,12 +53,17 @@ struct sealed {
     bool is_acked;                   /* before those in front of it, which go again */
 };
 
+/** The request of a batch has ended with `err`. `result` is the batch's in `response`, or NULL. */
+typedef void (*stele_batch_done)(struct sealed *sealed, const struct stele_call *call, enum stele_err err,
+                                 const struct stele_produce_result *result, const struct stele_response *response);
+
 /** Batches for one node, each of another partition. */
 struct produce_request {
     struct stele_list link; /* in the producer's `gathering` or `requests` */
     struct stele_producer *producer;
     struct stele_client_node *node;
     struct stele_call call;
+    stele_batch_done done; /* for each batch */
     size_t bytes;
     int32_t count;
     struct sealed *batches[];
@@ -193,8 +199,11 @@ static inline uint64_t stele_producer__next_serial(struct stele_producer *produc
     return stele_client__is_in_callback(producer->client) ? producer->serial : ++producer->serial;
 }
 
-/* producer.c */
+/* producer_control.c */
 
+struct identity stele_producer__identity_of(const struct stele_transactor *transactor);
+/** Like stele_producer_abort, until the next begin. */
+void stele_producer__drop(struct stele_producer *producer);
 /** Has every batch that is being built sealed and sent as soon as possible. */
 void stele_producer__stop_lingering(struct stele_producer *producer);
 /** Takes its transactor's epoch and restarts the sequences. Every record must have an outcome. */
@@ -238,22 +247,17 @@ void stele_producer__free_topics(struct stele_producer *producer);
 
 /* producer_send.c */
 
-/** Like stele_producer_abort, until the next begin. */
-void stele_producer__drop(struct stele_producer *producer);
 struct sealed *stele_producer__first(const struct part_queue *queue);
 void stele_producer__free_sealed(struct sealed *sealed);
 /** Gives the first batch of a queue its outcome. It must not be under way. */
 void stele_producer__settle(struct part_queue *queue, enum stele_err err, const char *text);
-/** The request of a batch has ended with `err`. `result` is the batch's in `response`, or NULL. */
-void stele_producer__take_result(struct sealed *sealed, const struct stele_call *call, enum stele_err err,
-                                 const struct stele_produce_result *result, const struct stele_response *response);
 void stele_producer__tick(struct stele_client_part *part, int64_t now_ms);
 int64_t stele_producer__deadline(const struct stele_client_part *part);
 
 /* producer_request.c */
 
 /** Adds a batch to a request for its queue's node. Errors: NO_MEMORY; the queue then has a backoff. */
-STELE_MUST_CHECK enum stele_err stele_producer__request(struct sealed *sealed);
+STELE_MUST_CHECK enum stele_err stele_producer__request(struct sealed *sealed, stele_batch_done done);
 /** Gives the gathering requests to their connections, unless they would only wait there. */
 void stele_producer__submit(struct stele_producer *producer);
 /** Returns the batches of a request that is not sent to their queues, with all that could overtake them. */

@@ -107,8 +107,7 @@ static void request_done(struct stele_call *call, enum stele_err err, const stru
         producer->totals.bytes += request->bytes;
     }
     for (int32_t i = 0; i < request->count && !producer->is_ending; i++)
-        stele_producer__take_result(request->batches[i], call, err, result_of(request, i, answer->response),
-                                    answer->response);
+        request->done(request->batches[i], call, err, result_of(request, i, answer->response), answer->response);
     stele_mem_free(producer->client->env->mem, request);
 }
 
@@ -209,7 +208,7 @@ static struct produce_request *new_request(struct stele_producer *producer, stru
     return request;
 }
 
-enum stele_err stele_producer__request(struct sealed *sealed)
+enum stele_err stele_producer__request(struct sealed *sealed, stele_batch_done done)
 {
     struct part_queue *queue = sealed->queue;
     struct stele_producer *producer = queue->producer;
@@ -221,6 +220,7 @@ enum stele_err stele_producer__request(struct sealed *sealed)
         return STELE_NO_MEMORY;
     }
     request->batches[request->count++] = sealed;
+    request->done = done;
     request->bytes += sealed->batch->count;
     sealed->request = request;
     queue->calling_count++;

@@ -309,8 +309,8 @@ static bool take_hint(struct producer_topic *topic, const struct stele_produce_r
     return stele_leaders__hint(&topic->leaders, &hint);
 }
 
-void stele_producer__take_result(struct sealed *sealed, const struct stele_call *call, enum stele_err err,
-                                 const struct stele_produce_result *result, const struct stele_response *response)
+static void take_result(struct sealed *sealed, const struct stele_call *call, enum stele_err err,
+                        const struct stele_produce_result *result, const struct stele_response *response)
 {
     struct part_queue *queue = sealed->queue;
     struct stele_producer *producer = queue->producer;
@@ -509,7 +509,7 @@ static void send_next(struct part_queue *queue, int64_t now_ms)
         }
         if (!next->parcel.is_doubtful)
             next->requested_ms = now_ms;
-        if (stele_producer__request(next) != STELE_OK)
+        if (stele_producer__request(next, take_result) != STELE_OK)
             return;
     }
 }
@@ -558,49 +558,6 @@ static void expire(struct part_queue *queue, int64_t now_ms)
         stele_producer__settle(queue, (enum stele_err)why.code, why.text);
         settle_acked(queue);
     }
-}
-
-static void abort_queue(struct part_queue *queue)
-{
-    queue->linger_ms = queue->deadline_ms = 0;
-    for (struct stele_list *at = queue->sealed.next; at != &queue->sealed; at = at->next)
-        sealed_of(at)->parcel.deadline_ms = 0;
-}
-
-static void stop_sending(struct stele_producer *producer, int wait_ms)
-{
-    stele_client__due(producer->client, 0);
-    int64_t until_ms = wait_ms < 0 ? INT64_MAX : stele_client__now_ms(producer->client) + wait_ms;
-    stele_producer__cancel_requests(producer, false);
-    for (struct stele_list *at = producer->requests.next; at != &producer->requests; at = at->next) {
-        struct produce_request *request = STELE_CONTAINER_OF(at, struct produce_request, link);
-        stele_client__give_up_at(request->node, STELE_FOR_PRODUCE, &request->call, until_ms);
-        for (int32_t i = 0; i < request->count && !producer->is_aborted; i++)
-            stele_client__give_up_at(request->node, STELE_FOR_PRODUCE, &request->call,
-                                     request->batches[i]->parcel.deadline_ms);
-    }
-    producer->is_aborted = true;
-    producer->is_dropping = false;
-    producer->scan_ms = 0;
-    for (struct stele_list *at = producer->active.next; at != &producer->active; at = at->next) {
-        struct producer_topic *topic = stele_producer__active(at);
-        for (int32_t i = 0; i < topic->queue_count; i++)
-            abort_queue(topic->queues[i]);
-    }
-}
-
-void stele_producer_abort(struct stele_producer *producer, int wait_ms)
-{
-    STELE_QUICK_CALL_OR(STELE_CLIENT_OF(producer), );
-    stop_sending(producer, wait_ms);
-}
-
-/* The new epoch fences a batch that is in flight, so its response is not worth a long wait. */
-void stele_producer__drop(struct stele_producer *producer)
-{
-    const bool is_for_good = producer->is_aborted && !producer->is_dropping;
-    stop_sending(producer, (int)stele_settings_int(producer->client->settings, "retry.backoff.max.ms"));
-    producer->is_dropping = !is_for_good;
 }
 
 static int64_t queue_deadline(const struct part_queue *queue)

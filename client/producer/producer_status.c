@@ -139,6 +139,14 @@ struct stele_result stele_producer_status(const struct stele_producer *producer)
     return status;
 }
 
+size_t stele_producer_pending(const struct stele_producer *producer)
+{
+    STELE_QUICK_CALL_OR(STELE_CLIENT_OF(producer), 0);
+    if (!stele_client__is_in_callback(producer->client))
+        return producer->pending;
+    return producer->pending - (size_t)producer->reported;
+}
+
 struct stele_result stele_producer_statistics(const struct stele_producer *producer,
                                               struct stele_producer_stats *out_stats, size_t bytes)
 {
