@@ -61,6 +61,7 @@ static enum stele_err make_half(struct stele_record_walker *walker, const struct
     half->parcel.tags = tags;
     half->parcel.count = count;
     half->is_stamped = whole->is_stamped;
+    half->requested_ms = whole->requested_ms;
     stele_list_init(&half->parcel.link);
     *out_half = half;
     return STELE_OK;
