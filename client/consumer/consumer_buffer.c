@@ -48,6 +48,23 @@ void stele_consumer__free_ready(struct stele_consumer *consumer, struct ready *r
     stele_mem_free(consumer->client->env->mem, ready);
 }
 
+void stele_consumer__release_unpacked(struct stele_mem *mem, struct unpacked_batch *unpacked)
+{
+    if (unpacked == NULL || atomic_fetch_sub(&unpacked->refs, 1) > 1)
+        return;
+    stele_mem_free(mem, unpacked->bytes);
+    stele_mem_free(mem, unpacked);
+}
+
+void stele_consumer__end_walk(struct stele_consumer *consumer)
+{
+    consumer->is_walking = false;
+    consumer->walk_err = STELE_OK;
+    stele_consumer__release_unpacked(consumer->client->env->mem, consumer->shared);
+    consumer->shared = NULL;
+    stele_record_walker_deinit(&consumer->walker);
+}
+
 bool stele_consumer__take_turns(struct stele_consumer *consumer)
 {
     if (consumer->turn_records < STELE_TURN_RECORDS)

@@ -129,6 +129,12 @@ struct ready {
     struct stele_aborted_transaction aborted[];
 };
 
+/* The decompressed records of a batch, shared by the walker and by record lists. */
+struct unpacked_batch {
+    _Atomic int32_t refs;
+    uint8_t *bytes;
+};
+
 struct stele_consumer {
     struct stele_client *client;
     struct stele_client_part part;
@@ -248,6 +254,10 @@ void stele_consumer__add_ready(struct fetcher *fetcher, struct ready *ready);
 /** The range that is being read, or is next. NULL: none. */
 struct ready *stele_consumer__first_ready(const struct stele_consumer *consumer);
 void stele_consumer__free_ready(struct stele_consumer *consumer, struct ready *ready);
+/** Gives up the batch being read. */
+void stele_consumer__end_walk(struct stele_consumer *consumer);
+/** NULL is fine. */
+void stele_consumer__release_unpacked(struct stele_mem *mem, struct unpacked_batch *unpacked);
 /** Between two batches: moves on to the next partition if this one has had its share, and then returns true. */
 bool stele_consumer__take_turns(struct stele_consumer *consumer);
 /** Whether enough is fetched that only a top-up may be sent. */
@@ -263,8 +273,6 @@ bool stele_consumer__take(struct stele_consumer *consumer, struct stele_record_v
                           enum stele_err *out_err);
 /** The next record of the batch being read, or of a like one behind it. Needs no lock. */
 bool stele_consumer__take_in_batch(struct stele_consumer *consumer, struct stele_record_view *out_record);
-/** Gives up the batch being read. */
-void stele_consumer__end_walk(struct stele_consumer *consumer);
 
 /** The next record of the range being read. False: none, or an error that the next take meets again. Releases the lock
  * for decompression. */
@@ -278,8 +286,6 @@ struct stele_result stele_consumer__begin_list(size_t max_records, struct stele_
  * again. */
 struct stele_result stele_consumer__make_list(struct stele_consumer *consumer, const struct stele_record_view *first,
                                               size_t max_records, struct stele_record_list **out_list);
-/** NULL is fine. */
-void stele_consumer__release_unpacked(struct stele_mem *mem, struct unpacked_batch *unpacked);
 
 /* consumer_stats.c */
 

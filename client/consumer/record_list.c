@@ -6,11 +6,6 @@
 
 enum { RECORDS_MAX = 65536, UNPACKED_BYTES_MAX = 16 << 20 };
 
-struct unpacked_batch {
-    _Atomic int32_t refs;
-    uint8_t *bytes;
-};
-
 struct kept_record {
     struct stele_record record;      /* for its headers */
     struct unpacked_batch *unpacked; /* the reference, at the list's first record of a compressed batch; or NULL */
@@ -26,14 +21,6 @@ struct kept_list {
     size_t unpacked_bytes;
     struct kept_record records[];
 };
-
-void stele_consumer__release_unpacked(struct stele_mem *mem, struct unpacked_batch *unpacked)
-{
-    if (unpacked == NULL || atomic_fetch_sub(&unpacked->refs, 1) > 1)
-        return;
-    stele_mem_free(mem, unpacked->bytes);
-    stele_mem_free(mem, unpacked);
-}
 
 void stele_record_list_free(struct stele_record_list *list)
 {

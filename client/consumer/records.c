@@ -24,15 +24,6 @@ static enum stele_err decompress(struct stele_consumer *consumer, const uint8_t 
     return err;
 }
 
-void stele_consumer__end_walk(struct stele_consumer *consumer)
-{
-    consumer->is_walking = false;
-    consumer->walk_err = STELE_OK;
-    stele_consumer__release_unpacked(consumer->client->env->mem, consumer->shared);
-    consumer->shared = NULL;
-    stele_record_walker_deinit(&consumer->walker);
-}
-
 /* Moves the aborted transactions of a range past a batch; true when the batch belongs to one. */
 static bool pass_aborted(struct ready *ready, const struct stele_batch_header *header)
 {
