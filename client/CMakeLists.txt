@@ -39,6 +39,7 @@ stele_module(client
         core/client_token.c
         core/coordinator_link.c
         core/events.c
+        core/fork.c
         core/group_member.c
         core/leaders.c
         core/nodes.c

@@ -83,6 +83,13 @@ static inline void stele_client__due(struct stele_client *client, int64_t at_ms)
         client->driver->threads->interrupt(client->driver);
 }
 
+/** For the calls that use a transactional part: after a fork, decides which process keeps all such parts. */
+static inline void stele_client__claim(struct stele_client *client, const struct stele_client_part *part)
+{
+    if (part->is_unclaimed)
+        client->driver->threads->claim_transactions(client->driver);
+}
+
 /** Starts the I/O thread, unless io.thread is false or the driver has no threads. The client also works without it.
  * Returns whether it runs. */
 bool stele_client__start_thread(struct stele_client *client);

@@ -20,6 +20,7 @@ struct stele_client_threads {
      * fork decides which process keeps the client. */
     uintptr_t (*lock)(struct stele_client_driver *driver, bool claims);
     void (*unlock)(struct stele_client_driver *driver);
+    void (*claim_transactions)(struct stele_client_driver *driver);
     bool (*start)(struct stele_client_driver *driver);      /* the I/O thread, if it does not run. False: it cannot */
     void (*stop)(struct stele_client_driver *driver);       /* before the client is freed */
     void (*interrupt)(struct stele_client_driver *driver);  /* wakes the thread that waits for the sockets */
@@ -85,6 +86,10 @@ struct stele_client_part {
     /* Another process keeps the client after a fork. Cancel every request that changes something, and give up producer
      * ids, sessions and acquired records. The rules of a turn apply. */
     void (*forked)(struct stele_client_part *part);
+    /* Ends the lingering of its records. True: some still wait for an outcome that turns can bring. */
+    bool (*hurry)(struct stele_client_part *part);
+    /* After a fork, the transactional parts are claimed apart from the client. Until then they are not ticked. */
+    bool is_transactional, is_unclaimed;
 
     struct stele_list posted_link;
     uint32_t wakes;    /* the client's, when it last took one */
@@ -165,8 +170,17 @@ int64_t stele_client__deadline(struct stele_client *client);
 /** After a pause without turns, reads what has arrived; call it before queueing a request outside of a turn. It runs
  * response handlers, but keeps the lock. Returns the monotonic time. */
 int64_t stele_client__catch_up(struct stele_client *client);
-/** Another process keeps the client after a fork. The driver then closes all connections. */
+
+/* fork.c */
+
+/** Another process keeps the client after a fork. The driver then closes all connections. Unclaimed parts stay so. */
 void stele_client__lose_to_fork(struct stele_client *client);
+/** Marks the transactional parts as unclaimed. False: there are none. */
+bool stele_client__unclaim_transactions(struct stele_client *client);
+/** This process keeps the unclaimed parts, or another does. */
+void stele_client__settle_transactions(struct stele_client *client, bool keeps);
+/** Calls `hurry` of the parts that are not transactional. True: one has records that wait. */
+bool stele_client__hurry(struct stele_client *client);
 
 /* group_member.c */
 

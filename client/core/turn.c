@@ -15,8 +15,10 @@ static struct stele_client_part *part_of(struct stele_list *link)
 
 static void tick_parts(struct stele_list *parts, int64_t now_ms)
 {
-    for (struct stele_list *at = parts->next; at != parts; at = at->next)
-        part_of(at)->tick(part_of(at), now_ms);
+    for (struct stele_list *at = parts->next; at != parts; at = at->next) {
+        if (!part_of(at)->is_unclaimed)
+            part_of(at)->tick(part_of(at), now_ms);
+    }
 }
 
 static void tick_all(struct stele_client *client, int64_t now_ms)
@@ -51,6 +53,8 @@ static int64_t parts_deadline(struct stele_list *parts, bool is_for_application)
     int64_t deadline = INT64_MAX;
     for (struct stele_list *at = parts->next; at != parts; at = at->next) {
         const struct stele_client_part *part = part_of(at);
+        if (part->is_unclaimed)
+            continue;
         if (!is_for_application)
             deadline = stele_min_i64(deadline, part->deadline(part));
         else if (part->call_deadline != NULL)
@@ -175,15 +179,4 @@ int64_t stele_client__background_turn(struct stele_client *client)
     const int64_t deadline_ms = stele_client__turn_deadline(client);
     client->holder.is_background = was_background;
     return deadline_ms;
-}
-
-void stele_client__lose_to_fork(struct stele_client *client)
-{
-    struct stele_list *const lists[] = {&client->producers, &client->consumers};
-    for (size_t i = 0; i < STELE_ARRAY_LEN(lists); i++) {
-        for (struct stele_list *at = lists[i]->next; at != lists[i]; at = at->next) {
-            if (part_of(at)->forked != NULL)
-                part_of(at)->forked(part_of(at));
-        }
-    }
 }

@@ -107,6 +107,13 @@ static enum stele_err bind_topic(struct stele_producer *producer, const char *na
     return err == STELE_OK ? stele_producer__start_topic(producer->topic) : err;
 }
 
+static bool hurry(struct stele_client_part *part)
+{
+    struct stele_producer *producer = STELE_CONTAINER_OF(part, struct stele_producer, part);
+    stele_producer__stop_lingering(producer);
+    return producer->unsettled > 0 && !stele_producer__is_held(producer);
+}
+
 static void init(struct stele_producer *producer, struct stele_client *client, struct stele_transactor *transactor)
 {
     producer->client = client;
@@ -117,7 +124,9 @@ static void init(struct stele_producer *producer, struct stele_client *client, s
                                                 .deadline = stele_producer__deadline,
                                                 .cut_off = stele_producer__cut_off,
                                                 .dispatch = stele_producer__dispatch,
-                                                .forked = stele_producer__forked};
+                                                .forked = stele_producer__forked,
+                                                .hurry = hurry,
+                                                .is_transactional = transactor != NULL};
     stele_list_init(&producer->part.link);
     stele_list_init(&producer->part.posted_link);
     stele_list_init(&producer->uncompressed);
@@ -137,6 +146,8 @@ static struct stele_producer *new_producer(struct stele_client *client, struct s
                                            void *arg, struct stele_result *result)
 {
     struct stele_error error = {.text = ""};
+    if (transactor != NULL)
+        stele_client__claim(client, &transactor->part);
     struct stele_producer *producer = stele_mem_alloc(client->env->mem, STELE_MEM_CLIENT, sizeof(*producer));
     enum stele_err err = producer == NULL ? STELE_NO_MEMORY : STELE_OK;
     if (err == STELE_OK) {
@@ -234,6 +245,7 @@ static bool is_flushed(const struct stele_producer *producer, uint64_t serial, b
 struct stele_result stele_producer_flush(struct stele_producer *producer, int wait_ms)
 {
     STELE_CALL(STELE_CLIENT_OF(producer));
+    stele_client__claim(producer->client, &producer->part);
     struct stele_client *client = producer->client;
     const int64_t until_ms = wait_ms < 0 ? INT64_MAX : stele_client__now_ms(client) + wait_ms;
     const uint64_t serial = producer->serial;

@@ -291,6 +291,7 @@ struct stele_result stele_producer__send_record(struct stele_producer *producer,
                                                 const struct stele_record_in *record, uint64_t tag)
 {
     STELE_QUICK_CALL(STELE_CLIENT_OF(producer));
+    stele_client__claim(producer->client, &producer->part);
     struct stele_error error;
     error.text[0] = 0;
     return end_send(producer, add_record(producer->topic, partition, record, tag, &error), &error);
@@ -351,6 +352,7 @@ struct stele_result stele_producer_send(struct stele_producer *producer, const s
                                         uint64_t tag)
 {
     STELE_QUICK_CALL(STELE_CLIENT_OF(producer));
+    stele_client__claim(producer->client, &producer->part);
     struct stele_error error;
     error.text[0] = 0; /* an initializer would clear the whole text for every record */
     if (producer->topic == NULL)
@@ -363,6 +365,7 @@ struct stele_result stele_producer_send_to(struct stele_producer *producer, cons
                                            const struct stele_message *message, uint64_t tag)
 {
     STELE_QUICK_CALL(STELE_CLIENT_OF(producer));
+    stele_client__claim(producer->client, &producer->part);
     struct producer_topic *found = NULL;
     struct stele_error error;
     error.text[0] = 0;

@@ -134,6 +134,7 @@ struct stele_producer {
     struct stele_list reports; /* parcels whose callbacks are due */
     size_t holding_failures;   /* failures among them, which stop all sending */
     int32_t reported; /* records of the first parcel whose callback has begun; only for the dispatching thread */
+    size_t uncounted; /* without a callback: outcomes that the next poll adds to its result */
     struct stele_list uncompressed;
     int64_t attended_ms; /* when it last had a chance to send */
     /* A tick drives only the queues that changed, so a response costs the same with any number of partitions. */

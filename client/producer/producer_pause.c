@@ -58,7 +58,8 @@ int64_t stele_producer__attend_deadline(const struct stele_producer *producer)
 
 /* Fork */
 
-static const char inherited[] = "the record was pending when the process forked, and another process sends it";
+static const char inherited[] = "the record was pending when the process forked, and only the process that kept the "
+                                "client knows whether it was stored";
 
 static void disown_queue(struct part_queue *queue)
 {

@@ -60,7 +60,8 @@ void stele_producer__report(struct parcel *parcel, enum stele_err err, const cha
     else
         note_failure(parcel, text);
     if (producer->delivered == NULL) {
-        producer->client->has_news = true;
+        producer->uncounted += (size_t)parcel->count;
+        stele_client__post(producer->client, &producer->part);
         end_parcel(parcel);
         return;
     }
@@ -103,6 +104,8 @@ int stele_producer__dispatch(struct stele_client_part *part)
         callbacks += (size_t)parcel->count;
         end_parcel(parcel);
     }
+    callbacks += producer->uncounted;
+    producer->uncounted = 0;
     if (producer->transactor != NULL)
         stele_transactor__advance(producer->transactor);
     return (int)stele_min_size(callbacks, INT32_MAX);

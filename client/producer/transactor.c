@@ -163,8 +163,10 @@ struct stele_transactor *stele_transactor_new(struct stele_client *client, const
         stele_mem_free(client->env->mem, transactor);
         return NULL;
     }
-    transactor->part = (struct stele_client_part){
-        .tick = stele_transactor__tick, .deadline = stele_transactor__deadline, .forked = stele_transactor__forked};
+    transactor->part = (struct stele_client_part){.tick = stele_transactor__tick,
+                                                  .deadline = stele_transactor__deadline,
+                                                  .forked = stele_transactor__forked,
+                                                  .is_transactional = true};
     transactor->identity = (struct stele_txn_identity){-1, -1};
     stele_list_init(&transactor->producers);
     stele_list_init(&transactor->claims);

@@ -104,7 +104,9 @@ static inline bool stele_transactor__awaits_call(const struct stele_transactor *
 }
 
 /** STELE_CALL in a function that returns a struct stele_txn_result. */
-#define STELE_TXN_CALL(transactor) STELE_CALL_OR(STELE_CLIENT_OF(transactor), stele_transactor__refusal(transactor))
+#define STELE_TXN_CALL(transactor)                                                                                     \
+    STELE_CALL_OR(STELE_CLIENT_OF(transactor), stele_transactor__refusal(transactor));                                 \
+    stele_client__claim((transactor)->client, &(transactor)->part)
 
 /* transactor.c */
 

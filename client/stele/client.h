@@ -6,8 +6,9 @@
  * none. The thread starts with the first producer or consumer. With io.thread=false, or STELE_IO_THREAD=false in the
  * environment, only a subscription starts it.
  *
- * Callbacks run only inside the calls that poll, on the caller's thread, and one at a time for a client. A callback may
- * call the library. Such a call runs no further callbacks, and returns an error if it cannot work there.
+ * Callbacks run only inside the calls that poll, on the caller's thread. A client's callbacks run one at a time, except
+ * those for rebalances, resets and tokens, beside which another thread's poll may run others. A callback may call the
+ * library; a call that cannot work there returns an error.
  *
  * Threads. Any thread may poll, send, flush, commit, acknowledge and administer. A consumer's other calls, and those of
  * a transactor, belong to one thread at a time. Free a handle after all calls on it have returned.

@@ -96,8 +96,9 @@ STELE_EXPORT struct stele_result stele_producer_send(struct stele_producer *prod
 STELE_EXPORT struct stele_result stele_producer_send_to(struct stele_producer *producer, const char *topic,
                                                         const struct stele_message *message, uint64_t tag);
 /** Polls until the callback has run for every record that was sent before this call, at most wait_ms (-1: as long as it
- * takes; 0: polls once). Unless other threads send meanwhile, that includes the records that callbacks send. Code 0
- * does not mean that they succeeded. Errors: STELE_ERR_REQUEST_TIMED_OUT, and _CANCELLED after stele_client_wake.
+ * takes; 0: polls once). Unless other threads send meanwhile, that includes the records that callbacks send.
+ * STELE_ERR_OK does not mean that they succeeded. Errors: STELE_ERR_REQUEST_TIMED_OUT, and _CANCELLED after
+ * stele_client_wake.
  *
  * Inside a callback it waits only until the records have an outcome; their callbacks run later. It times out at once if
  * they wait for the callback of another failed batch. */
@@ -109,10 +110,10 @@ STELE_EXPORT struct stele_result stele_producer_flush(struct stele_producer *pro
 STELE_EXPORT void stele_producer_abort(struct stele_producer *producer, int wait_ms);
 /** Records whose callback has not run, or without a callback those that have no outcome. */
 STELE_EXPORT size_t stele_producer_pending(const struct stele_producer *producer);
-/** Why pending records cannot be delivered now, which the callback does not report while the producer retries. Code 0:
- * no obstacle is known, as always without pending records. A retriable result names a topic or partition and the cause,
- * and is normal for a moment during a failover. A missing topic, a denial and an abort are not retriable. Does not
- * poll. */
+/** Why pending records cannot be delivered now, which the callback does not report while the producer retries.
+ * STELE_ERR_OK: no obstacle is known, as always without pending records. A retriable result names a topic or partition
+ * and the cause, and is normal for a moment during a failover. A missing topic, a denial and an abort are not
+ * retriable. Does not poll. */
 STELE_EXPORT struct stele_result stele_producer_status(const struct stele_producer *producer);
 
 /** Later releases add members at the end. */

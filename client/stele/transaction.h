@@ -23,7 +23,7 @@ extern "C" {
  *
  * One thread at a time uses a transactor; any thread may send to its producers. The first request of a transaction
  * starts its timeout, so the I/O thread leaves that request to a call that polls, or waits for the commit. After fork,
- * an initialized transactor is fenced in every process but the one that keeps the client. */
+ * an initialized transactor is fenced in every process but one (docs/client.md). */
 
 struct stele_transactor;
 

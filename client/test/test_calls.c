@@ -192,6 +192,20 @@ static void test_a_call_from_a_callback_runs_no_callback(void **state)
     assert_int_equal(world.errors, 0);
 }
 
+static void test_poll_counts_the_records_of_a_producer_without_a_callback(void **state)
+{
+    const struct stele_message message = STELE_MESSAGE_INIT;
+    struct stele_producer *producer = stele_producer_new(world.client, "t", NULL, NULL, NULL, NULL);
+    int count = 0;
+    (void)state;
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(stele_producer_send(producer, &message, 0).code, 0);
+    while (stele_producer_pending(producer) > 0)
+        count += stele_client_poll(world.client, 100);
+    stele_producer_free(producer);
+    assert_int_equal(count, 3);
+}
+
 static void test_a_wake_up_between_calls_ends_one_poll(void **state)
 {
     (void)state;
@@ -286,6 +300,7 @@ int main(void)
         TEST(test_an_outage_is_reported_every_ten_seconds),
         TEST(test_log_lines_are_bounded_and_printable),
         TEST(test_a_call_from_a_callback_runs_no_callback),
+        TEST(test_poll_counts_the_records_of_a_producer_without_a_callback),
         TEST(test_a_wake_up_between_calls_ends_one_poll),
         TEST(test_a_token_callback_waits_for_a_caller),
         TEST(test_a_token_callback_may_run_in_the_background),

@@ -16,7 +16,7 @@ static uintptr_t host_lock(struct stele_client_driver *handle, bool claims)
 {
     struct host_driver *driver = stele_host__driver(handle);
     const uintptr_t thread = stele_host__acquire(driver);
-    if (driver->claim.is_open && driver->client->holder.depth == 0)
+    if (driver->claim.client.is_open && driver->client->holder.depth == 0)
         stele_host__after_fork(driver, claims);
     return thread;
 }
@@ -29,6 +29,7 @@ static void host_stop(struct stele_client_driver *handle)
 
 static const struct stele_client_threads threads = {.lock = host_lock,
                                                     .unlock = stele_host__unlock,
+                                                    .claim_transactions = stele_host__claim_transactions,
                                                     .start = stele_host__start,
                                                     .stop = host_stop,
                                                     .interrupt = stele_host__interrupt,

@@ -1,19 +1,23 @@
 /* What fork and exit do to the clients of a process (docs/client.md).
  *
  * After a fork, the first process that makes a call other than free claims the client, and keeps its sockets, producer
- * ids and queued records. Every other process starts over. The parent claims at once if its threads must go on. */
+ * ids and queued records. Every other process starts over. The parent claims at once if its threads must go on.
+ * A child takes the transactors from a living parent only by using one. */
 #include "host/client/host_driver.h"
 
 #include "base/guard.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <openssl/crypto.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { GUARD_ONE_PROCESS_KEEPS_CLIENT = 2403 };
+enum { GUARD_ONE_PROCESS_KEEPS_CLIENT = 2403, GUARD_CHILD_SENDS_INHERITED = 2405 };
+enum { INHERITED_MS = 5000 };
 
 static struct {
     pthread_mutex_t mutex; /* taken before any client's */
@@ -36,27 +40,54 @@ static void close_fd(int *fd)
     *fd = -1;
 }
 
-static void unmap(struct fork_claim *claim)
+static void unmap(struct fork_race *race)
 {
-    if (claim->round != NULL)
-        (void)munmap((void *)(uintptr_t)claim->round, sizeof(*claim->round));
-    claim->round = NULL;
+    if (race->round != NULL)
+        (void)munmap((void *)(uintptr_t)race->round, sizeof(*race->round));
+    race->round = NULL;
 }
 
 void stele_host__claim_deinit(struct fork_claim *claim)
 {
-    unmap(claim);
+    unmap(&claim->client);
+    unmap(&claim->transactions);
     close_fd(&claim->children_fd[0]);
     close_fd(&claim->children_fd[1]);
 }
 
 /* Claiming */
 
-static bool try_to_claim(struct fork_claim *claim)
+static bool try_to_claim(struct fork_race *race)
 {
-    uint64_t expected = claim->seen++;
-    return (claim->round != NULL && atomic_compare_exchange_strong(claim->round, &expected, claim->seen)) ||
-           !STELE_GUARD(GUARD_ONE_PROCESS_KEEPS_CLIENT);
+    uint64_t expected = race->seen++;
+    race->is_open = false;
+    if (race->round != NULL && atomic_compare_exchange_strong(race->round, &expected, race->seen))
+        return true;
+    unmap(race);
+    return !STELE_GUARD(GUARD_ONE_PROCESS_KEEPS_CLIENT);
+}
+
+static bool has_living_parent(const struct fork_race *race)
+{
+    return race->parent != getpid() && (kill(race->parent, 0) == 0 || errno == EPERM);
+}
+
+void stele_host__claim_transactions(struct stele_client_driver *handle)
+{
+    struct host_driver *driver = stele_host__driver(handle);
+    stele_client__settle_transactions(driver->client, try_to_claim(&driver->claim.transactions));
+    stele_host__interrupt(handle);
+}
+
+/* The parent has lost its queued records to this child, which may exit or call exec without a flush. */
+static void send_inherited(struct host_driver *driver)
+{
+    const int64_t until_ms = stele_client__now_ms(driver->client) + INHERITED_MS;
+    while (has_living_parent(&driver->claim.client) && stele_client__hurry(driver->client) &&
+           stele_client__now_ms(driver->client) < until_ms && STELE_GUARD(GUARD_CHILD_SENDS_INHERITED)) {
+        (void)stele_client__background_turn(driver->client);
+        (void)poll(NULL, 0, 1);
+    }
 }
 
 /* An epoll set is shared across fork: removing a socket from it would remove it for the parent too. */
@@ -70,7 +101,7 @@ static void leave_parent(struct host_driver *driver)
 void stele_host__after_fork(struct host_driver *driver, bool claims)
 {
     struct fork_claim *claim = &driver->claim;
-    const bool is_deciding = claims && claim->is_open, keeps = is_deciding && try_to_claim(claim);
+    const bool is_deciding = claims && claim->client.is_open, keeps = is_deciding && try_to_claim(&claim->client);
     /* A daemon's own loop may already wait for stele_client_fd, so a child that keeps the client keeps that too. */
     if (claim->is_inherited && !keeps)
         stele_host__renew_outer(driver);
@@ -80,14 +111,16 @@ void stele_host__after_fork(struct host_driver *driver, bool claims)
         leave_parent(driver);
     if (!is_deciding)
         return;
-    claim->is_open = false;
     close_fd(&claim->children_fd[0]);
     close_fd(&claim->children_fd[1]);
-    if (!keeps) {
-        unmap(claim);
+    if (keeps) {
+        send_inherited(driver);
+    } else {
         stele_client__lose_to_fork(driver->client);
         stele_tcp_end_all(driver->tcp, STELE_CANCELLED);
     }
+    if (claim->transactions.is_open && (claim->transactions.round == NULL || !has_living_parent(&claim->transactions)))
+        stele_host__claim_transactions(&driver->driver);
     if (driver->thread.state == THREAD_RUNNING)
         driver->signals |= STELE_SIGNAL_THREAD;
     else if (driver->thread.state == THREAD_LEFT_IN_PARENT)
@@ -118,15 +151,25 @@ static bool is_in_other_call(struct stele_client *client)
     return client->holder.depth > 0;
 }
 
-/* False: no memory. */
-static bool map(struct fork_claim *claim)
+/* Without memory the race stays closed, and the parent keeps what it has. */
+static void open_race(struct fork_race *race)
 {
-    if (claim->round != NULL)
-        return true;
-    void *page = mmap(NULL, sizeof(*claim->round), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    claim->round = page != MAP_FAILED ? page : NULL;
-    claim->seen = 0;
-    return claim->round != NULL;
+    if (race->is_open)
+        return;
+    if (race->round == NULL) {
+        void *page = mmap(NULL, sizeof(*race->round), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+        *race = (struct fork_race){.round = page != MAP_FAILED ? page : NULL};
+    }
+    race->parent = getpid();
+    race->is_open = race->round != NULL;
+}
+
+/* A child loses what its parent has not put up for a claim. */
+static void enter_race(struct fork_race *race)
+{
+    if (!race->is_open)
+        unmap(race);
+    race->is_open = true;
 }
 
 /* The parent's thread goes on by itself once the pipe says that no child can claim any more. With children of an
@@ -136,10 +179,14 @@ static void prepare_client(struct host_driver *driver)
     struct fork_claim *claim = &driver->claim;
     struct stele_client *client = driver->client;
     (void)stele_host__acquire(driver);
-    const bool is_only_child = !claim->is_open || stele_host__are_children_gone(driver);
-    claim->is_open = claim->is_open || (!stele_client__has_members(client) && !client->token.is_fetching &&
-                                        !is_in_other_call(client) && map(claim));
-    if (!claim->is_open || driver->thread.state != THREAD_RUNNING)
+    const bool is_only_child = !claim->client.is_open || stele_host__are_children_gone(driver);
+    if (!stele_client__has_members(client) && !client->token.is_fetching && !is_in_other_call(client))
+        open_race(&claim->client);
+    if (claim->client.is_open)
+        open_race(&claim->transactions);
+    if (claim->client.is_open && claim->transactions.is_open)
+        claim->transactions.is_open = stele_client__unclaim_transactions(client);
+    if (!claim->client.is_open || driver->thread.state != THREAD_RUNNING)
         return;
     stele_host__relieve_thread(driver);
     driver->signals |= STELE_SIGNAL_THREAD;
@@ -166,9 +213,9 @@ static void release_in_child(struct host_driver *driver)
         if (suspension_of(at)->holder.thread != (uintptr_t)pthread_self())
             stele_list_remove(at);
     }
-    if (!driver->claim.is_open) /* the parent keeps the client */
-        unmap(&driver->claim);
-    driver->claim.is_open = driver->claim.is_inherited = true;
+    enter_race(&driver->claim.client);
+    enter_race(&driver->claim.transactions);
+    driver->claim.is_inherited = true;
     close_fd(&driver->claim.children_fd[0]);
     close_fd(&driver->thread.bell_fd);
     if (driver->thread.state == THREAD_RUNNING)

@@ -46,7 +46,7 @@ static void stand_by(struct io_thread *thread)
 
 static bool may_turn(const struct host_driver *driver)
 {
-    return !driver->claim.is_open && !driver->claim.is_exiting;
+    return !driver->claim.client.is_open && !driver->claim.is_exiting;
 }
 
 static void turn_and_watch(struct host_driver *driver)
@@ -84,7 +84,7 @@ static void *run(void *arg)
     (void)stele_client__lock(client, false);
     client->holder.is_background = true;
     while (!driver->thread.is_stopping) {
-        if (driver->claim.is_open && !driver->claim.is_exiting && stele_host__are_children_gone(driver))
+        if (driver->claim.client.is_open && !driver->claim.is_exiting && stele_host__are_children_gone(driver))
             stele_host__after_fork(driver, true);
         if (may_turn(driver) && is_needed(&driver->thread))
             turn_and_watch(driver);

@@ -36,11 +36,17 @@ struct io_thread {
     _Atomic int64_t caller_ms;
 };
 
-struct fork_claim {
-    struct stele_list link;  /* among the clients of the process */
-    _Atomic uint64_t *round; /* shared memory; whoever raises it from `seen` keeps the client. NULL: not mapped */
+/** Which process keeps something after a fork: the one that raises `*round` from `seen`. */
+struct fork_race {
+    _Atomic uint64_t *round; /* shared memory; NULL: not mapped, and this process loses */
     uint64_t seen;
-    bool is_open;       /* the process has forked, and has not tried to claim since */
+    pid_t parent; /* that had it before */
+    bool is_open; /* the process has forked, and has not tried to claim since */
+};
+
+struct fork_claim {
+    struct stele_list link; /* among the clients of the process */
+    struct fork_race client, transactions;
     bool is_inherited;  /* the loop's own descriptors are still shared with the parent */
     bool is_exiting;    /* exit has begun, so the I/O thread makes no more turns */
     int children_fd[2]; /* a pipe: children hold its writing end until they exit, exec or free. -1: none */
@@ -127,6 +133,7 @@ void stele_host__register(struct host_driver *driver);
 void stele_host__unregister(struct host_driver *driver);
 /** Finishes what a fork left open. Without `claims` it only makes closing descriptors safe. */
 void stele_host__after_fork(struct host_driver *driver, bool claims);
+void stele_host__claim_transactions(struct stele_client_driver *handle);
 /** Whether every child that could claim the client has exited, called exec or freed it. */
 bool stele_host__are_children_gone(const struct host_driver *driver);
 void stele_host__claim_deinit(struct fork_claim *claim);

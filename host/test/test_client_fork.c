@@ -121,6 +121,50 @@ static void test_a_child_that_carries_on_keeps_the_queued_record(void **state)
     end();
 }
 
+static void count_pending(void)
+{
+    assert_int_equal(stele_producer_pending(producer), 1);
+}
+
+static void test_a_brief_child_loses_no_record_of_its_parent(void **state)
+{
+    (void)state;
+    begin("brief", "100000");
+    send_one();
+    await_child(start_child(count_pending));
+    assert_int_equal(real_node_await_end("brief", 0), 2);
+    end();
+}
+
+static struct stele_transactor *transactor;
+
+static void commit(void)
+{
+    assert_int_equal(stele_transactor_commit(transactor, STELE_COMMIT_UNTIL_VISIBLE, -1).outcome, STELE_TXN_DONE);
+}
+
+static void test_a_transaction_goes_to_the_process_that_uses_it(void **state)
+{
+    const struct stele_message message = STELE_MESSAGE_INIT;
+    (void)state;
+    begin("transaction", "5");
+    transactor = stele_transactor_new(client, "id", NULL, NULL);
+    struct stele_producer *inside = stele_transactor_producer_new(transactor, "transaction", NULL, NULL, NULL, NULL);
+    assert_int_equal(stele_transactor_init(transactor, -1).outcome, STELE_TXN_DONE);
+    assert_int_equal(stele_transactor_begin(transactor).outcome, STELE_TXN_DONE);
+    assert_int_equal(stele_producer_send(inside, &message, 0).code, 0);
+    await_child(start_child(store_one));
+    commit();
+    assert_int_equal(stele_transactor_begin(transactor).outcome, STELE_TXN_DONE);
+    assert_int_equal(stele_producer_send(inside, &message, 0).code, 0);
+    await_child(start_child(commit));
+    assert_int_equal(stele_transactor_commit(transactor, 0, -1).outcome, STELE_TXN_UNKNOWN_FENCED);
+    assert_int_equal(real_node_await_end("transaction", 6), 6); /* with two markers */
+    stele_producer_free(inside);
+    stele_transactor_free(transactor);
+    end();
+}
+
 static void send_without_polling(void)
 {
     send_one();
@@ -236,6 +280,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_child_stores_its_record),
         cmocka_unit_test(test_a_child_that_carries_on_keeps_the_queued_record),
+        cmocka_unit_test(test_a_brief_child_loses_no_record_of_its_parent),
+        cmocka_unit_test(test_a_transaction_goes_to_the_process_that_uses_it),
         cmocka_unit_test(test_a_child_gets_its_own_thread),
         cmocka_unit_test(test_the_parent_goes_on_without_a_call),
         cmocka_unit_test(test_a_member_stays_with_the_parent),
