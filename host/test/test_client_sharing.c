@@ -211,7 +211,7 @@ static void test_threads_send_flush_and_administer(void **state)
     send_from_threads("unthreaded", SETTINGS({"io.thread", "false"}));
 }
 
-/* A pool's queue is a pipe of offsets. */
+/* A pool's queue is a pipe of offsets or lists. */
 static int queue[2];
 static _Atomic int finished;
 
@@ -259,6 +259,44 @@ static void test_threads_commit_beside_next(void **state)
     while (finished < JOBS) {
         if (stele_group_consumer_next(consumer, 100, &record, NULL).code == 0)
             assert_int_equal(write(queue[1], &record.offset, sizeof(record.offset)), sizeof(record.offset));
+    }
+    stop_pool(workers);
+    assert_int_equal(stele_group_consumer_close(consumer, -1).code, 0);
+    stele_group_consumer_free(consumer);
+    end();
+}
+
+static void *store_lists(void *consumer)
+{
+    struct stele_consumer_stats stats;
+    for (void *taken = NULL; read(queue[0], &taken, sizeof(taken)) > 0;) {
+        struct stele_record_list *list = taken;
+        const struct stele_topic_offset next = {list->topic, list->partition, list->next_offset, NULL};
+        const int count = (int)list->count;
+        assert_int_equal(*(const char *)list->records[0].value, 0);
+        assert_string_equal(stele_group_consumer_store_offsets(consumer, &next, 1).text, "");
+        stele_record_list_free(list);
+        assert_int_equal(stele_group_consumer_statistics(consumer, &stats, sizeof(stats)).code, 0);
+        finished += count;
+    }
+    return NULL;
+}
+
+static void test_threads_keep_records_and_store_offsets(void **state)
+{
+    pthread_t workers[THREADS];
+    struct stele_record_list *list = NULL;
+    (void)state;
+    begin("lists", SETTINGS({"compression.type", "lz4"}, {"batch.size", "1000"}));
+    struct stele_group_consumer *consumer = stele_group_consumer_new(
+        client,
+        SETTINGS({"group.id", "lists"}, {"auto.offset.reset", "earliest"}, {"enable.auto.offset.store", "false"}),
+        NULL);
+    assert_int_equal(stele_group_consumer_subscribe(consumer, (const char *const[]){"lists", NULL}).code, 0);
+    start_pool("lists", store_lists, consumer, workers);
+    while (finished < JOBS) {
+        if (stele_group_consumer_next_batch(consumer, 100, 3, &list).code == 0)
+            assert_int_equal(write(queue[1], &list, sizeof(void *)), sizeof(void *));
     }
     stop_pool(workers);
     assert_int_equal(stele_group_consumer_close(consumer, -1).code, 0);
@@ -365,6 +403,7 @@ int main(void)
         cmocka_unit_test(test_a_delivery_makes_the_descriptor_readable),
         cmocka_unit_test(test_threads_send_flush_and_administer),
         cmocka_unit_test(test_threads_commit_beside_next),
+        cmocka_unit_test(test_threads_keep_records_and_store_offsets),
         cmocka_unit_test(test_threads_acknowledge_beside_next),
         cmocka_unit_test(test_a_signal_handler_ends_every_wait),
     };
