@@ -12,6 +12,8 @@
 
 #include <string.h>
 
+enum { GUARD_TRUNCATION_VERIFIES_ITS_BATCH = 2002 };
+
 /* The newest snapshot at or below `offset`, and the ones above it, which a truncation makes wrong. */
 struct snapshot_search {
     struct stele_log *log;
@@ -357,10 +359,33 @@ static enum stele_err cut_files(struct stele_log *log, int64_t offset)
     return err == STELE_OK ? sync_cut(log, log->segment_count < count, seg->bytes < before) : err;
 }
 
+/* A truncation removes the first batch that claims to reach `offset`, and all later ones. If that batch's header is
+ * corrupt, those include records below `offset`. This records such batches as damage, which the search then skips. It
+ * looks at the segment that will be the last, also if `offset` is the base of the next. */
+static enum stele_err verify_first_removed(struct stele_log *log, int64_t offset)
+{
+    if (offset <= log->segments[0]->base_offset || !STELE_GUARD(GUARD_TRUNCATION_VERIFIES_ITS_BATCH))
+        return STELE_OK;
+    const int at = stele_log__floor(log, offset - 1);
+    for (int64_t verified = -1, pos = 0;; verified = pos) {
+        struct stele_batch_header header;
+        enum stele_err err = stele_segment_find(log->segments[at], offset, &pos, &header);
+        if (err != STELE_OK && err != STELE_CORRUPT)
+            return err == STELE_END ? STELE_OK : err;
+        if (pos <= verified)
+            return STELE_OK;
+        err = stele_log__examine(log, at, pos, pos);
+        if (err != STELE_OK && err != STELE_DAMAGED_RANGE)
+            return err;
+    }
+}
+
 static enum stele_err cut(struct stele_log *log, int64_t offset)
 {
     bool ends_in_gap = false;
-    enum stele_err err = stele_log__compaction_before_cut(log, offset, &ends_in_gap);
+    enum stele_err err = verify_first_removed(log, offset);
+    if (err == STELE_OK)
+        err = stele_log__compaction_before_cut(log, offset, &ends_in_gap);
     if (err == STELE_OK && log->state.first_base > log->segments[0]->base_offset) { /* a deletion failed */
         log->state.first_base = -1;
         err = sync_state(log);

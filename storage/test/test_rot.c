@@ -971,6 +971,36 @@ static void test_corrupt_base_offset_does_not_lead_a_cut(void **state)
     assert_int_equal(stele_log_find_cut(w->log, 15, &cut), STELE_DAMAGED_RANGE);
 }
 
+/* The second segment has offsets 7 to 13. The truncation is inside it, or at the base of the next. */
+static void truncate_after_rot(int64_t bad, int64_t bit, int64_t offset)
+{
+    struct log_world w;
+    world_init(&w, sim_disk_new(1));
+    assert_ok(world_vfs(&w)->ops->mkdir(world_vfs(&w), WORLD_DIR));
+    w.open.is_replicated = bad % 2 == 0;
+    world_fill(&w, RECORDS);
+    assert_int_equal(world_base(&w, 2), 14);
+    flip_bit(&w, world_file(7, ".log"), 8 * world_pos(&w, bad, 7) + bit);
+    assert_ok(stele_log_truncate(w.log, offset));
+    world_append(&w, 3, 5);
+    assert_int_equal(world_read(&w, bad, &(int64_t){0}), STELE_DAMAGED_RANGE);
+    world_check_readable(&w, 0, bad);
+    world_check_readable(&w, bad + 1, offset + 3);
+    world_deinit(&w);
+}
+
+static void test_truncation_keeps_the_batches_after_a_corrupt_header(void **state)
+{
+    static const int64_t bits[] = {2 * 8 + 2, 7 * 8 + 4, 26 * 8 + 4}; /* two of baseOffset, one of lastOffsetDelta */
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(bits); i++) {
+        for (int64_t bad = 7; bad < 14; bad++) {
+            for (int64_t offset = bad + 1; offset <= 14; offset++)
+                truncate_after_rot(bad, bits[i], offset);
+        }
+    }
+}
+
 /* An unclean election gave committed offsets to new records, and the node is killed before its next checkpoint. */
 static void test_checkpoint_from_before_an_unclean_election(void **state)
 {
@@ -1500,6 +1530,7 @@ int main(void)
         CASE(test_corrupt_epoch_after_a_crash),
         CASE(test_epochs_behind_a_moved_batch),
         CASE(test_corrupt_base_offset_does_not_lead_a_cut),
+        cmocka_unit_test(test_truncation_keeps_the_batches_after_a_corrupt_header),
         CASE(test_checkpoint_from_before_an_unclean_election),
         CASE(test_corrupt_epoch_is_not_adopted),
         CASE(test_import_doubts_a_single_epoch),
