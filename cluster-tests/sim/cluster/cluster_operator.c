@@ -322,8 +322,10 @@ static void end_moves(struct cluster_operator *self)
 
 /* All of it. */
 
-static void run_order(struct cluster_operator *self, const struct cluster_fault *fault)
+/* Works on a copy, because a later order may take its place in the ring while a call waits. */
+static void run_next_order(struct cluster_operator *self)
 {
+    const struct cluster_fault order = self->orders[self->taken++ % CLUSTER_ORDERS_MAX], *fault = &order;
     switch ((int)fault->kind) {
     case CLUSTER_DELETE_TOPIC:
         delete_topic(self, fault);
@@ -409,7 +411,7 @@ static void script(struct sim_client *sim)
         else if (self->taken == self->ordered || run->is_calm)
             wait_for_orders(self);
         else
-            run_order(self, &self->orders[self->taken++ % CLUSTER_ORDERS_MAX]);
+            run_next_order(self);
     }
     if (self->number == 1)
         cluster_keys_compact_all(self);
