@@ -81,3 +81,6 @@ foreach(scenario
         set_tests_properties(sim_scenario_${name}_off PROPERTIES LABELS "sim;long" TIMEOUT 600 PASS_REGULAR_EXPRESSION ${failure})
     endif()
 endforeach()
+add_test(NAME sim_scenario_self-many-pieces
+    COMMAND sim_cluster --script ${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios/self-many-pieces.script --seeds 2)
+set_tests_properties(sim_scenario_self-many-pieces PROPERTIES LABELS long TIMEOUT 600)

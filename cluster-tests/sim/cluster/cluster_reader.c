@@ -1,5 +1,5 @@
 /* What must hold of what a consumer reads: D21, D22 and D31. */
-#include "cluster-tests/sim/cluster/cluster_run.h"
+#include "cluster-tests/sim/cluster/cluster_tiers.h"
 
 #include <string.h>
 
@@ -61,6 +61,7 @@ void cluster_reader_assign(struct cluster_reader *self, int32_t partition, int64
 {
     self->expected[partition] = offset;
     self->has_read[partition] = false;
+    self->piece_end[partition] = 0;
     self->assigned_us[partition] = sim_world_now_us(&self->run->world);
     memset(self->last_read[partition], 0, sizeof(self->last_read[partition]));
     self->floor[partition] = cluster_replicas_floor(self->run, self->life, partition);
@@ -81,6 +82,7 @@ void cluster_reader_read(struct cluster_reader *self, const struct stele_record_
                        (long long)self->floor[record->partition]);
     self->expected[record->partition]++;
     self->has_read[record->partition] = true;
+    cluster_tiers_note_final_read(self, record->partition, record->offset);
     cluster_book_read(self->run, self->life, record, self->is_read_committed);
     const struct cluster_keyed *keyed = cluster_book_keyed(&self->life->partitions[record->partition], record->offset);
     if (keyed != NULL)

@@ -332,6 +332,7 @@ struct cluster_reader {
     int64_t floor[CLUSTER_PARTITIONS_MAX];        /* where all replicas began then; -1: not known, */
     int64_t floor_starts[CLUSTER_PARTITIONS_MAX]; /* while so many programs had been started */
     int64_t assigned_us[CLUSTER_PARTITIONS_MAX];
+    int64_t piece_end[CLUSTER_PARTITIONS_MAX]; /* of the last piece that cluster_tiers_note_final_read counted */
     int64_t last_read[CLUSTER_PARTITIONS_MAX][CLUSTER_KEYS_MAX]; /* offset + 1 by key, since it was assigned */
 };
 

@@ -10,11 +10,13 @@
 
 enum { STREAM_SHAPE = 4600, STREAM_TOPICS, STREAM_NODES /* plus the number of the node */ };
 enum { DELETE_DELAY_MS = 5000, RETRY_US = 500000 };
+enum { PIECE_CALLS = 3 }; /* two footers and the records */
 
 struct cluster_tiers {
     struct sim_bucket bucket;
     struct cluster_setting topics[CLUSTER_TOPICS_MAX][CLUSTER_TIER_SETTINGS]; /* empty names: it is not tiered */
     int64_t retention_ms; /* the latest time that the retention of any node may have used */
+    int64_t final_read_us;
 };
 
 /* The shape. */
@@ -211,6 +213,22 @@ void cluster_tiers_note_read(struct cluster *run, const struct cluster_partition
 }
 
 /* The end. */
+
+void cluster_tiers_note_final_read(struct cluster_reader *reader, int32_t number, int64_t offset)
+{
+    struct cluster *run = reader->run;
+    if (run->tiers == NULL || !run->is_over || offset < reader->piece_end[number] ||
+        offset >= reader->life->partitions[number].local_start_offset)
+        return;
+    const struct cluster_piece piece = cluster_tiers_piece_at(run, reader->life, number, offset);
+    reader->piece_end[number] = piece.end_offset;
+    run->tiers->final_read_us += PIECE_CALLS * piece.call_us;
+}
+
+int64_t cluster_tiers_final_read_us(const struct cluster *run)
+{
+    return run->tiers == NULL ? 0 : run->tiers->final_read_us;
+}
 
 /* Whether retention.ms has had a minute to delete offsets [from, to). A marker may have a timestamp in the future. */
 static bool is_overdue(const struct cluster *run, const struct cluster_topic *topic, int number, int64_t from,

@@ -42,6 +42,11 @@ struct cluster_piece cluster_tiers_piece_at(struct cluster *run, const struct cl
 /** A client has got the record at that offset. */
 void cluster_tiers_note_read(struct cluster *run, const struct cluster_partition *partition, int64_t offset,
                              enum cluster_point point);
+/** A consumer has got the record at that offset. After the faults, each piece that it needs from the bucket adds the
+ * time of a few calls to cluster_tiers_final_read_us. */
+void cluster_tiers_note_final_read(struct cluster_reader *reader, int32_t number, int64_t offset);
+/** The sum for all consumers, because a node with a small budget serves one at a time. It extends their deadline. */
+int64_t cluster_tiers_final_read_us(const struct cluster *run);
 /** TR6 and TR7, when nobody writes any more. If they do not hold yet, says why. */
 bool cluster_tiers_are_settled(struct cluster *run, char *out_why, size_t bytes);
 /** After the nodes' deinit. */

@@ -556,16 +556,21 @@ static void await_group(struct cluster *run)
     }
 }
 
-/* The time starts again with each step, since each may have to wait for a timeout or a repair. The auditor gets a
+static int64_t bucket_read_us(const struct cluster *run)
+{
+    return cluster_txns_read_us(run) + cluster_tiers_final_read_us(run);
+}
+
+/* The time starts again with each step, since each may have to wait for a timeout or a repair. A reader gets a
  * limited extra time for each piece that it reads from the bucket. */
 static void await_steps(struct cluster *run, const char *(*step_of)(const struct cluster *run), const char *what)
 {
     int64_t until_us = 0;
     for (const char *step, *before = NULL; (step = step_of(run)) != NULL; before = step) {
         if (step != before)
-            until_us = run->world.now_us + CLUSTER_MEND_US - cluster_txns_read_us(run);
+            until_us = run->world.now_us + CLUSTER_MEND_US - bucket_read_us(run);
         step_until(run, run->world.now_us + LOOK_US);
-        check_late(run, until_us + cluster_txns_read_us(run), what, step);
+        check_late(run, until_us + bucket_read_us(run), what, step);
     }
 }
 
@@ -581,7 +586,8 @@ static void await_clients(struct cluster *run)
         }
         for (int i = 0; i < run->client_count; i++) {
             if (run->clients[i].step != NULL)
-                check_late(run, until_us, "L1: a program does not come to an end", run->clients[i].step);
+                check_late(run, until_us + cluster_tiers_final_read_us(run), "L1: a program does not come to an end",
+                           run->clients[i].step);
         }
     }
 }
