@@ -13,6 +13,7 @@ enum { DOOMED = 1, HOT = 2, FIRST_COLD = 10, COLD_KEYS = 40, SETTLE_US = 5 * SEC
 
 static int32_t model[KEYED_KEYS], last_value;
 static int32_t watched;
+static int64_t unchecked_fetch_us;
 static int refills, refused_truncations, refused_appends, incomplete_reports;
 
 static struct sim_server *server(int32_t node_id)
@@ -395,6 +396,45 @@ static void test_unclean_election_restores_the_older_values(void **unused)
     end();
 }
 
+/* Runs after each event of the leader. `watched` is the first replica. */
+static void watch_unchecked_fetch(struct sim_server *it)
+{
+    const struct stele_partition *follower = replica(watched);
+    const struct stele_leader *leader = &replica(others[1])->replica.leader;
+    (void)it;
+    if (follower == NULL || leader->followers[0].end_offset != end_of(others[1]))
+        return;
+    const struct stele_log_view log = stele_replica__view(follower);
+    if (!stele_follower_may_have_diverged(&follower->replica.follower, &log))
+        return;
+    assert_false(leader->followers[0].has_fetched);
+    if (unchecked_fetch_us == 0)
+        unchecked_fetch_us = cluster.world.now_us;
+}
+
+/* S89 through the protocol. Both logs are equal, so the first fetch is at the leader's log end offset. */
+static void test_follower_joins_only_after_it_has_checked_its_log(void **unused)
+{
+    (void)unused;
+    set_up(2);
+    write_many(FIRST_COLD, 10);
+    expect_compacted();
+    take_out(others[1]);
+    kill_node(others[0], SIM_DEATH_KILL);
+    sim_server_start(server(others[1]));
+    elect_uncleanly(others[1]);
+    watched = others[0];
+    server(others[1])->stepped = watch_unchecked_fetch;
+    sim_server_start(server(watched));
+    cluster_nodes_until(&cluster, is_whole, "the follower joins the ISR");
+    server(others[1])->stepped = NULL;
+    assert_true(unchecked_fetch_us > 0);
+    assert_in_range(cluster.world.now_us - unchecked_fetch_us, 0,
+                    SECOND_US / 4); /* the leader did not hold the fetch */
+    assert_int_equal(refills, 0);
+    end();
+}
+
 static void test_half_filled_replica_is_elected(void **unused)
 {
     (void)unused;
@@ -570,6 +610,7 @@ int main(void)
         cmocka_unit_test(test_lost_compaction_state_is_noticed_without_a_checkpoint),
         cmocka_unit_test(test_replica_that_is_behind_survives_a_power_loss_of_the_others),
         cmocka_unit_test(test_unclean_election_restores_the_older_values),
+        cmocka_unit_test(test_follower_joins_only_after_it_has_checked_its_log),
         cmocka_unit_test(test_half_filled_replica_is_elected),
         cmocka_unit_test(test_filled_leader_truncates_an_uncommitted_tail),
         cmocka_unit_test(test_follower_reaches_the_end_of_a_log_that_ends_in_a_gap),

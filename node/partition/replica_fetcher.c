@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+enum { GUARD_FETCH_SENDS_MAY_DISCARD = 2003 };
 enum { REST_MS = 20 }; /* after a loss, before the next request; connections have a back-off of their own */
 enum {
     PATIENCE_MS = 1200,         /* for a response, beyond replica.fetch.wait.max.ms */
@@ -363,23 +364,23 @@ static void add_line(struct stele_replica_fetcher *fetcher, struct stele_replica
     line->reader.is_in_step = line->reader.is_in_step && line->entry.is_known;
     question.line.continues_stream = stele_stream_reader_fetch(&line->reader, next_number(fetcher), &question.ticket);
     line->sent = question.line;
-    fetcher->lines[fetcher->line_count++] =
-        (struct stele_fetch_partition){.topic_id = line->key.topic_id,
-                                       .partition = line->key.number,
-                                       .fetch_offset = question.line.fetch_offset,
-                                       .max_bytes = shard->node->limits.replica_fetch_bytes_max,
-                                       .current_leader_epoch = question.line.leader_epoch,
-                                       .last_fetched_epoch = question.line.last_fetched_epoch,
-                                       .log_start_offset = question.line.log_start_offset,
-                                       .synced_offset = question.line.synced_offset,
-                                       .known_high_watermark = question.line.known_high_watermark,
-                                       .damaged_offset = question.line.damaged_offset,
-                                       .cleaned_offset = question.line.cleaned_offset,
-                                       .is_disk_full = question.line.is_disk_full,
-                                       .may_discard = question.line.may_discard,
-                                       .may_stream = question.line.may_stream,
-                                       .continues_stream = question.line.continues_stream,
-                                       .doubted_offset = stele_replica__doubted_offset(partition)};
+    fetcher->lines[fetcher->line_count++] = (struct stele_fetch_partition){
+        .topic_id = line->key.topic_id,
+        .partition = line->key.number,
+        .fetch_offset = question.line.fetch_offset,
+        .max_bytes = shard->node->limits.replica_fetch_bytes_max,
+        .current_leader_epoch = question.line.leader_epoch,
+        .last_fetched_epoch = question.line.last_fetched_epoch,
+        .log_start_offset = question.line.log_start_offset,
+        .synced_offset = question.line.synced_offset,
+        .known_high_watermark = question.line.known_high_watermark,
+        .damaged_offset = question.line.damaged_offset,
+        .cleaned_offset = question.line.cleaned_offset,
+        .is_disk_full = question.line.is_disk_full,
+        .may_discard = question.line.may_discard && STELE_GUARD(GUARD_FETCH_SENDS_MAY_DISCARD),
+        .may_stream = question.line.may_stream,
+        .continues_stream = question.line.continues_stream,
+        .doubted_offset = stele_replica__doubted_offset(partition)};
     for (int i = STELE_FETCHES_IN_FLIGHT - 1; i > 0; i--)
         line->asked[i] = line->asked[i - 1];
     line->asked[0].request = next_number(fetcher);

@@ -8,6 +8,8 @@
 
 #include <string.h>
 
+enum { GUARD_LEADER_READS_MAY_DISCARD = 2004 };
+
 static struct stele_replica_entry *entry_of(struct stele_fetch_session_entry *entry)
 {
     return STELE_CONTAINER_OF(entry, struct stele_replica_entry, entry);
@@ -125,7 +127,7 @@ static enum stele_err take_line(struct stele_replica_part *part, const struct st
                                     .known_high_watermark = in->known_high_watermark,
                                     .cleaned_offset = stele_max_i64(in->cleaned_offset, 0),
                                     .is_disk_full = in->is_disk_full,
-                                    .may_discard = in->may_discard,
+                                    .may_discard = in->may_discard && STELE_GUARD(GUARD_LEADER_READS_MAY_DISCARD),
                                     .may_stream = in->may_stream && part->question.window_bytes > 0,
                                     .continues_stream = in->continues_stream && part->question.window_bytes > 0};
     struct stele_partition *partition = stele_partition_find(part->shard, &key);
