@@ -42,6 +42,7 @@ add_library(stele_sim_world STATIC
 add_library(stele::sim_world ALIAS stele_sim_world)
 target_link_libraries(stele_sim_world PRIVATE stele_flags PUBLIC stele::sim stele::node stele::client stele_seeded_crypto)
 stele_test(test/test_sim_bucket.c DEPS stele::sim_world)
+stele_test(test/test_sim_log_files.c DEPS stele::sim_world stele_log_world)
 
 add_executable(sim_log_crash
     sim/log/log_clean.c

@@ -223,6 +223,9 @@ static uint8_t *read_batch(const struct look *look, struct cluster_log_place *pl
                            struct cluster_commit *out)
 {
     uint8_t *bytes = read_from(look->node->server.disk, look, place, offset, out);
+    if (bytes == NULL && !out->is_cleaned && offset < stele_log_start_offset(look->of->log)) /* expired in this event */
+        bytes = cluster_log_deleted_batch(look->node->server.disk, stele_log_dir(look->of->log), offset, &out->header,
+                                          &out->count);
     struct sim_disk *const *disks = look->node->before_loss;
     const size_t count = look->replica->files == CLUSTER_FILES_INTACT ? 0 : STELE_ARRAY_LEN(look->node->before_loss);
     for (size_t i = 0; bytes == NULL && i < count && disks[i] != NULL; i++) {
@@ -559,7 +562,9 @@ static bool lost_unsynced_segment(const struct look *look)
 /* A leader can lose a hole by deleting records. Until the new log start offset is on its disk, a crash undoes that. */
 static bool may_get_its_hole_back(const struct look *look)
 {
-    return look->of->replica.role == STELE_REPLICA_LEADER && stele_replica__view(look->of).unsynced_deletions > 0;
+    return look->of->replica.role == STELE_REPLICA_LEADER &&
+           cluster_log_durable_start(look->node->server.disk, &look->run->mem, stele_log_dir(look->of->log),
+                                     &look->topic->id, look->of->key.number) < stele_log_start_offset(look->of->log);
 }
 
 /* D33: a log with a hole never follows. One that lost files is compared as a whole when it is back in the ISR. */

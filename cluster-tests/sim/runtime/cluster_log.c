@@ -1,6 +1,8 @@
 #include "cluster-tests/sim/runtime/cluster_log.h"
 
 #include "cluster-tests/sim/runtime/sim_image.h"
+#include "storage/files/log_state.h"
+#include "storage/files/manifest.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -249,4 +251,90 @@ void cluster_log_each(struct sim_disk *disk, const char *dir,
         free(bytes);
     }
     free(bases.items);
+}
+
+struct deleted_search {
+    struct sim_disk *disk;
+    const char *dir;
+    int64_t offset;
+    struct stele_batch_header header;
+    uint8_t *bytes; /* NULL: nothing was found */
+};
+
+static void search_deleted(void *arg, const char *name)
+{
+    struct deleted_search *search = arg;
+    struct stele_batch_header header;
+    char path[STELE_PATH_BYTES];
+    int64_t pos = 0;
+    if (strlen(name) <= NAME_DIGITS || strcmp(name + NAME_DIGITS, ".log.deleted") != 0)
+        return;
+    (void)snprintf(path, sizeof(path), "%s/%s", search->dir, name);
+    if (!walk(search->disk, path, strtoll(name, NULL, 10), &pos, search->offset, &header) ||
+        header.base_offset > search->offset ||
+        (search->bytes != NULL && header.partition_leader_epoch <= search->header.partition_leader_epoch))
+        return;
+    free(search->bytes);
+    search->header = header;
+    search->bytes = sim_alloc((size_t)size_of(&header));
+    (void)sim_disk_peek(search->disk, path, search->bytes, (size_t)size_of(&header), pos);
+}
+
+uint8_t *cluster_log_deleted_batch(struct sim_disk *disk, const char *dir, int64_t offset,
+                                   struct stele_batch_header *out_header, size_t *out_bytes)
+{
+    struct deleted_search search = {.disk = disk, .dir = dir, .offset = offset};
+    sim_disk_peek_names(disk, dir, search_deleted, &search);
+    *out_header = search.header;
+    *out_bytes = (size_t)size_of(&search.header);
+    return search.bytes;
+}
+
+/* A file that a crash could change counts as empty. */
+static uint8_t *read_durable(struct sim_disk *disk, const char *path, size_t *out_count)
+{
+    uint8_t *bytes = read_whole(disk, path, out_count);
+    if (!sim_disk_is_durable(disk, path, 0, (int64_t)*out_count))
+        *out_count = 0;
+    return bytes;
+}
+
+static int64_t durable_first_base(struct sim_disk *disk, const char *dir)
+{
+    struct stele_log_state newest = STELE_LOG_STATE_NONE, slot;
+    char path[STELE_PATH_BYTES];
+    size_t count = 0;
+    (void)snprintf(path, sizeof(path), "%s/%s", dir, STELE_LOG_STATE_FILE);
+    uint8_t *bytes = read_durable(disk, path, &count);
+    for (size_t pos = 0; pos + STELE_LOG_STATE_SLOT_BYTES <= count; pos += STELE_LOG_STATE_SLOT_BYTES) {
+        if (stele_log_state_parse(bytes + pos, &slot) && slot.generation > newest.generation)
+            newest = slot;
+    }
+    free(bytes);
+    return newest.first_base;
+}
+
+int64_t cluster_log_durable_start(struct sim_disk *disk, struct stele_mem *mem, const char *dir,
+                                  const struct stele_uuid *topic_id, int32_t partition)
+{
+    int64_t start_offset = 0, generation = 0;
+    for (int copy = 0; copy < 2; copy++) {
+        struct stele_manifest manifest = {.mem = mem};
+        char path[STELE_PATH_BYTES];
+        size_t count = 0;
+        (void)snprintf(path, sizeof(path), "%.*s/%s", (int)(strrchr(dir, '/') - dir), dir, stele_manifest_name(copy));
+        uint8_t *bytes = read_durable(disk, path, &count);
+        if (stele_manifest_parse(&manifest, bytes, count) == STELE_OK && manifest.generation > generation) {
+            generation = manifest.generation;
+            start_offset = 0;
+            for (int i = 0; i < manifest.count; i++) {
+                const struct stele_manifest_entry *entry = &manifest.entries[i];
+                if (entry->partition == partition && stele_uuid_equal(&entry->topic_id, topic_id))
+                    start_offset = entry->log_start_offset;
+            }
+        }
+        stele_manifest_clear(&manifest);
+        free(bytes);
+    }
+    return stele_max_i64(start_offset, durable_first_base(disk, dir));
 }
