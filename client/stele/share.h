@@ -92,7 +92,9 @@ enum {
  * is sent with the next fetch, by commit, or 100 ms later at most. After a job of 100 ms or more, next sends it before
  * it returns another record, unless a request to that node is in flight. STELE_ERR_NO_MEMORY: nothing has changed.
  * STELE_ERR_INVALID_RECORD_STATE: the consumer does not hold the record, because it is acknowledged already, or its
- * lock was lost and it is delivered again. */
+ * lock was lost and it is delivered again.
+ * Prefer the record's own `topic` pointer, which is valid until the consumer is freed. It tells a deleted topic from a
+ * new one of that name; a copy does so only until one lock duration after the record's lock has expired. */
 STELE_EXPORT struct stele_result stele_share_consumer_acknowledge(struct stele_share_consumer *consumer,
                                                                   const char *topic, int32_t partition, int64_t offset,
                                                                   int type);
