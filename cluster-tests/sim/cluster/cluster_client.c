@@ -2,7 +2,6 @@
  * it begins anew at any time, at another node. When the faults are over it must be able to finish: everything sent is
  * told of, new records are written to every partition, all that is committed is read. */
 #include "base/check.h"
-#include "client/producer/producer_internal.h"
 #include "cluster-tests/sim/cluster/cluster_pace.h"
 #include "cluster-tests/sim/cluster/cluster_tiers.h"
 #include "cluster-tests/sim/cluster/cluster_times.h"
@@ -287,7 +286,7 @@ static struct cluster_producer *get_producer(struct cluster_client *self, int nu
         return NULL;
     producer->number = cluster_book_producer(self->run);
     /* As a producer of stele_producer_open does. The checkers need the topic's id before the first record. */
-    producer->producer->shares_requests = self->run->plan.frame.has_paces && producer->number % 2 == 1;
+    sim_client_share_requests(producer->producer, self->run->plan.frame.has_paces && producer->number % 2 == 1);
     producer->client = self;
     producer->topic = topic;
     producer->acks = ack[0] == '0' ? 0 : ack[0] == '1' ? 1 : -1;

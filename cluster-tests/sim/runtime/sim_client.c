@@ -154,6 +154,11 @@ int32_t sim_client_producer_partitions(const struct stele_producer *producer)
     return producer->topic->partitions;
 }
 
+void sim_client_share_requests(struct stele_producer *producer, bool is_on)
+{
+    producer->shares_requests = is_on;
+}
+
 struct stele_uuid sim_client_group_reads(const struct stele_group_consumer *consumer, const char *topic,
                                          int32_t partition)
 {

@@ -61,6 +61,8 @@ void sim_client_force_producer_id(struct stele_producer *producer, int64_t produ
 /** How many partitions of its topic it knows. */
 int32_t sim_client_consumer_partitions(const struct stele_consumer *consumer);
 int32_t sim_client_producer_partitions(const struct stele_producer *producer);
+/** Sets whether one Produce request may carry the batches of several partitions. */
+void sim_client_share_requests(struct stele_producer *producer, bool is_on);
 /** The id of the topic that a group consumer has this partition of; zero: it does not have it. */
 struct stele_uuid sim_client_group_reads(const struct stele_group_consumer *consumer, const char *topic,
                                          int32_t partition);
