@@ -96,7 +96,8 @@ static struct host_driver *new_driver(void)
     struct host_driver *driver = calloc(1, sizeof(*driver));
     if (driver == NULL)
         return NULL;
-    driver->outer_fd = driver->news_fd = driver->thread.bell_fd = -1;
+    driver->outer_fd = driver->thread.bell_fd = -1;
+    driver->news_fd = -1;
     driver->claim.children_fd[0] = driver->claim.children_fd[1] = -1;
     stele_list_init(&driver->claim.link);
     pthread_mutex_init(&driver->mutex, NULL);
