@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-enum { RECORDS_MAX = 65536, UNPACKED_BYTES_MAX = 16 << 20 };
+enum { RECORDS_MAX = 65536, UNPACKED_BYTES_MAX = 16 << 20, REREADS_MAX = 32 };
 
 struct kept_record {
     struct stele_record record;      /* for its headers */
@@ -78,6 +78,17 @@ static bool keep(struct stele_consumer *consumer, struct kept_list *kept, const 
     return true;
 }
 
+/* The next list is another partition's, so that every worker of a pool has one. A batch that is left in its middle is
+ * read again from its start, so one that is much larger than the lists is finished first. */
+static void end_turn(struct stele_consumer *consumer, size_t count)
+{
+    if (consumer->turns.next == consumer->turns.prev)
+        return;
+    consumer->turn_records = STELE_TURN_RECORDS;
+    if (consumer->is_walking && count * REREADS_MAX >= (size_t)consumer->walker.header.record_count)
+        stele_consumer__end_walk(consumer);
+}
+
 struct stele_result stele_consumer__begin_list(size_t max_records, struct stele_record_list **out_list)
 {
     if (out_list != NULL)
@@ -113,6 +124,7 @@ struct stele_result stele_consumer__make_list(struct stele_consumer *consumer, c
         return stele_client__result(STELE_NO_MEMORY, "");
     }
     kept->list.next_offset = ready->assigned->position;
+    end_turn(consumer, kept->list.count);
     *out_list = &kept->list;
     return stele_client__result(STELE_OK, "");
 }

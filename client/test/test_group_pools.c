@@ -81,6 +81,28 @@ static void test_lists_lose_nothing_to_corruption_or_memory_failures(void **stat
     assert_true(failures >= 5);
 }
 
+static void test_partitions_take_turns_after_each_list(void **state)
+{
+    struct peer_group *group = *state;
+    struct stele_record_list *lists[2][RECORDS / 3 + 1] = {{NULL}};
+    int32_t last = -1;
+    group_join(group, NULL, 0x3);
+    append_mixed(group);
+    peer_append(&group->peer, 1, RECORDS,
+                &(struct stele_batch_options){
+                    .partition_leader_epoch = -1, .producer_id = -1, .producer_epoch = -1, .base_sequence = -1});
+    group_poll(group, 1000);
+    for (int i = 0; i < 2 * RECORDS / 3; i++) {
+        struct stele_record_list *list = NULL;
+        assert_int_equal(stele_group_consumer_next_batch(group->consumer, 1000, 3, &list).code, 0);
+        assert_int_not_equal(list->partition, last);
+        last = list->partition;
+        lists[last][i / 2] = list;
+    }
+    check_and_free(lists[0]);
+    check_and_free(lists[1]);
+}
+
 static int store(struct peer_group *group, int32_t partition, int64_t offset)
 {
     return stele_group_consumer_store_offsets(group->consumer,
@@ -163,6 +185,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         GROUP_TEST(test_lists_outlive_their_consumer),
         GROUP_TEST(test_lists_lose_nothing_to_corruption_or_memory_failures),
+        GROUP_TEST(test_partitions_take_turns_after_each_list),
         GROUP_TEST(test_only_stored_offsets_are_committed),
         GROUP_TEST(test_storing_needs_the_setting),
         GROUP_TEST(test_the_cached_lag),
