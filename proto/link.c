@@ -26,7 +26,7 @@ enum {
     SET_UP_FRAME_BYTES_MAX = 1 << 20, /* until the other side is known */
 };
 
-enum { GUARD_PAUSE_IS_NO_TIMEOUT = 2404 };
+enum { GUARD_PAUSE_IS_NO_TIMEOUT = 2404, GUARD_NO_STALE_REQUEST = 2406 };
 
 /* Doubled with every attempt, 20 % more or less by chance so that many clients do not come at once. */
 void stele_backoff_next(struct stele_backoff *backoff, struct stele_env *env, int64_t first_ms, int64_t most_ms)
@@ -258,6 +258,11 @@ static void send_waiting(struct stele_link *link)
         if (link->sent_count >= sent_max || link->queued_bytes > QUEUED_BYTES_MAX || link->login != NULL ||
             link->awaits_token)
             break;
+        if (call->send_by_ms != 0 && stele_env_mono_ms(link->group->env) >= call->send_by_ms &&
+            STELE_GUARD(GUARD_NO_STALE_REQUEST)) {
+            stele_link_set_deadline(link, call, stele_env_mono_ms(link->group->env));
+            break;
+        }
         link->is_relogin_due =
             STELE_GUARD(953) && link->relogin_ms < INT64_MAX && stele_env_mono_ms(link->group->env) >= link->relogin_ms;
         if (link->is_relogin_due)

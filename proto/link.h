@@ -36,6 +36,7 @@ struct stele_call {
     enum stele_api api;
     uint64_t correlation_id;
     int64_t deadline_ms;
+    int64_t send_by_ms; /* later it times out instead of being sent, however late the link is ticked; 0: no limit */
     struct stele_buf *frame;   /* header and message; the call's */
     struct stele_buf *records; /* or NULL; a reference of the call's */
     bool is_sent;

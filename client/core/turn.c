@@ -140,6 +140,8 @@ int stele_client__poll(struct stele_client *client, struct stele_client_part *pa
     wait_for_net(client, may_sleep ? stele_min_i64(until_ms, stele_client__turn_deadline(client)) : 0);
     client->group.waits++;
     tick(client, stele_client__now_ms(client));
+    if (client->group.has_queued && client->driver->flush != NULL) /* the application may pause next */
+        client->driver->flush(client->driver);
     pass_news_on(client);
     const int callbacks = dispatch(client);
     if (client->driver->threads != NULL)

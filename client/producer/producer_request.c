@@ -132,6 +132,10 @@ static enum stele_err submit(struct produce_request *request)
     struct stele_produce_partition partitions[SHARED_BATCHES_MAX];
     for (int32_t i = 0; i < request->count; i++) {
         const struct sealed *sealed = request->batches[i];
+        const int64_t by_ms = sealed->requested_ms + producer->delivery_timeout_ms; /* the log may forget it later */
+        if (sealed->parcel.is_doubtful && producer->is_idempotent &&
+            (request->call.send_by_ms == 0 || by_ms < request->call.send_by_ms))
+            request->call.send_by_ms = by_ms;
         partitions[i] = (struct stele_produce_partition){.topic_id = sealed->queue->topic->id,
                                                          .partition = sealed->queue->partition,
                                                          .records_bytes = (uint32_t)sealed->batch->count};

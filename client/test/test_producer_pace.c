@@ -104,6 +104,25 @@ static void test_a_pause_causes_no_duplicate(void **state)
     assert_true(world->told.failed == 1 && world->told.is_in_doubt[0]);
 }
 
+static void test_a_retry_that_waits_for_its_connection_causes_no_duplicate(void **state)
+{
+    start(state, SETTINGS({"linger.ms", "0"}));
+    const struct stele_link *link = &client->any.links[STELE_FOR_PRODUCE];
+    world->peer.drops_after = 1;
+    world_send(client, producer, 0, 0, 1);
+    for (int i = 0; world->peer.drops_after > 0 || link->hello.frame == NULL; i++) {
+        assert_true(i < 1000);
+        (void)stele_client_poll(client, 1);
+    }
+    world_sleep(&world->peer, 500000);
+    peer_forget_producers(&world->peer, 0, true);
+    for (int i = 0; i < 5; i++) /* a host reads and writes before the first tick */
+        world->peer.driver.wait(&world->peer.driver, 0);
+    (void)stele_producer_flush(producer, -1);
+    peer_check_once(&world->peer, 1);
+    assert_true(world->told.failed == 1 && world->told.is_in_doubt[0]);
+}
+
 static void test_an_outage_fails_records_despite_pauses(void **state)
 {
     start(state, NULL);
@@ -189,6 +208,7 @@ int main(void)
         TEST(test_nothing_follows_an_unreported_failure),
         TEST(test_a_pause_fails_no_record),
         TEST(test_a_pause_causes_no_duplicate),
+        TEST(test_a_retry_that_waits_for_its_connection_causes_no_duplicate),
         TEST(test_an_outage_fails_records_despite_pauses),
         TEST(test_a_nested_flush_waits_for_outcomes),
         TEST(test_a_flush_ends_while_others_send),
