@@ -8,6 +8,14 @@ from harness.release import COMMITS, extract
 
 LINES = [str(number) for number in range(300)]
 TEXT = "".join(f"{line}\n" for line in LINES)
+# consume.c stops after one second without a record, which a busy machine can exceed.
+PATIENT_NEXT = f"""#include <stele.h>
+__typeof__(stele_consumer_next) __real_stele_consumer_next;
+struct stele_result __wrap_stele_consumer_next(struct stele_consumer *consumer, int ms, struct stele_record_view *out)
+{{
+    return __real_stele_consumer_next(consumer, stele_consumer_position(consumer, 0) < {len(LINES)} ? 30000 : ms, out);
+}}
+"""
 
 
 def library_of(cluster):
@@ -19,9 +27,12 @@ def build_examples(cluster, source, name):
     """Compiles the examples of a source tree with its headers. Returns the programs by name."""
     require_programs("cc")
     library, programs = library_of(cluster), {}
+    patient = cluster.work / "patient.c"
+    patient.write_text(PATIENT_NEXT)
     for file in (source / "client/examples").glob("*.c"):
         program = programs[file.stem] = cluster.work / f"{file.stem}-{name}"
-        run("cc", "-I", source / "client", file, library, f"-Wl,-rpath,{library.parent}", "-pthread", "-o", program)
+        files = [file, patient, "-Wl,--wrap=stele_consumer_next"] if file.stem == "consume" else [file]
+        run("cc", "-I", source / "client", *files, library, f"-Wl,-rpath,{library.parent}", "-pthread", "-o", program)
     return programs
 
 

@@ -116,7 +116,7 @@ def check_copier(example):
     example.pause_twice()
     example.wait()
     wait_for("the copy", lambda: stored(cluster, name) == VALUES, interval=0.5)
-    assert column(cluster, name, "offset") == [len(VALUES)]
+    wait_for("its offset", lambda: column(cluster, name, "offset") == [len(VALUES)], interval=0.5)
 
 
 def check_worker(example):

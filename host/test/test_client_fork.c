@@ -264,6 +264,7 @@ static void test_a_fork_during_a_call_of_another_thread(void **state)
     (void)state;
     assert_int_equal(sem_init(&is_inside, 0, 0) | sem_init(&may_return, 0, 0), 0);
     client = real_node_client("busy", 1, NULL);
+    await_thread("busy");
     producer = stele_producer_new(client, "busy", NULL, block, NULL, NULL);
     send_one();
     assert_int_equal(pthread_create(&thread, NULL, flush, producer), 0);
