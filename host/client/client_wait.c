@@ -64,14 +64,29 @@ static void signal_followers(struct host_driver *driver)
     driver->has_followers = false;
 }
 
+static void tell_outer(struct host_driver *driver)
+{
+    if (driver->owner != driver->outer_thread && !driver->is_news_set)
+        stele_host__signal_outer(driver);
+}
+
 void stele_host__announce(struct stele_client_driver *handle)
 {
     struct host_driver *driver = stele_host__driver(handle);
     signal_followers(driver);
     if (driver->watcher == WATCHER_CALLER)
         stele_host__interrupt(handle);
-    if (driver->owner != driver->outer_thread && !driver->is_news_set)
-        stele_host__signal_outer(driver);
+    tell_outer(driver);
+}
+
+/* What is due whichever thread makes the turn. A caller's own wait covers what only its turns do. */
+static int64_t common_deadline(struct stele_client *client)
+{
+    const bool was_background = client->holder.is_background;
+    client->holder.is_background = true;
+    const int64_t deadline_ms = stele_client__turn_deadline(client);
+    client->holder.is_background = was_background;
+    return deadline_ms;
 }
 
 void stele_host__review(struct stele_client_driver *handle)
@@ -80,8 +95,10 @@ void stele_host__review(struct stele_client_driver *handle)
     struct stele_client *client = driver->client;
     if (client->has_news)
         stele_host__announce(handle);
+    else if (driver->thread.state != THREAD_RUNNING) /* the application's loop makes the turns */
+        tell_outer(driver);
     if (client->watched_until_ms != INT64_MIN && (stele_tcp_changes(driver->tcp) != driver->watched_changes ||
-                                                  stele_client__turn_deadline(client) < client->watched_until_ms))
+                                                  common_deadline(client) < client->watched_until_ms))
         stele_host__interrupt(handle);
 }
 
@@ -90,17 +107,16 @@ void stele_host__signal_outer(struct host_driver *driver)
     const int fd = driver->news_fd;
     if (fd < 0)
         return;
-    (void)eventfd_write(fd, 1);
     driver->is_news_set = true;
+    (void)eventfd_write(fd, 1);
 }
 
 bool stele_host__take_outer_signal(struct host_driver *driver)
 {
     eventfd_t count = 0;
-    if (!driver->is_news_set || !atomic_exchange(&driver->is_news_set, false))
-        return false;
-    (void)eventfd_read(driver->news_fd, &count);
-    return true;
+    const bool was_set = driver->news_fd >= 0 && eventfd_read(driver->news_fd, &count) == 0;
+    driver->is_news_set = false;
+    return was_set;
 }
 
 void stele_host__wake(struct stele_client_driver *handle)
@@ -212,7 +228,7 @@ void stele_host__wait(struct stele_client_driver *handle, int64_t until_ms)
         stele_loop_run_once(driver->loop, 0);
         return;
     }
-    if (driver->owner == driver->outer_thread)
+    if (driver->owner == driver->outer_thread && driver->is_news_set)
         (void)stele_host__take_outer_signal(driver);
     stele_loop_flush(driver->loop);                 /* a write that fails ends its requests */
     const uint32_t generation = driver->generation; /* read before the wake-ups, so that none is missed */

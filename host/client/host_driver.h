@@ -75,7 +75,7 @@ struct host_driver {
 
     int outer_fd;                       /* stele_client_fd: an epoll set; -1 until it is requested */
     _Atomic int news_fd;                /* an eventfd in that set; -1 without it */
-    _Atomic bool is_news_set;           /* it may be readable */
+    _Atomic bool is_news_set;           /* it is readable; a wake-up can make it so without this */
     uintptr_t outer_thread;             /* that called stele_client_wait_ms last */
     struct poll_set outer, spare_outer; /* what else is in the set, and memory for its next content */
 };

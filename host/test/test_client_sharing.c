@@ -136,6 +136,25 @@ static void test_a_delivery_makes_the_descriptor_readable(void **state)
     end();
 }
 
+static void *send_and_poll(void *arg)
+{
+    send_one(0, 0);
+    (void)stele_client_poll(arg, 0);
+    return NULL;
+}
+
+static void test_a_loop_learns_of_the_deadline_of_another_thread(void **state)
+{
+    (void)state;
+    begin("deadline", SETTINGS({"io.thread", "false"}, {"linger.ms", "60000"}));
+    struct pollfd waited = {.fd = stele_client_fd(client), .events = POLLIN};
+    while (stele_client_wait_ms(client) == 0 || poll(&waited, 1, 0) > 0)
+        (void)stele_client_poll(client, 0);
+    join(start(send_and_poll, client));
+    assert_int_equal(poll(&waited, 1, 0), 1);
+    end();
+}
+
 /* Several threads */
 
 static void *send_and_flush(void *arg)
@@ -401,6 +420,7 @@ int main(void)
         cmocka_unit_test(test_a_record_is_stored_without_a_poll),
         cmocka_unit_test(test_the_thread_can_be_turned_off),
         cmocka_unit_test(test_a_delivery_makes_the_descriptor_readable),
+        cmocka_unit_test(test_a_loop_learns_of_the_deadline_of_another_thread),
         cmocka_unit_test(test_threads_send_flush_and_administer),
         cmocka_unit_test(test_threads_commit_beside_next),
         cmocka_unit_test(test_threads_keep_records_and_store_offsets),
