@@ -85,6 +85,8 @@ static void end_turn(struct stele_consumer *consumer, size_t count)
     if (consumer->turns.next == consumer->turns.prev)
         return;
     consumer->turn_records = STELE_TURN_RECORDS;
+    if (consumer->is_walking && consumer->walker.done == consumer->walker.header.record_count)
+        return; /* the next call finishes the batch, which resets the partition's backoff */
     if (consumer->is_walking && count * REREADS_MAX >= (size_t)consumer->walker.header.record_count)
         stele_consumer__end_walk(consumer);
 }

@@ -126,6 +126,17 @@ void stele_group_consumer_on_auto_commit(struct stele_group_consumer *consumer,
     consumer->auto_commit_arg = arg;
 }
 
+/* The next automatic commit would otherwise move the group's offset back. */
+static void forget_older_stored(struct stele_group_consumer *consumer, const struct stele_topic_offset *offset)
+{
+    struct group_topic *topic = NULL;
+    if (consumer->stores_positions || stele_group__slot(consumer, offset->topic, offset->partition, &topic) == NULL)
+        return;
+    struct assigned *assigned = topic->reader->assigned[offset->partition];
+    if (assigned->stored < offset->offset)
+        assigned->stored = -1;
+}
+
 /* Sets *out_request only on success. */
 static struct stele_result start_commit(struct stele_group_consumer *consumer, const struct stele_topic_offset *offsets,
                                         size_t count, struct group_request **out_request)
@@ -138,7 +149,11 @@ static struct stele_result start_commit(struct stele_group_consumer *consumer, c
     if (offsets == NULL)
         return stele_client__result(commit_positions(consumer, false, out_request), "");
     struct stele_result result = stele_client__check_offsets(offsets, count);
-    return result.code != 0 ? result : stele_client__result(queue_commit(consumer, offsets, count, out_request), "");
+    if (result.code == 0)
+        result = stele_client__result(queue_commit(consumer, offsets, count, out_request), "");
+    for (size_t i = 0; i < count && result.code == 0; i++)
+        forget_older_stored(consumer, &offsets[i]);
+    return result;
 }
 
 struct stele_result stele_group_consumer_commit_async(struct stele_group_consumer *consumer,

@@ -225,9 +225,14 @@ static struct stele_result finish_commits(struct stele_group_consumer *consumer,
     struct stele_result result = stele_client__failure(
         STELE_REQUEST_TIMED_OUT, "%zu commits did not finish in time: %.400s", consumer->commit_count,
         trouble->err != STELE_OK ? trouble->text : "the coordinator did not respond");
+    if (stele_client__is_woken(consumer->client)) {
+        result = stele_client__failure(STELE_CANCELLED, STELE_WOKEN_TEXT ", and %zu commits were given up",
+                                       consumer->commit_count);
+        result.is_retriable = false;
+    }
     stele_group__expire_requests(consumer);
     (void)stele_client__poll(consumer->client, NULL, 0);
-    return stele_client__is_woken(consumer->client) ? stele_client__woken() : result;
+    return result;
 }
 
 static struct stele_result leave(struct stele_group_consumer *consumer, int wait_ms)

@@ -28,8 +28,8 @@ STELE_EXPORT struct stele_group_consumer *stele_group_consumer_new(struct stele_
                                                                    struct stele_result *result);
 /** Revokes the partitions, makes the last automatic commit, waits for pending commits and leaves the group. A static
  * member keeps its partitions for session.timeout.ms. Polls for at most wait_ms (-1: request.timeout.ms). Returns the
- * error of the automatic commit, or STELE_ERR_REQUEST_TIMED_OUT if commits were still pending. The consumer must still
- * be freed. */
+ * error of the automatic commit, or STELE_ERR_REQUEST_TIMED_OUT (_CANCELLED after a wake-up) if commits were still
+ * pending; they are then given up. The consumer must still be freed. */
 STELE_EXPORT struct stele_result stele_group_consumer_close(struct stele_group_consumer *consumer, int wait_ms);
 /** Commits nothing and calls no callback. Without close, the coordinator sees a member that died. NULL is fine. */
 STELE_EXPORT void stele_group_consumer_free(struct stele_group_consumer *consumer);

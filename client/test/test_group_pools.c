@@ -139,6 +139,12 @@ static void test_only_stored_offsets_are_committed(void **state)
     group_idle(group, 11000);
     group_expect(group, "commit 0@2; ");
 
+    assert_int_equal(store(group, 0, 2), 0);
+    assert_int_equal(
+        stele_group_consumer_commit(group->consumer, &(struct stele_topic_offset){"t", 0, 3, NULL}, 1).code, 0);
+    group_idle(group, 11000);
+    group_expect(group, "commit 0@3; ");
+
     group->in_rebalance = store_when_revoked;
     group_assign(group, 0x2);
     group_idle(group, 6000);
