@@ -11,6 +11,7 @@ enum {
     STALL_INTERVAL_MS = 250,
     STALL_PARTITIONS_PER_MS = 10,
     MISSING_RESPONSES = 4,
+    CREATION_MS = 500, /* for which a topic that was never seen may still be on its way to the nodes */
 };
 
 static struct stele_refresh_topic *topic_of(struct stele_list *link)
@@ -122,10 +123,14 @@ static enum stele_err take_topic(struct stele_refresh *refresh, struct stele_ref
 
 static void note_outcome(struct stele_refresh *refresh, struct stele_refresh_topic *topic, enum stele_err err)
 {
+    const int64_t now_ms = stele_client__now_ms(refresh->client);
+    if (topic->missing_count == 0)
+        topic->missing_ms = now_ms;
+    const bool is_early = topic->leaders->count == 0 && now_ms < topic->missing_ms + CREATION_MS;
     topic->last_err = err;
     if (err != STELE_UNKNOWN_TOPIC_OR_PARTITION)
         topic->missing_count = 0;
-    else if (topic->missing_count < MISSING_RESPONSES)
+    else if (topic->missing_count < MISSING_RESPONSES - is_early)
         topic->missing_count++;
     topic->is_stale = topic->is_stale || err != STELE_OK;
     refresh->is_urgent = refresh->is_urgent || topic->missing_count > 0;

@@ -21,6 +21,7 @@ struct stele_refresh_topic {
     enum stele_err (*changed)(struct stele_refresh_topic *topic);
     struct stele_uuid other_id;
     enum stele_err last_err; /* of the last request that named it */
+    int64_t missing_ms;      /* of the first of those below */
     int32_t missing_count;   /* responses in a row that did not know the topic */
     bool is_other_told;      /* the last response had `other_id` instead of the known id */
     bool is_stale;           /* the next request names it */

@@ -206,6 +206,21 @@ static void test_poll_counts_the_records_of_a_producer_without_a_callback(void *
     assert_int_equal(count, 3);
 }
 
+static void test_further_topics_do_not_cut_the_wait_for_a_new_one_short(void **state)
+{
+    const struct stele_message message = STELE_MESSAGE_INIT;
+    struct stele_producer *producer = stele_producer_open(world.client, NULL, NULL, NULL, NULL);
+    (void)state;
+    for (char topic[] = "a"; topic[0] < 'a' + 8; topic[0]++) {
+        assert_int_equal(stele_producer_send_to(producer, topic, &message, 0).code, 0);
+        assert_true(stele_client__pause(world.client, stele_client__now_ms(world.client) + 5));
+    }
+    const size_t pending = stele_producer_pending(producer);
+    assert_int_equal(stele_producer_flush(producer, 10000).code, 0);
+    stele_producer_free(producer);
+    assert_int_equal(pending, 8);
+}
+
 static void test_a_wake_up_between_calls_ends_one_poll(void **state)
 {
     (void)state;
@@ -301,6 +316,7 @@ int main(void)
         TEST(test_log_lines_are_bounded_and_printable),
         TEST(test_a_call_from_a_callback_runs_no_callback),
         TEST(test_poll_counts_the_records_of_a_producer_without_a_callback),
+        TEST(test_further_topics_do_not_cut_the_wait_for_a_new_one_short),
         TEST(test_a_wake_up_between_calls_ends_one_poll),
         TEST(test_a_token_callback_waits_for_a_caller),
         TEST(test_a_token_callback_may_run_in_the_background),
