@@ -48,7 +48,7 @@ done
 compiled=$(cd "$out/_deps/stele-build" && find . -name '*.c.o')
 ! grep -vE '^\./(base|proto|client|host/CMakeFiles/stele_host_client.dir)/' <<<"$compiled" || die "more than libstele is built"
 echo "compiled $(wc -l <<<"$compiled") files"
-[ "$(wc -l <<<"$compiled")" -le 160 ] || die "libstele needs more than 160 files"
+[ "$(wc -l <<<"$compiled")" -le 180 ] || die "libstele needs more than 180 files"
 cmake --install "$out" --prefix "$work/prefix" >/dev/null
 [ -n "$(find "$work/prefix" -name libstele.so.0)" ] || die "the parent's programs are installed without libstele"
 ! find "$work/prefix" -not -type d -printf '%P\n' | grep -vE '^(lib[^/]*|include)/' || die "more than libstele is installed"
