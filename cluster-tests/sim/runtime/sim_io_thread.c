@@ -110,6 +110,7 @@ void sim_io_thread_check_callback(const struct sim_client *sim)
 }
 
 struct positions {
+    const struct assigned *partitions[POSITIONS_MAX];
     int64_t offsets[POSITIONS_MAX]; /* -1: it is being looked up */
     int count;
 };
@@ -124,19 +125,20 @@ static void read_positions(struct stele_client *client, struct positions *out)
             continue;
         const struct stele_consumer *consumer = STELE_CONTAINER_OF(part, struct stele_consumer, part);
         STELE_ASSERT(out->count + consumer->active_count <= POSITIONS_MAX);
-        for (int32_t i = 0; i < consumer->active_count; i++)
+        for (int32_t i = 0; i < consumer->active_count; i++) {
+            out->partitions[out->count] = consumer->active[i];
             out->offsets[out->count++] = stele_consumer__position(consumer->active[i]);
+        }
     }
 }
 
+/* A partition that was rewound is not among them. A turn may give it a position, as it may any that has none. */
 static void check_positions(const struct sim_client *sim, const struct positions *before)
 {
-    struct positions after;
-    read_positions(sim->client, &after);
-    if (after.count != before->count)
-        fail(sim, "changes an assignment");
-    for (int i = 0; i < after.count; i++) {
-        if (before->offsets[i] >= 0 && before->offsets[i] != after.offsets[i])
+    for (int i = 0; i < before->count; i++) {
+        if (!before->partitions[i]->is_assigned)
+            fail(sim, "takes a partition away");
+        if (before->offsets[i] >= 0 && before->offsets[i] != stele_consumer__position(before->partitions[i]))
             fail(sim, "moves a position");
     }
 }
