@@ -99,9 +99,10 @@ static void test_a_pause_causes_no_duplicate(void **state)
         (void)stele_client_poll(client, 1);
     world_sleep(&world->peer, 500000);
     peer_forget_producers(&world->peer, 0, true);
+    const int code = stele_producer_flush(producer, 1000).code;
     (void)stele_producer_flush(producer, -1);
     peer_check_once(&world->peer, 1);
-    assert_true(world->told.failed == 1 && world->told.is_in_doubt[0]);
+    assert_true(code == 0 && world->told.failed == 1 && world->told.is_in_doubt[0]);
 }
 
 static void test_a_retry_that_waits_for_its_connection_causes_no_duplicate(void **state)
