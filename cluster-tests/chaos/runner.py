@@ -45,7 +45,7 @@ BUCKET: dict[str, object] = {
     "remote.upload.interval.ms": 1000,
     "remote.delete.delay.ms": 5000,
 }
-FEATURE_LEVEL = 8
+FEATURE_LEVEL = 9
 PATIENCE_S = 90  # for the clients, after the cluster is healthy
 
 

@@ -259,7 +259,7 @@ def upgrade(cluster: Cluster) -> None:
     with procedure(cluster, "Upgrading a cluster") as steps:
         assert " 0.3." not in steps.run("stele cluster status")
         steps.run("stele cluster level")
-    assert cluster.json("cluster", "status")["level"] == 8
+    assert cluster.json("cluster", "status")["level"] == 9
     check_whole(cluster)
 
 

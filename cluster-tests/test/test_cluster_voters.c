@@ -236,8 +236,8 @@ static int64_t told_levels;
 static void note_refusal(struct sim_server *server, const struct stele_trace_event *event)
 {
     (void)server;
-    if (event->kind == STELE_TRACE_NODE_REFUSED && strstr(event->text, "supports feature levels 1 to 8") != NULL &&
-        strstr(event->text, "this cluster is at level 9") != NULL)
+    if (event->kind == STELE_TRACE_NODE_REFUSED && strstr(event->text, "supports feature levels 1 to 9") != NULL &&
+        strstr(event->text, "this cluster is at level 10") != NULL)
         told_levels++;
 }
 
@@ -272,7 +272,7 @@ static void test_level_of_others(void **state)
             member = member->next;
         member->level_max = STELE_METADATA_LEVEL - 1;
         assert_non_null(strstr(ask_level(leader, STELE_METADATA_LEVEL, STELE_FEATURE_UPDATE_FAILED),
-                               "supports feature levels 1 to 7"));
+                               "supports feature levels 1 to 8"));
         member->level_max = STELE_METADATA_LEVEL;
         member->node_id = 99;
         assert_non_null(

@@ -13,7 +13,7 @@
 
 /* The highest feature level that this version supports, and the level of a new cluster. Release 0.3 supports level 2.
  * Gate a feature on the cluster's level (stele_image.level) and a constant of its own, never on this one. */
-enum { STELE_METADATA_LEVEL = 8 };
+enum { STELE_METADATA_LEVEL = 9 };
 
 /** A record of a level that this version does not know. */
 bool stele_metadata_is_too_new(const struct stele_metadata_record *record);

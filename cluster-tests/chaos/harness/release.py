@@ -9,7 +9,7 @@ from .common import ROOT, Unavailable, require_programs, run
 
 RELEASE_0_3 = "8958355"
 COMMITS = {"0.3": RELEASE_0_3, "0.4": "3ba8680", "0.5": "cca7d7e7", "0.6": "3a83d58a", "0.7": "9884ac72"}
-RELEASES = {name: COMMITS[name] for name in ("0.3", "0.6")}  # from which the tests upgrade a cluster
+RELEASES = {name: COMMITS[name] for name in ("0.3", "0.6", "0.7")}  # from which the tests upgrade a cluster
 
 
 def build_steled(commit: str) -> Path:
