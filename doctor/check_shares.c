@@ -62,7 +62,7 @@ static void check_blocked(struct stele_survey *survey, const struct stele_doctor
     finding->weight = window->start_age_ms;
     stele_rule_cause(
         survey, finding,
-        "The record has been unfinished for %s and is at delivery %d. %s%s holds it. The window behind it is "
+        "The record has been the oldest for at least %s and is at delivery %d. %s%s holds it. The window is "
         "full, so no new record of the partition is delivered.",
         stele_rule_span(survey, window->start_age_ms), (int)window->start_delivery_count,
         window->start_holder[0] != 0 ? "Member " : "No member", window->start_holder);
@@ -70,7 +70,7 @@ static void check_blocked(struct stele_survey *survey, const struct stele_doctor
     stele_rule_fix(survey, finding, STELE_FIX_STELE,
                    "If the member hangs, restart it, which releases the record. This shows its host.",
                    "group describe %s", stele_rule_argument(survey, group->id));
-    stele_rule_fix(survey, finding, STELE_FIX_STELE, "If some records are just slow, let more records pass them.",
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "If many records are slow or retrying, allow more of them.",
                    "config set --group=%s share.partition.max.record.locks=10000", stele_rule_quote(survey, group->id));
 }
 

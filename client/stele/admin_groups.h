@@ -20,9 +20,9 @@ struct stele_window_description {
     int64_t failed_records, dead_letters;
     /* The rest comes from the partition's leader, and needs STELE_GROUP_WITH_LAG. */
     int32_t acquired_records; /* held by a member */
-    bool is_full;             /* no new record is delivered until the one at start_offset is finished */
+    bool is_full;             /* no new record is delivered until others are finished */
     const char *start_holder; /* the member that holds the record at start_offset; "": none */
-    int64_t start_age_ms;     /* for how long that record has been unfinished since it was delivered */
+    int64_t start_age_ms;     /* since that record became the first; if is_full, at most since end_offset moved */
     const char *text;         /* why dead letters cannot be written; "": they can */
     int64_t deleted_records; /* since the group's offset was set: offsets that were deleted before they were finished */
 };

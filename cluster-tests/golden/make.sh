@@ -88,6 +88,16 @@ P
     "$bin/stele" config set --cluster log.level=info
     "$bin/stele" config set --group workers share.auto.offset.reset=earliest
     "$bin/stele" consume many --share-group workers --exec false -n 1 2>/dev/null # a window with a released record
+    widen_window
+}
+
+# A share window of format 2. The job for the first record accepts the 12,000 records after it, and then fails.
+widen_window() {
+    "$bin/stele" topic create wide -p 1
+    seq 0 12000 | "$bin/stele" produce wide
+    "$bin/stele" consume wide --share-group workers -n 1 >/dev/null 2>&1 \
+        --exec "sh -c '$bin/stele consume wide --share-group workers -n 12000 --idle-timeout 30000; exit 1'"
+    windows | grep -x 'wide 0 12001 1' >/dev/null || { echo "the group workers has no wide window" >&2 && exit 1; }
 }
 
 # Committed, aborted and open transactions with offsets, in several segments, and an id that has had none.

@@ -1,5 +1,6 @@
-/* A share group's window in one partition: the state of each offset from the first unfinished record to the last
- * delivered one. This is a pure machine. The partition's leader runs it, and the group's coordinator stores it.
+/* A share group's window in one partition: the offsets from the first unfinished record to the last delivered one. Only
+ * an unfinished offset has a cell. This is a pure machine. The partition's leader runs it, and the group's coordinator
+ * stores it.
  *
  *   AVAILABLE -acquire-> ACQUIRED -accept, gap-------------------------------------------> FINISHED
  *       ^                   |  \---reject, or release at the delivery limit-> ARCHIVING -letter--^
@@ -13,12 +14,16 @@
  *  2. A record has at most one holder, and only that holder's acknowledgement changes it.
  *  3. A finished offset is never acquired again, unless the log has lost it (stele_share_window_truncate).
  *  4. An offset is finished without a delivery only if the caller says that it has no record.
+ *  5. A window has at most STELE_SHARE_LOCKS_MAX cells, which bounds its stored form.
  *
  * The stored form has no locks and no pauses: an acquired record is stored as it was before, and a paused one as
  * available. It is a format byte 0, the last epoch i32, varlongs for the failed records and the dead letters, and then
  * runs of equal offsets: a varint length and a byte with the state in its upper three bits and the delivery count
  * below. Format 1 has two more varlongs: the deleted records and the time of the last loss. No bytes at all are an
- * empty window. */
+ * empty window.
+ *
+ * Formats 0 and 1 span at most STELE_SHARE_NARROW_SPAN offsets. A *wide* window spans more, and has format 2. That is
+ * format 1, except that a length of 0 ends the runs. */
 #ifndef STELE_COORDINATOR_SHARE_WINDOW_H
 #define STELE_COORDINATOR_SHARE_WINDOW_H
 
@@ -26,7 +31,10 @@
 #include "proto/api.h"
 
 enum { STELE_SHARE_LOCKS_MAX = 10000, STELE_SHARE_DELIVERIES_MAX = 31 };
-/** The offsets that a window may hold whatever the budget. */
+/** Limits of end_offset - start_offset: what release 0.7 reads, and what a description can count. */
+enum { STELE_SHARE_NARROW_SPAN = 10000, STELE_SHARE_WIDE_SPAN = INT32_MAX };
+enum { STELE_FEATURE_WIDE_SHARE_WINDOWS = 9 };
+/** The cells that a window may have whatever the budget. */
 enum { STELE_SHARE_FIRST_CAPACITY = 128 };
 
 /** The numbers are stored. */
@@ -41,6 +49,7 @@ enum stele_share_state {
 };
 
 struct stele_share_cell {
+    int64_t offset;
     int64_t deadline_ms; /* monotonic; only while it is acquired or paused */
     uint32_t holder;     /* only while it is acquired */
     uint8_t state, delivery_count;
@@ -48,10 +57,11 @@ struct stele_share_cell {
 
 /** The caller may change them between calls. */
 struct stele_share_rules {
-    int32_t locks_max; /* of end_offset - start_offset; at most STELE_SHARE_LOCKS_MAX */
+    int32_t locks_max; /* of the unfinished records; at most STELE_SHARE_LOCKS_MAX */
     int32_t delivery_limit;
     bool may_renew, has_dead_letters;
     bool stores_losses; /* it may use format 1 */
+    bool may_be_wide;
 };
 
 /** What has happened since the caller last zeroed it. */
@@ -68,12 +78,12 @@ struct stele_share_window {
     struct stele_share_events events;
     int64_t start_offset, end_offset;
     int32_t last_epoch;                 /* the leader epoch of the record before end_offset; -1: unknown */
-    int32_t counts[STELE_SHARE_STATES]; /* of the offsets between the two */
+    int32_t counts[STELE_SHARE_STATES]; /* of the cells; none is FINISHED between calls */
     int64_t failed_records, dead_letters, deleted_records;
     int64_t lost_time_ms;           /* Unix time, which the caller sets after `has_lost`; 0: unknown */
     int64_t deadline_ms;            /* no lock or pause ends before it; INT64_MAX: there is none */
-    struct stele_share_cell *cells; /* a ring, with the tag SHARES; beyond its first size it grows only in the budget */
-    int32_t capacity;
+    struct stele_share_cell *cells; /* by offset, with the tag SHARES; beyond the first capacity only in the budget */
+    int32_t cell_count, capacity;
 };
 
 /** Replaces the state. Errors: CORRUPT, NO_MEMORY; the window is then empty. */
@@ -91,14 +101,20 @@ size_t stele_share_window_store(const struct stele_share_window *window, uint8_t
 /** Describes a stored window without loading it. False: it is corrupt. */
 STELE_MUST_CHECK bool stele_share_stored_progress(int64_t start_offset, const uint8_t *bytes, size_t count,
                                                   struct stele_share_progress *out_progress);
-/** In a stored window, makes the runs available that reach beyond its first `kept` offsets, because the log has lost
- * those records. The size stays. Returns whether anything has changed. */
+/** The log has lost the records after a stored window's first `kept` offsets. A wide window then ends there. In
+ * another, the runs that reach beyond become available. The size stays. Returns whether anything has changed. */
 bool stele_share_stored_reopen(uint8_t *bytes, size_t count, int64_t kept);
 /** Leaves start_holder, start_age_ms and message empty. */
 struct stele_share_progress stele_share_window_progress(const struct stele_share_window *window);
 
-/** NULL: the offset is outside the window. */
+/** NULL: the offset is finished, or beyond the window. */
 const struct stele_share_cell *stele_share_window_cell(const struct stele_share_window *window, int64_t offset);
+/** The first offset from `offset` on that is available or beyond the window. One at or above `end`: none is below it.
+ */
+int64_t stele_share_window_next_open(const struct stele_share_window *window, int64_t offset, int64_t end);
+/** NULL: no cell has that state. */
+const struct stele_share_cell *stele_share_window_first(const struct stele_share_window *window,
+                                                        enum stele_share_state state);
 /** The first offset that could be acquired, which may be `end_offset`. -1: the window is full. */
 int64_t stele_share_window_next(const struct stele_share_window *window);
 
@@ -153,7 +169,7 @@ static inline bool stele_share_is_archiving(const struct stele_share_cell *cell)
 /** Finishes the record if it is archiving. */
 void stele_share_window_archive(struct stele_share_window *window, int64_t offset, bool has_letter);
 
-/** Asserts invariant 1 and the counters, in time proportional to the window. */
+/** Asserts invariants 1 and 5 and the counters, in time proportional to the cells. */
 void stele_share_window_check(const struct stele_share_window *window);
 
 #endif

@@ -21,6 +21,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     const size_t stored = stele_share_window_store(&window, first);
     STELE_ASSERT(stele_share_window_load(&window, window.start_offset, first, stored) == STELE_OK);
     STELE_ASSERT(stele_share_window_store(&window, second) == stored && memcmp(first, second, stored) == 0);
+    (void)stele_share_stored_reopen(second, stored, (window.end_offset - window.start_offset) / 2);
+    STELE_ASSERT(stele_share_window_load(&window, window.start_offset, second, stored) == STELE_OK);
     free(first);
     free(second);
     stele_share_window_clear(&window);

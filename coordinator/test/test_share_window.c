@@ -16,7 +16,7 @@ static int begin(void **state)
 {
     (void)state;
     stele_test_mem_init(&memory);
-    window = (struct stele_share_window){.mem = &memory.mem, .rules = {100, 5, true, false, false}};
+    window = (struct stele_share_window){.mem = &memory.mem, .rules = {100, 5, true, false, false, false}};
     assert_ok(stele_share_window_load(&window, 0, NULL, 0));
     return 0;
 }
@@ -183,8 +183,8 @@ static void test_gaps_and_truncation(void **state)
     const int64_t base = window.start_offset;
     assert_int_equal(base, INT64_C(1) << 40);
     assert_int_equal(acquire(A, 1, base, base), 1);
-    stele_share_window_skip(&window, base, base + 1000, 9);
-    assert_int_equal(window.end_offset, base + 100);
+    stele_share_window_skip(&window, base, base + 100000, 9);
+    assert_int_equal(window.end_offset, base + STELE_SHARE_NARROW_SPAN);
     assert_int_equal(window.last_epoch, -1);
     stele_share_window_truncate(&window, base + 10);
     assert_ok(ack(A, base, base, STELE_SHARE_ACCEPT));
@@ -249,13 +249,77 @@ static void test_the_window_grows_only_within_its_budget(void **state)
 {
     (void)state;
     window.rules.locks_max = STELE_SHARE_LOCKS_MAX;
-    stele_budget_set(&memory.mem, STELE_BUDGET_SHARES, 10000, 0);
+    stele_budget_set(&memory.mem, STELE_BUDGET_SHARES, 15000, 0);
     assert_int_equal(acquire(A, 5000, 0, 4999), 256); /* 512 would leave too little for sessions */
     assert_int_equal(stele_share_window_next(&window), -1);
     stele_budget_set(&memory.mem, STELE_BUDGET_SHARES, 0, 0);
     stele_test_mem_fail(&memory, 1, false);
     assert_int_equal(acquire(B, 5000, 0, 4999), 0);
     assert_int_equal(acquire(B, 5000, 0, 4999), 5000 - 256);
+}
+
+/* Delivers the offsets below `end` in batches of 50, and accepts all but the first of each thousand. */
+static void work_until(int64_t end)
+{
+    for (int64_t at = window.end_offset; at < end && acquire(A, 50, at, at + 49) == 50; at += 50)
+        assert_ok(ack(A, at + (at % 1000 == 0), at + 49, STELE_SHARE_ACCEPT));
+}
+
+static void test_only_unfinished_records_fill_a_window(void **state)
+{
+    uint8_t bytes[1000];
+    (void)state;
+    work_until(40000);
+    assert_int_equal(window.end_offset, STELE_SHARE_NARROW_SPAN);
+    assert_int_equal(stele_share_window_next(&window), -1);
+    assert_true(stele_share_window_store(&window, bytes) > 0 && bytes[0] == 0); /* release 0.7 reads it */
+    window.rules.may_be_wide = true;
+    work_until(40000);
+    assert_int_equal(window.capacity, STELE_SHARE_FIRST_CAPACITY);
+    assert_in_range(stele_share_window_store(&window, bytes), 1, 9 + 40 * 5);
+    assert_int_equal(ack(A, 1000, 1001, STELE_SHARE_ACCEPT), STELE_INVALID_RECORD_STATE);
+    reload();
+    assert_int_equal(stele_share_window_progress(&window).finished_records, 40000 - 40);
+    assert_int_equal(stele_share_window_next_open(&window, 1, 40000), 1000);
+    assert_int_equal(acquire(B, 1000, 0, 49999), 100);
+    assert_range(39, 39000, 39000, 1);
+    assert_range(40, 40000, 40059, 1);
+    assert_int_equal(stele_share_window_next(&window), -1);
+}
+
+static void test_the_stored_form_is_bounded(void **state)
+{
+    static const uint8_t too_many[] = {2, 0, 0, 0, 0, 0, 0, 0, 0, 0xa2, 0x9c, 0x01, 0}; /* 10,001 available */
+    struct stele_share_progress progress;
+    (void)state;
+    assert_false(stele_share_stored_progress(0, too_many, sizeof(too_many), &progress));
+    window.rules.may_be_wide = true;
+    window.rules.locks_max = STELE_SHARE_LOCKS_MAX;
+    while (acquire(A, 1, window.end_offset, window.end_offset) == 1)
+        stele_share_window_skip(&window, window.end_offset, window.end_offset + 200000, 7);
+    stele_share_window_skip(&window, window.end_offset, INT64_C(1) << 40, 7);
+    assert_true(stele_share_window_bytes_max(&window) < 80 << 10);
+    reload();
+    assert_int_equal(window.cell_count, STELE_SHARE_LOCKS_MAX);
+    assert_int_equal(window.end_offset, STELE_SHARE_WIDE_SPAN);
+}
+
+static void test_a_restored_wide_window_ends_with_the_log(void **state)
+{
+    static const int64_t ends[] = {-5, 0, 1, 2, 1000, 25500, 39999, 40000};
+    uint8_t stored[1000], bytes[1000];
+    (void)state;
+    window.rules.may_be_wide = true;
+    work_until(40000);
+    const size_t count = stele_share_window_store(&window, stored);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(ends); i++) {
+        memcpy(bytes, stored, count);
+        assert_int_equal(stele_share_stored_reopen(bytes, count, ends[i]), ends[i] < 40000);
+        assert_ok(stele_share_window_load(&window, 0, bytes, count));
+        assert_int_equal(window.end_offset, stele_max_i64(ends[i], 0));
+        assert_int_equal(window.cell_count, (ends[i] + 999) / 1000);
+        assert_int_equal(window.last_epoch, ends[i] < 40000 ? -1 : 7);
+    }
 }
 
 /* The model. Every seventh batch has no records. */
@@ -344,7 +408,11 @@ static void test_no_record_is_skipped_or_delivered_after_its_end(void **state)
         stele_prng_init(&prng, seed, 0);
         memset(model, 0, sizeof model);
         window.rules = (struct stele_share_rules){(int32_t)stele_prng_range(&prng, 5, 300),
-                                                  (int32_t)stele_prng_range(&prng, 1, 10), true, false, false};
+                                                  (int32_t)stele_prng_range(&prng, 1, 10),
+                                                  true,
+                                                  false,
+                                                  false,
+                                                  false};
         assert_ok(stele_share_window_load(&window, 0, NULL, 0));
         for (int64_t now_ms = 0, checked = 0; window.start_offset < RECORDS; now_ms += 10) {
             const uint32_t holder = (uint32_t)stele_prng_range(&prng, 1, HOLDERS);
@@ -357,7 +425,7 @@ static void test_no_record_is_skipped_or_delivered_after_its_end(void **state)
             else
                 random_loss(&prng, holder, now_ms);
             stele_share_window_check(&window);
-            assert_true(window.end_offset - window.start_offset <= window.rules.locks_max);
+            assert_true(window.cell_count <= window.rules.locks_max);
             for (; checked < window.start_offset; checked++)
                 assert_true(model[checked].is_done || is_gap(checked));
         }
@@ -380,6 +448,9 @@ int main(void)
         TEST(test_deleted_records_are_counted_and_stored_from_level_8_on),
         TEST(test_an_empty_window_gives_way_at_the_budget),
         TEST(test_the_window_grows_only_within_its_budget),
+        TEST(test_only_unfinished_records_fill_a_window),
+        TEST(test_the_stored_form_is_bounded),
+        TEST(test_a_restored_wide_window_ends_with_the_log),
         TEST(test_no_record_is_skipped_or_delivered_after_its_end),
     };
     return cmocka_run_group_tests_name("share_window", tests, NULL, NULL);

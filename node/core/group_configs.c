@@ -62,9 +62,8 @@ static const struct stele_group_config configs[STELE_GROUP_CONFIG_COUNT] = {
         {.row = TEXT("share.isolation.level", ENUM, "read_uncommitted", "read_uncommitted,read_committed",
                      "With read_committed, a share group gets no records of open or aborted transactions.")},
     [STELE_GROUP_SHARE_LOCKS] =
-        {.row = NUMBER(
-             "share.partition.max.record.locks", 100, 10000, COUNT,
-             "Most offsets of a partition from a share group's first unfinished record to its last delivered one."),
+        {.row = NUMBER("share.partition.max.record.locks", 100, 10000, COUNT,
+                       "Most records of a partition that were delivered to a share group and are not finished."),
          .setting = "group.share.partition.max.record.locks"},
     [STELE_GROUP_SHARE_LOCK_DURATION] = {.row = NUMBER(
                                              "share.record.lock.duration.ms", 1, INT32_MAX, MS,

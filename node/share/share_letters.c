@@ -126,13 +126,13 @@ void stele_share_letters_choose(struct share_partition *partition)
     letters->partition = partition;
     letters->resets = partition->resets;
     letters->write = partition->writes_sent + 1;
-    for (int64_t offset = window->start_offset; offset < window->end_offset && letters->count < CHOSEN_MAX; offset++) {
-        const struct stele_share_cell *cell = stele_share_window_cell(window, offset);
+    for (int32_t i = 0; i < window->cell_count && letters->count < CHOSEN_MAX; i++) {
+        const struct stele_share_cell *cell = &window->cells[i];
         if (!stele_share_is_archiving(cell))
             continue;
         letters->states[letters->count] = cell->state;
         letters->delivery_counts[letters->count] = cell->delivery_count;
-        letters->offsets[letters->count++] = offset;
+        letters->offsets[letters->count++] = cell->offset;
     }
     STELE_ASSERT((int64_t)letters->count == stele_min_i64(archiving_count(window), CHOSEN_MAX));
 }

@@ -19,6 +19,7 @@ void stele_share_refresh_config(struct share_partition *partition)
     const struct stele_share_config *config = &partition->config;
     const int64_t offset = stele_shard_view(partition->shard)->offset;
     partition->window.rules.stores_losses = partition->shard->node->feature_level >= STELE_FEATURE_SHARE_LOSSES;
+    partition->window.rules.may_be_wide = partition->shard->node->feature_level >= STELE_FEATURE_WIDE_SHARE_WINDOWS;
     if (offset == partition->config_offset)
         return;
     partition->config_offset = offset;
@@ -29,7 +30,8 @@ void stele_share_refresh_config(struct share_partition *partition)
         .delivery_limit = (int32_t)stele_min_i64(config->delivery_limit, STELE_SHARE_DELIVERIES_MAX),
         .may_renew = config->may_renew,
         .has_dead_letters = config->dead_letter_topic[0] != 0,
-        .stores_losses = partition->window.rules.stores_losses};
+        .stores_losses = partition->window.rules.stores_losses,
+        .may_be_wide = partition->window.rules.may_be_wide};
 }
 
 void stele_share_start_job(struct share_partition *partition, struct stele_job *job)

@@ -43,6 +43,12 @@ enum share_state {
     SHARE_ACTIVE
 };
 
+/** An offset of the window as of the last turn. */
+struct share_mark {
+    int64_t offset;   /* -1: none */
+    int64_t moved_ms; /* monotonic */
+};
+
 struct share_letters;
 
 struct share_partition {
@@ -59,7 +65,7 @@ struct share_partition {
     struct stele_share_config config;
     int64_t config_offset; /* of the view that it came from */
     struct stele_share_window window;
-    int64_t noted_start, start_moved_ms;
+    struct share_mark start, held, end; /* the first unfinished record, the first acquired one, and the end */
 
     struct stele_list holders; /* operations, by `holder_link` */
     uint32_t last_holder;

@@ -187,16 +187,6 @@ static bool is_record(const struct share_record_map *map, int64_t offset)
     return bit >= 0 && (map->bits[bit / 8] >> bit % 8 & 1) != 0;
 }
 
-/* The first offset from `offset` on that is available or beyond the window; at most `end`, unless the window is. */
-static int64_t next_open(const struct stele_share_window *window, int64_t offset, int64_t end)
-{
-    offset = stele_max_i64(offset, window->start_offset);
-    while (offset < stele_min_i64(end, window->end_offset) &&
-           stele_share_window_cell(window, offset)->state != STELE_SHARE_AVAILABLE)
-        offset++;
-    return offset;
-}
-
 /* Returns how many. The gaps that compaction has left in the batch are finished here, because a worker that fails would
  * turn them into failed records. */
 static int32_t acquire(struct walk *walk, const struct stele_batch_header *header, const uint8_t *batch, int64_t first)
@@ -209,7 +199,7 @@ static int32_t acquire(struct walk *walk, const struct stele_batch_header *heade
         return stele_share_window_acquire(window, &walk->take, first, last, epoch);
     int32_t acquired = 0;
     while (!walk->take.is_over &&
-           (first = next_open(window, first, last + 1)) <= stele_min_i64(last, window->end_offset)) {
+           (first = stele_share_window_next_open(window, first, last + 1)) <= stele_min_i64(last, window->end_offset)) {
         if (!map_records(walk, header, batch, first)) {
             walk->take.is_over = true;
             break;

@@ -42,7 +42,7 @@ static bool admit_loaded(struct share_partition *partition, const struct stele_s
     char text[STELE_BUDGET_ERROR_BYTES];
     if (stele_budget_has_room(env->mem, STELE_BUDGET_SHARES, 0) || !STELE_GUARD(1407) ||
         !stele_share_stored_progress(loaded->start_offset, loaded->window, loaded->window_bytes, &stored) ||
-        stored.end_offset - stored.start_offset <= STELE_SHARE_FIRST_CAPACITY ||
+        stored.end_offset - stored.start_offset - stored.finished_records <= STELE_SHARE_FIRST_CAPACITY ||
         (!stele_share_has_large_window(partition->shard) && STELE_GUARD(1411)))
         return true;
     stele_budget_note(env, STELE_BUDGET_SHARES, STELE_BUDGET_REFUSED, 1, partition->group_id);
@@ -58,7 +58,7 @@ static enum stele_err take_loaded(struct share_partition *partition, const struc
     if (err == STELE_OK) {
         partition->version = loaded->version;
         partition->state = SHARE_VERIFYING;
-        partition->noted_start = partition->latest_offset = -1;
+        partition->start.offset = partition->end.offset = partition->held.offset = partition->latest_offset = -1;
     }
     return err;
 }

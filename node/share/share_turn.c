@@ -123,6 +123,12 @@ static void serve_takers(struct share_partition *partition)
     }
 }
 
+static void set_mark(struct share_mark *mark, int64_t offset, int64_t now_ms)
+{
+    if (offset != mark->offset)
+        *mark = (struct share_mark){offset, now_ms};
+}
+
 static void count_events(struct share_partition *partition)
 {
     struct stele_env *env = partition->shard->env;
@@ -136,35 +142,35 @@ static void count_events(struct share_partition *partition)
         window->lost_time_ms = stele_max_i64(stele_node_clock(partition->shard->node, env).timestamp_ms, 0);
     partition->is_dirty |= window->events.has_changed;
     window->events = (struct stele_share_events){.has_changed = false};
-    const int64_t start = window->start_offset < window->end_offset ? window->start_offset : -1;
-    if (start != partition->noted_start)
-        partition->start_moved_ms = stele_env_mono_ms(env);
-    partition->noted_start = start;
+    const struct stele_share_cell *held = stele_share_window_first(window, STELE_SHARE_ACQUIRED);
+    const int64_t now_ms = stele_env_mono_ms(env);
+    set_mark(&partition->start, window->cell_count > 0 ? window->start_offset : -1, now_ms);
+    set_mark(&partition->held, held != NULL ? held->offset : -1, now_ms);
+    set_mark(&partition->end, window->end_offset, now_ms);
 }
 
-/* NULL: the window has room, or the holder of its first record does not wait for records. */
+/* NULL: the window has room, or the holder of its first acquired record does not wait for records. */
 static struct stele_share_op *waiting_blocker(struct share_partition *partition)
 {
-    const struct stele_share_cell *start = stele_share_window_cell(&partition->window, partition->window.start_offset);
-    if (partition->is_reading || start == NULL || start->state != STELE_SHARE_ACQUIRED ||
-        stele_share_window_next(&partition->window) >= 0)
+    const struct stele_share_cell *held = stele_share_window_cell(&partition->window, partition->held.offset);
+    if (partition->is_reading || held == NULL || stele_share_window_next(&partition->window) >= 0)
         return NULL;
     for (struct stele_list *at = partition->takers.next; at != &partition->takers; at = at->next)
-        if (share_op_at(at)->holder == start->holder)
+        if (share_op_at(at)->holder == held->holder)
             return share_op_at(at);
     return NULL;
 }
 
 /* A client may keep its acknowledgements until its fetch returns. If they are what a full window waits for, every
- * member would wait for that fetch's timeout, so it ends early. It waits as long as the record had been the window's
- * first when it arrived: the waits of a slow member double, and reach its own timeout after a few fetches.
+ * member would wait for that fetch's timeout, so it ends early. It waits as long as the record had been the first
+ * acquired one when it arrived: the waits of a slow member double, and reach its own timeout after a few fetches.
  * Returns when to call it again, monotonic; INT64_MAX: at the next turn. */
 static int64_t end_blocking_fetch(struct share_partition *partition)
 {
     struct stele_share_op *op = STELE_GUARD(1430) ? waiting_blocker(partition) : NULL;
     if (op == NULL)
         return INT64_MAX;
-    const int64_t age_ms = STELE_GUARD(1431) ? op->arrived_ms - partition->start_moved_ms : 0;
+    const int64_t age_ms = STELE_GUARD(1431) ? op->arrived_ms - partition->held.moved_ms : 0;
     const int64_t due_ms = op->arrived_ms + stele_max_i64(age_ms, BLOCKER_WAIT_MS);
     if (stele_env_mono_ms(partition->shard->env) < due_ms)
         return due_ms;
@@ -217,8 +223,8 @@ static void check_locks(struct share_partition *partition)
 {
     const struct stele_share_window *window = &partition->window;
     const struct stele_share_cell *checked = NULL;
-    for (int64_t offset = window->start_offset; offset < window->end_offset; offset++) {
-        const struct stele_share_cell *cell = stele_share_window_cell(window, offset);
+    for (int32_t i = 0; i < window->cell_count; i++) {
+        const struct stele_share_cell *cell = &window->cells[i];
         if (cell->state != STELE_SHARE_ACQUIRED || (checked != NULL && checked->holder == cell->holder))
             continue;
         STELE_ASSERT(partition->state == SHARE_ACTIVE && has_holder(partition, cell->holder));
@@ -466,7 +472,10 @@ const struct stele_share_progress *stele_share_progress_of(struct stele_shard *s
     }
     *progress = stele_share_window_progress(&partition->window);
     progress->start_holder = stele_arena_string(arena, holder, strlen(holder));
-    if (start != NULL && partition->noted_start == partition->window.start_offset)
-        progress->start_age_ms = stele_env_mono_ms(shard->env) - partition->start_moved_ms;
+    /* Busy members keep a window full while they pass an old record, which then blocks nothing. */
+    const int64_t since_ms = progress->is_full ? stele_max_i64(partition->start.moved_ms, partition->end.moved_ms)
+                                               : partition->start.moved_ms;
+    if (start != NULL && partition->start.offset == partition->window.start_offset)
+        progress->start_age_ms = stele_env_mono_ms(shard->env) - since_ms;
     return progress->start_holder != NULL && stele_share_letters_report(partition, progress, arena) ? progress : NULL;
 }

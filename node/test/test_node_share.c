@@ -298,7 +298,7 @@ static void test_waiting_workers_cause_no_write(void **state)
     assert_int_equal(describe().commit_time_ms, written_ms);
 }
 
-/* "a" holds the first half of a full window, and the rest is accepted. */
+/* "a" holds the first half of a full window, and "b" the rest. */
 static void block_window(struct worker *a, struct worker *b)
 {
     configure(STELE_SUBJECT_GROUP, "g", "share.record.lock.duration.ms", "60000");
@@ -306,7 +306,6 @@ static void block_window(struct worker *a, struct worker *b)
     put(0, 200);
     assert_acquired(fetch(a, 50), 0, 49, 1);
     assert_acquired(fetch(b, 50), 50, 99, 1);
-    assert_ok(ack(b, 50, 99, STELE_SHARE_ACCEPT));
 }
 
 static void test_a_fetch_that_holds_back_the_acknowledgements_of_a_full_window_ends_early(void **state)
@@ -324,11 +323,35 @@ static void test_a_fetch_that_holds_back_the_acknowledgements_of_a_full_window_e
     assert_ok(ack(&a, 0, 49, STELE_SHARE_ACCEPT));
     assert_acquired(take_fetch(&b), 100, 149, 1);
 
+    assert_ok(ack(&b, 50, 99, STELE_SHARE_ACCEPT));
     assert_acquired(fetch(&a, 50), 150, 199, 1);
     assert_ok(ack(&b, 100, 149, STELE_SHARE_ACCEPT));
     send_fetch(&a, 50, 500); /* it holds the first record again, but the window has room */
     node_world_pass(world, 490);
     assert_false(has_response(&a));
+}
+
+static void test_a_record_that_waits_for_its_retry_blocks_nothing(void **state)
+{
+    static const uint8_t type = STELE_SHARE_RELEASE;
+    const struct stele_share_partition part = {topic_id, 0, &(struct stele_share_ack){0, 0, &type, 1, 60000}, 1};
+    struct worker a = worker_of("a");
+    (void)state;
+    put(0, 1);
+    assert_acquired(fetch(&a, 1), 0, 0, 1);
+    assert_ok(ASK(a.conn, SHARE_ACKNOWLEDGE, share_acknowledge, "g", a.id, a.epoch++, &part, 1).results->err);
+    node_world_pass(world, 12000);
+    for (int first = 1; first < 14000; first += 1999) {
+        put(0, 1999);
+        assert_acquired(fetch(&a, 1999), first, first + 1998, 1);
+        const struct stele_share_progress *window = describe().shares;
+        assert_true(window->start_offset == 0 && window->is_full && window->start_age_ms < 1000);
+        send_fetch(&a, 1, 500); /* its acknowledgements would make room */
+        node_world_pass(world, 100);
+        assert_true(has_response(&a));
+        assert_int_equal(take_fetch(&a)->acquired_count, 0);
+        assert_ok(ack(&a, first, first + 1998, STELE_SHARE_ACCEPT));
+    }
 }
 
 static void test_a_slow_worker_that_fetches_ahead_gets_few_early_responses(void **state)
@@ -405,7 +428,6 @@ static void test_the_metrics_name_the_record_that_blocks_a_window(void **state)
     assert_acquired(fetch(&a, 7), 0, 6, 1);
     assert_ok(ack(&a, 0, 6, STELE_SHARE_ACCEPT));
     assert_acquired(fetch(&a, 200), 7, 106, 1);
-    assert_ok(ack(&a, 8, 106, STELE_SHARE_ACCEPT));
     const char *text = measure();
     assert_non_null(strstr(text, "stele_share_group_blocking_offset{group=\"g\",partition=\"t-0\"} 7\n"));
     assert_non_null(strstr(text, age));
@@ -666,11 +688,11 @@ static void test_a_compacted_batch_may_have_more_offsets_than_its_map(void **sta
     keys[0] = 'a';
     put_keys(keys, 1);
     node_world_pass(world, 40000);
-    assert_acquired(fetch(&a, 100), 0, 0, 1);
-    assert_ok(ack(&a, 0, 0, STELE_SHARE_ACCEPT));
-    assert_acquired(fetch(&a, 100), 2047, 2048, 1);
-    assert_ok(ack(&a, 2047, 2048, STELE_SHARE_ACCEPT));
-    assert_acquired(fetch(&a, 100), 5000, 5000, 1);
+    const struct stele_share_result *result = fetch(&a, 100);
+    assert_int_equal(result->acquired_count, 3);
+    assert_true(result->acquired[0].first_offset == 0 && result->acquired[0].last_offset == 0);
+    assert_true(result->acquired[1].first_offset == 2047 && result->acquired[1].last_offset == 2048);
+    assert_true(result->acquired[2].first_offset == 5000 && result->acquired[2].last_offset == 5000);
 }
 
 static void test_the_window_follows_both_ends_of_the_log(void **state)
@@ -908,8 +930,8 @@ static void test_a_window_that_is_worked_off_gives_its_memory_back(void **state)
 
 static void test_stored_windows_are_loaded_only_within_the_budget(void **state)
 {
-    /* Offset 0 is available, and the 1,999 after it are finished. */
-    static const uint8_t window[] = {0, 0, 0, 0, 0, 0, 0, 2, 0x00, 0x9e, 0x1f, 0x20};
+    /* 2,000 offsets are available. */
+    static const uint8_t window[] = {0, 0, 0, 0, 0, 0, 0, 0xa0, 0x1f, 0x00};
     struct worker a = worker_of("a"), b = worker_of("b");
     (void)state;
     b.group_id = "h";
@@ -929,7 +951,8 @@ static void test_stored_windows_are_loaded_only_within_the_budget(void **state)
     const struct stele_share_result *result = fetch(&b, 1);
     assert_int_equal(result->err, STELE_NOT_LEADER_OR_FOLLOWER);
     assert_non_null(strstr(result->message, "memory.budget.shares"));
-    assert_ok(ack(&a, 0, 0, STELE_SHARE_ACCEPT));
+    assert_acquired(fetch(&a, 1999), 1, 1999, 1);
+    assert_ok(ack(&a, 0, 1999, STELE_SHARE_ACCEPT));
     assert_acquired(fetch(&b, 1), 0, 0, 1);
 }
 
@@ -1295,6 +1318,7 @@ int main(void)
         TEST(test_records_that_a_closed_session_still_held_keep_their_deliveries),
         TEST(test_waiting_workers_cause_no_write),
         TEST(test_a_fetch_that_holds_back_the_acknowledgements_of_a_full_window_ends_early),
+        TEST(test_a_record_that_waits_for_its_retry_blocks_nothing),
         TEST(test_a_slow_worker_that_fetches_ahead_gets_few_early_responses),
         TEST(test_a_group_has_metrics),
         TEST(test_idle_groups_are_measured_together),
