@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { SENTENCE_BYTES = 384, SWAP_TEXT_BYTES = 176, DAY_MS = 86400000 };
+enum { SENTENCE_BYTES = 512, SIZE_TEXT_BYTES = 224, SWAP_TEXT_BYTES = 176, DAY_MS = 86400000 };
 
 /* Days since 1970-01-01 to a date, by eras of 400 years that begin on the first of March. */
 static void date_of(int64_t days, int64_t *out_year, int *out_month, int *out_day)
@@ -73,23 +73,51 @@ static int64_t goes_at(const struct stele_log_explain *explain, int at, const st
     return stele_min_i64(verdict->due_ms, grown_at(explain, verdict->due_bytes));
 }
 
+/* Only the bytes after a segment count toward its deletion, so a log can be far above retention.bytes. */
+static void size_text(const struct stele_log_explain *explain, int at, int64_t due_bytes,
+                      char out_text[SIZE_TEXT_BYTES])
+{
+    const struct stele_log_config *config = &explain->config;
+    const int64_t excess_bytes = explain->in.segments[at].bytes - due_bytes;
+    const int used = snprintf(out_text, SIZE_TEXT_BYTES, "%sretention.bytes with %lld bytes to go",
+                              explain->is_tiered ? "local." : "", (long long)due_bytes);
+    if (excess_bytes > 0)
+        (void)snprintf(out_text + used, (size_t)(SIZE_TEXT_BYTES - used),
+                       "%s (exceeded by %lld bytes, because only whole segments are deleted%s)",
+                       at == explain->in.count - 1 ? " after it rolls" : "", (long long)excess_bytes,
+                       config->segment_bytes > config->retention_bytes / 2 ? "; lower segment.bytes or segment.ms"
+                                                                           : "");
+}
+
+/* Only a segment's newest record counts toward retention.ms. Whether its first one is over twice that old. */
+static bool outlives_retention(const struct stele_log_explain *explain, int at)
+{
+    const int64_t first_ms = explain->segments[explain->deleted_count + at].first_timestamp,
+                  limit_ms = explain->config.retention_ms;
+    return first_ms >= 0 && (explain->wall_ms - first_ms) / 2 > limit_ms &&
+           stele_log_config_roll_ms(&explain->config) > limit_ms;
+}
+
 static int limits_text(const struct stele_log_explain *explain, int at, const struct stele_retention_verdict *verdict,
                        char out_text[SENTENCE_BYTES])
 {
     const struct stele_log_config *config = &explain->config;
-    char until[STELE_TIME_TEXT_BYTES], bytes[72] = "";
+    char until[STELE_TIME_TEXT_BYTES], bytes[SIZE_TEXT_BYTES] = "";
     bool is_future = explain->in.segments[at].largest_timestamp > explain->wall_ms;
     const char *local = explain->is_tiered ? "local." : "";
     if (config->retention_bytes >= 0)
-        (void)snprintf(bytes, sizeof(bytes), "%sretention.bytes with %lld bytes to go", local,
-                       (long long)verdict->due_bytes);
+        size_text(explain, at, verdict->due_bytes, bytes);
     if (config->retention_ms < 0)
         return snprintf(out_text, SENTENCE_BYTES, "%s",
                         bytes[0] != 0 ? bytes : "retention.ms and retention.bytes, which have no limit");
     stele_explain__time_text(verdict->due_ms, until);
     return snprintf(out_text, SENTENCE_BYTES, "%sretention.ms until %s%s%s%s", local,
                     verdict->due_ms == INT64_MAX ? "further notice" : until,
-                    is_future ? " (its largest timestamp lies in the future)" : "", bytes[0] != 0 ? ", " : "", bytes);
+                    is_future ? " (its largest timestamp lies in the future)"
+                    : outlives_retention(explain, at)
+                        ? " (its older records have expired, and wait for its newest; lower segment.ms)"
+                        : "",
+                    bytes[0] != 0 ? ", " : "", bytes);
 }
 
 static int kept_text(const struct stele_log_explain *explain, int at, const struct stele_retention_verdict *verdict,

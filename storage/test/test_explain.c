@@ -325,6 +325,28 @@ static void test_forecast(void **state)
     tell_end(&told);
 }
 
+static void test_an_exceeded_limit_names_the_segment_settings(void **state)
+{
+    struct log_world *w = *state;
+    struct told told;
+    char text[200];
+    world_fill(w, 5);
+    stele_log_set_high_watermark(w->log, 5);
+    w->test.wall_ms = WORLD_TIME + 4;
+    configure(w, 10, 1, true);
+    tell(w, &told);
+    (void)snprintf(text, sizeof(text),
+                   "exceeded by %d bytes, because only whole segments are deleted; lower segment.bytes",
+                   (int)stele_log_bytes(w->log) - 10);
+    assert_non_null(strstr(segment(&told, 0)->kept_because, text));
+    assert_non_null(strstr(segment(&told, 0)->kept_because, "wait for its newest; lower segment.ms"));
+    tell_end(&told);
+    configure(w, stele_log_bytes(w->log), 4, true);
+    tell(w, &told);
+    assert_null(strstr(segment(&told, 0)->kept_because, "segment"));
+    tell_end(&told);
+}
+
 static const struct stele_log_histogram *histogram(const struct told *told, const char *name)
 {
     for (size_t i = 0; i < told->log.histogram_count; i++) {
@@ -517,6 +539,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_sentences, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_older_stays, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_agrees_with_retention, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_an_exceeded_limit_names_the_segment_settings, world_set_up,
+                                        world_tear_down),
         cmocka_unit_test_setup_teardown(test_forecast, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_active_segment, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_active_segment_by_size, world_set_up, world_tear_down),
