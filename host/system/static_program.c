@@ -5,14 +5,22 @@
  * The linker's --wrap sends the libraries' calls here. */
 #include "base/check.h"
 
+#include <fnmatch.h>
+#include <netdb.h>
 #include <nss.h>
 #include <openssl/crypto.h>
+#include <stdbool.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 void *stele_static_dlopen(const char *name, int flags) __asm__("__wrap_dlopen");
 const char *stele_static_ca_file(void) __asm__("__wrap_X509_get_default_cert_file");
 const char *stele_static_ca_directory(void) __asm__("__wrap_X509_get_default_cert_dir");
+/* It is weak, because some tests have a wrapper of their own. */
+int stele_static_resolve(const char *host, const char *port, const struct addrinfo *hints,
+                         struct addrinfo **out) __asm__("__wrap_getaddrinfo") __attribute__((weak));
+int stele_libc_resolve(const char *host, const char *port, const struct addrinfo *hints,
+                       struct addrinfo **out) __asm__("__real_getaddrinfo");
 
 void *stele_static_dlopen(const char *name, int flags)
 {
@@ -41,6 +49,16 @@ const char *stele_static_ca_file(void)
 const char *stele_static_ca_directory(void)
 {
     return "/etc/ssl/certs";
+}
+
+/* Some machines leave the names of loopback (RFC 6761) to the module nss-myhostname. */
+int stele_static_resolve(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **out)
+{
+    const int code = stele_libc_resolve(host, port, hints, out);
+    const bool is_name = host != NULL && (hints == NULL || (hints->ai_flags & AI_NUMERICHOST) == 0);
+    if (code == 0 || !is_name || fnmatch("?(*.)localhost?(.localdomain)?(.)", host, FNM_EXTMATCH | FNM_CASEFOLD) != 0)
+        return code;
+    return stele_libc_resolve(hints != NULL && hints->ai_family == AF_INET6 ? "::1" : "127.0.0.1", port, hints, out);
 }
 
 __attribute__((constructor)) static void ignore_modules(void)
