@@ -61,6 +61,23 @@ def test_bucket():
     assert "remote." not in render().stdout and "AWS_" not in render().stdout
 
 
+def test_jobs_are_placed_and_annotated_like_nodes():
+    values = {
+        "topics": [{"name": "orders"}],
+        "podAnnotations": {"mesh": "off", "agent": "on"},
+        "jobPodAnnotations": {"agent": "off"},
+        "nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": []},
+        "priorityClassName": "high",
+    }
+    manifest = render(values=values).stdout
+    jobs = [text for text in manifest.split("---\n") if "kind: Job" in text]
+    nodes = part(manifest, "statefulset")
+    assert len(jobs) == 2 and '"agent":"on"' in nodes
+    assert all('\n      annotations: {"agent":"off","mesh":"off"}' in job for job in jobs)
+    for text in [*jobs, nodes]:
+        assert '\n      priorityClassName: "high"' in text and '\n      affinity:\n        nodeAffinity: {"preferred' in text
+
+
 def test_topics_users_and_acls() -> None:
     config = {"retention.ms": 10**12, "cleanup": {"policy": "compact,delete"}, "preallocate": False}
     values = {

@@ -189,6 +189,8 @@ clusterDomain: cluster.local
 commonLabels: {}
 podLabels: {}
 podAnnotations: {}
+# Override podAnnotations in the pods of the chart's Jobs. A sidecar that never exits keeps a Job from ending.
+jobPodAnnotations: {}
 nodeSelector: {}
 tolerations: []
 nodeAffinity: {}

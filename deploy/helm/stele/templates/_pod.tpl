@@ -15,6 +15,27 @@ nodeSelector: {{ toJson . }}
 {{- with .Values.tolerations }}
 tolerations: {{ toJson . }}
 {{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- end }}
+
+{{/* The start of a job's pod, up to its own part of `spec`. Takes the root and the job's component. */}}
+{{- define "stele.jobPod" -}}
+{{- $labels := set (include "stele.selector" (first .) | fromYaml) "app.kubernetes.io/component" (last .) -}}
+{{- with first . -}}
+metadata:
+  labels: {{ merge $labels .Values.podLabels (.Values.commonLabels | default dict) | toJson }}
+  {{- with merge dict (.Values.jobPodAnnotations | default dict) (.Values.podAnnotations | default dict) }}
+  annotations: {{ toJson . }}
+  {{- end }}
+spec:
+  {{- include "stele.podBasics" . | nindent 2 }}
+  {{- with .Values.nodeAffinity }}
+  affinity:
+    nodeAffinity: {{ toJson . }}
+  {{- end }}
+{{- end }}
 {{- end }}
 
 {{- define "stele.containerBasics" -}}
@@ -86,9 +107,6 @@ spec:
   terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
   {{- with include "stele.serviceAccount" . }}
   serviceAccountName: {{ quote . }}
-  {{- end }}
-  {{- with .Values.priorityClassName }}
-  priorityClassName: {{ quote . }}
   {{- end }}
   {{- $nodes := dict "matchLabels" (include "stele.selector" . | fromYaml) }}
   {{- if ne .Values.spread.zones "none" }}

@@ -30,11 +30,7 @@ spec:
   activeDeadlineSeconds: {{ add (include "stele.applyTimeout" .) 300 }}
   ttlSecondsAfterFinished: 3600
   template:
-    metadata:
-      {{- $labels := set (include "stele.selector" . | fromYaml) "app.kubernetes.io/component" "apply" }}
-      labels: {{ merge $labels .Values.podLabels (.Values.commonLabels | default dict) | toJson }}
-    spec:
-      {{- include "stele.podBasics" . | nindent 6 }}
+    {{- include "stele.jobPod" (list . "apply") | nindent 4 }}
       {{- with include "stele.serviceAccount" . }}
       serviceAccountName: {{ quote . }}
       {{- end }}

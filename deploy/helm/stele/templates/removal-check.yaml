@@ -21,11 +21,7 @@ spec:
   activeDeadlineSeconds: 240
   ttlSecondsAfterFinished: 3600
   template:
-    metadata:
-      {{- $labels := set (include "stele.selector" . | fromYaml) "app.kubernetes.io/component" "removal-check" }}
-      labels: {{ merge $labels .Values.podLabels (.Values.commonLabels | default dict) | toJson }}
-    spec:
-      {{- include "stele.podBasics" . | nindent 6 }}
+    {{- include "stele.jobPod" (list . "removal-check") | nindent 4 }}
       {{- /* An account that the chart creates may not exist yet when this hook runs. */}}
       {{- if and (include "stele.serviceAccount" .) (not (dig "create" false (.Values.serviceAccount | default dict))) }}
       serviceAccountName: {{ include "stele.serviceAccount" . | quote }}
