@@ -53,6 +53,7 @@ dist-sources: dist
 
 publish:
 	@tools/deps.sh publish
+	@deploy/dist/test_push.sh
 	@deploy/dist/publish.sh
 
 demo: build

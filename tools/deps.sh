@@ -59,7 +59,7 @@ compat)
 chaos) want=("${build[@]}" "${faults[@]}") ;;
 image) want=("${image[@]}") ;;
 dist) want=("${dist[@]}") ;;
-publish) want=(buildah gh ca-certificates) ;;
+publish) want=(buildah gh ca-certificates python3) ;;
 docker)
     want=("${build[@]}" "${faults[@]}" "${dist[@]}" debootstrap slirp4netns)
     command -v dockerd >/dev/null || want+=(docker.io)

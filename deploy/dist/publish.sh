@@ -18,13 +18,13 @@ export REGISTRY_AUTH_FILE=$work/login.json
 buildah=(buildah --root "$work/images" --runroot "$work/run" --storage-driver vfs)
 "${buildah[@]}" login --username "$GITHUB_ACTOR" --password-stdin ghcr.io <<<"$GH_TOKEN"
 for name in stele stele-kafka; do
-    "${buildah[@]}" manifest create "$name"
+    files=()
     for each in "${architectures[@]}"; do
         choose "$each"
-        "${buildah[@]}" manifest add "$name" "oci-archive:$(image_file "$name")"
+        files+=("$(image_file "$name")")
     done
     for tag in "$version" latest; do
-        "${buildah[@]}" manifest push --all "$name" "docker://ghcr.io/${GITHUB_REPOSITORY,,}${name#stele}:$tag"
+        "$scripts/push.sh" "docker://ghcr.io/${GITHUB_REPOSITORY,,}${name#stele}:$tag" "${files[@]}"
     done
 done
 gh release create "v$version" --repo "$GITHUB_REPOSITORY" --verify-tag --title "Stele $version" \
