@@ -1,6 +1,7 @@
 stele_module(cli
     SOURCES
         admin/acl_line.c
+        admin/apply_changes.c
         admin/apply_file.c
         admin/cmd_acl.c
         admin/cmd_apply.c
@@ -92,12 +93,15 @@ stele_module(cli
         records/cmd_bench_consume.c
         records/cmd_consume.c
         records/cmd_produce.c
+        records/cmd_requeue.c
         records/consume.c
         records/consume_alone.c
         records/consume_group.c
         records/consume_share.c
         records/input.c
         records/latency.c
+        records/letter.c
+        records/offset_ranges.c
         records/outcomes.c
         records/output.c
         records/printer.c
@@ -135,6 +139,7 @@ stele_test(test/test_time_mistakes.c DEPS stele::cli)
 stele_test(test/test_profile.c DEPS stele::cli)
 stele_fuzz(test/fuzz_apply_file.c DEPS stele::cli CORPUS test/corpus/apply_file)
 stele_fuzz(test/fuzz_foreign_properties.c DEPS stele::cli CORPUS test/corpus/foreign_properties)
+stele_fuzz(test/fuzz_offset_ranges.c DEPS stele::cli CORPUS test/corpus/offset_ranges)
 stele_fuzz(test/fuzz_pairs.c DEPS stele::cli CORPUS test/corpus/pairs)
 stele_fuzz(test/fuzz_plan_file.c DEPS stele::cli CORPUS test/corpus/plan_file)
 stele_fuzz(test/fuzz_input.c DEPS stele::cli CORPUS test/corpus/input)

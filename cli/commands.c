@@ -16,6 +16,7 @@ const struct stele_cli_command *const stele_cli_commands[] = {
     &stele_cmd_group_describe,
     &stele_cmd_group_history,
     &stele_cmd_group_reset_offsets,
+    &stele_cmd_group_requeue,
     &stele_cmd_group_delete,
     &stele_cmd_txn_list,
     &stele_cmd_txn_describe,

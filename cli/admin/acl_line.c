@@ -1,5 +1,6 @@
 #include "cli/admin/acl_line.h"
 
+#include "base/utf8.h"
 #include "cli/common/options.h"
 #include "proto/acl.h"
 
@@ -171,6 +172,47 @@ const char *stele_acl_why_unenforced(const struct stele_acl *acl)
     return stele_acl_no_match_reason(&binding);
 }
 
+int stele_acl_order(const void *left, const void *right)
+{
+    const struct stele_acl_binding a = binding_of(left), b = binding_of(right);
+    return stele_acl_compare(&a, &b);
+}
+
+/* NULL: nothing is odd. A certificate's distinguished name has '=', and may have commas and a '*'. */
+static const char *oddity_of(const char *name)
+{
+    const size_t length = strlen(name);
+    const bool is_distinguished = strchr(name, '=') != NULL;
+    if (length == 0)
+        return "has an empty name";
+    if (name[0] == ' ' || name[length - 1] == ' ')
+        return "has a blank before or after the name; remove it";
+    for (size_t i = 0; i < length; i++)
+        if (stele_utf8_control((const uint8_t *)name + i, length - i) > 0 || strncmp(name + i, "\xc2\xa0", 2) == 0)
+            return "has an invisible character or a no-break space; remove it";
+    if (strstr(name, "User:") != NULL || (!is_distinguished && strpbrk(name, ",;") != NULL))
+        return "is taken as one name; give each name separately";
+    if (!is_distinguished && length > 1 && strchr(name, '*') != NULL)
+        return "is no pattern; '*' means everyone only if it stands alone";
+    return NULL;
+}
+
+void stele_acl_warn_of_name(const struct stele_cli *cli, const char *name)
+{
+    const bool has_type = strncmp(name, "User:", strlen("User:")) == 0 || stele_principal_is_group(name);
+    const char *oddity = oddity_of(has_type ? name + strcspn(name, ":") + 1 : name);
+    if (oddity != NULL)
+        (void)stele_cli_fail(cli, STELE_CLI_DONE, "warning: names must match exactly, and \"%.300s\" %s", name, oddity);
+}
+
+void stele_acl_warn_of_principals(const struct stele_cli *cli, const struct stele_acl_line *line)
+{
+    for (size_t i = 0; i < line->allowed.count; i++)
+        stele_acl_warn_of_name(cli, line->allowed.items[i]);
+    for (size_t i = 0; i < line->denied.count; i++)
+        stele_acl_warn_of_name(cli, line->denied.items[i]);
+}
+
 /* One line can stand for many ACLs, so the message names the one that it is about. */
 static void check_new_acl(struct reading *reading, const struct stele_acl *acl)
 {
@@ -256,6 +298,8 @@ int stele_acl_set_read(const struct stele_cli *cli, const struct stele_acl_line 
         add_resource(&reading, STELE_ACL_CLUSTER, STELE_CLUSTER_RESOURCE, 0);
     if (out_set->count == 0)
         add_resource(&reading, STELE_ACL_ANY, NULL, 0);
+    if (use == STELE_ACL_TO_ADD && reading.status == STELE_CLI_DONE && !line->omits_warnings)
+        stele_acl_warn_of_principals(cli, line);
     return reading.status;
 }
 

@@ -1,6 +1,7 @@
 #include "cli/admin/apply_file.h"
 
 #include "base/types.h"
+#include "cli/common/options.h"
 #include "proto/sasl.h"
 
 #include <stdarg.h>
@@ -66,6 +67,41 @@ static bool has_few_texts(const cJSON *parent)
     return cJSON_GetArraySize(parent) <= STELE_CLI_LIST_MAX;
 }
 
+/* 0: it is no whole number from 1. */
+static int32_t count_in(const cJSON *value)
+{
+    int64_t count = 0;
+    if (cJSON_IsString(value))
+        return stele_cli_number(value->valuestring, 1, INT32_MAX, &count) ? (int32_t)count : 0;
+    return cJSON_IsNumber(value) && value->valueint >= 1 && (double)value->valueint >= value->valuedouble
+               ? value->valueint
+               : 0;
+}
+
+/* Turns the numbers and booleans of an object into strings. The parser has rounded numbers from 2^53 on. */
+static bool quote_values(struct stele_apply_file *file, const cJSON *object, const char *place)
+{
+    enum { TEXT_BYTES = 32 };
+    for (cJSON *value = object->child; value != NULL; value = value->next) {
+        const double number = value->valuedouble, size = number < 0 ? -number : number;
+        if (!cJSON_IsNumber(value) && !cJSON_IsBool(value))
+            continue;
+        if (size >= 0x1p53)
+            return fail(file, "%s: \"%.100s\" is too large for an exact JSON number; put it in quotes", place,
+                        value->string);
+        char *text = cJSON_malloc(TEXT_BYTES);
+        if (text == NULL)
+            return fail(file, "out of memory");
+        if (cJSON_IsBool(value))
+            (void)snprintf(text, TEXT_BYTES, "%s", cJSON_IsTrue(value) ? "true" : "false");
+        else
+            (void)snprintf(text, TEXT_BYTES, "%.*g", size < 1e15 ? 15 : 17, number);
+        value->type = cJSON_String;
+        value->valuestring = text;
+    }
+    return true;
+}
+
 /* What the value should have been; NULL: it is that. An empty list of hosts must not come to mean every host. */
 static const char *shape_problem(const cJSON *value, enum shape shape)
 {
@@ -77,14 +113,13 @@ static const char *shape_problem(const cJSON *value, enum shape shape)
                    ? NULL
                    : "a string, or a list of 1 to 64 strings";
     case COUNT:
-        return cJSON_IsNumber(value) && value->valueint >= 1 && (double)value->valueint >= value->valuedouble
-                   ? NULL
-                   : "a whole number from 1, without quotes";
+        return count_in(value) > 0 ? NULL : "a whole number from 1";
     case FLAG:
         return cJSON_IsBool(value) ? NULL : "true or false, without quotes";
     case SETTINGS:
-        return cJSON_IsObject(value) && has_few_texts(value) ? NULL
-                                                             : "an object of at most 64 configs, each value in quotes";
+        return cJSON_IsObject(value) && has_few_texts(value)
+                   ? NULL
+                   : "an object of at most 64 configs, each a string, a number, true or false";
     case ITEMS:
         return cJSON_IsArray(value) && cJSON_GetArraySize(value) <= STELE_APPLY_ITEMS_MAX
                    ? NULL
@@ -116,6 +151,8 @@ static bool check_object(struct stele_apply_file *file, const cJSON *object, con
             return refuse_key(file, place, value->string, members);
         if (get(object, member->key) != value)
             return fail(file, "%s has \"%s\" twice", place, member->key);
+        if (member->shape == SETTINGS && cJSON_IsObject(value) && !quote_values(file, value, place))
+            return false;
         const char *wanted = shape_problem(value, member->shape);
         if (wanted != NULL)
             return fail(file, "%s: \"%s\" must be %s", place, member->key, wanted);
@@ -186,7 +223,7 @@ void stele_apply_file_deinit(struct stele_apply_file *file)
 static int32_t count_of(const cJSON *object, const char *key)
 {
     const cJSON *value = get(object, key);
-    return value != NULL ? value->valueint : -1;
+    return value != NULL ? count_in(value) : -1;
 }
 
 struct stele_apply_topic stele_apply_file_topic(const cJSON *item)

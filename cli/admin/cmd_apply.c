@@ -3,12 +3,14 @@
  * other commands warn of is refused here, before the first change. */
 #include "base/err.h"
 #include "base/plural.h"
+#include "cli/admin/apply_changes.h"
 #include "cli/admin/apply_file.h"
 #include "cli/admin/setting_risks.h"
 #include "cli/common/connection.h"
 #include "cli/common/document.h"
 #include "cli/common/option_hints.h"
 #include "cli/common/options.h"
+#include "client/admin/admin_topic_check.h"
 #include "host/system/clock.h"
 #include "host/system/password_file.h"
 #include "node/core/setting_warnings.h"
@@ -16,6 +18,7 @@
 #include "proto/acl.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +30,7 @@ enum { RETRY_US = 250000 };
 struct line {
     struct stele_cli_words words;
     int64_t timeout_s, nodes;
+    bool is_dry_run;
 };
 
 struct applying {
@@ -37,6 +41,7 @@ struct applying {
     int64_t deadline_us;
     struct stele_document document;
     cJSON *items;
+    struct stele_apply_acls acls_before;
     int failed_count;
     bool has_timed_out;        /* the remaining items are not tried */
     bool is_refused;           /* no item is applied */
@@ -57,7 +62,8 @@ struct item {
     const cJSON *json;
     const struct stele_setting *setting;
     const struct stele_acl_set *acls;
-    const char *outcome; /* of the steps so far */
+    const char *outcome;                /* of the steps so far */
+    struct stele_apply_changes changes; /* all zero: they are not reported */
 };
 
 STELE_PRINTF(3, 4) static struct stele_result failure(int code, bool is_retriable, const char *format, ...)
@@ -68,6 +74,17 @@ STELE_PRINTF(3, 4) static struct stele_result failure(int code, bool is_retriabl
     (void)vsnprintf(result.text, sizeof(result.text), format, arguments);
     va_end(arguments);
     return result;
+}
+
+static bool may_pass(const struct stele_result *result)
+{
+    return result->code != 0 && (result->is_retriable || stele_cli_exit_of(result->code) == STELE_CLI_UNREACHABLE);
+}
+
+/* A request that timed out may have made its change, which the next attempt would not see as one. */
+static bool may_have_changed(const struct stele_result *result)
+{
+    return result->code == 0 || may_pass(result);
 }
 
 /* Topics */
@@ -84,19 +101,6 @@ static struct stele_result check_nodes(const struct applying *applying)
                          cluster->member_count, (long long)applying->line->nodes,
                          cluster->member_count == 1 ? "has" : "have");
     stele_cluster_description_free(cluster);
-    return result;
-}
-
-static struct stele_result create_topic(const struct applying *applying, const struct stele_apply_topic *topic,
-                                        struct item *item)
-{
-    struct stele_result result = check_nodes(applying);
-    if (result.code == 0)
-        result = stele_topic_create_replicated(applying->client, topic->name, topic->partitions, topic->replicas,
-                                               topic->settings);
-    result.is_retriable |= result.code == STELE_TOPIC_ALREADY_EXISTS; /* the description was stale */
-    if (result.code == 0)
-        item->outcome = "created";
     return result;
 }
 
@@ -148,6 +152,59 @@ static bool has_settings(const struct stele_topic_description *found, const stru
     return wanted->name == NULL;
 }
 
+static void note_setting(const struct item *item, const struct stele_setting *setting, const char *old_value)
+{
+    char buffer[STELE_SETTING_CANONICAL_BYTES];
+    const char *value = stored_form(setting, buffer);
+    stele_apply_change(&item->changes, setting->name, old_value, value != NULL ? value : setting->value);
+}
+
+static struct stele_result create_topic(const struct applying *applying, const struct stele_apply_topic *topic,
+                                        struct item *item)
+{
+    struct stele_result result = check_nodes(applying);
+    if (result.code != 0)
+        return result;
+    result = stele_topic__create(applying->client, topic->name, topic->partitions, topic->replicas, topic->settings,
+                                 applying->line->is_dry_run);
+    result.is_retriable |= result.code == STELE_TOPIC_ALREADY_EXISTS; /* the description was stale */
+    if (result.code != 0)
+        return result;
+    item->outcome = "created";
+    stele_apply_change_count(&item->changes, "partitions", -1, topic->partitions);
+    stele_apply_change_count(&item->changes, "replicas", -1, topic->replicas);
+    for (const struct stele_setting *setting = topic->settings; setting->name != NULL; setting++)
+        note_setting(item, setting, NULL);
+    return result;
+}
+
+/* `config` may be NULL. */
+static const char *value_in(const struct stele_config *config, const char *name)
+{
+    for (size_t i = 0; config != NULL && i < config->setting_count; i++)
+        if (strcmp(config->settings[i]->name, name) == 0)
+            return config->settings[i]->value;
+    return "(unknown)";
+}
+
+/* The old value is the one in force, also if the topic has inherited it. */
+static struct stele_result update_settings(const struct applying *applying, const struct stele_apply_topic *topic,
+                                           const struct stele_topic_description *found, const struct item *item)
+{
+    struct stele_config *old = NULL;
+    struct stele_result result =
+        stele_config_describe(applying->client, STELE_CONFIG_TOPIC, topic->name, NULL, 0, &old);
+    if (may_pass(&result))
+        return result;
+    result = stele_config_alter(applying->client, STELE_CONFIG_TOPIC, topic->name, topic->settings,
+                                applying->line->is_dry_run);
+    for (const struct stele_setting *setting = topic->settings; setting->name != NULL; setting++)
+        if (may_have_changed(&result) && !has_setting(found, setting))
+            note_setting(item, setting, value_in(old, setting->name));
+    stele_config_free(old);
+    return result;
+}
+
 static struct stele_result update_topic(const struct applying *applying, const struct stele_apply_topic *topic,
                                         const struct stele_topic_description *found, struct item *item)
 {
@@ -156,11 +213,14 @@ static struct stele_result update_topic(const struct applying *applying, const s
     if (result.code == 0 && grows)
         result = check_nodes(applying);
     if (result.code == 0 && !has_settings(found, topic->settings)) {
-        result = stele_config_alter(applying->client, STELE_CONFIG_TOPIC, topic->name, topic->settings, false);
+        result = update_settings(applying, topic, found, item);
         item->outcome = "updated";
     }
     if (result.code == 0 && grows) {
-        result = stele_topic_grow(applying->client, topic->name, topic->partitions);
+        if (!applying->line->is_dry_run)
+            result = stele_topic_grow(applying->client, topic->name, topic->partitions);
+        if (may_have_changed(&result))
+            stele_apply_change_count(&item->changes, "partitions", (int64_t)found->partition_count, topic->partitions);
         item->outcome = "updated";
     }
     return result;
@@ -254,32 +314,57 @@ static struct stele_result log_in(const struct stele_cli *cli, const char *user,
     return result;
 }
 
-static bool may_pass(const struct stele_result *result)
+/* Returns what creating the user would. */
+static struct stele_result check_new_user(const struct applying *applying, const char *name)
 {
-    return result->code != 0 && (result->is_retriable || stele_cli_exit_of(result->code) == STELE_CLI_UNREACHABLE);
+    struct stele_users *users = NULL;
+    struct stele_result result = stele_user_list(applying->client, &users);
+    for (size_t i = 0; result.code == 0 && i < users->credential_count; i++)
+        if (strcmp(users->credentials[i]->user, name) == 0)
+            result.code = STELE_DUPLICATE_RESOURCE;
+    stele_users_free(users);
+    return result;
 }
 
 /* Setting a password closes the user's connections, so one that works is left alone. */
 static struct stele_result put_user(const struct applying *applying, struct item *item, const char *password)
 {
-    struct stele_result result = stele_user_create(applying->client, item->name, password, NULL, 0);
-    if (result.code == 0)
+    const bool is_dry_run = applying->line->is_dry_run;
+    struct stele_result result = is_dry_run ? check_new_user(applying, item->name)
+                                            : stele_user_create(applying->client, item->name, password, NULL, 0);
+    if (result.code == 0) {
         item->outcome = "created";
+        stele_apply_change(&item->changes, "password", NULL, "(hidden)");
+    }
     if (result.code != STELE_DUPLICATE_RESOURCE)
         return result;
     result = log_in(applying->cli, item->name, password);
     if (result.code == 0 || may_pass(&result))
         return result;
     item->outcome = "updated";
-    return stele_user_set_password(applying->client, item->name, password, NULL, 0);
+    result = is_dry_run ? (struct stele_result){.code = 0}
+                        : stele_user_set_password(applying->client, item->name, password, NULL, 0);
+    if (may_have_changed(&result))
+        stele_apply_change(&item->changes, "password", "(hidden)", "(hidden)");
+    return result;
+}
+
+/* A relative path that the working directory lacks is looked for beside the applied file. */
+static const char *locate(const struct applying *applying, const char *path, char buffer[PATH_MAX])
+{
+    const char *file = applying->line->words.items[0], *slash = strrchr(file, '/');
+    if (path[0] == '/' || slash == NULL || access(path, F_OK) == 0)
+        return path;
+    const int length = snprintf(buffer, PATH_MAX, "%.*s/%s", (int)(slash - file), file, path);
+    return length < PATH_MAX && access(buffer, F_OK) == 0 ? buffer : path;
 }
 
 static struct stele_result apply_user(struct applying *applying, struct item *item)
 {
-    char password[STELE_PASSWORD_BYTES_MAX + 1];
+    char password[STELE_PASSWORD_BYTES_MAX + 1], path[PATH_MAX];
     struct stele_error error = {.text = ""};
-    const enum stele_err err =
-        stele_password_read_file(stele_apply_file_user(item->json).password_file, password, &error);
+    const enum stele_err err = stele_password_read_file(
+        locate(applying, stele_apply_file_user(item->json).password_file, path), password, &error);
     const struct stele_result result =
         err == STELE_OK ? put_user(applying, item, password) : failure(err, false, "%s", error.text);
     stele_wipe(password, sizeof(password));
@@ -292,7 +377,12 @@ static struct stele_result apply_acls(struct applying *applying, struct item *it
         return failure(STELE_INVALID_REQUEST, false,
                        "nothing is allowed until every deny of the file exists; correct the deny that failed");
     item->outcome = "applied";
-    return stele_acl_create(applying->client, item->acls->acls, item->acls->count);
+    struct stele_result result = stele_apply_acls_read(&applying->acls_before, applying->client);
+    if (!applying->line->is_dry_run && !may_pass(&result))
+        result = stele_acl_create(applying->client, item->acls->acls, item->acls->count);
+    if (result.code == 0 && item->changes.list != NULL)
+        stele_apply_change_acls(&item->changes, &applying->acls_before, item->acls);
+    return result;
 }
 
 /* The step of an item that could not be read again: check_acls has excluded the other causes. */
@@ -344,6 +434,10 @@ static void note(struct applying *applying, const struct item *item, const char 
     stele_document_text(&applying->document, row, "name", item->name);
     stele_document_text(&applying->document, row, "result", error != NULL ? "failed" : item->outcome);
     stele_document_text(&applying->document, row, "error", error);
+    if (!cJSON_AddItemToObject(row, "changes", item->changes.list)) {
+        cJSON_Delete(item->changes.list);
+        applying->document.is_short = true;
+    }
     applying->failed_count += error != NULL;
 }
 
@@ -370,6 +464,7 @@ static void check(struct applying *applying, struct item item)
 
 static void apply(struct applying *applying, struct item item)
 {
+    item.changes = (struct stele_apply_changes){&applying->document, cJSON_CreateArray()};
     if (applying->has_timed_out) {
         note(applying, &item, "not tried, because the time had run out");
         return;
@@ -493,7 +588,10 @@ static int check_acls(const struct applying *applying)
                                     "nothing was changed",
                                     number);
         stele_acl_set_free(&set);
+        stele_acl_warn_of_principals(applying->cli, &line);
     }
+    for (const cJSON *json = applying->file.users; json != NULL; json = json->next)
+        stele_acl_warn_of_name(applying->cli, stele_apply_file_user(json).name);
     return status;
 }
 
@@ -524,12 +622,16 @@ static void view(const struct stele_cli *cli, const cJSON *root)
                                                        {"result", "RESULT", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
     stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "items"), columns, cli->is_exact);
+    stele_apply_changes_print(cJSON_GetObjectItemCaseSensitive(root, "items"));
+    if (cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "dry_run")))
+        puts("\nDry run: nothing was changed.");
 }
 
 static int apply_all(struct applying *applying)
 {
     stele_document_init(&applying->document);
     applying->items = stele_document_list(&applying->document, applying->document.root, "items");
+    stele_document_flag(&applying->document, applying->document.root, "dry_run", applying->line->is_dry_run);
     for (const cJSON *json = applying->file.topics; json != NULL; json = json->next)
         apply(applying, (struct item){"topic", stele_apply_file_topic(json).name, apply_topic, .json = json});
     for (const cJSON *json = applying->file.users; json != NULL; json = json->next)
@@ -561,6 +663,7 @@ static int run(const struct stele_cli *cli, void *line)
         status = check_against_cluster(&applying);
     if (status == STELE_CLI_DONE)
         status = apply_all(&applying);
+    stele_apply_acls_deinit(&applying.acls_before);
     stele_client_free(applying.client);
     stele_apply_file_deinit(&applying.file);
     return status;
@@ -569,6 +672,10 @@ static int run(const struct stele_cli *cli, void *line)
 static const struct line initial = {.timeout_s = 10};
 
 static const struct stele_cli_option options[] = {
+    {.name = "--dry-run",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct line, is_dry_run),
+     .help = "print each change with its old and new value, and change nothing"},
     {.name = "--timeout",
      .value = "SECONDS",
      .kind = STELE_CLI_NUMBER,
@@ -596,7 +703,8 @@ const struct stele_cli_command stele_cmd_apply = {
         "\"replicas\": 3, \"config\": {\"retention.ms\": \"7d\"}}], \"users\": [{\"name\": \"app\", "
         "\"password_file\": \"app.password\"}], \"acls\": [{\"allow\": \"app\", \"producer\": true, \"topic\": "
         "\"orders\"}]}. The keys of an ACL are the options of 'stele acl add'.\n\n"
-        "It deletes nothing: a topic, config, user or ACL that the file lacks stays as it is. An item that cannot "
+        "A shorter retention deletes records. Otherwise it deletes nothing: a topic, config, user or ACL that the file "
+        "lacks stays as it is. An item that cannot "
         "be applied, such as fewer partitions or another replication factor, fails, and the others are applied.\n\n"
         "A probable mistake that the cluster does not have yet is refused before any change: a retention of 0, one "
         "that seems to lack its unit (write 7d or 7ms, not 7), or an ACL that can never match.",

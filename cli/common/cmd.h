@@ -150,6 +150,7 @@ extern const struct stele_cli_command stele_cmd_group_delete;
 extern const struct stele_cli_command stele_cmd_group_describe;
 extern const struct stele_cli_command stele_cmd_group_history;
 extern const struct stele_cli_command stele_cmd_group_list;
+extern const struct stele_cli_command stele_cmd_group_requeue;
 extern const struct stele_cli_command stele_cmd_group_reset_offsets;
 extern const struct stele_cli_command stele_cmd_log_explain;
 extern const struct stele_cli_command stele_cmd_log_salvage;

@@ -1,6 +1,7 @@
 /* Admin calls on topics and their records. */
 #include "base/sort.h"
 #include "client/admin/admin_internal.h"
+#include "client/admin/admin_topic_check.h"
 
 #include <string.h>
 
@@ -188,11 +189,10 @@ static void take_created(struct stele_waited *waited, const struct stele_respons
     end_creation(waited, created->err, created->message, created->is_committed);
 }
 
-struct stele_result stele_topic_create_replicated(struct stele_client *client, const char *topic, int32_t partitions,
-                                                  int32_t replicas, const struct stele_setting *settings)
+struct stele_result stele_topic__create(struct stele_client *client, const char *topic, int32_t partitions,
+                                        int32_t replicas, const struct stele_setting *settings, bool is_check)
 {
     STELE_CALL(client);
-    STELE_REQUIRE(topic);
     struct stele_setting_pair pairs[64];
     size_t count = 0;
     struct stele_error error = {.text = ""};
@@ -202,16 +202,25 @@ struct stele_result stele_topic_create_replicated(struct stele_client *client, c
                                          STELE_ARRAY_LEN(pairs));
         pairs[count] = (struct stele_setting_pair){.name = settings[count].name, .value = settings[count].value};
     }
-    struct stele_waited waited = {.take = take_created, .error = &error, .is_change = true};
+    struct stele_waited waited = {.take = take_created, .error = &error, .is_change = !is_check};
     struct stele_request request = {.header.api = STELE_API_CREATE_TOPIC,
                                     .body.create_topic = {.name = topic,
                                                           .partition_count = partitions,
                                                           .replication_factor = replicas,
+                                                          .validate_only = is_check,
                                                           .settings = pairs,
                                                           .setting_count = count,
                                                           .timeout_ms = stele_client__timeout_ms(client)}};
     enum stele_err err = stele_client__wait_for(client, &waited, &request);
     return stele_client__result(err, error.text);
+}
+
+struct stele_result stele_topic_create_replicated(struct stele_client *client, const char *topic, int32_t partitions,
+                                                  int32_t replicas, const struct stele_setting *settings)
+{
+    STELE_CALL(client);
+    STELE_REQUIRE(topic);
+    return stele_topic__create(client, topic, partitions, replicas, settings, false);
 }
 
 struct stele_result stele_topic_create(struct stele_client *client, const char *topic, int32_t partitions,

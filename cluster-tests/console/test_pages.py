@@ -230,12 +230,14 @@ def commands(cluster: Cluster, page: Browser) -> None:
     page.see("Backlog0", ".tile")
     shell(cluster, page.copy("Read everything again").replace(" --dry-run", ""))
     page.see("Backlog2", ".tile")
+    assert "Returned 1 dead letter" in shell(cluster, page.copy("Return the dead letters"))
+    page.see("Backlog3", ".tile")
     shell(cluster, page.copy("Delete the group"))
     assert group not in [row["name"] for row in cluster.json("group", "list")["groups"]]
 
     page.open(cluster[1], f"topics/{topic}?record=0/3")
     shell(cluster, page.copy("Send the record again"))
-    assert cluster.stele("consume", "--to", "end", "--", topic).stdout.split() == ["d", "e", "d"]
+    assert cluster.stele("consume", "--to", "end", "--", topic).stdout.split() == ["d", "e", "e", "d"]
     page.open(cluster[1], f"topics/{topic}/settings")
     shell(cluster, page.copy("Change a setting").replace("NAME=VALUE", "retention.ms=123456789"))
     page.see("123456789", "td")

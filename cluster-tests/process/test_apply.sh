@@ -61,7 +61,9 @@ done <<'END'
 {"topics": [{"name": "a"}, {"name": "a"}]}|names a twice
 {"topics": [{"name": "a", "partitions": 1.5}]}|"partitions" must be a whole number
 {"topics": [{"name": "a", "partitions": 1e30}]}|"partitions" must be a whole number
-{"topics": [{"name": "a", "config": {"retention.ms": 1}}]}|each value in quotes
+{"topics": [{"name": "a", "config": {"retention.ms": null}}]}|each a string, a number
+{"topics": [{"name": "a", "config": {"retention.ms": 9007199254740993}}]}|put it in quotes
+{"topics": [{"name": "a", "partitions": "2x"}]}|"partitions" must be a whole number
 {"topics": [{"name": "a\u0000b"}]}|zero character
 {"users": [{"name": "a", "password": "b"}]}|unknown key "password"
 {"users": [{"name": "User:a", "password_file": "b"}]}|without User:
@@ -92,6 +94,35 @@ before=$(changes)
 applies 0 "$(declared 3 1d)"
 says 'orders +unchanged' 'plain +unchanged' 'app +unchanged'
 [ "$(changes)" = "$before" ] || die "the second run changed something"
+
+# A dry run prints what the real run prints, and changes nothing. Quotes are optional, and the password is beside the file.
+mkdir site
+printf beside >site/ann
+echo '{"topics": [{"name": "fresh", "partitions": "2"}, {"name": "plain", "partitions": 20,
+           "config": {"retention.ms": 2592000000, "min.cleanable.dirty.ratio": 0.1, "preallocate": true}}],
+       "users": [{"name": "ann", "password_file": "ann"}],
+       "acls": [{"deny": ["ann", "app"], "operation": "Write", "topic": "plain"}]}' >site/file.json
+"$stele" apply site/file.json --dry-run >planned
+settle
+"$stele" apply site/file.json >said
+printf '\nDry run: nothing was changed.\n' | cat said - | diff - planned || die "the dry run differs"
+says 'fresh: partitions: \(none\) -> 2$' 'plain: partitions: [0-9]+ -> 20$' 'retention.ms: 604800000 -> 2592000000$' \
+    'ratio: 0.5 -> 0.1$' 'preallocate: false -> true$' 'ann: password: \(none\)' 'User:ann from \*: \(none\) -> deny$'
+! grep -E 'beside|User:app' said || die "a password, or an ACL that existed, is printed"
+settle
+printf nearer >ann
+"$stele" apply site/file.json --dry-run >said
+says 'plain +unchanged' 'ann +updated'
+"$stele" -X sasl.username=ann -X sasl.password=beside topic list >said 2>&1
+applies 1 '{"topics": [{"name": "wide", "replicas": 4}, {"name": "plain", "config": {"retention.sm": 1}}]}' --dry-run
+says '2 of 2 items failed'
+
+for principal in 'ann ' 'User: ann' ann,bob 'User:ann;User:bob' 'ann\u00a0' 'a\u200bnn' 'an*'; do
+    applies 0 '{"acls": [{"deny": ["'"$principal"'", "CN=a b,O=c", "*"], "operation": "Read", "topic": "a"}]}' --dry-run
+    [ "$(grep -c 'warning: names must match exactly' said)" = 1 ] || die "not one warning for $principal: $(cat said)"
+done
+"$stele" acl add --deny 'ann ' --operation Read --topic a >said 2>&1
+says 'warning: .*blank'
 
 printf second >app
 applies 0 "$(declared 5 172800000)" -o json
@@ -184,5 +215,5 @@ done
 applies 5 '{"topics": [{"name": "orders"}]}' --timeout 0 -X request.timeout.ms=2000 -b "127.0.0.1:${ports[0]}"
 says 'metadata quorum: '
 end 1 KILL
-[ "$(cat log? | grep -c 'has new credentials')" = 2 ] || die "a password was set although it had not changed"
+[ "$(cat log? | grep -c 'has new credentials')" = 3 ] || die "a password was set although it had not changed"
 echo "$name: ok"

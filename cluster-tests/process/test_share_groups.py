@@ -97,6 +97,65 @@ def rejecting_and_running_letters_again(cluster):
     assert b"sh exited with 65" in run(cluster, *retry, code=FAILED).stderr
 
 
+def failed_queue(cluster, name, values, *configs):
+    """Each value has become a dead letter of the group `name`."""
+    cluster.create_topic(name, 2)
+    cluster.create_topic(f"dlq.{name}", 2, {"errors.deadletterqueue.group.enable": "true"})
+    run(cluster, "config", "set", "--group", name, *ONE_DELIVERY, f"errors.deadletterqueue.topic.name=dlq.{name}", *configs)
+    run(cluster, "produce", f"{name}/1", "-K:", "-H", "trace=7", stdin=b"".join(b"k:%s\n" % value for value in values))
+    run(cluster, "consume", name, "--share-group", name, "--exec", "false", "-n", len(values))
+    wait_for("the dead letters", lambda: described(cluster, name)["dead_letters"] == len(values))
+
+
+def requeue(cluster, *arguments, code=0):
+    return json.loads(run(cluster, "group", "requeue", *arguments, "-ojson", code=code).stdout)
+
+
+def write_letters(cluster, to, group, topic, values):
+    headers = {"group": group, "topic": topic, "partition": 0, "offset": 0}
+    run(cluster, "produce", to, *(f"-H__dlq.errors.{key}={value}" for key, value in headers.items()), stdin=values)
+
+
+def requeueing_ranges(cluster):
+    """Each letter is returned once, whatever the order of the ranges."""
+    failed_queue(cluster, "back", [b"a", b"b", b"c", b"d"], "errors.deadletterqueue.copy.record.enable=true")
+    run(cluster, "topic", "trim", "back/1", "--before", 4)
+    assert requeue(cluster, "back", "--dry-run", "--from=-1h")["returned"] == 4
+    assert requeue(cluster, "back", "--to=-1h")["returned"] == 0
+    assert b"other groups" in run(cluster, "group", "requeue", "back", "--from", 1, "--to", 3).stdout
+    assert [requeue(cluster, "back")["returned"] for _ in range(2)] == [2, 0]
+    read = run(cluster, "consume", "back", "--share-group", "back", "-n", 4, "-f", "%p %k %s %h\n").stdout
+    assert read.decode().splitlines() == [f"1 k {value} trace=7" for value in "bcad"], read
+    write_letters(cluster, "dlq.back/1", "another", "back", b"x\n")
+    write_letters(cluster, "dlq.back/1", "back", "jobs", b"not its topic\n")
+    counts = requeue(cluster, "back", code=FAILED)
+    assert (counts["returned"], counts["skipped"], counts["of_other_groups"]) == (0, 1, 1), counts
+    assert b"no dead letter topic" in run(cluster, "group", "requeue", "failing", code=3).stderr
+
+
+def requeueing_without_copies(cluster):
+    failed_queue(cluster, "bare", [b"a", b"b", b"c"])
+    run(cluster, "topic", "trim", "bare/1", "--before", 1)
+    assert b"offset 0 of dlq.bare/1: it has no copy" in run(cluster, "group", "requeue", "bare", code=FAILED).stderr
+    read = run(cluster, "consume", "bare/1", "--from", 3, "-e", "-f", "%k %s %h\n").stdout
+    assert read == b"k b trace=7\nk c trace=7\n", read
+
+
+def continuing_a_requeue(cluster):
+    """The topic refuses a record in the second step."""
+    values = [b"%d" % number for number in range(1200)]
+    values[700] = b"x" * 50000
+    failed_queue(cluster, "halt", [b"a"])
+    run(cluster, "group", "reset-offsets", "halt", "halt", "--to", "latest")
+    write_letters(cluster, "dlq.halt/0", "halt", "halt", b"\n".join(values))
+    run(cluster, "config", "set", "--topic", "halt", "max.message.bytes=30000")
+    assert b"stopped at offset 700 of dlq.halt/0" in run(cluster, "group", "requeue", "halt", code=FAILED).stderr
+    run(cluster, "config", "unset", "--topic", "halt", "max.message.bytes")
+    assert requeue(cluster, "halt")["returned"] == 501
+    read = run(cluster, "consume", "halt/0", "-e").stdout.splitlines()
+    assert read[:700] + read[-500:] == values and len(read) < 1500
+
+
 def unwritten_letters(cluster):
     configs = ["share.delivery.count.limit=1", "errors.deadletterqueue.topic.name=dlq.missing"]
     run(cluster, "config", "set", "--group", "stuck", *configs)
@@ -244,6 +303,7 @@ def one_node(cluster):
     for part in (
         printing, dead_letters, failing_jobs, unwritten_letters, unusable_letter_topics, unwritable_output,
         bad_jobs_first, rejecting_and_running_letters_again,
+        requeueing_ranges, requeueing_without_copies, continuing_a_requeue,
         signalling_the_job_first, missing_programs, failing_pipeline,
         losing_the_lock, stopping_in_a_job, long_and_killed_jobs, fetching_ahead, at_the_budget, mistakes,
     ):  # fmt: skip

@@ -233,6 +233,8 @@ function groupCommands({ groups: [{ name }], dead_letter_topic: topic, dead_lett
     'Create the dead letter topic': topic && problem === 'missing' && create(topic),
     'Let the topic take dead letters':
       topic && problem === 'not_enabled' && stele(`config set --topic=${quoted(topic)} ${config}.group.enable=true`),
+    'Return the dead letters to their topic, where other groups see them again too':
+      topic && problem !== 'missing' && stele('group requeue', name),
     'Run the dead letters through PROGRAM, also those of other groups that use the topic; a letter without a copy is empty':
       topic &&
       problem !== 'missing' &&
