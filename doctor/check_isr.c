@@ -135,8 +135,8 @@ static void report_absence(struct stele_survey *survey, const struct stele_membe
         return;
     }
     stele_rule_fix_start(survey, finding, member->id);
-    stele_rule_fix(survey, finding, STELE_FIX_STELE, "If it is gone for good, move its replicas to other nodes.",
-                   "node decommission %d", (int)member->id);
+    stele_rule_fix_decommission(survey, finding, member->id,
+                                "If it is gone for good, move its replicas to other nodes.");
 }
 
 static void report_offline(struct stele_survey *survey, const struct affected *offline)

@@ -52,9 +52,8 @@ static void report_down(struct stele_survey *survey, const struct stele_member *
                      member->registration != NULL && member->registration->is_fenced ? " It is fenced." : "");
     stele_rule_fix_start(survey, finding, member->id);
     if (survey->facts->quorum != NULL && member->registration != NULL)
-        stele_rule_fix(survey, finding, STELE_FIX_STELE,
-                       "If it is gone for good, add another node, then move its replicas and remove it.",
-                       "node decommission %d", (int)member->id);
+        stele_rule_fix_decommission(survey, finding, member->id,
+                                    "If it is gone for good, add another node, then move its replicas and remove it.");
 }
 
 static void report_unresponsive(struct stele_survey *survey, const struct stele_member *member)

@@ -246,6 +246,23 @@ bool stele_member_is_foreign(const struct stele_survey *survey, const struct ste
     return member != NULL && member->endpoint != NULL && is_foreign(survey, member->endpoint);
 }
 
+void stele_rule_fix_decommission(struct stele_survey *survey, struct stele_finding *finding, int32_t node_id,
+                                 const char *text)
+{
+    const char *ids = "";
+    for (size_t i = 0; i < survey->member_count; i++) {
+        const struct stele_member *member = &survey->members[i];
+        const bool is_down =
+            !stele_member_is_up(member) && member->registration != NULL && member->registration->is_fenced;
+        if (is_down || member->id == node_id)
+            ids = stele_rule_text(survey, "%s %d", ids, (int)member->id);
+        if (is_down && member->id != node_id)
+            text = "If these nodes are gone for good, move their replicas and remove them. Leave out any that will "
+                   "return.";
+    }
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, text, "node decommission%s", ids);
+}
+
 void stele_rule_fix_start(struct stele_survey *survey, struct stele_finding *finding, int32_t node_id)
 {
     const struct stele_member *member = stele_survey_member(survey, node_id);

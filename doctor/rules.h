@@ -119,6 +119,10 @@ void stele_rule_fix_at(struct stele_survey *survey, struct stele_finding *findin
                        const char *text, const char *arguments);
 /** The fix for a node that is down. */
 void stele_rule_fix_start(struct stele_survey *survey, struct stele_finding *finding, int32_t node_id);
+/** The fix that decommissions a node that is down. If other registered nodes are down too, it names them all, and has
+ * its own text. */
+void stele_rule_fix_decommission(struct stele_survey *survey, struct stele_finding *finding, int32_t node_id,
+                                 const char *text);
 /** The fix that restarts a node; `options` follow its usual ones. */
 void stele_rule_fix_restart(struct stele_survey *survey, struct stele_finding *finding, int32_t node_id,
                             const char *text, const char *options);

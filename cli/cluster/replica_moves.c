@@ -86,11 +86,14 @@ static struct stele_result describe_batch(const struct run *run, struct stele_to
     return stele_topic_describe(run->client, names, out_topics);
 }
 
-static int check_cordon(const struct run *run, const struct stele_cluster_description *cluster)
+int stele_replica_moves_check_cordons(const struct stele_cli *cli, const struct stele_replica_moves *moves,
+                                      const struct stele_cluster_description *cluster)
 {
     for (size_t i = 0; i < cluster->member_count; i++) {
-        if (cluster->members[i]->node_id == run->moves->cordoned_id && !cluster->members[i]->is_cordoned)
-            return stele_cli_uncordoned(run->cli, run->moves->cordoned_id);
+        for (size_t k = 0; k < moves->cordoned_count && !cluster->members[i]->is_cordoned; k++) {
+            if (cluster->members[i]->node_id == moves->cordoned_ids[k])
+                return stele_cli_uncordoned(cli, moves->cordoned_ids[k]);
+        }
     }
     return STELE_CLI_DONE;
 }
@@ -104,7 +107,8 @@ static int skip_outdated(struct run *run)
     struct stele_result result = stele_cluster_describe(run->client, false, &cluster);
     if (result.code == 0)
         result = describe_batch(run, &topics);
-    const int status = result.code == 0 ? check_cordon(run, cluster) : stele_cli_report_controlled(run->cli, &result);
+    const int status = result.code == 0 ? stele_replica_moves_check_cordons(run->cli, run->moves, cluster)
+                                        : stele_cli_report_controlled(run->cli, &result);
     for (size_t i = 0; i < open.count && result.code == 0 && status == STELE_CLI_DONE; i++) {
         char text[STELE_MOVE_REASON_BYTES];
         const char *reason = stele_move_partition_change(topics, &open.wishes[i], &open.expectations[i]);
