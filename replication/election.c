@@ -133,12 +133,13 @@ static void isr_settle(struct work *work)
     set_take(&work->eligible, &work->state->elr, &work->next.replicas, &unfit);
 }
 
-/* Ends a reassignment whose targets are all in sync (4.9.2). True when it did. */
+/* Ends a reassignment that can complete. True when it did. */
 static bool reassignment_settle(struct work *work)
 {
     const struct stele_reassignment reassignment = {
         .replicas = work->next.replicas, .adding = work->next.adding, .removing = work->next.removing};
-    if (!stele_reassignment_is_done(&reassignment, &work->next.isr, &work->next.replicas)) {
+    if (!stele_reassignment_is_done(&reassignment, &work->next.isr, &work->eligible, work->view->min_isr,
+                                    &work->next.replicas)) {
         return false;
     }
     const struct stele_node_set isr = work->next.isr, eligible = work->eligible, none = {.count = 0};
@@ -362,8 +363,8 @@ enum stele_err stele_partition_change(const struct stele_partition_state *state,
     (void)reassignment_settle(&work);
     elect(&work);
     drop_predecessor(&work);
-    if (reassignment_settle(&work)) {
-        /* The one that was just elected is the only target. */
+    if (work.next.isr.count == 1 && reassignment_settle(&work)) {
+        /* The one that was just elected is the only target in sync. */
         STELE_ASSERT(work.next.isr.count == 1);
         STELE_ASSERT(work.next.isr.ids[0] == work.next.leader_id);
     }

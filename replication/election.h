@@ -12,7 +12,7 @@
  *   4.6  the partition epoch moves with every change; a change that changes nothing is none
  *   4.7  ELR (KIP-966): who left the ISR while it was below min.insync.replicas and has lost no memory; empty beside an
  *        ISR of that size. The ISR may become empty
- *   4.9  a reassignment ends inside any change in which every target is in sync
+ *   4.9  a reassignment ends inside any change in which it can complete (replication/reassignment.h)
  *
  * Departures from Kafka: a reassignment that is started or cancelled does not take away replicas that were to be added
  * where they are needed for min.insync.replicas copies of what was committed, unless may_lose_isr says so; once enough

@@ -16,7 +16,7 @@ static inline int32_t stele_default_min_isr(int32_t replication_factor)
 /** Returns a number from 1 to the replica count. `configured` is a positive number or STELE_MIN_ISR_DEFAULT.
  *
  * The default ignores replicas that a reassignment is still adding. It therefore changes only in the record that
- * completes a reassignment, when every replica is in the ISR and the ELR is empty, and growth never blocks writes. */
+ * completes a reassignment, when the ISR has the new minimum and the ELR is empty, and growth never blocks writes. */
 static inline int32_t stele_partition_min_isr(int32_t configured, const struct stele_partition_state *state)
 {
     if (configured == STELE_MIN_ISR_DEFAULT)

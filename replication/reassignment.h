@@ -20,8 +20,12 @@ STELE_MUST_CHECK enum stele_err stele_reassignment_start(const struct stele_part
 STELE_MUST_CHECK enum stele_err stele_reassignment_cancel(const struct stele_partition_state *state,
                                                           struct stele_reassignment *out_reassignment);
 
-/** True when one is under way and every target is in `isr` (4.9.2); then `out_replicas` are the targets. */
+/** True when one is under way and can complete; then `out_replicas` are the targets. It can if every target is in
+ * `isr`, or by Kafka's rule: the added replicas are in `isr`, and the ISR ends no smaller than it would be without
+ * them. Unlike Kafka, that rule also keeps `min_isr` (as configured) copies, or as many as there are. `eligible` are
+ * the replicas that had every committed record before this change. */
 bool stele_reassignment_is_done(const struct stele_reassignment *reassignment, const struct stele_node_set *isr,
+                                const struct stele_node_set *eligible, int32_t min_isr,
                                 struct stele_node_set *out_replicas);
 
 #endif
