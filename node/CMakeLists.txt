@@ -26,6 +26,7 @@ stele_module(node
         api/handle_form.c
         api/handle_groups.c
         api/handle_hello.c
+        api/handle_hold_writes.c
         api/handle_list_groups.c
         api/handle_list_offsets.c
         api/handle_list_transactions.c
@@ -102,7 +103,9 @@ stele_module(node
         controller/active_scan.c
         controller/active_tiers.c
         controller/admission.c
+        controller/change_log.c
         controller/cordon.c
+        controller/handover.c
         controller/log_inquiry.c
         controller/mirror_states.c
         controller/node_watch.c
@@ -152,6 +155,7 @@ stele_module(node
         kafka/kafka_alter_configs.c
         kafka/kafka_cluster.c
         kafka/kafka_configs.c
+        kafka/kafka_coordinator.c
         kafka/kafka_deposed.c
         kafka/kafka_dispatch.c
         kafka/kafka_elsewhere.c
@@ -278,6 +282,7 @@ stele_module(node
         partition/partition_flush.c
         partition/partition_follow.c
         partition/partition_handle.c
+        partition/partition_handover.c
         partition/file_check.c
         partition/partition_integrity.c
         partition/partition_lead.c

@@ -25,6 +25,7 @@ stele_module(replication
         registration.c
         registry.c
         types.c
+        write_hold.c
     DEPS stele::base)
 
 if(NOT STELE_BUILD_TESTS)

@@ -8,6 +8,7 @@
 #include "replication/guard.h"
 #include "replication/leader_isr.h"
 #include "replication/min_isr.h"
+#include "replication/write_hold.h"
 
 static const struct stele_leader_replica REPLICA_UNKNOWN = {
     .status = {.node_id = STELE_NO_NODE, .node_epoch = -1},
@@ -122,6 +123,7 @@ static void set_replicas(struct stele_leader *leader, const struct stele_leader_
         leader->followers[i] = followers[i];
     }
     leader->replicas = *replicas;
+    leader->hold.is_removed = stele_node_set_has(&event->state->removing, leader->node_id);
     leader->default_min_isr = stele_partition_min_isr(STELE_MIN_ISR_DEFAULT, event->state);
 }
 
@@ -196,6 +198,7 @@ void stele_leader_restart(struct stele_leader *leader, const struct stele_log_vi
     leader->now_ms = stele_max_i64(leader->now_ms, now_ms);
     leader->log = *log;
     leader->high_watermark = leader->epoch_start_offset = log->end_offset;
+    leader->hold.acked_offset = 0;
     begin_followers(leader, false);
 }
 
@@ -237,6 +240,7 @@ static void resign(struct stele_leader *leader, const struct stele_leader_event 
         leader->leader_epoch = event->state->leader_epoch; /* by which late fetches are fenced */
     }
     leader->is_leading = false;
+    leader->hold = (struct stele_write_hold){.acked_offset = 0};
     leader->isr_state = STELE_ISR_COMMITTED;
     leader->is_change_open = false;
     leader->resend_ms = INT64_MAX;
@@ -529,6 +533,9 @@ enum stele_err stele_leader_admits(const struct stele_leader *leader, int32_t ac
     /* The committed set: an expansion that nobody confirmed makes nothing admissible (1.2.3). */
     if (acks == -1 && leader->isr.count < stele_leader_min_isr(leader)) {
         return STELE_NOT_ENOUGH_REPLICAS;
+    }
+    if (acks == 1 && stele_write_hold_may_be_replaced(leader)) {
+        return STELE_NOT_LEADER_OR_FOLLOWER;
     }
     return acks == -1 && stele_leader_is_stranded(leader) ? STELE_NOT_LEADER_OR_FOLLOWER : STELE_OK;
 }

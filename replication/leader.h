@@ -70,6 +70,7 @@ struct stele_leader_settings {
     int32_t min_insync_replicas; /* or STELE_MIN_ISR_DEFAULT */
     int32_t replica_lag_ms;      /* replica.lag.time.max.ms */
     bool is_flush_before_ack;
+    int32_t handover_wait_ms; /* replication/write_hold.h */
 };
 
 enum {
@@ -161,6 +162,14 @@ enum stele_leader_reached {
     STELE_LEADER_REACHED_COUNT
 };
 
+/** replication/write_hold.h. All zero while the node does not lead. Times are monotonic; 0: none. */
+struct stele_write_hold {
+    int64_t acked_offset;       /* the end of the last batch with acks=1 */
+    int64_t requested_until_ms; /* by HoldWrites */
+    int64_t expand_until_ms;    /* for an ISR expansion */
+    bool is_removed;            /* a reassignment in progress removes this replica */
+};
+
 struct stele_leader {
     int32_t node_id;
     int64_t node_epoch; /* of this node's registration */
@@ -191,6 +200,7 @@ struct stele_leader {
     int32_t min_isr_floor;           /* 0: none */
     int32_t default_min_isr;         /* what STELE_MIN_ISR_DEFAULT means for `replicas` */
     uint64_t last_change_id;
+    struct stele_write_hold hold;
 
     uint64_t reached; /* bits of enum stele_leader_reached, for tests */
 };
@@ -251,7 +261,7 @@ void stele_leader_check(const struct stele_leader *leader);
 int32_t stele_leader_min_isr(const struct stele_leader *leader);
 
 /** Whether another node probably leads, and this one cannot learn it: it is deposed, or it is isolated and waits for a
- * silent or unreachable follower. Writes with acks=all then get NOT_LEADER_OR_FOLLOWER, so that clients ask others. */
+ * silent or unreachable follower. Writes then get NOT_LEADER_OR_FOLLOWER, so that clients ask others. */
 bool stele_leader_is_stranded(const struct stele_leader *leader);
 
 /** Whether a produce may be appended. Errors: NOT_LEADER_OR_FOLLOWER, INVALID_REQUIRED_ACKS, NOT_ENOUGH_REPLICAS. */

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "replication/guard.h"
+#include "replication/write_hold.h"
 
 struct stele_leader_replica *stele_leader__replica(struct stele_leader *leader, int32_t node_id)
 {
@@ -164,6 +165,7 @@ void stele_leader__commit_isr(struct stele_leader *leader, const struct stele_no
         }
     }
     leader->partition_epoch = partition_epoch;
+    leader->hold.expand_until_ms = 0;
     leader->isr_state = STELE_ISR_COMMITTED;
     leader->is_change_open = false;
     leader->resend_ms = INT64_MAX;
@@ -212,6 +214,7 @@ void stele_leader__isr_answer(struct stele_leader *leader, const struct stele_is
     }
     if (answer->err == STELE_INELIGIBLE_REPLICA || answer->err == STELE_OPERATION_NOT_ATTEMPTED) {
         STELE_REACHED(leader, STELE_LEADER_REACHED_CHANGE_REFUSED);
+        leader->hold.expand_until_ms = 0;
         leader->isr_state = STELE_ISR_COMMITTED;
         leader->resend_ms = INT64_MAX;
         leader->retry_after_ms = leader->now_ms + STELE_ISR_BACKOFF_MS;
@@ -342,7 +345,7 @@ static bool propose_expand(struct stele_leader *leader, int32_t fetcher_id, stru
 {
     for (int32_t step = 0; step < leader->replicas.count; step++) {
         int32_t i = (leader->expand_from + step) % leader->replicas.count;
-        if (!may_expand(leader, i, fetcher_id)) {
+        if (!may_expand(leader, i, fetcher_id) || !stele_write_hold_admits_joiner(leader, leader->replicas.ids[i])) {
             continue;
         }
         struct stele_node_set isr = leader->isr;

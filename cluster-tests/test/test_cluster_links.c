@@ -81,14 +81,14 @@ static void test_a_leader_learns_from_a_peer_that_it_is_fenced(void **state)
 }
 
 /* For all that it knows, the others are down. */
-static void test_an_isolated_leader_refuses_only_acks_all(void **state)
+static void test_an_isolated_leader_refuses_writes(void **state)
 {
     (void)state;
     begin(1, LED_BY_OTHER, 3, NULL);
     cut(others[0], controller, true);
     cut(others[0], others[1], true);
     expect_writers_sent_away(others[0]);
-    assert_ok(put_to(&topic_id, others[0], 1, 1, 10));
+    assert_int_equal(put_to(&topic_id, others[0], 1, 1, 10), STELE_NOT_LEADER_OR_FOLLOWER);
     cut(others[0], controller, false);
     cut(others[0], others[1], false);
     cluster_nodes_until(&cluster, is_whole, "it is back");
@@ -528,7 +528,7 @@ int main(void)
         cmocka_unit_test(test_an_idle_follower_leaves_and_returns),
         cmocka_unit_test(test_a_frozen_follower_of_an_idle_partition_returns),
         cmocka_unit_test(test_a_leader_learns_from_a_peer_that_it_is_fenced),
-        cmocka_unit_test(test_an_isolated_leader_refuses_only_acks_all),
+        cmocka_unit_test(test_an_isolated_leader_refuses_writes),
         cmocka_unit_test(test_a_node_that_hears_nothing_is_fenced_despite_its_heartbeat),
         cmocka_unit_test(test_a_distant_follower_is_not_silent),
         cmocka_unit_test(test_an_idle_cluster_replaces_no_connection),

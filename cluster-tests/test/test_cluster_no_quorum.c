@@ -131,7 +131,7 @@ static void connect_anew(void)
     assert_true(cluster_kafka_connect(&kafka, cluster.nodes[survivor - 1].address, WAIT_MS));
 }
 
-/* The connection is no longer new after 2 s, and an unreachable node closes it after 3 s. */
+/* An unreachable node closes a silent connection after 3 s. */
 static void connect_and_wait(void)
 {
     connect_anew();
@@ -171,23 +171,114 @@ TEST(kafka_clients_find_what_runs)
     }
 }
 
-TEST(kafka_clients_ask_elsewhere_for_what_may_have_moved)
+/* Sends a Metadata request every 250 ms, and connects again after a close. */
+static int count_closes(const char *topic, int seconds)
 {
-    for (int type = GROUP; type <= TRANSACTION; type++) {
-        connect_anew();
-        assert_false(gets_coordinator(type, far_keys[type], (int16_t)(3 + type)));
+    int closes = 0;
+    connect_anew();
+    for (int i = 0; i < 4 * seconds; i++) {
+        if (!gets_metadata(topic)) {
+            closes++;
+            connect_anew();
+        }
+        sim_client_pause(&sim, SECOND_US / 4);
     }
-    connect_and_wait();
-    assert_false(gets_metadata("wide"));
-    connect_and_wait();
-    assert_false(gets_metadata("unknown"));
-    connect_and_wait();
-    assert_false(is_served(KAFKA_METADATA, 12, (union kafka_request){.metadata = {.topics = NULL}}));
+    return closes;
+}
 
+TEST(the_survivor_of_an_outage_closes_nothing)
+{
+    assert_int_equal(count_closes("wide", 40), 0);
+    assert_int_equal(response.metadata.topics[0].partitions[0].leader_id, survivor);
+    assert_true(gets_metadata("unknown"));
+    for (int type = GROUP; type <= TRANSACTION; type++) {
+        assert_true(gets_coordinator(type, far_keys[type], 3));
+        assert_true(response.find_coordinator.node_id == controller || response.find_coordinator.node_id == others[1]);
+    }
+}
+
+static void isolate(bool is_cut)
+{
+    cut(survivor, controller, is_cut);
+    cut(survivor, others[1], is_cut);
+}
+
+static void ask_an_isolated_node(void)
+{
     connect_anew();
     assert_true(gets_metadata("wide"));
-    sim_client_pause(&sim, SECOND_US);
-    assert_false(gets_metadata("t")); /* it was closed when it was idle */
+    isolate(true);
+    sim_client_pause(&sim, 4 * (int64_t)SECOND_US);
+    assert_true(gets_metadata("t"));
+    assert_false(gets_metadata("wide"));
+    connect_anew(); /* at first, a client cannot come back */
+    assert_false(gets_metadata("t"));
+    sim_client_pause(&sim, 2 * (int64_t)SECOND_US);
+    assert_in_range(count_closes("wide", 60), 4, 8);
+    assert_in_range(count_closes("unknown", 65), 1, 2);
+    isolate(false);
+}
+
+static void test_an_isolated_node_closes_rarely(void **state)
+{
+    (void)state;
+    begin_cluster();
+    run_and_end(ask_an_isolated_node);
+}
+
+static int32_t next_coordinator;
+
+static void find_the_next_coordinator(void)
+{
+    bool is_named = false;
+    for (int i = 0; i < 6; i++) {
+        connect_anew();
+        assert_true(gets_coordinator(GROUP, near_keys[GROUP], 4));
+        assert_int_not_equal(response.find_coordinator.coordinators[0].node_id, survivor);
+        is_named |= response.find_coordinator.coordinators[0].node_id == next_coordinator;
+        sim_client_pause(&sim, SECOND_US);
+    }
+    assert_true(is_named);
+    isolate(false);
+}
+
+static void get_the_coordinator_of_a_peer(void)
+{
+    connect_anew();
+    for (int i = 0; i < 40; i++) {
+        assert_true(gets_coordinator(GROUP, near_keys[GROUP], 3));
+        assert_int_equal(response.find_coordinator.node_id, next_coordinator);
+        assert_true(gets_metadata("t"));
+        sim_client_pause(&sim, SECOND_US);
+    }
+    cut(survivor, controller, false);
+}
+
+static void cut_off_a_coordinator(bool has_peer)
+{
+    begin_nodes(1, "offsets.topic.num.partitions", "3");
+    begin_topic((const int[]){0}, 1, NULL);
+    survivor = others[0];
+    choose_key(GROUP, true, near_keys[GROUP]);
+    cluster_nodes_run(&cluster, SECOND_US);
+    cut(survivor, controller, true);
+    if (!has_peer)
+        cut(survivor, others[1], true);
+    cluster_nodes_run(&cluster, 10 * (int64_t)SECOND_US);
+    next_coordinator = coordinator_of(GROUP, near_keys[GROUP]);
+    run_and_end(has_peer ? get_the_coordinator_of_a_peer : find_the_next_coordinator);
+}
+
+static void test_an_isolated_coordinator_names_its_successor(void **state)
+{
+    (void)state;
+    cut_off_a_coordinator(false);
+}
+
+static void test_a_deposed_node_responds_on_the_open_connection(void **state)
+{
+    (void)state;
+    cut_off_a_coordinator(true);
 }
 
 static void fill_the_disk_and_free_it(void)
@@ -198,14 +289,15 @@ static void fill_the_disk_and_free_it(void)
     sim_disk_arm(disk, 1, &full);
     assert_int_equal(stele_topic_delete(sim.client, "wide").code, 0);
     sim_client_pause(&sim, 5 * (int64_t)SECOND_US);
-    assert_false(gets_metadata("t"));
+    assert_true(gets_metadata("wide"));
+    assert_int_equal(response.metadata.topics[0].error_code, STELE_UNKNOWN_TOPIC_OR_PARTITION);
     sim_disk_heal(disk);
     connect_and_wait();
     assert_true(gets_metadata("t"));
 }
 
 /* The quorum works, and the node is not fenced. */
-static void test_a_node_that_cannot_store_metadata_sends_clients_elsewhere(void **state)
+static void test_a_node_that_cannot_store_metadata_uses_that_of_a_peer(void **state)
 {
     (void)state;
     begin_cluster();
@@ -228,7 +320,7 @@ static void ask_behind_a_black_hole(void)
 {
     connect_and_wait();
     assert_true(gets_metadata("t"));
-    assert_false(gets_metadata("wide"));
+    assert_in_range(count_closes("wide", 15), 1, 2);
     lose_large_packets(false);
 }
 
@@ -254,10 +346,8 @@ static void test_a_node_that_gets_no_large_packets_sends_clients_elsewhere(void 
 
 static void ask_a_follower_behind_a_black_hole(void)
 {
-    connect_and_wait();
-    assert_false(gets_metadata("t"));
-    connect_and_wait();
-    assert_false(gets_metadata("large"));
+    assert_in_range(count_closes("t", 10), 1, 4);
+    assert_in_range(count_closes("large", 20), 1, 3);
     lose_large_packets(false);
     sim_client_pause(&sim, 10 * (int64_t)SECOND_US);
     connect_and_wait();
@@ -539,8 +629,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_kafka_clients_find_what_runs),
-        cmocka_unit_test(test_kafka_clients_ask_elsewhere_for_what_may_have_moved),
-        cmocka_unit_test(test_a_node_that_cannot_store_metadata_sends_clients_elsewhere),
+        cmocka_unit_test(test_the_survivor_of_an_outage_closes_nothing),
+        cmocka_unit_test(test_an_isolated_node_closes_rarely),
+        cmocka_unit_test(test_an_isolated_coordinator_names_its_successor),
+        cmocka_unit_test(test_a_deposed_node_responds_on_the_open_connection),
+        cmocka_unit_test(test_a_node_that_cannot_store_metadata_uses_that_of_a_peer),
         cmocka_unit_test(test_a_node_that_gets_no_large_packets_sends_clients_elsewhere),
         cmocka_unit_test(test_a_follower_that_gets_no_large_packets_sends_clients_elsewhere),
         cmocka_unit_test(test_an_idle_node_that_gets_no_large_packets_sends_clients_elsewhere),

@@ -5,6 +5,7 @@
 #include "node/api/turn_call.h"
 #include "node/controller/active_partitions.h"
 #include "node/controller/active_recovery.h"
+#include "node/controller/handover.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -23,6 +24,7 @@ struct elect {
     struct stele_elect_leaders_result *results;
     size_t count;
     struct stele_log_inquiry inquiry;
+    struct stele_handover handover;
 };
 
 static struct elect *elect_of(struct stele_turn_call *base)
@@ -203,7 +205,11 @@ static enum stele_err elect_one(struct elect *elect, const struct target *target
     enum stele_err err =
         stele_partition_elect(&partition->state, STELE_ELECT_PREFERRED, STELE_NO_NODE, &view, &outcome);
     if (err == STELE_OK)
-        err = stele_active_add_partition(turn, &target->topic_id, target->number, &outcome.next);
+        err = stele_handover_add(&elect->handover, turn, topic, target->number, &outcome.next);
+    if (err == STELE_REQUEST_TIMED_OUT) {
+        result->message = "the preferred leader has not caught up with the records written with acks=1; try again";
+        return STELE_PREFERRED_LEADER_NOT_AVAILABLE;
+    }
     if (err != STELE_OK)
         return err;
     partition->is_in_turn = true;
@@ -226,14 +232,15 @@ static void begin(struct stele_active_turn *turn)
                                                       .lost_first_offset = -1,
                                                       .lost_end_offset = -1};
         result->err = elect_one(elect, target, result);
-        if (result->err != STELE_OK)
+        if (result->err != STELE_OK && (is_forced(elect) || result->message[0] == 0))
             result->message = why(result->err);
         elect->base.has_no_memory = result->err == STELE_NO_MEMORY;
     }
     stele_active_unmark(turn);
     if (elect->base.has_no_memory)
         turn->count = 0;
-    stele_active_write(turn);
+    if (!stele_handover_defer(&elect->handover, turn))
+        stele_active_write(turn);
 }
 
 static void trace(const struct elect *elect)
@@ -253,6 +260,7 @@ static void done(struct stele_active_turn *turn, enum stele_err err)
 {
     struct elect *elect = elect_of(stele_turn_call_of(turn));
     struct stele_elect_leaders_response *response = &elect->base.call->response.body.elect_leaders;
+    stele_handover_reset(&elect->handover);
     if (err == STELE_OK && is_forced(elect) && !elect->base.has_no_memory)
         trace(elect);
     *response = err != STELE_OK
@@ -267,6 +275,7 @@ static void release(struct stele_server_call *call)
 {
     struct elect *elect = elect_of(call->state);
     stele_log_inquiry_drop(&elect->inquiry);
+    stele_handover_reset(&elect->handover);
     stele_active_drop(&elect->base.turn);
 }
 

@@ -6,6 +6,7 @@
 #include "node/controller/active_partitions.h"
 #include "node/controller/admission.h"
 #include "node/controller/cordon.h"
+#include "node/controller/handover.h"
 #include "node/controller/replica_list.h"
 
 #include <string.h>
@@ -16,6 +17,7 @@ struct reassign {
     int32_t node_count;
     struct stele_reassign_result *results;
     struct stele_error refusal; /* of the whole request, by the budget for metadata */
+    struct stele_handover handover;
 };
 
 static struct reassign *reassign_of(struct stele_active_turn *turn)
@@ -30,6 +32,7 @@ static bool list_nodes(struct reassign *reassign)
         stele_arena_array(&reassign->base.turn.arena, (size_t)registry->count + 1, sizeof(*reassign->nodes));
     if (reassign->nodes == NULL)
         return false;
+    reassign->node_count = 0;
     for (int32_t i = 0; i < registry->count; i++) {
         const struct stele_node_registration *node = stele_registry_at(registry, i);
         reassign->nodes[reassign->node_count++] =
@@ -47,6 +50,9 @@ static const char *why(enum stele_err err, const struct stele_reassigned_partiti
         return "there is no such partition";
     case STELE_INVALID_REQUEST:
         return "the partition is named twice";
+    case STELE_REQUEST_TIMED_OUT:
+        return "nothing was changed, because the next leader has not caught up with the records written with acks=1; "
+               "try again";
     case STELE_NO_REASSIGNMENT_IN_PROGRESS:
         return "no reassignment is in progress";
     case STELE_INVALID_REPLICA_ASSIGNMENT:
@@ -78,6 +84,7 @@ static enum stele_err change_one(struct reassign *reassign, const struct stele_r
     struct stele_partition_change change = {.reassign =
                                                 asked->is_cancelled ? STELE_REASSIGN_CANCEL : STELE_REASSIGN_START};
     struct stele_partition_outcome outcome;
+    struct stele_partition_view view;
     enum stele_err err = STELE_OK;
     if (partition == NULL)
         return STELE_UNKNOWN_TOPIC_OR_PARTITION;
@@ -97,8 +104,12 @@ static enum stele_err change_one(struct reassign *reassign, const struct stele_r
                                        &change.target, error);
     if (err == STELE_OK)
         err = stele_cordon_check_replicas(turn->active, &change.target, &partition->state.replicas, error);
-    if (err == STELE_OK)
-        err = stele_active_change(turn, topic, asked->partition, &change, NULL, &outcome);
+    if (err != STELE_OK)
+        return err;
+    stele_active_view(turn->active, topic, &partition->state, &change.target, NULL, &view);
+    err = stele_partition_change(&partition->state, &change, &view, &outcome);
+    if (err == STELE_OK && outcome.changed != 0)
+        err = stele_handover_add(&reassign->handover, turn, topic, asked->partition, &outcome.next);
     partition->is_in_turn = err == STELE_OK && outcome.changed != 0;
     return err;
 }
@@ -124,13 +135,15 @@ static void begin(struct stele_active_turn *turn)
     stele_active_unmark(turn);
     if (reassign->base.has_no_memory || stele_admit_turn(turn, reassign->base.client, &reassign->refusal) != STELE_OK)
         turn->count = 0;
-    stele_active_write(turn);
+    if (!stele_handover_defer(&reassign->handover, turn))
+        stele_active_write(turn);
 }
 
 static void done(struct stele_active_turn *turn, enum stele_err err)
 {
     struct reassign *reassign = reassign_of(turn);
     struct stele_server_call *call = reassign->base.call;
+    stele_handover_reset(&reassign->handover);
     call->response.body.reassign =
         err != STELE_OK ? (struct stele_reassign_response){.err = err, .message = stele_metadata_log_why(err)}
                         : (struct stele_reassign_response){.message = "",
@@ -140,6 +153,13 @@ static void done(struct stele_active_turn *turn, enum stele_err err)
         call->response.body.reassign =
             (struct stele_reassign_response){.err = reassign->refusal.err, .message = reassign->refusal.text};
     stele_turn_call_home(&reassign->base);
+}
+
+static void release(struct stele_server_call *call)
+{
+    struct stele_turn_call *base = call->state;
+    stele_handover_reset(&reassign_of(&base->turn)->handover);
+    stele_active_drop(&base->turn);
 }
 
 void stele_handle_reassign(struct stele_server_call *call)
@@ -152,4 +172,5 @@ void stele_handle_reassign(struct stele_server_call *call)
     reassign->base.turn.begin = begin;
     reassign->base.turn.done = done;
     stele_turn_call_begin(&reassign->base, call);
+    call->release = release;
 }

@@ -450,12 +450,19 @@ static void withdrawal_done(struct stele_active_turn *turn, enum stele_err err)
     life->broker->left(life->broker);
 }
 
+static void handover_prepared(struct stele_handover *handover)
+{
+    struct stele_life *life = STELE_CONTAINER_OF(handover, struct stele_life, handover);
+    stele_handover_reset(handover);
+    step(life, (struct stele_life_event){.kind = STELE_LIFE_EVENT_LEAVE});
+}
+
 void stele_life_leave(struct stele_life *life)
 {
     if (!life->is_begun || life->machine.state == STELE_LIFE_STOPPED) {
         life->broker->left(life->broker);
     } else if (life->broker->node->has_peers) {
-        step(life, (struct stele_life_event){.kind = STELE_LIFE_EVENT_LEAVE});
+        stele_handover_prepare_stop(&life->handover, life->broker->active, handover_prepared);
     } else if (life->broker->mlog->image.level >= STELE_FEATURE_LASTING_REGISTRATION || !STELE_GUARD(1511)) {
         life->is_begun = false;
         life->broker->left(life->broker);
@@ -574,6 +581,7 @@ void stele_life_end(struct stele_life *life)
 {
     life->is_begun = false;
     stele_active_drop(&life->withdrawal);
+    stele_handover_reset(&life->handover);
     stele_timer_cancel(life->broker->shard->wheel, &life->timer);
     stele_timer_cancel(life->broker->shard->wheel, &life->mark_timer);
     for (struct life_call *call = call_to_end(life); call != NULL; call = call_to_end(life)) {

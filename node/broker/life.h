@@ -16,6 +16,7 @@
 #include "base/env.h"
 #include "base/timing_wheel.h"
 #include "node/controller/active.h"
+#include "node/controller/handover.h"
 #include "replication/node_life.h"
 
 struct stele_broker;
@@ -39,6 +40,7 @@ struct stele_life {
     enum stele_err mark_err;
     bool has_older_mark;                 /* after the job, a directory that works still holds another epoch */
     struct stele_active_turn withdrawal; /* the stop of a node without peers */
+    struct stele_handover handover;      /* before a node with peers asks to leave */
 };
 
 void stele_life_init(struct stele_life *life, struct stele_broker *broker);

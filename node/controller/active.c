@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "node/controller/active_partitions.h"
+#include "node/controller/change_log.h"
 #include "node/core/context.h"
 #include "node/core/settings.h"
 #include "replication/guard.h"
@@ -118,12 +119,14 @@ static void tell(struct stele_active_turn *turn, enum stele_err err)
     if (active->turn == turn)
         active->turn = NULL;
     struct stele_arena arena = turn->arena;
+    const struct stele_change_log *change_log = err == STELE_OK ? turn->change_log : NULL;
     stele_mem_free(active->shard->env->mem, turn->records);
     turn->records = NULL;
     turn->count = turn->capacity = 0;
     turn->active = NULL;
     post(active);
     turn->done(turn, err);
+    stele_change_log_write(change_log, active->shard->env); /* after the cause, which `done` logs */
     stele_arena_deinit(&arena);
 }
 
@@ -166,6 +169,7 @@ void stele_active_take(struct stele_active *active, struct stele_active_turn *tu
     turn->active = active;
     turn->elections = turn->unclean_elections = 0;
     turn->change.count = 0;
+    turn->change_log = NULL;
     stele_list_init(&turn->change.link);
     stele_arena_init(&turn->arena, active->shard->env->mem, STELE_MEM_METADATA, ARENA_BYTES_MAX);
     stele_list_push(&active->turns, &turn->link);
@@ -270,6 +274,7 @@ void stele_active_write(struct stele_active_turn *turn)
         write_early(turn);
         return;
     }
+    turn->change_log = stele_change_log_collect(turn);
     turn->change = (struct stele_metadata_change){.records = turn->records, .count = turn->count, .done = written};
     stele_metadata_log_change(log_of(turn->active), &turn->change);
 }

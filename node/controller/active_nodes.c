@@ -556,6 +556,7 @@ static void fence_begin(struct stele_active_turn *turn)
     enum stele_err err = STELE_OK;
     if (node_id != STELE_NO_NODE) {
         nodes->fenced_id = node_id;
+        nodes->fenced_cause = stele_node_watch_cause(&nodes->watch, node_id);
         nodes->fenced_epoch = stele_registry_find(&nodes->active->registry, node_id)->node_epoch;
         err = add_flags(turn, node_id, &verdict);
         if (err == STELE_OK) {
@@ -577,8 +578,7 @@ static void fence_done(struct stele_active_turn *turn, enum stele_err err)
     nodes->is_fencing = false;
     settle_more(nodes);
     if (err == STELE_OK)
-        trace(nodes->active, STELE_TRACE_NODE_FENCED, "its heartbeats stopped, or its connections closed",
-              nodes->fenced_id, nodes->fenced_epoch);
+        trace(nodes->active, STELE_TRACE_NODE_FENCED, nodes->fenced_cause, nodes->fenced_id, nodes->fenced_epoch);
     if (err == STELE_NO_MEMORY || err == STELE_NO_SPACE)
         rest(nodes);
     else

@@ -32,6 +32,7 @@ struct stele_active_nodes {
     int64_t rest_until_ms; /* nobody is fenced before */
     int32_t fenced_id;     /* by that turn */
     int64_t fenced_epoch;
+    const char *fenced_cause;
     int partitions_max;                /* changed by one batch */
     struct stele_active_turn settling; /* what is not in line with who is active */
     bool wants_settling, is_settling;

@@ -47,10 +47,9 @@ static enum stele_err look_at(struct stele_active_scan *scan, const struct stele
         has_flapping_link(scan->active, partition->state.replicas.ids[0]) ||
         stele_partition_elect(&partition->state, STELE_ELECT_PREFERRED, STELE_NO_NODE, &view, &outcome) != STELE_OK)
         return STELE_OK;
-    enum stele_err err = stele_active_add_partition(&scan->turn, &topic->topic_id, number, &outcome.next);
-    if (err == STELE_OK)
-        stele_election_scan_elected(&scan->scan);
-    return err;
+    const enum stele_err err = stele_handover_add(&scan->handover, &scan->turn, topic, number, &outcome.next);
+    stele_election_scan_elected(&scan->scan);
+    return err == STELE_REQUEST_TIMED_OUT ? STELE_OK : err;
 }
 
 /* A pass. What it could not write it meets again in the next round. */
@@ -63,13 +62,17 @@ static void begin(struct stele_active_turn *turn)
     enum stele_err err = STELE_OK;
     scan->scan.interval_ms = interval_ms(scan);
     stele_election_scan_begin(&scan->scan);
+    const struct stele_election_scan before = scan->scan;
     while ((position = stele_election_scan_next(&scan->scan, count, now_ms(scan))) >= 0) {
         for (; position - first >= topic->partition_count; topic = topic->by_name.next)
             first += topic->partition_count;
         if (err == STELE_OK)
             err = look_at(scan, topic, (int32_t)(position - first));
     }
-    stele_active_write(turn);
+    if (stele_handover_defer(&scan->handover, turn))
+        scan->scan = before;
+    else
+        stele_active_write(turn);
 }
 
 static void arm(struct stele_active_scan *scan)
@@ -81,6 +84,7 @@ static void done(struct stele_active_turn *turn, enum stele_err err)
 {
     struct stele_active_scan *scan = STELE_CONTAINER_OF(turn, struct stele_active_scan, turn);
     (void)err;
+    stele_handover_reset(&scan->handover);
     scan->is_in_turn = false;
     if (scan->is_on)
         arm(scan);
@@ -123,5 +127,6 @@ void stele_active_scan_end(struct stele_active_scan *scan)
 {
     stele_timer_cancel(shard_of(scan)->wheel, &scan->timer);
     stele_active_drop(&scan->turn);
+    stele_handover_reset(&scan->handover);
     scan->is_on = scan->is_in_turn = false;
 }

@@ -4,6 +4,7 @@
 #define STELE_NODE_ACTIVE_SCAN_H
 
 #include "node/controller/active.h"
+#include "node/controller/handover.h"
 #include "replication/election_scan.h"
 
 struct stele_active_scan {
@@ -13,6 +14,7 @@ struct stele_active_scan {
     struct stele_election_scan scan;
     struct stele_timer timer;
     struct stele_active_turn turn;
+    struct stele_handover handover;
 };
 
 void stele_active_scan_init(struct stele_active_scan *scan, struct stele_active *active);

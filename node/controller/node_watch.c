@@ -178,6 +178,21 @@ void stele_node_watch_probe(struct stele_node_watch *watch, int32_t node_id)
         send_probe(watch, peer);
 }
 
+const char *stele_node_watch_cause(const struct stele_node_watch *watch, int32_t node_id)
+{
+    const struct stele_registry *registry = &watch->active->registry;
+    const struct stele_peer *peer = is_watching(watch) ? stele_peers_find(watch->active->peers, node_id) : NULL;
+    const struct stele_node_probe *probe = peer != NULL ? &watch->probes[peer - peer->peers->items] : NULL;
+    const int64_t contact_ms = stele_registry_contact_ms(registry, node_id);
+    if (peer != NULL && peer->is_gone)
+        return "it accepts no connections";
+    if (probe != NULL && probe->silent_since_ms >= 0 && probe->left_ms <= 0)
+        return "it does not respond to probes";
+    if (contact_ms < 0 || now_of(watch) >= contact_ms + registry->settings.session_ms)
+        return "it sent no heartbeat for broker.session.timeout.ms";
+    return "its connection to the controller closed";
+}
+
 void stele_node_watch_init(struct stele_node_watch *watch, struct stele_active *active,
                            void (*suspect)(struct stele_node_watch *, const struct stele_node_registration *))
 {

@@ -44,6 +44,8 @@ void stele_node_watch_update(struct stele_node_watch *watch, bool is_new_epoch);
 void stele_node_watch_peer_changed(struct stele_node_watch *watch, struct stele_peer *peer, bool was_up);
 /** Something hints that the node is dead: checks that it can be reached. */
 void stele_node_watch_probe(struct stele_node_watch *watch, int32_t node_id);
+/** Why the node's session has ended, as a constant text for the log. Call it before the node is fenced. */
+const char *stele_node_watch_cause(const struct stele_node_watch *watch, int32_t node_id);
 /** The node's registration if it is unfenced and this is the active controller; otherwise NULL. */
 const struct stele_node_registration *stele_node_watch_find(const struct stele_node_watch *watch, int32_t node_id);
 

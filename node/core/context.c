@@ -1,6 +1,7 @@
 #include "node/core/context.h"
 
 #include "node/core/settings.h"
+#include "replication/write_hold.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -93,6 +94,7 @@ static void read_limits(struct stele_node_context *node)
     limits->checkpoint_ms =
         stele_min_i64(limits->checkpoint_ms, bounded_ms(settings, "log.flush.start.offset.checkpoint.interval.ms"));
     limits->replica_lag_ms = (int32_t)bounded_ms(settings, "replica.lag.time.max.ms");
+    limits->handover_wait_ms = stele_handover_wait_ms(stele_settings_int(settings, "broker.session.timeout.ms"));
     limits->replica_fetch_wait_ms = (int32_t)bounded_ms(settings, "replica.fetch.wait.max.ms");
     limits->replica_fetch_backoff_ms = (int32_t)bounded_ms(settings, "replica.fetch.backoff.ms");
     limits->replica_fetch_bytes_max = (int32_t)stele_settings_int(settings, "replica.fetch.max.bytes");

@@ -79,6 +79,7 @@ struct stele_node_limits {
     int metrics_topics_max;
     int opening_max; /* partitions that one shard opens at the same time */
     int32_t replica_lag_ms;
+    int32_t handover_wait_ms; /* replication/write_hold.h */
     int32_t replica_fetch_bytes_max, replica_fetch_response_bytes_max, replica_fetch_wait_ms, replica_fetch_backoff_ms;
     int32_t replica_fetch_window_bytes;
     int64_t replica_timeout_ms;

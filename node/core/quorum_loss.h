@@ -13,8 +13,9 @@ enum { STELE_QUORUM_LOSS_MS = 5000 };
 
 /** All zero at the start of a node. */
 struct stele_quorum_loss {
-    _Atomic bool is_leaderless;  /* also during an ordinary election */
-    _Atomic int64_t duration_ms; /* without contact with a leader; 0: no loss is reported */
+    _Atomic bool is_leaderless;    /* also during an ordinary election */
+    _Atomic bool is_majority_down; /* so many voters refuse connections that the others are no majority */
+    _Atomic int64_t duration_ms;   /* without contact with a leader; 0: no loss is reported */
     _Atomic int32_t voter_count, missing_count;
     _Atomic int32_t missing[STELE_VOTERS_MAX]; /* the ids of the voters that do not respond */
     /* Until the cluster has formed: the ids of the peers that this node has not reached. */

@@ -1,8 +1,6 @@
 /* Decodes a Kafka request and calls its handler. ApiVersions is here too, because it lists the handlers. */
-#include "base/guard.h"
 #include "node/api/services.h"
 #include "node/core/context.h"
-#include "node/kafka/kafka_elsewhere.h"
 #include "node/kafka/kafka_release.h"
 #include "node/kafka/kafka_reply.h"
 #include "node/metadata/metadata_replay.h"
@@ -93,10 +91,7 @@ static void refuse_api_versions(struct kafka_call *kafka)
 
 static void handle(struct kafka_call *kafka)
 {
-    if (stele_kafka_should_ask_elsewhere(kafka) && STELE_GUARD(674)) {
-        stele_server_call_fail(kafka->call, "this node is cut off from the controller, so its metadata is stale");
-        return;
-    }
+    kafka->call->session->has_produced |= kafka->header.api_key == KAFKA_PRODUCE;
     if (kafka->call->shard->node->access.is_on && !stele_access_begin(kafka->call))
         return;
     switch (kafka->header.api_key) {

@@ -7,9 +7,11 @@
 #include "node/kafka/kafka_groups.h"
 #include "node/metadata/metadata_view.h"
 
+enum { GUARD_SURVIVOR_KEEPS_CONSUMERS = 2758, GUARD_CLOSES_BECOME_RARE = 2759 };
 enum {
-    AFTER_FIRST_MS = 150, /* for which a connection still counts as new */
-    BEHIND_MS = 2000,     /* longer than the pause between two fetches of metadata that fail */
+    KEPT_MS_MIN = 1000, /* for which a connection that was opened during the fault stays open */
+    KEPT_MS_MAX = 30000,
+    BEHIND_MS = 2000, /* longer than the pause between two fetches of metadata that fail */
 };
 
 static bool may_have_moved(const struct stele_shard *shard, const struct stele_metadata_partition *partition)
@@ -31,17 +33,6 @@ static bool topic_may_be_outdated(const struct stele_shard *shard, const struct 
     return topic == NULL;
 }
 
-static bool reaches_another_node(const struct stele_shard *shard)
-{
-    for (int i = 0; i < shard->nodes->count; i++) {
-        const struct stele_node_status *status = &shard->nodes->items[i].status;
-        if (status->node_id != shard->node->node_id && status->is_active &&
-            stele_kafka_reaches_node(shard, status->node_id))
-            return true;
-    }
-    return false;
-}
-
 static bool metadata_may_be_outdated(const struct kafka_call *kafka)
 {
     const struct kafka_metadata_request *request = &kafka->request.metadata;
@@ -58,8 +49,7 @@ static bool metadata_may_be_outdated(const struct kafka_call *kafka)
         if (topic_may_be_outdated(shard, stele_kafka_requested_topic(view, &request->topics[i])))
             return true;
     }
-    /* librdkafka opens a connection with a request for no topic, and then opens no other while it has this one. */
-    return request->topics_count == 0 && !reaches_another_node(shard);
+    return false;
 }
 
 static bool coordinator_may_have_moved(const struct kafka_call *kafka)
@@ -97,20 +87,25 @@ bool stele_kafka_may_know_less(const struct kafka_call *kafka)
                                                    : coordinator_may_have_moved(kafka);
 }
 
-bool stele_kafka_should_ask_elsewhere(const struct kafka_call *kafka)
+static bool is_close_due(const struct stele_session *session)
 {
-    struct stele_session *session = kafka->call->session;
-    const bool is_metadata = kafka->header.api_key == KAFKA_METADATA;
-    if (!is_metadata && kafka->header.api_key != KAFKA_FIND_COORDINATOR)
+    const struct stele_shard *shard = session->shard;
+    const int64_t age_ms = stele_env_mono_ms(shard->env) - session->opened_ms;
+    /* A firewall can refuse connections too, so producers still get their chance. */
+    if (shard->node->quorum_loss.is_majority_down && !session->has_produced &&
+        STELE_GUARD(GUARD_SURVIVOR_KEEPS_CONSUMERS))
         return false;
-    const int64_t now_ms = stele_env_mono_ms(kafka->call->shard->env);
-    session->new_until_ms = stele_min_i64(session->new_until_ms, now_ms + AFTER_FIRST_MS);
-    if (!stele_kafka_may_know_less(kafka))
+    if (shard->cut_off_ms == 0)
+        return age_ms >= KEPT_MS_MAX;
+    const int64_t late_ms = session->opened_ms - shard->cut_off_ms;
+    return late_ms < 0 || age_ms >= stele_min_i64(stele_max_i64(late_ms / 2, KEPT_MS_MIN), KEPT_MS_MAX) ||
+           !STELE_GUARD(GUARD_CLOSES_BECOME_RARE);
+}
+
+bool stele_kafka_send_elsewhere(const struct kafka_call *kafka)
+{
+    if (!is_close_due(kafka->call->session) || !STELE_GUARD(674))
         return false;
-    /* Even a new connection gets no coordinator that may have moved: librdkafka would keep coming back to it. */
-    if (!is_metadata || now_ms > session->new_until_ms)
-        return true;
-    if (stele_timer_is_armed(&session->idle_timer))
-        stele_shard_arm(session->shard, &session->idle_timer, session->new_until_ms + 1);
-    return false;
+    stele_server_call_fail(kafka->call, "this node is cut off from the controller, so its metadata is stale");
+    return true;
 }

@@ -1,4 +1,4 @@
-/* FindCoordinator, ListGroups, DeleteGroups and ConsumerGroupDescribe. */
+/* ListGroups, DeleteGroups and ConsumerGroupDescribe. */
 #include "node/kafka/kafka_groups.h"
 
 #include "coordinator/classic.h"
@@ -8,7 +8,6 @@
 #include <string.h>
 
 enum { MEMBER_TYPE_CLASSIC = 0, MEMBER_TYPE_CONSUMER = 1 };
-enum { LIBRDKAFKA_VERSION = 2 };
 
 const char *stele_kafka_client_host(struct stele_arena *arena, const char *host)
 {
@@ -36,75 +35,6 @@ bool stele_kafka_is_starting(struct stele_shard *shard, const char *group_id, en
 const char *stele_kafka_offsets_group(const char *group_id)
 {
     return group_id[0] != 0 ? group_id : "__no_group_id";
-}
-
-/* FindCoordinator. */
-
-static struct stele_find_coordinator_response refusal(const struct kafka_call *kafka)
-{
-    int8_t key_type = kafka->request.find_coordinator.key_type;
-    struct stele_find_coordinator_response response = {
-        .err = STELE_UNSUPPORTED_VERSION, .node_id = -1, .host = "", .port = -1};
-    if (key_type == KAFKA_KEY_SHARE) {
-        response.message = "Stele has no share coordinator: a group's coordinator stores its share state";
-    } else {
-        response.err = STELE_INVALID_REQUEST;
-        response.message = "the key type is not known";
-    }
-    return response;
-}
-
-/* The fields of the versions for one key are set too. */
-static bool set_coordinator(struct kafka_call *kafka, const struct stele_find_coordinator_response *in,
-                            struct kafka_find_coordinator_response_coordinators *out)
-{
-    struct kafka_find_coordinator_response *response = &kafka->response.find_coordinator;
-    bool has_memory = stele_kafka_item_error(kafka, in->err, in->message, &out->error_code, &out->error_message);
-    /* librdkafka, which sends these versions, retries every other error until its timeout. */
-    if (kafka->request.find_coordinator.key_type == KAFKA_KEY_TRANSACTION &&
-        kafka->header.version <= LIBRDKAFKA_VERSION && in->err != STELE_OK &&
-        in->err != STELE_COORDINATOR_NOT_AVAILABLE)
-        out->error_code = STELE_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-    response->node_id = out->node_id = in->node_id;
-    response->host = out->host = stele_arena_string(kafka->arena, in->host, strlen(in->host));
-    response->port = out->port = in->err == STELE_OK ? in->port : -1;
-    response->error_code = out->error_code;
-    response->error_message = out->error_message;
-    return has_memory && out->host != NULL;
-}
-
-static bool find(struct kafka_call *kafka, struct kafka_item *item)
-{
-    const struct kafka_find_coordinator_request *request = &kafka->request.find_coordinator;
-    struct kafka_find_coordinator_response_coordinators *out = &kafka->response.find_coordinator.coordinators[item->at];
-    out->key = request->coordinator_keys[item->at];
-    if (request->key_type != KAFKA_KEY_GROUP && request->key_type != KAFKA_KEY_TRANSACTION) {
-        const struct stele_find_coordinator_response refused = refusal(kafka);
-        return set_coordinator(kafka, &refused, out);
-    }
-    if (item->subcall_count > 0)
-        return set_coordinator(kafka, &item->subcalls[0]->response.body.find_coordinator, out);
-    struct stele_request *native = stele_kafka_item_request(kafka, item, STELE_API_FIND_COORDINATOR);
-    if (native != NULL)
-        native->body.find_coordinator = (struct stele_find_coordinator_request){
-            .group_id = stele_kafka_offsets_group(out->key),
-            .transactional_id = request->key_type == KAFKA_KEY_TRANSACTION ? out->key : NULL};
-    return native != NULL;
-}
-
-void stele_kafka_find_coordinator(struct kafka_call *kafka)
-{
-    struct kafka_find_coordinator_request *request = &kafka->request.find_coordinator;
-    if (kafka->header.version < KAFKA_KEY_BATCH_VERSION) {
-        request->coordinator_keys = &request->key;
-        request->coordinator_keys_count = 1;
-    }
-    if (!stele_kafka_check_read_count(kafka, request->coordinator_keys_count))
-        return;
-    bool has_memory =
-        KAFKA_MERGE(kafka->arena, request->coordinator_keys, stele_kafka_name_key, NULL) &&
-        KAFKA_ARRAY(kafka->arena, kafka->response.find_coordinator.coordinators, request->coordinator_keys_count);
-    stele_kafka_serve_items(kafka, has_memory, request->coordinator_keys_count, find);
 }
 
 /* ListGroups. */

@@ -142,11 +142,21 @@ static void respond(struct kafka_call *kafka, const struct stele_metadata_respon
     stele_kafka_respond(kafka, fill_response(kafka, native));
 }
 
+static void peer_responded(struct kafka_call *kafka, const struct stele_metadata_response *peer)
+{
+    const struct stele_server_call *own = stele_subcall_next(kafka->call, NULL);
+    struct stele_metadata_response merged;
+    if (peer != NULL && stele_kafka_merge_peer_metadata(kafka, own, peer, &merged))
+        respond(kafka, &merged);
+    else if (!stele_kafka_send_elsewhere(kafka))
+        respond(kafka, &own->response.body.metadata);
+}
+
 static void described(struct stele_server_call *call)
 {
     const struct stele_server_call *native = stele_subcall_next(call, NULL);
     if (stele_kafka_may_know_less(call->state) && STELE_GUARD(1600))
-        stele_kafka_get_peer_metadata(call->state, native, respond);
+        stele_kafka_get_peer_metadata(call->state, &native->request.body.metadata, peer_responded);
     else
         respond(call->state, &native->response.body.metadata);
 }

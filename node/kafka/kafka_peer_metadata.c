@@ -11,8 +11,7 @@ enum { TIMEOUT_MS = 500 };
 
 struct query {
     struct kafka_call *kafka;
-    const struct stele_server_call *own;
-    kafka_metadata_respond respond;
+    kafka_peer_responded done;
     struct stele_routed_calls calls;
 };
 
@@ -22,12 +21,13 @@ struct sent {
     const char *names[];
 };
 
-/* Connections take turns, so that a peer that cannot help fails only some. STELE_NO_NODE: there is none. */
+/* The peers take turns, so that a peer that cannot help fails only some. STELE_NO_NODE: there is none. */
 static int32_t choose_peer(const struct stele_session *session)
 {
     const struct stele_shard *shard = session->shard;
+    const int64_t first = (int64_t)session->id + stele_env_mono_ms(shard->env) / TIMEOUT_MS;
     for (int i = 0; shard->nodes != NULL && i < shard->nodes->count; i++) {
-        const struct stele_node_status *status = &shard->nodes->items[(session->id + i) % shard->nodes->count].status;
+        const struct stele_node_status *status = &shard->nodes->items[(first + i) % shard->nodes->count].status;
         if (status->node_id != shard->node->node_id && status->is_active &&
             stele_kafka_reaches_node(shard, status->node_id))
             return status->node_id;
@@ -36,17 +36,17 @@ static int32_t choose_peer(const struct stele_session *session)
 }
 
 /* False: no memory. */
-static bool take_topics(const struct query *query, const struct stele_metadata_response *peer,
+static bool take_topics(struct kafka_call *kafka, const struct stele_metadata_response *peer,
                         struct stele_metadata_response *inout)
 {
-    struct stele_metadata_topic *topics = stele_arena_array(query->kafka->arena, peer->topic_count, sizeof(*topics));
+    struct stele_metadata_topic *topics = stele_arena_array(kafka->arena, peer->topic_count, sizeof(*topics));
     size_t count = 0;
     for (size_t i = 0; topics != NULL && i < peer->topic_count; i++) {
         const struct stele_metadata_topic *topic = &peer->topics[i];
         const bool may_describe =
-            stele_access_allows(query->kafka->call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TOPIC, topic->name) ||
+            stele_access_allows(kafka->call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TOPIC, topic->name) ||
             !STELE_GUARD(1601);
-        if (query->own->request.body.metadata.all_topics) {
+        if (stele_kafka_wants_all_topics(kafka)) {
             if (may_describe)
                 topics[count++] = *topic;
         } else {
@@ -60,13 +60,13 @@ static bool take_topics(const struct query *query, const struct stele_metadata_r
 }
 
 /* If this node is fenced, the client should not come back to it. False: no memory. */
-static bool unlist_self(const struct query *query, const struct stele_metadata_response *peer,
+static bool unlist_self(struct kafka_call *kafka, const struct stele_metadata_response *peer,
                         struct stele_metadata_response *inout)
 {
-    const int32_t self_id = query->own->shard->node->node_id;
+    const int32_t self_id = kafka->call->shard->node->node_id;
     if (inout->node_count < 2 || stele_kafka_is_listed(peer, self_id))
         return true;
-    struct stele_metadata_node *nodes = stele_arena_array(query->kafka->arena, inout->node_count, sizeof(*nodes));
+    struct stele_metadata_node *nodes = stele_arena_array(kafka->arena, inout->node_count, sizeof(*nodes));
     size_t count = 0;
     for (size_t i = 0; nodes != NULL && i < inout->node_count; i++) {
         if (inout->nodes[i].node_id != self_id)
@@ -77,16 +77,22 @@ static bool unlist_self(const struct query *query, const struct stele_metadata_r
     return nodes != NULL;
 }
 
+bool stele_kafka_merge_peer_metadata(struct kafka_call *kafka, const struct stele_server_call *own,
+                                     const struct stele_metadata_response *peer, struct stele_metadata_response *out)
+{
+    *out = own->response.body.metadata;
+    if (!stele_kafka_wants_all_topics(kafka) && peer->topic_count != out->topic_count)
+        return true;
+    return take_topics(kafka, peer, out) && unlist_self(kafka, peer, out);
+}
+
 static void responded(struct stele_routed_call *call, const struct stele_answer *answer)
 {
     const struct query *query = ((const struct sent *)stele_routed_call_data(call))->query;
-    const struct stele_metadata_response *own = &query->own->response.body.metadata;
     const struct stele_metadata_response *peer = answer != NULL ? &answer->response->body.metadata : NULL;
-    struct stele_metadata_response merged = *own;
-    const bool is_merged = peer != NULL && peer->err == STELE_OK && !peer->is_cut_off &&
-                           (call->request.body.metadata.all_topics || peer->topic_count == own->topic_count) &&
-                           take_topics(query, peer, &merged) && unlist_self(query, peer, &merged);
-    query->respond(query->kafka, is_merged ? &merged : own);
+    query->kafka->state = NULL;
+    query->kafka->call->release = NULL;
+    query->done(query->kafka, peer != NULL && peer->err == STELE_OK && !peer->is_cut_off ? peer : NULL);
 }
 
 static void release(struct stele_server_call *call)
@@ -96,13 +102,12 @@ static void release(struct stele_server_call *call)
 }
 
 /* The call may outlive the client's request, so it has its own copy of the names. NULL: no memory. */
-static struct stele_routed_call *call_new(struct query *query)
+static struct stele_routed_call *call_new(struct query *query, const struct stele_metadata_request *request)
 {
-    const struct stele_metadata_request *request = &query->own->request.body.metadata;
     size_t bytes = sizeof(struct sent);
     for (size_t i = 0; i < request->topic_count; i++)
         bytes += sizeof(const char *) + strlen(request->topics[i]) + 1;
-    struct stele_routed_call *call = stele_routed_call_new(query->own->shard, STELE_MEM_REQUEST, bytes);
+    struct stele_routed_call *call = stele_routed_call_new(query->kafka->call->shard, STELE_MEM_REQUEST, bytes);
     if (call == NULL)
         return NULL;
     struct sent *sent = stele_routed_call_data(call);
@@ -122,16 +127,16 @@ static struct stele_routed_call *call_new(struct query *query)
     return call;
 }
 
-void stele_kafka_get_peer_metadata(struct kafka_call *kafka, const struct stele_server_call *own,
-                                   kafka_metadata_respond respond)
+void stele_kafka_get_peer_metadata(struct kafka_call *kafka, const struct stele_metadata_request *request,
+                                   kafka_peer_responded done)
 {
     const int32_t peer_id = choose_peer(kafka->call->session);
     struct query *query = peer_id != STELE_NO_NODE ? stele_arena_alloc(kafka->arena, sizeof(*query)) : NULL;
     if (query != NULL)
-        *query = (struct query){.kafka = kafka, .own = own, .respond = respond};
-    struct stele_routed_call *call = query != NULL ? call_new(query) : NULL;
+        *query = (struct query){.kafka = kafka, .done = done};
+    struct stele_routed_call *call = query != NULL ? call_new(query, request) : NULL;
     if (call == NULL) {
-        respond(kafka, &own->response.body.metadata);
+        done(kafka, NULL);
         return;
     }
     kafka->state = query;

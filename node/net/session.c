@@ -215,15 +215,6 @@ void stele_session_resume(struct stele_session *session, unsigned reasons)
     }
 }
 
-/* As long as librdkafka has this connection, it opens none to a node that knows better. */
-static bool has_served_its_purpose(const struct stele_session *session, int64_t now_ms)
-{
-    const struct stele_known_node *self = stele_nodes_find(session->shard->nodes, session->shard->node->node_id);
-    return session->is_kafka && self != NULL && self->status.standing != STELE_STANDING_CONNECTED &&
-           session->active_ms <= session->new_until_ms && now_ms > session->new_until_ms &&
-           stele_list_is_empty(&session->calls) && !expects_bytes(session);
-}
-
 /* Its client may be waiting for the response to a request that cannot arrive, until its own timeout. That may be
  * the first request, which would show the protocol: KafkaJS can start a connection with a large Produce. */
 static bool may_lose_requests(const struct stele_session *session)
@@ -260,8 +251,6 @@ static void idle_fired(struct stele_timer *timer)
         due_ms = stele_max_i64(due_ms, session->shares_held_ms);
     if (due_ms <= now_ms)
         close_conn(session, "it was idle for connections.max.idle.ms", false);
-    else if (has_served_its_purpose(session, now_ms))
-        close_conn(session, "it only fetched metadata, and this node is cut off from the controller", true);
     else if (expects_bytes(session) && stalled_ms <= now_ms)
         close_conn(session, "it sent nothing for 60 s in the middle of a request", false);
     else if (may_lose_requests(session) && session->active_ms + SILENT_MS <= now_ms && session->paused == 0 &&
@@ -755,7 +744,7 @@ enum stele_err stele_session_new(struct stele_shard *shard, struct stele_service
     session->refs = 1;
     session->life_node_id = STELE_NO_NODE;
     session->active_ms = stele_env_mono_ms(shard->env);
-    session->new_until_ms = session->active_ms + 2000; /* time for TLS and SASL */
+    session->opened_ms = session->active_ms;
     stele_list_init(&session->calls);
     stele_timer_init(&session->idle_timer, idle_fired);
     stele_timer_init(&session->lifetime_timer, lifetime_fired);

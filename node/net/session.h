@@ -126,7 +126,8 @@ struct stele_session {
     struct stele_share_session *shares; /* a list (node/api/handle_share.c); NULL: none */
     int64_t shares_held_ms;             /* monotonic; until then they may hold records without another request */
     int64_t active_ms;
-    int64_t new_until_ms; /* node/kafka/kafka_dispatch.c: it gets metadata from a node that is cut off */
+    int64_t opened_ms; /* monotonic */
+    bool has_produced; /* with the Kafka protocol */
 };
 
 /** Errors: NO_MEMORY, CLOSED (the shard stops). */

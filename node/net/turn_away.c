@@ -10,7 +10,10 @@
 static bool sends_clients_away(const struct stele_shard *shard)
 {
     enum { AWAY_MS = 3000 };
-    return shard->cut_off_ms != 0 && stele_env_mono_ms(shard->env) < shard->cut_off_ms + AWAY_MS && STELE_GUARD(889);
+    const struct stele_known_node *self = stele_nodes_find(shard->nodes, shard->node->node_id);
+    return self != NULL && self->status.standing == STELE_STANDING_ISOLATED &&
+           !shard->node->quorum_loss.is_majority_down && stele_env_mono_ms(shard->env) < shard->cut_off_ms + AWAY_MS &&
+           STELE_GUARD(889);
 }
 
 /* NULL: the client is served. */

@@ -25,6 +25,7 @@ struct stele_op {
     int32_t leader_epoch;              /* as the asker knows it; -1: not checked */
     bool is_for_any_state;             /* `run` is called also when the partition is not open */
     bool may_follow;                   /* and also where this node follows: a read of a consumer with a rack */
+    bool waits_for_handover;           /* a produce with acks=1 */
     struct stele_partition *partition; /* set on its shard */
     void (*run)(struct stele_op *op);  /* on the partition's shard */
     void (*now)(struct stele_op *op);  /* when it had to wait for its turn; NULL: a job validates it */
@@ -108,6 +109,21 @@ struct stele_marker_op {
 
     uint8_t bytes[STELE_MARKER_BYTES]; /* the partition's */
 };
+
+enum { STELE_HELD_PARTITIONS_MAX = 1024 }; /* of one HoldWrites request */
+
+/** Holds acks=1 writes (replication/write_hold.h), and ends when the successor has caught up.
+ * Errors: those of a partition that does not lead; REQUEST_TIMED_OUT, which ends the hold if a successor is named. */
+struct stele_handover_op {
+    struct stele_op op;
+    int32_t successor_id; /* STELE_NO_NODE: any ISR member */
+    int32_t wait_ms;
+
+    int64_t deadline_ms, token; /* the partition's */
+};
+
+/** The `run` of a struct stele_handover_op. */
+void stele_partition_prepare_handover(struct stele_op *op);
 
 /** Lists the producers that a leader knows. Errors: those of a partition that does not lead, NO_MEMORY. */
 struct stele_producers_op {

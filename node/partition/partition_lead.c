@@ -1,5 +1,6 @@
 /* Leading: the leader machine on the log, and the answers that wait for it. Invariants: partition_replica.h. */
 #include "node/partition/isr_wish.h"
+#include "node/partition/partition_handover.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/replica_session.h"
 #include "replication/guard.h"
@@ -103,6 +104,7 @@ static void carry_out(struct stele_partition *partition, const struct stele_lead
         stele_shard_arm(shard, &replica->timer, update->deadline_ms);
     if (partition->is_internal && (update->has_epoch_start || !replica->leader.is_leading))
         stele_shard_partition_changed(shard, &partition->key);
+    stele_partition__check_handover(partition);
     if (update->wakes_waiters)
         answer_waiters(partition);
     if (update->wakes_fetches && (update->has_epoch_start || !replica->leader.is_leading))
@@ -171,6 +173,7 @@ void stele_replica__init_leading(struct stele_partition *partition)
 {
     stele_list_init(&partition->replica.watchers);
     stele_timer_init(&partition->replica.timer, timer_fired);
+    stele_partition__init_handover(partition);
 }
 
 void stele_replica__lead_look(struct stele_partition *partition)

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "node/partition/clean_queue.h"
+#include "node/partition/partition_handover.h"
 #include "node/partition/partition_recall.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/replica_session.h"
@@ -18,11 +19,12 @@ enum {
 
 static void cancel_timers(struct stele_partition *partition)
 {
-    struct stele_timer *const timers[] = {&partition->flush.timer,     &partition->names.timer,
-                                          &partition->retention.timer, &partition->retention.unlink_timer,
-                                          &partition->replica.timer,   &partition->replica.fetch_timer,
-                                          &partition->refetch.timer,   &partition->mirror.timer,
-                                          &partition->remote.timer,    &partition->remote.recall_timer};
+    struct stele_timer *const timers[] = {&partition->flush.timer,           &partition->names.timer,
+                                          &partition->retention.timer,       &partition->retention.unlink_timer,
+                                          &partition->replica.timer,         &partition->replica.fetch_timer,
+                                          &partition->refetch.timer,         &partition->mirror.timer,
+                                          &partition->remote.timer,          &partition->remote.recall_timer,
+                                          &partition->waiters.handover_timer};
     for (size_t i = 0; i < STELE_ARRAY_LEN(timers); i++)
         stele_timer_cancel(partition->shard->wheel, timers[i]);
 }
@@ -36,6 +38,7 @@ static void withdraw(struct stele_partition *partition)
     stele_partition__refuse_acks(partition, state == STELE_PARTITION_REMOVED   ? partition->mailbox.remove_err
                                             : state == STELE_PARTITION_OFFLINE ? STELE_KAFKA_STORAGE_ERROR
                                                                                : STELE_NOT_LEADER_OR_FOLLOWER);
+    stele_partition__end_handover(partition);
     stele_partition__wake_all_reads(partition);
     stele_partition__retry_lookups(partition);
     cancel_timers(partition);
@@ -210,6 +213,7 @@ void stele_partition_hurry(struct stele_partition *partition)
 {
     stele_partition__cancel_cleaning(partition);
     stele_quarantine_stop(partition);
+    stele_partition__end_handover(partition);
     stele_partition__hurry_acks(partition);
     if (partition->mover != NULL)
         stele_partition__raise(partition, STELE_EVENT_STATE);

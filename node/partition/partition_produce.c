@@ -26,6 +26,8 @@ static void wait_for_ack(struct stele_partition *partition, struct stele_produce
     produce->wait = (struct stele_produce_wait){.leader_epoch = partition->replica.leader.leader_epoch,
                                                 .acks = produce->acks,
                                                 .required_offset = produce->appended.last_offset + 1};
+    if (produce->acks == 1)
+        partition->replica.leader.hold.acked_offset = stele_log_end_offset(partition->log);
     stele_timer_init(&produce->timer, timer_fired);
     stele_list_push(produce->acks == -1 ? &partition->waiters.acks : &partition->waiters.written_acks,
                     &produce->op.link);
@@ -158,6 +160,9 @@ enum stele_err stele_produce__check(struct stele_produce_op *produce)
         err = STELE_NOT_LEADER_OR_FOLLOWER;
     if (err != STELE_OK || produce->is_internal)
         return err;
+    /* The followers may never get it. */
+    if (produce->acks == 1 && partition->shard->is_stopping && partition->replica.leader.isr.count > 1)
+        return STELE_NOT_LEADER_OR_FOLLOWER;
     err = stele_partition__check_writable(partition, &produce->error);
     if (err != STELE_OK) {
         set_message(produce, produce->error.text);
@@ -377,6 +382,7 @@ void stele_partition_produce(struct stele_op *op)
         finish_refused(produce, err);
         return;
     }
+    op->waits_for_handover = produce->acks == 1;
     op->now = produce_now;
     stele_list_push(&partition->waiters.queue, &op->link);
     if (!produce->is_internal && stele_validate_is_long(produce->bytes, produce->count)) {

@@ -21,6 +21,7 @@ static struct stele_leader_settings leader_settings(const struct stele_partition
 {
     return (struct stele_leader_settings){.min_insync_replicas = partition->config.min_insync_replicas,
                                           .replica_lag_ms = partition->shard->node->limits.replica_lag_ms,
+                                          .handover_wait_ms = partition->shard->node->limits.handover_wait_ms,
                                           .is_flush_before_ack = flushes_before_ack(partition)};
 }
 

@@ -2,6 +2,9 @@
 
 #include "base/guard.h"
 #include "node/partition/partition_struct.h"
+#include "replication/write_hold.h"
+
+enum { GUARD_HANDOVER_HOLDS_WRITES = 2753 };
 
 static void op_home(struct stele_task *task)
 {
@@ -117,11 +120,29 @@ bool stele_partition__wait_release(struct stele_op *op, void (*now)(struct stele
     return true;
 }
 
+void stele_partition__arm_handover(struct stele_partition *partition, int64_t due_ms)
+{
+    struct stele_timer *timer = &partition->waiters.handover_timer;
+    if (due_ms != INT64_MAX && (!stele_timer_is_armed(timer) || due_ms < timer->deadline_ms))
+        stele_shard_arm(partition->shard, timer, due_ms);
+}
+
+static bool holds_write(struct stele_partition *partition, const struct stele_op *op)
+{
+    const int64_t end_ms = stele_write_hold_end_ms(&partition->replica.leader);
+    if (end_ms == 0 || !op->waits_for_handover || partition->shard->is_stopping ||
+
+        end_ms <= stele_env_mono_ms(partition->shard->env) || !STELE_GUARD(GUARD_HANDOVER_HOLDS_WRITES))
+        return false;
+    stele_partition__arm_handover(partition, end_ms);
+    return true;
+}
+
 void stele_partition__drain(struct stele_partition *partition)
 {
     while (!stele_list_is_empty(&partition->waiters.queue) && !stele_partition__is_held(partition)) {
         struct stele_op *op = stele_op__at(partition->waiters.queue.next);
-        if (op->now == NULL)
+        if (op->now == NULL || holds_write(partition, op))
             return;
         stele_list_remove(&op->link);
         op->now(op);

@@ -10,10 +10,12 @@ struct stele_waiters {
     struct stele_list acks;         /* appended produces that wait for the in-sync replicas, in order */
     struct stele_list written_acks; /* those that wait for this replica alone */
     struct stele_list trims;        /* deletions that wait for the other replicas */
-    struct stele_list reads;        /* parked */
-    struct stele_watches watches;   /* of fetch sessions */
-    int64_t visible_bytes;          /* appended since the start and below the high watermark; only grows */
-    int describe_count;             /* descriptions whose job runs */
+    struct stele_list handovers;    /* node/partition/partition_handover.h, as the timer */
+    struct stele_timer handover_timer;
+    struct stele_list reads;      /* parked */
+    struct stele_watches watches; /* of fetch sessions */
+    int64_t visible_bytes;        /* appended since the start and below the high watermark; only grows */
+    int describe_count;           /* descriptions whose job runs */
 };
 
 static inline struct stele_op *stele_op__at(struct stele_list *link)
@@ -37,8 +39,10 @@ void stele_op__leave_acks(struct stele_produce_op *produce);
 bool stele_partition__wait_turn(struct stele_op *op, void (*now)(struct stele_op *op));
 /** The same, also while the mover holds the log. */
 bool stele_partition__wait_release(struct stele_op *op, void (*now)(struct stele_op *op));
-/** Runs what is at the head of the queue, up to a produce that is still being validated. */
+/** Runs what is at the head of the queue, up to a produce that is still being validated or is held. */
 void stele_partition__drain(struct stele_partition *partition);
+/** Makes `handover_timer` fire by `due_ms`; INT64_MAX does nothing. It is armed while a handover or a write waits. */
+void stele_partition__arm_handover(struct stele_partition *partition, int64_t due_ms);
 /** Refuses the produces that wait for their durability and reach `offset`. */
 void stele_partition__refuse_beyond(struct stele_partition *partition, int64_t offset);
 /** Answers the produces and deletions that wait with an error: they may be there after the next start. */

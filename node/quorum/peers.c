@@ -88,12 +88,26 @@ static void drop_call(struct peer_call *ask)
     stele_mem_free(ask->peer->peers->shard->env->mem, ask);
 }
 
+static bool is_majority_down(struct stele_peers *peers)
+{
+    if (!peers->mlog->is_running)
+        return false;
+    const struct stele_voters *voters = stele_quorum_voters(&peers->mlog->quorum);
+    int32_t gone = 0;
+    for (int32_t i = 0; i < voters->count; i++) {
+        const struct stele_peer *peer = stele_peers_find(peers, voters->keys[i].node_id);
+        gone += peer != NULL && peer->is_gone;
+    }
+    return gone > 0 && 2 * gone >= voters->count;
+}
+
 static void tell_change(struct stele_peer *peer, enum stele_err err)
 {
     struct stele_peers *peers = peer->peers;
     bool was_up = peer->is_up;
     peer->is_up = err == STELE_OK;
     peer->is_gone = err != STELE_OK && !was_up && err != STELE_CANCELLED && err != STELE_REQUEST_TIMED_OUT;
+    peers->shard->node->quorum_loss.is_majority_down = is_majority_down(peers);
     if (peers->changed != NULL && err != STELE_CANCELLED)
         peers->changed(peers, peer, was_up);
 }

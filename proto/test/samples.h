@@ -364,6 +364,9 @@ static const struct stele_slow_request sample_slow_request[] = {{.time_ms = 1930
 #include "proto/test/samples_share.h"
 #include "proto/test/samples_txn.h"
 
+static const struct stele_held_partition sample_held[] = {{SAMPLE_TOPIC_ID, 3, 2}};
+static const struct stele_hold_writes_result sample_hold_result[] = {{STELE_REQUEST_TIMED_OUT}};
+
 #include "proto/test/samples_mirror.h"
 
 /* The samples give only the first fields of a request header. */
@@ -490,6 +493,7 @@ static const struct sample_request sample_requests[] = {
     SAMPLE_ACL_REQUESTS,
     SAMPLE_TXN_REQUESTS,
     SAMPLE_SHARE_REQUESTS,
+    SAMPLE_GROUP_REQUEST(hold_writes, HOLD_WRITES, sample_held, 1, 3000),
     SAMPLE_MIRROR_REQUESTS,
     SAMPLE_BACKUP_REQUESTS,
     SAMPLE_PEER_REQUESTS};
@@ -614,6 +618,7 @@ static const struct sample_response sample_responses[] = {
     SAMPLE_ACL_RESPONSES,
     SAMPLE_TXN_RESPONSES,
     SAMPLE_SHARE_RESPONSES,
+    SAMPLE_GROUP_RESPONSE(hold_writes, HOLD_WRITES, sample_hold_result, 1),
     SAMPLE_MIRROR_RESPONSES,
     SAMPLE_BACKUP_RESPONSES,
     SAMPLE_PEER_RESPONSES};

@@ -351,18 +351,17 @@ static bool gets_kafka_metadata(struct cluster_stalls *stalls, bool reconnects)
     return is_served;
 }
 
-/* Kafka's clients ask another node only when they lose their connection. */
 static void cut_controller_link(struct cluster_stalls *stalls)
 {
     bool is_right = gets_kafka_metadata(stalls, true);
     cut(stalls, stalls->a, stalls->controller, (enum direction)draw(stalls, OUT, BOTH));
     begin_phase(stalls, "at first", BOUND_MS);
     work(stalls, BOUND_MS + PACE_MS);
-    is_right = is_right && !gets_kafka_metadata(stalls, false) && !gets_kafka_metadata(stalls, true);
+    is_right = is_right && gets_kafka_metadata(stalls, false) && gets_kafka_metadata(stalls, true);
     work(stalls, BOUND_MS);
     if (!is_right || !gets_kafka_metadata(stalls, true))
         sim_world_fail(&stalls->run->world,
-                       "L13: a node that is cut off must close old Kafka connections, and new ones only at first");
+                       "L13: a node that reaches a peer must respond to Metadata on old and new connections");
     cluster_kafka_close(&stalls->kafka);
     hold_and_heal(stalls, BOUND_MS, draw(stalls, 1000, 3000));
 }
