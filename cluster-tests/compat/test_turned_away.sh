@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Producers with default settings give their application no error while nodes start, stop, die, are at their connection
-# limit or have no token keys.
+# Producers with default settings give their application no error while nodes start, stop, die, are cut off, are at their
+# connection limit or have no token keys.
 #   test_turned_away.sh [DIRECTORY OF THE PROGRAMS]
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)

@@ -77,6 +77,38 @@ def one_node_starts_ahead(cluster: Cluster) -> None:
     survive(cluster, inject, cluster.start)
 
 
+def one_node_survives(cluster: Cluster) -> None:
+    def inject() -> None:
+        for node in cluster.others(cluster[1]):
+            node.kill()
+
+    survive(cluster, inject, cluster.start)
+
+
+def the_leader_is_cut_off(cluster: Cluster) -> None:
+    """Clients still reach the node. With a peer it guides all of them, and without one the patient ones get away."""
+    controller = cluster.controller()
+    node, peer = cluster.others(controller)
+    cluster.create_topic("orders", 1)
+    cluster.stele("partition", "reassign", "--wait", f"orders/0={node.id},{peer.id},{controller.id}")
+    producers = Producers(cluster)
+
+    def leads() -> bool:
+        cluster.stele("partition", "elect", "orders/0", check=False)
+        return bool(cluster.partitions()["orders", 0]["leader"] == node.id)
+
+    for lost, names in ([controller.id], tuple(COMMANDS)), ([controller.id, peer.id], PATIENT):
+        wait_for("the preferred leader", leads)
+        producers.send(names)
+        producers.expect(names, "before the fault")
+        cluster.network.partition([node.id], lost)
+        time.sleep(FAULT_S)
+        producers.send(names)
+        producers.expect(names, f"cut from {lost}")
+        cluster.network.heal()
+        cluster.wait_healthy()
+
+
 def connections_are_used_up(cluster: Cluster) -> None:
     node = cluster[1]
 
@@ -112,6 +144,8 @@ def token_keys_are_missing(cluster: Cluster) -> None:
         producers.end(name)  # or its next login would count for the next one
 
 
+run_test(the_leader_is_cut_off, features=[Feature.NETWORK])
 run_test(one_node_starts_ahead)
+run_test(one_node_survives)
 run_test(connections_are_used_up, size=1)
 run_test(token_keys_are_missing, size=1, features=[Feature.SASL], start=False)

@@ -1,3 +1,4 @@
+import re
 import signal
 import subprocess
 from collections import Counter
@@ -162,4 +163,36 @@ def grow_and_shrink(cluster):
     interrupt_without_a_controller(cluster)
 
 
+def changes_after_the_fencing(controller, node):
+    """The partitions of t that the controller's log names, and whether with a new leader."""
+    text = re.split(rf"node {node.id}, broker epoch \d+, is fenced: ", controller.log_text())[1:]
+    lines = re.findall(rf"partitions?: (same )?leader.*ISR loses node {node.id}: t-([\d,]+)", "".join(text))
+    return {int(number): not same for same, numbers in lines for number in numbers.split(",")}
+
+
+def remove_two_dead_nodes(cluster):
+    dead = [cluster.add_node(), cluster.add_node()]
+    cluster.start()
+    cluster.create_topic("t", 10)
+    cluster.stele("produce", "t", stdin="\n".join(RECORDS))
+    cluster.wait_healthy()
+    refused(cluster, 3, "there is no node 9", "node", "decommission", 4, 9)
+    refused(cluster, 1, "add a node first", "node", "decommission", 3, 4, 5)
+    refused(cluster, 1, "without these nodes", "node", "decommission", 1, 2, 3)
+    plan = cluster.json("node", "decommission", 4, 5, 4, "--dry-run")
+    assert {node for move in plan["moves"] for node in move["to"]} == {1, 2, 3}
+
+    changes = {number: row["leader"] == 4 for (_, number), row in cluster.partitions().items() if 4 in row["isr"]}
+    for node in dead:
+        node.kill()
+        cluster.nodes.remove(node)
+        wait_for("the log", lambda: any(changes_after_the_fencing(each, dead[0]) == changes for each in cluster.nodes))
+    wait_for("the advice", lambda: 'node decommission 4 5"' in cluster.stele("doctor", "-ojson", check=False).stdout)
+    assert cluster.json("node", "decommission", 4, 5)["unregistered"]
+    check_records(cluster)
+    assert replica_counts(cluster) == {1: 10, 2: 10, 3: 10}
+    assert [row["node"] for row in cluster.json("cluster", "status")["nodes"]] == [1, 2, 3]
+
+
+run_test(remove_two_dead_nodes)
 run_test(grow_and_shrink, settings={"offsets.topic.num.partitions": 4, "replica.fetch.max.bytes": 65536})
