@@ -198,7 +198,7 @@ add_subdirectory(base)
 add_subdirectory(proto)
 add_subdirectory(client)
 if(STELE_HAS_PROGRAMS)
-    foreach(folder storage replication coordinator doctor json console node takeover cli)
+    foreach(folder storage replication coordinator doctor schema json console node takeover cli)
         add_subdirectory(${folder} ${on_request})
     endforeach()
 endif()
@@ -213,7 +213,7 @@ if(STELE_BUILD_TESTS)
 
     # Tests run this code too briefly to repay optimizing it. The preset for long fuzzing optimizes all.
     if(STELE_DCHECKS AND NOT (STELE_FUZZ AND STELE_FUZZ_TRACING))
-        set(brief stele_cli stele_console stele_doctor stele_json stele_takeover)
+        set(brief stele_cli stele_console stele_doctor stele_json stele_schema stele_takeover)
         if(STELE_SANITIZE MATCHES address) # optimizing its instrumented code triples the compile time
             list(APPEND brief stele_client stele_host stele_host_client stele_bench sim_cluster_objects)
             get_target_property(sources stele_node SOURCES)

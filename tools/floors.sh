@@ -16,11 +16,11 @@ complain() { echo "floors: $*"; bad=1; }
 declare -A below=(
     [base]="base" [proto]="base proto" [storage]="base proto storage" [replication]="base replication"
     [coordinator]="base proto coordinator" [client]="base proto client" [doctor]="base proto doctor"
-    [json]="base proto client json" [console]="base client json console"
+    [schema]="base client schema" [json]="base proto client schema json" [console]="base client schema json console"
     [node]="base proto storage replication coordinator node"
-    [host]="base proto storage replication coordinator client doctor console node host"
+    [host]="base proto storage replication coordinator client doctor schema console node host"
     [takeover]="base proto storage replication coordinator node takeover"
-    [cli]="base proto storage coordinator client doctor json node host takeover cli")
+    [cli]="base proto storage coordinator client doctor schema json node host takeover cli")
 for folder in "${!below[@]}"; do
     while IFS=: read -r file _ include; do
         [[ $file == */test/* ]] && continue # tests may look at the simulated disk and the test support
@@ -55,7 +55,7 @@ done
 
 while read -r file; do
     case $file in proto/codec*.[ch] | proto/metadata_record.c) ;; *) complain "$file knows generated protobuf types" ;; esac
-done < <(grep -rlE 'stele\.pb-c\.h|Stele__' --include='*.[ch]' base proto storage replication coordinator client doctor json console node host takeover cli 2>/dev/null)
+done < <(grep -rlE 'stele\.pb-c\.h|Stele__' --include='*.[ch]' base proto storage replication coordinator client doctor schema json console node host takeover cli 2>/dev/null)
 
 # list_symbols ARCHIVE: prints "KIND FILE SYMBOL". It omits the assertions on a whole group, which only builds with
 # STELE_DCHECKS call, so that every build has the same layers and cycles.
@@ -100,6 +100,7 @@ check_order() {
 check_order storage files segment piece log recovery cleaner dirs inspect
 check_order coordinator common patterns share . state transactions members classic+consumer+offsets+groups
 check_order client stele . core admin mirror consumer group share producer examples
+check_order schema text avro protobuf .
 check_order host system disk tls net remote token client http config .
 check_order cli common records admin cluster inspect mirror takeover backup .
 check_order node core metadata call quorum tier partition controller broker coordinator share mirror upload backup net observe access api kafka .
