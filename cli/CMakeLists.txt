@@ -96,8 +96,10 @@ stele_module(cli
         records/cmd_requeue.c
         records/consume.c
         records/consume_alone.c
+        records/consume_decode.c
         records/consume_group.c
         records/consume_share.c
+        records/encoding.c
         records/input.c
         records/latency.c
         records/letter.c
@@ -108,6 +110,7 @@ stele_module(cli
         records/process_group.c
         records/program.c
         records/record_parser.c
+        records/schema_source.c
         records/sender.c
         records/topic_limits.c
         records/transaction.c

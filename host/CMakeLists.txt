@@ -96,6 +96,7 @@ stele_module(host
         remote/curl_library.c
         remote/directory_backend.c
         remote/http_client.c
+        remote/registry_client.c
         remote/s3_backend.c
         remote/s3_listing.c
         remote/s3_location.c

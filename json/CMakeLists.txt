@@ -12,4 +12,4 @@ stele_module(json
         transactions.c
         tree.c
         users.c
-    DEPS stele::client PkgConfig::CJSON)
+    DEPS stele::client stele::schema PkgConfig::CJSON)

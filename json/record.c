@@ -2,6 +2,7 @@
 
 #include "base/utf8.h"
 #include "client/admin/admin_select.h"
+#include "schema/record_decoder.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -98,6 +99,66 @@ static void put_member(const struct stele_json_writer *writer, const char *name,
     }
 }
 
+/* Leaves out a text that is NULL. A name from a schema, or a truncated message, may not be UTF-8. */
+static void put_note(const struct stele_json_writer *writer, const char *name, const char *suffix, const char *text)
+{
+    char escaped[STELE_TYPE_NAME_BYTES];
+    if (text == NULL)
+        return;
+    (void)stele_utf8_escape(text, STELE_BACKSLASHES_NONE, escaped, sizeof(escaped));
+    put_name(writer, name, suffix);
+    put_text(writer, "\":");
+    put_quoted(writer, (const uint8_t *)escaped, strlen(escaped));
+}
+
+static void put_part(const struct stele_json_writer *writer, const char *name, const void *bytes, size_t count,
+                     const struct stele_decoded *part)
+{
+    if (part == NULL || part->json == NULL) {
+        put_note(writer, name, "_error", part != NULL && part->error.err != STELE_OK ? part->error.text : NULL);
+        put_member(writer, name, bytes, count);
+        return;
+    }
+    put_note(writer, name, "_schema", part->schema_name);
+    put_note(writer, name, "_message", part->message);
+    put_name(writer, name, "\":");
+    put(writer, part->json, part->json_bytes);
+}
+
+static void put_decoded(const struct stele_json_writer *writer, const struct stele_decoded *part)
+{
+    if (part->json == NULL && part->error.err == STELE_OK) {
+        put_text(writer, "null");
+        return;
+    }
+    put_text(writer, part->json != NULL ? "{\"ok\":true" : "{\"ok\":false");
+    if (part->schema != NULL) {
+        put_note(writer, "schema", "", part->schema_name);
+        put_note(writer, "format", "", stele_schema_format_name(part->schema));
+        put_note(writer, "message", "", part->message);
+    }
+    if (part->json != NULL)
+        put_member(writer, "json", part->json, part->json_bytes);
+    else
+        put_note(writer, "error", "", part->error.text);
+    put_text(writer, "}");
+}
+
+static void put_key_and_value(const struct stele_json_writer *writer, const struct stele_record_view *record)
+{
+    const struct stele_record_decoder *decoder = writer->decoder;
+    const bool replaces = decoder != NULL && !writer->keeps_bytes;
+    put_part(writer, "key", record->key, record->key_bytes, replaces ? &decoder->key : NULL);
+    put_part(writer, "value", record->value, record->value_bytes, replaces ? &decoder->value : NULL);
+    if (decoder == NULL || replaces)
+        return;
+    put_text(writer, ",\"decoded\":{\"key\":");
+    put_decoded(writer, &decoder->key);
+    put_text(writer, ",\"value\":");
+    put_decoded(writer, &decoder->value);
+    put_text(writer, "}");
+}
+
 void stele_json_record(const struct stele_json_writer *writer, const char *topic,
                        const struct stele_record_view *record)
 {
@@ -112,8 +173,7 @@ void stele_json_record(const struct stele_json_writer *writer, const char *topic
     put_number(writer, record->offset);
     put_text(writer, ",\"timestamp\":");
     put_number(writer, record->timestamp);
-    put_member(writer, "key", record->key, record->key_bytes);
-    put_member(writer, "value", record->value, record->value_bytes);
+    put_key_and_value(writer, record);
     put_text(writer, ",\"headers\":[");
     for (size_t i = 0;
          i < headers && stele_client__next_header(record, &position, &key, &key_bytes, &value, &value_bytes); i++) {

@@ -4,6 +4,8 @@
 
 #include "client/stele.h"
 
+struct stele_record_decoder;
+
 struct stele_json_writer {
     void (*put)(void *arg, const void *bytes, size_t count); /* `count` may be 0 */
     void *arg;
@@ -11,6 +13,10 @@ struct stele_json_writer {
     size_t field_bytes_max;
     /* Further headers are left out, and "header_count" gives the number of all. 0: no limit. */
     size_t headers_max;
+    /* Has decoded this record; may be NULL. Its JSON replaces the key and the value, unless `keeps_bytes` is set. The
+     * member "decoded" then has it as a string, so that a browser rounds no number. */
+    const struct stele_record_decoder *decoder;
+    bool keeps_bytes;
 };
 
 /** Writes one object, without a newline. `topic` must be a legal topic name: it is not escaped. */

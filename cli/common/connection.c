@@ -7,6 +7,7 @@
 #include "client/admin/admin_internal.h"
 #include "client/core/setting_names.h"
 #include "host/net/tcp.h"
+#include "host/remote/registry_client.h"
 #include "host/system/clock.h"
 
 #include <pthread.h>
@@ -56,6 +57,11 @@ int stele_cli_take_properties(struct stele_cli *cli)
         (void)snprintf(name, sizeof(name), "%.*s", (int)(equals - text), text);
         if (stele_client__is_bootstrap_name(name)) {
             cli->bootstrap = equals + 1;
+            continue;
+        }
+        const char **of_registry = stele_registry_property(stele_cli_registry_properties(), name);
+        if (of_registry != NULL) {
+            *of_registry = equals + 1;
             continue;
         }
         const char *known = stele_client__setting_name(name);

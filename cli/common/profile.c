@@ -6,6 +6,7 @@
 #include "client/core/setting_names.h"
 #include "host/client/foreign_properties.h"
 #include "host/client/jaas.h"
+#include "host/remote/registry_client.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -26,6 +27,12 @@ static const char too_many[] = "the profile has too many properties";
 static char values[2 * FILE_BYTES_MAX];
 static size_t values_used;
 
+struct stele_registry_properties *stele_cli_registry_properties(void)
+{
+    static struct stele_registry_properties properties;
+    return &properties;
+}
+
 static bool ends_with(const char *text, const char *end)
 {
     return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
@@ -39,7 +46,8 @@ static bool handles_records(const struct stele_cli *cli)
 static bool is_secret(const char *name)
 {
     return ends_with(name, "password") || ends_with(name, "client.secret") || strcmp(name, JAAS) == 0 ||
-           strcmp(name, "ssl.keystore.key") == 0 || strcmp(name, "ssl.key.pem") == 0;
+           strcmp(name, "ssl.keystore.key") == 0 || strcmp(name, "ssl.key.pem") == 0 ||
+           ends_with(name, "basic.auth.user.info") || ends_with(name, "bearer.auth.token");
 }
 
 static void find_file(const char *name, char out_path[PATH_MAX])
@@ -131,6 +139,11 @@ static const char *take_property(struct stele_cli *cli, const char *path, const 
 {
     if (property->fault != NULL)
         return property->fault;
+    const char **of_registry = stele_registry_property(stele_cli_registry_properties(), property->name);
+    if (of_registry != NULL) {
+        *of_registry = keep_value(path, property->name, property->value);
+        return *of_registry != NULL ? NULL : too_many;
+    }
     const struct stele_foreign_property *foreign = stele_foreign_property_find(property->name, property->value);
     if (foreign != NULL && foreign->use == STELE_FOREIGN_IGNORED) {
         if (foreign->text != NULL && handles_records(cli))

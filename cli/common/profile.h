@@ -9,5 +9,7 @@
  * applies unless -b was given. Call it once per process, before the -X properties are added. Returns the exit code;
  * errors are on stderr and never show a value. */
 int stele_cli_read_profile(struct stele_cli *cli);
+/** The properties for a schema registry, of the profile and of -X. libstele does not have them. */
+struct stele_registry_properties *stele_cli_registry_properties(void);
 
 #endif

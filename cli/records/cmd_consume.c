@@ -240,9 +240,11 @@ static int format_and_print(struct stele_consume *consume)
         null_text = consume->null_text;
     bool has_format = stele_printer_init(&consume->printer, consume->cli,
                                          consume->format != NULL ? consume->format : format, null_text);
-    int status = has_format ? print_records(consume) : STELE_CLI_USAGE;
+    int status = has_format ? stele_consume_open_decoder(consume) : STELE_CLI_USAGE;
+    if (status == STELE_CLI_DONE)
+        status = print_records(consume);
     stele_printer_deinit(&consume->printer);
-    return status;
+    return stele_consume_close_decoder(consume, status);
 }
 
 static const struct stele_consume initial = {.rack = "",
@@ -350,6 +352,29 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_TEXT,
      .at = offsetof(struct stele_consume, null_text),
      .help = "like -Z, but print TEXT instead of NULL"},
+    {.name = "--decode",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct stele_consume, decodes),
+     .help = "print keys and values that have an Avro, Protobuf or JSON schema as JSON"},
+    {.name = "--registry",
+     .value = "URL",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct stele_consume, schemas.url),
+     .help = "the schema registry (the profile's schema.registry.url)"},
+    {.name = "--raw-keys",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct stele_consume, has_raw_keys),
+     .help = "with --decode, decode only the values"},
+    {.name = "--descriptor",
+     .value = "FILE",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct stele_consume, schemas.descriptor_path),
+     .help = "decode Protobuf values with this output of protoc's --descriptor_set_out"},
+    {.name = "--message",
+     .value = "MESSAGE",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct stele_consume, schemas.message_name),
+     .help = "with --descriptor, the values' type, such as shop.Order"},
     {.name = "--isolation-level",
      .value = "read_uncommitted|read_committed",
      .kind = STELE_CLI_CHOICE,
@@ -450,7 +475,9 @@ const struct stele_cli_command stele_cmd_consume = {
         "\n\nFORMAT: %k key, %s value, %o offset, %p partition, %t topic, %T time in ms, %h headers (name=value,...), "
         "%K and %S length of key and value (-1: null), %% a percent sign; \\n \\t \\r \\0 \\\\ \\xHH as in C.\n\nWith "
         "-o json each record is one line with topic, partition, offset, timestamp, key, value and headers. Bytes that "
-        "are not UTF-8 appear as key_base64 or value_base64. 'stele produce --input json' reads this back.",
+        "are not UTF-8 appear as key_base64 or value_base64. 'stele produce --input json' reads this back.\n\n"
+        "With --decode, a record that does not fit its schema is printed raw, and the exit code is 1. If the registry "
+        "fails, the command stops before the record that needs it.",
     .options = options,
     .line_bytes = sizeof(struct stele_consume),
     .initial = &initial,

@@ -1,5 +1,6 @@
 /* The options of `stele produce`, and how its input becomes records. */
 #include "cli/common/options.h"
+#include "cli/records/encoding.h"
 #include "cli/records/input.h"
 #include "cli/records/record_parser.h"
 #include "cli/records/sender.h"
@@ -32,6 +33,7 @@ struct produce {
     int64_t partition;
     bool is_empty_null, repartitions;
     struct stele_sender sender;
+    struct stele_encoding encoding;
 
     struct stele_cli_partition target;
     bool is_json;
@@ -58,6 +60,11 @@ static void send_record(struct produce *produce, int32_t partition, struct stele
     }
     if (produce->time != NULL)
         record->timestamp = produce->timestamp;
+    struct stele_error error;
+    if (!stele_encoding_apply(&produce->encoding, &produce->parser, record, &error)) {
+        fail_at(produce, error.text);
+        return;
+    }
     stele_sender_send(&produce->sender, produce->number,
                       produce->partition >= 0 ? (int32_t)produce->partition : partition, record);
 }
@@ -88,6 +95,8 @@ static void send_text(struct produce *produce, const char *text, size_t bytes)
         record.value = at + separator->count;
         record.value_bytes -= record.key_bytes + (int32_t)separator->count;
     }
+    if (produce->is_empty_null && record.key_bytes == 0 && produce->parser.encodes_keys)
+        record.key = NULL;
     if (produce->is_empty_null && record.value_bytes == 0)
         record.value = NULL;
     send_record(produce, -1, &record);
@@ -125,7 +134,8 @@ static void read_more(struct produce *produce, struct stele_input *input, int fd
     const int64_t unfinished = (int64_t)stele_input_unfinished(input);
     if (unfinished > WHOLE_READ_BYTES &&
         !stele_sender_check_size(&produce->sender, produce->number + 1,
-                                 (unfinished - SEPARATOR_BYTES) / (produce->is_json ? JSON_GROWTH_MAX : 1)))
+                                 (unfinished - SEPARATOR_BYTES) /
+                                     (produce->is_json || produce->parser.encodes_values ? JSON_GROWTH_MAX : 1)))
         return;
     size_t bytes = 0;
     char *room = stele_input_room(input, &bytes);
@@ -330,7 +340,13 @@ static int run(const struct stele_cli *cli, void *line)
     parse_headers(produce);
     if (produce->sender.transaction_timeout_ms == 0)
         produce->sender.transaction_timeout_ms = TRANSACTION_TIMEOUT_MS;
-    return send_all(produce);
+    int status = stele_encoding_open(&produce->encoding, cli);
+    produce->parser.encodes_keys = produce->encoding.key.encoder.schema != NULL;
+    produce->parser.encodes_values = produce->encoding.value.encoder.schema != NULL;
+    if (status == STELE_CLI_DONE)
+        status = send_all(produce);
+    stele_encoding_close(&produce->encoding);
+    return status;
 }
 
 static const struct produce initial = {.format = "text", .partition = -1, .sender = {.codec = "none", .acks = "all"}};
@@ -396,6 +412,54 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct produce, repartitions),
      .help = "with --input json, ignore each record's partition and choose one by its key"},
+    {.name = "--subject",
+     .value = "SUBJECT",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, encoding.value.subject),
+     .help = "each value is JSON, and is encoded with this subject's schema; nothing is registered"},
+    {.name = "--registry",
+     .value = "URL",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, encoding.source.url),
+     .help = "the schema registry (the profile's schema.registry.url)"},
+    {.name = "--schema-version",
+     .value = "VERSION",
+     .kind = STELE_CLI_NUMBER,
+     .at = offsetof(struct produce, encoding.value.version),
+     .min = 1,
+     .max = INT32_MAX,
+     .help = "the version of --subject (the latest)"},
+    {.name = "--message",
+     .value = "MESSAGE",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, encoding.source.message_name),
+     .help = "the values' Protobuf type, such as shop.Order (the schema's first)"},
+    {.name = "--descriptor",
+     .value = "FILE",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, encoding.source.descriptor_path),
+     .help = "encode Protobuf values with this output of protoc's --descriptor_set_out"},
+    {.name = "--key-subject",
+     .value = "SUBJECT",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, encoding.key.subject),
+     .help = "like --subject, for the keys"},
+    {.name = "--key-schema-version",
+     .value = "VERSION",
+     .kind = STELE_CLI_NUMBER,
+     .at = offsetof(struct produce, encoding.key.version),
+     .min = 1,
+     .max = INT32_MAX,
+     .help = "the version of --key-subject (the latest)"},
+    {.name = "--key-message",
+     .value = "MESSAGE",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, encoding.key.message),
+     .help = "the keys' Protobuf type (the schema's first)"},
+    {.name = "--schema-header",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct produce, encoding.uses_headers),
+     .help = "put the schema's GUID into a header, instead of its id before the data"},
     {.name = "--acks",
      .value = "0|1|all|-1",
      .kind = STELE_CLI_CHOICE,
@@ -440,6 +504,7 @@ const struct stele_cli_command stele_cmd_produce = {
         "As in kcat, each FILE argument is sent whole, as one record; - is standard input.\n\n"
         "With --input json each line is an object with a value and, optionally, a key, headers, a timestamp and a "
         "partition. A value that is a JSON object is sent as it is written. -p and --timestamp override the input.\n\n"
+        "With --subject it takes what 'stele consume --decode' prints. JSON is not validated against a JSON Schema.\n\n"
         "At the first record that fails, and at SIGINT or SIGTERM, it stops and reports which lines were stored.\n\n"
         "With --transactional-id it commits at the end of the input, and otherwise aborts. Exit code 0 means that "
         "everything is stored, 8 that the outcome is unknown, and any other that nothing is. If a signal kills it "

@@ -4,6 +4,8 @@
 
 #include "cli/common/progress.h"
 #include "cli/records/printer.h"
+#include "cli/records/schema_source.h"
+#include "schema/record_decoder.h"
 
 struct stele_consume {
     struct stele_cli_words words; /* TOPIC[/PARTITIONS] */
@@ -19,6 +21,8 @@ struct stele_consume {
     int64_t retry_backoff_ms;                       /* likewise */
     int64_t reject_code;                            /* likewise */
     int64_t idle_timeout_ms;                        /* 0: none */
+    bool decodes, has_raw_keys;
+    struct stele_schema_source schemas;
 
     const struct stele_cli *cli;                /* own_cli */
     struct stele_cli own_cli;                   /* with --isolation-level among its properties */
@@ -31,6 +35,8 @@ struct stele_consume {
     int64_t records;                /* given to the printer */
     int64_t idle_since_ms;          /* 0: it is not waiting for a record */
     bool has_timed_out;             /* of --idle-timeout */
+    struct stele_record_decoder decoder;
+    int64_t undecoded; /* records that were printed raw */
 };
 
 /* Throughput counts here: a fetch response is a large part of a segment. Records that were deleted before they were
@@ -83,6 +89,15 @@ struct stele_result stele_consume_check_from(const struct stele_consume *consume
                                              int64_t end);
 /** Ends the progress line, reports the printer's error, an early stop or `result`, and returns the exit code. */
 int stele_consume_end(struct stele_consume *consume, const struct stele_result *result, bool is_before_to);
+
+/** Checks the options of --decode, and gives the printer its decoder. Returns the exit code. Call close in either
+ * case. */
+int stele_consume_open_decoder(struct stele_consume *consume);
+/** Call it before a record is printed. False: it must be neither printed nor committed, and the command ends. */
+bool stele_consume_decode(struct stele_consume *consume, const char *topic, const struct stele_record_view *record,
+                          struct stele_result *out_failure);
+/** Reports the records that were not decoded, and returns the exit code that replaces `status`. */
+int stele_consume_close_decoder(struct stele_consume *consume, int status);
 
 /** Runs the command without --group. Returns the exit code. */
 int stele_consume_alone(struct stele_consume *consume);

@@ -196,11 +196,13 @@ static void close_passed(struct reader *reader)
     }
 }
 
-static void take_record(struct reader *reader, const struct stele_record_view *record)
+static bool take_record(struct reader *reader, const struct stele_record_view *record, struct stele_result *out_failure)
 {
     struct stele_consume *consume = reader->consume;
     int64_t stop = consume->to.is_there ? reader->spans[record->partition].stop : INT64_MAX;
     if (record->offset < stop) {
+        if (!stele_consume_decode(consume, reader->topic, record, out_failure))
+            return false;
         stele_printer_add(&consume->printer, reader->topic, record);
         stele_consume_count(consume, reader->topic, record);
     }
@@ -208,6 +210,7 @@ static void take_record(struct reader *reader, const struct stele_record_view *r
         flush(&consume->printer);
     if (consume->to.is_there && record->offset + 1 >= stop)
         close_partition(reader, record->partition);
+    return true;
 }
 
 static bool wants_more(const struct stele_consume *consume)
@@ -225,9 +228,8 @@ static struct stele_result take_turn(struct reader *reader, bool *inout_has_reco
             close_passed(reader);
         if (result.code == STELE_END)
             break;
-        if (result.code != 0)
+        if (result.code != 0 || !take_record(reader, &record, &result))
             return result;
-        take_record(reader, &record);
         *inout_has_records = true;
     }
     return reader->open_count > 0 ? check_topic(reader) : (struct stele_result){.code = 0};

@@ -546,6 +546,8 @@ static void take_record(struct member *member, int32_t p, const struct stele_rec
         return;
     }
     partition->undelivered++;
+    if (!stele_consume_decode(consume, topic, record, &member->failure)) /* it stays undelivered */
+        return;
     stele_output_add(&member->output, topic, p, record);
     stele_consume_count(consume, topic, record);
     stop_at(member, p, offset + 1);

@@ -194,7 +194,7 @@ static void settle(struct worker *worker)
 
 static void print_records(struct worker *worker, const struct stele_share_record *record)
 {
-    while (record != NULL) {
+    while (record != NULL && stele_consume_decode(worker->consume, record->topic, &record->view, &worker->failure)) {
         stele_output_add(&worker->output, record->topic, number_of(worker->consume, record), &record->view);
         record = should_stop(worker) || stele_output_level(&worker->output) > 0 ? NULL : next_record(worker, 0);
     }

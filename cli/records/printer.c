@@ -1,6 +1,7 @@
 #include "cli/records/printer.h"
 
 #include "cli/common/options.h"
+#include "schema/record_decoder.h"
 #include "json/record.h"
 
 #include <errno.h>
@@ -108,16 +109,19 @@ static void put_json(void *printer, const void *bytes, size_t count)
 void stele_printer_add(struct stele_printer *printer, const char *topic, const struct stele_record_view *record)
 {
     if (stele_cli_is_json(printer->cli)) {
-        stele_json_record(&(struct stele_json_writer){.put = put_json, .arg = printer}, topic, record);
+        stele_json_record(&(struct stele_json_writer){.put = put_json, .arg = printer, .decoder = printer->decoder},
+                          topic, record);
         put(printer, "\n", 1);
         return;
     }
+    const struct stele_record_view shown =
+        printer->decoder != NULL ? stele_record_decoded(printer->decoder, record) : *record;
     for (int i = 0; i < printer->piece_count; i++) {
         const struct stele_printer_piece *piece = &printer->pieces[i];
         if (piece->directive == 0)
             put(printer, piece->text, piece->bytes);
         else
-            put_directive(printer, topic, record, piece->directive);
+            put_directive(printer, topic, &shown, piece->directive);
     }
 }
 

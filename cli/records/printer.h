@@ -20,6 +20,7 @@ struct stele_printer {
     char *literals;
     struct stele_printer_piece pieces[STELE_PRINTER_PIECES_MAX];
     int piece_count;
+    const struct stele_record_decoder *decoder; /* has decoded each record before it is added; NULL at first */
 
     char *text; /* the first `written` of its `bytes` have been written; the owner may lower both */
     size_t written, bytes, capacity;

@@ -9,10 +9,27 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum member { KEY, VALUE, INDEX, TOPIC, PARTITION, OFFSET, TIMESTAMP, HEADERS, TSTYPE, BROKER, MEMBER_COUNT };
+enum member {
+    KEY,
+    VALUE,
+    INDEX,
+    TOPIC,
+    PARTITION,
+    OFFSET,
+    TIMESTAMP,
+    HEADERS,
+    TSTYPE,
+    BROKER,
+    KEY_SCHEMA,
+    VALUE_SCHEMA,
+    KEY_MESSAGE,
+    VALUE_MESSAGE,
+    MEMBER_COUNT
+};
 
-static const char *const member_names[MEMBER_COUNT] = {"key",    "value",     "index",   "topic",  "partition",
-                                                       "offset", "timestamp", "headers", "tstype", "broker"};
+static const char *const member_names[MEMBER_COUNT] = {
+    "key",     "value",  "index",  "topic",      "partition",    "offset",      "timestamp",
+    "headers", "tstype", "broker", "key_schema", "value_schema", "key_message", "value_message"};
 static const char *const kcat_names[MEMBER_COUNT] = {[VALUE] = "payload", [TIMESTAMP] = "ts"};
 
 struct cursor {
@@ -178,15 +195,15 @@ static bool is_text(struct bytes bytes, const char *text)
     return text != NULL && bytes.at != NULL && strlen(text) == bytes.count && memcmp(text, bytes.at, bytes.count) == 0;
 }
 
-/* An object, a list, a number, true or false, as it is written. cJSON only finds its end. */
-static bool take_json_text(struct cursor *cursor, const char *name, struct bytes *out)
+/* JSON other than null, as it is written. cJSON only finds its end. */
+static bool take_json_text(struct cursor *cursor, const char *name, bool may_be_string, struct bytes *out)
 {
     /* The record's closing brace must follow. That also keeps cJSON, which may look one byte ahead, inside the line. */
     const char *end = NULL;
     cJSON *item = cursor->end - cursor->at < 2
                       ? NULL
                       : cJSON_ParseWithLengthOpts(cursor->at, (size_t)(cursor->end - cursor->at - 1), &end, false);
-    const bool is_valid = item != NULL && !cJSON_IsString(item) && !cJSON_IsNull(item);
+    const bool is_valid = item != NULL && (may_be_string || !cJSON_IsString(item)) && !cJSON_IsNull(item);
     cJSON_Delete(item);
     if (!is_valid)
         return fail(cursor, "\"%s\" is not valid JSON that ends on this line; jq -c prints each record on one line",
@@ -205,7 +222,7 @@ static bool take_bytes(struct cursor *cursor, enum member member, bool is_base64
         return fail_syntax(cursor, "");
     if (!take(cursor, "\""))
         return member <= VALUE && !is_base64
-                   ? take_json_text(cursor, name, out)
+                   ? take_json_text(cursor, name, false, out)
                    : fail(cursor, "\"%s%s\" must be a string or null", name, is_base64 ? "_base64" : "");
     if (!take_string(cursor, out))
         return false;
@@ -268,6 +285,8 @@ static bool take_name(struct cursor *cursor, bool is_header, struct object *obje
     cursor->at = name.at - 1;
     if (is_known)
         return fail(cursor, "\"%s\" is given twice", member_names[member]);
+    if (is_text(name, "value_error") || (is_text(name, "key_error") && !cursor->is_kcat))
+        return fail(cursor, "this record could not be decoded; remove the line, or copy the record without --decode");
     if (is_text(name, "key_schema_id") || is_text(name, "value_schema_id") || is_text(name, "key_error") ||
         is_text(name, "payload_error"))
         return fail(cursor, "kcat has decoded this record, so its bytes are lost; run kcat -J without -s");
@@ -335,7 +354,36 @@ static bool take_headers(struct cursor *cursor)
     return take(cursor, closing) || fail_syntax(cursor, is_map ? "a comma or }" : "a comma or ]");
 }
 
-static bool take_member(struct cursor *cursor, enum member member, bool is_base64, struct object *object)
+/* The key or the value of a record, where it is encoded by a schema. */
+static bool take_encoded(struct cursor *cursor, enum member member, bool is_base64, struct object *object)
+{
+    if (is_base64)
+        return fail(cursor, "\"%s_base64\" is no JSON that a schema could encode; use stele consume --decode",
+                    member_names[member]);
+    return take(cursor, "null") ||
+           take_json_text(cursor, member_names[member], true, member == KEY ? &object->key : &object->value);
+}
+
+/* What `stele consume --decode` adds. Sending the JSON itself would break the topic's consumers. */
+static bool take_schema_note(struct cursor *cursor, enum member member)
+{
+    struct stele_record_parser *parser = cursor->parser;
+    const bool is_key = member == KEY_SCHEMA || member == KEY_MESSAGE;
+    struct bytes text = {NULL, 0};
+    if (!(is_key ? parser->encodes_keys : parser->encodes_values))
+        return fail(cursor, "the %s was decoded; give %s to encode it, or remove \"%s\" to send the JSON",
+                    is_key ? "key" : "value", is_key ? "--key-subject" : "--subject", member_names[member]);
+    if (!take_bytes(cursor, member, false, &text))
+        return false;
+    if (member >= KEY_MESSAGE && text.at != NULL) {
+        text.at[text.count] = 0; /* at most the closing quote is overwritten */
+        *(is_key ? &parser->key_message : &parser->value_message) = text.at;
+    }
+    return true;
+}
+
+static bool take_member(struct cursor *cursor, enum member member, bool is_base64, bool is_header,
+                        struct object *object)
 {
     struct stele_record_parser *parser = cursor->parser;
     struct bytes text = {NULL, 0};
@@ -344,6 +392,10 @@ static bool take_member(struct cursor *cursor, enum member member, bool is_base6
     cursor->is_kcat = cursor->is_kcat || member == TSTYPE || member == BROKER;
     if (member == HEADERS)
         return take_headers(cursor);
+    if (member >= KEY_SCHEMA)
+        return take_schema_note(cursor, member);
+    if (!is_header && ((member == KEY && parser->encodes_keys) || (member == VALUE && parser->encodes_values)))
+        return take_encoded(cursor, member, is_base64, object);
     if (member == KEY || member == VALUE)
         return take_bytes(cursor, member, is_base64, member == KEY ? &object->key : &object->value);
     if (member == TOPIC || member == TSTYPE) {
@@ -368,7 +420,7 @@ static bool take_object(struct cursor *cursor, bool is_header, struct object *ou
             enum member member = KEY;
             bool is_base64 = false;
             if (!take_name(cursor, is_header, out_object, &member, &is_base64) ||
-                !take_member(cursor, member, is_base64, out_object))
+                !take_member(cursor, member, is_base64, is_header, out_object))
                 return false;
         } while (take(cursor, ","));
         if (!take(cursor, "}"))
@@ -385,6 +437,7 @@ bool stele_record_parser_read(struct stele_record_parser *parser, char *line, si
     parser->record = (struct stele_record_in){0};
     parser->has_timestamp = false;
     parser->partition = -1;
+    parser->key_message = parser->value_message = NULL;
     if (!take(&cursor, "{"))
         return fail(&cursor, "want one JSON object per line%s",
                     cursor.at < cursor.end && *cursor.at == '[' ? "; jq -c '.[]' converts a list" : "");
@@ -398,6 +451,15 @@ bool stele_record_parser_read(struct stele_record_parser *parser, char *line, si
     parser->record.key_bytes = (int32_t)object.key.count;
     parser->record.value = object.value.at;
     parser->record.value_bytes = (int32_t)object.value.count;
+    /* A null that a schema has decoded is a value, such as that of Avro's ["null", "string"], and no tombstone. */
+    if (object.key.at == NULL && (object.seen & 1U << KEY_SCHEMA) != 0) {
+        parser->record.key = "null";
+        parser->record.key_bytes = (int32_t)strlen("null");
+    }
+    if (object.value.at == NULL && (object.seen & 1U << VALUE_SCHEMA) != 0) {
+        parser->record.value = "null";
+        parser->record.value_bytes = (int32_t)strlen("null");
+    }
     return true;
 }
 

@@ -10,8 +10,12 @@
 struct stele_record_parser {
     struct stele_record_in record; /* points into the line and into `headers` */
     bool has_timestamp;
-    int32_t partition; /* -1: none */
-    char error[256];   /* names the column */
+    int32_t partition;                       /* -1: none */
+    char error[256];                         /* names the column */
+    const char *key_message, *value_message; /* the Protobuf types of a decoded record, or NULL */
+
+    /* Set by the owner: these stay JSON as it is written, strings too. Otherwise a decoded one is an error. */
+    bool encodes_keys, encodes_values;
 
     struct stele_header_in *headers;
     size_t header_capacity;

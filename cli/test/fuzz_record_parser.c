@@ -12,6 +12,18 @@ static bool is_inside(const void *field, int32_t bytes, const char *line, size_t
     return at == NULL ? bytes == 0 : bytes >= 0 && at >= line && at + bytes <= line + count;
 }
 
+/* As with --subject. A message's name is terminated in place. */
+static void read_for_encoding(const uint8_t *bytes, size_t count)
+{
+    struct stele_record_parser parser = {.encodes_keys = true, .encodes_values = true};
+    char *line = memcpy(malloc(count == 0 ? 1 : count), bytes, count);
+    if (stele_record_parser_read(&parser, line, count) && parser.value_message != NULL &&
+        !is_inside(parser.value_message, (int32_t)strlen(parser.value_message) + 1, line, count))
+        __builtin_trap();
+    stele_record_parser_deinit(&parser);
+    free(line);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
 {
     struct stele_record_parser parser = {0};
@@ -31,5 +43,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     free(line);
     if (!is_valid)
         __builtin_trap();
+    read_for_encoding(bytes, count);
     return 0;
 }
