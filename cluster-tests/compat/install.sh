@@ -2,7 +2,7 @@
 # Installs a pinned client or suite from its registry into build/compat/NAME, unless it is there.
 #   install.sh franz-go|franz-secure|go|go-oauth|go-producers|go-readers|go-transactions|librdkafka|kafkajs|
 #              kafka-python|python|java-VERSION|tools-VERSION|broker-VERSION|rsyslog|streams|flink|oidc-provider|
-#              keycloak|apicurio|seaweedfs|go-tools|kaskade
+#              keycloak|apicurio|seaweedfs|go-tools|kaskade|serializers
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 name=${1:?usage: install.sh NAME}
@@ -59,6 +59,11 @@ install_python() {
     python3 -m venv .
     bin/pip install --quiet --no-cache-dir confluent-kafka==2.16.2 kafka-python==3.0.13 aiokafka==0.15.0 \
         cramjam==2.15.1 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.26.0
+}
+
+install_serializers() {
+    python3 -m venv .
+    bin/pip install --quiet --no-cache-dir --no-compile 'confluent-kafka[avro,json,protobuf]==2.16.2' avro==1.12.2
 }
 
 # Confluent's npm package carries the source and tests of librdkafka 2.15.1.
@@ -137,7 +142,7 @@ go) version=$({ echo "${GO_CLIENTS[@]}" && cat "$here/go_clients.go"; } | cksum 
 go-oauth | go-producers | go-readers | go-transactions)
     version=$({ echo "${GO_CLIENTS[@]}" $FRANZ_GO && cat "$here/${name/-/_}.go"; } | cksum | tr ' ' -)
     ;;
-python) version=$(declare -f install_python | cksum | tr ' ' -) ;;
+python | serializers) version=$(declare -f "install_$name" | cksum | tr ' ' -) ;;
 kafka-python | rsyslog) version=debian ;;
 *) echo "install.sh: there is no client '$name'" >&2 && exit 2 ;;
 esac

@@ -1,0 +1,181 @@
+"""Records with schemas on the command line: framings, copies, bad records, outages and logins."""
+
+import base64
+import json
+import socket
+import ssl
+import tempfile
+from pathlib import Path
+
+from harness import run_test
+from harness.certificates import Authority
+from harness.registry import Registry, avro_record, bytes_of, compile_proto, read_rows, write_bytes
+
+PROTO = 'syntax = "proto3"; package shop; message Order { int64 order_id = 1; message Line { string sku = 1; } }'
+
+
+def fails(cluster, code, text, *arguments, stdin=""):
+    done = cluster.stele(*arguments, stdin=stdin, check=False)
+    assert done.returncode == code and text in done.stderr, done
+    return done
+
+
+def contents(cluster, topic):
+    return [(bytes_of(row, "key"), bytes_of(row), row["headers"]) for row in read_rows(cluster, topic)]
+
+
+def copies(cluster, registry, _):
+    at = ("--registry", registry.url)
+    registry.add("shop/money", avro_record("shop.Money", cents="long"))
+    registry.add("orders", ["null", "string", avro_record("shop.Order", total="Money")], uses=("shop/money",))
+    registry.add("keys", "string")
+    both = (*at, "--subject", "orders", "--key-subject", "keys")
+    lines = '"a"|{"total":{"cents":-9223372036854775807}}\n"b"|null\n"c"|\n|"text"\n'
+    for topic in ["orders", "headers", "back"]:
+        cluster.create_topic(topic)
+    cluster.stele("produce", "orders", *both, "-K|", "-Z", "-H", "h=1", stdin=lines)
+    assert "/subjects/shop%2Fmoney/versions/1" in registry.requests
+    assert [row[:2] for row in contents(cluster, "orders")[1:3]] == [
+        (b"\0\0\0\0\3\2b", b"\0\0\0\0\2\0"),
+        (b"\0\0\0\0\3\2c", None),
+    ]
+    for source, target, options in [("orders", "headers", ["--schema-header"]), ("headers", "back", [])]:
+        registry.requests.clear()
+        assert cluster.stele("consume", source, "-e", "--decode", *at, "-K|").stdout == lines
+        assert len(registry.requests) == 3, registry.requests
+        printed = cluster.stele("consume", source, "-e", "--decode", *at, "-o", "json").stdout
+        cluster.stele("produce", target, "--input", "json", *both, *options, stdin=printed)
+    assert contents(cluster, "headers")[1][:2] == (b"\2b", b"\0")
+    assert contents(cluster, "back") == contents(cluster, "orders")
+    assert read_rows(cluster, "orders", "--decode", *at, "--raw-keys")[1]["key"] == "\0\0\0\0\3\2b"
+
+    fails(cluster, 1, "give --key-subject", "produce", "back", "--input", "json", stdin=printed)
+    registry.add("orders", "int")
+    first = (*at, "--subject", "orders", "--schema-version", 1)
+    bad = 'null\n{"total":{"cents":1.5}}\nnull\n'
+    fails(cluster, 1, "line 2: field total.cents: want a whole number", "produce", "back", *first, stdin=bad)
+    cluster.stele("produce", "back", *both, stdin="1\n")
+    assert [row[1] for row in contents(cluster, "back")[4:]] == [b"\0\0\0\0\2\0", b"\0\0\0\0\4\2"]
+    fails(cluster, 3, "has no /subjects/typo/versions/latest", "produce", "back", *at, "--subject", "typo")
+    fails(cluster, 2, "need --subject", "produce", "back", *at)
+    fails(cluster, 2, "--registry URL", "consume", "back", "--decode")
+
+
+def protobuf_and_json(cluster, registry, directory):
+    at, file = ("--registry", registry.url), ("--descriptor", directory / "schema.desc")
+    registry.add("proto", PROTO, "PROTOBUF", serialized=compile_proto(directory, PROTO))
+    registry.add("text", PROTO, "PROTOBUF")
+    registry.add("json", {"type": "object"}, "JSON")
+    for topic in ["proto", "text", "plain"]:
+        cluster.create_topic(topic)
+    cluster.stele("produce", "proto", *at, "--subject", "proto", stdin='{"order_id":7}')
+    cluster.stele("produce", "proto", *at, "--subject", "proto", "--message", "Order.Line", stdin='{"sku":"x"}')
+    printed = cluster.stele("consume", "proto", "-e", "--decode", *at, "-o", "json").stdout
+    cluster.stele("produce", "text", *at, *file, "--subject", "text", "--input", "json", stdin=printed)
+    assert [row[1] for row in contents(cluster, "text")] == [b"\0\0\0\0\2\0\x08\7", b"\0\0\0\0\2\4\0\0\x0a\1x"]
+    fails(cluster, 1, "protoc --include_imports", "consume", "text", "-e", "--decode", *at)
+    assert cluster.stele("consume", "text", "-e", *file).stdout == '{"orderId":"7"}\n{"sku":"x"}\n'
+
+    cluster.stele("produce", "plain", *file, "--message", "shop.Order", stdin='{}\n{"orderId":"7"}')
+    assert [row[1] for row in contents(cluster, "plain")] == [b"", b"\x08\7"]
+    assert cluster.stele("consume", "plain", "-e", *file, "--message", "shop.Order").stdout == '{}\n{"orderId":"7"}\n'
+    fails(cluster, 1, "protoc --include_imports", "consume", "plain", "--descriptor", directory / "schema.proto")
+
+    fails(cluster, 0, "not validated", "produce", "proto", *at, "--subject", "json", stdin="[ 18446744073709551617 ]")
+    assert read_rows(cluster, "proto", "--decode", *at)[2]["value"] == [2**64 + 1]
+
+    (directory / "schema.proto").rename(directory / "order.proto")
+    cart = 'syntax = "proto2"; import "order.proto"; message Cart { required group Item = 1 { optional shop.Order o = 2; } }'
+    registry.add("cart", cart, "PROTOBUF", uses=("proto",), serialized=compile_proto(directory, cart))
+    lines = '{"item":{"o":{"orderId":"7"}}}\n{}'
+    fails(cluster, 1, "line 2: field item: it is required", "produce", "proto", *at, "--subject", "cart", stdin=lines)
+    assert contents(cluster, "proto")[3][1] == b"\0\0\0\0\4\0\x0b\x12\2\x08\7\x0c"
+    assert read_rows(cluster, "proto", "--decode", *at)[3]["value"] == {"item": {"o": {"orderId": "7"}}}
+
+
+def bad_records(cluster, registry, _):
+    registry.add("numbers", avro_record("N", n="int"))
+    cluster.create_topic("bad")
+    write_bytes(cluster, "bad", [b"\0\0\0\0\1", b"plain", b"\0\0\0\0\7a", b"\0\0\0\0\7b", b"\0\0\0\0\1\2"])
+    at = ("--registry", registry.url)
+    done = fails(
+        cluster, 1, "printed 4 records without decoding", "consume", "bad", "-e", "--decode", *at, "-o", "json"
+    )
+    rows = [json.loads(line) for line in done.stdout.splitlines()]
+    assert [row["value"] for row in rows] == ["\0\0\0\0\1", "plain", "\0\0\0\0\7a", "\0\0\0\0\7b", {"n": 1}]
+    assert rows[0]["value_error"] == "schema 1: field n: the data ends too early"
+    assert all(f"offset {row['offset']} of bad/0: {row['value_error']}" in done.stderr for row in rows[:4])
+    assert registry.requests == ["/schemas/ids/1", "/schemas/ids/7"]
+    fails(
+        cluster,
+        1,
+        "could not be decoded",
+        "produce",
+        "bad",
+        *at,
+        "--subject",
+        "numbers",
+        "--input",
+        "json",
+        stdin=done.stdout,
+    )
+
+    registry.failures = {"/schemas/guids/61616161-6161-6161-6161-616161616161": 404}
+    write_bytes(cluster, "bad", [b"\1" + b"a" * 16])
+    last = ("consume", "bad", "--last", 1, "--decode", "--registry")
+    assert fails(cluster, 1, "has no GUIDs", *last, registry.url).stdout != ""
+    assert fails(cluster, 1, "check that the URL", *last, f"{registry.url}/typo").stdout == ""
+
+
+def outages(cluster, registry, _):
+    registry.add("numbers", "int")
+    registry.add("numbers", "long")
+    cluster.create_topic("jobs")
+    write_bytes(cluster, "jobs", [b"\0\0\0\0\1\2", b"\0\0\0\0\2\4", b"\0\0\0\0\1\6"])
+    cluster.stele("config", "set", "--group", "queue", "share.auto.offset.reset=earliest")
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        down = f"http://127.0.0.1:{unused.getsockname()[1]}"
+        for group in [("--group", "readers"), ("--share-group", "queue")]:
+            consume = ("consume", "jobs", *group, "-n", 2, "--decode", "--registry")
+            registry.failures = {"/schemas/ids/2": 503}
+            assert fails(cluster, 1, "stopped before offset 1 of jobs/0", *consume, registry.url).stdout == "1\n"
+            registry.failures = {}
+            assert fails(cluster, 1, "cannot read the registry", *consume, down).stdout == ""
+            assert fails(cluster, 1, "check that the URL", *consume, f"{registry.url}/typo").stdout == ""
+            assert cluster.stele(*consume, f"{down},{registry.url}/").stdout == "2\n3\n"
+
+
+def logins(cluster, _, directory):
+    authority = Authority(directory / "ca")
+    certificate = authority.issue("registry", ["127.0.0.1"])
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate.certificate, certificate.key)
+    with Registry(context) as registry:
+        registry.add("numbers", "int")
+        profile = directory / "app.properties"
+        consume = ("consume", "jobs", "-n", 1, "--decode", "--profile", profile)
+        profile.write_text(f"schema.registry.url={registry.url}\n")
+        fails(cluster, 1, "is not trusted", *consume)
+        trust = f"{profile.read_text()}schema.registry.ssl.truststore.location={authority.path}\n"
+        basic = "Basic " + base64.b64encode(b"ann:se:cret").decode()
+        for name, header in [
+            ("basic.auth.user.info", basic),
+            ("schema.registry.bearer.auth.token", "Bearer ann:se:cret"),
+        ]:
+            registry.authorization = header
+            profile.write_text(f"{trust}{name}=ann:se:cret\n")
+            profile.chmod(0o644)
+            assert fails(cluster, 0, "chmod 600", *consume).stdout == "1\n"
+            assert "guess" not in fails(cluster, 1, "status 401", *consume, "-X", f"{name}=ann:guess").stderr
+
+
+def schemas(cluster):
+    for part in [copies, protobuf_and_json, bad_records, outages, logins]:
+        with Registry() as registry, tempfile.TemporaryDirectory() as directory:
+            part(cluster, registry, Path(directory))
+
+
+run_test(
+    schemas, size=1, settings={"offsets.topic.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 1}
+)
