@@ -309,6 +309,7 @@ stele_module(node
         partition/partition_txn_check.c
         partition/partition_view.c
         partition/partition_waiters.c
+        partition/partition_walk.c
         partition/partitions.c
         partition/producer_budget.c
         partition/quarantine.c

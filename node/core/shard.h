@@ -51,6 +51,18 @@ struct stele_shard_service {
     struct stele_shard_service *next;
 };
 
+/** node/partition/partition_walk.h */
+struct stele_partition_walk {
+    /* Set by the owner; the rest is zero. */
+    void (*each)(struct stele_partition_walk *walk, struct stele_partition *partition);
+    void (*done)(struct stele_partition_walk *walk, struct stele_shard *shard); /* may be NULL, and may free the walk */
+
+    struct stele_shard *shard; /* NULL: it is not under way */
+    struct stele_partition *next;
+    struct stele_list link;
+    struct stele_timer timer;
+};
+
 /** What the fetchers of a shard have in common. */
 struct stele_replica_fetchers {
     struct stele_list all;
@@ -117,6 +129,7 @@ struct stele_shard {
     struct stele_shard_service *services; /* constant once the shards run */
 
     struct stele_partition *partitions; /* a table by topic id and number */
+    struct stele_list walks;            /* through that table, under way */
     struct stele_list opening;          /* partitions that wait for their turn to be opened */
     int opening_count;                  /* those whose job runs */
 
@@ -163,6 +176,7 @@ struct stele_shard {
 
     _Atomic bool is_changed; /* an offset that the checkpoints hold moved since the last round; other shards ask */
     struct stele_timer retain_timer, expire_timer;
+    struct stele_partition_walk retain_walk, expire_walk;
     struct stele_timer file_check_timer;       /* node/partition/file_check.h */
     struct stele_partition_key file_check_key; /* the partition and segment that it checks next */
     int file_check_segment;

@@ -1,5 +1,6 @@
 /* How a partition is found: by its handle on the control shard, and by its key on its own. */
 #include "node/partition/partition_struct.h"
+#include "node/partition/partition_walk.h"
 
 const struct stele_partition_key *stele_partition_key_of(const struct stele_partition *partition)
 {
@@ -50,8 +51,10 @@ bool stele_partition__enter(struct stele_partition *partition)
 void stele_partition__leave(struct stele_partition *partition)
 {
     struct stele_mem *uthash_mem = partition->shard->env->mem;
-    if (partition->hh.tbl != NULL)
+    if (partition->hh.tbl != NULL) {
+        stele_partition_walks_skip(partition);
         HASH_DEL(partition->shard->partitions, partition);
+    }
     partition->hh.tbl = NULL;
 }
 

@@ -3,6 +3,7 @@
 #include "node/partition/clean_queue.h"
 #include "node/partition/file_check.h"
 #include "node/partition/isr_wish.h"
+#include "node/partition/partition_walk.h"
 #include "node/partition/producer_budget.h"
 #include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
@@ -11,21 +12,29 @@
 
 /* Start and stop. */
 
+static void retain_one(struct stele_partition_walk *walk, struct stele_partition *partition)
+{
+    (void)walk;
+    stele_partition_retain(partition);
+}
+
 static void retain_fired(struct stele_timer *timer)
 {
     struct stele_shard *shard = STELE_CONTAINER_OF(timer, struct stele_shard, retain_timer);
-    struct stele_partition *partition, *next;
-    HASH_ITER(hh, shard->partitions, partition, next)
-    stele_partition_retain(partition);
+    stele_partition_walk_begin(&shard->retain_walk, shard);
     stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + shard->node->limits.retain_ms);
+}
+
+static void expire_one(struct stele_partition_walk *walk, struct stele_partition *partition)
+{
+    (void)walk;
+    stele_partition_expire(partition);
 }
 
 static void expire_fired(struct stele_timer *timer)
 {
     struct stele_shard *shard = STELE_CONTAINER_OF(timer, struct stele_shard, expire_timer);
-    struct stele_partition *partition, *next;
-    HASH_ITER(hh, shard->partitions, partition, next)
-    stele_partition_expire(partition);
+    stele_partition_walk_begin(&shard->expire_walk, shard);
     stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + shard->node->limits.expire_ms);
 }
 
@@ -40,6 +49,7 @@ static void file_check_fired(struct stele_timer *timer)
 
 void stele_partitions_init(struct stele_shard *shard)
 {
+    stele_list_init(&shard->walks);
     stele_list_init(&shard->opening);
     stele_list_init(&shard->file_checks);
     stele_list_init(&shard->unnamed);
@@ -53,13 +63,16 @@ void stele_partitions_init(struct stele_shard *shard)
     stele_replica_fetchers_init(shard);
     stele_clean_queue_init(shard);
     stele_timer_init(&shard->retain_timer, retain_fired);
+    shard->retain_walk.each = retain_one;
     stele_timer_init(&shard->expire_timer, expire_fired);
+    shard->expire_walk.each = expire_one;
     stele_timer_init(&shard->file_check_timer, file_check_fired);
 }
 
 void stele_partitions_free(struct stele_node_context *node)
 {
     for (int i = 0; i < node->shard_count; i++) {
+        stele_partition_walks_cancel(&node->shards[i]);
         stele_scrubber_free(&node->shards[i]);
         stele_file_checks_free(&node->shards[i]);
         stele_replica_sessions_free(&node->shards[i]);
@@ -92,7 +105,9 @@ void stele_partitions_stop(struct stele_shard *shard)
     stele_scrubber_stop(shard);
     stele_replica_fetchers_stop(shard);
     stele_timer_cancel(shard->wheel, &shard->retain_timer);
+    stele_partition_walk_cancel(&shard->retain_walk);
     stele_timer_cancel(shard->wheel, &shard->expire_timer);
+    stele_partition_walk_cancel(&shard->expire_walk);
     stele_timer_cancel(shard->wheel, &shard->file_check_timer);
     stele_timer_cancel(shard->wheel, &shard->throttled.timer);
     HASH_ITER(hh, shard->partitions, partition, next)
