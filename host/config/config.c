@@ -175,7 +175,7 @@ static void check_addresses(struct stele_node_config *config)
         stele_config_take(config, "node.id", number, STELE_ORIGIN_OF_PEERS);
         err = stele_listeners_read(config->settings, &listeners, &error);
     }
-    config->lookup_errors += err == STELE_UNREACHABLE;
+    config->lookup_errors += err == STELE_UNREACHABLE || err == STELE_NOT_FOUND;
     if (err != STELE_OK)
         stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
     else

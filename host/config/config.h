@@ -24,7 +24,7 @@ struct stele_node_config {
     bool is_kafka_image;         /* the settings were written for apache/kafka (docs/kafka-image.md) */
     const char *image_root;      /* what precedes the paths of that image; NULL except in tests */
     int errors;                  /* the node must not start unless it is 0 */
-    int lookup_errors;           /* those of them that a name lookup caused, so that another start may succeed */
+    int lookup_errors;           /* those that a name lookup or a missing address caused: a later start may succeed */
     bool is_check;               /* of --check: no node will start */
     bool is_finishing;           /* the sources are read; further values are derived from them */
     bool keeps_backslashes;      /* a file was read as release 0.3 read it */

@@ -101,7 +101,7 @@ static bool has_voter_ids(const struct quorum *quorum)
     return strchr(text, '@') != NULL;
 }
 
-/* Sets `*out_unknown` if the host cannot be looked up. */
+/* Sets `*out_unknown` if the host cannot be looked up, or may become an address of this machine. */
 static bool is_own_address(const char *address, const struct stele_listeners *listeners, const char **out_unknown)
 {
     const struct stele_listener *own = stele_listeners_peer(listeners);
@@ -119,7 +119,7 @@ static bool is_own_address(const char *address, const struct stele_listeners *li
         return false;
     memcpy(one.addresses[0], address, strlen(address) + 1);
     const enum stele_err err = stele_own_place(&one, listeners, &place, NULL);
-    if (err == STELE_UNREACHABLE)
+    if (err == STELE_UNREACHABLE || err == STELE_NOT_FOUND)
         *out_unknown = address;
     return err == STELE_OK;
 }
@@ -136,10 +136,10 @@ static bool place_among_servers(struct quorum *quorum, const struct stele_listen
         return true;
     if (unknown != NULL && quorum->own_place == 0) {
         quorum->config->lookup_errors++;
-        stele_config_report(
-            quorum->config, STELE_LEVEL_ERROR, quorum->origin,
-            SERVERS ": cannot look up %.300s to find this machine: try again when names resolve, or use " VOTERS,
-            unknown);
+        stele_config_report(quorum->config, STELE_LEVEL_ERROR, quorum->origin,
+                            SERVERS ": cannot look up %.300s, or it is not an address of this machine: try again when "
+                                    "the network is up, correct the list, or use " VOTERS,
+                            unknown);
         return false;
     }
     stele_config_report(quorum->config, STELE_LEVEL_ERROR, quorum->origin,

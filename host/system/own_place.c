@@ -84,11 +84,12 @@ enum stele_err stele_own_place(const struct stele_peer_list *peers, const struct
             "say which this node is with --node K, its place in the list",
             failure.text);
     if (here != 1 && served != 1)
-        return stele_error_set(error, STELE_INVALID_CONFIG,
-                               here == 0 ? "no entry of --peers is an address of this machine: say which this node is "
-                                           "with --node K, its place in the list"
-                                         : "several entries of --peers are addresses of this machine: say which this "
-                                           "node is with --node K, its place in the list");
+        return stele_error_set(error, here == 0 ? STELE_NOT_FOUND : STELE_INVALID_CONFIG,
+                               here == 0
+                                   ? "no entry of --peers is an address of this machine: try again when it has its "
+                                     "address, or say which this node is with --node K, its place in the list"
+                                   : "several entries of --peers are addresses of this machine: say which this "
+                                     "node is with --node K, its place in the list");
     *out_place = here == 1 ? place : served_place;
     return STELE_OK;
 }
