@@ -65,6 +65,10 @@ struct stele_conn_taker {
     void *arg;
 };
 
+/** What an accepted connection says that it is. ADMIN is the doctor, or another tool that inspects a node. */
+enum stele_conn_role { STELE_CONN_OF_CLIENT, STELE_CONN_OF_ADMIN, STELE_CONN_OF_PEER };
+enum stele_conn_admission { STELE_CONN_ADMITTED, STELE_CONN_LACKS_DESCRIPTOR, STELE_CONN_EXCEEDS_LIMIT };
+
 struct stele_net_ops {
     /* Starts a connection to "HOST:PORT". Whether it uses TLS is a property of the net. */
     enum stele_err (*connect)(struct stele_net *net, const char *address, const struct stele_conn_handler *handler,
@@ -82,9 +86,9 @@ struct stele_net_ops {
      * more, and it is the taker's when that is called; what was received and not handed over goes along. Should the
      * other net end before, the taker is not called. NULL: this net cannot. */
     void (*move)(struct stele_conn *conn, struct stele_net *to, const struct stele_conn_taker *taker);
-    /* Reports whether an accepted connection is from another node, once its hello is known. False: there is no room
-     * for it, and the caller must close it. NULL: every connection is admitted. */
-    bool (*admit)(struct stele_conn *conn, bool is_peer);
+    /* Reports the role of an accepted connection, once its first request is known. The caller must close one that is
+     * not admitted. NULL: every connection is admitted. */
+    enum stele_conn_admission (*admit)(struct stele_conn *conn, enum stele_conn_role role);
     /* A listener may have its connections reset, however they end: the peer gets an error in place of the end of the
      * stream, and may not get what was sent. This ends that for one connection. NULL: no connection is reset. */
     void (*forgo_reset)(struct stele_conn *conn);

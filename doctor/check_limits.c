@@ -54,7 +54,9 @@ static void check_descriptors(struct stele_survey *survey, const struct stele_do
 
 static void check_connections(struct stele_survey *survey, const struct stele_doctor_node *node)
 {
-    int64_t used = node->status->connection_count, limit = stele_survey_number(node, "max.connections", 0);
+    const int64_t clients = stele_survey_metric(node, "stele_client_descriptors");
+    const int64_t used = clients >= 0 ? clients : node->status->connection_count;
+    const int64_t limit = stele_survey_number(node, "max.connections", 0);
     if (!reaches(used, limit, NEAR_PERCENT))
         return;
     struct stele_finding *finding = stele_rule_finding(
@@ -63,6 +65,9 @@ static void check_connections(struct stele_survey *survey, const struct stele_do
     stele_rule_cause(survey, finding, "It closes new connections at max.connections.");
     stele_rule_fix_at(survey, finding, node, "Raise the limit.",
                       stele_rule_text(survey, "config set --node max.connections=%lld", doubled(limit)));
+    if (used >= limit)
+        stele_rule_fix(survey, finding, STELE_FIX_STELE, "If the node refuses that too, raise it through another node.",
+                       "config set --cluster max.connections=%lld", doubled(limit));
 }
 
 static int64_t budget_metric(struct stele_survey *survey, const struct stele_doctor_node *node, const char *suffix,
@@ -158,7 +163,7 @@ static void check_memory(struct stele_survey *survey, const struct stele_doctor_
                                       doubled(stele_max_i64(stele_survey_number(node, "memory.limit", 0), limit))));
 }
 
-/* A node at its limit refuses the doctor too. */
+/* A node refuses the doctor if its address may have no connections, and up to release 0.7 at any limit. */
 static void check_refusal(struct stele_survey *survey, const struct stele_member *member)
 {
     const struct stele_doctor_endpoint *endpoint = member->endpoint;

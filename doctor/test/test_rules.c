@@ -809,10 +809,11 @@ static void test_limits(void **state)
     (void)state;
     sample_set_metric(&sample.of[0], "stele_client_descriptors", 319);
     sample_set_setting(&sample.of[1], "max.connections", "26", STELE_SETTING_OF_START);
+    sample.of[1].status.connection_count = 26; /* mostly of other nodes */
     sample.of[2].status.memory_limit_bytes = 2 * SAMPLE_GIB;
     expect("");
     sample_set_metric(&sample.of[0], "stele_client_descriptors", 320);
-    sample.of[1].status.connection_count = 26;
+    sample_set_metric(&sample.of[1], "stele_client_descriptors", 26);
     sample.of[2].status.memory_bytes = 3 * SAMPLE_GIB / 2;
     sample_set_setting(&sample.of[2], "memory.limit", "3000000000", STELE_SETTING_OF_START);
     expect("c:limits.connections@2 w:limits.descriptors@1 w:limits.memory@3");

@@ -226,6 +226,14 @@ enum stele_conn_refusal stele_conn_limits_enter(struct stele_conn_limits *limits
     return why;
 }
 
+bool stele_conn_limits_excludes(struct stele_conn_limits *limits, const struct stele_conn_ip *ip)
+{
+    pthread_mutex_lock(&limits->lock);
+    const bool is_excluded = max_of(limits, ip) == 0;
+    pthread_mutex_unlock(&limits->lock);
+    return is_excluded;
+}
+
 void stele_conn_limits_leave(struct stele_conn_limits *limits, const struct stele_conn_ip *ip)
 {
     pthread_mutex_lock(&limits->lock);

@@ -46,6 +46,8 @@ struct stele_conn_ip stele_conn_ip_of(const struct sockaddr *name);
 /** Counts a connection that comes in, unless it is refused. One that `may_pass` is not held to max.connections. */
 STELE_MUST_CHECK enum stele_conn_refusal stele_conn_limits_enter(struct stele_conn_limits *limits,
                                                                  const struct stele_conn_ip *ip, bool may_pass);
+/** Whether the limit of that address is 0. */
+bool stele_conn_limits_excludes(struct stele_conn_limits *limits, const struct stele_conn_ip *ip);
 void stele_conn_limits_leave(struct stele_conn_limits *limits, const struct stele_conn_ip *ip);
 
 #endif

@@ -68,8 +68,6 @@ static void bury(struct stele_conn *conn)
     if (conn->fd >= 0)
         close(conn->fd);
     stele_tcp__slot_release(conn);
-    if (conn->limits != NULL)
-        stele_conn_limits_leave(conn->limits, &conn->ip);
     while (conn->count > 0)
         drop_front(conn);
     stele_tcp__mark_dirty(conn);

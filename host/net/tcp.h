@@ -79,7 +79,7 @@ struct stele_conn_slots {
     atomic_int pending_max; /* for each net */
 };
 /** Closes the newest client connections while there are too many, and connections that were already pending at the
- * previous call. Call it periodically on the net's loop. */
+ * previous call; an admin's is kept for 30 calls. Call it once a second on the net's loop. */
 void stele_tcp_shed(struct stele_tcp *tcp, struct stele_conn_slots *slots);
 
 /** How connections of one socket are taken. Several nets may serve a socket, and a net several sockets; those that
@@ -96,7 +96,7 @@ struct stele_tcp_accept {
     void *arg;
     struct stele_conn_limits *limits; /* borrowed; outlives the net */
     bool may_pass;                    /* they are not held to max.connections */
-    struct stele_conn_slots *slots;   /* borrowed; NULL: no descriptor budget */
+    struct stele_conn_slots *slots;   /* borrowed; NULL: no descriptor budget, and no pending connections */
     struct stele_tls *tls; /* borrowed; outlives every net to which a connection may move. NULL: plaintext. */
     bool resets; /* its connections, until `forgo_reset` of base/net.h or a TLS failure that a retry would not change */
     bool is_for_peers; /* other nodes connect to this socket */

@@ -189,27 +189,16 @@ static void take(struct stele_acceptor *acceptor, int fd, const struct sockaddr 
 {
     const struct stele_tcp_accept *accept = &acceptor->accept;
     struct stele_conn *conn = NULL;
-    char peer[STELE_PEER_BYTES];
-    struct stele_conn_ip ip = stele_conn_ip_of(name);
     const bool resets = accept->resets && STELE_GUARD(1555);
     if (resets)
         stele_tcp__set_resets(fd, true);
-    enum stele_conn_refusal why = stele_conn_limits_enter(accept->limits, &ip, accept->may_pass);
-    if (why != STELE_CONN_TAKEN) {
-        close(fd);
-        name_peer(peer, name, bytes);
-        if (accept->refused != NULL)
-            accept->refused(accept->arg, peer, why);
-        return;
-    }
     if (stele_tcp__conn_new(acceptor->tcp, fd, &conn) != STELE_OK) {
-        stele_conn_limits_leave(accept->limits, &ip);
         close(fd);
         return;
     }
     conn->resets = resets;
     conn->limits = accept->limits;
-    conn->ip = ip;
+    conn->ip = stele_conn_ip_of(name);
     name_peer(conn->peer, name, bytes);
     if (!stele_tcp__slot_take(conn, accept) ||
         (accept->tls != NULL && stele_tcp__tls_accept(acceptor, conn) != STELE_OK) ||

@@ -100,13 +100,17 @@ struct stele_conn {
     bool resets; /* closing the socket resets the connection */
     struct stele_tcp *moves_to;
     struct stele_conn_taker taker;
-    struct stele_conn_limits *limits; /* in which it is counted, or NULL */
+    struct stele_conn_limits *limits; /* NULL: it is outgoing */
     struct stele_conn_ip ip;
     struct stele_conn_slots *slots; /* NULL: no descriptor budget */
     struct stele_slot_count *slot;  /* in which it is counted, or NULL */
     int slots_before;               /* how many were counted there when it took its slot */
     struct stele_list pending_link;
-    bool is_overdue; /* it was pending at the last stele_tcp_shed */
+    enum stele_conn_refusal refusal; /* why it has no slot */
+    uint8_t sheds;                   /* the calls of stele_tcp_shed that it has been pending for */
+    bool is_counted;                 /* in `limits` */
+    bool is_admin;                   /* it is served while it is pending */
+    bool may_pass, is_for_peers;     /* as in stele_tcp_accept */
     void (*refused)(void *arg, const char *peer, enum stele_conn_refusal why);
     void *refused_arg;
     char peer[STELE_PEER_BYTES];
@@ -158,7 +162,7 @@ void stele_tcp__conn_failed(struct stele_conn *conn, int number);
 bool stele_tcp__slot_take(struct stele_conn *conn, const struct stele_tcp_accept *accept);
 void stele_tcp__slot_release(struct stele_conn *conn);
 /** Implements admit of base/net.h. */
-bool stele_tcp__admit(struct stele_conn *conn, bool is_peer);
+enum stele_conn_admission stele_tcp__admit(struct stele_conn *conn, enum stele_conn_role role);
 
 /** What connect of the net does. */
 enum stele_err stele_tcp__connect(struct stele_net *net, const char *address, const struct stele_conn_handler *handler,

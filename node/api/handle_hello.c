@@ -17,10 +17,14 @@ static void tell_stranger(const struct stele_server_call *call)
     stele_trace(shard->env, STELE_TRACE_PEER_REFUSED, subject, text, request->node_id, 0, 0);
 }
 
-static bool is_admitted(const struct stele_server_call *call, bool is_peer)
+static enum stele_conn_admission admit(const struct stele_server_call *call, bool is_peer)
 {
     const struct stele_net_ops *ops = call->shard->net->ops;
-    return ops->admit == NULL || call->session->conn == NULL || ops->admit(call->session->conn, is_peer);
+    const bool is_admin = call->request.body.hello.role == STELE_ROLE_ADMIN;
+    const enum stele_conn_role role = is_admin ? STELE_CONN_OF_ADMIN : STELE_CONN_OF_CLIENT;
+    if (ops->admit == NULL || call->session->conn == NULL)
+        return STELE_CONN_ADMITTED;
+    return ops->admit(call->session->conn, is_peer ? STELE_CONN_OF_PEER : role);
 }
 
 /* NULL: there is none, or no memory for it. */
@@ -98,13 +102,18 @@ void stele_handle_hello(struct stele_server_call *call)
                                                             call->shard->cut_off_ms != 0 && STELE_GUARD(1506)};
     bool is_of_node = request->role == STELE_ROLE_NODE && call->session->listener->accepts_peers;
     bool is_other = request->cluster_id[0] != 0 && cluster_id[0] != 0 && strcmp(request->cluster_id, cluster_id) != 0;
+    const enum stele_conn_admission admission = is_other ? STELE_CONN_ADMITTED : admit(call, is_of_node);
+    if (admission == STELE_CONN_EXCEEDS_LIMIT) {
+        stele_server_call_fail(call, "max.connections or max.connections.per.ip is reached");
+        return;
+    }
     if (is_other) {
         response->err = STELE_INVALID_REQUEST;
         response->message = "this node belongs to another cluster: check the addresses";
         call->close_why = "the client expects another cluster id";
         if (is_of_node)
             tell_stranger(call);
-    } else if (!is_admitted(call, is_of_node)) {
+    } else if (admission == STELE_CONN_LACKS_DESCRIPTOR) {
         response->err = STELE_BROKER_NOT_AVAILABLE;
         response->message = "the node has too many connections for its file descriptor limit: close idle clients or "
                             "raise its LimitNOFILE";

@@ -46,8 +46,9 @@ enum stele_admission stele_turn_away_admit(const struct stele_server_call *call)
     session->turned_away_why = why_unable(session);
     if (session->turned_away_why != NULL && !(is_version_probe(call->frame) && STELE_GUARD(1602)))
         return STELE_ADMISSION_FAIL;
-    if (ops->admit != NULL && session->conn != NULL && !ops->admit(session->conn, false)) {
-        session->turned_away_why = "no file descriptors are left for connections";
+    if (ops->admit != NULL && session->conn != NULL &&
+        ops->admit(session->conn, STELE_CONN_OF_CLIENT) != STELE_CONN_ADMITTED) {
+        session->turned_away_why = "a limit of connections or file descriptors is reached";
         return STELE_ADMISSION_FAIL;
     }
     session->is_greeted = session->turned_away_why == NULL;
