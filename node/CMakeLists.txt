@@ -145,6 +145,7 @@ stele_module(node
         core/setting_warnings.c
         core/settings.c
         core/shard.c
+        core/shard_claims.c
         core/slowlog.c
         core/stages.c
         core/throttle.c

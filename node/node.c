@@ -90,9 +90,8 @@ void stele_node_set_listeners(struct stele_node *node, const struct stele_listen
 enum stele_err stele_node_load_credentials(struct stele_node *node, struct stele_error *error)
 {
     struct stele_node_context *context = &node->context;
-    const enum stele_err err =
-        stele_login_config_load(&context->login, context->shards[STELE_SHARD_CONTROL].env, context->options.settings,
-                                &context->listeners, context->shard_count - STELE_SHARD_DATA, error);
+    const enum stele_err err = stele_login_config_load(&context->login, context->shards[STELE_SHARD_CONTROL].env,
+                                                       context->options.settings, &context->listeners, error);
     if (err == STELE_OK && stele_key_sets_start(context) != STELE_OK)
         return stele_error_set(error, STELE_NO_MEMORY, "out of memory");
     return err;

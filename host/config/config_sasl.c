@@ -131,7 +131,7 @@ void stele_config__check_sasl(struct stele_node_config *config)
         return; /* reported with the addresses */
     stele_mem_init(&mem, stele_heap_source(), 0);
     struct stele_env env = {.ops = &ops, .mem = &mem, .vfs = stele_vfs_posix_new(&mem)};
-    if (env.vfs == NULL || stele_login_config_load(&login, &env, config->settings, &listeners, 1, &error) != STELE_OK)
+    if (env.vfs == NULL || stele_login_config_load(&login, &env, config->settings, &listeners, &error) != STELE_OK)
         stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
     else if (!login.has_sasl &&
              (has_users(config) || stele_settings_is_set(config->settings, "sasl.enabled.mechanisms")))

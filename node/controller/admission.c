@@ -8,7 +8,9 @@
 
 /* Measured; node/test/test_node_stored_budgets.c compares the estimate with what a node holds. */
 enum {
-    SHARD_BYTES = 104 << 10,
+    NODE_BYTES = 256 << 10,
+    NODE_BYTES_PER_SHARD = 64 << 10, /* a node with few shards is charged only a part of NODE_BYTES */
+    SHARD_BYTES = 40 << 10,
     TOPIC_BYTES = 400,
     PARTITION_BYTES = 700,   /* in the image and the views, on every node */
     REPLICA_BYTES = 11500,   /* an open replica with one segment */
@@ -110,7 +112,9 @@ static int64_t total_of(const struct stele_active *active, const struct need *ne
             most = need->nodes[i];
     }
     *out_node_id = most.node_id;
-    return (int64_t)active->node->shard_count * SHARD_BYTES + need->topic_bytes + need->entry_bytes + most.bytes;
+    const int64_t shards = active->node->shard_count;
+    return stele_min_i64(NODE_BYTES, shards * NODE_BYTES_PER_SHARD) + shards * SHARD_BYTES + need->topic_bytes +
+           need->entry_bytes + most.bytes;
 }
 
 static enum stele_err refuse(const struct stele_active *active, int32_t node_id, int64_t bytes, const char *client,

@@ -7,7 +7,9 @@
 #include <string.h>
 
 enum {
-    OFFSETS_MAX = 200000,   /* in one measurement */
+    OFFSETS_MAX = 200000,   /* in one slice */
+    SLICE_ENTRIES = 5000,   /* groups and offsets; a slice has more only if one coordinator does */
+    RETRY_MS = 100,         /* at most, while the slices of other shards have the memory */
     SKIPS_MAX = 16,         /* groups that are too large, before a measurement takes no further ones */
     BYTES_PER_OFFSET = 200, /* about, during a measurement */
 };
@@ -40,7 +42,8 @@ static void take_offset(void *arg, const char *group_id, const struct stele_grou
     struct stele_lag_query *query = &collector->monitor->query;
     if (collector->is_full || (collector->skipped != NULL && strcmp(collector->skipped, group_id) == 0))
         return;
-    if (report->count == 0 || strcmp(report->groups[report->count - 1].group_id, group_id) != 0) {
+    if (report->count == collector->monitor->measured_count ||
+        strcmp(report->groups[report->count - 1].group_id, group_id) != 0) {
         const char *copy = report->count < collector->groups_max
                                ? stele_arena_string(&report->arena, group_id, strlen(group_id))
                                : NULL;
@@ -119,67 +122,120 @@ static void init_arena(const struct stele_lag_monitor *monitor, struct stele_are
     stele_arena_init(arena, monitor->coordinators->shard->env->mem, STELE_MEM_COORDINATOR, 0);
 }
 
+/* The active coordinator of the lowest partition from `number` on; NULL: there is none. */
+static const struct stele_coordinator *coordinator_from(const struct stele_lag_monitor *monitor, int32_t number)
+{
+    const struct stele_coordinator *lowest = NULL;
+    for (const struct stele_coordinator *at = monitor->coordinators->table; at != NULL; at = at->hh.next) {
+        if (stele_coordinator_is_active(at) && at->key.number >= number &&
+            (lowest == NULL || at->key.number < lowest->key.number))
+            lowest = at;
+    }
+    return lowest;
+}
+
 static void measured(struct stele_lag_query *query)
 {
     struct stele_lag_monitor *monitor = STELE_CONTAINER_OF(query, struct stele_lag_monitor, query);
     const struct stele_group_offset *offset = query->offsets;
-    for (size_t i = 0; i < monitor->next.count; i++) {
+    for (size_t i = monitor->measured_count; i < monitor->next.count; i++) {
         note_blocking(&monitor->next, &monitor->next.groups[i], offset);
         for (size_t k = 0; k < monitor->next.groups[i].offset_count; k++)
             add_lag(&monitor->next.groups[i], offset++);
     }
-    stele_arena_deinit(&monitor->last.arena);
+    struct stele_shard *shard = monitor->coordinators->shard;
+    monitor->measured_count = monitor->next.count;
     stele_arena_deinit(&monitor->scratch);
+    init_arena(monitor, &monitor->scratch);
+    shard->claims[STELE_CLAIM_LAG_OFFSETS] = 0;
+    if (monitor->next.count < monitor->groups_max && coordinator_from(monitor, monitor->next_partition) != NULL) {
+        stele_shard_arm(shard, &monitor->slice_timer, 0);
+        return;
+    }
+    stele_arena_deinit(&monitor->last.arena);
     monitor->last = monitor->next;
     monitor->next = (struct stele_lag_report){.count = 0};
     init_arena(monitor, &monitor->next.arena);
-    init_arena(monitor, &monitor->scratch);
 }
 
-/* The measurements of all shards together take no more memory than the scale of the budget for offsets. */
+/* The slices of all shards together take no more memory than the scale of the budget for offsets. */
 static int64_t offsets_max(const struct stele_shard *shard)
 {
     int64_t limit = stele_budget_scale(shard->env->mem, STELE_BUDGET_OFFSETS);
-    int64_t count = limit / (shard->node->shard_count - STELE_SHARD_DATA) / BYTES_PER_OFFSET;
-    return limit > 0 ? stele_min_i64(count, OFFSETS_MAX) : OFFSETS_MAX;
+    return limit > 0 ? limit / BYTES_PER_OFFSET : INT64_MAX;
 }
 
-static void measure(struct stele_lag_monitor *monitor, const struct stele_groups_counts *counts)
+/* Returns the offsets of the next slice, which ends before the partition `*out_end`. */
+static int64_t plan_slice(const struct stele_lag_monitor *monitor, int64_t most, int32_t *out_end)
 {
-    struct collector collector = {
-        .monitor = monitor,
-        .groups_max =
-            (size_t)stele_min_i64(counts->groups, monitor->coordinators->shard->node->limits.metrics_groups_max),
-        .offsets_max = (size_t)stele_min_i64(counts->offsets, offsets_max(monitor->coordinators->shard))};
+    int64_t groups = 0, offsets = 0;
+    *out_end = monitor->next_partition;
+    for (const struct stele_coordinator *at; (at = coordinator_from(monitor, *out_end)) != NULL;) {
+        const struct stele_groups_counts counts = stele_groups_count(at->machine);
+        const int64_t more = counts.offsets + (int64_t)stele_groups_count_added(at->machine);
+        if (groups > 0 && (groups + counts.groups + offsets + more > SLICE_ENTRIES || offsets + more > most))
+            break;
+        groups += counts.groups;
+        offsets += more;
+        *out_end = at->key.number + 1;
+    }
+    return stele_min_i64(offsets, stele_min_i64(most, OFFSETS_MAX));
+}
+
+static void measure_slice(struct stele_timer *timer)
+{
+    struct stele_lag_monitor *monitor = STELE_CONTAINER_OF(timer, struct stele_lag_monitor, slice_timer);
+    struct stele_shard *shard = monitor->coordinators->shard;
+    if (stele_shard_is_stopped(shard))
+        return;
+    int32_t end = 0;
+    const int64_t most = offsets_max(shard), count = plan_slice(monitor, most, &end);
+    shard->claims[STELE_CLAIM_LAG_OFFSETS] = count;
+    if (stele_claims_of_others(shard, STELE_CLAIM_LAG_OFFSETS) > most - count) {
+        const int64_t wait_ms = 1 + (int64_t)(shard->env->ops->random(shard->env) % RETRY_MS);
+        shard->claims[STELE_CLAIM_LAG_OFFSETS] = 0;
+        stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + wait_ms);
+        return;
+    }
+    if (count > 0)
+        stele_lag_monitor_start(monitor);
+    struct collector collector = {.monitor = monitor, .groups_max = monitor->groups_max, .offsets_max = (size_t)count};
     struct stele_lag_query *query = &monitor->query;
     *query = (struct stele_lag_query){.arena = &monitor->scratch, .done = measured};
     query->offsets = stele_arena_array(query->arena, collector.offsets_max, sizeof(*query->offsets));
     query->group_ids = stele_arena_array(query->arena, collector.offsets_max, sizeof(*query->group_ids));
-    monitor->next.groups = stele_arena_array(&monitor->next.arena, collector.groups_max, sizeof(*monitor->next.groups));
     collector.is_full = query->offsets == NULL || query->group_ids == NULL || monitor->next.groups == NULL;
-    for (collector.coordinator = monitor->coordinators->table; collector.coordinator != NULL && !collector.is_full;
-         collector.coordinator = collector.coordinator->hh.next) {
-        if (stele_coordinator_is_active(collector.coordinator))
+    while (monitor->next_partition < end) {
+        collector.coordinator = coordinator_from(monitor, monitor->next_partition);
+        monitor->next_partition = collector.coordinator->key.number + 1;
+        if (!collector.is_full)
             stele_groups_visit_offsets(collector.coordinator->machine, take_offset, &collector);
     }
-    stele_lag_measure(monitor->coordinators->shard, query);
+    stele_lag_measure(shard, query);
 }
 
 static void timer_fired(struct stele_timer *timer)
 {
     struct stele_lag_monitor *monitor = STELE_CONTAINER_OF(timer, struct stele_lag_monitor, timer);
+    const bool is_measuring = monitor->query.calls.count > 0 || stele_timer_is_armed(&monitor->slice_timer);
     struct stele_groups_counts all = {.groups = 0};
     for (const struct stele_coordinator *at = monitor->coordinators->table; at != NULL; at = at->hh.next) {
         if (!stele_coordinator_is_active(at))
             continue;
         struct stele_groups_counts counts = stele_groups_count(at->machine);
         all.groups += counts.groups;
-        all.offsets += counts.offsets + (int64_t)stele_groups_count_added(at->machine);
+        all.offsets += counts.offsets;
     }
-    if (all.offsets > 0 || monitor->query.calls.count > 0)
+    if (all.offsets > 0 || is_measuring)
         stele_lag_monitor_start(monitor);
-    if (monitor->query.calls.count == 0)
-        measure(monitor, &all);
+    if (is_measuring)
+        return;
+    monitor->groups_max =
+        (size_t)stele_min_i64(all.groups, monitor->coordinators->shard->node->limits.metrics_groups_max);
+    monitor->next.groups = stele_arena_array(&monitor->next.arena, monitor->groups_max, sizeof(*monitor->next.groups));
+    monitor->next_partition = 0;
+    monitor->measured_count = 0;
+    measure_slice(&monitor->slice_timer);
 }
 
 void stele_lag_monitor_start(struct stele_lag_monitor *monitor)
@@ -209,11 +265,13 @@ void stele_lag_monitor_init(struct stele_lag_monitor *monitor, struct stele_coor
     init_arena(monitor, &monitor->next.arena);
     init_arena(monitor, &monitor->scratch);
     stele_timer_init(&monitor->timer, timer_fired);
+    stele_timer_init(&monitor->slice_timer, measure_slice);
 }
 
 void stele_lag_monitor_deinit(struct stele_lag_monitor *monitor)
 {
     stele_timer_cancel(monitor->coordinators->shard->wheel, &monitor->timer);
+    stele_timer_cancel(monitor->coordinators->shard->wheel, &monitor->slice_timer);
     stele_lag_cancel(&monitor->query);
     stele_arena_deinit(&monitor->last.arena);
     stele_arena_deinit(&monitor->next.arena);

@@ -33,6 +33,10 @@ struct stele_lag_monitor {
     struct stele_arena scratch;
     struct stele_lag_query query;
     struct stele_timer timer;
+    /* A measurement takes the coordinators in slices, in the order of their partitions. */
+    struct stele_timer slice_timer;
+    int32_t next_partition;
+    size_t groups_max, measured_count; /* of `next`: its capacity, and the groups of the earlier slices */
 };
 
 /** Borrows the arguments. */

@@ -165,13 +165,12 @@ static enum stele_err load_plain_users(struct stele_listener_login *login, struc
     return is_made ? STELE_OK : stele_error_set(error, STELE_NO_MEMORY, "out of memory");
 }
 
-static void read_limits(struct stele_login_config *config, const struct stele_settings *settings, int data_shards)
+static void read_limits(struct stele_login_config *config, const struct stele_settings *settings)
 {
     config->frame_bytes_max = (uint32_t)stele_settings_int(settings, "sasl.server.max.receive.size");
     config->timeout_ms = stele_settings_int(settings, "connection.authentication.timeout.ms");
     config->failure_delay_ms = stele_settings_int(settings, "connection.failed.authentication.delay.ms");
-    config->pending_max =
-        (int)stele_max_i64(stele_settings_int(settings, "max.unauthenticated.connections") / data_shards, 1);
+    config->pending_max = (int)stele_settings_int(settings, "max.unauthenticated.connections");
 }
 
 static enum stele_err take_own(struct stele_login_config *config, const struct stele_settings *settings,
@@ -276,7 +275,7 @@ static enum stele_err load_naming(struct stele_certificate_naming *naming, struc
 
 enum stele_err stele_login_config_load(struct stele_login_config *config, struct stele_env *env,
                                        const struct stele_settings *settings, const struct stele_listeners *listeners,
-                                       int data_shards, struct stele_error *error)
+                                       struct stele_error *error)
 {
     bool has_sasl = false;
     enum stele_err err = STELE_OK;
@@ -286,7 +285,7 @@ enum stele_err stele_login_config_load(struct stele_login_config *config, struct
     }
     if (err != STELE_OK || !has_sasl)
         return err;
-    read_limits(config, settings, data_shards);
+    read_limits(config, settings);
     return load_sasl(config, env, settings, listeners, error);
 }
 

@@ -62,7 +62,7 @@ struct stele_login_config {
     struct stele_arena texts;
     uint32_t frame_bytes_max;
     int64_t timeout_ms, failure_delay_ms;
-    int pending_max; /* unauthenticated connections of one listener on one shard */
+    int pending_max; /* unauthenticated connections of one listener */
     struct stele_file_user *users;
     size_t user_count;
     struct stele_password_history *history;
@@ -75,7 +75,7 @@ struct stele_login_config {
  * after a failure too. Errors: INVALID_CONFIG, NO_MEMORY; `error` says why, and quotes nothing from the file. */
 STELE_MUST_CHECK enum stele_err stele_login_config_load(struct stele_login_config *config, struct stele_env *env,
                                                         const struct stele_settings *settings,
-                                                        const struct stele_listeners *listeners, int data_shards,
+                                                        const struct stele_listeners *listeners,
                                                         struct stele_error *error);
 void stele_login_config_deinit(struct stele_login_config *config, struct stele_mem *mem);
 

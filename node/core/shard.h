@@ -15,6 +15,7 @@
 #include "node/core/nodes.h"
 #include "node/core/peer_client.h"
 #include "node/core/pending.h"
+#include "node/core/shard_claims.h"
 #include "node/core/throttle.h"
 #include "node/core/visit.h"
 #include "storage/log/producer_pool.h"
@@ -95,7 +96,6 @@ struct stele_shard_producers {
 struct stele_shard_logins {
     struct stele_login_pool {
         struct stele_list logins; /* oldest first */
-        int count;
         struct stele_list checks; /* node/net/password_check.h: those that wait for their turn, oldest first */
         bool is_deriving;
     } pools[STELE_LISTENERS_MAX];
@@ -126,7 +126,8 @@ struct stele_shard {
     struct stele_peer_client peers;
     struct stele_list pending; /* node/core/pending.h */
     int awaited_count;
-    struct stele_shard_service *services; /* constant once the shards run */
+    _Atomic int64_t claims[STELE_CLAIM_KINDS]; /* other shards read them */
+    struct stele_shard_service *services;      /* constant once the shards run */
 
     struct stele_partition *partitions; /* a table by topic id and number */
     struct stele_list walks;            /* through that table, under way */

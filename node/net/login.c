@@ -31,10 +31,16 @@ void stele_login_log(struct stele_shard *shard, struct stele_conn *conn, const c
 
 /* Limits */
 
+static int claim_of(const struct stele_shard *shard, const struct stele_login_pool *pool)
+{
+    return STELE_CLAIM_LOGINS + (int)(pool - shard->logins.pools);
+}
+
 static void leave_pool(struct stele_login *login)
 {
+    struct stele_shard *shard = login->session->shard;
     if (!stele_list_is_empty(&login->link))
-        stele_login_pool_of(login->session->shard, login->session->listener)->count--;
+        shard->claims[claim_of(shard, stele_login_pool_of(shard, login->session->listener))]--;
     stele_list_remove(&login->link);
 }
 
@@ -56,10 +62,10 @@ static void deadline_fired(struct stele_timer *timer)
 }
 
 /* A crowd of slow clients would replace each other for ever if the older half could not finish. */
-static struct stele_login *oldest_of_younger_half(const struct stele_login_pool *pool)
+static struct stele_login *oldest_of_younger_half(const struct stele_login_pool *pool, int64_t count)
 {
     struct stele_list *at = pool->logins.next;
-    for (int kept = (pool->count - 1) / 2; kept > 0 && STELE_GUARD(850); kept--)
+    for (int64_t kept = (count - 1) / 2; kept > 0 && STELE_GUARD(850); kept--)
         at = at->next;
     return STELE_CONTAINER_OF(at, struct stele_login, link);
 }
@@ -68,14 +74,15 @@ static struct stele_login *oldest_of_younger_half(const struct stele_login_pool 
 static bool make_room(struct stele_shard *shard, struct stele_login_pool *pool, struct stele_conn *conn, int64_t now_ms)
 {
     static const char why[] = "max.unauthenticated.connections is reached";
-    if (pool->count < shard->node->login.pending_max)
+    const int64_t count = shard->claims[claim_of(shard, pool)];
+    if (count < stele_claim_allowance(shard, claim_of(shard, pool), shard->node->login.pending_max))
         return true;
     struct stele_session *suspect = stele_password_check_suspect(shard, pool);
     if (suspect != NULL && STELE_GUARD(738)) {
         drop(suspect->login, why);
         return true;
     }
-    struct stele_login *oldest = oldest_of_younger_half(pool);
+    struct stele_login *oldest = oldest_of_younger_half(pool, count);
     if (now_ms - oldest->began_ms >= EVICTION_AGE_MS) {
         drop(oldest, why);
         return true;
@@ -106,7 +113,7 @@ enum stele_err stele_login_accept(struct stele_shard *shard, struct stele_servic
     login->session->login = login;
     login->began_ms = now_ms;
     stele_list_push(&pool->logins, &login->link);
-    pool->count++;
+    shard->claims[claim_of(shard, pool)]++;
     stele_timer_init(&login->timer, deadline_fired);
     stele_shard_arm(shard, &login->timer, now_ms + shard->node->login.timeout_ms);
     return STELE_OK;

@@ -216,9 +216,11 @@ static bool reclaim_from(struct stele_shard *shard, enum holders holders, int64_
             classes[size_class_of(bytes)] += bytes;
         total += bytes;
     }
-    const int64_t left = pressure.eighth * (holders == PENDING && STELE_GUARD(740) ? LEFT_PENDING : LEFT_STUCK) /
-                         (shard->node->shard_count - STELE_SHARD_DATA);
+    const int kind = holders == PENDING ? STELE_CLAIM_PENDING_BYTES : STELE_CLAIM_STUCK_BYTES;
+    const int64_t left = stele_claim_fair_allowance(
+        shard, kind, pressure.eighth * (holders == PENDING && STELE_GUARD(740) ? LEFT_PENDING : LEFT_STUCK));
     int64_t goal = stele_min_i64(pressure.used - pressure.eighth * MARK_RECLAIMED, total - left);
+    shard->claims[kind] = stele_min_i64(total, left);
     if (goal <= 0)
         return false;
     int last = SIZE_CLASSES - 1; /* all of the classes above it are taken, and `goal` bytes of it */
@@ -297,6 +299,8 @@ static void timer_fired(struct stele_timer *timer)
         scan(shard, now_ms);
     retry_waiting(shard);
     stele_request_budget_watch(shard);
+    if (!stele_timer_is_armed(timer))
+        shard->claims[STELE_CLAIM_STUCK_BYTES] = shard->claims[STELE_CLAIM_PENDING_BYTES] = 0;
 }
 
 void stele_request_budget_watch(struct stele_shard *shard)

@@ -29,7 +29,7 @@ static enum stele_err load_failing(int64_t fail_at, const char *file, const char
     assert_ok(stele_listeners_read(settings, &listeners, NULL));
     stele_test_mem_fail(&env.mem, fail_at, false);
     error.text[0] = 0;
-    enum stele_err err = stele_login_config_load(&config, &env.env, settings, &listeners, 2, &error);
+    enum stele_err err = stele_login_config_load(&config, &env.env, settings, &listeners, &error);
     has_failed = env.mem.has_failed;
     loaded = config;
     assert_null(strstr(error.text, "hunter2"));

@@ -551,7 +551,7 @@ static void test_a_guesser_does_not_keep_others_out(void **state)
                                     {.user = "admin", .password = PASSWORD, .peer = "10.0.0.1:3", .client_id = "two"}};
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(others); i++) {
-        begin("max.unauthenticated.connections", "40");
+        begin("max.unauthenticated.connections", "26"); /* 6 are reserved for the other shard */
         count_derivations();
         for (int k = 0; k < POOL; k++)
             (void)try_plain(guesser);
@@ -570,7 +570,7 @@ static void test_slow_clients_do_not_replace_each_other_for_ever(void **state)
     enum { POOL = 5, KEPT = 2 };
     struct node_conn *first[POOL];
     (void)state;
-    begin("max.unauthenticated.connections", "10");
+    begin("max.unauthenticated.connections", "6"); /* 1 is reserved for the other shard */
     for (int i = 0; i < POOL; i++)
         first[i] = connect_to(SASL_SSL);
     for (int round = 0; round < 2; round++) {
@@ -602,7 +602,7 @@ static void test_limits_before_authentication(void **state)
 {
     static const uint8_t large[][8] = {{0, 1, 0, 1, 0, 0, 0xff, 0xfd}, {0, 1, 0, 1, 0, 18, 0, 0}};
     (void)state;
-    begin("max.unauthenticated.connections", "4"); /* two on each shard */
+    begin("max.unauthenticated.connections", "2");
     for (size_t i = 0; i < STELE_ARRAY_LEN(large); i++) {
         struct node_conn *conn = connect_to(SASL_SSL);
         node_conn_bytes(conn, large[i], sizeof(large[i]));

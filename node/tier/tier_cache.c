@@ -83,7 +83,7 @@ struct stele_tier_cache {
     struct stele_tier_item *footers;
     struct read *reads;
     struct stele_list queue, slots, loading, idle, spent; /* the oldest first */
-    int slot_count, load_count;
+    int load_count;
     int64_t bytes, sweep_ms;
 };
 
@@ -426,7 +426,7 @@ static void drop_read(struct stele_tier_cache *cache, struct read *read)
     STELE_ASSERT(cache->reads != NULL);
     for (int role = 0; role < ROLES; role++)
         release(cache, read->held[role]);
-    cache->slot_count -= read->has_slot;
+    cache->shard->claims[STELE_CLAIM_BUCKET_READS] -= read->has_slot;
     stele_list_remove(&read->link);
     HASH_DEL(cache->reads, read);
     stele_mem_free(uthash_mem, read);
@@ -436,12 +436,13 @@ static void drop_read(struct stele_tier_cache *cache, struct read *read)
 static bool give_slot(struct stele_tier_cache *cache)
 {
     if (stele_list_is_empty(&cache->queue) || cache->load_count >= LOADS_MAX ||
-        cache->slot_count >= stele_max_i64(share_of(cache) / SLOT_BYTES, 1))
+        cache->shard->claims[STELE_CLAIM_BUCKET_READS] >=
+            stele_claim_fair_allowance(cache->shard, STELE_CLAIM_BUCKET_READS, budget_of(cache) / SLOT_BYTES))
         return false;
     struct read *read = read_at(STELE_GUARD(1455) ? cache->queue.next : cache->queue.prev);
     stele_list_remove(&read->link);
     stele_list_push(&cache->slots, &read->link);
-    cache->slot_count++;
+    cache->shard->claims[STELE_CLAIM_BUCKET_READS]++;
     read->has_slot = true;
     read->due_ms = INT64_MAX;
     return true;
@@ -550,7 +551,7 @@ static void free_cache(struct stele_pending *pending)
         end_load(cache, item_at(cache->loading.next));
     while (evict_any(cache, INT64_MAX))
         continue;
-    STELE_ASSERT(cache->footers == NULL && cache->bytes == 0 && cache->slot_count == 0);
+    STELE_ASSERT(cache->footers == NULL && cache->bytes == 0 && cache->shard->claims[STELE_CLAIM_BUCKET_READS] == 0);
     stele_timer_cancel(cache->shard->wheel, &cache->timer);
     cache->shard->tier_cache = NULL;
     stele_mem_free(cache->shard->env->mem, cache);
