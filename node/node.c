@@ -149,6 +149,7 @@ void stele_node_free(struct stele_node *node)
     node->context.is_freeing = true;
     for (int i = 0; i < node->context.shard_count; i++) {
         node->context.shards[i].is_stopping = false; /* nothing below may go on with a stop */
+        stele_partitions_abandon_walks(&node->context.shards[i]);
         stele_peer_client_abandon(&node->context.shards[i]);
         stele_mirror_fetchers_free(&node->context.shards[i]);
         stele_uploader_free(&node->context.shards[i]);

@@ -153,6 +153,7 @@ struct entry {
 
 struct describe {
     struct stele_visit visit;
+    struct stele_status_walk walk;
     struct stele_server_call *call;
     struct stele_described_log_dir *dirs;
     struct entry **entries; /* of each directory */
@@ -237,7 +238,8 @@ static void describe_one(void *arg, const struct stele_partition_status *partiti
 
 static void describe_shard(struct stele_visit *visit, struct stele_shard *shard)
 {
-    stele_partitions_visit(shard, describe_one, STELE_CONTAINER_OF(visit, struct describe, visit));
+    struct describe *describe = STELE_CONTAINER_OF(visit, struct describe, visit);
+    stele_partitions_visit(&describe->walk, visit, shard, describe_one, describe);
 }
 
 void stele_handle_describe_log_dirs(struct stele_server_call *call)
@@ -266,6 +268,6 @@ void stele_handle_describe_log_dirs(struct stele_server_call *call)
         entries[i] = NULL;
     }
     *all = (struct describe){.call = call, .dirs = dirs, .entries = entries};
-    all->visit = (struct stele_visit){.home = call->shard, .each = describe_shard, .done = described};
+    all->visit = (struct stele_visit){.home = call->shard, .waits = true, .each = describe_shard, .done = described};
     stele_visit_begin(&all->visit);
 }

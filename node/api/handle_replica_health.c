@@ -8,6 +8,7 @@
 
 struct tour {
     struct stele_visit visit;
+    struct stele_status_walk walk;
     struct stele_server_call *call; /* its arena is ours until the visit is done */
     struct stele_replica_health *replicas;
     size_t count, capacity;
@@ -40,10 +41,18 @@ static void describe_log(const struct stele_log *log, int64_t recent_ms, struct 
     out->index_interval_bytes = config->index_interval_bytes;
 }
 
-static void count_replica(void *arg, const struct stele_partition_status *partition)
+static bool reserve_replica(struct tour *tour)
 {
-    (void)partition;
-    ((struct tour *)arg)->capacity++;
+    if (tour->count < tour->capacity)
+        return true;
+    const size_t capacity = tour->capacity + tour->capacity / 8 + 16;
+    struct stele_replica_health *grown =
+        stele_mem_resize(tour->call->shard->node->mem, STELE_MEM_REQUEST, tour->replicas, capacity * sizeof(*grown));
+    if (grown == NULL)
+        return false;
+    tour->replicas = grown;
+    tour->capacity = capacity;
+    return true;
 }
 
 static void describe_blocker(struct tour *tour, const struct stele_partition_status *partition,
@@ -86,11 +95,11 @@ static void add_replica(void *arg, const struct stele_partition_status *partitio
 {
     struct tour *tour = arg;
     const char *topic = tour->count > 0 ? tour->replicas[tour->count - 1].topic : "";
-    if (partition->state == STELE_PARTITION_REMOVED)
+    if (partition->state == STELE_PARTITION_REMOVED || tour->has_no_memory)
         return;
     if (strcmp(topic, partition->topic) != 0)
         topic = stele_arena_string(&tour->call->arena, partition->topic, strlen(partition->topic));
-    if (topic == NULL) {
+    if (topic == NULL || !reserve_replica(tour)) {
         tour->has_no_memory = true;
         return;
     }
@@ -118,17 +127,7 @@ static void add_replica(void *arg, const struct stele_partition_status *partitio
 static void add_shard(struct stele_visit *visit, struct stele_shard *shard)
 {
     struct tour *tour = STELE_CONTAINER_OF(visit, struct tour, visit);
-    if (tour->has_no_memory)
-        return;
-    stele_partitions_visit(shard, count_replica, tour);
-    struct stele_replica_health *grown =
-        stele_mem_resize(shard->node->mem, STELE_MEM_REQUEST, tour->replicas, (tour->capacity + 1) * sizeof(*grown));
-    if (grown == NULL) {
-        tour->has_no_memory = true;
-        return;
-    }
-    tour->replicas = grown;
-    stele_partitions_visit(shard, add_replica, tour);
+    stele_partitions_visit(&tour->walk, visit, shard, add_replica, tour);
 }
 
 static void came_home(struct stele_visit *visit)
@@ -154,7 +153,8 @@ void stele_handle_replica_health(struct stele_server_call *call)
         stele_server_call_fail(call, "memory ran out");
         return;
     }
-    *tour = (struct tour){.visit = {.home = call->shard, .each = add_shard, .done = came_home}, .call = call};
+    *tour = (struct tour){.visit = {.home = call->shard, .each = add_shard, .done = came_home, .waits = true},
+                          .call = call};
     call->state = tour;
     call->release = release;
     stele_visit_begin(&tour->visit);

@@ -81,6 +81,7 @@ struct stele_clean_queue {
     struct stele_list due[STELE_CLEAN_PRIORITIES];
     _Atomic int32_t bid; /* 1 + the highest priority at which a log waits, 0: none; other shards read it */
     struct stele_timer timer;
+    struct stele_partition_walk walk;
     int64_t timer_ms, checked_ms; /* monotonic */
 };
 

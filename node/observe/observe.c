@@ -211,7 +211,6 @@ static void take_data(struct stele_observation *observation, struct stele_shard 
     views->cold_reading += shard->cold_bytes;
     for (struct stele_list *at = shard->sessions.next; at != &shard->sessions; at = at->next)
         views->requests_open += STELE_CONTAINER_OF(at, struct stele_session, link)->call_count;
-    stele_partitions_visit(shard, take_partition, observation);
     views->fetch_waiters += shard->idle_waiters;
     stele_observe__groups(observation, shard);
     stele_observe__transactions(observation, shard);
@@ -330,12 +329,13 @@ static void take_shard(struct stele_visit *visit, struct stele_shard *shard)
         take_control(observation, shard);
     else
         take_data(observation, shard);
+    stele_partitions_visit(&observation->walk, visit, shard, take_partition, observation);
 }
 
 void stele_observe(struct stele_observation *observation)
 {
-    observation->visit =
-        (struct stele_visit){.home = observation->home, .each = take_shard, .done = observed, .with_control = true};
+    observation->visit = (struct stele_visit){
+        .home = observation->home, .each = take_shard, .done = observed, .with_control = true, .waits = true};
     stele_visit_begin(&observation->visit);
 }
 

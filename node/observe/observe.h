@@ -73,6 +73,7 @@ struct stele_observation {
 
     enum stele_err err; /* NO_MEMORY: topics, directories or slow requests are missing */
     struct stele_visit visit;
+    struct stele_status_walk walk;
     enum stele_phase state;
     struct stele_views views;
     struct stele_metrics metrics;                                                        /* of all shards */

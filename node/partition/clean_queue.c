@@ -1,6 +1,7 @@
 #include "node/partition/clean_queue.h"
 
 #include "node/partition/partition_struct.h"
+#include "node/partition/partition_walk.h"
 
 enum {
     TICK_MS = 1000,  /* at the latest; a shorter log.cleaner.backoff.ms is noticed then */
@@ -97,6 +98,13 @@ static void check_fired(struct stele_timer *timer)
     check(STELE_CONTAINER_OF(timer, struct stele_partition, cleaning.check_timer));
 }
 
+static void check_if_compacted(struct stele_partition_walk *walk, struct stele_partition *partition)
+{
+    (void)walk;
+    if (!stele_list_is_empty(&partition->cleaning.link))
+        check(partition);
+}
+
 /* Turns. */
 
 /* The highest priority at which a log waits; -1: none does. Other shards see it. */
@@ -148,8 +156,7 @@ static void timer_fired(struct stele_timer *timer)
     const int64_t backoff_ms = shard->node->limits.cleaner.backoff_ms, now = now_ms(shard);
     if (now - queue->checked_ms >= backoff_ms) {
         queue->checked_ms = now;
-        for (struct stele_list *at = queue->logs.next; at != &queue->logs; at = at->next)
-            check(STELE_CONTAINER_OF(at, struct stele_partition, cleaning.link));
+        stele_partition_walk_begin(&queue->walk, shard);
     }
     start_passes(shard);
     if (!stele_list_is_empty(&queue->logs))
@@ -219,6 +226,7 @@ void stele_clean_queue_init(struct stele_shard *shard)
     for (int i = 0; i < STELE_CLEAN_PRIORITIES; i++)
         stele_list_init(&queue->due[i]);
     stele_timer_init(&queue->timer, timer_fired);
+    queue->walk.each = check_if_compacted;
     queue->checked_ms = INT32_MIN;
 }
 
@@ -228,5 +236,6 @@ void stele_clean_queue_stop(struct stele_shard *shard)
     while (!stele_list_is_empty(&queue->logs))
         stele_clean_queue_leave(STELE_CONTAINER_OF(queue->logs.next, struct stele_partition, cleaning.link));
     stele_timer_cancel(shard->wheel, &queue->timer);
+    stele_partition_walk_cancel(&queue->walk);
     queue->bid = 0;
 }

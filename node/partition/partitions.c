@@ -69,10 +69,14 @@ void stele_partitions_init(struct stele_shard *shard)
     stele_timer_init(&shard->file_check_timer, file_check_fired);
 }
 
+void stele_partitions_abandon_walks(struct stele_shard *shard)
+{
+    stele_partition_walks_cancel(shard);
+}
+
 void stele_partitions_free(struct stele_node_context *node)
 {
     for (int i = 0; i < node->shard_count; i++) {
-        stele_partition_walks_cancel(&node->shards[i]);
         stele_scrubber_free(&node->shards[i]);
         stele_file_checks_free(&node->shards[i]);
         stele_replica_sessions_free(&node->shards[i]);
@@ -215,41 +219,49 @@ static int64_t list_length(const struct stele_list *list)
     return count;
 }
 
-void stele_partitions_visit(const struct stele_shard *shard,
-                            void (*visit)(void *arg, const struct stele_partition_status *status), void *arg)
+static void report_status(struct stele_partition_walk *walk, struct stele_partition *partition)
 {
-    for (const struct stele_partition *partition = shard->partitions; partition != NULL;
-         partition = partition->hh.next) {
-        const struct stele_replica *replica = &partition->replica;
-        const struct stele_mover *mover = partition->mover;
-        struct stele_partition_status status = {.key = partition->key,
-                                                .topic = partition->topic,
-                                                .dir = partition->dir,
-                                                .state = partition->state,
-                                                .log = partition->log,
-                                                .is_damaged = partition->quarantine.is_damaged,
-                                                .produce_waiters = list_length(&partition->waiters.acks),
-                                                .fetch_waiters = list_length(&partition->waiters.reads),
-                                                .assignment = &replica->state,
-                                                .leader =
-                                                    replica->role == STELE_REPLICA_LEADER ? &replica->leader : NULL,
-                                                .fetches_from = stele_replica_fetcher_leader(partition),
-                                                .leader_end_offset = replica->leader_end_offset,
-                                                .copy_dir = -1};
-        if (mover != NULL && mover->state != STELE_MOVER_OPENING) {
-            status.copy_dir = mover->dir;
-            status.copy_bytes = mover->copied_bytes;
-            status.copy_end_offset = mover->copy_end;
-        }
-        if (partition->state == STELE_PARTITION_OPEN && stele_log_config(partition->log)->cleanup_compact) {
-            status.cleaning = &partition->cleaning.choice;
-            status.is_cleaning = stele_partition__is_cleaning(partition);
-            status.is_clean_queued = stele_clean_queue_holds(partition);
-            status.is_uncleanable = partition->cleaning.failures > 0 || stele_partition__has_hole(partition);
-        }
-        status.has_tier =
-            partition->state == STELE_PARTITION_OPEN && stele_partition__tier_status(partition, &status.tier);
-        status.is_blocked = stele_txns_blocker(partition, &status.blocker, &status.blocked_ms);
-        visit(arg, &status);
+    const struct stele_status_walk *owner = STELE_CONTAINER_OF(walk, struct stele_status_walk, walk);
+    const struct stele_replica *replica = &partition->replica;
+    const struct stele_mover *mover = partition->mover;
+    struct stele_partition_status status = {.key = partition->key,
+                                            .topic = partition->topic,
+                                            .dir = partition->dir,
+                                            .state = partition->state,
+                                            .log = partition->log,
+                                            .is_damaged = partition->quarantine.is_damaged,
+                                            .produce_waiters = list_length(&partition->waiters.acks),
+                                            .fetch_waiters = list_length(&partition->waiters.reads),
+                                            .assignment = &replica->state,
+                                            .leader = replica->role == STELE_REPLICA_LEADER ? &replica->leader : NULL,
+                                            .fetches_from = stele_replica_fetcher_leader(partition),
+                                            .leader_end_offset = replica->leader_end_offset,
+                                            .copy_dir = -1};
+    if (mover != NULL && mover->state != STELE_MOVER_OPENING) {
+        status.copy_dir = mover->dir;
+        status.copy_bytes = mover->copied_bytes;
+        status.copy_end_offset = mover->copy_end;
     }
+    if (partition->state == STELE_PARTITION_OPEN && stele_log_config(partition->log)->cleanup_compact) {
+        status.cleaning = &partition->cleaning.choice;
+        status.is_cleaning = stele_partition__is_cleaning(partition);
+        status.is_clean_queued = stele_clean_queue_holds(partition);
+        status.is_uncleanable = partition->cleaning.failures > 0 || stele_partition__has_hole(partition);
+    }
+    status.has_tier = partition->state == STELE_PARTITION_OPEN && stele_partition__tier_status(partition, &status.tier);
+    status.is_blocked = stele_txns_blocker(partition, &status.blocker, &status.blocked_ms);
+    owner->each(owner->arg, &status);
+}
+
+static void continue_visit(struct stele_partition_walk *walk, struct stele_shard *shard)
+{
+    stele_visit_continue(STELE_CONTAINER_OF(walk, struct stele_status_walk, walk)->visit, shard);
+}
+
+void stele_partitions_visit(struct stele_status_walk *walk, struct stele_visit *visit, struct stele_shard *shard,
+                            void (*each)(void *arg, const struct stele_partition_status *status), void *arg)
+{
+    *walk = (struct stele_status_walk){
+        .walk = {.each = report_status, .done = continue_visit}, .visit = visit, .each = each, .arg = arg};
+    stele_partition_walk_begin(&walk->walk, shard);
 }

@@ -9,6 +9,8 @@
 
 /** Sets up the partition layer's fields of a shard. Call it before stele_shard_init. */
 void stele_partitions_init(struct stele_shard *shard);
+/** When the node is freed, before the requests that hold walks are. */
+void stele_partitions_abandon_walks(struct stele_shard *shard);
 /** Frees every partition of the node without touching a file. No shard runs, and all sessions are freed. */
 void stele_partitions_free(struct stele_node_context *node);
 /** After stele_partitions_free, before stele_shard_deinit. */
@@ -59,7 +61,16 @@ struct stele_partition_status {
     struct stele_tier_status tier;
 };
 struct stele_active_producer stele_active_producer_of(const struct stele_producer_entry *entry);
-void stele_partitions_visit(const struct stele_shard *shard,
-                            void (*visit)(void *arg, const struct stele_partition_status *status), void *arg);
+
+/** Lives in the caller's memory, beside a visit (node/core/visit.h) that `waits` and is not parallel. */
+struct stele_status_walk {
+    struct stele_partition_walk walk;
+    struct stele_visit *visit;
+    void (*each)(void *arg, const struct stele_partition_status *status);
+    void *arg;
+};
+/** Calls `each` for the shard's partitions, in slices, and then continues the visit. */
+void stele_partitions_visit(struct stele_status_walk *walk, struct stele_visit *visit, struct stele_shard *shard,
+                            void (*each)(void *arg, const struct stele_partition_status *status), void *arg);
 
 #endif

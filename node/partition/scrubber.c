@@ -1,6 +1,7 @@
 #include "node/partition/scrubber.h"
 
 #include "node/partition/partition_struct.h"
+#include "node/partition/partition_walk.h"
 #include "storage/log/log_scrub.h"
 
 enum {
@@ -12,7 +13,8 @@ enum {
 
 struct stele_scrubber {
     struct stele_shard *shard;
-    struct stele_list pending; /* partitions, by scrub.link; the first is being verified */
+    struct stele_list pending;        /* partitions, by scrub.link; the first is being verified */
+    struct stele_partition_walk walk; /* fills that list before a pass */
     bool is_in_pass;
     int busy_ticks; /* in a row, at which no step could begin */
     struct stele_scrub_status status;
@@ -51,47 +53,56 @@ static bool is_reopening(const struct stele_partition *partition)
 
 /* Passes. */
 
+static int64_t known_bytes(const struct stele_partition *partition)
+{
+    const bool is_known = partition->state == STELE_PARTITION_OPEN && partition->scrub.end != INT64_MAX &&
+                          partition->scrub.offset < partition->scrub.end;
+    return is_known ? stele_log_bytes(partition->log) : 0;
+}
+
 /* Every stored byte is about equally likely to be the first. */
-static void begin_at_random(struct stele_scrubber *scrubber, int64_t total_bytes)
+static void begin_at_random(struct stele_scrubber *scrubber)
 {
     struct stele_env *env = scrubber->shard->env;
+    int64_t total_bytes = 0;
+    for (struct stele_list *at = scrubber->pending.next; at != &scrubber->pending; at = at->next)
+        total_bytes += known_bytes(partition_at(at));
+    if (total_bytes == 0)
+        return;
     struct stele_partition *first = partition_at(scrubber->pending.next);
-    for (int64_t skipped = (int64_t)(env->ops->random(env) % (uint64_t)total_bytes);
-         skipped >= stele_log_bytes(first->log); first = partition_at(scrubber->pending.next)) {
-        skipped -= stele_log_bytes(first->log);
+    for (int64_t skipped = (int64_t)(env->ops->random(env) % (uint64_t)total_bytes); skipped >= known_bytes(first);
+         first = partition_at(scrubber->pending.next)) {
+        skipped -= known_bytes(first);
         move_to_back(scrubber, first);
     }
     first->scrub.offset += (int64_t)(env->ops->random(env) % (uint64_t)(first->scrub.end - first->scrub.offset));
     first->scrub.head_end = first->scrub.offset;
 }
 
-static void begin_pass(struct stele_scrubber *scrubber)
+/* One that is being opened has no offsets yet. */
+static void add_to_pass(struct stele_partition_walk *walk, struct stele_partition *partition)
 {
-    struct stele_partition *const all = scrubber->shard->partitions;
-    int64_t total_bytes = 0;
-    for (struct stele_partition *partition = all; partition != NULL; partition = partition->hh.next) {
-        if (partition->state != STELE_PARTITION_OPEN)
-            continue;
-        partition->scrub.offset = stele_log_start_offset(partition->log);
-        partition->scrub.end = stele_log_high_watermark(partition->log);
-        partition->scrub.head_end = 0;
-        if (partition->scrub.offset < partition->scrub.end) {
-            stele_list_push(&scrubber->pending, &partition->scrub.link);
-            total_bytes += stele_log_bytes(partition->log);
-        }
-    }
-    if (scrubber->status.passes == 0 && total_bytes > 0)
-        begin_at_random(scrubber, total_bytes);
-    /* One that is being opened has no offsets yet. */
-    for (struct stele_partition *partition = all; partition != NULL; partition = partition->hh.next) {
-        if (!is_reopening(partition))
-            continue;
-        partition->scrub.offset = partition->scrub.head_end = 0;
-        partition->scrub.end = INT64_MAX;
-        stele_list_push(&scrubber->pending, &partition->scrub.link);
-    }
+    const bool is_open = partition->state == STELE_PARTITION_OPEN;
+    if (!is_open && !is_reopening(partition))
+        return;
+    partition->scrub.offset = is_open ? stele_log_start_offset(partition->log) : 0;
+    partition->scrub.end = is_open ? stele_log_high_watermark(partition->log) : INT64_MAX;
+    partition->scrub.head_end = 0;
+    if (partition->scrub.offset < partition->scrub.end)
+        move_to_back(STELE_CONTAINER_OF(walk, struct stele_scrubber, walk), partition);
+}
+
+static void go_on(struct stele_scrubber *scrubber);
+
+static void begin_pass(struct stele_partition_walk *walk, struct stele_shard *shard)
+{
+    struct stele_scrubber *scrubber = shard->scrubber;
+    (void)walk;
+    if (scrubber->status.passes == 0)
+        begin_at_random(scrubber);
     scrubber->is_in_pass = true;
     scrubber->busy_ticks = 0;
+    go_on(scrubber);
 }
 
 static void end_pass(struct stele_scrubber *scrubber)
@@ -250,6 +261,7 @@ static struct stele_scrubber *scrubber_new(struct stele_shard *shard)
     if (scrubber == NULL)
         return NULL;
     scrubber->shard = shard;
+    scrubber->walk = (struct stele_partition_walk){.each = add_to_pass, .done = begin_pass};
     scrubber->status.completed_us = shard->node->began_us;
     stele_list_init(&scrubber->pending);
     stele_timer_init(&scrubber->timer, timer_fired);
@@ -274,7 +286,8 @@ void stele_scrubber_tick(struct stele_shard *shard)
         if (!is_pass_due(shard) || (scrubber == NULL && (scrubber = scrubber_new(shard)) == NULL))
             return;
         shard->scrubber = scrubber;
-        begin_pass(scrubber);
+        stele_partition_walk_begin(&scrubber->walk, shard);
+        return;
     }
     if (scrubber->bytes_per_s != bytes_per_s)
         stele_timer_cancel(shard->wheel, &scrubber->timer);
@@ -287,6 +300,7 @@ void stele_scrubber_stop(struct stele_shard *shard)
     if (shard->scrubber == NULL)
         return;
     stele_timer_cancel(shard->wheel, &shard->scrubber->timer);
+    stele_partition_walk_cancel(&shard->scrubber->walk);
     clear_pending(shard->scrubber);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/list.h"
 #include "base/test/seeded_crypto.h"
+#include "node/node_struct.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -368,9 +369,23 @@ bool node_world_step(struct node_world *world)
     return true;
 }
 
+/* A walk through a shard's partitions continues in the next turn of its loop, for which no time has to pass. */
+static bool continue_walk(struct node_world *world)
+{
+    for (int i = STELE_SHARD_DATA; world->node != NULL && i < world->shard_count; i++) {
+        if (stele_list_is_empty(&world->node->context.shards[i].walks))
+            continue;
+        world->poster = i;
+        stele_node_tick(world->node, i);
+        world->poster = POSTER_TEST;
+        return true;
+    }
+    return false;
+}
+
 void node_world_run(struct node_world *world)
 {
-    while (!world->is_fatal && node_world_step(world)) {
+    while (!world->is_fatal && (node_world_step(world) || continue_walk(world))) {
     }
 }
 
