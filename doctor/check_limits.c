@@ -1,4 +1,4 @@
-/* Descriptors, connections and memory that are nearly used up. */
+/* Descriptors, connections, shards and memory that are nearly used up. */
 #include "base/budget.h"
 #include "doctor/rules.h"
 
@@ -6,6 +6,8 @@
 
 enum {
     NEAR_PERCENT = 80,
+    SATURATED_PERCENT = 85,
+    SHARDS_MAX = 64,          /* of num.network.threads */
     BUDGET_NEAR_PERCENT = 75, /* the controller refuses by an estimate, which can be a fifth above the use */
     MEMORY_NEAR_PERCENT = 70,
     MEMORY_PAUSE_PERCENT = 80 /* a node without memory budgets stops reading from clients */
@@ -66,8 +68,37 @@ static void check_connections(struct stele_survey *survey, const struct stele_do
     stele_rule_fix_at(survey, finding, node, "Raise the limit.",
                       stele_rule_text(survey, "config set --node max.connections=%lld", doubled(limit)));
     if (used >= limit)
-        stele_rule_fix(survey, finding, STELE_FIX_STELE, "If the node refuses that too, raise it through another node.",
+        stele_rule_fix(survey, finding, STELE_FIX_STELE, "If the node refuses that too, give another node after -b.",
                        "config set --cluster max.connections=%lld", doubled(limit));
+}
+
+static void check_shards(struct stele_survey *survey, const struct stele_doctor_node *node)
+{
+    const long long most = stele_survey_metric(node, "stele_shard_cpu_max_percent");
+    const long long mean = stele_survey_metric(node, "stele_shard_cpu_mean_percent");
+    const long long cpus = stele_survey_metric(node, "stele_process_cpus"), shards = node->status->shard_count;
+    if (most < SATURATED_PERCENT)
+        return;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_LIMITS, "shards", STELE_SEVERITY_WARNING, node->id,
+                           "A data shard of node %d uses %lld%% of a CPU", (int)node->id, most);
+    const long long wanted = stele_min_i64(doubled(shards), stele_min_i64(cpus, SHARDS_MAX));
+    stele_rule_cause(survey, finding,
+                     "A shard is one thread, so its requests wait. The node runs %s (num.network.threads) on %s, "
+                     "at %lld%% on average.",
+                     stele_rule_count(survey, (size_t)shards, "shard"), stele_rule_count(survey, (size_t)cpus, "CPU"),
+                     mean);
+    if (mean < most / 3 * 2)
+        stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                       "Other shards have room. Spread the load over more partitions and client connections.",
+                       "topic alter TOPIC --partitions COUNT");
+    else if (wanted > shards)
+        stele_rule_fix_restart(survey, finding, node->id,
+                               "Restart it with more shards. Give all nodes the same number.",
+                               stele_rule_text(survey, "--set num.network.threads=%lld", wanted));
+    else
+        stele_rule_fix(survey, finding, STELE_FIX_STELE, "Give it more CPUs, or add a node and move replicas there.",
+                       "cluster rebalance");
 }
 
 static int64_t budget_metric(struct stele_survey *survey, const struct stele_doctor_node *node, const char *suffix,
@@ -194,6 +225,7 @@ void stele_check_limits(struct stele_survey *survey)
             continue;
         check_descriptors(survey, node);
         check_connections(survey, node);
+        check_shards(survey, node);
         check_memory(survey, node);
         for (enum stele_budget_kind kind = 0; kind < STELE_BUDGET_COUNT; kind++)
             check_budget(survey, node, kind);

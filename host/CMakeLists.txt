@@ -109,8 +109,10 @@ stele_module(host
         system/container.c
         system/fd_budget.c
         system/notify.c
+        system/heap_trim.c
         system/own_place.c
         system/process_stats.c
+        system/shard_load.c
         tls/tls_node.c
         token/jose_text.c
         token/token.c
@@ -168,6 +170,7 @@ stele_test(test/test_log_limits.c DEPS stele::host)
 stele_test(test/test_log_output.c DEPS stele::host)
 stele_test(test/test_loop.c DEPS stele::host)
 stele_test(test/test_tcp.c DEPS stele::host)
+stele_test(test/test_shard_load.c DEPS stele::host)
 stele_test(test/test_tcp_slots.c DEPS stele::host)
 stele_test(test/test_tcp_tls.c DEPS stele_host_test)
 target_link_options(host_tcp_tls PRIVATE -Wl,--wrap=send,--wrap=pread)

@@ -53,7 +53,7 @@ static const struct {
     {"offsets.topic.replication.factor", "-1 (3 with three or more voters)"},
     {"transaction.state.log.replication.factor", "-1 (3 with three or more voters)"},
     {"transaction.state.log.min.isr", "2, or 1 with one replica"},
-    {"num.network.threads", "0 (one for each CPU)"},
+    {"num.network.threads", "0 (one for each CPU, up to 8)"},
     {"memory.limit", "3/4 of a container's limit, else 0"},
     {"message.max.unpacked.bytes", "268435456 from feature level 6"},
 };
@@ -81,7 +81,7 @@ static const struct group metric_groups[] = {
     {"Retention and compaction", {"stele_cleaner_*", "stele_compacted_*", "stele_time_*", "stele_clock_*"}},
     {"Memory", {"stele_memory_*", "stele_page_cache_*", "stele_process_*_bytes"}},
     {"The process",
-     {"stele_process_*", "*_descriptors*", "stele_build_*", "stele_uptime_*", "stele_serving", "stele_shards",
+     {"stele_process_*", "*_descriptors*", "stele_build_*", "stele_uptime_*", "stele_serving", "stele_shard*",
       "stele_loop_*", "stele_suppressed_*"}},
     {"Other", {"*"}},
 };

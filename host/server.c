@@ -22,11 +22,13 @@
 #include "host/system/clock.h"
 #include "host/system/container.h"
 #include "host/system/fd_budget.h"
+#include "host/system/heap_trim.h"
 #include "host/system/jobs.h"
 #include "host/system/log_sink.h"
 #include "host/system/loop.h"
 #include "host/system/notify.h"
 #include "host/system/process_stats.h"
+#include "host/system/shard_load.h"
 #include "host/system/thread.h"
 #include "host/tls/tls_node.h"
 #include "host/token/token.h"
@@ -45,7 +47,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { DRAIN_MS = 2000, DRAIN_STEP_MS = 20, DATA_SHARDS_MAX = 64, SHORTAGE_RETRY_MS = 50, MAJORITY_WAIT_S = 10 };
+enum { DRAIN_MS = 2000, DRAIN_STEP_MS = 20, SHORTAGE_RETRY_MS = 50, MAJORITY_WAIT_S = 10 };
 
 enum { SPARES_MAX = 16 }; /* as many log directories as a node can register */
 
@@ -67,6 +69,7 @@ struct shard_thread {
     bool is_running;
     struct stele_task serve_task, unserve_task;
     struct event *budget_timer;
+    struct stele_shard_load load;
 };
 
 struct server {
@@ -78,6 +81,8 @@ struct server {
     struct stele_env **envs;
     struct stele_net **nets;
     int shard_count;
+    int64_t cpus; /* at the start */
+    struct stele_heap_trim trim;
     struct stele_node *node;
     struct event *signals[3];
     struct stele_http *http;            /* NULL: there is no http.listener */
@@ -187,6 +192,9 @@ static void budget_fired(evutil_socket_t fd, short what, void *arg)
     if (shard->index == STELE_SHARD_CONTROL) {
         sync_dirty_files(shard->server);
         stele_log_sink_tick(shard->server->options->sink);
+        stele_heap_trim_tick(&shard->server->trim, stele_loop_env(shard->loop));
+    } else {
+        stele_shard_load_sample(&shard->load, stele_env_mono_us(stele_loop_env(shard->loop)), stele_thread_cpu_us());
     }
 }
 
@@ -474,6 +482,15 @@ static void node_host_stats(void *arg, struct stele_host_stats *out_stats)
     out_stats->descriptors_max = stele_fd_limit();
     out_stats->client_descriptors = server->slots.clients.used;
     out_stats->client_descriptors_max = server->slots.clients.max;
+    int64_t sum_ppm = 0, most_ppm = 0;
+    for (int i = STELE_SHARD_DATA; i < server->shard_count; i++) {
+        const int64_t ppm = server->shards[i].load.ppm;
+        sum_ppm += ppm;
+        most_ppm = stele_max_i64(most_ppm, ppm);
+    }
+    out_stats->cpus = server->cpus;
+    out_stats->shard_cpu_max_percent = most_ppm / 10000;
+    out_stats->shard_cpu_mean_percent = sum_ppm / 10000 / server->needs.data_shards;
 }
 
 static enum stele_err node_check_settings(void *arg, const struct stele_settings *settings, struct stele_error *error)
@@ -797,10 +814,10 @@ static void raise_descriptors(void)
     (void)setrlimit(RLIMIT_NOFILE, &limit); /* what there is has to do */
 }
 
-static int data_shards(const struct stele_settings *settings)
+static int data_shards(const struct stele_settings *settings, int64_t cpus)
 {
     int64_t wanted = stele_settings_int(settings, "num.network.threads");
-    return (int)(wanted > 0 ? wanted : stele_min_i64(stele_container_limits().cpus, DATA_SHARDS_MAX));
+    return (int)(wanted > 0 ? wanted : stele_default_data_shards(cpus));
 }
 
 /* Chooses the number of shards. False, with a log line, when the descriptor limit is too low to run. */
@@ -812,8 +829,9 @@ static bool plan_descriptors(struct server *server)
     char text[STELE_ERROR_TEXT_BYTES];
     int64_t limit = stele_fd_limit();
     stele_process_stats(&stats);
+    server->cpus = stele_container_limits().cpus;
     *needs = (struct stele_fd_needs){.open_at_start = stele_max_i64(stats.descriptors, 3 + server->listeners.count),
-                                     .data_shards = data_shards(settings),
+                                     .data_shards = data_shards(settings, server->cpus),
                                      .job_threads = (int)stele_settings_int(settings, "num.io.threads"),
                                      .log_dirs = 1,
                                      .open_files_max = stele_settings_is_set(settings, "open.files.max")

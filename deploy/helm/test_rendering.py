@@ -48,6 +48,12 @@ def settings_files(manifest):
     return {path: annotations[name] for path, name in items}
 
 
+def test_only_a_small_cpu_request_sets_the_shards():
+    for cpu, is_set in ("500m", True), (2, True), (7.5, True), (96, False), ("96", False), ("96000m", False):
+        result = render(values={"resources": {"requests": {"cpu": cpu}}})
+        assert result.returncode == 0 and ("STELED_NUM_NETWORK_THREADS" in result.stdout) == is_set, (cpu, result.stderr)
+
+
 def test_bucket():
     bucket = {"url": "s3://logs/prod", "region": "eu-west-1", "secretName": "keys", "backup": True}
     manifest = render(values={"bucket": bucket}).stdout

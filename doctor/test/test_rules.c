@@ -822,6 +822,25 @@ static void test_limits(void **state)
     assert_fix(2, 0, "stele -b n3:7835 config set --node memory.limit=6000000000");
 }
 
+static void test_saturated_shards(void **state)
+{
+    (void)state;
+    sample.of[0].status.shard_count = 8;
+    sample_set_metric(&sample.of[0], "stele_process_cpus", 12);
+    sample_set_metric(&sample.of[0], "stele_shard_cpu_mean_percent", 80);
+    sample_set_metric(&sample.of[0], "stele_shard_cpu_max_percent", 84);
+    expect("");
+    sample_set_metric(&sample.of[0], "stele_shard_cpu_max_percent", 95);
+    expect("w:limits.shards@1");
+    assert_fix(0, 0, "steled --node 1 USUAL_OPTIONS --set num.network.threads=12");
+    sample_set_metric(&sample.of[0], "stele_process_cpus", 8);
+    expect("w:limits.shards@1");
+    assert_fix(0, 0, "stele cluster rebalance");
+    sample_set_metric(&sample.of[0], "stele_shard_cpu_mean_percent", 20);
+    expect("w:limits.shards@1");
+    assert_fix(0, 0, "stele topic alter TOPIC --partitions COUNT");
+}
+
 static void test_memory_budgets(void **state)
 {
     (void)state;
@@ -1833,6 +1852,7 @@ int main(void)
         TEST(test_a_denied_file_is_no_failing_disk),
         TEST(test_time_until_full),
         TEST(test_limits),
+        TEST(test_saturated_shards),
         TEST(test_memory_budgets),
         TEST(test_the_memory_pool),
         TEST(test_clocks),

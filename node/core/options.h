@@ -24,7 +24,8 @@ struct stele_host_stats {
     int64_t page_cache_bytes_max;                        /* what it can grow to */
     int64_t descriptors, descriptors_max;
     int64_t client_descriptors, client_descriptors_max; /* the share for client connections */
-    int64_t cpu_us;
+    int64_t cpu_us, cpus;
+    int64_t shard_cpu_max_percent, shard_cpu_mean_percent; /* of the data shards, over about a minute */
     int64_t process_id;
     int64_t suppressed_lines; /* by the rate limits of the log */
     int64_t tls_expiry_us;    /* Unix time at which the first certificate expires; 0: no TLS */

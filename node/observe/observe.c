@@ -233,6 +233,9 @@ static void take_host(struct stele_observation *observation, const struct stele_
                                      .client_descriptors = -1,
                                      .client_descriptors_max = -1,
                                      .cpu_us = -1,
+                                     .cpus = -1,
+                                     .shard_cpu_max_percent = -1,
+                                     .shard_cpu_mean_percent = -1,
                                      .process_id = -1};
     if (node->options.host_stats != NULL)
         node->options.host_stats(node->options.arg, &stats);
@@ -242,6 +245,9 @@ static void take_host(struct stele_observation *observation, const struct stele_
     views->page_cache = stats.page_cache_bytes;
     views->process_descriptors = stats.descriptors;
     views->process_cpu = stats.cpu_us;
+    views->process_cpus = stats.cpus;
+    views->shard_cpu_max = stats.shard_cpu_max_percent;
+    views->shard_cpu_mean = stats.shard_cpu_mean_percent;
     views->page_cache_max = stats.page_cache_bytes_max;
     views->process_descriptors_max = stats.descriptors_max;
     views->client_slots = stats.client_descriptors;

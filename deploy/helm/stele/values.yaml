@@ -31,7 +31,7 @@ persistence:
   storageClass: ""
 
 # A node keeps to three quarters of the memory limit, and the page cache gets the rest. It runs one network thread for
-# each CPU of the limit, or else of the request.
+# each CPU of the limit, or else of the request, up to 8.
 resources:
   requests:
     cpu: 500m

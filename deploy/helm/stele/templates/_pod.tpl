@@ -86,8 +86,10 @@ nodes at a time, so that adding a node restarts no other. */}}
 {{- $isExternal := ne .Values.external.type "none" -}}
 {{- $oauthCa := dig "caSecretName" "" (.Values.oauth | default dict) -}}
 {{- $resources := .Values.resources | default dict -}}
-{{- /* Without a CPU limit, a node would start a thread for every CPU of the machine. */ -}}
-{{- $threadsFromRequest := and (dig "requests" "cpu" "" $resources) (not (dig "limits" "cpu" "" $resources))
+{{- /* Without a CPU limit, a node would start a thread for every CPU of the machine, up to 8. */ -}}
+{{- $cpuRequest := dig "requests" "cpu" "" $resources | default "" | toString -}}
+{{- $isSmall := lt (trimSuffix "m" $cpuRequest | float64) (hasSuffix "m" $cpuRequest | ternary 8000.0 8.0) -}}
+{{- $threadsFromRequest := and $cpuRequest $isSmall (not (dig "limits" "cpu" "" $resources))
       (not (contains "\nnum.network.threads=" (include "stele.userSettings" .))) -}}
 {{- $annotations := dict "stele/common.properties" (include "stele.commonSettings" . | printf "%s\n") -}}
 {{- range $i := until (div (add .Values.replicas 15) 16 | mul 16 | int) -}}
