@@ -60,6 +60,7 @@ add asan built asan ctest --preset asan -j "$jobs" -LE 'sim|long|fuzz'
 add mutations built dev cluster-tests/sim/test_mutations.sh
 add simulators built dev ctest --preset dev -j "$jobs" -L long -E '^sim_mutations_long$'
 add pauses built dev env STELE_PAUSE_SECONDS=125 cluster-tests/process/test_pauses.sh "$PWD/build/dev/bin"
+add year built dev cluster-tests/process/year.sh "$PWD/build/dev/bin" --days $((28 + 337 * percent / 100))
 add chaos-plain make -s chaos
 add chaos-secure make -s chaos ARGS=--secure
 for shape in controllers 64-shards 128-mib; do add "chaos-$shape" env STELE_SHAPE=$shape make -s chaos; done

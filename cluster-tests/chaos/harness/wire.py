@@ -40,9 +40,9 @@ def _crc32c(data: bytes) -> int:
     return crc ^ 0xFFFFFFFF
 
 
-def batch(producer_id: int, sequence: int) -> bytes:
+def batch(producer_id: int, sequence: int, timestamp_ms: int | None = None) -> bytes:
     """One record of an idempotent producer."""
-    now = int(time.time() * 1000)
+    now = timestamp_ms or int(time.time() * 1000)
     covered = struct.pack(">hiqqqhii", 0, 0, now, now, producer_id, 0, sequence, 1) + b"\x0e\0\0\0\x01\x02x\0"
     return struct.pack(">qiibI", 0, len(covered) + 9, -1, 2, _crc32c(covered)) + covered
 
