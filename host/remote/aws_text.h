@@ -36,7 +36,7 @@ bool stele_aws_s3_endpoint(const char *text, const char *services, char *out_val
 /** What an error response of S3 or STS says. */
 struct stele_aws_error {
     char code[STELE_AWS_WORD_BYTES], region[STELE_AWS_WORD_BYTES]; /* empty unless they are words */
-    char message[320];                                             /* its start, in printable ASCII */
+    char message[1024];                                            /* its start, in printable ASCII */
 };
 
 struct stele_aws_error stele_aws_error_read(const void *bytes, size_t count);

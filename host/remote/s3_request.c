@@ -35,6 +35,19 @@ static void fail_transfer(struct stele_s3_request *request, const struct stele_e
         stele_s3_request_fail(request, cause, error->text);
 }
 
+/* AWS names the kind of the policy at the end of a long message. NULL: it names none. */
+static const char *policy_of(const struct stele_aws_error *error)
+{
+    static const char *const kinds[] = {"service control policy", "resource control policy", "VPC endpoint policy",
+                                        "permissions boundary",   "session policy",          "resource-based policy",
+                                        "identity-based policy"};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(kinds); i++) {
+        if (strcasestr(error->message, kinds[i]) != NULL)
+            return kinds[i];
+    }
+    return NULL;
+}
+
 static void advise(const struct stele_s3_request *request, enum stele_bucket_cause cause,
                    const struct stele_aws_error *error, char *out_text, size_t bytes)
 {
@@ -44,6 +57,12 @@ static void advise(const struct stele_s3_request *request, enum stele_bucket_cau
                                          [STELE_BUCKET_DELETE] = "s3:DeleteObject"};
     const struct stele_s3_location *location = &request->s3->location;
     const char *region = error->region[0] != '\0' ? error->region : request->seen.region;
+    const char *policy = policy_of(error);
+    const bool is_of_kms = strstr(error->message, "kms:") != NULL;
+    const char *right = is_of_kms ? "kms:GenerateDataKey and kms:Decrypt" : rights[request->call->op];
+    const char *or_encrypt = request->call->op == STELE_BUCKET_PUT && request->s3->sse_header[0] == '\0' && !is_of_kms
+                                 ? ", or set remote.storage.sse.algorithm if a policy demands it"
+                                 : "";
     if (cause == STELE_BUCKET_CREDENTIALS)
         (void)snprintf(out_text, bytes, "the store rejects the credentials from %s; replace them", request->source);
     else if (cause == STELE_BUCKET_CLOCK)
@@ -51,15 +70,16 @@ static void advise(const struct stele_s3_request *request, enum stele_bucket_cau
     else if (cause == STELE_BUCKET_REGION)
         (void)snprintf(out_text, bytes, "the bucket is not in region %s; set AWS_REGION or remote.storage.region to %s",
                        location->region, region[0] != '\0' ? region : "its region");
-    else if (cause == STELE_BUCKET_DENIED && strstr(error->message, "kms:") != NULL)
-        (void)snprintf(out_text, bytes, "grant kms:GenerateDataKey and kms:Decrypt to the credentials from %s",
-                       request->source);
+    else if (strcmp(error->code, "InvalidObjectState") == 0)
+        (void)snprintf(out_text, bytes,
+                       "remove any lifecycle rule that archives objects, and restore the archived object %.170s",
+                       request->call->key);
+    else if (cause == STELE_BUCKET_DENIED && strstr(error->message, "explicit deny") != NULL)
+        (void)snprintf(out_text, bytes, "no grant overrides an explicit deny; change the %s that denies %s%s",
+                       policy != NULL ? policy : "policy", right, or_encrypt);
     else if (cause == STELE_BUCKET_DENIED)
-        (void)snprintf(out_text, bytes, "access is denied; grant %s to the credentials from %s%s",
-                       rights[request->call->op], request->source,
-                       request->call->op == STELE_BUCKET_PUT && request->s3->sse_header[0] == '\0'
-                           ? ", or set remote.storage.sse.algorithm if a policy demands it"
-                           : "");
+        (void)snprintf(out_text, bytes, "access is denied; grant %s%s%s to the credentials from %s%s", right,
+                       policy != NULL ? " in the " : "", policy != NULL ? policy : "", request->source, or_encrypt);
     else if (cause == STELE_BUCKET_NO_BUCKET)
         (void)snprintf(out_text, bytes, "the bucket does not exist; create it, or correct the URL");
     else if (cause == STELE_BUCKET_NO_OBJECT || cause == STELE_BUCKET_EXISTS)

@@ -18,6 +18,8 @@
     "<ListBucketResult xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><IsTruncated>" more "</IsTruncated>" objects  \
     "</ListBucketResult>"
 #define TOKEN(token) "<NextContinuationToken>" token "</NextContinuationToken>"
+#define LONG_ARN "arn:aws:sts::111122223333:assumed-role/production-eu-west-1-streaming-nodes/i-0123456789abcdef0"
+#define LONG_DENIAL "User: " LONG_ARN " is not authorized on resource: " LONG_ARN LONG_ARN " "
 #define SAYS(code, message) "<Error><Code>" code "</Code><Message>" message "</Message></Error>"
 #define OBJECT(key)                                                                                                    \
     "<Contents><Key>" key "</Key><LastModified>2024-05-01T12:00:00.000Z</LastModified><Size>7</Size></Contents>"
@@ -381,6 +383,12 @@ static void test_causes(void **state)
         {403, STELE_BUCKET_FULL, "", SAYS("AccessDenied", "Cannot upload files, storage cap exceeded."), "free space"},
         {503, STELE_BUCKET_FULL, "", SAYS("ServiceUnavailable", "No space left on device"), "free space"},
         {403, STELE_BUCKET_DENIED, "", SAYS("AccessDenied", "may not perform: kms:Decrypt"), "grant kms:"},
+        {403, STELE_BUCKET_OTHER, "", ERROR("InvalidObjectState"), "restore the archived object c/a"},
+        {403, STELE_BUCKET_DENIED, "",
+         SAYS("AccessDenied", LONG_DENIAL "with an explicit deny in a service control policy"),
+         "change the service control policy that denies s3:GetObject"},
+        {403, STELE_BUCKET_DENIED, "", SAYS("AccessDenied", LONG_DENIAL "because no VPC endpoint policy allows it"),
+         "in the VPC endpoint policy to"},
         {400, STELE_BUCKET_OTHER, "", SAYS("Odd", "a&#10;b&#x9b;2J"), "(status 400 Odd: a b??2J)"},
     };
     (void)state;
