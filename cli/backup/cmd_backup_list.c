@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 /* Without --all. */
-enum { LOADS_MAX = 64, LOAD_BYTES_MAX = 256 << 20, SPANS_SHOWN = 10, ROWS_SHOWN = 8 };
+enum { LOADS_MAX = 64, SEARCH_LOADS_MAX = 128, LOAD_BYTES_MAX = 256 << 20, SPANS_SHOWN = 10, ROWS_SHOWN = 8 };
 
 struct line {
     struct stele_backup_line backup;
@@ -32,6 +32,7 @@ struct comparing {
     struct expired *expired; /* from realloc */
     size_t expired_count;
     int64_t corrupt_count;
+    int64_t search_loads, search_bytes;
 };
 
 static int64_t time_of(const struct stele_backup_source *source, int at)
@@ -142,6 +143,67 @@ static int compare(struct comparing *comparing, int at)
     return STELE_CLI_DONE;
 }
 
+/* Applications such as Kafka Streams trim all the time. */
+static bool has_only_trims(const cJSON *rows)
+{
+    const cJSON *row;
+    cJSON_ArrayForEach(row, rows)
+    {
+        const char *kind = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "kind"));
+        if (kind != NULL && strcmp(kind, "records") != 0)
+            return false;
+    }
+    return true;
+}
+
+/* Whether more than trims lie between that snapshot and the one that was compared last. A topic that came and went
+ * between them still waits for the deletion of its objects. */
+static int differs(struct comparing *comparing, int at, bool *out_differs)
+{
+    struct stele_image *before = &comparing->images[comparing->after == &comparing->images[0]];
+    struct stele_document scratch;
+    enum stele_err err = STELE_OK;
+    const int status = stele_backup_session_load(comparing->session, at, before, &err);
+    comparing->search_loads++;
+    comparing->search_bytes += comparing->session->backup->source.snapshots[at].bytes;
+    *out_differs = false;
+    if (status != STELE_CLI_DONE || err != STELE_OK)
+        return status;
+    stele_document_init(&scratch);
+    cJSON *rows = stele_document_list(&scratch, scratch.root, "deleted");
+    stele_deletions_add(&scratch, rows, before, comparing->after);
+    *out_differs = !has_only_trims(rows);
+    stele_document_deinit(&scratch);
+    for (const struct stele_image_purge *purge = comparing->after->purges; purge != NULL; purge = purge->next)
+        *out_differs |=
+            purge->record.metadata_offset >= comparing->session->backup->source.snapshots[at].point.at.end_offset;
+    return STELE_CLI_DONE;
+}
+
+/* Finds the deletions other than trims among the points that are too many to compare, by bisection. */
+static int search_deletions(struct comparing *comparing)
+{
+    const int oldest = comparing->session->backup->source.oldest;
+    int status = STELE_CLI_DONE;
+    while (status == STELE_CLI_DONE && comparing->search_loads < SEARCH_LOADS_MAX &&
+           comparing->search_bytes < LOAD_BYTES_MAX) {
+        int low = oldest, high = comparing->after_at;
+        while (status == STELE_CLI_DONE && high - low > 1) {
+            const int middle = low + (high - low) / 2;
+            bool is_different = false;
+            status = differs(comparing, middle, &is_different);
+            *(is_different ? &low : &high) = middle;
+        }
+        if (status != STELE_CLI_DONE || low == oldest)
+            break;
+        if (high < comparing->after_at)
+            status = compare(comparing, high);
+        if (status == STELE_CLI_DONE)
+            status = compare(comparing, low);
+    }
+    return status;
+}
+
 static void drop_empty(cJSON *spans)
 {
     for (cJSON *span = spans != NULL ? spans->child : NULL, *next = NULL; span != NULL; span = next) {
@@ -172,9 +234,11 @@ static int add_deletions(struct stele_backup_session *session, bool wants_all)
             snapshot[-1].point.generation == snapshot[1].point.generation)
             continue;
         bytes += snapshot->bytes;
+        if (at == source->oldest && skipped_count > 0)
+            status = search_deletions(&comparing);
         if (at > source->oldest && !wants_all && (++load_count > LOADS_MAX || bytes > LOAD_BYTES_MAX))
             skipped_count++;
-        else
+        else if (status == STELE_CLI_DONE)
             status = compare(&comparing, at);
     }
     drop_empty(comparing.spans);
@@ -235,7 +299,7 @@ static void view(const struct stele_cli *cli, const cJSON *root, bool wants_all)
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
     const int64_t skipped_count = stele_document_get(root, "uncompared_points", 0);
     const cJSON *span;
-    int count = 0;
+    int trim_count = 0, other_count = 0, hidden_count = 0;
     stele_view_fields(stdout, root, fields, cli->is_exact);
     if (wants_all) {
         (void)puts("");
@@ -243,14 +307,17 @@ static void view(const struct stele_cli *cli, const cJSON *root, bool wants_all)
     }
     cJSON_ArrayForEach(span, cJSON_GetObjectItemCaseSensitive(root, "deletions"))
     {
-        if (count++ < SPANS_SHOWN || wants_all)
+        int *count = has_only_trims(cJSON_GetObjectItemCaseSensitive(span, "deleted")) ? &trim_count : &other_count;
+        if ((*count)++ < SPANS_SHOWN || wants_all)
             view_span(span, wants_all);
+        else
+            hidden_count++;
     }
-    if (count == 0)
+    if (trim_count + other_count == 0)
         (void)puts("\nThe points that were compared show no deletion.");
-    if (count > SPANS_SHOWN && !wants_all)
-        (void)printf("\n%lld earlier span%s deletions too; see --all.\n",
-                     STELE_COUNTED_AS(count - SPANS_SHOWN, " has", "s have"));
+    if (hidden_count > 0)
+        (void)printf("\n%lld more span%s deletions too; see --all.\n",
+                     STELE_COUNTED_AS(hidden_count, " has", "s have"));
     if (skipped_count > 0)
         (void)printf("\n%lld older point%s not compared, next to a possible deletion; --all compares all.\n",
                      STELE_COUNTED_AS(skipped_count, " was", "s were"));
@@ -303,7 +370,8 @@ const struct stele_cli_command stele_cmd_backup_list = {
     .summary = "list the points that a backup can restore, and what was deleted between them",
     .details =
         "It compares metadata snapshots, the newest first, and shows deleted topics, records, users and ACLs, and "
-        "changed retention configs. Without --all it compares about 64 snapshots, and says so if there are more. "
+        "changed retention configs. Without --all it compares about 64 snapshots, and searches the others for all but "
+        "trims. "
         "Without URL, it asks the cluster for its bucket. It reads the bucket itself, so it needs credentials.",
     .options = options,
     .line_bytes = sizeof(struct line),
