@@ -33,6 +33,7 @@ stele_module(cli
         backup/cmd_backup_verify.c
         backup/deletions.c
         backup/expiry.c
+        backup/history_cost.c
         backup/leftovers.c
         backup/superseded.c
         cluster/cluster_layout.c

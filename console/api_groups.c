@@ -82,6 +82,12 @@ static int compare_ranks(const void *a, const void *b)
     return left->index < right->index ? -1 : left->index > right->index;
 }
 
+static bool has_lag_state(const cJSON *row, enum stele_lag_state state)
+{
+    const char *name = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "lag_state"));
+    return name != NULL && strcmp(name, stele_lag_state_name(state)) == 0;
+}
+
 /* Replaces the rows of all groups by the page. Returns how many have an unknown lag, which may be the largest. */
 static int64_t keep_page(struct stele_console_call *call, cJSON *list, enum order order)
 {
@@ -101,9 +107,8 @@ static int64_t keep_page(struct stele_console_call *call, cJSON *list, enum orde
     if (all != NULL)
         stele_sort(all, count, sizeof(*all), compare_ranks);
     for (size_t i = 0; all != NULL && i < count; i++) {
-        const int64_t lag = stele_document_get(all[i].row, "lag_records", -1);
-        unknown_count += lag < 0;
-        const bool is_current = lag == 0 && stele_document_get(all[i].row, "uncommitted_partitions", 0) == 0;
+        unknown_count += has_lag_state(all[i].row, STELE_LAG_UNKNOWN);
+        const bool is_current = has_lag_state(all[i].row, STELE_LAG_CURRENT);
         if ((is_current && strcmp(call->query->state, "lagging") == 0) || !stele_console_count(call) ||
             !cJSON_AddItemToArray(list, all[i].row))
             cJSON_Delete(all[i].row);
@@ -144,59 +149,21 @@ struct stele_result stele_console_groups(struct stele_console_call *call)
     return result;
 }
 
-/* False too if the user may not know. */
-static bool refuses_dead_letters(struct stele_console_call *call, const char *topic)
-{
-    static const char *const names[] = {"errors.deadletterqueue.group.enable", NULL};
-    struct stele_config *config = NULL;
-    if (stele_console_need_time(call).code != 0 ||
-        stele_config_describe(call->client, STELE_CONFIG_TOPIC, topic, names, 0, &config).code != 0)
-        return false;
-    const char *value = config->setting_count == 1 ? config->settings[0]->value : NULL;
-    const bool refuses = value != NULL && strcmp(value, "false") == 0;
-    stele_config_free(config);
-    return refuses;
-}
-
 /* What a share group has lost in all its partitions, and its dead letter topic if the user may know it. */
 static void add_losses(struct stele_console_call *call, const struct stele_group_description *group)
 {
-    static const char *const names[] = {"errors.deadletterqueue.topic.name", NULL};
     struct stele_document *document = call->document;
-    struct stele_config *config = NULL;
-    struct stele_topic_descriptions *topics = NULL;
-    int64_t dropped = 0, deleted = 0;
-    for (size_t i = 0; i < group->offset_count; i++) {
-        const struct stele_window_description *window = group->offsets[i]->window;
-        if (window == NULL)
-            continue;
-        dropped += stele_max_i64(window->failed_records - window->dead_letters - window->archiving_records, 0);
-        deleted += window->deleted_records;
-    }
-    stele_document_number(document, document->root, "dropped", dropped);
-    stele_document_number(document, document->root, "deleted", deleted);
-    if (stele_console_need_time(call).code != 0 ||
-        stele_config_describe(call->client, STELE_CONFIG_GROUP, group->group_id, names, 0, &config).code != 0)
-        return;
-    const char *topic = config->setting_count == 1 ? config->settings[0]->value : NULL;
-    topic = topic != NULL && topic[0] != 0 ? topic : NULL;
-    if (topic != NULL)
-        (void)stele_topic_describe(call->client, (const char *[]){topic, NULL}, &topics);
-    const int code = topics != NULL && topics->topic_count == 1 ? topics->topics[0]->code : STELE_UNREACHABLE;
-    if (topic == NULL || code == 0 || code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
-        stele_document_text(document, document->root, "dead_letter_topic", topic);
-    if (topic != NULL && code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
-        stele_document_text(document, document->root, "dead_letter_problem", "missing");
-    else if (topic != NULL && code == 0 && refuses_dead_letters(call, topic))
-        stele_document_text(document, document->root, "dead_letter_problem", "not_enabled");
-    stele_topic_descriptions_free(topics);
-    stele_config_free(config);
+    const struct stele_group_tally tally = stele_verdict_tally(group);
+    stele_document_number(document, document->root, "dropped", tally.dropped);
+    stele_document_number(document, document->root, "deleted", tally.deleted);
+    if (stele_console_need_time(call).code == 0)
+        stele_json_letters(document, document->root, call->client, group);
 }
 
 static bool is_on_page(void *arg, const struct stele_committed_offset *offset)
 {
     struct stele_console_call *call = arg;
-    return (call->query->state[0] == 0 || offset->lag_records != 0) &&
+    return (call->query->state[0] == 0 || stele_verdict_of_offset(offset) != STELE_LAG_CURRENT) &&
            stele_console_matches_partition(call, offset->topic, offset->partition) && stele_console_count(call);
 }
 

@@ -4,6 +4,7 @@
 
 #include "console/api.h"
 #include "json/tree.h"
+#include "json/verdicts.h"
 
 enum { STELE_CONSOLE_RESPONSE_BYTES_MAX = 8 << 20 };
 
@@ -47,7 +48,7 @@ static inline bool stele_console_is_offline(const struct stele_partition_descrip
 
 static inline bool stele_console_is_under_replicated(const struct stele_partition_description *partition)
 {
-    return partition->isr_count < partition->replica_count;
+    return stele_verdict_of_replicas(partition, false).is_under_replicated;
 }
 
 /* The handlers. Each fills the document's root. */

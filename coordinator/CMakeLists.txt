@@ -21,6 +21,7 @@ stele_module(coordinator
         consumer/share_heartbeat.c
         groups/check.c
         groups/describe.c
+        groups/uncommitted.c
         groups/groups.c
         groups/replay.c
         members/admission.c

@@ -1,6 +1,7 @@
 stele_module(doctor
     SOURCES
         check_addresses.c
+        check_backup.c
         check_clocks.c
         check_disks.c
         check_groups.c
@@ -29,7 +30,7 @@ stele_module(doctor
         report.c
         report_json.c
         survey.c
-    DEPS stele::proto PkgConfig::CJSON)
+    DEPS stele::verdict PkgConfig::CJSON)
 
 if(NOT STELE_BUILD_TESTS)
     return()

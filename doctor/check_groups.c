@@ -253,11 +253,13 @@ static const struct stele_survey_replica *leader_of(const struct stele_survey *s
     return leader != NULL && leader->health->is_open ? leader : NULL;
 }
 
-/* False: the lag or the leader of one of its partitions is not known. */
-static bool check_group(struct stele_survey *survey, const struct stele_doctor_group *group, struct cache *caches)
+/* The lag is also unknown if one of the leaders did not report its replicas. */
+static enum stele_lag_state check_group(struct stele_survey *survey, const struct stele_doctor_group *group,
+                                        struct cache *caches)
 {
     const struct stele_describe_group_response *description = group->description;
     bool is_complete = true;
+    struct stele_group_tally tally = {.is_share = description->is_share};
     for (size_t i = 0; i < survey->facts->node_count; i++) {
         caches[i].unread_bytes = 0;
         caches[i].lag_ms = 0;
@@ -269,7 +271,8 @@ static bool check_group(struct stele_survey *survey, const struct stele_doctor_g
         for (; i < description->offset_count && strcmp(description->offsets[i].topic, reading.topic) == 0; i++) {
             const struct stele_group_offset *offset = &description->offsets[i];
             const struct stele_survey_replica *leader = leader_of(survey, topic, offset->partition);
-            is_complete = is_complete && (offset->offset < 0 || (leader != NULL && offset->lag_records >= 0));
+            is_complete = is_complete && (offset->offset < 0 || leader != NULL);
+            stele_group_tally_add(&tally, offset);
             if (offset->offset < 0 || leader == NULL)
                 continue;
             struct cache *cache = &caches[leader->node - survey->facts->nodes];
@@ -291,16 +294,16 @@ static bool check_group(struct stele_survey *survey, const struct stele_doctor_g
             report_expiring(survey, &reading, description->member_count);
     }
     if (description->is_share)
-        stele_check_share_group(survey, group);
+        stele_check_share_group(survey, group, &tally);
     if (description->member_count > 0) /* a group that does not read needs no cache */
         check_cache(survey, group->id, caches);
-    return is_complete;
+    return is_complete ? stele_lag_judge(&tally) : STELE_LAG_UNKNOWN;
 }
 
 void stele_check_groups(struct stele_survey *survey)
 {
     const struct stele_doctor_facts *facts = survey->facts;
-    size_t incomplete = 0, coordinated = 0, total = 0;
+    size_t incomplete = 0, uncommitted = 0, coordinated = 0, total = 0;
     struct cache *caches = stele_survey_array(survey, facts->node_count, sizeof(*caches));
     if (caches == NULL)
         return;
@@ -315,8 +318,18 @@ void stele_check_groups(struct stele_survey *survey)
         cache->bytes_per_ms += survey->replicas[i].bytes_per_ms;
         cache->log_bytes += (double)survey->replicas[i].health->bytes;
     }
-    for (size_t i = 0; i < facts->group_count; i++)
-        incomplete += facts->groups[i].description == NULL || !check_group(survey, &facts->groups[i], caches);
+    for (size_t i = 0; i < facts->group_count; i++) {
+        const struct stele_doctor_group *group = &facts->groups[i];
+        const enum stele_lag_state state =
+            group->description != NULL ? check_group(survey, group, caches) : STELE_LAG_UNKNOWN;
+        incomplete += state == STELE_LAG_UNKNOWN;
+        uncommitted += state == STELE_LAG_UNCOMMITTED;
+        if (state != STELE_LAG_CURRENT)
+            stele_rule_verdict(survey, "lag", group->id, stele_lag_state_name(state), NULL);
+    }
+    if (uncommitted > 0)
+        stele_rule_skip(survey, STELE_CHECK_GROUPS, "the lag of %s in partitions without a commit",
+                        stele_rule_count(survey, uncommitted, "group"));
     if (incomplete > 0)
         stele_rule_skip(survey, STELE_CHECK_GROUPS, "%s, whose lag was not reported completely",
                         stele_rule_count(survey, incomplete, "group"));

@@ -1,5 +1,6 @@
 /* Partitions without a leader, and replicas that are not in the ISR. Findings are grouped by the node at fault. */
 #include "doctor/rules.h"
+#include "verdict/replicas.h"
 
 #include <string.h>
 
@@ -47,10 +48,15 @@ static int64_t min_isr(const struct stele_survey *survey, const struct stele_des
 static void note_absences(struct stele_survey *survey, const struct stele_described_topic *topic,
                           const struct stele_described_partition *partition, struct absence *absences)
 {
+    const struct stele_replicas_facts facts = {.replicas = partition->replicas,
+                                               .replica_count = partition->replica_count,
+                                               .isr = partition->isr,
+                                               .isr_count = partition->isr_count,
+                                               .adding = partition->adding,
+                                               .adding_count = partition->adding_count};
     for (size_t i = 0; i < partition->replica_count; i++) {
         int32_t id = partition->replicas[i];
-        if (contains(partition->isr, partition->isr_count, id) ||
-            contains(partition->adding, partition->adding_count, id))
+        if (!stele_replicas_lack(&facts, i))
             continue;
         const struct stele_member *member = stele_survey_member(survey, id);
         struct absence *absence = &absences[member != NULL ? (size_t)(member - survey->members) : survey->member_count];

@@ -75,12 +75,10 @@ static void check_blocked(struct stele_survey *survey, const struct stele_doctor
 }
 
 /* A leader tries again, and knows the cause, only while a member fetches from the partition. */
-static void check_abandoned_letters(struct stele_survey *survey, const struct stele_doctor_group *group)
+static void report_abandoned_letters(struct stele_survey *survey, const struct stele_doctor_group *group)
 {
     struct stele_subjects subjects = {.count = 0};
-    if (group->description->member_count > 0 ||
-        find_worst(survey, group->description, has_unwritten_letters, &subjects) == NULL)
-        return;
+    (void)find_worst(survey, group->description, has_unwritten_letters, &subjects);
     struct stele_finding *finding =
         stele_rule_finding(survey, STELE_CHECK_GROUPS, "dead_letters_failing", STELE_SEVERITY_WARNING, -1,
                            "Share group %s has dead letters that are not written", group->id);
@@ -92,14 +90,12 @@ static void check_abandoned_letters(struct stele_survey *survey, const struct st
                    "config describe --group=%s errors.deadletterqueue.topic.name", stele_rule_quote(survey, group->id));
 }
 
-static void check_letters(struct stele_survey *survey, const struct stele_doctor_group *group)
+static void report_stuck_letters(struct stele_survey *survey, const struct stele_doctor_group *group)
 {
     struct stele_subjects subjects = {.count = 0};
     const struct stele_group_offset *worst = find_worst(survey, group->description, has_stuck_letters, &subjects);
-    if (worst == NULL) {
-        check_abandoned_letters(survey, group);
+    if (worst == NULL)
         return;
-    }
     struct stele_finding *finding =
         stele_rule_finding(survey, STELE_CHECK_GROUPS, "dead_letters_failing", STELE_SEVERITY_WARNING, -1,
                            "Share group %s cannot write its dead letters", group->id);
@@ -112,9 +108,38 @@ static void check_letters(struct stele_survey *survey, const struct stele_doctor
                    "config describe --group=%s errors.deadletterqueue.topic.name", stele_rule_quote(survey, group->id));
 }
 
-static int64_t dropped_in(const struct stele_share_progress *window)
+static void report_letter_topic(struct stele_survey *survey, const struct stele_doctor_group *group,
+                                const char *problem)
 {
-    return stele_max_i64(window->failed_records - window->dead_letters - window->archiving_records, 0);
+    const char *topic = group->description->letter_topic;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_GROUPS, "dead_letter_topic", STELE_SEVERITY_WARNING, -1,
+                           "A failed record can stop share group %s", group->id);
+    stele_rule_cause(survey, finding, "Its dead letter topic %s %s.", topic != NULL ? topic : "", problem);
+    stele_rule_subject(survey, finding, group->id);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, LETTER_TOPIC_NEEDS,
+                   "config describe --group=%s errors.deadletterqueue.topic.name", stele_rule_quote(survey, group->id));
+}
+
+/* Letters that already wait are reported with their partitions, whatever the cause. */
+static void check_letters(struct stele_survey *survey, const struct stele_doctor_group *group,
+                          const struct stele_group_tally *tally)
+{
+    const bool has_members = group->description->member_count > 0;
+    const enum stele_letters_cause cause =
+        stele_letters_judge((enum stele_letters_cause)group->description->letters_cause, tally, has_members);
+    const struct stele_letters_words *words = stele_letters_words_of(cause);
+    if (cause == STELE_LETTERS_WORK || cause == STELE_LETTERS_NOT_SET)
+        return;
+    stele_rule_verdict(survey, "dead_letters", group->id, words->state, words->cause);
+    if (tally->has_letter_fault)
+        report_stuck_letters(survey, group);
+    else if (stele_letters_judge(STELE_LETTERS_UNCHECKED, tally, has_members) == STELE_LETTERS_UNWRITTEN)
+        report_abandoned_letters(survey, group);
+    else if (words->problem != NULL)
+        report_letter_topic(survey, group, words->problem);
+    else
+        stele_rule_skip(survey, STELE_CHECK_GROUPS, "the dead letter topic of share group %s", group->id);
 }
 
 static int64_t deleted_in(const struct stele_share_progress *window)
@@ -153,7 +178,8 @@ static struct stele_finding *report_loss(struct stele_survey *survey, const stru
 
 static void check_dropped(struct stele_survey *survey, const struct stele_doctor_group *group)
 {
-    struct stele_finding *finding = report_loss(survey, group, dropped_in, "share_records_dropped", "has dropped");
+    struct stele_finding *finding =
+        report_loss(survey, group, stele_window_dropped, "share_records_dropped", "has dropped");
     if (finding == NULL)
         return;
     stele_rule_cause(survey, finding,
@@ -180,10 +206,11 @@ static void check_deleted(struct stele_survey *survey, const struct stele_doctor
                    "group describe %s", stele_rule_argument(survey, group->id));
 }
 
-void stele_check_share_group(struct stele_survey *survey, const struct stele_doctor_group *group)
+void stele_check_share_group(struct stele_survey *survey, const struct stele_doctor_group *group,
+                             const struct stele_group_tally *tally)
 {
     check_blocked(survey, group);
-    check_letters(survey, group);
+    check_letters(survey, group, tally);
     check_dropped(survey, group);
     check_deleted(survey, group);
 }

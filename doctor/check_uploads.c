@@ -2,6 +2,7 @@
  * missing objects, superseded backups, another writer, and a controller that cannot back the metadata up. */
 #include "base/bucket.h"
 #include "doctor/rules.h"
+#include "verdict/restore.h"
 
 enum { CAUSE_COUNT = STELE_BUCKET_UNCLAIMED + 1 };
 
@@ -145,22 +146,18 @@ static void report_superseded(struct stele_survey *survey, int32_t node_id, cons
                    "backup status");
 }
 
-static int64_t missing_offset_of(const struct stele_tier_status *tier)
-{
-    return stele_max_i64(tier->lost_offset, tier->start_offset);
-}
-
 /* `is_gone`: the leader's disk lacks some of their records too. */
 static void report_missing(struct stele_survey *survey, int32_t node_id, const struct affected *affected, bool is_gone)
 {
     const struct stele_replica_health *first = affected->first;
+    const struct stele_missing_range range = stele_restore_missing_range(first->tiers);
     struct stele_finding *finding = stele_rule_finding(
         survey, STELE_CHECK_BUCKET, "object_missing", is_gone ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING,
         node_id, "The bucket lacks objects of %s that node %d leads",
         stele_rule_count(survey, affected->subjects.count, "partition"), (int)node_id);
     stele_rule_cause(survey, finding, "Someone has deleted them, in %s/%d between the offsets %lld and %lld. %s",
-                     stele_rule_prose(survey, first->topic), (int)first->partition,
-                     (long long)missing_offset_of(first->tiers), (long long)first->tiers->lost_end_offset - 1,
+                     stele_rule_prose(survey, first->topic), (int)first->partition, (long long)range.offset,
+                     (long long)range.end_offset - 1,
                      is_gone ? "The leader's disk no longer has all their records, so consumers cannot read those."
                              : "The leader's disk has their records, and it uploads them again. Until then a restore "
                                "would lack them.");
@@ -187,7 +184,8 @@ static void check_node(struct stele_survey *survey, int32_t node_id)
             continue;
         const int32_t cause = replica->tiers->cause;
         const bool is_leader = replica->tiers->local_start_offset >= 0;
-        const bool has_missing = is_leader && replica->tiers->lost_end_offset > 0;
+        const struct stele_missing_range missing = stele_restore_missing_range(is_leader ? replica->tiers : NULL);
+        const bool has_missing = missing.end_offset > 0;
         const bool has_own_finding = (cause == STELE_BUCKET_NO_OBJECT && has_missing) ||
                                      (cause == STELE_BUCKET_OTHER_WRITER && has_other_writer(survey));
         if (cause != 0 && !has_own_finding)
@@ -197,11 +195,7 @@ static void check_node(struct stele_survey *survey, int32_t node_id)
         else if (cause == 0 && lags(replica->tiers))
             add(survey, &lagging, replica);
         if (has_missing)
-            add(survey,
-                replica->tiers->is_tiered && missing_offset_of(replica->tiers) < replica->tiers->local_start_offset
-                    ? &gone
-                    : &repairable,
-                replica);
+            add(survey, missing.is_on_disk ? &repairable : &gone, replica);
         if (replica->tiers->superseded_end_offset > 0 && is_leader)
             add(survey, &superseded, replica);
     }

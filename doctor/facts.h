@@ -60,7 +60,7 @@ struct stele_doctor_group {
 struct stele_doctor_facts {
     struct stele_doctor_endpoint *endpoints;
     struct stele_doctor_node *nodes;
-    struct stele_doctor_group *groups;             /* those that have committed offsets */
+    struct stele_doctor_group *groups;             /* those that have committed offsets or members */
     struct stele_doctor_transaction *transactions; /* from the nodes' two lists; one for each producer id */
     size_t endpoint_count, node_count, group_count, transaction_count;
     bool has_unlisted_blockers; /* there were too many to look all up */

@@ -303,6 +303,17 @@ void stele_rule_skip(struct stele_survey *survey, enum stele_check check, const 
     *end = skipped;
 }
 
+void stele_rule_verdict(struct stele_survey *survey, const char *question, const char *subject, const char *state,
+                        const char *cause)
+{
+    struct stele_report_verdict *verdict = stele_survey_array(survey, 0, sizeof(*verdict));
+    if (verdict == NULL)
+        return;
+    *verdict = (struct stele_report_verdict){survey->report->verdicts, question,
+                                             subject != NULL ? stele_rule_prose(survey, subject) : NULL, state, cause};
+    survey->report->verdicts = verdict;
+}
+
 void stele_rule_skip_without_replicas(struct stele_survey *survey, enum stele_check check, const char *what)
 {
     for (size_t i = 0; i < survey->member_count; i++) {

@@ -413,7 +413,7 @@ static void list_groups(struct stele_doctor_gather *gather)
         const struct stele_list_groups_response *list = probe->node != NULL ? probe->node->groups : NULL;
         probe->next_group = probe->groups_end = facts->group_count;
         for (size_t k = 0; list != NULL && k < list->group_count; k++) {
-            if (list->groups[k].offset_count <= 0)
+            if (list->groups[k].offset_count <= 0 && list->groups[k].member_count <= 0)
                 continue;
             facts->groups[facts->group_count++].id = list->groups[k].group_id;
             offsets += list->groups[k].offset_count;

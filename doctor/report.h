@@ -59,6 +59,14 @@ struct stele_skipped {
     const char *reason;
 };
 
+/** A result of verdict/ that is not plainly healthy or off. */
+struct stele_report_verdict {
+    struct stele_report_verdict *next;
+    const char *question;      /* "backup", "dead_letters" or "lag" */
+    const char *subject;       /* a group; NULL: the cluster */
+    const char *state, *cause; /* the latter may be NULL */
+};
+
 struct stele_report {
     struct stele_arena arena;
     const char *cluster_id; /* NULL: not known */
@@ -66,6 +74,7 @@ struct stele_report {
     struct stele_finding **findings; /* by severity, check, rule and weight */
     size_t finding_count;
     struct stele_skipped *skipped;
+    struct stele_report_verdict *verdicts;
 };
 
 /** Applies all rules. The report does not point into `facts`. Its `stele` commands get "-b bootstrap" unless

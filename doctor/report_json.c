@@ -45,6 +45,18 @@ static bool add_finding(cJSON *list, const struct stele_finding *finding)
     return is_ok;
 }
 
+static bool add_verdicts(cJSON *root, const struct stele_report *report)
+{
+    cJSON *list = cJSON_AddArrayToObject(root, "verdicts");
+    bool is_ok = list != NULL;
+    for (const struct stele_report_verdict *at = report->verdicts; is_ok && at != NULL; at = at->next) {
+        cJSON *row = append(list, cJSON_CreateObject());
+        is_ok = add_text(row, "question", at->question) && add_text(row, "subject", at->subject) &&
+                add_text(row, "state", at->state) && add_text(row, "cause", at->cause);
+    }
+    return is_ok;
+}
+
 cJSON *stele_report_json(const struct stele_report *report)
 {
     enum stele_severity severity = stele_report_severity(report);
@@ -62,7 +74,7 @@ cJSON *stele_report_json(const struct stele_report *report)
         cJSON *row = append(skipped, cJSON_CreateObject());
         is_ok = add_text(row, "check", stele_check_name(at->check)) && add_text(row, "reason", at->reason);
     }
-    if (is_ok)
+    if (is_ok && add_verdicts(root, report))
         return root;
     cJSON_Delete(root);
     return NULL;

@@ -127,6 +127,8 @@ void stele_rule_fix_decommission(struct stele_survey *survey, struct stele_findi
 void stele_rule_fix_restart(struct stele_survey *survey, struct stele_finding *finding, int32_t node_id,
                             const char *text, const char *options);
 void stele_rule_skip(struct stele_survey *survey, enum stele_check check, const char *format, ...) STELE_PRINTF(3, 4);
+void stele_rule_verdict(struct stele_survey *survey, const char *question, const char *subject, const char *state,
+                        const char *cause);
 /** Notes that `what` was not checked on the responding nodes that do not report their replicas. */
 void stele_rule_skip_without_replicas(struct stele_survey *survey, enum stele_check check, const char *what);
 /** Whether a node of another cluster responds at the member's address. False for NULL. */
@@ -175,6 +177,7 @@ void stele_check_groups(struct stele_survey *survey);
 void stele_check_transactions(struct stele_survey *survey);
 void stele_check_mirrors(struct stele_survey *survey);
 void stele_check_uploads(struct stele_survey *survey);
+void stele_check_backup(struct stele_survey *survey);
 /** Whether the leader of this replica's partition reports that its uploads fail or lag. */
 bool stele_uploads_are_stuck(const struct stele_survey *survey, const struct stele_replica_health *replica);
 void stele_check_segments(struct stele_survey *survey);

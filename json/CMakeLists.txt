@@ -12,4 +12,5 @@ stele_module(json
         transactions.c
         tree.c
         users.c
-    DEPS stele::client stele::schema PkgConfig::CJSON)
+        verdicts.c
+    DEPS stele::client stele::schema stele::verdict PkgConfig::CJSON)

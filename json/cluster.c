@@ -1,5 +1,7 @@
 #include "json/cluster.h"
 
+#include "json/verdicts.h"
+
 #include <stdio.h>
 
 /* Counts over all topics. */
@@ -16,7 +18,7 @@ static void count_partitions(struct health *health, const struct stele_topic_des
         for (size_t at = 0; at < topic->partition_count; at++) {
             const struct stele_partition_description *partition = topic->partitions[at];
             health->leaderless += partition->leader_id < 0;
-            health->lagging += partition->isr_count < partition->replica_count;
+            health->lagging += stele_verdict_of_replicas(partition, false).is_under_replicated;
             health->moving += partition->adding_count > 0 || partition->removing_count > 0;
         }
     }

@@ -1,5 +1,7 @@
 #include "json/groups.h"
 
+#include "json/verdicts.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -173,21 +175,12 @@ static void add_partition(struct stele_document *document, cJSON *list, const st
 
 void stele_json_group_lag(struct stele_document *document, cJSON *row, const struct stele_group_description *group)
 {
-    int64_t records = group != NULL ? 0 : -1, lag_ms = records, uncommitted = 0;
-    for (size_t i = 0; group != NULL && i < group->offset_count; i++) {
-        const struct stele_committed_offset *offset = group->offsets[i];
-        uncommitted += offset->offset < 0 && !group->is_share;
-        if (offset->offset < 0)
-            continue;
-        if (records >= 0 && (offset->lag_records < 0 || __builtin_add_overflow(records, offset->lag_records, &records)))
-            records = -1;
-        if (lag_ms >= 0 && (offset->lag_ms < 0 || offset->lag_ms > lag_ms))
-            lag_ms = offset->lag_ms;
-    }
-    stele_document_known(document, row, "lag_records", records);
-    add_seconds(document, row, lag_ms);
-    if (uncommitted > 0)
-        stele_document_number(document, row, "uncommitted_partitions", uncommitted);
+    const struct stele_group_tally tally = stele_verdict_tally(group);
+    stele_document_known(document, row, "lag_records", tally.records);
+    add_seconds(document, row, tally.age_ms);
+    stele_document_text(document, row, "lag_state", stele_lag_state_name(stele_lag_judge(&tally)));
+    if (tally.uncommitted_count > 0)
+        stele_document_number(document, row, "uncommitted_partitions", tally.uncommitted_count);
 }
 
 void stele_json_group(struct stele_document *document, cJSON *list, const struct stele_group_description *group,

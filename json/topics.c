@@ -1,5 +1,7 @@
 #include "json/topics.h"
 
+#include "json/verdicts.h"
+
 cJSON *stele_json_topic_listing(struct stele_document *document, cJSON *list, const struct stele_topic_info *topic)
 {
     cJSON *row = stele_document_row(document, list);
@@ -72,6 +74,7 @@ void stele_json_partition(struct stele_document *document, cJSON *list,
     add_tier(document, row, is_told ? log->tier : NULL);
     add_replicas(document, row, partition, is_told ? log : NULL);
     stele_document_text(document, row, "error", error);
+    stele_document_text(document, row, "state", stele_verdict_of_replicas(partition, error != NULL || !is_told).state);
 }
 
 cJSON *stele_json_topic(struct stele_document *document, cJSON *list, const struct stele_topic_description *topic)

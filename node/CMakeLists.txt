@@ -355,7 +355,7 @@ stele_module(node
         upload/upload_signals.c
         upload/upload_turns.c
         upload/uploader.c
-    DEPS stele::storage stele::replication stele::coordinator)
+    DEPS stele::storage stele::replication stele::coordinator stele::verdict)
 
 if(NOT STELE_BUILD_TESTS)
     return()

@@ -44,6 +44,7 @@ enum stele_err stele_node_metrics(struct stele_node *node, void (*done)(void *ar
     ask->arg = arg;
     ask->observation.home = &node->context.shards[STELE_SHARD_CONTROL];
     ask->observation.active = &node->control.active;
+    ask->observation.uploader = &node->control.services.snapshot_uploader;
     ask->observation.done = observed;
     ask->observation.topics_max = node->context.limits.metrics_topics_max;
     ask->observation.groups_max = node->context.limits.metrics_groups_max;

@@ -15,12 +15,13 @@ complain() { echo "floors: $*"; bad=1; }
 
 declare -A below=(
     [base]="base" [proto]="base proto" [storage]="base proto storage" [replication]="base replication"
-    [coordinator]="base proto coordinator" [client]="base proto client" [doctor]="base proto doctor"
-    [schema]="base client schema" [json]="base proto client schema json" [console]="base client schema json console"
-    [node]="base proto storage replication coordinator node"
+    [coordinator]="base proto coordinator" [client]="base proto client" [doctor]="base proto verdict doctor"
+    [schema]="base client schema" [verdict]="base proto verdict"
+    [json]="base proto client schema verdict json" [console]="base client schema verdict json console"
+    [node]="base proto storage replication coordinator verdict node"
     [host]="base proto storage replication coordinator client doctor schema console node host"
     [takeover]="base proto storage replication coordinator node takeover"
-    [cli]="base proto storage coordinator client doctor schema json node host takeover cli")
+    [cli]="base proto storage coordinator client verdict doctor schema json node host takeover cli")
 for folder in "${!below[@]}"; do
     while IFS=: read -r file _ include; do
         [[ $file == */test/* ]] && continue # tests may look at the simulated disk and the test support
@@ -35,7 +36,7 @@ allowed='^(stele_.*|_GLOBAL_OFFSET_TABLE_|__stack_chk_fail|(__)?mem(cpy|set|cmp|
 # The assertion handler prints and aborts: base/check.c alone.
 handler='^(abort|fprintf|__fprintf_chk|stderr|fwrite)$'
 core=()
-for folder in base proto storage replication coordinator client doctor node takeover; do
+for folder in base proto storage replication coordinator client verdict doctor node takeover; do
     [ -f "$build/$folder/libstele_$folder.a" ] && core+=("$build/$folder/libstele_$folder.a")
 done
 [ ${#core[@]} -gt 3 ] || complain "no archives in $build: build first"
@@ -55,7 +56,7 @@ done
 
 while read -r file; do
     case $file in proto/codec*.[ch] | proto/metadata_record.c) ;; *) complain "$file knows generated protobuf types" ;; esac
-done < <(grep -rlE 'stele\.pb-c\.h|Stele__' --include='*.[ch]' base proto storage replication coordinator client doctor schema json console node host takeover cli 2>/dev/null)
+done < <(grep -rlE 'stele\.pb-c\.h|Stele__' --include='*.[ch]' base proto storage replication coordinator client verdict doctor schema json console node host takeover cli 2>/dev/null)
 
 # list_symbols ARCHIVE: prints "KIND FILE SYMBOL". It omits the assertions on a whole group, which only builds with
 # STELE_DCHECKS call, so that every build has the same layers and cycles.

@@ -3,6 +3,7 @@
 #include "cli/common/document.h"
 #include "cli/common/options.h"
 #include "json/topics.h"
+#include "json/verdicts.h"
 
 #include <string.h>
 
@@ -33,8 +34,9 @@ static const struct stele_log_description *find_log(struct cursor *cursor, const
 
 static bool is_ailing(const struct stele_partition_description *partition, const struct stele_log_description *log)
 {
-    return partition->code != 0 || partition->leader_id < 0 || partition->isr_count < partition->replica_count ||
-           partition->is_recovering || partition->adding_count > 0 || log == NULL || log->code != 0;
+    return partition->code != 0 || partition->leader_id < 0 ||
+           stele_verdict_of_replicas(partition, false).is_under_replicated || partition->is_recovering ||
+           partition->adding_count > 0 || log == NULL || log->code != 0;
 }
 
 static bool has_filter(const struct describe *options)
@@ -42,13 +44,11 @@ static bool has_filter(const struct describe *options)
     return options->only_ailing || options->only_under_replicated || options->only_unavailable;
 }
 
-/* As in kafka-topics, replicas that a reassignment is adding do not make a partition under-replicated. */
 static bool matches(const struct describe *options, const struct stele_partition_description *partition,
                     const struct stele_log_description *log)
 {
     return (options->only_ailing && is_ailing(partition, log)) ||
-           (options->only_under_replicated &&
-            partition->isr_count + partition->adding_count < partition->replica_count) ||
+           (options->only_under_replicated && stele_verdict_of_replicas(partition, false).is_under_replicated) ||
            (options->only_unavailable && (partition->leader_id < 0 || log == NULL || log->code != 0));
 }
 

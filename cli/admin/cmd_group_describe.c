@@ -4,6 +4,7 @@
 #include "cli/common/format.h"
 #include "cli/common/options.h"
 #include "json/groups.h"
+#include "json/verdicts.h"
 
 struct describe {
     struct stele_cli_words words;
@@ -76,6 +77,7 @@ static void view_groups(const struct stele_cli *cli, const cJSON *list)
         {"lag_records", "lag", STELE_VIEW_COUNT},
         {"lag_seconds", "lag seconds", STELE_VIEW_COUNT},
         {"uncommitted_partitions", "partitions without a commit", STELE_VIEW_COUNT},
+        {"dead_letter_reason", "dead letter topic", STELE_VIEW_TEXT},
         {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column members[] = {{"member_id", "MEMBER", STELE_VIEW_TEXT},
                                                        {"instance_id", "INSTANCE", STELE_VIEW_TEXT},
@@ -130,6 +132,8 @@ static int run(const struct stele_cli *cli, void *line)
             (void)stele_json_group(&document, list, group, NULL, NULL);
         else if (all == NULL || result.code != STELE_GROUP_ID_NOT_FOUND) /* deleted since it was listed */
             status = stele_cli_report_coded(cli, &result);
+        if (result.code == 0 && group->is_share)
+            stele_json_letters(&document, cJSON_GetArrayItem(list, cJSON_GetArraySize(list) - 1), client, group);
         stele_group_description_free(group);
     }
     stele_group_listings_free(all);

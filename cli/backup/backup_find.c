@@ -1,6 +1,7 @@
 #include "cli/backup/backup_find.h"
 
 #include "cli/backup/backup_choice.h"
+#include "cli/backup/history_cost.h"
 #include "cli/common/options.h"
 
 #include <stdlib.h>
@@ -32,6 +33,7 @@ int stele_backup_find(const struct stele_cli *cli, struct stele_backup_line *ino
     *out_found = (struct stele_backup_found){.client = NULL};
     if (inout_line->words.count > 0) {
         inout_line->bucket.url = inout_line->words.items[0];
+        inout_line->only_inspects = true;
         return STELE_CLI_DONE;
     }
     if (inout_line->cluster_id != NULL)
@@ -90,7 +92,8 @@ static int judge(const struct stele_cli *cli, const struct stele_backup_session 
     return STELE_CLI_DONE;
 }
 
-int stele_backup_find_check(const struct stele_cli *cli, const struct stele_backup_description *described)
+int stele_backup_find_check(const struct stele_cli *cli, const struct stele_backup_description *described,
+                            struct stele_document *document, bool lists_all)
 {
     struct stele_backup_line line = {.patience_ms = CHECK_PATIENCE_MS};
     struct stele_backup_session session;
@@ -99,6 +102,8 @@ int stele_backup_find_check(const struct stele_cli *cli, const struct stele_back
         return status;
     stele_backup_session_try(&session, cli, &line, STELE_BACKUP_AT_NEWEST);
     status = judge(cli, &session, described);
+    if (status == STELE_CLI_DONE && session.error.err == STELE_OK)
+        stele_history_cost_add(&session, document, lists_all);
     stele_backup_session_close(&session);
     return status;
 }

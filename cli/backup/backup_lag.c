@@ -3,6 +3,7 @@
 #include "base/plural.h"
 #include "cli/common/format.h"
 #include "node/backup/backup_plan.h"
+#include "json/verdicts.h"
 
 enum { SHOWN_MAX = 10 };
 
@@ -10,35 +11,25 @@ struct lag {
     int64_t offsets, lacking, unknown_count; /* the last counts partitions */
 };
 
-/* -1: not known. */
-static int64_t offset_of(const struct stele_offsets *offsets, size_t number)
-{
-    const bool is_known =
-        offsets != NULL && number < offsets->partition_count && offsets->partitions[number]->code == 0;
-    return is_known ? offsets->partitions[number]->offset : -1;
-}
-
-/* `saved` may be NULL. */
-static struct lag measure(struct stele_client *client, const struct stele_backup_topic *topic,
+/* `logs` and `saved` may be NULL. What the leaders know of the bucket is left out, because `verify` reads it itself. */
+static struct lag measure(const struct stele_log_descriptions *logs, const struct stele_backup_topic *topic,
                           const struct stele_image_topic *saved)
 {
-    struct stele_offsets *starts = NULL, *ends = NULL;
     struct lag lag = {.offsets = 0};
-    if (stele_topic_offsets(client, topic->name, STELE_OFFSET_EARLIEST, &starts).code == 0)
-        (void)stele_topic_offsets(client, topic->name, STELE_OFFSET_LATEST, &ends);
-    for (size_t i = 0; i < topic->partition_count; i++) {
-        const int64_t start = offset_of(starts, i), end = offset_of(ends, i);
-        const bool is_saved = saved != NULL && i < (size_t)saved->partition_count;
-        const int64_t saved_end = is_saved ? stele_backup_range_of(&saved->partitions[i]).end_offset : 0;
-        if (start < 0 || end < start) {
+    for (int32_t i = 0; i < (int32_t)topic->partition_count; i++) {
+        const struct stele_log_description *found = stele_verdict_find_log(logs, topic->name, i);
+        struct stele_log_description log = found != NULL ? *found : (struct stele_log_description){.code = -1};
+        const bool is_saved = saved != NULL && i < saved->partition_count;
+        log.tier = NULL;
+        const struct stele_restore_verdict verdict =
+            stele_verdict_of_log(NULL, &log, is_saved ? stele_backup_range_of(&saved->partitions[i]).end_offset : -1);
+        if (verdict.cause == STELE_RESTORE_NO_LEADER) {
             lag.unknown_count++;
             continue;
         }
-        lag.offsets += end - start;
-        lag.lacking += stele_max_i64(end - stele_max_i64(saved_end, start), 0);
+        lag.offsets += verdict.saved_offsets + verdict.lost_offsets;
+        lag.lacking += verdict.lost_offsets;
     }
-    stele_offsets_free(starts);
-    stele_offsets_free(ends);
     return lag;
 }
 
@@ -48,12 +39,14 @@ bool stele_backup_lag_add(struct stele_document *document, struct stele_client *
     const bool is_described = described->has_end_offsets && described->snapshot_offset == source->at.end_offset;
     cJSON *list = stele_document_list(document, document->root, "lacking");
     struct lag all = {.offsets = 0};
+    struct stele_log_descriptions *logs = NULL;
+    (void)stele_topic_logs(client, NULL, -1, 0, &logs);
     for (size_t i = 0; i < described->topic_count; i++) {
         const struct stele_backup_topic *topic = described->topics[i];
         /* The snapshot may have a deleted topic of that name. */
         const bool is_new = is_described && topic->partition_count > 0 && topic->end_offsets[0] < 0;
         const struct stele_image_topic *saved = is_new ? NULL : stele_image_topic_named(&source->image, topic->name);
-        const struct lag lag = measure(client, topic, saved);
+        const struct lag lag = measure(logs, topic, saved);
         all.offsets += strcmp(topic->name, STELE_OFFSETS_TOPIC_NAME) != 0 ? lag.offsets : 0;
         all.lacking += lag.lacking;
         all.unknown_count += lag.unknown_count;
@@ -67,6 +60,7 @@ bool stele_backup_lag_add(struct stele_document *document, struct stele_client *
     stele_document_number(document, document->root, "lacking_offsets", all.lacking);
     stele_document_number(document, document->root, "uncompared_partitions", all.unknown_count);
     stele_document_number(document, document->root, "hidden_topics", described->hidden_count);
+    stele_log_descriptions_free(logs);
     return all.offsets > 0;
 }
 

@@ -213,7 +213,8 @@ void stele_backup_session_try(struct stele_backup_session *session, const struct
         session->error = (struct stele_error){.err = STELE_NO_MEMORY, .text = "out of memory"};
         return;
     }
-    const struct stele_backup_choice choice = {.home = line->cluster_id, .must_find = line->must_find, .at_ms = at_ms};
+    const struct stele_backup_choice choice = {
+        .home = line->cluster_id, .must_find = line->must_find, .only_inspects = line->only_inspects, .at_ms = at_ms};
     stele_backup_open(session->backup, stele_loop_env(session->loop), session->bucket, &choice);
     if (line->patience_ms > 0)
         session->backup->io.patience_ms = line->patience_ms;

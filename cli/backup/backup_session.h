@@ -13,6 +13,7 @@ struct stele_backup_line {
     const char *at;         /* NULL: the newest snapshot */
     struct stele_bucket_options bucket;
     bool must_find;      /* as in struct stele_backup_choice */
+    bool only_inspects;  /* likewise */
     int64_t patience_ms; /* as in struct stele_backup_io; 0: its own */
 };
 

@@ -36,16 +36,14 @@ struct command {
     struct tally tally;
 };
 
-static int compare_log(const void *key, const void *item)
-{
-    const struct stele_log_description *left = key, *right = *(const struct stele_log_description *const *)item;
-    const int order = strcmp(left->topic, right->topic);
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
-}
-
 static int compare_topic(const void *name, const void *item)
 {
     return strcmp(name, (*(const struct stele_backup_topic *const *)item)->name);
+}
+
+static bool is_unverified(const struct stele_log_description *log)
+{
+    return log->tier != NULL && log->tier->is_unverified;
 }
 
 /* Why a restore would not reach `goal`. Returns whether that needs an operator. */
@@ -76,6 +74,8 @@ static bool explain(const struct stele_log_description *log, int64_t goal, char 
     } else if (tier->failure[0] != 0) {
         (void)snprintf(out_reason, REASON_BYTES, "%s", tier->failure);
         return stele_backup_cause_lasts(tier->cause);
+    } else if (is_unverified(log)) {
+        (void)snprintf(out_reason, REASON_BYTES, "%s", stele_restore_cause_text(STELE_RESTORE_UNVERIFIED));
     } else if (log->high_watermark < goal) {
         (void)snprintf(out_reason, REASON_BYTES, "the records from offset %lld on are not replicated to the ISR yet",
                        (long long)log->high_watermark);
@@ -88,8 +88,7 @@ static bool explain(const struct stele_log_description *log, int64_t goal, char 
 
 static bool lacks_objects(const struct stele_log_description *log)
 {
-    return log->tier != NULL && (log->tier->lost_end_offset > 0 || strcmp(log->tier->cause, "no_object") == 0 ||
-                                 strcmp(log->tier->cause, "corrupt") == 0);
+    return stele_verdict_of_log(NULL, log, -1).cause == STELE_RESTORE_OBJECTS_MISSING;
 }
 
 /* `saved_end` is where a restore would end the log; -1: the backup lacks the partition. */
@@ -102,7 +101,8 @@ static void judge_partition(struct command *command, cJSON *list, const struct s
         *inout_goal = command->backup->is_enabled ? log->log_end_offset : 0;
     tally->partition_count += command->backup->is_enabled || log->tier != NULL;
     tally->has_missing = tally->has_missing || lacks_objects(log);
-    if (log->code == 0 && !lacks_objects(log) && (!command->backup->is_enabled || saved_end >= *inout_goal))
+    if (log->code == 0 && !lacks_objects(log) && !is_unverified(log) &&
+        (!command->backup->is_enabled || saved_end >= *inout_goal))
         return;
     const int64_t uploaded_end = log->tier != NULL ? log->tier->end_offset : 0;
     tally->has_lasting = explain(log, *inout_goal, reason) || tally->has_lasting;
@@ -125,20 +125,19 @@ static void judge_all(struct command *command)
     stele_document_init(&command->document);
     cJSON *list = stele_document_list(&command->document, command->document.root, "waiting");
     command->tally =
-        (struct tally){.has_snapshot = backup->is_enabled ? backup->has_end_offsets &&
+        (struct tally){.has_snapshot = backup->is_enabled ? backup->has_end_offsets && !backup->is_unverified &&
                                                                 backup->snapshot_offset > command->metadata_offset
                                                           : strcmp(backup->writer_state, "unclaimed") != 0};
     for (size_t i = 0; i < command->first->log_count; i++) {
         struct stele_log_description gone = *command->first->logs[i];
         const struct stele_backup_topic *const *topic =
             bsearch(gone.topic, backup->topics, backup->topic_count, sizeof(void *), compare_topic);
-        const struct stele_log_description *const *log =
-            bsearch(&gone, command->logs->logs, command->logs->log_count, sizeof(void *), compare_log);
+        const struct stele_log_description *log = stele_verdict_find_log(command->logs, gone.topic, gone.partition);
         if (topic == NULL || (size_t)gone.partition >= (*topic)->partition_count)
             continue;
         gone.code = -1;
         gone.text = "the node's metadata lacks it";
-        judge_partition(command, list, log != NULL ? *log : &gone, &command->goals[i],
+        judge_partition(command, list, log != NULL ? log : &gone, &command->goals[i],
                         (*topic)->end_offsets[gone.partition]);
     }
     command->tally.has_lasting = command->tally.has_lasting || stele_backup_cause_lasts(backup->cause);
@@ -186,9 +185,9 @@ static int begin(struct command *command)
 static int poll_once(struct command *command)
 {
     const bool had_missing = command->tally.has_missing;
-    int status = read_logs(command, &command->logs);
-    if (status == STELE_CLI_DONE)
-        status = stele_backup_refresh(command->cli, command->client, &command->backup);
+    int status = stele_backup_refresh(command->cli, command->client, &command->backup);
+    if (status == STELE_CLI_DONE) /* afterwards, so that they show an audit that the snapshot's round has asked for */
+        status = read_logs(command, &command->logs);
     if (status != STELE_CLI_DONE)
         return status;
     judge_all(command);
@@ -284,8 +283,8 @@ static void view(const struct stele_cli *cli, const cJSON *root)
             "The cluster has no backup, so this command has not waited for uploads (tiered partitions: %lld).\n",
             partition_count);
     if (cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "check_started")))
-        (void)puts("The leaders have begun to look for missing objects, and none is known to be missing now. This "
-                   "command has not\nwaited for the end of that search: stele doctor reports what it finds later.");
+        (void)puts("The leaders have looked for missing objects, and none is missing now. Leaders of release 0.7 "
+                   "may\nstill be looking: stele doctor reports what they find later.");
 }
 
 static int conclude(const struct command *command, bool is_late)
@@ -369,10 +368,8 @@ const struct stele_cli_command stele_cmd_backup_now = {
         "with 1, and names the partitions and the reason, on a timeout or after 5 seconds of a failure that needs an "
         "operator. An open transaction holds back its partitions. An offline partition, a missing object or a topic "
         "that you may not describe is a failure too. It needs Alter on the cluster, and feature level 8.\n\n"
-        "With --check it watches the search for at least 2 seconds, and waits for the repair of what was found by "
-        "then. It cannot tell when the search ends; 'stele doctor' reports later findings. A cluster with tiered "
-        "topics "
-        "but no backup accepts only this form, which then waits for no other upload.",
+        "It also waits for an audit of the bucket, such as that of --check, and for the repair of what that finds. A "
+        "cluster with tiered topics but no backup accepts only --check, which then waits for no other upload.",
     .options = options,
     .line_bytes = sizeof(struct line),
     .initial = &(const struct line){.timeout_ms = 600000},

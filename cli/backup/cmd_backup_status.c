@@ -2,16 +2,15 @@
 #include "base/plural.h"
 #include "cli/backup/backup_find.h"
 #include "cli/backup/backup_wait.h"
+#include "cli/backup/history_cost.h"
 #include "cli/backup/superseded.h"
 #include "cli/common/missing_objects.h"
 #include "host/system/clock.h"
 
 #include <string.h>
+#include <unistd.h>
 
-enum state { FAILING, UNKNOWN, MISSING, BEHIND, CURRENT, STATE_COUNT }; /* of a topic, the worst first */
 enum { SHOWN_MAX = 20 };
-
-static const char *const state_names[] = {"failing", "unknown", "missing", "behind", "current"};
 
 struct line {
     struct stele_cli_words words;
@@ -24,24 +23,14 @@ struct command {
     struct stele_backup_description *backup;
     struct stele_document document;
     cJSON *superseded, *missing;
-    const cJSON *accepted;               /* the list of --accept-loss; NULL: none */
-    int64_t unaccepted_count;            /* superseded backups that it lacks */
-    int64_t lost_offsets, unknown_count; /* the latter counts partitions */
-    int64_t failing_count;               /* partitions whose leader reports a failure */
-    char failure[800];                   /* of the first of them */
-    int64_t missing_count;               /* partitions with missing objects */
-    char first_missing[900];
-    int topic_counts[STATE_COUNT];
-    bool is_unfindable; /* a restore would not find the latest snapshot */
+    const cJSON *accepted;                 /* the list of --accept-loss; NULL: none */
+    int64_t unaccepted_count;              /* superseded backups that it lacks */
+    struct stele_log_descriptions *logs;   /* NULL: they could not be described */
+    struct stele_backup_description facts; /* `backup`, with what this command has found in the bucket */
+    struct stele_restore_verdict verdict;
+    const struct stele_log_description *example; /* a partition that has the verdict's cause; may be NULL */
+    int topic_counts[STELE_RESTORE_STATES];
 };
-
-/* -1: not known. */
-static int64_t offset_of(const struct stele_offsets *offsets, size_t number)
-{
-    const bool is_known =
-        offsets != NULL && number < offsets->partition_count && offsets->partitions[number]->code == 0;
-    return is_known ? offsets->partitions[number]->offset : -1;
-}
 
 static void add_superseded(struct command *command, const struct stele_log_description *log, const char *topic)
 {
@@ -56,90 +45,41 @@ static void add_superseded(struct command *command, const struct stele_log_descr
     command->unaccepted_count += !is_accepted;
 }
 
-/* Returns how many of the offsets that the snapshot names are in missing objects. */
-static int64_t add_missing(struct command *command, const struct stele_log_description *log,
-                           const struct stele_backup_topic *topic)
+static void add_partition(struct command *command, cJSON *ranges, const struct stele_backup_topic *topic,
+                          int32_t number)
 {
-    const struct stele_missing_range range = stele_missing_range_of(log);
-    if (!stele_missing_add(&command->document, command->missing, log))
-        return 0;
-    if (command->missing_count++ == 0)
-        (void)snprintf(command->first_missing, sizeof(command->first_missing), "%s-%d, offsets %lld to %lld: %s",
-                       topic->name, (int)log->partition, (long long)range.offset, (long long)range.end_offset - 1,
-                       log->tier->failure);
-    const int64_t saved_end = (size_t)log->partition < topic->partition_count ? topic->end_offsets[log->partition] : 0;
-    return stele_max_i64(
-        stele_min_i64(range.end_offset, saved_end) - stele_max_i64(range.offset, log->log_start_offset), 0);
-}
-
-/* The controller knows only of its own requests to the bucket. Returns how many partitions fail; -1: not known. */
-static int64_t ask_leaders(struct command *command, const struct stele_backup_topic *saved, int64_t *inout_missing)
-{
-    const char *topic = saved->name;
-    bool is_known = true;
-    struct stele_log_descriptions *logs = NULL;
-    int64_t count = 0;
-    if (stele_topic_logs(command->client, topic, -1, 0, &logs).code != 0)
-        return -1;
-    for (size_t i = 0; i < logs->log_count; i++) {
-        const struct stele_log_description *log = logs->logs[i];
-        if (log->tier != NULL && log->tier->superseded_end_offset > 0)
-            add_superseded(command, log, topic);
-        is_known = is_known && log->code == 0;
-        *inout_missing += add_missing(command, log, saved);
-        if (log->tier == NULL || (log->tier->failure[0] == 0 && log->tier->lost_end_offset == 0))
-            continue;
-        count++;
-        if (command->failing_count++ == 0)
-            (void)snprintf(command->failure, sizeof(command->failure), "%s-%d: %s", topic, (int)log->partition,
-                           log->tier->failure);
-    }
-    stele_log_descriptions_free(logs);
-    return count > 0 || is_known ? count : -1;
+    struct stele_document *document = &command->document;
+    const struct stele_log_description *log = stele_verdict_find_log(command->logs, topic->name, number);
+    const struct stele_restore_verdict verdict = stele_verdict_of_log(&command->facts, log, topic->end_offsets[number]);
+    if (verdict.cause > command->verdict.cause)
+        command->example = log;
+    stele_restore_merge(&command->verdict, verdict);
+    cJSON *item = stele_document_row(document, ranges);
+    stele_document_number(document, item, "partition", number);
+    stele_document_known(document, item, "backup_end_offset", topic->end_offsets[number]);
+    stele_document_known(document, item, "high_watermark", log != NULL && log->code == 0 ? log->high_watermark : -1);
+    if (log == NULL || log->tier == NULL)
+        return;
+    (void)stele_missing_add(document, command->missing, log);
+    if (log->tier->superseded_end_offset > 0)
+        add_superseded(command, log, topic->name);
 }
 
 static void add_topic(struct command *command, cJSON *list, const struct stele_backup_topic *topic)
 {
     struct stele_document *document = &command->document;
-    struct stele_offsets *starts = NULL, *ends = NULL;
-    int64_t saved = 0, lost = 0, missing = 0, unknown_count = 0;
-    if (stele_topic_offsets(command->client, topic->name, STELE_OFFSET_EARLIEST, &starts).code == 0)
-        (void)stele_topic_offsets(command->client, topic->name, STELE_OFFSET_LATEST, &ends);
-    const int64_t failing_count = ends != NULL ? ask_leaders(command, topic, &missing) : -1;
+    const struct stele_restore_verdict verdict = stele_verdict_of_topic(&command->facts, topic, command->logs);
+    const enum stele_restore_state state = stele_restore_topic_state(verdict.cause);
     cJSON *row = stele_document_row(document, list);
     stele_document_text(document, row, "topic", topic->name);
     cJSON *ranges = stele_document_list(document, row, "ranges");
-    for (size_t number = 0; number < topic->partition_count; number++) {
-        const int64_t start = offset_of(starts, number), end = offset_of(ends, number);
-        const int64_t saved_end = stele_min_i64(stele_max_i64(topic->end_offsets[number], start), end);
-        const bool is_known = start >= 0 && end >= start && failing_count >= 0 && command->backup->has_end_offsets &&
-                              !command->is_unfindable;
-        cJSON *item = stele_document_row(document, ranges);
-        stele_document_number(document, item, "partition", (int64_t)number);
-        stele_document_known(document, item, "backup_end_offset", topic->end_offsets[number]);
-        stele_document_known(document, item, "high_watermark", end);
-        saved += is_known ? saved_end - start : 0;
-        lost += is_known ? end - saved_end : 0;
-        unknown_count += !is_known;
-    }
-    missing = stele_min_i64(missing, saved);
-    saved -= missing;
-    lost += missing;
-    const bool is_new = command->backup->has_end_offsets && topic->partition_count > 0 && topic->end_offsets[0] < 0;
+    for (size_t number = 0; number < topic->partition_count; number++)
+        add_partition(command, ranges, topic, (int32_t)number);
     stele_document_number(document, row, "partitions", (int64_t)topic->partition_count);
-    stele_document_known(document, row, "saved_offsets", unknown_count == 0 ? saved : -1);
-    stele_document_known(document, row, "lost_offsets", unknown_count == 0 ? lost : -1);
-    const enum state state = failing_count > 0   ? FAILING
-                             : unknown_count > 0 ? UNKNOWN
-                             : is_new            ? MISSING
-                             : lost > 0          ? BEHIND
-                                                 : CURRENT;
-    stele_document_text(document, row, "state", state_names[state]);
+    stele_document_known(document, row, "saved_offsets", verdict.saved_offsets);
+    stele_document_known(document, row, "lost_offsets", verdict.lost_offsets);
+    stele_document_text(document, row, "state", stele_restore_state_name(state));
     command->topic_counts[state]++;
-    command->lost_offsets += lost;
-    command->unknown_count += unknown_count;
-    stele_offsets_free(starts);
-    stele_offsets_free(ends);
 }
 
 static void add_backup(struct command *command)
@@ -163,20 +103,21 @@ static void add_backup(struct command *command)
     cJSON *list = stele_document_list(document, document->root, "topics");
     command->superseded = stele_document_list(document, document->root, "superseded");
     command->missing = stele_document_list(document, document->root, "missing_objects");
+    command->verdict = stele_verdict_of_controller(&command->facts);
     for (size_t i = 0; i < backup->topic_count; i++)
         add_topic(command, list, backup->topics[i]);
-    stele_document_known(document, document->root, "lost_offsets",
-                         command->unknown_count == 0 && backup->hidden_count == 0 ? command->lost_offsets : -1);
+    stele_document_known(document, document->root, "lost_offsets", command->verdict.lost_offsets);
+    stele_json_backup_state(document, command->verdict.cause);
 }
 
 /* Of the topics in that state, the one that would lose most. */
-static cJSON *worst_of(const cJSON *topics, enum state state)
+static cJSON *worst_of(const cJSON *topics, enum stele_restore_state state)
 {
     cJSON *row, *worst = NULL;
     cJSON_ArrayForEach(row, topics)
     {
         const char *name = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "state"));
-        if (name != NULL && strcmp(name, state_names[state]) == 0 &&
+        if (name != NULL && strcmp(name, stele_restore_state_name(state)) == 0 &&
             (worst == NULL ||
              stele_document_get(row, "lost_offsets", 0) > stele_document_get(worst, "lost_offsets", 0)))
             worst = row;
@@ -190,16 +131,18 @@ static void summarize(struct command *command, bool shows_all)
     struct stele_document *document = &command->document;
     char text[200];
     int at = 0;
-    for (enum state state = FAILING; state < STATE_COUNT; state++) {
+    stele_history_cost_summarize(document);
+    for (int i = STELE_RESTORE_FAILING; i >= STELE_RESTORE_CURRENT; i--) {
+        const enum stele_restore_state state = (enum stele_restore_state)i;
         if (command->topic_counts[state] > 0)
             at += snprintf(text + at, sizeof(text) - (size_t)at, "%s%d %s", at > 0 ? ", " : "",
-                           command->topic_counts[state], state_names[state]);
+                           command->topic_counts[state], stele_restore_state_name(state));
     }
     if (at == 0)
         return;
     stele_document_text(document, document->root, "states", text);
     const int64_t lost = stele_document_get(document->root, "lost_offsets", -1);
-    const bool is_failing = command->backup->failure[0] != 0 || command->topic_counts[FAILING] > 0;
+    const bool is_failing = stele_restore_cluster_state(command->verdict.cause) == STELE_RESTORE_FAILING;
     (void)snprintf(text, sizeof(text), "%lld offset%s%s", STELE_COUNTED(lost),
                    is_failing ? " or more, because the backup is failing" : "");
     stele_document_text(document, document->root, "loss", lost >= 0 ? text : "not known");
@@ -207,12 +150,13 @@ static void summarize(struct command *command, bool shows_all)
         return;
     cJSON *all = cJSON_DetachItemFromObjectCaseSensitive(document->root, "topics"), *row;
     cJSON *shown = stele_document_list(document, document->root, "topics");
-    for (enum state state = FAILING; state < CURRENT && shown != NULL; state++) {
+    for (enum stele_restore_state state = STELE_RESTORE_FAILING; state > STELE_RESTORE_CURRENT && shown != NULL;
+         state--) {
         while (cJSON_GetArraySize(shown) < SHOWN_MAX && (row = worst_of(all, state)) != NULL)
             (void)cJSON_AddItemToArray(shown, cJSON_DetachItemViaPointer(all, row));
     }
     stele_document_number(document, document->root, "not_shown",
-                          cJSON_GetArraySize(all) - command->topic_counts[CURRENT]);
+                          cJSON_GetArraySize(all) - command->topic_counts[STELE_RESTORE_CURRENT]);
     cJSON_Delete(all);
 }
 
@@ -228,6 +172,7 @@ static void view(const struct stele_cli *cli, const cJSON *root)
                                                       {"snapshot_age_ms", "snapshot age", STELE_VIEW_SPAN_MS},
                                                       {"history_ms", "history", STELE_VIEW_SPAN_MS},
                                                       {"oldest_snapshot_ms", "reaches back to", STELE_VIEW_TIME},
+                                                      {"stored", "stored", STELE_VIEW_TEXT},
                                                       {"states", "topics", STELE_VIEW_TEXT},
                                                       {"loss", "would lose", STELE_VIEW_TEXT},
                                                       {NULL, NULL, STELE_VIEW_TEXT}};
@@ -250,37 +195,45 @@ static void view(const struct stele_cli *cli, const cJSON *root)
     stele_superseded_view(cli, root);
 }
 
-static int judge(const struct stele_cli *cli, const struct command *command)
+static int report_failure(const struct stele_cli *cli, const struct command *command)
+{
+    const struct stele_restore_verdict *verdict = &command->verdict;
+    const struct stele_log_description *log = command->example;
+    const char *failure = verdict->failure != NULL ? verdict->failure : stele_restore_cause_text(verdict->cause);
+    if (log == NULL)
+        return stele_cli_fail(cli, STELE_CLI_FAILED, "the backup is failing: %s", failure);
+    const struct stele_missing_range range = stele_missing_range_of(log);
+    if (range.end_offset > 0)
+        return stele_cli_fail(cli, STELE_CLI_FAILED,
+                              "the backup is failing: objects are missing in %lld of the partitions, such as %s-%d, "
+                              "offsets %lld to %lld: %s",
+                              (long long)verdict->partition_count, log->topic, (int)log->partition,
+                              (long long)range.offset, (long long)range.end_offset - 1, failure);
+    return stele_cli_fail(cli, STELE_CLI_FAILED, "the backup is failing in %lld of the partitions, such as %s-%d: %s",
+                          (long long)verdict->partition_count, log->topic, (int)log->partition, failure);
+}
+
+static int conclude(const struct stele_cli *cli, const struct command *command)
 {
     const struct stele_backup_description *backup = command->backup;
-    if (stele_backup_has_other_writer(backup))
+    const enum stele_restore_cause cause = command->verdict.cause;
+    const enum stele_restore_state state = stele_restore_cluster_state(cause);
+    if (stele_backup_has_other_writer(backup)) /* also with tiering alone */
         return stele_cli_fail(cli, STELE_CLI_FAILED, "the bucket has another writer: %s", backup->failure);
-    if (!backup->is_enabled || backup->url[0] == 0)
+    if (state == STELE_RESTORE_OFF)
         return stele_cli_fail(cli, STELE_CLI_FAILED,
                               "the cluster has no backup: set remote.storage.url and remote.backup.enable=true");
-    if (backup->failure[0] != 0)
-        return stele_cli_fail(cli, STELE_CLI_FAILED, "the backup is failing: %s", backup->failure);
-    if (command->is_unfindable)
-        return STELE_CLI_FAILED; /* the search has said why */
-    if (command->missing_count > 0)
-        return stele_cli_fail(cli, STELE_CLI_FAILED,
-                              "the backup is failing: objects are missing in %lld of the partitions, such as %s",
-                              (long long)command->missing_count, command->first_missing);
-    if (command->failing_count > 0)
-        return stele_cli_fail(cli, STELE_CLI_FAILED, "the backup is failing in %lld of the partitions, such as %s",
-                              (long long)command->failing_count, command->failure);
-    if (backup->snapshot_ms < 0 || !backup->has_end_offsets)
-        return stele_cli_fail(cli, STELE_CLI_FAILED, "this controller has not uploaded a snapshot yet; try again");
-    if (strcmp(backup->writer_state, "sole") != 0)
-        return stele_cli_fail(cli, STELE_CLI_FAILED,
-                              "the controller has yet to check the bucket for another writer; try again");
-    if (command->unknown_count > 0)
+    if (state == STELE_RESTORE_FAILING)
+        return report_failure(cli, command);
+    if (cause == STELE_RESTORE_NO_LEADER)
         return stele_cli_fail(cli, STELE_CLI_FAILED,
                               "the offsets of %lld partition%s could not be read; see stele doctor",
-                              STELE_COUNTED(command->unknown_count));
-    if (backup->hidden_count > 0)
+                              STELE_COUNTED(command->verdict.partition_count));
+    if (cause == STELE_RESTORE_HIDDEN_TOPICS)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "this leaves out %lld topic%s that you may not describe",
                               STELE_COUNTED(backup->hidden_count));
+    if (state == STELE_RESTORE_UNKNOWN)
+        return stele_cli_fail(cli, STELE_CLI_FAILED, "%s; try again", stele_restore_cause_text(cause));
     if (command->unaccepted_count > 0)
         return stele_cli_fail(cli, STELE_CLI_FAILED,
                               "backed-up records are lost in %lld of the partitions: read those that you need with "
@@ -289,10 +242,27 @@ static int judge(const struct stele_cli *cli, const struct command *command)
     return STELE_CLI_DONE;
 }
 
-static bool claims_a_snapshot(const struct stele_backup_description *backup)
+/* A slow bucket gets some more time. */
+static int describe(const struct stele_cli *cli, struct command *command)
 {
-    return backup->is_enabled && backup->url[0] != 0 && backup->failure[0] == 0 && backup->snapshot_ms >= 0 &&
-           backup->has_end_offsets && strcmp(backup->writer_state, "sole") == 0;
+    const int64_t until_ms = stele_backup_clock_ms() + STELE_BACKUP_LASTING_MS;
+    int status = stele_backup_refresh(cli, command->client, &command->backup);
+    while (status == STELE_CLI_DONE && command->backup->is_unchecked && stele_backup_clock_ms() < until_ms) {
+        stele_backup_pause(command->client, stele_backup_clock_ms());
+        status = stele_backup_refresh(cli, command->client, &command->backup);
+    }
+    return status;
+}
+
+/* The controller checks only the size of its snapshot, and one of release 0.7 not even that. */
+static void read_bucket(const struct stele_cli *cli, struct command *command, bool lists_all)
+{
+    command->facts = *command->backup;
+    if (stele_verdict_of_controller(command->backup).cause > STELE_RESTORE_UNVERIFIED ||
+        stele_backup_find_check(cli, command->backup, &command->document, lists_all) == STELE_CLI_DONE)
+        return;
+    command->facts.cause = stele_bucket_cause_name(STELE_BUCKET_NO_OBJECT);
+    command->facts.failure = stele_restore_cause_text(STELE_RESTORE_SNAPSHOT_LOST);
 }
 
 static int show(const struct stele_cli *cli, const cJSON *accepted, bool shows_all)
@@ -301,19 +271,19 @@ static int show(const struct stele_cli *cli, const cJSON *accepted, bool shows_a
     struct command command = {.client = stele_cli_client(cli, &status), .accepted = accepted};
     if (command.client == NULL)
         return status;
-    const struct stele_result result = stele_backup_describe(command.client, &command.backup);
-    status = stele_cli_report_controlled(cli, &result);
-    if (result.code == 0) {
-        command.is_unfindable =
-            claims_a_snapshot(command.backup) && stele_backup_find_check(cli, command.backup) != STELE_CLI_DONE;
+    status = describe(cli, &command);
+    if (status == STELE_CLI_DONE) {
+        (void)stele_topic_logs(command.client, NULL, -1, 0, &command.logs);
         stele_document_init(&command.document);
+        read_bucket(cli, &command, shows_all);
         add_backup(&command);
         if (!stele_cli_is_json(cli))
-            summarize(&command, shows_all);
+            summarize(&command, shows_all || !isatty(STDOUT_FILENO));
         status = stele_document_show(&command.document, cli, status, view);
     }
     if (status == STELE_CLI_DONE)
-        status = judge(cli, &command);
+        status = conclude(cli, &command);
+    stele_log_descriptions_free(command.logs);
     stele_backup_description_free(command.backup);
     stele_client_free(command.client);
     return status;
@@ -333,7 +303,7 @@ static const struct stele_cli_option options[] = {
     {.name = "--all",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct line, shows_all),
-     .help = "list every topic, as JSON always does"},
+     .help = "list every topic on a terminal too, and count every object"},
     {.name = "--accept-loss",
      .value = "FILE",
      .kind = STELE_CLI_TEXT,
@@ -346,13 +316,15 @@ const struct stele_cli_command stele_cmd_backup_status = {
     .name = "backup status",
     .arguments = "",
     .summary = "show what a restore would lose now",
-    .details = "It compares the controller's last upload with the high watermarks, and counts offsets. It lists the 20 "
-               "worst topics that are not 'current'. A topic is 'behind' if it has records that wait for the next "
+    .details = "It compares the controller's last upload with the high watermarks, and counts offsets. On a terminal "
+               "it lists the 20 worst topics that are not 'current', and otherwise all. Scripts should use -o json. A "
+               "topic is 'behind' if it has records that wait for the next "
                "upload, which is normal, and 'missing' if it is newer than the last upload.\n\n"
                "It exits with 1 if the backup is off or failing, if the bucket "
                "has another writer or lacks objects, if a loss is not known, or if a log that lacked backed-up records "
                "has superseded its backup. If it can read the bucket, it also fails unless a restore would find the "
-               "latest snapshot there; otherwise it warns. Only 'stele backup verify' reads the records.",
+               "latest snapshot there, and shows what the history stores; otherwise it warns. Only 'stele backup "
+               "verify' reads the records.",
     .options = options,
     .line_bytes = sizeof(struct line),
     .run = run,

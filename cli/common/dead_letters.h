@@ -2,9 +2,7 @@
 #ifndef STELE_CLI_DEAD_LETTERS_H
 #define STELE_CLI_DEAD_LETTERS_H
 
-#include "client/stele.h"
-
-#define STELE_DEAD_LETTER_TOPIC_CONFIG "errors.deadletterqueue.topic.name"
+#include "json/verdicts.h"
 
 /** Prints a warning to standard error if the group has such a topic. `sources` ends with NULL: topics that the group is
  * known to read. Polls. It prints nothing about configs that it cannot describe. */

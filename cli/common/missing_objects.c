@@ -1,18 +1,5 @@
 #include "cli/common/missing_objects.h"
 
-#include "base/types.h"
-
-struct stele_missing_range stele_missing_range_of(const struct stele_log_description *log)
-{
-    const struct stele_tier_description *tier = log->tier;
-    if (tier == NULL || tier->lost_end_offset <= 0)
-        return (struct stele_missing_range){.end_offset = 0};
-    const int64_t offset = stele_max_i64(tier->lost_offset, tier->start_offset);
-    return (struct stele_missing_range){.offset = offset,
-                                        .end_offset = tier->lost_end_offset,
-                                        .is_on_disk = !tier->is_tiered || offset >= tier->local_start_offset};
-}
-
 bool stele_missing_add(struct stele_document *document, cJSON *list, const struct stele_log_description *log)
 {
     const struct stele_missing_range range = stele_missing_range_of(log);

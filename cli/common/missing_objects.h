@@ -3,15 +3,8 @@
 #define STELE_CLI_COMMON_MISSING_OBJECTS_H
 
 #include "cli/common/document.h"
-#include "client/stele.h"
+#include "json/verdicts.h"
 
-/** The offsets from `offset` up to `end_offset`, which is 0 if no object is known to be missing. */
-struct stele_missing_range {
-    int64_t offset, end_offset;
-    bool is_on_disk; /* the leader still has all their records, and uploads them again */
-};
-
-struct stele_missing_range stele_missing_range_of(const struct stele_log_description *log);
 /** Adds a row to `list` if the log has missing objects, and returns whether it has. */
 bool stele_missing_add(struct stele_document *document, cJSON *list, const struct stele_log_description *log);
 /** Prints the list of `root` for a person, unless it is empty. */

@@ -55,6 +55,8 @@ static void take_backup(struct stele_waited *waited, const struct stele_response
                                             .writer_state = writer_state_name(from->writer_state),
                                             .other_writer_ms = from->other_writer_ms > 0 ? from->other_writer_ms : -1,
                                             .history_ms = from->history_ms,
+                                            .is_unchecked = from->is_unchecked,
+                                            .is_unverified = from->is_unverified,
                                             .oldest_ms = from->oldest_ms > 0 ? from->oldest_ms : -1};
     STELE_ANSWER_LIST(memory, to->topics, from->topic_count, from->topics, struct stele_backup_topic, make_topic);
     if (!memory->is_out_of_memory)

@@ -212,6 +212,7 @@ static const struct stele_tier_description *make_tier(struct stele_answer_memory
                                               .superseded_until_ms = from->superseded_until_ms,
                                               .lost_offset = from->lost_offset,
                                               .lost_end_offset = from->lost_end_offset,
+                                              .is_unverified = from->is_unverified,
                                               .cause = stele_bucket_cause_name((enum stele_bucket_cause)from->cause)};
     return to;
 }

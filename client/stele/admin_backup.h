@@ -41,6 +41,8 @@ struct stele_backup_description {
     int64_t other_writer_ms; /* when the other writer was first seen to write; -1: none, or not known */
     int64_t history_ms;      /* for how long earlier states stay restorable; 0 below feature level 8 */
     int64_t oldest_ms;       /* the time of the oldest snapshot; -1: not known */
+    bool is_unchecked;       /* the bucket did not respond in time to the controller's check of the newest snapshot */
+    bool is_unverified;      /* a leader has found objects missing, and the others have yet to look */
 };
 
 /** What the controller has uploaded. Needs Describe on the cluster. */

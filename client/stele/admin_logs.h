@@ -95,6 +95,7 @@ struct stele_tier_description {
     int64_t superseded_offset, superseded_end_offset, superseded_until_ms;
     int64_t lost_offset, lost_end_offset; /* objects are missing between these offsets; both are 0 if none are known */
     const char *cause;                    /* of `failure`, as one word such as "denied" or "full"; "ok": none */
+    bool is_unverified; /* the bucket may have lost objects, and the audit or the repair has not ended */
 };
 
 struct stele_log_description {

@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import select
 import shlex
 import shutil
 import subprocess
@@ -109,7 +110,7 @@ def lose_all_disks_under_a_copier(cluster: Cluster) -> None:
     assert objects(bucket) == stored and report["cluster_id"] != report["backup_cluster_id"], report
     cluster.start()
     wait_for("a snapshot", lambda: cluster.json("backup", "verify", url)["backup_cluster_id"] == report["cluster_id"])
-    first = cluster.json("backup", "restore", url, "--dry-run")
+    first = cluster.json("backup", "restore", url, "--dry-run", "--cluster", report["cluster_id"])
     assert all(new["offsets"] >= old["offsets"] for old, new in zip(report["topics"], first["topics"], strict=True)), first
     check_restored(cluster, before, {row["topic"]: row["ranges"][0]["end_offset"] for row in report["topics"]})
     assert all(path.read_bytes() == content for path, content in stored.items())
@@ -214,7 +215,7 @@ def a_leader_without_the_bucket(cluster: Cluster) -> None:
     directory.rename(cluster.work / "aside")
     directory.touch()
     produce(cluster, "orders", range(10))
-    wait_for("the failure", lambda: "such as orders-0: " in cluster.stele("backup", "status", check=False).stderr)
+    wait_for("the failure", lambda: "orders-0, offsets " in cluster.stele("backup", "status", check=False).stderr)
 
 
 def a_log_that_lacks_backed_up_records(cluster: Cluster) -> None:
@@ -416,9 +417,9 @@ def a_backup_that_a_restore_could_not_use(cluster: Cluster) -> None:
 
     for command in "status", "verify":  # snapshots follow `backup now` for some seconds
         wait_for(f"the failure of {command}", lambda command=command: fails_without_snapshots(command))
-    (snapshots,) = bucket.glob("*/metadata")
-    snapshots.rename(cluster.work / "snapshots")
-    snapshots.symlink_to(snapshots)  # it cannot be listed
+    (bucket / "another").mkdir()
+    (bucket / "another/bucket").touch()
+    (bucket / "another/metadata").symlink_to("metadata")  # it cannot be listed, and only the command tries
     wait_for("a warning", lambda: "did not check" in cluster.stele("backup", "status").stderr)
     bucket.rename(cluster.work / "aside")
     wait_for("the doctor's warning", lambda: "bucket.backup_fails" in cluster.stele("doctor", check=False).stdout)
@@ -436,13 +437,36 @@ def status_of_many_topics(cluster: Cluster) -> None:
     cluster.stele("backup", "now")
     for number in range(1, 23):
         produce(cluster, f"t{number}", range(number))
-    text = cluster.stele("backup", "status").stdout
+    screen, terminal = os.openpty()
+    subprocess.run(cluster.command("backup", "status"), stdout=terminal, check=True, timeout=60)
+    text = ""
+    while "lists every topic" not in text and select.select([screen], [], [], 10)[0]:
+        text += os.read(screen, 65536).decode().replace("\r", "")
     assert "22 behind, 1 current\n" in text and " 253 offsets\n" in text and "2 more topics are not" in text, text
     rows = [line.split()[0] for line in text.splitlines() if line.endswith(("  behind", "  current"))]
     assert rows == [f"t{number}" for number in range(22, 2, -1)], text
-    assert cluster.stele("backup", "status", "--all").stdout.count("  behind\n") == 22
+    for options in (), ("--all",):
+        text = cluster.stele("backup", "status", *options).stdout
+        assert (text.count("  behind\n"), text.count("  current\n")) == (22, 1), text
     report = cluster.json("backup", "status")
     assert len(report["topics"]) == 23 and not {"states", "loss", "not_shown"} & set(report), report
+
+
+def trims_hide_no_deleted_topic(cluster: Cluster) -> None:
+    """The topic comes and goes before more trims than the list compares."""
+    bucket, _ = start_with_bucket(cluster)
+    wait_for_backup(cluster)
+    for topic in "orders", "repartition":
+        cluster.create_topic(topic)
+        produce(cluster, topic, range(100))
+    wait_for_backup(cluster)
+    cluster.stele("topic", "delete", "orders")
+    for offset in range(1, 71):
+        marked = set(bucket.glob("*/metadata/*-d.checkpoint"))
+        cluster.stele("topic", "trim", "repartition/0", "--before", offset)
+        wait_for("its snapshot", lambda marked=marked: set(bucket.glob("*/metadata/*-d.checkpoint")) - marked, 60, 0.01)
+    text = cluster.stele("backup", "list").stdout
+    assert "topic orders: deleted; the backup has 100 offsets" in text and "not compared" in text, text
 
 
 def a_dedicated_controller(cluster: Cluster) -> None:
@@ -537,5 +561,5 @@ run_test(history_and_choices, a_backup_that_a_restore_could_not_use, size=1, set
 run_test(a_log_that_lacks_backed_up_records, size=1, settings=SETTINGS, start=False)
 run_test(a_leader_without_the_bucket, size=1, settings=SETTINGS, start=False)
 run_test(lose_all_disks_under_a_copier, settings=SETTINGS, start=False)
-run_test(status_of_many_topics, size=1, settings=SETTINGS, start=False)
+run_test(status_of_many_topics, trims_hide_no_deleted_topic, size=1, settings=SETTINGS, start=False)
 run_test(refusals_and_damage, size=1, settings=SETTINGS, start=False)

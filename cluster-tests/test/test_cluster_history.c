@@ -225,12 +225,13 @@ static void test_bytes_that_the_network_damages_are_no_loss(void **state)
 {
     (void)state;
     begin_half_local();
-    const int64_t version = tier()->version;
+    const uint64_t nonce = tier()->head.nonce;
     bucket.faults.corruptions = 500;
     for (int i = 0; i < 20; i++) {
         assert_ok(alter_backup(STELE_BACKUP_CHECK));
         run_ms(2000);
-        assert_true(tier()->version == version && status().cause != STELE_BUCKET_CORRUPT);
+        assert_true(tier()->head.nonce == nonce && status().cause != STELE_BUCKET_CORRUPT);
+        assert_int_equal(cluster_nodes_control(&cluster, controller)->mlog.image.object_loss_count, 0);
     }
     assert_true(bucket.corrupted >= 10);
     bucket.faults.corruptions = 0;
@@ -367,9 +368,14 @@ static void test_turning_the_backup_on_and_a_request_upload_at_once(void **state
     end_with_bucket();
 }
 
+static struct stele_describe_backup_response described(void)
+{
+    return ask(&(struct stele_request){.header.api = STELE_API_DESCRIBE_BACKUP})->body.describe_backup;
+}
+
 static int32_t described_cause(void)
 {
-    return ask(&(struct stele_request){.header.api = STELE_API_DESCRIBE_BACKUP})->body.describe_backup.cause;
+    return described().cause;
 }
 
 /* No round is due for an hour. */
@@ -382,7 +388,7 @@ static void test_a_description_notices_an_emptied_bucket(void **state)
     for (int i = 0; i < 10; i++)
         assert_int_equal(described_cause(), STELE_BUCKET_OK);
     run_ms(2000);
-    assert_int_equal(bucket.started[STELE_BUCKET_GET] - gets, 1);
+    assert_int_equal(bucket.started[STELE_BUCKET_GET] - gets, 2); /* the marker and the snapshot */
     assert_int_equal(bucket.started[STELE_BUCKET_PUT], puts);
 
     bucket.faults.refused_ops = 1 << STELE_BUCKET_GET;
@@ -398,6 +404,118 @@ static void test_a_description_notices_an_emptied_bucket(void **state)
         sim_bucket_remove(&bucket, key);
     }
     assert_int_equal(described_cause(), STELE_BUCKET_NO_BUCKET);
+    end_with_bucket();
+}
+
+static void remove_objects(const char *text)
+{
+    for (size_t i = bucket.count; i-- > 0;) {
+        char key[STELE_BUCKET_KEY_BYTES];
+        memcpy(key, bucket.objects[i].key, sizeof(key));
+        if (strstr(key, text) != NULL)
+            sim_bucket_remove(&bucket, key);
+    }
+}
+
+static void begin_without_audits(void)
+{
+    begin_with_long_interval();
+    set_cluster("remote.delete.delay.ms", "3600000");
+    run_ms(60000);
+}
+
+static void refuse_audits(struct sim_bucket *called, const struct stele_bucket_call *call)
+{
+    called->faults.cause = STELE_BUCKET_BUSY;
+    called->faults.refused_ops = strstr(call->key, "/0/") != NULL ? 1 << STELE_BUCKET_LIST : 0;
+}
+
+static void test_lost_snapshots_leave_the_backup_unverified_until_an_audit_ends(void **state)
+{
+    (void)state;
+    begin_without_audits();
+    assert_false(status().is_unverified);
+    bucket.called = refuse_audits;
+    remove_objects("/metadata/");
+    assert_int_equal(described_cause(), STELE_BUCKET_NO_OBJECT);
+    run_ms(1000);
+    assert_true(described_cause() == STELE_BUCKET_OK && status().is_unverified);
+    kill_all();
+    start_all();
+    assert_true(status().is_unverified);
+    bucket.called = NULL;
+    bucket.faults.refused_ops = 0;
+    run_ms(12000);
+    assert_false(status().is_unverified);
+    assert_int_equal(tier()->checked_offset, backup_record()->check_offset);
+    end_with_bucket();
+}
+
+static void test_lost_claims_start_an_audit(void **state)
+{
+    (void)state;
+    begin_without_audits();
+    remove_objects("/writers/");
+    remove_objects(".log");
+    assert_ok(alter_backup(STELE_BACKUP_UPLOAD));
+    run_ms(3000);
+    assert_int_equal(chain_of(tier()).record_count, 2);
+    end_with_bucket();
+}
+
+static void test_a_repair_counts_once_a_snapshot_has_it(void **state)
+{
+    (void)state;
+    begin_without_audits();
+    remove_objects(".log");
+    bucket.called = refuse_audits;
+    assert_ok(alter_backup(STELE_BACKUP_CHECK));
+    const int64_t check_offset = backup_record()->check_offset;
+    run_ms(11000); /* no snapshot is hurried any more */
+    bucket.called = NULL;
+    bucket.faults.refused_ops = 0;
+    run_ms(12000);
+    assert_int_equal(chain_of(tier()).record_count, 2);
+    assert_true(status().is_unverified && described().is_unverified);
+    run_ms(20000);
+    assert_true(backup_record()->check_offset > check_offset);
+    assert_false(status().is_unverified || described().is_unverified);
+    end_with_bucket();
+}
+
+static void test_an_upload_that_misses_an_object_starts_an_audit(void **state)
+{
+    (void)state;
+    begin_without_audits();
+    remove_objects(".log");
+    put_batches(1);
+    assert_ok(alter_backup(STELE_BACKUP_UPLOAD));
+    run_ms(3000);
+    assert_int_equal(chain_of(tier()).record_count, 4);
+    assert_true(backup_record()->check_offset > 0 && !status().is_unverified);
+    end_with_bucket();
+}
+
+static void test_a_check_that_times_out_is_reported(void **state)
+{
+    (void)state;
+    begin_without_audits();
+    bucket.faults.held_ops = 1 << STELE_BUCKET_GET;
+    assert_true(described().is_unchecked);
+    end_with_bucket();
+}
+
+static void test_a_power_loss_takes_no_backed_up_record(void **state)
+{
+    (void)state;
+    begin_backed_up("3600000", 1);
+    set_topic("flush.messages", "1000000");
+    upload_batches(2);
+    assert_int_equal(stele_log_recovery_point(leader()->log), 4);
+    kill_node(others[0], SIM_DEATH_POWER_ADVERSARIAL);
+    start_all();
+    run_ms(2000);
+    assert_true(stele_log_end_offset(leader()->log) == 4 && tier()->end_offset == 4 && tier()->superseded_version == 0);
     end_with_bucket();
 }
 
@@ -451,6 +569,12 @@ int main(void)
         cmocka_unit_test(test_a_check_ends_the_alarm_of_a_read_only_if_it_has_seen_the_object),
         cmocka_unit_test(test_a_lost_bucket_is_filled_again),
         cmocka_unit_test(test_a_description_notices_an_emptied_bucket),
+        cmocka_unit_test(test_lost_snapshots_leave_the_backup_unverified_until_an_audit_ends),
+        cmocka_unit_test(test_a_repair_counts_once_a_snapshot_has_it),
+        cmocka_unit_test(test_lost_claims_start_an_audit),
+        cmocka_unit_test(test_an_upload_that_misses_an_object_starts_an_audit),
+        cmocka_unit_test(test_a_check_that_times_out_is_reported),
+        cmocka_unit_test(test_a_power_loss_takes_no_backed_up_record),
         cmocka_unit_test(test_turning_the_backup_on_and_a_request_upload_at_once),
         cmocka_unit_test(test_nodes_that_stop_together_upload_what_waits),
     };

@@ -684,8 +684,10 @@ static void test_which_snapshot_is_taken(void **state)
     (void)upload_snapshot(&restored, 102);
     assert_ok(open_backup(NULL));
     assert_true(is_of(&restored));
-    (void)upload_snapshot(&cluster_id, 101); /* so it was a rehearsal */
-    assert_ok(open_backup(NULL));
+    (void)upload_snapshot(&cluster_id, 101); /* a rehearsal has ended, or the old cluster idles after a rollback */
+    assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
+    assert_ok(open_backup(&(struct stele_backup_choice){.only_inspects = true}));
+    assert_true(world.backup.source.needs_home);
     assert_true(is_of(&cluster_id));
     (void)upload_snapshot(&restored, 103); /* both go on */
     assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
@@ -742,14 +744,16 @@ static void test_no_choice_loses_records(void **state)
     assert_true(clusters[0].has_dropped_records != clusters[1].has_dropped_records);
     world.wall_ms += 24 * 3600 * 1000;
     (void)upload_snapshot(&restored, 104);
-    assert_ok(open_backup(NULL));
-    assert_true(is_of(&restored));
-
-    record.u.tier.version++;
-    record.u.tier.end_offset = 5;
-    apply(record);
-    (void)upload_snapshot(&cluster_id, 101); /* somebody has started an old disk */
     assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
+
+    record.u.tier.start_offset = 0;
+    for (int end = 4; end <= 6; end++) { /* the copy lacks a record, has the same ones, or has one of its own */
+        record.u.tier.version++;
+        record.u.tier.end_offset = end;
+        apply(record);
+        (void)upload_snapshot(&restored, 101 + end);
+        assert_int_equal(open_backup(NULL), end == 5 ? STELE_OK : STELE_INVALID_ARGUMENT);
+    }
 }
 
 static void test_a_claim_shows_a_rehearsal(void **state)
@@ -763,9 +767,6 @@ static void test_a_claim_shows_a_rehearsal(void **state)
     assert_true(is_of(&restored));
     stele_claim_key("EAEAAAAAAAAAAAAAAAAAAA", &(struct stele_claim){.value = INT64_C(3) << 32}, key);
     put(key, NULL, 0);
-    assert_ok(open_backup(NULL));
-    assert_true(is_of(&cluster_id));
-    (void)upload_snapshot(&restored, 103);
     assert_int_equal(open_backup(NULL), STELE_INVALID_ARGUMENT);
 }
 

@@ -30,13 +30,14 @@ function backupView(backup) {
     `up to ${format.time(newest).slice(0, 19)} UTC, ${format.ago(newest)}. `;
   return [
     backup.failure && notice('critical', sentence(backup.failure)),
+    backup.state === 'unknown' && notice('warning', sentence(backup.reason)),
     backup.hidden_topics > 0 && notice('info', `You may not describe ${format.plural(backup.hidden_topics, 'topic')}.`),
     h(
       'p.finding',
       {},
       newest === null ? 'There is nothing to restore yet. ' : points,
       lost === null ? 'The loss is not known. ' : loss,
-      `The upload interval is ${format.duration(backup.interval_ms)}. The nodes do not notice a change in the bucket at once.`,
+      `The upload interval is ${format.duration(backup.interval_ms)}. Only an audit notices missing records in the bucket.`,
     ),
     total > 0 &&
       table(

@@ -202,15 +202,16 @@ function shareTiles({ groups: [group], dropped, deleted }) {
 }
 
 /** @param {GroupPage} page of a share group */
-function lossNotice({ dropped, deleted, dead_letter_topic: topic, dead_letter_problem: problem }) {
-  if (!dropped && !deleted && topic === undefined) return null;
+function lossNotice({ dropped, deleted, dead_letter_topic: topic, dead_letter_state: state, dead_letter_reason: why }) {
+  if (!dropped && !deleted && !why && topic === undefined) return null;
   return notice(
-    dropped || deleted ? 'critical' : problem ? 'warning' : 'info',
+    dropped || deleted ? 'critical' : why ? 'warning' : 'info',
     dropped ? `${format.plural(dropped, 'job')} failed without a dead letter. ` : null,
     deleted ? `Deleted before the group finished them: ${format.plural(deleted, 'offset')}. ` : null,
-    topic && !problem && ['Failed jobs go to ', link(topic, ['topics', topic]), '.'],
-    problem &&
-      `The dead letter topic ${topic} ${problem === 'missing' ? 'does not exist' : 'takes no dead letters'}. ` +
+    topic && state === 'working' && ['Failed jobs go to ', link(topic, ['topics', topic]), '.'],
+    topic && state === 'unknown' && ['It is not known whether ', link(topic, ['topics', topic]), ' takes failed jobs.'],
+    why &&
+      `The dead letter topic ${topic ?? 'of the group'} ${why}. ` +
         'A failed job waits for its dead letter, so the group can stop.',
     topic === null && 'The group has no dead letter topic, so it drops a job that fails for good.',
   );

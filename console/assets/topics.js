@@ -116,14 +116,19 @@ export function topicsPage() {
   ];
 }
 
+/** @type {Record<string, [string, import('./widgets.js').Tone]>} */
+const PARTITION_STATES = {
+  offline: ['Offline', 'critical'],
+  unknown: ['Leader not responding', 'critical'],
+  under_replicated: ['Under-replicated', 'warning'],
+  reassigning: ['Reassigning', 'info'],
+  online: ['Online', 'good'],
+};
+
 /** @param {Partition} partition */
-export function partitionState(partition) {
-  if (partition.leader === null) return badge('Offline', 'critical');
-  if (partition.adding.length + partition.removing.length > 0) return badge('Reassigning', 'info');
-  if (partition.error) return h('span', { title: partition.error }, badge('Leader not responding', 'critical'));
-  return partition.isr.length < partition.replicas.length
-    ? badge('Under-replicated', 'warning')
-    : badge('Online', 'good');
+export function partitionState({ state, error }) {
+  const shown = badge(...PARTITION_STATES[state]);
+  return state === 'unknown' && error ? h('span', { title: error }, shown) : shown;
 }
 
 /** @param {Partition} partition */

@@ -51,6 +51,7 @@ export interface Report {
 }
 
 export interface Backup extends Page {
+  reason: string;
   state: string;
   failure: string | null;
   interval_ms: number;
@@ -129,6 +130,7 @@ export interface Partition {
   leader_epoch: Known;
   replicas: number[];
   isr: number[];
+  state: string;
   elr: number[];
   adding: number[];
   removing: number[];
@@ -251,7 +253,9 @@ export interface GroupPage extends Page {
   dropped?: number;
   deleted?: number;
   dead_letter_topic?: string | null;
-  dead_letter_problem?: 'missing' | 'not_enabled';
+  dead_letter_state?: string;
+  dead_letter_problem?: string;
+  dead_letter_reason?: string;
 }
 export interface Rebalance {
   time: Known;

@@ -78,6 +78,13 @@ static void test_backup(void **state)
     (void)state;
     sample.facts.backup = &backup;
     expect("");
+    assert_skipped(STELE_CHECK_BUCKET, "has not uploaded a snapshot");
+    backup.snapshot_offset = 5;
+    backup.has_end_offsets = backup.is_unverified = true;
+    expect("w:bucket.backup_unverified");
+    backup.is_unchecked = true;
+    expect("w:bucket.backup_unverified");
+    assert_string_equal(report.verdicts->cause, "check_timed_out");
     backup.cause = STELE_BUCKET_REGION;
     expect("w:bucket.backup_fails@1");
     assert_contains(report.findings[0]->summary, "wrong region");
@@ -1743,7 +1750,7 @@ static void test_json(void **state)
         "\"partitions\":4,\"groups\":1,\"findings\":[{\"check\":\"disks\",\"rule\":\"r\",\"severity\":\"warning\","
         "\"node\":null,\"summary\":\"s\",\"cause\":\"\\\"\",\"subject_count\":1,\"subjects\":[\"x\"],\"fixes\":[{"
         "\"text\":\"t\",\"command\":\"c\",\"on_node\":false,\"loses_data\":true}]}],\"not_checked\":[{\"check\":"
-        "\"clocks\",\"reason\":\"why\"}]}");
+        "\"clocks\",\"reason\":\"why\"}],\"verdicts\":[]}");
     cJSON_free(text);
     cJSON_Delete(json);
 }

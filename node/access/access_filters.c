@@ -271,6 +271,11 @@ void stele_filter_describe_group(struct stele_server_call *call)
 {
     struct stele_describe_group_response *response = &call->response.body.describe_group;
     struct stele_group_rebalance *rebalances = stele_access_writable(response->rebalances);
+    if (response->letter_topic != NULL && response->letter_topic[0] != 0 &&
+        !may_see_topic(call, response->letter_topic)) {
+        response->letter_topic = NULL;
+        response->letters_cause = 0;
+    }
     KEEP(struct stele_group_offset, response->offsets, response->offset_count, may_see_topic(call, item->topic));
     for (size_t i = 0; i < response->offset_count; i++) {
         filter_windows(call, response->offsets[i].shares, response->offsets[i].share_count);

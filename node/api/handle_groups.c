@@ -4,6 +4,7 @@
 #include "node/api/group_call.h"
 #include "node/api/group_policy.h"
 #include "node/api/services.h"
+#include "node/metadata/share_config.h"
 
 #include <string.h>
 
@@ -193,11 +194,25 @@ static void cancel_lag(struct stele_server_call *call)
     stele_lag_cancel(&((struct group_call *)call->state)->lag);
 }
 
+static void describe_letters(struct stele_server_call *call)
+{
+    struct stele_describe_group_response *response = &call->response.body.describe_group;
+    struct stele_share_config config;
+    stele_share_config_of(call->shard, call->request.body.describe_group.group_id, &config);
+    response->letter_topic =
+        stele_arena_string(&call->arena, config.dead_letter_topic, strlen(config.dead_letter_topic));
+    if (response->letter_topic != NULL)
+        response->letters_cause = (int32_t)stele_share_letters_cause(call->shard, response->letter_topic,
+                                                                     response->offsets, response->offset_count);
+}
+
 static void described(struct stele_coordinator_request *request)
 {
     struct group_call *group = call_of(request);
     struct stele_server_call *call = group->call;
     struct stele_describe_group_response *response = &call->response.body.describe_group;
+    if (request->error.err == STELE_OK && response->is_share)
+        describe_letters(call);
     bool wants_lag =
         request->error.err == STELE_OK && call->request.body.describe_group.with_lag && response->offset_count > 0;
     struct stele_group_offset *offsets =

@@ -176,6 +176,7 @@ void stele_handle_node_status(struct stele_server_call *call)
     status->call = call;
     status->observation.home = call->shard;
     status->observation.active = stele_services_of(call->session)->active;
+    status->observation.uploader = &stele_services_of(call->session)->snapshot_uploader;
     status->observation.done = observed;
     status->observation.with_slow = request->slow_requests_max > 0;
     status->observation.topics_max = request->with_metrics ? call->shard->node->limits.metrics_topics_max : 0;

@@ -48,30 +48,31 @@ bool stele_lineage_is_fork(const struct stele_backup_cluster *cluster, const str
     return false;
 }
 
-static int64_t written_ms(const struct stele_backup_cluster *cluster)
-{
-    return stele_max_i64(cluster->newest.modified_ms, cluster->claimed_ms);
-}
-
-bool stele_lineage_is_rehearsal(const struct stele_backup_cluster *cluster, const struct stele_backup_cluster *original)
-{
-    return stele_lineage_is_copy(cluster, original) && !stele_lineage_continues(cluster, original) &&
-           written_ms(original) > written_ms(cluster);
-}
-
 int stele_lineage_pick(const struct stele_backup_cluster *clusters, int count)
 {
     int picked = -1;
     for (int i = 0; i < count; i++) {
         bool is_passed_over = false;
         for (int k = 0; k < count && !is_passed_over; k++)
-            is_passed_over = stele_lineage_continues(&clusters[k], &clusters[i]) ||
-                             stele_lineage_is_rehearsal(&clusters[i], &clusters[k]);
+            is_passed_over = stele_lineage_continues(&clusters[k], &clusters[i]);
         if (!is_passed_over && picked >= 0)
             return -1;
         picked = is_passed_over ? picked : i;
     }
     return picked;
+}
+
+int stele_lineage_latest(const struct stele_backup_cluster *clusters, int count)
+{
+    int latest = 0, original_count = 0;
+    for (int i = 0; i < count; i++) {
+        bool is_copy = false;
+        for (int k = 0; k < count; k++)
+            is_copy = is_copy || stele_lineage_is_copy(&clusters[i], &clusters[k]);
+        original_count += !is_copy;
+        latest = clusters[i].newest.modified_ms > clusters[latest].newest.modified_ms ? i : latest;
+    }
+    return original_count == 1 ? latest : -1;
 }
 
 static void add_partition(struct stele_lineage_surplus *surplus, const struct stele_image_partition *own,

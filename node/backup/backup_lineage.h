@@ -20,13 +20,12 @@ bool stele_lineage_is_copy(const struct stele_backup_cluster *cluster, const str
 /** Whether `cluster` was restored, with all topics, from the newest snapshot of `original`, which has claimed nothing
  * since the copy began. It may still be a rehearsal that the original did not outlive by a round. */
 bool stele_lineage_continues(const struct stele_backup_cluster *cluster, const struct stele_backup_cluster *original);
-/** Whether `cluster` is a copy whose original has gone on for longer. */
-bool stele_lineage_is_rehearsal(const struct stele_backup_cluster *cluster,
-                                const struct stele_backup_cluster *original);
 /** Whether `cluster` is `original` with a new identity. */
 bool stele_lineage_is_fork(const struct stele_backup_cluster *cluster, const struct stele_backup_cluster *original);
-/** The index of the only cluster that no other continues and that is no rehearsal; -1: there is none, or several. */
+/** The index of the only cluster that no other continues; -1: there is none, or several. */
 int stele_lineage_pick(const struct stele_backup_cluster *clusters, int count);
+/** If all descend from one of them, the index of the cluster with the newest snapshot; otherwise -1. */
+int stele_lineage_latest(const struct stele_backup_cluster *clusters, int count);
 
 /** What one backup has and another lacks, apart from internal topics. */
 struct stele_lineage_surplus {

@@ -9,6 +9,7 @@
 #include <string.h>
 
 enum { MISSES_MAX = 10, TOP_ENTRIES = 64 };
+enum { GUARD_COPY_WITH_OWN_RECORDS = 2906 };
 
 static void begin(struct stele_backup_source *source);
 static void select_snapshot(struct stele_backup_source *source);
@@ -110,17 +111,9 @@ static void loaded(struct stele_snapshot_load *ended)
 static void refuse(struct stele_backup_source *source, const char *other, const char *why)
 {
     source->needs_home = true;
-    if (source->choice.home == NULL)
+    if (source->choice.home == NULL && !source->choice.only_inspects)
         stele_backup_io_fail(source->io, STELE_INVALID_ARGUMENT, "%s has backups of %d clusters, and %s %s %s",
                              source->io->bucket->url, source->cluster_count, other, why, source->home);
-}
-
-/* No rehearsal or failed attempt takes new records for a day after its original has gone. */
-static bool has_taken_over(const struct stele_backup_source *source, const struct stele_backup_cluster *original)
-{
-    const int64_t day_ms = INT64_C(24) * 3600 * 1000;
-    return source->clusters[source->picked].newest.modified_ms - original->newest.modified_ms >= day_ms &&
-           stele_lineage_surplus(&source->image, &source->other).has_later;
 }
 
 static void other_loaded(struct stele_snapshot_load *ended)
@@ -132,14 +125,14 @@ static void other_loaded(struct stele_snapshot_load *ended)
         return;
     }
     const struct stele_lineage_surplus others = stele_lineage_surplus(&source->other, &source->image);
-    bool is_continued = false;
-    for (int i = 0; i < source->cluster_count; i++)
-        is_continued = is_continued || stele_lineage_continues(&source->clusters[i], other);
-    other->has_dropped_records = is_continued && (others.has_earlier || others.has_topics);
+    other->has_dropped_records = others.has_earlier || others.has_topics;
     if (others.has_later && STELE_GUARD(1720))
         refuse(source, other->home, "has later records than");
-    else if (other->has_dropped_records && !has_taken_over(source, other) && STELE_GUARD(1721))
+    else if (other->has_dropped_records && STELE_GUARD(1721))
         refuse(source, other->home, "has records or topics that were deleted in its restored copy");
+    else if (ended->error.err == STELE_OK && stele_lineage_surplus(&source->image, &source->other).has_later &&
+             STELE_GUARD(GUARD_COPY_WITH_OWN_RECORDS))
+        refuse(source, other->home, "lacks the records that were written to its restored copy");
     stele_image_deinit(&source->other);
     if (source->io->error.err == STELE_OK)
         compare_next(source);
@@ -218,6 +211,8 @@ static void choose(struct stele_backup_source *source)
     int found = wanted == NULL ? picked : source->cluster_count - 1;
     while (wanted != NULL && found >= 0 && strcmp(source->clusters[found].home, wanted) != 0)
         found--;
+    if (found < 0 && wanted == NULL && source->choice.only_inspects)
+        found = stele_lineage_latest(source->clusters, source->cluster_count);
     source->needs_home = found != picked;
     source->picked = found == picked && source->cluster_count > 1 ? picked : -1;
     if (found >= 0)

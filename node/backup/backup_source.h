@@ -1,10 +1,8 @@
 /* Finds a metadata snapshot in a bucket, and loads it. It only reads.
  *
- * Several clusters may have used one URL. Without a home, it takes the one that stele_lineage_pick gives, unless the
- * newest snapshots show that this could lose records:
- *  - The cluster has deleted records or topics of one that it continues. It may be a rehearsal or a failed attempt,
- *    unless it has new records and has outlived that one by a day.
- *  - What looks like a rehearsal has offsets that the cluster never reached. */
+ * Several clusters may have used one URL. Without a home, it takes one only if the choice makes no difference: that
+ * cluster continues all others, and has exactly their records. Nothing in the bucket tells a rehearsal from a
+ * replacement, or a rollback from a mistake. */
 #ifndef STELE_NODE_BACKUP_BACKUP_SOURCE_H
 #define STELE_NODE_BACKUP_BACKUP_SOURCE_H
 
@@ -15,16 +13,17 @@ enum { STELE_BACKUP_AT_NEWEST = 0, STELE_BACKUP_AT_OLDEST = -1 };
 
 /** Zeroed, it is the newest snapshot of the only cluster that can be meant. */
 struct stele_backup_choice {
-    const char *home; /* borrowed; as of stele_bucket_home. NULL: it is searched for. */
-    bool must_find;   /* `home` counts only if the search meets it */
-    int64_t at_ms;    /* the newest snapshot at or before this Unix time, or a STELE_BACKUP_AT_ value */
+    const char *home;   /* borrowed; as of stele_bucket_home. NULL: it is searched for. */
+    bool must_find;     /* `home` counts only if the search meets it */
+    bool only_inspects; /* where a restore would need a home, it takes stele_lineage_latest */
+    int64_t at_ms;      /* the newest snapshot at or before this Unix time, or a STELE_BACKUP_AT_ value */
 };
 
 struct stele_backup_source {
     /* What the search has met; none without a search. Valid after an error too, like the next group. */
     struct stele_backup_cluster clusters[STELE_BACKUP_CLUSTERS_MAX];
     int cluster_count;
-    bool needs_home; /* with `must_find`: a search alone would not take this cluster */
+    bool needs_home; /* a restore would not take this cluster without its home */
 
     char home[STELE_BUCKET_HOME_BYTES];
     struct stele_backup_snapshot *snapshots; /* of that home, the oldest first */

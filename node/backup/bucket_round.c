@@ -12,6 +12,7 @@
 #include <string.h>
 
 enum { PAGE_ENTRIES = 500 };
+enum { GUARD_CHECK_SNAPSHOT = 2903, GUARD_AUDIT_AFTER_LOST_SNAPSHOT = 2904, GUARD_AUDIT_AFTER_LOST_PIECE = 2905 };
 
 typedef void step(struct stele_bucket_round *round);
 
@@ -35,7 +36,9 @@ struct stele_bucket_round {
     struct stele_metadata_snapshot snapshot; /* until it is uploaded, like the next */
     struct stele_bucket_part *parts;
     struct stele_backup_ends *ends; /* NULL: it has no snapshot */
-    int64_t deletion_count;
+    int64_t deletion_count, snapshot_bytes;
+    int64_t object_loss_count; /* of the image, at the last commit */
+    bool has_lost_snapshot;
     struct stele_history_entry own;
     struct stele_bucket_entry *page;
     struct stele_history_entry *history;
@@ -84,6 +87,7 @@ static void free_round(struct stele_bucket_round *round)
     struct stele_mem *mem = mem_of(round);
     STELE_ASSERT(round->pending.shard == NULL && round->rounds->round == round);
     round->rounds->round = NULL;
+    round->rounds->awaits_check = false;
     stele_metadata_snapshot_free(&round->snapshot);
     stele_mem_free(mem, round->parts);
     stele_mem_free(mem, round->ends);
@@ -221,9 +225,12 @@ static void result_committed(struct stele_bucket_round *round)
 {
     struct stele_round_memory *memory = &round->rounds->memory;
     round->has_committed = round->ends != NULL || round->failure.cause == STELE_BUCKET_OK;
+    memory->object_loss_count = round->object_loss_count;
     if (round->ends != NULL) {
         stele_mem_free(mem_of(round), memory->uploaded);
         memory->uploaded = round->ends;
+        memory->uploaded_bytes = round->snapshot_bytes;
+        stele_backup_snapshot_key(round->home, &round->own.point, memory->uploaded_key);
         memory->deletion_count = round->deletion_count;
         round->ends = NULL;
         STELE_METRIC_ADD(round->active->shard->env->metrics, backup_snapshots, 1);
@@ -261,8 +268,13 @@ static bool edit_result(struct stele_bucket_round *round, struct stele_backup_re
     if (old.history_offset == 0 && record->history_offset > 0) /* the backup was turned on */
         record->upload_offset = round->active->mlog->applied_offset;
     record->full_offset = full_offset_of(round, old.full_offset);
+    round->object_loss_count = round->active->mlog->image.object_loss_count;
+    if ((round->has_lost_snapshot && STELE_GUARD(GUARD_AUDIT_AFTER_LOST_SNAPSHOT)) ||
+        (round->object_loss_count != round->rounds->memory.object_loss_count &&
+         STELE_GUARD(GUARD_AUDIT_AFTER_LOST_PIECE)))
+        record->check_offset = round->active->mlog->applied_offset;
     return round->ends != NULL || record->history_offset != old.history_offset ||
-           record->full_offset != old.full_offset;
+           record->full_offset != old.full_offset || record->check_offset != old.check_offset;
 }
 
 static void commit_result(struct stele_bucket_round *round)
@@ -299,6 +311,16 @@ static void delete_snapshot(struct stele_bucket_round *round)
     commit_result(round);
 }
 
+/* The offsets 0 and 1 stand for no snapshot. */
+static bool lacks_snapshot(const struct stele_bucket_round *round, int64_t offset)
+{
+    for (size_t i = 0; i < round->history_count; i++) {
+        if (round->history[i].point.at.end_offset == offset)
+            return false;
+    }
+    return offset > STELE_MARKER_ONLY_OFFSET;
+}
+
 static void thin_history(struct stele_bucket_round *round)
 {
     const struct stele_active *active = round->active;
@@ -311,6 +333,9 @@ static void thin_history(struct stele_bucket_round *round)
                                             .generation = record_of(round)->generation};
     if (round->ends != NULL)
         round->history[round->history_count++] = round->own;
+    round->has_lost_snapshot =
+        rule.has_history && round->ends != NULL &&
+        (lacks_snapshot(round, record_of(round)->snapshot_offset) || lacks_snapshot(round, rule.history_offset));
     round->history_offset = stele_history_thin(&rule, round->history, round->history_count);
     for (size_t i = round->history_count; i-- > 0 && rule.has_history;) {
         if (round->history[i].is_kept)
@@ -412,6 +437,7 @@ static enum stele_err take_snapshot(struct stele_bucket_round *round)
     for (int i = 0; i < round->snapshot.count; i++) {
         const struct stele_buf *batch = round->snapshot.batches[i];
         round->parts[i] = (struct stele_bucket_part){.bytes = batch->bytes, .count = batch->count};
+        round->snapshot_bytes += (int64_t)batch->count;
     }
     round->deletion_count = mlog->image.deletion_count;
     round->own = (struct stele_history_entry){.point.at = at, .modified_ms = record.snapshot_ms};
@@ -502,6 +528,8 @@ static bool edit_claim(struct stele_bucket_round *round, struct stele_backup_rec
                                  (uint32_t)env->ops->random(env));
     if (old.claim != 0 && record->claim != old.claim && round->claims.highest[0].value == 0 && STELE_GUARD(1653))
         record->check_offset = round->active->mlog->applied_offset; /* the bucket has lost its claims, and maybe more */
+    if (record->generation != old.generation)                       /* the other writer may have deleted objects */
+        record->check_offset = round->active->mlog->applied_offset;
     return record->claim != old.claim || record->claim_epoch != old.claim_epoch ||
            record->writer_state != old.writer_state;
 }
@@ -524,15 +552,42 @@ static void claims_listed(struct stele_bucket_round *round)
     }
 }
 
+/* The check between two whole rounds. */
+
+static void snapshot_checked(struct stele_bucket_round *round)
+{
+    struct stele_bucket_call *call = &round->call;
+    const bool is_changed =
+        call->cause == STELE_BUCKET_OK && call->get.object_bytes != round->rounds->memory.uploaded_bytes;
+    if (is_changed || call->cause == STELE_BUCKET_NO_OBJECT)
+        (void)stele_bucket_fail(call, is_changed ? STELE_BUCKET_CORRUPT : STELE_BUCKET_NO_OBJECT,
+                                "a restore would not find the newest snapshot, because %s was %s; a new one follows",
+                                call->key, is_changed ? "changed" : "deleted");
+    note_failure(round);
+    end_round(round);
+}
+
+static void check_snapshot(struct stele_bucket_round *round)
+{
+    const struct stele_round_memory *memory = &round->rounds->memory;
+    struct stele_bucket_call call = {.op = STELE_BUCKET_GET, .get = {.count = 1, .into = &round->marker}};
+    memcpy(call.key, memory->uploaded_key, sizeof(call.key));
+    if (memory->uploaded != NULL && stele_bucket_round_backs_up(round->active) && STELE_GUARD(GUARD_CHECK_SNAPSHOT))
+        start_call(round, call, snapshot_checked);
+    else
+        end_round(round);
+}
+
 /* The marker. */
 
 static void marker_read(struct stele_bucket_round *round)
 {
     stele_bucket_marker_explain(round->active->node, &round->call);
+    round->rounds->awaits_check = round->only_checks;
     if (round->call.cause != STELE_BUCKET_OK && STELE_GUARD(1280))
         fail_call(round);
     else if (round->only_checks)
-        end_round(round);
+        check_snapshot(round);
     else
         start_call(round, stele_claim_list(round->home, &round->claims), claims_listed);
 }
@@ -571,6 +626,7 @@ void stele_bucket_round_begin(struct stele_bucket_rounds *rounds, bool only_chec
         return;
     }
     rounds->round = round;
+    rounds->awaits_check = true;
     round->rounds = rounds;
     round->active = active;
     round->epoch = active->epoch;

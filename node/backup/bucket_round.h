@@ -11,6 +11,7 @@
  *     deleted. Leaders wait for these before they delete pieces.
  *  2. A round deletes no snapshot that is newer than its own, so a deposed controller harms nothing.
  *  3. A full bucket takes no snapshot, but the history goes on expiring, so that deletions can make room.
+ *  4. After any sign of lost objects, a new check_offset makes every leader audit its partitions.
  * Everything runs on the control shard. */
 #ifndef STELE_NODE_BACKUP_BUCKET_ROUND_H
 #define STELE_NODE_BACKUP_BUCKET_ROUND_H
@@ -24,6 +25,9 @@ struct stele_round_memory {
     int64_t stored_claim;               /* that it has put last */
     struct stele_backup_ends *uploaded; /* what its last snapshot has, which the owner frees; NULL: there is none */
     int64_t deletion_count;             /* of the image, at that snapshot */
+    char uploaded_key[STELE_BUCKET_KEY_BYTES]; /* of that snapshot, like the next */
+    int64_t uploaded_bytes;
+    int64_t object_loss_count;          /* of the image, up to which it has asked all leaders for an audit */
     int64_t oldest_ms;                  /* Unix time of the oldest snapshot; 0: not known */
     int64_t full_since_ms, full_offset; /* monotonic, and the metadata's end then; an offset of 0: it is not full */
 };
@@ -37,6 +41,7 @@ struct stele_bucket_rounds {
     struct stele_round_memory memory;
     struct stele_broker_defaults defaults;
     struct stele_bucket_round *round; /* under way; NULL: none */
+    bool awaits_check;                /* that round has yet to read the marker, or the snapshot that it checks */
 };
 
 /** Whether this node is the active controller, and has any work with a bucket. */
@@ -45,7 +50,7 @@ bool stele_bucket_round_backs_up(const struct stele_active *active);
 bool stele_bucket_round_needs_marker(const struct stele_active *active);
 
 /** When it is wanted, and none is under way. `ended` may run inside this call. With `only_checks`, which needs a
- * marker, the round ends after it has read the marker. */
+ * marker, the round ends after it has read the marker and checked the size of this controller's last snapshot. */
 void stele_bucket_round_begin(struct stele_bucket_rounds *rounds, bool only_checks);
 /** Makes the round under way, if any, end soon. Never calls `ended` itself. */
 void stele_bucket_round_cancel(struct stele_bucket_rounds *rounds);

@@ -17,7 +17,7 @@ enum {
     HURRIED_WAIT_MS = 200,
     HURRIED_ROUND_PARTS = 3, /* meanwhile, rounds take at most this fraction of the time */
     CHECK_INTERVAL_MS = 2000,
-    CHECK_WAIT_MS = 1000,
+    CHECK_WAIT_MS = 1500,
 };
 
 static int64_t now_of(const struct stele_snapshot_uploader *uploader)
@@ -69,6 +69,8 @@ static void round_ended(struct stele_bucket_rounds *rounds, enum stele_bucket_ca
         last->took_ms = now_of(uploader) - last->began_ms;
     else if (cause != STELE_BUCKET_OK && cause != STELE_BUCKET_CANCELLED)
         last->backoff_ms = BACKOFF_MIN_MS; /* whole rounds follow until one succeeds */
+    if (uploader->is_checking)
+        last->checked_ms = now_of(uploader);
     uploader->is_checking = false;
     if (has_committed)
         last->backoff_ms = 0;
@@ -268,48 +270,90 @@ static bool describe_topic(const struct stele_backup_ends *ends, const struct st
     return offsets != NULL && out_topic->name != NULL;
 }
 
+static struct stele_bucket_call described_failure(const struct stele_snapshot_uploader *uploader)
+{
+    const struct stele_active *active = uploader->rounds.active;
+    const bool is_resolved =
+        uploader->last.cause == STELE_BUCKET_OTHER_WRITER && active->mlog->image.level >= STELE_FEATURE_BACKUP_HISTORY;
+    return is_resolved ? failure_of(active, STELE_BUCKET_OK, "")
+                       : failure_of(active, uploader->last.cause, uploader->last.failure);
+}
+
+/* Without the topics, and without any text but the URL, which it borrows. */
+static struct stele_describe_backup_response summary_of(const struct stele_snapshot_uploader *uploader)
+{
+    const struct stele_node_context *node = uploader->rounds.active->node;
+    const struct stele_image *image = &uploader->rounds.active->mlog->image;
+    const struct stele_round_memory *memory = &uploader->rounds.memory;
+    const struct stele_backup_record *snapshot =
+        memory->uploaded != NULL ? &memory->uploaded->snapshot : &image->backup;
+    const bool has_snapshot = snapshot->snapshot_offset > STELE_MARKER_ONLY_OFFSET;
+    return (struct stele_describe_backup_response){
+        .message = "",
+        .url = node->options.bucket != NULL ? node->options.bucket->url : "",
+        .is_enabled = stele_bucket_round_backs_up(uploader->rounds.active),
+        .interval_ms = interval_ms(uploader->rounds.active),
+        .snapshot_offset = has_snapshot ? snapshot->snapshot_offset : 0,
+        .snapshot_ms = snapshot->snapshot_ms,
+        .has_end_offsets = memory->uploaded != NULL || !has_snapshot,
+        .cause = (int32_t)described_failure(uploader).cause,
+        .writer_state = node->writer_state,
+        .other_writer_ms = image->backup.other_writer_ms,
+        .history_ms = image->level >= STELE_FEATURE_BACKUP_HISTORY ? stele_history_ms(node->settings) : 0,
+        .oldest_ms = memory->oldest_ms,
+        .is_unchecked = uploader->rounds.awaits_check && now_of(uploader) - uploader->last.checked_ms >= CHECK_WAIT_MS,
+        .is_unverified = memory->object_loss_count != image->object_loss_count};
+}
+
+static bool is_backed_up(const struct stele_image_topic *topic)
+{
+    return !topic->is_internal || strcmp(topic->name, STELE_TXN_TOPIC_NAME) != 0;
+}
+
+struct stele_restore_verdict stele_snapshot_uploader_judge(const struct stele_snapshot_uploader *uploader)
+{
+    const struct stele_describe_backup_response summary = summary_of(uploader);
+    struct stele_restore_verdict verdict = stele_restore_judge_controller(&summary);
+    for (const struct stele_image_topic *topic = uploader->rounds.active->mlog->image.by_name;
+         topic != NULL && summary.is_enabled; topic = topic->by_name.next) {
+        for (int32_t number = 0; number < topic->partition_count && is_backed_up(topic); number++) {
+            const struct stele_tier_record *tier = stele_tier_or_none(topic->partitions[number].tier);
+            const struct stele_restore_partition uploaded = {
+                .has_leader = topic->partitions[number].state.leader_id != STELE_NO_NODE,
+                .start_offset = tier->start_offset,
+                .end_offset = tier->end_offset,
+                .saved_end = stele_backup_ends_find(uploader->rounds.memory.uploaded, &topic->topic_id, number)};
+            stele_restore_merge(&verdict, stele_restore_judge_partition(&summary, &uploaded));
+        }
+    }
+    return verdict;
+}
+
 enum stele_err stele_snapshot_uploader_describe(const struct stele_snapshot_uploader *uploader,
                                                 struct stele_arena *arena,
                                                 struct stele_describe_backup_response *out_response)
 {
     const struct stele_node_context *node = uploader->rounds.active->node;
     const struct stele_image *image = &uploader->rounds.active->mlog->image;
-    const struct stele_backup_record *snapshot =
-        uploader->rounds.memory.uploaded != NULL ? &uploader->rounds.memory.uploaded->snapshot : &image->backup;
-    const bool has_snapshot = snapshot->snapshot_offset > STELE_MARKER_ONLY_OFFSET;
-    const enum stele_bucket_cause cause = uploader->last.cause;
-    const bool is_resolved = cause == STELE_BUCKET_OTHER_WRITER && image->level >= STELE_FEATURE_BACKUP_HISTORY;
-    const struct stele_bucket_call failure = failure_of(uploader->rounds.active, is_resolved ? STELE_BUCKET_OK : cause,
-                                                        is_resolved ? "" : uploader->last.failure);
+    const struct stele_bucket_call failure = described_failure(uploader);
     char home[STELE_BUCKET_HOME_BYTES];
     stele_bucket_home(node->cluster_id, image->backup.fork_id, home);
     struct stele_backed_up_topic *topics =
         stele_arena_array(arena, (size_t)stele_image_topic_count(image), sizeof(*topics));
-    struct stele_describe_backup_response response = {
-        .message = "",
-        .cluster_id = copy_text(arena, node->cluster_id),
-        .url = copy_text(arena, node->options.bucket != NULL ? node->options.bucket->url : ""),
-        .endpoint = copy_text(arena, stele_settings_text(node->settings, "remote.storage.endpoint")),
-        .region = copy_text(arena, stele_settings_text(node->settings, "remote.storage.region")),
-        .is_enabled = stele_bucket_round_backs_up(uploader->rounds.active),
-        .interval_ms = interval_ms(uploader->rounds.active),
-        .snapshot_offset = has_snapshot ? snapshot->snapshot_offset : 0,
-        .snapshot_ms = snapshot->snapshot_ms,
-        .has_end_offsets = uploader->rounds.memory.uploaded != NULL || !has_snapshot,
-        .cause = (int32_t)failure.cause,
-        .failure = copy_text(arena, failure.text),
-        .topics = topics,
-        .bucket_id = copy_text(arena, home),
-        .writer_state = node->writer_state,
-        .other_writer_ms = image->backup.other_writer_ms,
-        .history_ms = image->level >= STELE_FEATURE_BACKUP_HISTORY ? stele_history_ms(node->settings) : 0,
-        .oldest_ms = uploader->rounds.memory.oldest_ms};
+    struct stele_describe_backup_response response = summary_of(uploader);
+    response.cluster_id = copy_text(arena, node->cluster_id);
+    response.url = copy_text(arena, response.url);
+    response.endpoint = copy_text(arena, stele_settings_text(node->settings, "remote.storage.endpoint"));
+    response.region = copy_text(arena, stele_settings_text(node->settings, "remote.storage.region"));
+    response.failure = copy_text(arena, failure.text);
+    response.bucket_id = copy_text(arena, home);
+    response.topics = topics;
     bool is_whole = topics != NULL && response.bucket_id != NULL && response.cluster_id != NULL &&
                     response.url != NULL && response.endpoint != NULL && response.region != NULL &&
                     response.failure != NULL;
     for (const struct stele_image_topic *topic = image->by_name; topic != NULL && is_whole;
          topic = topic->by_name.next) {
-        if (!topic->is_internal || strcmp(topic->name, STELE_TXN_TOPIC_NAME) != 0)
+        if (is_backed_up(topic))
             is_whole = describe_topic(uploader->rounds.memory.uploaded, topic, arena, &topics[response.topic_count++]);
     }
     if (!is_whole)

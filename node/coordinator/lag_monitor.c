@@ -2,7 +2,9 @@
 
 #include "base/guard.h"
 #include "coordinator/groups.h"
+#include "coordinator/groups/uncommitted.h"
 #include "coordinator/share/backlog.h"
+#include "node/metadata/share_config.h"
 
 #include <string.h>
 
@@ -35,6 +37,23 @@ static void take_window(struct stele_lag_query *query, const char *group_id, con
     query->group_ids[query->count - 1] = group_id;
 }
 
+static void take_group(void *arg, const char *group_id)
+{
+    struct collector *collector = arg;
+    struct stele_lag_report *report = &collector->monitor->next;
+    const struct stele_groups *groups = collector->coordinator->machine;
+    const char *copy = report->count < collector->groups_max && !collector->is_full
+                           ? stele_arena_string(&report->arena, group_id, strlen(group_id))
+                           : NULL;
+    collector->is_full = copy == NULL;
+    if (copy != NULL)
+        report->groups[report->count++] = (struct stele_group_lag){
+            .group_id = copy,
+            .stored_in = collector->coordinator->key,
+            .tally.uncommitted_count = (int64_t)stele_groups_count_uncommitted(groups, group_id),
+            .has_members = stele_groups_has_members(groups, group_id)};
+}
+
 static void take_offset(void *arg, const char *group_id, const struct stele_group_offset *offset)
 {
     struct collector *collector = arg;
@@ -43,16 +62,10 @@ static void take_offset(void *arg, const char *group_id, const struct stele_grou
     if (collector->is_full || (collector->skipped != NULL && strcmp(collector->skipped, group_id) == 0))
         return;
     if (report->count == collector->monitor->measured_count ||
-        strcmp(report->groups[report->count - 1].group_id, group_id) != 0) {
-        const char *copy = report->count < collector->groups_max
-                               ? stele_arena_string(&report->arena, group_id, strlen(group_id))
-                               : NULL;
-        collector->is_full = copy == NULL;
-        if (copy == NULL)
-            return;
-        report->groups[report->count++] =
-            (struct stele_group_lag){.group_id = copy, .stored_in = collector->coordinator->key};
-    }
+        strcmp(report->groups[report->count - 1].group_id, group_id) != 0)
+        take_group(collector, group_id);
+    if (collector->is_full)
+        return;
     const char *topic = query->count > 0 ? query->offsets[query->count - 1].topic : "";
     if (strcmp(topic, offset->topic) != 0)
         topic = stele_arena_string(query->arena, offset->topic, strlen(offset->topic));
@@ -73,7 +86,7 @@ static void take_offset(void *arg, const char *group_id, const struct stele_grou
     if (offset->share_count == 0)
         return;
     /* Asking for windows takes a request for each group and leader. The stored ones of an idle group are current. */
-    const bool is_idle = !stele_groups_has_members(collector->coordinator->machine, group_id) && STELE_GUARD(1434);
+    const bool is_idle = !report->groups[report->count - 1].has_members && STELE_GUARD(1434);
     take_window(query, is_idle ? NULL : report->groups[report->count - 1].group_id, offset->shares);
 }
 
@@ -84,19 +97,14 @@ static int64_t add_capped(int64_t sum, int64_t more)
 
 static void add_lag(struct stele_group_lag *group, const struct stele_group_offset *offset)
 {
-    if (group->records < 0 || offset->lag_records < 0 ||
-        __builtin_add_overflow(group->records, offset->lag_records, &group->records))
-        group->records = -1;
-    group->age_ms = group->age_ms < 0 || offset->lag_ms < 0 ? -1 : stele_max_i64(group->age_ms, offset->lag_ms);
+    stele_group_tally_add(&group->tally, offset);
     if (offset->share_count == 0)
         return;
-    group->is_share = true;
+    group->tally.is_share = true;
     group->acquired += offset->shares->acquired_records;
     group->retry += offset->shares->retry_records;
-    group->archiving += offset->shares->archiving_records;
     group->failed = add_capped(group->failed, offset->shares->failed_records);
     group->dead_letters = add_capped(group->dead_letters, offset->shares->dead_letters);
-    group->deleted = add_capped(group->deleted, offset->shares->deleted_records);
 }
 
 /* Without memory the record is not named. */
@@ -115,6 +123,16 @@ static void note_blocking(struct stele_lag_report *report, struct stele_group_la
     group->blocking_partition = worst->partition;
     group->blocking_offset = worst->shares->start_offset;
     group->blocking_ms = stele_min_i64(stele_max_i64(worst->shares->start_age_ms, 0), INT64_MAX / 1000);
+}
+
+static void judge_letters(struct stele_shard *shard, struct stele_group_lag *group,
+                          const struct stele_group_offset *offsets)
+{
+    struct stele_share_config config;
+    stele_share_config_of(shard, group->group_id, &config);
+    const enum stele_letters_cause of_topic =
+        stele_share_letters_cause(shard, config.dead_letter_topic, offsets, group->offset_count);
+    group->letters = stele_letters_judge(of_topic, &group->tally, group->has_members);
 }
 
 static void init_arena(const struct stele_lag_monitor *monitor, struct stele_arena *arena)
@@ -139,9 +157,13 @@ static void measured(struct stele_lag_query *query)
     struct stele_lag_monitor *monitor = STELE_CONTAINER_OF(query, struct stele_lag_monitor, query);
     const struct stele_group_offset *offset = query->offsets;
     for (size_t i = monitor->measured_count; i < monitor->next.count; i++) {
-        note_blocking(&monitor->next, &monitor->next.groups[i], offset);
-        for (size_t k = 0; k < monitor->next.groups[i].offset_count; k++)
-            add_lag(&monitor->next.groups[i], offset++);
+        struct stele_group_lag *group = &monitor->next.groups[i];
+        note_blocking(&monitor->next, group, offset);
+        for (size_t k = 0; k < group->offset_count; k++)
+            add_lag(group, &offset[k]);
+        if (group->tally.is_share)
+            judge_letters(monitor->coordinators->shard, group, offset);
+        offset += group->offset_count;
     }
     struct stele_shard *shard = monitor->coordinators->shard;
     monitor->measured_count = monitor->next.count;
@@ -210,6 +232,8 @@ static void measure_slice(struct stele_timer *timer)
         monitor->next_partition = collector.coordinator->key.number + 1;
         if (!collector.is_full)
             stele_groups_visit_offsets(collector.coordinator->machine, take_offset, &collector);
+        if (!collector.is_full)
+            stele_groups_visit_without_offsets(collector.coordinator->machine, take_group, &collector);
     }
     stele_lag_measure(shard, query);
 }
@@ -224,9 +248,10 @@ static void timer_fired(struct stele_timer *timer)
             continue;
         struct stele_groups_counts counts = stele_groups_count(at->machine);
         all.groups += counts.groups;
+        all.members += counts.members;
         all.offsets += counts.offsets;
     }
-    if (all.offsets > 0 || is_measuring)
+    if (all.offsets > 0 || all.members > 0 || is_measuring)
         stele_lag_monitor_start(monitor);
     if (is_measuring)
         return;

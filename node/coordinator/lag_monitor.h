@@ -1,19 +1,21 @@
 /* Measures the lag of a shard's groups every group.lag.interval.ms, so that a scrape of /metrics waits for no other
- * node. It runs only while the shard has offsets. Call these functions on that shard. */
+ * node. It runs only while the shard has offsets or members. Call these functions on that shard. */
 #ifndef STELE_NODE_COORDINATOR_LAG_MONITOR_H
 #define STELE_NODE_COORDINATOR_LAG_MONITOR_H
 
 #include "node/coordinator/lag.h"
 #include "node/coordinator/runtime.h"
+#include "verdict/letters.h"
 
 struct stele_group_lag {
     const char *group_id;
     struct stele_partition_key stored_in;
     size_t offset_count;
-    int64_t records, age_ms; /* the sum and the maximum over its offsets; -1: unknown for one of them */
-    bool is_share;
-    int64_t acquired, retry, archiving, failed, dead_letters; /* the sums over a share group's windows */
-    int64_t deleted;                                          /* likewise */
+    struct stele_group_tally tally;
+    /* The rest is for a share group. */
+    bool has_members;
+    enum stele_letters_cause letters;
+    int64_t acquired, retry, failed, dead_letters; /* the sums over its windows */
     /* Of the full window whose first record has been unfinished for longest. */
     const char *blocking_topic; /* NULL: no window is full */
     int32_t blocking_partition;

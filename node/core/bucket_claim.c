@@ -49,6 +49,7 @@ void stele_bucket_publish(struct stele_node_context *node, const struct stele_ba
     node->generation = record->generation;
     node->history_offset = record->history_offset;
     node->full_offset = record->full_offset;
+    node->check_offset = record->check_offset;
     node->backup_offset = record->snapshot_offset;
     node->writer_state = is_unread ? STELE_WRITER_UNCLAIMED : record->writer_state;
 }

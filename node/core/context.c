@@ -53,6 +53,8 @@ void stele_node_take_limits(struct stele_node_context *node)
         stele_settings_int(node->settings, "replica.alter.log.dirs.io.max.bytes.per.second");
     node->limits.slow_us = bounded_ms(node->settings, "slow.request.ms") * 1000;
     node->limits.auto_creates_topics = stele_settings_bool(node->settings, "auto.create.topics.enable");
+    node->limits.compacts_by_default =
+        strstr(stele_settings_text(node->settings, "log.cleanup.policy"), "compact") != NULL;
     node->limits.announces_txn_v2 = stele_settings_bool(node->settings, "transaction.protocol.v2.enable");
     take_cleaner_limits(&node->limits.cleaner, node->settings);
     take_scrub_limits(node);

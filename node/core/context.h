@@ -75,7 +75,8 @@ struct stele_node_limits {
     int64_t retain_ms, expire_ms, checkpoint_ms;
     _Atomic int64_t slow_us; /* slow.request.ms */
     _Atomic bool auto_creates_topics;
-    _Atomic bool announces_txn_v2; /* transaction.protocol.v2.enable */
+    _Atomic bool compacts_by_default; /* log.cleanup.policy */
+    _Atomic bool announces_txn_v2;    /* transaction.protocol.v2.enable */
     int metrics_topics_max;
     int opening_max; /* partitions that one shard opens at the same time */
     int32_t replica_lag_ms;
@@ -196,7 +197,7 @@ struct stele_node_context {
     _Atomic int64_t backup_offset; /* the newest metadata snapshot in the bucket has the records below it */
     _Atomic int64_t marker_id;     /* node/core/bucket_marker.h; 0: none is committed */
     /* More of the latest BackupRecord; stele_bucket_publish stores `fork_id` first. */
-    _Atomic int64_t fork_id, claim, history_offset, full_offset;
+    _Atomic int64_t fork_id, claim, history_offset, full_offset, check_offset;
     _Atomic int32_t generation;
     _Atomic enum stele_writer_state writer_state; /* UNCLAIMED too until the present controller has read the claims */
 

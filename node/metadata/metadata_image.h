@@ -170,6 +170,7 @@ struct stele_image {
     struct stele_backup_record backup;     /* the latest; zero: none */
     int64_t change_count;                  /* records applied so far, but for those of `backup` */
     int64_t deletion_count;                /* those of them after which an operator may want the state before */
+    int64_t object_loss_count;             /* those of them in which a leader first reported missing objects */
 
     /* What was not looked at. */
     bool is_new; /* nothing was: the lists are not kept */

@@ -161,6 +161,8 @@ enum stele_err stele_image__apply_tier(struct stele_image *image, const struct s
     shared->record = *record;
     shared->mem = image->mem;
     shared->refs = 1;
+    const struct stele_tier_record *old = topic->partitions[record->partition].tier;
+    image->object_loss_count += old != NULL && old->lost_end_offset == 0 && record->lost_end_offset > 0;
     stele_image_clear_tier(topic, record->partition);
     topic->partitions[record->partition].tier = &shared->record;
     stele_image_touch(image, topic, record->partition);

@@ -51,8 +51,11 @@ static struct stele_view_topic *copy_topic(struct stele_mem *mem, const struct s
         partitions[i].isr = copy_ids(&ids, &state->isr);
     }
     const struct stele_image_change *letters = stele_image_setting(&topic->settings, STELE_DEAD_LETTERS_CONFIG);
+    const struct stele_image_change *policy = stele_image_setting(&topic->settings, "cleanup.policy");
     copy->refs = 1;
     copy->takes_dead_letters = letters != NULL && strcmp(letters->value, "true") == 0;
+    copy->has_policy = policy != NULL && policy->value != NULL;
+    copy->is_compacted = copy->has_policy && strstr(policy->value, "compact") != NULL;
     copy->name_hash = topic->by_name.hashv;
     copy->topic = (struct stele_metadata_topic){.name = memcpy(ids, topic->name, name_bytes),
                                                 .topic_id = topic->topic_id,

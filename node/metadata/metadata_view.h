@@ -19,6 +19,7 @@ struct stele_view_topic {
     const struct stele_mirror_binding *binding; /* in this block; NULL: it is not bound to a mirror */
     const uint8_t *mirror_states;               /* with a binding: the MirrorState of each partition */
     bool takes_dead_letters;                    /* errors.deadletterqueue.group.enable */
+    bool has_policy, is_compacted;              /* it sets cleanup.policy itself, and that includes compact */
 };
 
 struct stele_metadata_view {

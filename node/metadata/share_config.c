@@ -62,11 +62,19 @@ struct stele_consumer_group_config stele_consumer_group_config_of(const struct s
         .assignment_interval_ms = number_of(&lookup, STELE_GROUP_CONSUMER_ASSIGNMENT, -1)};
 }
 
-bool stele_share_takes_dead_letters(const struct stele_metadata_view *view, const struct stele_metadata_topic *topic)
+enum stele_letters_cause stele_share_letters_cause(struct stele_shard *shard, const char *name,
+                                                   const struct stele_group_offset *offsets, size_t offset_count)
 {
-    const struct stele_metadata_topic *current = stele_metadata_view_topic_of(view, &topic->topic_id);
-    return current != NULL &&
-           ((const struct stele_view_topic *)(const void *)((const char *)current -
-                                                            offsetof(struct stele_view_topic, topic)))
-               ->takes_dead_letters;
+    const struct stele_metadata_topic *topic = stele_metadata_view_topic(stele_shard_view(shard), name);
+    struct stele_letters_topic facts = {.is_set = name[0] != 0};
+    if (topic == NULL || topic->partition_count == 0)
+        return stele_letters_judge_topic(&facts);
+    const struct stele_view_topic *copy =
+        (const void *)((const char *)topic - offsetof(struct stele_view_topic, topic));
+    facts.exists = true;
+    facts.is_enabled = copy->takes_dead_letters;
+    facts.is_compacted = copy->has_policy ? copy->is_compacted : shard->node->limits.compacts_by_default;
+    for (size_t i = 0; i < offset_count; i++)
+        facts.is_read_by_group |= stele_uuid_equal(&offsets[i].topic_id, &topic->topic_id);
+    return stele_letters_judge_topic(&facts);
 }

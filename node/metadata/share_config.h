@@ -3,11 +3,13 @@
 #define STELE_NODE_METADATA_SHARE_CONFIG_H
 
 #include "node/metadata/metadata_view.h"
+#include "verdict/letters.h"
 
 /** On `shard`, from its latest view. The result changes only with the view's offset, so callers keep it until then. */
 void stele_share_config_of(struct stele_shard *shard, const char *group_id, struct stele_share_config *out_config);
-/** Whether share groups may write dead letters to the topic: it has errors.deadletterqueue.group.enable. */
-bool stele_share_takes_dead_letters(const struct stele_metadata_view *view, const struct stele_metadata_topic *topic);
+/** Judges the dead letter topic `name`, which may be "", for a group that reads the topics of `offsets`. On `shard`. */
+enum stele_letters_cause stele_share_letters_cause(struct stele_shard *shard, const char *name,
+                                                   const struct stele_group_offset *offsets, size_t offset_count);
 
 /** The own configs of a consumer group, in milliseconds. 0: the node's setting applies. */
 struct stele_consumer_group_config {

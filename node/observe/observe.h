@@ -11,6 +11,7 @@
 #include "node/core/table.h"
 #include "node/net/server_call.h"
 #include "node/partition/partitions.h"
+#include "verdict/restore.h"
 
 /* The views of metrics.def without a label. */
 struct stele_views {
@@ -42,7 +43,9 @@ struct stele_topic_view {
 
 struct stele_group_view {
     struct stele_group_view *next;
-    int64_t lag_records, lag_us;                              /* -1: not known, and then not shown */
+    int64_t lag_records, lag_us;           /* -1: not known, and then not shown */
+    int64_t uncommitted;                   /* partitions; -1: it is a share group */
+    const char *lag_state, *letters_cause; /* constants; the latter is NULL unless it is a share group */
     int64_t acquired, retry, archiving, failed, dead_letters; /* records; -1: it is no share group */
     int64_t dropped, deleted;                                 /* the same */
     int64_t blocking_us, blocking_offset;                     /* the same; the offset also if no window is full */
@@ -67,6 +70,7 @@ struct stele_observation {
     /* the asker's */
     struct stele_shard *home;
     const struct stele_active *active;                   /* read on the control shard, with its metadata log */
+    const struct stele_snapshot_uploader *uploader;      /* likewise; NULL: only the leaders judge the backup */
     void (*done)(struct stele_observation *observation); /* on home, never from inside observe */
     bool with_slow;
     int topics_max, groups_max;
@@ -76,6 +80,7 @@ struct stele_observation {
     struct stele_status_walk walk;
     enum stele_phase state;
     struct stele_views views;
+    struct stele_restore_verdict backup;                                                 /* only its cause is valid */
     struct stele_metrics metrics;                                                        /* of all shards */
     struct stele_budget_client budget_clients[STELE_BUDGET_COUNT][STELE_BUDGET_CLIENTS]; /* unused ones are zero */
     struct stele_directory_view *directories;

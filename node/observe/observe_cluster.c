@@ -1,5 +1,7 @@
 /* What a node tells of replication and of the cluster, as it knows it. */
+#include "node/backup/snapshot_uploader.h"
 #include "node/observe/observe.h"
+#include "verdict/replicas.h"
 
 #include <stdio.h>
 
@@ -27,8 +29,15 @@ static void take_leader(struct stele_views *views, const struct stele_partition_
 {
     const struct stele_leader *leader = partition->leader;
     int32_t min_isr = stele_leader_min_isr(leader);
+    const struct stele_replicas_facts facts = {.replicas = leader->replicas.ids,
+                                               .replica_count = (size_t)leader->replicas.count,
+                                               .isr = leader->isr.ids,
+                                               .isr_count = (size_t)leader->isr.count,
+                                               .adding = partition->assignment->adding.ids,
+                                               .adding_count = (size_t)partition->assignment->adding.count,
+                                               .has_leader = true};
     views->leaders++;
-    views->under_replicated += leader->isr.count < leader->replicas.count - partition->assignment->adding.count;
+    views->under_replicated += stele_replicas_judge(&facts).is_under_replicated;
     views->under_min_isr += leader->isr.count < min_isr;
     views->at_min_isr += leader->isr.count == min_isr;
     views->reassigning += partition->assignment->adding.count + partition->assignment->removing.count > 0;
@@ -56,8 +65,15 @@ static void take_cleaning(struct stele_observation *observation, const struct st
     }
 }
 
-static void take_tier(struct stele_views *views, const struct stele_tier_status *tier)
+static void take_tier(struct stele_observation *observation, const struct stele_tier_status *tier)
 {
+    struct stele_views *views = &observation->views;
+    const struct stele_restore_partition facts = {.has_leader = true,
+                                                  .start_offset = tier->start_offset,
+                                                  .end_offset = tier->end_offset + tier->waiting_offsets,
+                                                  .tier = tier,
+                                                  .saved_end = tier->end_offset};
+    stele_restore_merge(&observation->backup, stele_restore_judge_partition(NULL, &facts));
     views->tier_bytes += tier->bytes;
     views->tier_lag_bytes += tier->waiting_bytes;
     views->tier_lag_time = stele_max_i64(views->tier_lag_time, tier->waiting_ms * 1000);
@@ -74,7 +90,7 @@ void stele_observe__replica(struct stele_observation *observation, const struct 
     if (partition->leader != NULL)
         take_leader(&observation->views, partition);
     if (partition->leader != NULL && partition->has_tier)
-        take_tier(&observation->views, &partition->tier);
+        take_tier(observation, &partition->tier);
     if (peer == NULL)
         return;
     int64_t lag = partition->leader_end_offset >= 0 && partition->log != NULL
@@ -139,6 +155,18 @@ static void take_links(struct stele_observation *observation, const struct stele
     }
 }
 
+static void take_backup(struct stele_observation *observation)
+{
+    const struct stele_active *active = observation->active;
+    const bool is_serving = active->node->phase == STELE_PHASE_SERVING;
+    if (active->node->options.bucket == NULL || (is_serving && !stele_bucket_round_backs_up(active)))
+        observation->backup.cause = STELE_RESTORE_NOT_ENABLED;
+    else if (!is_serving || observation->views.quorum_leader == STELE_NO_NODE)
+        observation->backup = stele_restore_judge_controller(NULL);
+    else if (active->is_active && observation->uploader != NULL)
+        observation->backup = stele_snapshot_uploader_judge(observation->uploader);
+}
+
 void stele_observe__cluster(struct stele_observation *observation)
 {
     const struct stele_active *active = observation->active;
@@ -155,4 +183,5 @@ void stele_observe__cluster(struct stele_observation *observation)
     take_links(observation, active->shard);
     if (active->mlog->is_running)
         take_quorum(observation, active->mlog);
+    take_backup(observation);
 }

@@ -21,17 +21,19 @@ static void take_lag(void *arg, const struct stele_group_lag *lag)
         return;
     }
     memcpy(group->name, lag->group_id, bytes);
-    group->lag_records = lag->records;
-    group->lag_us = lag->age_ms < 0 ? -1 : lag->age_ms * 1000;
-    group->acquired = lag->is_share ? lag->acquired : -1;
-    group->retry = lag->is_share ? lag->retry : -1;
-    group->archiving = lag->is_share ? lag->archiving : -1;
-    group->failed = lag->is_share ? lag->failed : -1;
-    group->dead_letters = lag->is_share ? lag->dead_letters : -1;
-    group->dropped =
-        lag->is_share ? stele_max_i64(stele_max_i64(lag->failed - lag->dead_letters, 0) - lag->archiving, 0) : -1;
-    group->deleted = lag->is_share ? lag->deleted : -1;
-    group->blocking_us = lag->is_share ? lag->blocking_ms * 1000 : -1;
+    group->lag_records = lag->offset_count > 0 ? lag->tally.records : -1;
+    group->lag_us = lag->offset_count == 0 || lag->tally.age_ms < 0 ? -1 : lag->tally.age_ms * 1000;
+    group->lag_state = stele_lag_state_name(stele_lag_judge(&lag->tally));
+    group->uncommitted = lag->tally.is_share ? -1 : lag->tally.uncommitted_count;
+    group->letters_cause = lag->tally.is_share ? stele_letters_words_of(lag->letters)->cause : NULL;
+    group->acquired = lag->tally.is_share ? lag->acquired : -1;
+    group->retry = lag->tally.is_share ? lag->retry : -1;
+    group->archiving = lag->tally.is_share ? lag->tally.archiving : -1;
+    group->failed = lag->tally.is_share ? lag->failed : -1;
+    group->dead_letters = lag->tally.is_share ? lag->dead_letters : -1;
+    group->dropped = lag->tally.is_share ? lag->tally.dropped : -1;
+    group->deleted = lag->tally.is_share ? lag->tally.deleted : -1;
+    group->blocking_us = lag->tally.is_share ? lag->blocking_ms * 1000 : -1;
     group->blocking_offset = is_blocked ? lag->blocking_offset : -1;
     group->blocking_partition = is_blocked ? group->name + bytes : "";
     if (is_blocked)

@@ -82,6 +82,9 @@ enum source {
     FROM_DIRECTORIES,
     FROM_PEERS,
     FROM_GROUPS,
+    FROM_LAG_STATES,
+    FROM_LETTERS,
+    FROM_BACKUP,
     FROM_WINDOWS,
     FROM_BLOCKED,
     FROM_MIRRORS
@@ -115,6 +118,10 @@ static const struct labelled all_labelled[] = {
     {"stele_cleaner_tombstones_held_partitions", PEER(tombstones_held)},
     {"stele_group_lag_records", FROM_GROUPS, offsetof(struct stele_group_view, lag_records)},
     {"stele_group_lag_seconds", FROM_GROUPS, offsetof(struct stele_group_view, lag_us)},
+    {"stele_group_lag_state", FROM_LAG_STATES, 0},
+    {"stele_group_uncommitted_partitions", FROM_GROUPS, offsetof(struct stele_group_view, uncommitted)},
+    {"stele_share_group_dead_letter_state", FROM_LETTERS, 0},
+    {"stele_backup_state", FROM_BACKUP, 0},
     {"stele_share_group_acquired_records", FROM_GROUPS, offsetof(struct stele_group_view, acquired)},
     {"stele_share_group_retry_records", FROM_GROUPS, offsetof(struct stele_group_view, retry)},
     {"stele_share_group_archiving_records", FROM_GROUPS, offsetof(struct stele_group_view, archiving)},
@@ -194,6 +201,16 @@ static void put_budget(struct walk *walk, enum stele_budget_kind kind, enum budg
     }
 }
 
+static void put_group_states(struct walk *walk, bool is_of_letters)
+{
+    walk->sample.second_label = is_of_letters ? "cause" : "state";
+    for (const struct stele_group_view *group = walk->observation->groups; group != NULL; group = group->next) {
+        walk->sample.second_value = is_of_letters ? group->letters_cause : group->lag_state;
+        if (walk->sample.second_value != NULL)
+            put_known(walk, group->name, 1);
+    }
+}
+
 static void put_labelled(struct walk *walk, const struct labelled *labelled)
 {
     const struct stele_observation *observation = walk->observation;
@@ -216,6 +233,15 @@ static void put_labelled(struct walk *walk, const struct labelled *labelled)
     case FROM_GROUPS:
         for (const struct stele_group_view *group = observation->groups; group != NULL; group = group->next)
             put_known(walk, group->name, member_of(group, labelled->member));
+        return;
+    case FROM_LAG_STATES:
+    case FROM_LETTERS:
+        put_group_states(walk, labelled->source == FROM_LETTERS);
+        return;
+    case FROM_BACKUP:
+        walk->sample.second_label = "cause";
+        walk->sample.second_value = stele_restore_cause_name(observation->backup.cause);
+        put_known(walk, stele_restore_state_name(stele_restore_cluster_state(observation->backup.cause)), 1);
         return;
     case FROM_WINDOWS:
         walk->sample.second_label = "partition";

@@ -10,6 +10,7 @@
 #include <string.h>
 
 enum { READ_FAILURE_MS = 300000 }; /* for so long, the status reports a read that has failed */
+enum { GUARD_UNVERIFIED_UNTIL_AUDIT = 2901, GUARD_UNVERIFIED_UNTIL_SNAPSHOT = 2902 };
 
 const char stele_upload_service_kind = 0;
 
@@ -37,6 +38,8 @@ void stele_partition__take_tier(struct stele_partition *partition, const struct 
     }
     if (stele_tier_or_none(record)->end_offset < stele_partition__tier(partition)->end_offset)
         stele_partition__forget_hints(partition);
+    if (record != NULL && record->lost_end_offset == 0 && stele_partition__tier(partition)->lost_end_offset > 0)
+        partition->tier.repaired_offset = record->metadata_offset;
     stele_tier_unref(partition->tier.record);
     partition->tier.record = record;
 }
@@ -161,6 +164,22 @@ int64_t stele_partition__truncated_tier_end(const struct stele_partition *partit
     return stele_max_i64(open.txn_first_offset, stele_log_start_offset(partition->log));
 }
 
+bool stele_partition__owes_audit(const struct stele_partition *partition, int64_t check_offset)
+{
+    const struct stele_tier_record *tier = stele_partition__tier(partition);
+    return stele_tier_has_pieces(tier) && check_offset != 0 && check_offset != tier->checked_offset &&
+           check_offset != partition->tier.lead.checked_offset;
+}
+
+static bool is_unverified(const struct stele_partition *partition)
+{
+    const struct stele_node_context *node = partition->shard->node;
+    const int64_t repaired_offset = stele_partition__is_backed_up(partition) ? partition->tier.repaired_offset : 0;
+    return (stele_partition__owes_audit(partition, node->check_offset) && STELE_GUARD(GUARD_UNVERIFIED_UNTIL_AUDIT)) ||
+           (repaired_offset > 0 && node->backup_offset <= repaired_offset &&
+            STELE_GUARD(GUARD_UNVERIFIED_UNTIL_SNAPSHOT));
+}
+
 bool stele_partition__tier_status(const struct stele_partition *partition, struct stele_tier_status *out_status)
 {
     const struct stele_tier_record *tier = stele_partition__tier(partition);
@@ -176,6 +195,7 @@ bool stele_partition__tier_status(const struct stele_partition *partition, struc
     const struct stele_log *log = partition->log;
     out_status->local_start_offset = stele_log_start_offset(log);
     out_status->interval_ms = partition->config.upload_interval_ms;
+    out_status->is_unverified = is_unverified(partition);
     out_status->cause = lead->cause;
     out_status->message = lead->failure != NULL ? lead->failure : "";
     const struct stele_remote_failure *read = partition->remote.failure;

@@ -25,6 +25,7 @@ struct stele_tier_lead {
     int64_t tombstones_held_ms;               /* see stele_uploaded_hold_tombstones */
     int64_t superseded_offset;                /* with the next, for the record that outdates the backup */
     int64_t superseded_until_ms;              /* 0: its objects need not be kept */
+    int64_t checked_offset;                   /* as in TierRecord, of this leader's last audit */
     int32_t cause;                            /* of the uploader's last failure; 0: none */
     char *failure;                            /* NULL: none, or there was no memory */
 };
@@ -32,9 +33,10 @@ struct stele_tier_lead {
 struct stele_tier_part {
     const struct stele_tier_record *record; /* holds a reference; NULL: none. Read it with stele_partition__tier. */
     struct stele_tier_lead lead;
-    int64_t stop_offset;    /* a stopping node waits until the backup has the records below it */
-    bool is_reporting;      /* a record is on its way to the controller */
-    enum stele_err refusal; /* of the last report */
+    int64_t stop_offset;     /* a stopping node waits until the backup has the records below it */
+    int64_t repaired_offset; /* the snapshots up to this metadata offset name missing objects; 0: none do */
+    bool is_reporting;       /* a record is on its way to the controller */
+    enum stele_err refusal;  /* of the last report */
 };
 
 /** Never NULL. Valid until the partition's next state arrives. */
@@ -52,6 +54,8 @@ void stele_partition__wake_uploader(struct stele_partition *partition);
 
 bool stele_partition__wants_uploads(const struct stele_partition *partition);
 bool stele_partition__is_backed_up(const struct stele_partition *partition);
+/** Of a leader: whether no audit has ended since the cluster last asked for one. */
+bool stele_partition__owes_audit(const struct stele_partition *partition, int64_t check_offset);
 /** Whether a record that this leader proposed may still arrive. */
 bool stele_partition__is_proposing(const struct stele_partition *partition);
 /** Whether a deletion of records must be committed in a tier record first. */

@@ -54,6 +54,8 @@ struct stele_uploaded_log stele_uploaded_log_of(struct stele_partition *partitio
     const struct stele_clock_reading clock = stele_partition__clock(partition);
     const int64_t stable_offset = stele_log_last_stable_offset(log);
     const int64_t from = stele_max_i64(tier->end_offset, stele_log_start_offset(log));
+    const int64_t check_offset = partition->shard->node->check_offset;
+    const bool owes_audit = stele_partition__owes_audit(partition, check_offset);
     struct stele_uploaded_log view = {
         .name = partition->name,
         .tier = tier,
@@ -84,6 +86,8 @@ struct stele_uploaded_log stele_uploaded_log_of(struct stele_partition *partitio
         .trimmed_offset = partition->tier.lead.trimmed_offset,
         .expiry_ms = clock.is_trusted ? clock.expiry_ms : -1,
         .is_clock_ahead = clock.skew_ms > STELE_CLOCK_TOLERANCE_MS && clock.timestamp_ms > clock.expiry_ms,
+        .checked_offset = owes_audit || check_offset == 0 ? tier->checked_offset : check_offset,
+        .owed_check_offset = owes_audit ? check_offset : 0,
         .lagged_offset = INT64_MAX};
     if (tier->is_tiered && !view.is_busy)
         judge_segments(partition, &view);
@@ -120,6 +124,22 @@ void stele_uploaded_note_head(struct stele_partition *partition, const struct st
 void stele_uploaded_note_whole(struct stele_partition *partition)
 {
     stele_partition__forget_missed_read(partition);
+}
+
+void stele_uploaded_note_checked(struct stele_partition *partition, int64_t check_offset)
+{
+    partition->tier.lead.checked_offset = check_offset;
+}
+
+enum stele_uploaded_sync stele_uploaded_sync(struct stele_partition *partition, int64_t offset)
+{
+    if (stele_replica__view(partition).synced_offset >= offset)
+        return STELE_UPLOADED_SYNCED;
+    if (partition->flush.running != NULL || partition->flush.is_wanted || partition->names.are_syncing)
+        return STELE_UPLOADED_SYNCING;
+    stele_partition__name(partition);
+    stele_partition__flush(partition);
+    return STELE_UPLOADED_SYNC_STARTED;
 }
 
 void stele_uploaded_watch(struct stele_partition *partition)

@@ -34,12 +34,14 @@ struct stele_uploaded_log {
     int64_t waiting_bytes;       /* an estimate for its part from tier->end_offset to stable_offset */
     int64_t least_waiting_bytes; /* a lower bound for that part, by which retention may delete */
     int64_t gaps_below, tombstone_horizon;
-    int64_t sealed_end;     /* of the segment that holds tier->end_offset; INT64_MAX: it is the active one */
-    int64_t truncated_end;  /* a mirror's truncation gives up the records from here on; -1: there is none */
-    int64_t wanted_start;   /* DeleteRecords or a mirror's source has deleted the records below it */
-    int64_t trimmed_offset; /* the same, also for a log that is not tiered */
-    int64_t expiry_ms;      /* the wall time for retention.ms; -1: the clock is not trusted */
-    bool is_clock_ahead;    /* of the reference time, and no majority of the voters says which of the two is right */
+    int64_t sealed_end;        /* of the segment that holds tier->end_offset; INT64_MAX: it is the active one */
+    int64_t truncated_end;     /* a mirror's truncation gives up the records from here on; -1: there is none */
+    int64_t wanted_start;      /* DeleteRecords or a mirror's source has deleted the records below it */
+    int64_t trimmed_offset;    /* the same, also for a log that is not tiered */
+    int64_t expiry_ms;         /* the wall time for retention.ms; -1: the clock is not trusted */
+    bool is_clock_ahead;       /* of the reference time, and no majority of the voters says which of the two is right */
+    int64_t checked_offset;    /* for the next record */
+    int64_t owed_check_offset; /* the BackupRecord's check_offset if no audit has ended for it; otherwise 0 */
 
     /* Only for a tiered log. Below each of these, whole segments ... */
     int64_t expired_offset; /* ... have passed the retention of both tiers; only while the bucket has no piece */
@@ -63,6 +65,11 @@ STELE_MUST_CHECK enum stele_err stele_uploaded_propose(struct stele_partition *p
 void stele_uploaded_note_head(struct stele_partition *partition, const struct stele_piece_footer *head);
 /** An audit has found every piece. */
 void stele_uploaded_note_whole(struct stele_partition *partition);
+/** An audit for that check_offset has ended, and the record has what it found. */
+void stele_uploaded_note_checked(struct stele_partition *partition, int64_t check_offset);
+enum stele_uploaded_sync { STELE_UPLOADED_SYNCED, STELE_UPLOADED_SYNCING, STELE_UPLOADED_SYNC_STARTED };
+/** Whether the records below `offset` are on the disk. If not, it starts a flush unless one is under way. */
+enum stele_uploaded_sync stele_uploaded_sync(struct stele_partition *partition, int64_t offset);
 /** Has the uploader woken when the high watermark moves. */
 void stele_uploaded_watch(struct stele_partition *partition);
 /** Until then (monotonic), the leader's compaction removes no further tombstones, which would void a new chain. */

@@ -450,18 +450,19 @@ static enum stele_letter_fault find_target(struct share_letters *letters)
     const struct share_partition *partition = letters->partition;
     const char *name = partition->config.dead_letter_topic;
     const char *prefix = partition->shard->node->share_limits.dead_letter_prefix;
-    const struct stele_metadata_view *view = stele_shard_view(partition->shard);
-    const struct stele_metadata_topic *topic = stele_metadata_view_topic(view, name);
+    const struct stele_group_offset source = {.topic_id = partition->key.topic_id};
+    const enum stele_letters_cause cause = stele_share_letters_cause(partition->shard, name, &source, 1);
+    const struct stele_metadata_topic *topic = stele_metadata_view_topic(stele_shard_view(partition->shard), name);
     if (strcmp(letters->target_name, name) != 0) /* the fault was another topic's */
         letters->fault = STELE_LETTER_NO_CODE;
     (void)snprintf(letters->target_name, sizeof(letters->target_name), "%s", name);
     if (strncmp(name, prefix, strlen(prefix)) != 0 || strncmp(name, "__", 2) == 0)
         return STELE_LETTER_BAD_NAME;
-    if (topic == NULL || topic->partition_count == 0)
+    if (topic == NULL || cause == STELE_LETTERS_MISSING)
         return STELE_LETTER_NO_TOPIC;
-    if (!stele_share_takes_dead_letters(view, topic) && STELE_GUARD(1117))
+    if (cause == STELE_LETTERS_NOT_ENABLED && STELE_GUARD(1117))
         return STELE_LETTER_NOT_ENABLED;
-    if (stele_uuid_equal(&topic->topic_id, &partition->key.topic_id))
+    if (cause == STELE_LETTERS_OWN_TOPIC)
         return STELE_LETTER_OWN_TOPIC;
     letters->target =
         (struct stele_partition_key){topic->topic_id, partition->key.number % (int32_t)topic->partition_count};

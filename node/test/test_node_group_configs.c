@@ -155,8 +155,7 @@ static void test_a_group_without_configs_is_forgotten_with_its_history(void **st
 
 static bool takes_letters(void)
 {
-    const struct stele_metadata_view *view = stele_shard_view(shard());
-    return stele_share_takes_dead_letters(view, stele_metadata_view_topic(view, "dlq.a"));
+    return stele_share_letters_cause(shard(), "dlq.a", NULL, 0) == STELE_LETTERS_WORK;
 }
 
 static void test_a_topic_allows_dead_letters(void **state)

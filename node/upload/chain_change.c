@@ -10,7 +10,11 @@
 enum {
     STEP_BYTES = 8 << 20,   /* of one job, so that syncs do not wait long for a thread */
     ABORTED_MAX = 32 << 10, /* a piece ends with the step that reaches this many aborted transactions */
+    SYNC_POLL_MS = 5,
+    FLUSHES_MAX = 3,
 };
+
+enum { GUARD_SYNC_BEFORE_BACKUP = 2900 };
 
 static struct stele_chain_change *change_of(struct stele_bucket_task *task)
 {
@@ -25,6 +29,7 @@ static struct stele_mem *mem_of(const struct stele_chain_change *change)
 static void drop_piece(struct stele_bucket_task *task)
 {
     struct stele_chain_change *change = change_of(task);
+    stele_timer_cancel(task->shard->wheel, &change->sync_timer);
     stele_log_export_release(mem_of(change), &change->step);
     while (change->range_count > 0)
         stele_slice_release(&change->ranges[--change->range_count]);
@@ -296,6 +301,42 @@ static void begin_piece(struct stele_bucket_task *task)
         fail(change, STELE_NO_MEMORY);
 }
 
+static void begin_upload(struct stele_chain_change *change)
+{
+    if (stele_tier_has_pieces(&change->next))
+        stele_bucket_task_load_head(&change->task, begin_piece);
+    else if (STELE_GUARD(1284))
+        stele_bucket_task_check(&change->task, begin_piece);
+    else
+        begin_piece(&change->task);
+}
+
+/* A disk that refuses the flush must not keep the other partitions from their turns. */
+static void await_sync(struct stele_timer *timer)
+{
+    struct stele_chain_change *change = STELE_CONTAINER_OF(timer, struct stele_chain_change, sync_timer);
+    struct stele_shard *shard = change->task.shard;
+    struct stele_uploaded_log log;
+    struct stele_partition *partition = find(change, &log);
+    if (partition == NULL)
+        return;
+    if (log.is_busy) {
+        fail(change, STELE_OPERATION_NOT_ATTEMPTED);
+        return;
+    }
+    const enum stele_uploaded_sync sync = stele_uploaded_sync(partition, change->plan.bound);
+    change->flush_count += sync == STELE_UPLOADED_SYNC_STARTED;
+    if (sync == STELE_UPLOADED_SYNCED) {
+        begin_upload(change);
+    } else if (change->flush_count <= FLUSHES_MAX) {
+        stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + SYNC_POLL_MS);
+    } else {
+        (void)stele_bucket_fail(&change->task.call, STELE_BUCKET_LOCAL,
+                                "cannot sync the local log before its upload; free disk space, memory or descriptors");
+        stele_bucket_task_end(&change->task);
+    }
+}
+
 struct stele_chain_change *stele_chain_change_new(struct stele_shard *shard, const struct stele_partition_key *key,
                                                   const struct stele_uploaded_log *log,
                                                   const struct stele_upload_plan *plan, uint32_t *serial)
@@ -311,6 +352,7 @@ struct stele_chain_change *stele_chain_change_new(struct stele_shard *shard, con
     change->leader_epoch = log->leader_epoch;
     change->generation = log->generation;
     change->serial = serial;
+    stele_timer_init(&change->sync_timer, await_sync);
     change->next = plan->seek != STELE_SEEK_NONE ? *log->tier : stele_upload_begun(log, plan);
     STELE_ASSERT(plan->seek != STELE_SEEK_NONE ||
                  (change->next.end_offset == plan->from && plan->bound <= log->stable_offset));
@@ -325,10 +367,8 @@ void stele_chain_change_start(struct stele_chain_change *change)
 {
     if (change->plan.seek != STELE_SEEK_NONE)
         seek(&change->task);
-    else if (stele_tier_has_pieces(&change->next))
-        stele_bucket_task_load_head(&change->task, begin_piece);
-    else if (STELE_GUARD(1284))
-        stele_bucket_task_check(&change->task, begin_piece);
+    else if (!change->next.is_tiered && STELE_GUARD(GUARD_SYNC_BEFORE_BACKUP))
+        await_sync(&change->sync_timer);
     else
-        begin_piece(&change->task);
+        begin_upload(change);
 }

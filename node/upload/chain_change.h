@@ -1,7 +1,10 @@
 /* Carries out a seek or an upload of upload_plan.h. Its result is the record to propose; it commits nothing itself.
  *
  * An upload is one piece. It reads the head's footer, passes the batches through the piece writer in jobs, and sends
- * the ranges of the segment files with the new footer. So its memory does not depend on the size of a piece. */
+ * the ranges of the segment files with the new footer. So its memory does not depend on the size of a piece.
+ *
+ * The records of a backup are synced first. Otherwise a power loss could take them from the log, which would then
+ * supersede the backup. A tiered log needs no sync, because it continues at the bucket's end. */
 #ifndef STELE_NODE_UPLOAD_CHAIN_CHANGE_H
 #define STELE_NODE_UPLOAD_CHAIN_CHANGE_H
 
@@ -22,6 +25,8 @@ struct stele_chain_change {
     int32_t leader_epoch;
     int64_t generation;
     uint32_t *serial;
+    struct stele_timer sync_timer;
+    int flush_count;                 /* that it has started */
     struct stele_partition *reading; /* while a job runs */
     struct stele_job job;
     struct stele_log_export step;

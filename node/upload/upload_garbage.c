@@ -20,6 +20,7 @@ void stele_upload__begin_garbage(struct stele_upload_entry *entry, const struct 
     const struct stele_tier_record *tier = log->tier;
     garbage->audit_ms = garbage->audit_gap_ms = 0;
     garbage->orphan_version = 0;
+    garbage->checked_offset = 0;
     garbage->check_ms = tier->lost_end_offset > 0 || garbage->loss.end_offset > 0 ? 0 : INT64_MAX;
     garbage->has_loss = false;
     /* Otherwise leaders that change more often than the history lasts would never delete anything. */
@@ -54,6 +55,7 @@ static void note_loss(struct stele_upload_entry *entry, const struct stele_uuid 
     const bool is_news = loss->offset != garbage->loss.offset || loss->end_offset != garbage->loss.end_offset;
     garbage->loss = *loss;
     garbage->has_loss = true;
+    garbage->checked_offset = garbage->checking_offset;
     if (loss->end_offset <= log.tier->start_offset) {
         if (stele_uuid_equal(&log.tier->first.cluster_id, own_id)) /* inherited pieces were not listed */
             stele_uploaded_note_whole(partition);
@@ -150,6 +152,7 @@ static void start_sweep(struct stele_upload_entry *entry, const struct stele_upl
         return;
     garbage->runs_order = is_order;
     garbage->runs_check = is_check;
+    garbage->checking_offset = entry->uploader->shard->node->check_offset;
     if (is_check)
         garbage->check_ms = INT64_MAX;
     stele_sweep_start(sweep);
@@ -180,6 +183,8 @@ int64_t stele_upload__look_at_garbage(struct stele_upload_entry *entry, struct s
     int64_t look_ms = garbage->audit_ms;
     if (entry->turns[STELE_LANE_SWEEPS].task != NULL)
         return look_ms;
+    if (log->owed_check_offset != 0 && log->owed_check_offset != garbage->checked_offset)
+        garbage->check_ms = 0;
     const int64_t due_ms = garbage->ordered_ms + (STELE_GUARD(1007) ? log->config->remote_delete_delay_ms : 0);
     const bool is_ripe = garbage->has_order && now_ms >= due_ms;
     if (is_ripe)

@@ -35,6 +35,8 @@ void stele_upload_signals_look(struct stele_upload_signals *signals, const struc
     const struct stele_backup_record old = signals->has_seen ? signals->seen : *record;
     if (node->options.bucket == NULL)
         return;
+    if (!signals->has_seen && record->check_offset != 0)
+        signals->due |= STELE_SIGNAL_LOOK;
     signals->has_seen = true;
     signals->seen = *record;
     signals->seen.writer_state = node->writer_state;

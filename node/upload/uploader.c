@@ -25,6 +25,7 @@ static void propose(struct stele_upload_entry *entry, struct stele_partition *pa
     STELE_ASSERT(!log->is_proposing && log->leader_epoch == entry->leader_epoch); /* invariant 1 */
     const struct stele_node_context *node = entry->uploader->shard->node;
     stele_upload_keep_superseded(log, &next);
+    next.checked_offset = node->feature_level >= STELE_FEATURE_CHECKED_OFFSET ? log->checked_offset : 0;
     stele_upload_finish_record(log, node->feature_level >= STELE_FEATURE_BACKUP_HISTORY, &next);
     stele_sweep_note(entry->garbage.has_order && node->history_offset > 0 ? &entry->garbage.order : NULL, &next);
     if (next.end_offset < tier->end_offset)
@@ -92,6 +93,11 @@ static void changed(struct stele_bucket_task *task)
     entry->prefers_upload = is_seek; /* neither starves the other, whichever fails */
     if (task->has_lost_footer && !is_of_draft && !entry->is_broken && change->next.is_tiered)
         entry->garbage.check_ms = stele_upload__now(entry);
+    if (task->has_lost_footer && !is_of_draft && !change->next.is_tiered) { /* its new chain would hide the loss */
+        entry->garbage.loss =
+            (struct stele_chain_loss){.offset = task->loading.base_offset, .end_offset = task->loading.end_offset};
+        entry->garbage.has_loss = true;
+    }
     entry->is_broken = (task->has_lost_footer && !is_of_draft) || (entry->is_broken && !is_proposed);
     if (task->has_lost_footer && is_of_draft)
         entry->draft.chain = (struct stele_tier_record){.version = 0};
@@ -217,6 +223,13 @@ static int64_t look_at_chain(struct stele_upload_entry *entry, struct stele_part
     struct stele_upload_plan plan = plan_for(entry, log);
     if (plan.commits && node->feature_level >= STELE_FEATURE_TIERS)
         return commit(entry, partition, log, &plan.next);
+    if (log->owed_check_offset != 0 && log->owed_check_offset == entry->garbage.checked_offset) {
+        stele_uploaded_note_checked(partition, log->owed_check_offset);
+        return now_ms;
+    }
+    if (node->feature_level >= STELE_FEATURE_CHECKED_OFFSET && stele_tier_has_pieces(log->tier) &&
+        log->checked_offset != log->tier->checked_offset)
+        return commit(entry, partition, log, log->tier);
     note_waiting(entry, partition, log, &plan);
     plan = plan_for(entry, log);
     if (!plan.is_replacing)
@@ -418,8 +431,8 @@ void stele_uploader_signal(struct stele_shard *shard, unsigned signals)
     }
     for (struct stele_upload_entry *entry = uploader->entries; entry != NULL; entry = entry->hh.next) {
         struct stele_upload_turn *turn = &entry->turns[STELE_LANE_CHANGES];
-        if ((signals & (STELE_SIGNAL_UPLOAD | STELE_SIGNAL_CHECK)) != 0 || (retries && turn->backoff_ms > 0) ||
-            ((signals & STELE_SIGNAL_SWEEP) != 0 && entry->garbage.is_waiting))
+        if ((signals & (STELE_SIGNAL_UPLOAD | STELE_SIGNAL_CHECK | STELE_SIGNAL_LOOK)) != 0 ||
+            (retries && turn->backoff_ms > 0) || ((signals & STELE_SIGNAL_SWEEP) != 0 && entry->garbage.is_waiting))
             stele_upload__wake(entry);
         entry->is_hurried = entry->is_hurried || (signals & STELE_SIGNAL_UPLOAD) != 0;
         if ((signals & STELE_SIGNAL_CHECK) != 0)

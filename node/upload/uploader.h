@@ -14,6 +14,9 @@
 
 #include "node/core/shard.h"
 
+/** From this feature level on, a TierRecord tells later leaders that an audit has ended. Below it, each repeats it. */
+enum { STELE_FEATURE_CHECKED_OFFSET = 9 };
+
 /** Before any shard runs. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_uploader_new(struct stele_shard *shard);
 enum stele_upload_signal {
@@ -21,6 +24,7 @@ enum stele_upload_signal {
     STELE_SIGNAL_UPLOAD = 2, /* upload what waits */
     STELE_SIGNAL_CHECK = 4,  /* look for missing pieces */
     STELE_SIGNAL_RETRY = 8,  /* end the backoff of failed uploads */
+    STELE_SIGNAL_LOOK = 16,  /* an audit from before the start may be owed */
 };
 /** On the shard, with any of those. */
 void stele_uploader_signal(struct stele_shard *shard, unsigned signals);

@@ -49,6 +49,8 @@ struct stele_upload_garbage {
     bool is_partial;             /* a sweep has spared objects because the bucket was full */
     int64_t check_ms;            /* when to look for missing pieces; INT64_MAX: not before the next audit */
     bool runs_order, runs_check; /* what the last task does: either or both */
+    int64_t checking_offset;     /* the BackupRecord's check_offset when that task began */
+    int64_t checked_offset;      /* the same, of the last check that ended in this leadership */
     bool has_loss;               /* `loss` is of the present chain */
     struct stele_chain_loss loss;
 };

@@ -1,0 +1,195 @@
+"""Each row of a table produces a cause, and the command line, the console, the doctor and the metrics must all show it."""
+
+import json
+import re
+import subprocess
+from collections.abc import Callable
+from typing import Any
+
+from confluent_kafka import Consumer
+from harness import Cluster, Failure, run_test, wait_for
+
+SETTINGS: dict[str, object] = {
+    "group.lag.interval.ms": 100,
+    "group.initial.rebalance.delay.ms": 0,
+    "offsets.topic.num.partitions": 1,
+    "log.retention.check.interval.ms": 100,
+    "remote.upload.interval.ms": 3600000,
+}
+STATES = ["current", "behind", "superseded", "unknown", "failing", "off"]
+LETTERS = "errors.deadletterqueue"
+Step = str | Callable[[], object]
+
+
+def cli(cluster: Cluster, *words: str) -> Any:
+    return json.loads(cluster.stele(*words, "-o", "json", check=False).stdout)
+
+
+def console(cluster: Cluster, route: str) -> Any:
+    return json.loads(cluster[1].get(f"/api/{route}")[1])
+
+
+def doctor(cluster: Cluster, question: str) -> Any:
+    return next((row for row in cli(cluster, "doctor")["verdicts"] if row["question"] == question), {})
+
+
+def metrics(cluster: Cluster, pattern: str) -> list[Any]:
+    return re.findall(f"(?m)^{pattern}", "".join(node.get("/metrics")[1] for node in cluster.nodes if node.is_running()))
+
+
+def backup(cluster: Cluster) -> list[object]:
+    done = cluster.stele("backup", "status", "-o", "json", check=False)
+    status, page, verdict = json.loads(done.stdout), console(cluster, "backup"), doctor(cluster, "backup")
+    assert (done.returncode == 0) == (status["state"] in ("current", "behind")), done
+    if status["enabled"] and status["lost_offsets"] != page["lost_offsets"]:
+        raise Failure(f"the losses differ: {status}, {page}")
+    nodes = metrics(cluster, r'stele_backup_state{state="(\w+)",cause="(\w+)"} 1')
+    return [
+        *(f"{report['state']} {report['state_cause']}" for report in (status, page)),
+        f"{verdict['state']} {verdict['cause']}" if verdict else None,
+        " ".join(max(nodes, key=lambda labels: STATES.index(labels[0]))),
+    ]
+
+
+def letters(cluster: Cluster) -> list[object]:
+    return [
+        cluster.json("group", "describe", "g")["groups"][0]["dead_letter_cause"],
+        console(cluster, "group?group=g").get("dead_letter_cause"),
+        doctor(cluster, "dead_letters").get("cause"),
+        *metrics(cluster, r'stele_share_group_dead_letter_state{group="g",cause="(\w+)"} 1'),
+    ]
+
+
+def lag(cluster: Cluster) -> list[object]:
+    return [
+        cluster.json("group", "describe", "g")["groups"][0]["lag_state"],
+        *(group["lag_state"] for group in console(cluster, "groups").get("groups", [])),
+        doctor(cluster, "lag").get("state"),
+        *metrics(cluster, r'stele_group_lag_state{group="g",state="(\w+)"} 1'),
+    ]
+
+
+def under_replicated(cluster: Cluster) -> list[object]:
+    findings = [row for row in cli(cluster, "doctor")["findings"] if row["rule"] in ("under_replicated", "under_min_isr")]
+    return [
+        cli(cluster, "cluster", "status")["lagging_partitions"],
+        sum(topic["under_replicated_partitions"] for topic in console(cluster, "topics")["topics"]),
+        sum(row["subject_count"] for row in findings),
+        sum(map(int, metrics(cluster, r"stele_under_replicated_partitions (\d+)"))),
+    ]
+
+
+def run_table(cluster: Cluster, table: list[tuple[Callable[[Cluster], list[object]], object, list[Step]]]) -> None:
+    """A step is a function, or a command whose input is one record. The doctor is silent about what is healthy or off."""
+
+    def agree(question: Callable[[Cluster], list[object]], verdict: object) -> bool:
+        of_doctor = None if verdict in ("current none", "off not_enabled", "none", "not_set", "current") else verdict
+        if (seen := question(cluster)) != [verdict, verdict, of_doctor, verdict]:
+            raise Failure(f"the command line, console, doctor and metrics say {seen}")
+        return True
+
+    for question, verdict, steps in table:
+        for step in steps:
+            _ = cluster.stele(*step.split(), stdin="1\n") if isinstance(step, str) else step()
+        wait_for(f"{question.__name__}: {verdict}", lambda question=question, verdict=verdict: agree(question, verdict))
+
+
+def start_with_bucket(cluster: Cluster) -> None:
+    (cluster.work / "bucket").mkdir()
+    for node in cluster.nodes:
+        node.settings["remote.storage.url"] = f"file://{cluster.work}/bucket"
+    cluster.start()
+
+
+def backups(cluster: Cluster) -> None:
+    start_with_bucket(cluster)
+    cluster.create_topic("t", 1, {"remote.storage.enable": "true"})
+    cluster.create_topic("u")
+    home = cluster.work / "bucket" / cli(cluster, "backup", "status")["bucket_id"]
+    t, u = (home / row["id"] for row in cluster.json("topic", "describe", "t", "u")["topics"])
+
+    def request() -> None:
+        cluster.stele("backup", "now", "--check", "--timeout", 100, check=False)
+
+    def lose_piece() -> None:
+        cluster.stele("config", "set", "--topic", "t", "local.retention.ms=1")
+        wait_for("the local retention", lambda: cluster.partitions()["t", 0]["local_start_offset"] == 2)
+        min(t.rglob("*.log")).unlink()
+
+    def lose_snapshots() -> None:
+        cluster[1].pause()
+        (home / "metadata").rename(cluster.work / "aside")
+        (home / "metadata").touch()  # so that no new one follows
+        cluster[1].resume()
+
+    run_table(cluster, [
+        (backup, "off not_enabled", []),
+        (backup, "current none", ["produce t", "config set --cluster remote.backup.enable=true", "backup now"]),
+        (backup, "behind waiting", ["produce t"]),
+        (backup, "failing upload_fails", [u.touch, "produce u", request]),
+        (backup, "failing objects_missing", [u.unlink, "backup now", lose_piece, request]),
+        (backup, "current none", ["topic trim t/0 --before 1", "backup now"]),
+        (backup, "failing snapshot_fails", [lose_snapshots]),
+        (backup, "current none", [(home / "metadata").unlink, "backup now"]),
+        (backup, "failing other_writer", [(home / "writers" / f"stopped-{1:010}-{1:010}").touch, request]),
+    ])  # fmt: skip
+
+
+def dead_letters(cluster: Cluster) -> None:
+    workers: list[subprocess.Popen[bytes]] = []
+
+    def start_failing_worker() -> None:
+        command = cluster.command("consume", "t", "--share-group", "g", "--exec", "false")
+        workers.append(cluster.spawn(command, stderr=subprocess.DEVNULL))
+
+    cluster.create_topic("t")
+    cluster.stele("config", "set", "--group", "g", "share.auto.offset.reset=earliest", "share.delivery.count.limit=1")
+    run_table(cluster, [
+        (letters, "not_set", ["produce t", "consume t --share-group g -n 1"]),
+        (letters, "missing", [f"config set --group g {LETTERS}.topic.name=dlq.t"]),
+        (letters, "not_enabled", ["topic create dlq.t -p 1"]),
+        (letters, "none", [f"config set --topic dlq.t {LETTERS}.group.enable=true", "produce dlq.t"]),
+        (letters, "compacted", ["config set --topic t cleanup.policy=delete", "config set --cluster log.cleanup.policy=compact"]),
+        (letters, "own_topic", ["consume dlq.t --share-group g -n 1"]),
+        (letters, "write_failed", ["produce t", start_failing_worker]),
+        (letters, "unwritten", [lambda: workers[0].terminate()]),
+    ])  # fmt: skip
+
+
+def lags(cluster: Cluster) -> None:
+    cluster.create_topic("t")
+    member = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g", "enable.auto.commit": False})
+    member.subscribe(["t"])
+    run_table(cluster, [
+        (lag, "uncommitted", [lambda: wait_for("the assignment", lambda: member.poll(0.1) or member.assignment())]),
+        (lag, "current", [member.close, "group reset-offsets g t --to 0 --create"]),
+        (lag, "behind", ["produce t"]),
+    ])  # fmt: skip
+
+
+def a_node_stops(cluster: Cluster) -> None:
+    start_with_bucket(cluster)
+    for topic in "t", "moved":
+        cluster.create_topic(topic)
+    run_table(cluster, [
+        (under_replicated, 0, ["partition reassign moved/0=1,2 --wait"]),
+        (under_replicated, 1, [cluster[3].stop]),
+        (under_replicated, 1, ["partition reassign moved/0=1,2,3"]),
+    ])  # fmt: skip
+    for topic, state in ("t", "under_replicated"), ("moved", "reassigning"):
+        assert cluster.partitions()[topic, 0]["state"] == state
+    cluster.start()
+    cluster.create_topic("dlq.t", 1, {f"{LETTERS}.group.enable": "true"})
+    cluster.stele("config", "set", "--group", "g", "share.auto.offset.reset=earliest", f"{LETTERS}.topic.name=dlq.t")
+    cluster.stele("config", "set", "--cluster", "remote.backup.enable=true")
+    run_table(cluster, [
+        (letters, "none", ["produce t", "consume t --share-group g -n 1", "partition reassign t/0=3 --wait"]),
+        (letters, "unchecked", [cluster[3].stop]),
+        (lag, "unknown", []),
+        (backup, "unknown no_leader", []),
+    ])  # fmt: skip
+
+
+run_test(backups, size=1, settings=SETTINGS, start=False)
+run_test(dead_letters, lags, size=1, settings=SETTINGS)
+run_test(a_node_stops, settings=SETTINGS, start=False)
