@@ -8,11 +8,14 @@
 
 #include <string.h>
 
+enum { UPLOAD_WAIT_MS = 10000, POLL_MS = 100 };
+
 void stele_undo_notice_init(struct stele_undo_notice *notice, const struct stele_cli *cli)
 {
     static const struct stele_setting settings[] = {
-        {"client.id", "stele"}, {"request.timeout.ms", "2000"}, {NULL, NULL}};
-    *notice = (struct stele_undo_notice){.client = stele_cli_side_client(cli, cli->bootstrap, settings)};
+        {"client.id", "stele"}, {"request.timeout.ms", "3000"}, {NULL, NULL}};
+    *notice = (struct stele_undo_notice){.client = stele_cli_side_client(cli, cli->bootstrap, settings),
+                                         .wait_ms = UPLOAD_WAIT_MS};
     if (notice->client == NULL || stele_backup_describe(notice->client, &notice->backup).code != 0)
         return;
     if (!notice->backup->is_enabled || notice->backup->url[0] == 0 || notice->backup->history_ms <= 0) {
@@ -21,36 +24,81 @@ void stele_undo_notice_init(struct stele_undo_notice *notice, const struct stele
     }
 }
 
-/* -1: not known. */
-static int64_t count_unsaved(struct stele_client *client, const struct stele_backup_topic *topic)
+/* NULL: the controller does not list it. */
+static const struct stele_backup_topic *find_topic(const struct stele_backup_description *backup, const char *name)
 {
-    struct stele_log_descriptions *logs = NULL;
-    int64_t count = 0;
-    if (stele_topic_logs(client, topic->name, -1, 0, &logs).code != 0)
-        return -1;
-    for (size_t i = 0; i < logs->log_count && count >= 0; i++) {
-        const struct stele_log_description *log = logs->logs[i];
-        const int64_t saved_end = i < topic->partition_count ? topic->end_offsets[i] : -1;
-        count = log->code != 0 || stele_missing_range_of(log).end_offset > 0
-                    ? -1
-                    : count + stele_max_i64(log->log_end_offset - stele_max_i64(saved_end, log->log_start_offset), 0);
+    for (size_t i = 0; backup != NULL && i < backup->topic_count; i++) {
+        if (strcmp(backup->topics[i]->name, name) == 0 && backup->topics[i]->partition_count > 0)
+            return backup->topics[i];
     }
-    stele_log_descriptions_free(logs);
-    return count;
+    return NULL;
+}
+
+/* Whether an upload could add records of `logs` to the backup. */
+static bool lacks_records(const struct stele_backup_topic *topic, const struct stele_log_descriptions *logs)
+{
+    for (size_t i = 0; topic != NULL && i < logs->log_count && i < topic->partition_count; i++) {
+        struct stele_log_description log = *logs->logs[i];
+        log.tier = NULL;
+        log.high_watermark = log.last_stable_offset < log.high_watermark ? log.last_stable_offset : log.log_end_offset;
+        if (stele_verdict_of_log(NULL, &log, topic->end_offsets[i]).lost_offsets > 0)
+            return true;
+    }
+    return false;
+}
+
+/* Waits for the records of `logs` only, because producers may go on. */
+static void upload(struct stele_undo_notice *notice, const char *topic, const struct stele_log_descriptions *logs)
+{
+    const int64_t until_ms = stele_clock_mono_us() / 1000 + notice->wait_ms;
+    struct stele_result result = stele_backup_alter(notice->client, STELE_ALTER_BACKUP_UPLOAD, NULL);
+    while (result.code == 0 && notice->wait_ms > 0 && lacks_records(find_topic(notice->backup, topic), logs)) {
+        struct stele_backup_description *backup = NULL;
+        (void)stele_client_poll(notice->client, POLL_MS);
+        if (stele_backup_describe(notice->client, &backup).code == 0) {
+            stele_backup_description_free(notice->backup);
+            notice->backup = backup;
+        }
+        notice->wait_ms = until_ms - stele_clock_mono_us() / 1000;
+    }
+    if (lacks_records(find_topic(notice->backup, topic), logs))
+        (void)snprintf(notice->obstacle, sizeof(notice->obstacle), "%.390s",
+                       result.code != 0                  ? result.text
+                       : notice->backup->failure[0] != 0 ? notice->backup->failure
+                                                         : "the upload did not end in time");
+}
+
+/* Records that were acknowledged with acks=1 count too. */
+static int64_t count_unsaved(const struct stele_backup_description *backup, const struct stele_backup_topic *topic,
+                             const struct stele_log_descriptions *logs)
+{
+    struct stele_restore_verdict verdict = {.cause = STELE_RESTORE_NO_CAUSE};
+    for (size_t i = 0; i < logs->log_count; i++) {
+        struct stele_log_description log = *logs->logs[i];
+        log.high_watermark = log.log_end_offset;
+        stele_restore_merge(
+            &verdict, stele_verdict_of_log(backup, &log, i < topic->partition_count ? topic->end_offsets[i] : -1));
+    }
+    return verdict.cause != STELE_RESTORE_OBJECTS_MISSING ? verdict.lost_offsets : -1;
 }
 
 void stele_undo_notice_look(struct stele_undo_notice *notice, const char *topic)
 {
-    const struct stele_backup_description *backup = notice->backup;
-    notice->is_listed = false;
-    for (size_t i = 0; backup != NULL && i < backup->topic_count; i++) {
-        const struct stele_backup_topic *saved = backup->topics[i];
-        if (strcmp(saved->name, topic) != 0 || saved->partition_count == 0)
-            continue;
-        notice->is_listed = true;
-        notice->is_in_backup = saved->end_offsets[0] >= 0;
-        notice->unsaved_offsets = notice->is_in_backup ? count_unsaved(notice->client, saved) : -1;
+    struct stele_log_descriptions *logs = NULL;
+    const struct stele_backup_topic *saved = find_topic(notice->backup, topic);
+    notice->obstacle[0] = 0;
+    if (saved != NULL && stele_topic_logs(notice->client, topic, -1, 0, &logs).code == 0 &&
+        lacks_records(saved, logs)) {
+        upload(notice, topic, logs);
+        saved = find_topic(notice->backup, topic);
+        stele_log_descriptions_free(logs);
+        logs = NULL;
+        (void)stele_topic_logs(notice->client, topic, -1, 0, &logs);
     }
+    notice->is_listed = saved != NULL;
+    notice->is_in_backup = saved != NULL && saved->end_offsets[0] >= 0;
+    notice->unsaved_offsets = notice->is_in_backup && logs != NULL ? count_unsaved(notice->backup, saved, logs) : -1;
+    stele_log_descriptions_free(logs);
 }
 
 void stele_undo_notice_tell(const struct stele_undo_notice *notice, const struct stele_cli *cli, const char *topic,
@@ -63,6 +111,9 @@ void stele_undo_notice_tell(const struct stele_undo_notice *notice, const struct
     char until[STELE_FORMAT_BYTES], lacks[100] = "";
     stele_document_known(document, row, "undo_until_ms", notice->is_in_backup ? until_ms : -1);
     stele_document_known(document, row, "unsaved_offsets", notice->unsaved_offsets);
+    if (notice->obstacle[0] != 0)
+        (void)stele_cli_fail(cli, STELE_CLI_DONE, "warning: the newest records of '%s' were not uploaded: %s", topic,
+                             notice->obstacle);
     if (!notice->is_in_backup) {
         (void)stele_cli_fail(cli, STELE_CLI_DONE,
                              notice->backup->has_end_offsets

@@ -1,4 +1,5 @@
-/* Tells someone who deletes topics what the backup's history keeps of them. It never fails the deletion. */
+/* Has the newest records of a topic uploaded before its deletion, and tells what the backup's history keeps of it. It
+ * never fails the deletion. */
 #ifndef STELE_CLI_ADMIN_UNDO_NOTICE_H
 #define STELE_CLI_ADMIN_UNDO_NOTICE_H
 
@@ -10,6 +11,8 @@ struct stele_undo_notice {
     struct stele_backup_description *backup; /* NULL: there is no history, or it could not be described */
     bool is_listed, is_in_backup;            /* of the topic that was last looked at, like the next */
     int64_t unsaved_offsets;                 /* -1: not known */
+    int64_t wait_ms;                         /* what is left of the time for uploads, which all topics share */
+    char obstacle[400];                      /* why its upload did not end; "": none is known */
 };
 
 void stele_undo_notice_init(struct stele_undo_notice *notice, const struct stele_cli *cli);

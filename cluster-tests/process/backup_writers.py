@@ -96,7 +96,13 @@ def now_a_deletion_and_a_clean_stop(cluster: Cluster) -> None:
     done = cluster.stele("topic", "delete", "ledger", "-o", "json")
     (row,) = json.loads(done.stdout)["topics"]
     assert "can be undone until" in done.stderr and "stele backup list" in done.stderr, done
-    assert row["unsaved_offsets"] >= 7 and row["undo_until_ms"] >= before_ms + 86400000, row
+    assert row["unsaved_offsets"] == 0 and row["undo_until_ms"] >= before_ms + 86400000, row
+    cluster.stele("backup", "now")
+    assert "topic ledger: deleted; the backup has 9 offsets" in cluster.stele("backup", "list").stdout
+    report = cluster.json("backup", "status")
+    (ledger,) = report["history_topics"]
+    assert ledger["topic"] == "ledger" and 0 < ledger["bytes"] < report["history_bytes"] < report["stored_bytes"], report
+    assert "(ledger: " in cluster.stele("backup", "status").stdout
 
     produce(cluster, "orders", range(100, 150))
     cluster[1].stop()
@@ -125,6 +131,9 @@ def a_cloned_disk_takes_a_new_identity(cluster: Cluster) -> None:
         wait_for_writer(cluster, "contested")
 
         assert clone.stele("backup", "resume", "--yes", check=False).returncode == 2
+        clone.create_topic("unsaved")
+        produce(clone, "unsaved", range(3))
+        assert "records of 'unsaved' were not uploaded" in clone.stele("topic", "delete", "unsaved").stderr
         assert "nothing was changed" in refused(clone, "backup", "resume", "--new-identity", stdin="no\n")
         assert status(clone)["bucket_id"] == old_id
         pieces = set((bucket / old_id).rglob("*.log"))
@@ -195,7 +204,7 @@ def missing_objects(cluster: Cluster) -> None:
     assert ("object_missing", "critical") in findings(cluster)
 
     cluster.stele("topic", "trim", "clicks/0", "--before", 10)
-    assert "has not\nwaited for the end" in cluster.stele("backup", "now", "--check").stdout
+    assert "none is missing now" in cluster.stele("backup", "now", "--check").stdout
     cluster.stele("backup", "verify")
     assert restorable(cluster, bucket, bucket_id) == {"clicks": 10, "orders": 20}
 
