@@ -189,6 +189,22 @@ groups:
           summary: "Group {{ $labels.group }} is over an hour behind, and its lag grows."
           description: Start or add consumers. stele doctor says whether it will lose records.
       # The counts move with the group's coordinator, and restart when its offsets are set.
+      - alert: SteleGroupLagUnknown
+        expr: max by (job, group) (stele_group_lag_state{state="unknown"})
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The lag of group {{ $labels.group }} cannot be measured."
+          description: One of its partitions is offline, or its leader does not respond. stele doctor names it.
+      - alert: SteleDeadLettersFail
+        expr: max by (job, group, cause) (stele_share_group_dead_letter_state{cause!~"none|not_set"})
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The dead letters of share group {{ $labels.group }} may not be written ({{ $labels.cause }})."
+          description: A failed record can stop the group. stele doctor names the way out.
       - alert: SteleShareGroupLosesRecords
         expr: |
           max by (job, group) (stele_share_group_dropped_total + stele_share_group_deleted_total)
@@ -263,8 +279,18 @@ groups:
         annotations:
           summary: "Records on {{ $labels.instance }} have waited over 15 minutes for their upload."
           description: A restore would lose them, and local retention keeps them. stele doctor names the partitions.
+      - alert: SteleBackupInDoubt
+        expr: max by (job, cause) (stele_backup_state{state=~"unknown|superseded"})
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A restore of {{ $labels.job }} may fail or lack records ({{ $labels.cause }})."
+          description: stele backup status names the cause and the partitions.
       - alert: SteleBackupFails
-        expr: sum by (job) (increase(stele_backup_snapshot_errors_total[3m])) > 0
+        expr: |
+          max by (job) (stele_backup_state{cause=~"snapshot_fails|snapshot_lost"})
+          or sum by (job) (increase(stele_backup_snapshot_errors_total[3m])) > 0
         for: 10m
         labels:
           severity: warning

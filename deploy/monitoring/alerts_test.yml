@@ -423,6 +423,33 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="SteleBucketOtherWriter", alertstate="firing", severity="critical", job="stele"}'
             value: 1
+  # Verdicts: the healthy ones fire nothing.
+  - interval: 1m
+    input_series:
+      - series: stele_backup_state{job="stele", state="behind", cause="waiting"}
+        values: 1x40
+      - series: stele_backup_state{job="stele", state="unknown", cause="unverified"}
+        values: 1x40
+      - series: stele_group_lag_state{job="stele", group="a", state="uncommitted"}
+        values: 1x40
+      - series: stele_group_lag_state{job="stele", group="b", state="unknown"}
+        values: 1x40
+      - series: stele_share_group_dead_letter_state{job="stele", group="c", cause="not_set"}
+        values: 1x40
+      - series: stele_share_group_dead_letter_state{job="stele", group="d", cause="compacted"}
+        values: 1x40
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 35m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleBackupInDoubt", alertstate="firing", severity="warning", job="stele", cause="unverified"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleGroupLagUnknown", alertstate="firing", severity="warning", job="stele", group="b"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleDeadLettersFail", alertstate="firing", severity="warning", job="stele", group="d", cause="compacted"}'
+            value: 1
   # One upload of a snapshot fails early, and from minute 15 on all do.
   - interval: 1m
     input_series:
