@@ -30,7 +30,7 @@ static const struct group setting_groups[] = {
     {"Retention and segments", {"log.retention.*", "log.cleanup.*", "log.segment.*", "log.roll.*", "log.index.*"}},
     {"Compaction", {"log.cleaner.*"}},
     {"Disks, flushing and the scrubber",
-     {"log.dir.*", "*.log.dirs*", "log.flush.*", "log.preallocate", "log.write.*", "log.scrub.*"}},
+     {"log.dir.*", "*.log.dirs*", "log.flush.*", "log.preallocate", "log.recovery.*", "log.write.*", "log.scrub.*"}},
     {"Replication and elections", {"replica*", "leader.*", "follower.*", "unclean.*", "auto.leader.*"}},
     {"Consumer groups", {"group.*", "offset*", "errors.deadletterqueue.*"}},
     {"Transactions", {"transaction*"}},

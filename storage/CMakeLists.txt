@@ -26,6 +26,7 @@ stele_module(storage
         files/manifest.c
         files/manifest_files.c
         files/moved_file.c
+        files/point_file.c
         files/replica_checkpoint.c
         files/resync.c
         files/text_scan.c
@@ -53,6 +54,7 @@ stele_module(storage
         log/log_export.c
         log/log_extent.c
         log/log_flush.c
+        log/log_point.c
         log/log_prune.c
         log/log_read.c
         log/log_slice.c
@@ -64,6 +66,7 @@ stele_module(storage
         log/log_time.c
         log/log_trim.c
         log/log_txn_check.c
+        log/log_warm.c
         log/producer_pool.c
         log/producer_state.c
         log/retention.c
@@ -84,6 +87,7 @@ stele_module(storage
         recovery/recover_import.c
         recovery/recover_join.c
         recovery/recover_leftovers.c
+        recovery/recover_point.c
         recovery/recover_producers.c
         recovery/recover_repair.c
         recovery/recover_scan.c
@@ -138,6 +142,7 @@ stele_test(test/test_log_failures.c DEPS stele_log_world)
 stele_test(test/test_log_gaps.c DEPS stele_log_world)
 stele_test(test/test_promotion.c DEPS stele_log_world)
 stele_test(test/test_log_reasons.c DEPS stele_log_world)
+stele_test(test/test_log_size.c DEPS stele_log_world)
 stele_test(test/test_log_sums.c DEPS stele_clean_world)
 stele_test(test/test_manifest.c DEPS stele_clean_world stele_disk_files)
 stele_test(test/test_moved_file.c DEPS stele::storage stele_disk_files)
@@ -149,6 +154,7 @@ stele_test(test/test_recent_growth.c DEPS stele_log_world)
 stele_test(test/test_recover.c DEPS stele_log_world)
 stele_test(test/test_recover_failures.c DEPS stele_log_world)
 stele_test(test/test_recover_files.c DEPS stele_log_world)
+stele_test(test/test_recover_point.c DEPS stele_log_world)
 stele_test(test/test_recover_state.c DEPS stele_log_world)
 stele_test(test/test_recover_table.c DEPS stele_log_world)
 stele_test(test/test_resync.c DEPS stele::storage stele_disk_files)
@@ -170,6 +176,7 @@ stele_fuzz(test/fuzz_identity.c DEPS stele::storage stele_disk_files CORPUS test
 stele_fuzz(test/fuzz_log_state.c DEPS stele::storage CORPUS test/corpus/log_state)
 stele_fuzz(test/fuzz_manifest.c DEPS stele::storage CORPUS test/corpus/manifest)
 stele_fuzz(test/fuzz_piece.c DEPS stele::storage CORPUS test/corpus/piece)
+stele_fuzz(test/fuzz_point_file.c DEPS stele::storage CORPUS test/corpus/point_file)
 stele_fuzz(test/fuzz_replica_checkpoint.c DEPS stele::storage CORPUS test/corpus/replica_checkpoint)
 stele_fuzz(test/fuzz_moved_file.c DEPS stele::storage stele_disk_files CORPUS test/corpus/moved_file)
 stele_test(test/test_verify_crash.c DEPS stele::storage stele_disk_files)

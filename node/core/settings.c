@@ -120,6 +120,8 @@ static const struct {
     FIELD("min.insync.replicas", min_insync_replicas),
     FIELD("producer.id.expiration.ms", producer_id_expiration_ms),
     FIELD("write.back.bytes", write_back_bytes),
+    FIELD("log.recovery.point.interval.bytes", recovery_point_bytes),
+    FIELD("log.flush.offset.checkpoint.interval.ms", recovery_point_ms),
     FIELD("remote.storage.enable", remote_storage),
     FIELD("remote.log.copy.disable", remote_copy_disable),
     FIELD("remote.log.delete.on.disable", remote_delete_on_disable),

@@ -35,6 +35,7 @@ enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node_con
                                         stele_settings_int(node->settings, "index.map.bytes.max"));
     if (shard->wheel == NULL || shard->cache == NULL)
         return STELE_NO_MEMORY;
+    stele_file_cache_share_maps(shard->cache, node->shards[STELE_SHARD_CONTROL].cache, node->options.shard_count);
     if (index != STELE_SHARD_CONTROL) {
         shard->slowlog = stele_mem_alloc(env->mem, STELE_MEM_NODE, sizeof(*shard->slowlog));
         if (shard->slowlog == NULL)

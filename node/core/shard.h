@@ -179,6 +179,7 @@ struct stele_shard {
     _Atomic bool is_changed; /* an offset that the checkpoints hold moved since the last round; other shards ask */
     struct stele_timer retain_timer, expire_timer;
     struct stele_partition_walk retain_walk, expire_walk;
+    int64_t retain_pause_us;                   /* monotonic: until then, no partition's timer begins another deletion */
     struct stele_timer file_check_timer;       /* node/partition/file_check.h */
     struct stele_partition_key file_check_key; /* the partition and segment that it checks next */
     int file_check_segment;

@@ -1,5 +1,6 @@
 /* What a partition does beside its requests: flushes and write-back. */
 #include "node/partition/partition_struct.h"
+#include "storage/log/log_point.h"
 
 static void flush_work(struct stele_job *job)
 {
@@ -51,7 +52,8 @@ void stele_partition__flush_if_wanted(struct stele_partition *partition)
         stele_partition__is_held(partition))
         return;
     flush->is_wanted = false;
-    if (stele_log_recovery_point(partition->log) >= stele_log_end_offset(partition->log))
+    if (stele_log_recovery_point(partition->log) >= stele_log_end_offset(partition->log) &&
+        stele_log_point_due(partition->log) > stele_env_mono_ms(partition->shard->env))
         return;
     const enum stele_err err = stele_log_flush_begin(partition->log, &flush->running);
     if (err == STELE_OK) {
@@ -78,13 +80,23 @@ static void flush_fired(struct stele_timer *timer)
     stele_partition__flush(STELE_CONTAINER_OF(timer, struct stele_partition, flush.timer));
 }
 
+static void point_fired(struct stele_timer *timer)
+{
+    stele_partition__flush(STELE_CONTAINER_OF(timer, struct stele_partition, flush.point_timer));
+}
+
+static void arm_once(struct stele_partition *partition, struct stele_timer *timer, int64_t due_ms)
+{
+    if (due_ms != INT64_MAX && !stele_timer_is_armed(timer))
+        stele_shard_arm(partition->shard, timer, due_ms);
+}
+
 void stele_partition__arm_flush(struct stele_partition *partition)
 {
-    if (partition->state != STELE_PARTITION_OPEN || stele_timer_is_armed(&partition->flush.timer))
+    if (partition->state != STELE_PARTITION_OPEN)
         return;
-    int64_t due_ms = stele_log_flush_due(partition->log);
-    if (due_ms != INT64_MAX)
-        stele_shard_arm(partition->shard, &partition->flush.timer, due_ms);
+    arm_once(partition, &partition->flush.timer, stele_log_flush_due(partition->log));
+    arm_once(partition, &partition->flush.point_timer, stele_log_point_due(partition->log));
 }
 
 /* Write-back. */
@@ -119,5 +131,6 @@ void stele_partition__write_back(struct stele_partition *partition)
 void stele_partition__init_flush(struct stele_partition *partition)
 {
     stele_timer_init(&partition->flush.timer, flush_fired);
+    stele_timer_init(&partition->flush.point_timer, point_fired);
     stele_list_init(&partition->flush.close_link);
 }

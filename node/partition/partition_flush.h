@@ -11,8 +11,9 @@ struct stele_flush {
     bool is_wanted;                  /* another one */
     struct stele_job job;
     enum stele_err err;
-    struct stele_timer timer;     /* flush.ms, or another try */
-    struct stele_list close_link; /* in its shard's `unclosed` */
+    struct stele_timer timer;       /* flush.ms, or another try */
+    struct stele_timer point_timer; /* stele_log_point_due */
+    struct stele_list close_link;   /* in its shard's `unclosed` */
 
     struct stele_job write_back_job;
     struct stele_slice write_back; /* with a file: the job runs */
@@ -27,7 +28,7 @@ void stele_partition__flush_if_wanted(struct stele_partition *partition);
 /** True if flush.messages or more records below `end_offset` are not synced, so that they must not be acknowledged yet.
  * Then it has asked for the sync. */
 bool stele_partition__await_flush(struct stele_partition *partition, int64_t end_offset);
-/** Arms the timer of flush.ms. */
+/** Arms the timers of flush.ms and of the next stored recovery point. */
 void stele_partition__arm_flush(struct stele_partition *partition);
 /** Starts write-back of what was appended, in a job, when there is enough of it. */
 void stele_partition__write_back(struct stele_partition *partition);

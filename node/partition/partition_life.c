@@ -19,12 +19,18 @@ enum {
 
 static void cancel_timers(struct stele_partition *partition)
 {
-    struct stele_timer *const timers[] = {&partition->flush.timer,           &partition->names.timer,
-                                          &partition->retention.timer,       &partition->retention.unlink_timer,
-                                          &partition->replica.timer,         &partition->replica.fetch_timer,
-                                          &partition->refetch.timer,         &partition->mirror.timer,
-                                          &partition->remote.timer,          &partition->remote.recall_timer,
-                                          &partition->waiters.handover_timer};
+    struct stele_timer *const timers[] = {&partition->flush.timer,
+                                          &partition->names.timer,
+                                          &partition->retention.timer,
+                                          &partition->retention.unlink_timer,
+                                          &partition->replica.timer,
+                                          &partition->replica.fetch_timer,
+                                          &partition->refetch.timer,
+                                          &partition->mirror.timer,
+                                          &partition->remote.timer,
+                                          &partition->remote.recall_timer,
+                                          &partition->waiters.handover_timer,
+                                          &partition->flush.point_timer};
     for (size_t i = 0; i < STELE_ARRAY_LEN(timers); i++)
         stele_timer_cancel(partition->shard->wheel, timers[i]);
 }

@@ -5,6 +5,7 @@
 #include "base/guard.h"
 #include "node/partition/clean_queue.h"
 #include "node/partition/partition_integrity.h"
+#include "storage/log/log_warm.h"
 
 #include <string.h>
 
@@ -71,6 +72,7 @@ static void open_work(struct stele_job *job)
         err = stele_log_open(&partition->open, &partition->opening.log, &partition->opening.report,
                              &partition->opening.error);
     if (err == STELE_OK) {
+        stele_log_summarize(partition->opening.log);
         err = has_lost_id(partition, job->env) ? stele_integrity_restore_directory(partition, job->env) : STELE_OK;
         if (err == STELE_OK)
             err = sync_opened(partition, vfs);

@@ -4,9 +4,11 @@
 #include "replication/guard.h"
 #include "storage/dirs/log_dirs.h"
 #include "storage/files/deletion_mark.h"
+#include "storage/log/log_tiered.h"
 
 enum { FEATURE_TRUSTED_START = 6 };
 enum { RETRY_MS = 100, RETAIN_SOON_MS = 500 };
+enum { SLOW_CHECK_US = 100, PAUSE_US_MAX = 5000 };
 
 static bool is_low_on_space(const struct stele_partition *partition)
 {
@@ -213,15 +215,86 @@ void stele_partition__retain_soon(struct stele_partition *partition)
         stele_shard_arm(shard, &partition->retention.timer, stele_env_mono_ms(shard->env) + RETAIN_SOON_MS);
 }
 
-static void retain_fired(struct stele_timer *timer)
+static void retain_in_turn(struct stele_partition *partition)
 {
-    struct stele_partition *partition = STELE_CONTAINER_OF(timer, struct stele_partition, retention.timer);
-    if (partition->shard->is_stopping)
+    struct stele_shard *shard = partition->shard;
+    const int64_t began_us = stele_env_mono_us(shard->env);
+    if (shard->is_stopping)
         return;
+    /* A deletion syncs, and many may be due at once. The shard serves requests between them. */
+    if (began_us < shard->retain_pause_us) {
+        stele_shard_arm(shard, &partition->retention.timer, shard->retain_pause_us / 1000 + 1);
+        return;
+    }
     stele_partition_retain(partition);
+    const int64_t took_us = stele_env_mono_us(shard->env) - began_us;
+    if (took_us >= SLOW_CHECK_US)
+        shard->retain_pause_us = began_us + took_us + stele_min_i64(took_us, PAUSE_US_MAX);
     if (stele_partition__is_held(partition) || has_full_follower(partition) ||
         stele_log_dirs_is_measured_full(partition->shard->node->log_dirs, partition->dir))
         stele_partition__retain_soon(partition);
+}
+
+static bool is_usable(const struct stele_partition *partition)
+{
+    return partition->state == STELE_PARTITION_OPEN && !stele_partition__is_held(partition) &&
+           !partition->shard->is_stopping;
+}
+
+static void warm_work(struct stele_job *job)
+{
+    const struct stele_partition *partition = STELE_CONTAINER_OF(job, struct stele_partition, retention.warm_job);
+    stele_log_place_warm(job->env, partition->retention.warm_log_dir, partition->name,
+                         &partition->retention.warm_place);
+}
+
+static void warm_done(struct stele_job *job)
+{
+    struct stele_partition *partition = STELE_CONTAINER_OF(job, struct stele_partition, retention.warm_job);
+    partition->retention.warm_log_dir = NULL;
+    if (is_usable(partition))
+        stele_log_read_deleted_tail(partition->log);
+    if (partition->state == STELE_PARTITION_OPEN)
+        retain_in_turn(partition);
+    stele_partition__job_done(partition);
+}
+
+/* A job first loads what the log reads when it comes to start at `start_offset`. */
+static void warm_and_retain(struct stele_partition *partition, int64_t start_offset)
+{
+    struct stele_retention *retention = &partition->retention;
+    const struct stele_node_context *node = partition->shard->node;
+    if (retention->warm_log_dir != NULL)
+        return;
+    retention->warm_place = stele_log_place_of(partition->log, start_offset - 1);
+    retention->warm_place.is_at_start = true;
+    retention->warm_log_dir = stele_log_dirs_path(node->log_dirs, partition->dir);
+    /* In one lane, a hung disk takes only one thread. */
+    retention->warm_job = (struct stele_job){.work = warm_work, .done = warm_done, .lane = &node->dirs[partition->dir]};
+    stele_partition__run(partition, &retention->warm_job);
+}
+
+static void retain_fired(struct stele_timer *timer)
+{
+    struct stele_partition *partition = STELE_CONTAINER_OF(timer, struct stele_partition, retention.timer);
+    if (is_usable(partition) && stele_log_has_unread_tail(partition->log))
+        warm_and_retain(partition, stele_log_start_offset(partition->log));
+    else
+        retain_in_turn(partition);
+}
+
+void stele_partition_check_retention(struct stele_partition *partition)
+{
+    if (!is_usable(partition))
+        return;
+    const struct stele_clock_reading clock = stele_partition__clock(partition);
+    const enum stele_retention_scope scope = stele_partition__retention_scope(partition, clock);
+    stele_partition__hold_tier(partition);
+    const int64_t offset = stele_log_expired_offset(partition->log, NULL, scope, clock.expiry_ms);
+    if (offset > stele_log_start_offset(partition->log) || stele_log_has_unread_tail(partition->log))
+        warm_and_retain(partition, offset);
+    else
+        stele_partition_retain(partition);
 }
 
 void stele_partition__init_retention(struct stele_partition *partition)

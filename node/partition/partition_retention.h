@@ -3,11 +3,15 @@
 #define STELE_NODE_PARTITION_PARTITION_RETENTION_H
 
 #include "node/core/context.h"
+#include "storage/log/log_warm.h"
 #include "storage/log/retention.h"
 
 struct stele_retention {
     bool is_due;              /* a check came during a flush or a compaction pass, and is repeated after it */
     struct stele_timer timer; /* a check ahead of the shard's next one */
+    struct stele_job warm_job;
+    const char *warm_log_dir; /* NULL: that job does not run */
+    struct stele_log_place warm_place;
     struct stele_timer unlink_timer;
     struct stele_job unlink_job;
     int64_t *unlink_bases; /* NULL: the job does not run */
@@ -18,6 +22,8 @@ struct stele_retention {
 
 void stele_partition__init_retention(struct stele_partition *partition);
 void stele_partition_retain(struct stele_partition *partition);
+/** The periodic check. If segments have expired, a job first reads what their deletion will look at. */
+void stele_partition_check_retention(struct stele_partition *partition);
 /** Repeats a check that a flush or a compaction pass held up, once that has ended. */
 void stele_partition__retain_if_due(struct stele_partition *partition);
 /** Checks retention within a second, and repeats that while this replica's disk or a follower's is full. */

@@ -15,7 +15,7 @@
 static void retain_one(struct stele_partition_walk *walk, struct stele_partition *partition)
 {
     (void)walk;
-    stele_partition_retain(partition);
+    stele_partition_check_retention(partition);
 }
 
 static void retain_fired(struct stele_timer *timer)

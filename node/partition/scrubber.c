@@ -3,6 +3,7 @@
 #include "node/partition/partition_struct.h"
 #include "node/partition/partition_walk.h"
 #include "storage/log/log_scrub.h"
+#include "storage/log/log_warm.h"
 
 enum {
     STEPS_PER_S = 8,
@@ -24,6 +25,8 @@ struct stele_scrubber {
 
     struct stele_partition *partition; /* of the job; NULL: none runs */
     struct stele_job job;
+    const char *log_dir; /* this and the next: for the job before the first step in a segment */
+    struct stele_log_place place;
     struct stele_log_scrub step;
     int64_t step_began_us;
     struct stele_txn_check *check; /* ends the step that finishes a segment with transactions; NULL: none runs */
@@ -196,11 +199,9 @@ static void step_done(struct stele_job *job)
 
 static void begin_step(struct stele_scrubber *scrubber, struct stele_partition *partition)
 {
-    struct stele_env *env = scrubber->shard->env;
     const int64_t bytes = scrubber->shard->node->limits.scrub.bytes_per_s / STEPS_PER_S;
     partition->scrub.end = stele_min_i64(partition->scrub.end, stele_log_high_watermark(partition->log));
     scrubber->busy_ticks = 0;
-    scrubber->step_began_us = stele_env_mono_us(env);
     scrubber->step =
         (struct stele_log_scrub){.offset = partition->scrub.offset,
                                  .end_offset = partition->scrub.end,
@@ -213,6 +214,38 @@ static void begin_step(struct stele_scrubber *scrubber, struct stele_partition *
     }
     scrubber->partition = partition;
     scrubber->job = (struct stele_job){.work = step_work, .done = step_done};
+    stele_partition__run(partition, &scrubber->job);
+}
+
+static void warm_work(struct stele_job *job)
+{
+    const struct stele_scrubber *scrubber = STELE_CONTAINER_OF(job, struct stele_scrubber, job);
+    stele_log_place_warm(job->env, scrubber->log_dir, scrubber->partition->name, &scrubber->place);
+}
+
+/* If no step begins here, the next tick goes on. */
+static void warm_done(struct stele_job *job)
+{
+    struct stele_scrubber *scrubber = STELE_CONTAINER_OF(job, struct stele_scrubber, job);
+    struct stele_partition *partition = scrubber->partition;
+    scrubber->partition = NULL;
+    if (is_ready(partition) && !scrubber->shard->is_stopping)
+        begin_step(scrubber, partition);
+    stele_partition__job_done(partition);
+}
+
+static void prepare_step(struct stele_scrubber *scrubber, struct stele_partition *partition)
+{
+    const struct stele_log *log = partition->log;
+    scrubber->step_began_us = stele_env_mono_us(scrubber->shard->env);
+    if (stele_log_is_failed(log) || stele_log_scrub_continues(log, partition->scrub.offset)) {
+        begin_step(scrubber, partition);
+        return;
+    }
+    scrubber->partition = partition;
+    scrubber->log_dir = stele_log_dirs_path(scrubber->shard->node->log_dirs, partition->dir);
+    scrubber->place = stele_log_place_of(log, stele_max_i64(partition->scrub.offset, stele_log_start_offset(log)));
+    scrubber->job = (struct stele_job){.work = warm_work, .done = warm_done};
     stele_partition__run(partition, &scrubber->job);
 }
 
@@ -244,7 +277,7 @@ static void go_on(struct stele_scrubber *scrubber)
         return;
     struct stele_partition *partition = choose(scrubber);
     if (partition != NULL)
-        begin_step(scrubber, partition);
+        prepare_step(scrubber, partition);
     else if (stele_list_is_empty(&scrubber->pending) || ++scrubber->busy_ticks > BUSY_TICKS_MAX)
         end_pass(scrubber);
 }

@@ -541,7 +541,7 @@ static void segments_and_indexes_slow_down_at_the_budget(void **state)
     assert_in_range(growth_with("segment.ms", "1", "1"), 64 << 10, 160 << 10);
     assert_in_range(growth_with("segment.bytes", "1024", "1"), 64 << 10, 160 << 10);
     assert_true(growth_with("index.interval.bytes", "0", "1") < 32 << 10);
-    assert_true(growth_with("index.interval.bytes", "0", "1GiB") > 64 << 10);
+    assert_true(growth_with("index.interval.bytes", "0", "1GiB") < 32 << 10); /* only their tails are in memory */
 }
 
 int main(void)

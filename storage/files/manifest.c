@@ -10,7 +10,8 @@
 #include <string.h>
 
 enum { CRC_BYTES = 4, HEADER_BYTES = 128, ENTRY_BYTES = 48, EXTENT_BYTES = 44, LAYOUT_BYTES = 36 };
-enum { EPOCH_BYTES = 12, SEGMENT_BYTES = 56, PARTIAL_BYTES = 8 };
+enum { EPOCH_BYTES = 12, SEGMENT_BYTES = 56, PARTIAL_BYTES = 8, SUMMARY_BYTES = 20 };
+enum { GUARD_SUMMARIES_MATCH_ENTRIES = 2802 };
 
 /* Layouts. */
 
@@ -95,6 +96,65 @@ void stele_manifest_clear(struct stele_manifest *manifest)
     stele_mem_free(manifest->mem, manifest->entries);
     stele_mem_free(manifest->mem, manifest->bytes);
     *manifest = (struct stele_manifest){.mem = manifest->mem};
+}
+
+/* Summaries. */
+
+size_t stele_manifest_required_bytes(const uint8_t *bytes)
+{
+    return stele_get_u32(bytes + 8);
+}
+
+/* With their CRC. */
+static size_t summaries_bytes(const struct stele_manifest *manifest)
+{
+    size_t count = 0;
+    for (int i = 0; i < manifest->count; i++)
+        count += manifest->entries[i].layout == NULL ? 0 : (size_t)manifest->entries[i].layout->segment_count;
+    return count == 0 ? 0 : CRC_BYTES + count * SUMMARY_BYTES;
+}
+
+static uint32_t summaries_crc(const uint8_t *file, size_t bytes)
+{
+    return stele_crc32c(STELE_GUARD(GUARD_SUMMARIES_MATCH_ENTRIES) ? stele_get_u32(file) : 0,
+                        file + stele_manifest_required_bytes(file) + CRC_BYTES, bytes - CRC_BYTES);
+}
+
+static void read_summaries(struct stele_manifest *manifest, const uint8_t *file, size_t count)
+{
+    const size_t pos = stele_manifest_required_bytes(file), bytes = summaries_bytes(manifest);
+    struct stele_reader reader = stele_reader_of(file + pos, count - pos);
+    if (bytes == 0 || bytes > count - pos || stele_read_u32(&reader) != summaries_crc(file, bytes))
+        return;
+    for (int i = 0; i < manifest->count; i++) {
+        const struct stele_log_layout *layout = manifest->entries[i].layout;
+        for (int k = 0; layout != NULL && k < layout->segment_count; k++) {
+            struct stele_layout_segment *segment = &layout->segments[k];
+            segment->first_timestamp = stele_read_i64(&reader);
+            segment->max_timestamp = stele_read_i64(&reader);
+            const int32_t delta = stele_read_i32(&reader);
+            segment->has_summary = delta >= 0 && delta <= segment->end_offset - segment->base_offset;
+            segment->max_timestamp_delta = segment->has_summary ? delta : 0;
+        }
+    }
+}
+
+static void write_summaries(const struct stele_manifest *manifest, uint8_t *file)
+{
+    const size_t pos = stele_manifest_required_bytes(file), bytes = summaries_bytes(manifest);
+    if (bytes == 0)
+        return;
+    struct stele_writer writer = stele_writer_of(file + pos + CRC_BYTES, bytes - CRC_BYTES);
+    for (int i = 0; i < manifest->count; i++) {
+        const struct stele_log_layout *layout = manifest->entries[i].layout;
+        for (int k = 0; layout != NULL && k < layout->segment_count; k++) {
+            const struct stele_layout_segment *segment = &layout->segments[k];
+            stele_write_i64(&writer, segment->first_timestamp);
+            stele_write_i64(&writer, segment->max_timestamp);
+            stele_write_i32(&writer, segment->has_summary ? segment->max_timestamp_delta : -1);
+        }
+    }
+    stele_put_u32(file + pos, summaries_crc(file, bytes));
 }
 
 /* Parsing. */
@@ -238,7 +298,7 @@ static enum stele_err read_entries(struct stele_reader *reader, struct stele_man
 
 enum stele_err stele_manifest_parse(struct stele_manifest *manifest, const uint8_t *bytes, size_t count)
 {
-    const size_t used = count < HEADER_BYTES ? 0 : stele_get_u32(bytes + 8);
+    const size_t used = count < HEADER_BYTES ? 0 : stele_manifest_required_bytes(bytes);
     if (used < HEADER_BYTES || used > count || stele_get_i32(bytes + CRC_BYTES) != 0 ||
         (STELE_GUARD(600) && stele_get_u32(bytes) != stele_crc32c(0, bytes + CRC_BYTES, used - CRC_BYTES)))
         return STELE_CORRUPT;
@@ -258,6 +318,8 @@ enum stele_err stele_manifest_parse(struct stele_manifest *manifest, const uint8
     const enum stele_err err = is_valid ? read_entries(&reader, manifest) : STELE_CORRUPT;
     if (err != STELE_OK)
         stele_manifest_clear(manifest);
+    else
+        read_summaries(manifest, bytes, count);
     return err;
 }
 
@@ -336,7 +398,7 @@ enum stele_err stele_manifest_encode(struct stele_manifest *manifest, uint8_t **
     size_t count = HEADER_BYTES;
     for (int i = 0; i < manifest->count; i++)
         count += entry_bytes(&manifest->entries[i]);
-    uint8_t *bytes = stele_mem_raw(manifest->mem, STELE_MEM_LOG, count);
+    uint8_t *bytes = stele_mem_raw(manifest->mem, STELE_MEM_LOG, count + summaries_bytes(manifest));
     if (bytes == NULL)
         return STELE_NO_MEMORY;
     if (manifest->count > 0)
@@ -353,7 +415,8 @@ enum stele_err stele_manifest_encode(struct stele_manifest *manifest, uint8_t **
     for (int i = 0; i < manifest->count; i++)
         write_entry(&writer, &manifest->entries[i]);
     stele_put_u32(bytes, stele_crc32c(0, bytes + CRC_BYTES, count - CRC_BYTES));
+    write_summaries(manifest, bytes);
     *out_bytes = bytes;
-    *out_count = count;
+    *out_count = count + summaries_bytes(manifest);
     return STELE_OK;
 }

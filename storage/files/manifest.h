@@ -8,9 +8,9 @@
  * stele-compaction record those first.
  *
  * Format, big-endian:
- *   u32       CRC-32C of all that follows, without the zeros at the end
+ *   u32       CRC-32C of all that follows, up to the end of the entries
  *   i32       version, 0
- *   u32       bytes before those zeros
+ *   u32       bytes up to there
  *   i64       generation, which counts the updates
  *   16 bytes  directory id; 16 bytes page cache id
  *   i64       served epoch; i32 node id; 64 bytes cluster id, padded with zeros
@@ -25,6 +25,10 @@
  *        for each segment: i64 base offset, end offset; i32 bytes, sum_bytes; u32 sum_crc, swap_crc;
  *           u32 txn_crc; i64 txn_checked_from, txn_stable_offset; i32 partial_count;
  *           for each of its partial sums: i32 bytes; u32 crc
+ *   summaries, which are optional, and which release 0.7 ignores:
+ *     u32 CRC-32C of the summaries, continued from the first CRC, so that those of another update do not match
+ *     for each segment above: i64 first timestamp, largest timestamp; i32 offset of the latter less the base offset,
+ *        or -1 if the segment has no summary
  *   zeros */
 #ifndef STELE_STORAGE_MANIFEST_H
 #define STELE_STORAGE_MANIFEST_H
@@ -54,6 +58,9 @@ struct stele_layout_segment {
     uint32_t txn_crc;  /* of the entries of its transaction index */
     int64_t txn_checked_from, txn_stable_offset; /* as in struct stele_txn_index */
     int32_t first_partial, partial_count;        /* in the layout's `partials`; only a compacted segment has any */
+    bool has_summary;                            /* the next three are known, as in struct stele_segment */
+    int32_t max_timestamp_delta;                 /* offset_of_max_timestamp - base_offset */
+    int64_t first_timestamp, max_timestamp;
 };
 
 /** The leader epochs and the segments of a log below `end_offset`, both ascending. One block of tag LOG. */
@@ -107,6 +114,8 @@ STELE_MUST_CHECK enum stele_err stele_manifest_parse(struct stele_manifest *mani
 /** Sorts the entries. The caller frees `*out_bytes`. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_manifest_encode(struct stele_manifest *manifest, uint8_t **out_bytes,
                                                       size_t *out_count);
+/** The size of an encoded manifest without its summaries. */
+size_t stele_manifest_required_bytes(const uint8_t *bytes);
 /** NULL if the partition is not listed. */
 struct stele_manifest_entry *stele_manifest_find(const struct stele_manifest *manifest, const char *topic,
                                                  int32_t partition);

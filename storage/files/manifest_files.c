@@ -102,6 +102,10 @@ static enum stele_err write_copy(struct stele_vfs *vfs, const char *dir, struct 
     is_known = is_known && size > 0;
     if (err == STELE_OK && STELE_GUARD(602))
         err = reserve(file, size, (int64_t)count);
+    if (err == STELE_NO_SPACE && (err = vfs->ops->size(file, &size)) == STELE_OK) { /* the summaries can wait */
+        count = stele_manifest_required_bytes(bytes);
+        err = size >= (int64_t)count ? STELE_OK : STELE_NO_SPACE;
+    }
     if (err == STELE_OK)
         err = is_known ? write_changes(file, bytes, count) : stele_file_write(file, bytes, count, 0);
     if (err == STELE_OK && STELE_GUARD(603))

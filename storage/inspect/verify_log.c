@@ -349,6 +349,17 @@ static void note_lowest_cut(void *arg, const struct stele_history_event *event)
         *lowest = stele_min_i64(*lowest, event->offset);
 }
 
+/* Of the segment of the recovery point; INT64_MAX after a clean stop. */
+static int64_t first_rebuilt_base(const struct stele_verifying *v)
+{
+    int at = 0;
+    if (v->rebuilt_from == INT64_MAX)
+        return INT64_MAX;
+    while (at + 1 < v->base_count && v->bases[at + 1] <= v->rebuilt_from)
+        at++;
+    return v->base_count > 0 ? v->bases[at] : 0;
+}
+
 /* An index file keeps the entries of truncated batches until it is written again. After a crash, recovery rebuilds
  * the indexes from the segment of the recovery point on. Returns the lowest offset that such an entry can have. */
 static int64_t stale_entries_from(const struct stele_verifying *v)
@@ -356,10 +367,7 @@ static int64_t stale_entries_from(const struct stele_verifying *v)
     int64_t lowest = INT64_MAX;
     if (v->rebuilt_from == INT64_MAX || stele_history_read(v->env, v->dir, note_lowest_cut, &lowest) != STELE_OK)
         return INT64_MAX;
-    int at = 0;
-    while (at + 1 < v->base_count && v->bases[at + 1] <= v->rebuilt_from)
-        at++;
-    return stele_max_i64(lowest, v->base_count > 0 ? v->bases[at] : 0);
+    return stele_max_i64(lowest, first_rebuilt_base(v));
 }
 
 static void check_offset_entries(struct stele_verifying *v, const char *path, const uint8_t *bytes, size_t entries,
@@ -413,6 +421,25 @@ static void check_time_entries(struct stele_verifying *v, const char *path, cons
     }
 }
 
+/* The size of an index without what a power loss has torn: it can end inside an entry, or have unwritten sectors.
+ * Recovery rebuilds those entries, from the segment of the recovery point on. */
+static size_t untorn_bytes(struct stele_verifying *v, int64_t base, const char *path, const uint8_t *bytes,
+                           size_t count, size_t entry)
+{
+    enum { SECTOR_BYTES = 512 };
+    size_t end = 0;
+    if (base < first_rebuilt_base(v))
+        return count;
+    while (end + entry <= count && !is_zero(bytes + end, entry))
+        end += entry;
+    if (end == count || (end + entry > count && count % SECTOR_BYTES != 0))
+        return count;
+    if (end % SECTOR_BYTES > 0 && end % SECTOR_BYTES < entry) /* the entry before reaches into the lost sector */
+        end -= entry;
+    stele_verify__found(v, STELE_FINDING_CRASH, path, (int64_t)end, "%zu bytes after the last entry", count - end);
+    return end;
+}
+
 static enum stele_err check_index(struct stele_verifying *v, int64_t base, bool is_time)
 {
     char path[STELE_PATH_BYTES];
@@ -423,6 +450,7 @@ static enum stele_err check_index(struct stele_verifying *v, int64_t base, bool 
         err = stele_verify__read(v, path, &bytes, &count);
     if (err != STELE_OK)
         return err == STELE_NOT_FOUND ? STELE_OK : err;
+    count = untorn_bytes(v, base, path, bytes, count, is_time ? STELE_TIME_ENTRY_BYTES : STELE_OFFSET_ENTRY_BYTES);
     if (is_time)
         check_time_entries(v, path, bytes, index_entries(v, path, bytes, count, STELE_TIME_ENTRY_BYTES), base);
     else

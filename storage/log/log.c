@@ -21,6 +21,7 @@ enum stele_err stele_log__new(const struct stele_log_open *open, struct stele_lo
     log->is_replicated = open->is_replicated;
     log->is_as_created = open->is_new && !open->config.preallocate;
     log->last_snapshot = -1;
+    log->next_point.due_ms = log->unread_tail_from = INT64_MAX;
     log->state = STELE_LOG_STATE_NONE;
     log->compaction.state = STELE_COMPACTION_NONE;
     log->opened_point = open->recovery_point;

@@ -55,9 +55,10 @@ struct stele_log_open {
 struct stele_recovery_report {
     int segments_scanned, segments_deleted, indexes_rebuilt;
     int64_t bytes_scanned, bytes_cut;
-    int64_t cut_offset; /* -1 */
-    bool is_cut_at_gap; /* the cut was not at a torn write, but at a valid batch with too high an offset */
-    bool found_damage;  /* an invalid batch below max(recovery point, high watermark): kept, see damaged ranges */
+    int64_t resumed_offset; /* of the stored recovery point at which the scan began; 0: none */
+    int64_t cut_offset;     /* -1 */
+    bool is_cut_at_gap;     /* the cut was not at a torn write, but at a valid batch with too high an offset */
+    bool found_damage;      /* an invalid batch below max(recovery point, high watermark): kept, see damaged ranges */
 };
 
 /** Loads and, after an unclean stop, recovers (facts 8; storage/recovery/recover.c). Runs in a job or at start; makes

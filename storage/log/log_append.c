@@ -188,9 +188,9 @@ static enum stele_reason fit_roll_to_budget(struct stele_log *log, enum stele_re
 {
     const struct stele_segment *seg = stele_log__active(log);
     const int64_t segments = log->segment_count;
-    const bool is_early =
-        reason == STELE_REASON_COUNT && seg->offsets.count + (int64_t)seg->txns.count * TXN_ENTRY_WEIGHT >=
-                                            stele_max_i64(EARLY_ROLL_ENTRIES_MIN, segments * SEGMENT_INDEX_ENTRIES);
+    const bool is_early = reason == STELE_REASON_COUNT &&
+                          seg->offsets.count - seg->offsets.spilled + (int64_t)seg->txns.count * TXN_ENTRY_WEIGHT >=
+                              stele_max_i64(EARLY_ROLL_ENTRIES_MIN, segments * SEGMENT_INDEX_ENTRIES);
     const bool is_late = reason != STELE_REASON_COUNT && segments >= LATE_ROLL_SEGMENTS_MIN &&
                          seg->bytes < stele_min_i64(segments * LATE_ROLL_STEP_BYTES, LATE_ROLL_BYTES_MAX);
     if ((!is_early && !is_late) || stele_budget_has_room(log->env->mem, STELE_BUDGET_METADATA, 0))
@@ -321,6 +321,10 @@ static enum stele_err roll_to(struct stele_log *log, int64_t base_offset, enum s
         return undone == STELE_OK ? err : stele_log__fail(log, undone, "a roll that could not be undone");
     }
     log->has_new_names = true;
+    if (log->segment_count > 2) { /* readers at the end of the log have left that segment */
+        stele_mem_free(log->env->mem, log->segments[log->segment_count - 3]->recent);
+        log->segments[log->segment_count - 3]->recent = NULL;
+    }
     old->txns.stable_offset = stele_log__stable_at(log, base_offset);
     stele_txn_index_retire(&old->txns);
     /* A base above the end is a hole of the leader's log; should the append fail, the next one must not go below it. */
@@ -497,6 +501,7 @@ static void fill_out(struct appending *a)
     a->out->batches = a->batches;
     a->out->wants_flush = log->log_end_offset - log->recovery_point >= log->config.flush_messages;
     log->appended_bytes += (int64_t)a->count;
+    stele_log__count_for_point(log, (int64_t)a->count);
     STELE_METRIC_ADD(log->env->metrics, log_appended_bytes, a->count);
     STELE_METRIC_ADD(log->env->metrics, log_appended_batches, a->batches);
 }

@@ -1,6 +1,7 @@
 /* Where the records end among the offsets below the log start offset. Consumers commit the offset after their last
  * record, so a group that has read everything stays behind the markers that follow it. */
 #include "storage/log/log_struct.h"
+#include "storage/log/log_warm.h"
 
 enum { BATCHES_MAX = 32, MARKER_BYTES_MAX = 128 };
 
@@ -47,11 +48,17 @@ static bool has_records(struct walk *walk, struct stele_segment *seg, int64_t po
     return false;
 }
 
+static int64_t known_records_end(const struct stele_log *log, int64_t start_offset)
+{
+    const struct stele_offset_span *tail = &log->state.deleted_tail;
+    return tail->first >= 0 && tail->first <= start_offset && start_offset <= tail->end ? tail->first : start_offset;
+}
+
 /* Whatever it cannot read, or does not reach, counts as records. */
-static int64_t find_records_end(struct stele_log *log, int64_t end)
+static int64_t find_records_end(struct stele_log *log, int64_t from, int64_t end)
 {
     struct walk walk = {.aborted_count = 0};
-    for (int i = 0; i < BATCHES_MAX && end > log->log_start_offset; i++) {
+    for (int i = 0; i < BATCHES_MAX && end > from; i++) {
         struct stele_segment *seg = log->segments[stele_log__floor(log, end - 1)];
         struct stele_batch_header header;
         int64_t pos = 0, before = end;
@@ -64,21 +71,34 @@ static int64_t find_records_end(struct stele_log *log, int64_t end)
             return end;
         end = stele_min_i64(end, is_gap ? before : header.base_offset);
     }
-    return end > log->log_start_offset ? end : stele_log_deleted_records_end(log);
+    return end > from ? end : known_records_end(log, from);
 }
 
 int64_t stele_log_deleted_records_end(const struct stele_log *log)
 {
-    const struct stele_offset_span *tail = &log->state.deleted_tail;
-    const bool is_known =
-        tail->first >= 0 && tail->first <= log->log_start_offset && log->log_start_offset <= tail->end;
-    return is_known ? tail->first : log->log_start_offset;
+    return known_records_end(log, log->log_start_offset);
 }
 
-void stele_log__note_deleted_tail(struct stele_log *log, int64_t start_offset)
+bool stele_log_has_unread_tail(const struct stele_log *log)
 {
-    const int64_t first =
-        log->segment_count > 0 && log->cache != NULL ? find_records_end(log, start_offset) : start_offset;
+    return log->unread_tail_from < log->log_start_offset && stele_log__usable(log) == STELE_OK;
+}
+
+void stele_log_read_deleted_tail(struct stele_log *log)
+{
+    const int64_t from = log->unread_tail_from, start = log->log_start_offset;
+    if (!stele_log_has_unread_tail(log))
+        return;
+    const bool is_readable = log->cache != NULL && from >= log->segments[0]->base_offset; /* no restart came between */
+    const int64_t first = is_readable ? find_records_end(log, from, start) : start;
     log->state.deleted_tail =
-        first < start_offset ? (struct stele_offset_span){first, start_offset} : (struct stele_offset_span){0, 0};
+        first < start ? (struct stele_offset_span){first, start} : (struct stele_offset_span){0, 0};
+    log->unread_tail_from = INT64_MAX;
+}
+
+void stele_log__note_deleted_tail(struct stele_log *log, int64_t old_start)
+{
+    log->unread_tail_from = stele_min_i64(log->unread_tail_from, old_start);
+    if (!log->is_following)
+        stele_log_read_deleted_tail(log);
 }

@@ -34,6 +34,8 @@ enum stele_err stele_log__seek_before(struct stele_log *log, int at, int64_t pos
                                         .bound = stele_log__bound(log, at),
                                         .epochs = &log->epochs,
                                         .epochs_from = stele_log__epochs_from(log)};
+    if (pos <= 0)
+        return STELE_OK;
     enum stele_err err = stele_offset_index_at_pos(&seg->offsets, pos, &entry);
     for (int64_t below = entry.offset; err == STELE_OK || err == STELE_END || err == STELE_CORRUPT;
          below = entry.offset) {
@@ -248,7 +250,7 @@ enum stele_err stele_log__verify_begin(struct stele_log *log, int at, struct ste
 {
     const struct stele_scrub_mark *mark = &log->scrub_mark;
     struct stele_segment *seg = log->segments[at];
-    struct stele_segment_range range;
+    struct stele_segment_range range = {.pos = -1};
     doubt->segment_base = seg->base_offset;
     doubt->cut_count = log->cut_count;
     doubt->mem = log->env->mem;
@@ -260,7 +262,9 @@ enum stele_err stele_log__verify_begin(struct stele_log *log, int at, struct ste
         doubt->end_offset = stele_min_i64(doubt->end_offset, log->epochs.entries[i].start_offset); /* one epoch a job */
     const bool is_marked = mark->pos > 0 && mark->offset == doubt->offset && mark->segment_base == seg->base_offset &&
                            mark->cut_count == log->cut_count;
-    enum stele_err err = stele_segment_range_of(seg, doubt->offset, 0, &range);
+    enum stele_err err = is_marked || doubt->offset <= seg->base_offset
+                             ? STELE_OK
+                             : stele_segment_range_of(seg, doubt->offset, 0, &range);
     for (int i = 0; i < seg->joint_count && err == STELE_OK; i++)
         range.pos = seg->joints[i].offset <= doubt->offset ? stele_max_i64(range.pos, seg->joints[i].pos) : range.pos;
     if (err == STELE_OK)

@@ -71,7 +71,12 @@ struct stele_log_layout *stele_log_layout(const struct stele_log *log, int64_t o
             .txn_checked_from = seg->txns.undecided_end > 0 ? INT64_MAX : seg->txns.checked_from,
             .txn_stable_offset = seg->txns.stable_offset,
             .first_partial = next,
-            .partial_count = recorded_partials(log, seg)};
+            .partial_count = recorded_partials(log, seg),
+            .has_summary =
+                seg->is_max_known && seg->is_first_known && seg->hidden_timestamp < 0 && seg->joint_count == 0,
+            .max_timestamp_delta = (int32_t)(seg->offset_of_max_timestamp - seg->base_offset),
+            .first_timestamp = seg->first_timestamp,
+            .max_timestamp = seg->max_timestamp};
         for (int i = 0; i < layout->segments[at].partial_count; i++)
             layout->partials[next++] =
                 (struct stele_layout_sum){seg->partial_sums.items[i].bytes, seg->partial_sums.items[i].crc};

@@ -21,6 +21,7 @@ struct stele_log_flush {
     char *epochs; /* text of the epoch file, when it changed */
     size_t epochs_bytes;
     int64_t epochs_checksum;
+    struct stele_point_write point;
     bool sync_dir, is_partial, is_last;
     bool lacks_room; /* run: for the epoch file, or for a descriptor; no sync of data failed */
 };
@@ -32,6 +33,7 @@ static void free_flush(struct stele_log_flush *flush)
     stele_mem_free(flush->env->mem, flush->segments);
     stele_mem_free(flush->env->mem, flush->snapshots);
     stele_mem_free(flush->env->mem, flush->epochs);
+    stele_mem_free(flush->env->mem, flush->point.bytes);
     stele_mem_free(flush->env->mem, flush);
 }
 
@@ -107,6 +109,8 @@ static enum stele_err begin(struct stele_log *log, int segments_max, struct stel
     }
     if (flush->epochs != NULL && log->epochs.count > 0)
         flush->epochs_checksum = stele_epoch_cache_checksum(&log->epochs);
+    if (!flush->is_partial && log->next_point.due_ms <= flush->begun_us / 1000)
+        stele_log__take_point(log, &flush->segments[flush->segment_count - 1], &flush->point);
     log->epochs.is_dirty = false;
     mark_unsynced(log, flush, false);
     log->has_new_names = false;
@@ -122,6 +126,8 @@ enum stele_err stele_log_flush_begin(struct stele_log *log, struct stele_log_flu
 
 enum stele_err stele_log__begin_last_flush(struct stele_log *log, struct stele_log_flush **out_flush)
 {
+    if (log->next_point.due_ms != INT64_MAX)
+        log->next_point.due_ms = 0;
     log->has_new_names = true;
     const enum stele_err err = begin(log, (int)stele_max_i64(segments_allowed(log), 1), out_flush);
     if (err != STELE_OK)
@@ -183,6 +189,8 @@ enum stele_err stele_log_flush_run(struct stele_log_flush *flush)
     }
     if (err == STELE_OK && flush->sync_dir && flush->epochs == NULL) /* replacing the epochs has synced it */
         err = vfs->ops->sync_dir(vfs, flush->dir);
+    if (err == STELE_OK)
+        stele_log__write_point(vfs, flush->dir, &flush->point);
     flush->lacks_room = flush->lacks_room || err == STELE_NO_MEMORY;
     return err;
 }

@@ -3,6 +3,14 @@
 #include "base/guard.h"
 #include "storage/log/log_struct.h"
 
+bool stele_log_scrub_continues(const struct stele_log *log, int64_t offset)
+{
+    const struct stele_scrub_mark *mark = &log->scrub_mark;
+    return offset > log->log_start_offset && mark->pos > 0 && mark->offset == offset &&
+           mark->cut_count == log->cut_count &&
+           mark->segment_base == log->segments[stele_log__floor(log, offset)]->base_offset;
+}
+
 enum stele_err stele_log_scrub_begin(struct stele_log *log, struct stele_log_scrub *scrub)
 {
     enum stele_err err = stele_log__usable(log);

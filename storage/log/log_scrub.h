@@ -18,6 +18,9 @@ struct stele_log_scrub {
     struct stele_log_doubt doubt; /* its slice must be released if end is never called */
 };
 
+/** Whether a step at `offset` continues the last one within its segment. Otherwise begin may read cold files: call
+ * stele_log_place_warm first. */
+bool stele_log_scrub_continues(const struct stele_log *log, int64_t offset);
 /** At the log start offset, it also looks for segment files that are not the log's. After OK, work and end must follow.
  * Errors: END (this step has nothing to read, and `offset` has advanced), NO_MEMORY, NO_SPACE, IO and OFFLINE (the log
  * is FAILED). */

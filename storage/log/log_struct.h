@@ -17,6 +17,13 @@ struct stele_scrub_mark {
     struct stele_header_sum sum; /* of that segment so far */
 };
 
+/** See log_point.h. */
+struct stele_next_point {
+    int64_t bytes;  /* that a start after a crash would scan */
+    int64_t due_ms; /* monotonic; INT64_MAX while those are few */
+    int slot;
+};
+
 struct stele_log {
     struct stele_env *env;
     char *dir, *name;
@@ -37,6 +44,8 @@ struct stele_log {
     bool is_failed, is_closed;
     bool is_replicated; /* when it was opened */
     bool is_following;
+    int64_t
+        unread_tail_from; /* the log start offset before it rose; INT64_MAX: no stele_log_read_deleted_tail is due */
     void (*failed)(void *arg); /* may be NULL */
     void *failed_arg;
     bool has_lost_file; /* it failed because a file was missing or too short */
@@ -51,6 +60,7 @@ struct stele_log {
     bool has_new_names;    /* a segment was made since the directory was synced */
     bool is_first_unnamed; /* the first and only segment's name is perhaps the page cache's alone */
     int64_t last_flush_ms; /* monotonic */
+    struct stele_next_point next_point;
 
     struct stele_log_state state; /* as last written, or as it is to be */
     struct stele_log_aside aside;
@@ -102,9 +112,9 @@ static inline void stele_log__touch(struct stele_log *log)
 {
     log->is_as_closed = log->is_as_created = false;
 }
-/** Before the log start offset rises: reads the last batches below it, for stele_log_deleted_records_end. The result is
- * stored when segments are next deleted. */
-void stele_log__note_deleted_tail(struct stele_log *log, int64_t start_offset);
+/** After the log start offset has risen from `old_start`: reads the last batches below it, for
+ * stele_log_deleted_records_end. A follower does so later (log_warm.h). The result is stored at the next deletion. */
+void stele_log__note_deleted_tail(struct stele_log *log, int64_t old_start);
 /** Writes log->state. Errors: as stele_log_state_write. */
 STELE_MUST_CHECK enum stele_err stele_log__write_state(struct stele_log *log, bool syncs);
 /** Writes a line of history; a failure of it is not the operation's. */
@@ -199,6 +209,26 @@ STELE_MUST_CHECK enum stele_err stele_log__check_names(struct stele_log *log);
  * is FAILED, with lost files). */
 STELE_MUST_CHECK enum stele_err stele_log__check_before_marks(struct stele_log *log,
                                                               const struct stele_compaction_file *file);
+
+/* log_point.c */
+
+struct stele_point_write {
+    uint8_t *bytes; /* of tag LOG; NULL: there is no point to write */
+    size_t count;
+    int slot;
+};
+
+static inline bool stele_log__is_worth_a_point(const struct stele_log *log, int64_t bytes)
+{
+    return log->config.recovery_point_bytes > 0 && bytes >= log->config.recovery_point_bytes;
+}
+/** A start after a crash would scan `bytes` more. */
+void stele_log__count_for_point(struct stele_log *log, int64_t bytes);
+/** Encodes a point at the log end offset into the zeroed `out`, whose bytes the caller frees, and adds the indexes to
+ * the active segment's `sync`. After an error there is no point until the next one is due. */
+void stele_log__take_point(struct stele_log *log, struct stele_segment_sync *sync, struct stele_point_write *out);
+/** After that sync has succeeded. May run in a job. */
+void stele_log__write_point(struct stele_vfs *vfs, const char *dir, const struct stele_point_write *write);
 
 /* log_sums.c */
 

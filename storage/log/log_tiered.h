@@ -12,7 +12,8 @@ void stele_log_set_tiered(struct stele_log *log, bool is_tiered, int64_t tiered_
 struct stele_evicted *stele_log_evicted(struct stele_log *log);
 
 /** Where the log would start if `limits` were applied to its segments, whatever is uploaded. Deletes nothing, and
- * returns the log start offset if the segments cannot be judged now. */
+ * returns the log start offset if the segments cannot be judged now.
+ * With NULL for `limits`, it is where stele_log_retain_by would make the log start. */
 int64_t stele_log_expired_offset(struct stele_log *log, const struct stele_log_config *limits,
                                  enum stele_retention_scope scope, int64_t wall_ms);
 /** Where the segment that holds `offset` ends; INT64_MAX for the active one. */

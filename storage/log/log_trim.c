@@ -7,6 +7,7 @@
 #include "storage/files/resync.h"
 #include "storage/log/log_struct.h"
 #include "storage/log/log_tiered.h"
+#include "storage/log/log_warm.h"
 #include "storage/log/retention.h"
 #include "storage/segment/scan.h"
 
@@ -102,6 +103,7 @@ static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, int
         }
         if (err != STELE_OK || batch.header.base_offset >= to)
             break;
+        seg->last = stele_segment_last_of(batch.pos, &batch.header);
         stele_segment_sum_batch(seg, batch.pos, &batch.header); /* the truncation has shortened the sum */
         if (stele_batch_last_offset(&batch.header) >= stele_producers_map_end(log->producers))
             err = apply_scanned(log, &batch);
@@ -217,6 +219,7 @@ static void lower_to(struct stele_log *log, int64_t offset)
     log->cut_count++;
     log->recovery_point = log->checkpoint_point = stele_log_point_after_cut(log, offset);
     log->log_start_offset = stele_min_i64(log->log_start_offset, offset);
+    stele_log__count_for_point(log, stele_log__active(log)->bytes); /* the recovery point is at its base now */
     log->has_new_names = true;
     stele_epoch_cache_truncate_from_end(&log->epochs, offset);
 }
@@ -491,8 +494,9 @@ enum stele_err stele_log_set_start_offset(struct stele_log *log, int64_t offset)
     if (offset <= log->log_start_offset)
         return STELE_OK;
     stele_log__touch(log);
-    stele_log__note_deleted_tail(log, offset);
+    const int64_t old_start = log->log_start_offset;
     log->log_start_offset = offset; /* the recovery point stays: what is deleted is not synced by that */
+    stele_log__note_deleted_tail(log, old_start);
     stele_epoch_cache_truncate_from_start(&log->epochs, offset);
     stele_producers_on_log_start(log->producers, offset);
     int kept = 0;
@@ -501,18 +505,6 @@ enum stele_err stele_log_set_start_offset(struct stele_log *log, int64_t offset)
             log->damaged[kept++] = log->damaged[i];
     }
     log->damaged_count = kept;
-    return STELE_OK;
-}
-
-static enum stele_err summarize(struct stele_log *log, struct stele_retention_segment *out)
-{
-    for (int i = 0; i < log->segment_count; i++) {
-        struct stele_segment *seg = log->segments[i];
-        out[i] = (struct stele_retention_segment){.base_offset = seg->base_offset, .bytes = seg->bytes};
-        enum stele_err err = stele_segment_keep_timestamp(seg, &out[i].largest_timestamp);
-        if (err != STELE_OK)
-            return err;
-    }
     return STELE_OK;
 }
 
@@ -529,6 +521,7 @@ static enum stele_err delete_oldest(struct stele_log *log, int count, const enum
     int64_t start = log->segments[count]->base_offset;
     if (start > log->log_start_offset)
         err = stele_log_set_start_offset(log, start);
+    stele_log_read_deleted_tail(log);
     if (err == STELE_OK)
         err = stele_log__drop_segments(log, 0, count, reasons);
     if (err == STELE_OK)
@@ -564,9 +557,28 @@ struct judgement {
     enum stele_reason *reasons;
 };
 
-/* Call end_judgement after an error too. */
-static enum stele_err begin_judgement(struct stele_log *log, enum stele_retention_scope scope, int64_t wall_ms,
-                                      struct judgement *out)
+/* Only the segments that retention.ms decides on get their timestamps, up to the first that stays. */
+static enum stele_err summarize(struct stele_log *log, struct judgement *judgement)
+{
+    const struct stele_log_config *config = &judgement->config;
+    struct stele_retention_segment *out = judgement->segments;
+    int64_t oldest = 0;
+    for (int i = 0; i < log->segment_count; i++)
+        out[i] = (struct stele_retention_segment){log->segments[i]->base_offset, log->segments[i]->bytes, INT64_MAX};
+    if (judgement->in.scope != STELE_RETENTION_FULL || !config->cleanup_delete || config->retention_ms < 0 ||
+        __builtin_sub_overflow(judgement->in.wall_ms, config->retention_ms, &oldest))
+        return STELE_OK;
+    for (int i = stele_retention_decide(&judgement->in, judgement->reasons); i < log->segment_count; i++) {
+        const enum stele_err err = stele_segment_keep_timestamp(log->segments[i], &out[i].largest_timestamp);
+        if (err != STELE_OK || out[i].largest_timestamp >= oldest)
+            return err;
+    }
+    return STELE_OK;
+}
+
+/* `limits`: as for stele_log_expired_offset. Call end_judgement after an error too. */
+static enum stele_err begin_judgement(struct stele_log *log, const struct stele_log_config *limits,
+                                      enum stele_retention_scope scope, int64_t wall_ms, struct judgement *out)
 {
     const size_t count = (size_t)log->segment_count;
     out->segments = stele_mem_array(log->env->mem, STELE_MEM_LOG, count, sizeof(*out->segments));
@@ -575,7 +587,11 @@ static enum stele_err begin_judgement(struct stele_log *log, enum stele_retentio
     out->in.segments = out->segments;
     out->in.wall_ms = wall_ms;
     out->in.scope = scope;
-    return out->segments == NULL || out->reasons == NULL ? STELE_NO_MEMORY : summarize(log, out->segments);
+    if (limits != NULL) {
+        out->config = *limits;
+        out->in.not_uploaded = 0;
+    }
+    return out->segments == NULL || out->reasons == NULL ? STELE_NO_MEMORY : summarize(log, out);
 }
 
 static void end_judgement(struct stele_log *log, struct judgement *judgement)
@@ -593,7 +609,7 @@ static enum stele_err retain(struct stele_log *log, enum stele_retention_scope s
     *out_deleted = 0;
     if (err != STELE_OK || log->is_flushing || log->swap_end > 0)
         return err;
-    err = begin_judgement(log, scope, wall_ms, &judgement);
+    err = begin_judgement(log, NULL, scope, wall_ms, &judgement);
     if (err == STELE_OK) {
         const struct stele_retention_in *in = &judgement.in;
         const int gone = stele_retention_decide(in, judgement.reasons);
@@ -617,9 +633,7 @@ int64_t stele_log_expired_offset(struct stele_log *log, const struct stele_log_c
     int64_t offset = log->log_start_offset;
     if (stele_log__usable(log) != STELE_OK)
         return offset;
-    if (begin_judgement(log, scope, wall_ms, &judgement) == STELE_OK) {
-        judgement.config = *limits;
-        judgement.in.not_uploaded = 0;
+    if (begin_judgement(log, limits, scope, wall_ms, &judgement) == STELE_OK) {
         const int gone = stele_retention_decide(&judgement.in, judgement.reasons);
         offset = gone < log->segment_count ? log->segments[gone]->base_offset : log->log_end_offset;
     }

@@ -356,7 +356,9 @@ static enum stele_err settle_offsets(struct stele_recovery *rec)
     log->log_start_offset = rec->start;
     log->log_end_offset = rec->end;
     log->high_watermark = stele_min_i64(stele_max_i64(wanted, rec->start), rec->end);
-    log->recovery_point = rec->is_clean ? rec->end : stele_min_i64(open->recovery_point, rec->end);
+    /* The manifest has confirmed the stored point, and the next manifest must do so too. */
+    const int64_t synced = stele_max_i64(open->recovery_point, rec->report.resumed_offset);
+    log->recovery_point = rec->is_clean ? rec->end : stele_min_i64(synced, rec->end);
     stele_log__raise_checkpoint_point(log);
     if (files->snapshot_count > 0)
         log->last_snapshot = stele_max_i64(log->last_snapshot, files->snapshots[files->snapshot_count - 1]);
@@ -416,12 +418,32 @@ static enum stele_err examine_skipped(struct stele_recovery *rec)
     return err == STELE_DAMAGED_RANGE ? STELE_OK : err;
 }
 
+/* What a scan has found counts before the manifest's summary. */
+static enum stele_err take_summaries(struct stele_recovery *rec)
+{
+    for (int at = 0; at < rec->log->segment_count; at++) {
+        struct stele_segment *seg = rec->log->segments[at];
+        const struct stele_layout_segment *entry = stele_log_layout_find(rec->open->layout, seg->base_offset);
+        if (!stele_recovery_is_as_recorded(rec, seg) || !entry->has_summary)
+            continue;
+        if (!seg->is_first_known)
+            seg->first_timestamp = entry->first_timestamp;
+        if (!seg->is_max_known) {
+            seg->max_timestamp = entry->max_timestamp;
+            seg->offset_of_max_timestamp = seg->base_offset + entry->max_timestamp_delta;
+        }
+        seg->is_first_known = seg->is_max_known = true;
+    }
+    return STELE_OK;
+}
+
 static enum stele_err open_log(struct stele_recovery *rec)
 {
     typedef enum stele_err step(struct stele_recovery *);
-    static step *const steps[] = {resync,         open_segments,   take_recorded, take_sums,     choose_first,
-                                  settle_sealed,  settle_tail,     settle_end,    settle_ranges, store,
-                                  settle_offsets, examine_skipped, settle_txns};
+    static step *const steps[] = {
+        resync,         open_segments,   take_recorded, take_sums,      choose_first,
+        settle_sealed,  settle_tail,     settle_end,    settle_ranges,  store,
+        settle_offsets, examine_skipped, settle_txns,   take_summaries, stele_recovery_plan_point};
     enum stele_err err = rec->open->is_new ? STELE_OK : stele_leftovers_settle(&rec->facts.files, rec->error);
     if (err != STELE_OK)
         return err;
@@ -462,6 +484,7 @@ enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_lo
         stele_log_free(rec.log);
         return err;
     }
+    stele_segment_spill(stele_log__active(rec.log));
     stele_log_check(rec.log);
     if (!copy.was_clean)
         stele_trace(open->env, STELE_TRACE_LOG_RECOVERED, open->name, NULL, rec.log->recovery_point,

@@ -2,14 +2,16 @@
  *   gather  recover_files (the directory), recover_scan (batches), recover_tail (a look at a synced segment)
  *   decide  recover_table (what is done), recover_bounds (where the log begins and ends)
  *   apply   recover_leftovers and recover_repair (files), recover_producers and recover_epochs (derived state)
- * recover.c has the order of the steps. recover_front, recover_join and recover_compaction take the three parts in turn
- * for their sites. recover_import has what only Kafka's directories and those of older releases need.
+ * recover.c has the order of the steps. recover_front, recover_point, recover_join and recover_compaction take the
+ * three parts in turn for their sites. recover_import has what only Kafka's directories and those of older releases
+ * need.
  *
  * Unless a function says otherwise, its errors are those of the vfs and NO_MEMORY. `at` is a segment's index. */
 #ifndef STELE_STORAGE_RECOVER_H
 #define STELE_STORAGE_RECOVER_H
 
 #include "base/vfs_dir.h"
+#include "storage/files/point_file.h"
 #include "storage/log/log_struct.h"
 #include "storage/recovery/recover_bounds.h"
 #include "storage/segment/scan.h"
@@ -50,13 +52,14 @@ struct stele_recovery {
     bool is_tail_unindexed; /* after a clean stop: the last segment's indexes come from its batches, not from files */
 };
 
-/** The reading of one segment. The caller fills in the first five fields. */
+/** The reading of one segment. The caller fills in the first six fields. */
 struct stele_segment_scan {
     struct stele_recovery *rec;
     struct stele_segment *seg;
     int at;
-    struct stele_producers *producers; /* not NULL: the batches are applied to it, and the indexes are rebuilt */
-    bool is_main;                      /* part of the scan that finds the log's end and its epochs */
+    struct stele_producers *producers;     /* not NULL: the batches are applied to it, and the indexes are rebuilt */
+    bool is_main;                          /* part of the scan that finds the log's end and its epochs */
+    const struct stele_stored_point *from; /* where stele_recovery_resume has left the segment; NULL: at its start */
 
     int64_t expected;                   /* offset after the last valid batch */
     int32_t epoch;                      /* of that batch; -1: not known */
@@ -121,6 +124,15 @@ STELE_MUST_CHECK enum stele_err stele_recovery_overlaps(struct stele_recovery *r
 bool stele_recovery_is_below_point(const struct stele_recovery *rec, int64_t offset);
 /** Verifies every batch, and continues behind damage. OK also if the rest of the file is invalid: see bad_pos. */
 STELE_MUST_CHECK enum stele_err stele_recovery_scan(struct stele_segment_scan *scan);
+
+/* recover_point.c */
+
+/** Settles the site POINT for the segment with which the scan begins. If a point counts, the segment's indexes and the
+ * log's producers are as they were there. Otherwise `out_point->pos` is 0. */
+STELE_MUST_CHECK enum stele_err stele_recovery_resume(struct stele_recovery *rec, int at,
+                                                      struct stele_stored_point *out_point);
+/** At the end: tells the log how much a start after a crash would scan. */
+STELE_MUST_CHECK enum stele_err stele_recovery_plan_point(struct stele_recovery *rec);
 
 /* recover_join.c */
 

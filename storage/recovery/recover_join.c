@@ -83,18 +83,20 @@ static enum stele_err settle_break(const struct stele_segment_scan *scan)
 }
 
 /* `*out_is_void`: the segment's end was stale, so what was derived from it is too. */
-static enum stele_err scan_main(struct stele_recovery *rec, int at, bool *out_is_void)
+static enum stele_err scan_main(struct stele_recovery *rec, int at, const struct stele_stored_point *from,
+                                bool *out_is_void)
 {
     struct stele_log *log = rec->log;
     struct stele_segment_scan scan = {
-        .rec = rec, .seg = log->segments[at], .at = at, .producers = log->producers, .is_main = true};
+        .rec = rec, .seg = log->segments[at], .at = at, .producers = log->producers, .is_main = true, .from = from};
     enum stele_err err = stele_recovery_scan(&scan);
     if (err != STELE_OK)
         return err;
     STELE_METRIC_ADD(rec->env->metrics, log_recoveries, 1);
     rec->end = scan.expected;
     rec->known_end = stele_max_i64(rec->known_end, rec->end);
-    scan.seg->txns.checked_from = scan.seg->base_offset;
+    scan.seg->txns.checked_from =
+        from == NULL ? scan.seg->base_offset : stele_min_i64(from->txn_checked_from, from->offset);
     scan.seg->txns.stable_offset = at + 1 < log->segment_count ? stele_log__stable_at(log, rec->end) : 0;
     while (stele_recovery_next_base(rec, at, INT64_MAX) < rec->end) {
         enum stele_recovery_action action = STELE_ACTION_FAIL;
@@ -110,7 +112,11 @@ static enum stele_err scan_segments(struct stele_recovery *rec, int first, bool 
 {
     struct stele_log *log = rec->log;
     const int64_t base_offset = log->segments[first]->base_offset;
-    enum stele_err err = stele_recovery_state_at(rec, log->producers, base_offset);
+    struct stele_stored_point point;
+    enum stele_err err = stele_recovery_resume(rec, first, &point);
+    if (err == STELE_OK && point.pos == 0)
+        err = stele_recovery_state_at(rec, log->producers, base_offset);
+    rec->report.resumed_offset = point.offset;
     stele_epoch_cache_truncate_from_end(&log->epochs, stele_max_i64(base_offset, rec->epochs_end));
     rec->last_epoch = first == 0 ? -1 : stele_epoch_cache_epoch_at(&log->epochs, base_offset - 1);
     *out_is_void = false;
@@ -118,7 +124,7 @@ static enum stele_err scan_segments(struct stele_recovery *rec, int first, bool 
         if (at > first)
             err = stele_log__write_snapshot(log, log->segments[at]->base_offset);
         if (err == STELE_OK)
-            err = scan_main(rec, at, out_is_void);
+            err = scan_main(rec, at, at == first && point.pos > 0 ? &point : NULL, out_is_void);
     }
     return err;
 }

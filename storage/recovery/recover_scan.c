@@ -248,11 +248,16 @@ static bool is_end_unknown(const struct stele_segment_scan *scan)
            (closed_end <= scan->expected || closed_end > point);
 }
 
+static int64_t first_pos(const struct stele_segment_scan *scan)
+{
+    return scan->from == NULL ? 0 : scan->from->pos;
+}
+
 static enum stele_err read_batches(struct stele_segment_scan *scan, struct stele_file *file)
 {
     struct stele_recovery *rec = scan->rec;
     struct stele_scanned batch;
-    enum stele_err err = stele_scan_start(&rec->scan, file, 0, scan->seg->bytes);
+    enum stele_err err = stele_scan_start(&rec->scan, file, first_pos(scan), scan->seg->bytes);
     while (err == STELE_OK) {
         err = stele_scan_next(&rec->scan, &batch);
         if (err == STELE_CORRUPT)
@@ -325,8 +330,14 @@ enum stele_err stele_recovery_scan(struct stele_segment_scan *scan)
     rec->scan.has_met_unreadable = false;
     rec->scan.unreadable_end = 0;
     seg->joint_count = 0;
-    if (scan->producers != NULL)
+    if (scan->from != NULL) {
+        scan->expected = scan->from->offset;
+        scan->epoch = rec->last_epoch = (int32_t)scan->from->last_epoch;
+        scan->sum = (struct stele_header_sum){(int32_t)scan->from->sum_bytes, (uint32_t)scan->from->sum_crc};
+        scan->txn_count = (int)scan->from->txns.count;
+    } else if (scan->producers != NULL) {
         err = stele_segment_restart_indexes(seg);
+    }
     if (err != STELE_OK)
         return stele_recovery_check(rec, err, seg, "its indexes cannot be rebuilt");
     if (seg->bytes > 0) { /* of thousands of partitions most may be empty */
@@ -350,6 +361,6 @@ enum stele_err stele_recovery_scan(struct stele_segment_scan *scan)
     if (err != STELE_OK)
         return stele_recovery_check(rec, err, seg, "it cannot be read or its indexes cannot be written");
     rec->report.segments_scanned++;
-    rec->report.bytes_scanned += seg->bytes;
+    rec->report.bytes_scanned += seg->bytes - first_pos(scan);
     return STELE_OK;
 }

@@ -32,6 +32,12 @@ static const struct stele_recovery_row rows[] = {
     ROW(SEGMENT, "known-damage",          "001--",   SCAN),
     ROW(SEGMENT, "unlisted-segment",      "0001-",   SCAN),
     ROW(SEGMENT, "unexpected-tail",       "00001",   SCAN),
+    /* suspect, unconfirmed, other batch, other index */
+    ROW(POINT,   "intact-point",          "0000",    KEEP),
+    ROW(POINT,   "suspect-point",         "1---",    SCAN),
+    ROW(POINT,   "unconfirmed-point",     "01--",    SCAN),
+    ROW(POINT,   "outdated-point",        "001-",    SCAN),
+    ROW(POINT,   "unindexed-point",       "0001",    SCAN),
     /* is empty, refetchable, is older, is newer, below point */
     ROW(OVERLAP, "empty-overlap",         "1----",   DELETE),
     ROW(OVERLAP, "mixed-copies",          "01---",   DAMAGE),

@@ -16,6 +16,7 @@ enum stele_recovery_site {
     STELE_SITE_SWAP,    /* a *.swap file, or a segment that begins inside one that a swap wrote */
     STELE_SITE_FRONT,   /* the first segments */
     STELE_SITE_SEGMENT, /* a segment that was synced, and may not need a scan */
+    STELE_SITE_POINT,   /* a stored recovery point in the first segment that is scanned */
     STELE_SITE_OVERLAP, /* a segment that begins before the previous one ends */
     STELE_SITE_BREAK,   /* the place where a segment's valid batches end */
     STELE_SITE_END,     /* the end of the log */
@@ -47,6 +48,12 @@ enum {
     STELE_SEGMENT_KNOWN_DAMAGE,
     STELE_SEGMENT_UNLISTED, /* the manifest does not have it as it is */
     STELE_SEGMENT_BAD_TAIL  /* its last batches do not fit its indexes, its epochs or the next segment */
+};
+enum {
+    STELE_POINT_SUSPECT,     /* the log may be damaged, or the segment may have gaps */
+    STELE_POINT_UNCONFIRMED, /* the manifest does not say that its offset is committed and synced */
+    STELE_POINT_OTHER_BATCH, /* the segment does not have its last batch */
+    STELE_POINT_OTHER_INDEX  /* an index does not have its entries; no checksum */
 };
 enum {
     STELE_OVERLAP_IS_EMPTY,    /* it begins with no valid header */

@@ -46,6 +46,7 @@ static enum stele_err read_tail(struct stele_recovery *rec, struct stele_segment
         if (err == STELE_OK && rec->is_tail_unindexed)
             err = stele_segment_index_batch(seg, &rec->log->config, batch.pos, batch.bytes, &batch.header);
         is_time_sound = is_time_sound || (last == time->offset && batch.header.max_timestamp == time->timestamp);
+        seg->last = stele_segment_last_of(batch.pos, &batch.header);
         is_first = false;
         end = last + 1;
         rec->last_epoch = batch.header.partition_leader_epoch;

@@ -6,6 +6,12 @@
 #include "storage/segment/file_cache.h"
 
 #include "base/check.h"
+#include "base/guard.h"
+
+#include <stdatomic.h>
+
+enum { GUARD_MAPS_ARE_COUNTED = 2800 };
+enum { PAGE_BYTES = 4096, RESERVED_PART = 4 };
 
 struct stele_file_cache {
     struct stele_env *env;
@@ -13,6 +19,10 @@ struct stele_file_cache {
     int configured_max, descriptors; /* open_max is the smaller of these */
     int pinned_count;
     struct stele_map_budget maps, txn_indexes;
+    int map_count;
+    int sharer_count;                        /* caches whose maps are bounded together, this one included */
+    struct stele_file_cache *first;          /* of those */
+    _Atomic int64_t all_maps, all_map_bytes; /* in the first: of them all */
     struct stele_list idle;
 };
 
@@ -35,6 +45,8 @@ struct stele_file_cache *stele_file_cache_new(struct stele_env *env, int open_ma
                                        .open_max = open_max,
                                        .configured_max = open_max,
                                        .descriptors = INT32_MAX,
+                                       .sharer_count = 1,
+                                       .first = cache,
                                        .maps.bytes_max = map_bytes_max,
                                        .txn_indexes.bytes_max = STELE_TXN_INDEX_CACHE_BYTES};
     stele_list_init(&cache->maps.maps);
@@ -51,9 +63,59 @@ void stele_file_cache_free(struct stele_file_cache *cache)
     stele_mem_free(cache->env->mem, cache);
 }
 
-struct stele_map_budget *stele_file_cache_maps(struct stele_file_cache *cache)
+void stele_file_cache_share_maps(struct stele_file_cache *cache, struct stele_file_cache *first, int count)
 {
-    return &cache->maps;
+    STELE_ASSERT(cache->map_count == 0 && count > 0);
+    cache->first = first;
+    cache->sharer_count = count;
+}
+
+static int64_t map_cost(size_t bytes)
+{
+    return (int64_t)(bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
+}
+
+/* A cache grows beyond its own reserve only while the total leaves room for the reserves of all others. */
+static bool fits(const struct stele_file_cache *cache, int64_t own, int64_t all, int64_t limit)
+{
+    const int64_t reserve = limit / RESERVED_PART / cache->sharer_count;
+    return own <= reserve || all <= limit - reserve * (cache->sharer_count - 1);
+}
+
+struct stele_list *stele_file_cache_map_to_evict(struct stele_file_cache *cache, size_t bytes)
+{
+    const struct stele_file_cache *first = cache->first;
+    const int64_t cost = map_cost(bytes);
+    const bool has_room = fits(cache, cache->maps.bytes + cost, first->all_map_bytes + cost, cache->maps.bytes_max) &&
+                          (fits(cache, cache->map_count + 1, first->all_maps + 1, STELE_INDEX_MAPS_MAX) ||
+                           !STELE_GUARD(GUARD_MAPS_ARE_COUNTED));
+    return has_room || cache->map_count == 0 ? NULL : cache->maps.maps.next;
+}
+
+static void count_maps(struct stele_file_cache *cache, int count, size_t bytes)
+{
+    cache->map_count += count;
+    cache->maps.bytes += count * map_cost(bytes);
+    cache->first->all_maps += count;
+    cache->first->all_map_bytes += count * map_cost(bytes);
+}
+
+void stele_file_cache_add_map(struct stele_file_cache *cache, struct stele_list *link, size_t bytes)
+{
+    stele_list_push(&cache->maps.maps, link);
+    count_maps(cache, 1, bytes);
+}
+
+void stele_file_cache_remove_map(struct stele_file_cache *cache, struct stele_list *link, size_t bytes)
+{
+    stele_list_remove(link);
+    count_maps(cache, -1, bytes);
+}
+
+void stele_file_cache_touch_map(struct stele_file_cache *cache, struct stele_list *link)
+{
+    stele_list_remove(link);
+    stele_list_push(&cache->maps.maps, link);
 }
 
 struct stele_map_budget *stele_file_cache_txn_indexes(struct stele_file_cache *cache)

@@ -51,14 +51,27 @@ const char *stele_cached_file_path(const struct stele_cached_file *cached);
 /** For a send queue: one that pins while it holds. */
 struct stele_send_file *stele_cached_file_send(struct stele_cached_file *cached);
 
-/** The read-only maps of indexes in use, oldest first, and what they may hold. */
+enum { STELE_INDEX_MAPS_MAX = 8192 }; /* vm.max_map_count is 65,530 by default */
+
+/** Makes `cache` one of `count` caches whose index maps are bounded together, by STELE_INDEX_MAPS_MAX and by
+ * `map_bytes_max`. A quarter of both is reserved in equal parts, because a cache cannot evict another thread's maps.
+ * Call it before the first map. `first` holds the totals, and must outlive every map. */
+void stele_file_cache_share_maps(struct stele_file_cache *cache, struct stele_file_cache *first, int count);
+/** The link of the map that must be evicted before one of `bytes` is added. NULL: there is room, or the cache has no
+ * map; so one index of any size can always be read. */
+struct stele_list *stele_file_cache_map_to_evict(struct stele_file_cache *cache, size_t bytes);
+void stele_file_cache_add_map(struct stele_file_cache *cache, struct stele_list *link, size_t bytes);
+void stele_file_cache_remove_map(struct stele_file_cache *cache, struct stele_list *link, size_t bytes);
+/** Makes a map the last to be evicted. */
+void stele_file_cache_touch_map(struct stele_file_cache *cache, struct stele_list *link);
+
+/** Indexes in use, oldest first, and what they may hold. */
 struct stele_map_budget {
     struct stele_list maps;
     int64_t bytes, bytes_max;
 };
-struct stele_map_budget *stele_file_cache_maps(struct stele_file_cache *cache);
 enum { STELE_TXN_INDEX_CACHE_BYTES = 8 << 20 };
-/** The same for the loaded transaction indexes of sealed segments. */
+/** Of the loaded transaction indexes of sealed segments. */
 struct stele_map_budget *stele_file_cache_txn_indexes(struct stele_file_cache *cache);
 
 int stele_file_cache_open_count(const struct stele_file_cache *cache);

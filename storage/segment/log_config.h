@@ -35,6 +35,8 @@ struct stele_log_config {
     int32_t min_insync_replicas;
     int64_t producer_id_expiration_ms; /* node: 86400000 */
     int64_t write_back_bytes; /* log.write.back.bytes (ours): start write-back every so many appended bytes; 0 never */
+    int64_t recovery_point_bytes; /* node: log.recovery.point.interval.bytes; 0, as offline: no points (log_point.h) */
+    int64_t recovery_point_ms;    /* node: log.flush.offset.checkpoint.interval.ms */
 
     bool remote_storage, remote_copy_disable, remote_delete_on_disable; /* remote.storage.enable, remote.log.* */
     bool remote_backup;                                                 /* node: remote.backup.enable */

@@ -29,7 +29,7 @@ enum stele_err stele_offset_index_append(struct stele_index *index, int64_t offs
     int64_t relative = offset - index->base_offset;
     if (relative < 0 || relative > INT32_MAX || pos < 0 || pos > INT32_MAX)
         return STELE_INVALID_ARGUMENT;
-    if (index->count > 0 && offset_key(index, index->memory + (index->count - 1) * index->entry_bytes) >= offset)
+    if (index->count > 0 && offset_key(index, stele_index__last(index)) >= offset)
         return STELE_INVALID_ARGUMENT;
     stele_put_i32(entry, (int32_t)relative);
     stele_put_i32(entry + 4, (int32_t)pos);
@@ -39,34 +39,23 @@ enum stele_err stele_offset_index_append(struct stele_index *index, int64_t offs
 enum stele_err stele_offset_index_lookup(struct stele_index *index, int64_t offset,
                                          struct stele_offset_entry *out_entry, int64_t *out_compared)
 {
-    const uint8_t *entries = NULL;
-    enum stele_err err = stele_index__entries(index, &entries);
-    if (err != STELE_OK)
-        return err;
-    int64_t at = stele_index__search(index, entries, offset_key, offset, out_compared);
-    *out_entry = at < 0 ? (struct stele_offset_entry){.offset = index->base_offset}
-                        : decode(index, entries + at * index->entry_bytes);
-    return STELE_OK;
+    int64_t at = -1;
+    const enum stele_err err = stele_index__search(index, offset_key, offset, &at, out_compared);
+    if (err == STELE_OK && at < 0)
+        *out_entry = (struct stele_offset_entry){.offset = index->base_offset};
+    return at < 0 ? err : stele_offset_index_entry(index, at, out_entry);
+}
+
+static int64_t pos_key(const struct stele_index *index, const uint8_t *entry)
+{
+    return decode(index, entry).pos;
 }
 
 enum stele_err stele_offset_index_at_pos(struct stele_index *index, int64_t pos, struct stele_offset_entry *out_entry)
 {
-    const uint8_t *entries = NULL;
-    enum stele_err err = stele_index__entries(index, &entries);
-    if (err != STELE_OK)
-        return err;
-    int64_t low = 0, high = index->count;
-    while (low < high) {
-        int64_t middle = low + (high - low) / 2;
-        if (decode(index, entries + middle * index->entry_bytes).pos >= pos)
-            high = middle;
-        else
-            low = middle + 1;
-    }
-    if (low == index->count)
-        return STELE_END;
-    *out_entry = decode(index, entries + low * index->entry_bytes);
-    return STELE_OK;
+    int64_t at = -1, compared = 0;
+    const enum stele_err err = stele_index__search(index, pos_key, stele_max_i64(pos, 0) - 1, &at, &compared);
+    return err == STELE_OK ? stele_offset_index_entry(index, at + 1, out_entry) : err;
 }
 
 enum stele_err stele_offset_index_entry(struct stele_index *index, int64_t at, struct stele_offset_entry *out_entry)

@@ -1,8 +1,8 @@
 /* Sparse index from offset to file position (facts 3). An entry is 8 bytes: int32 last offset of a batch - base offset
  * of the segment, int32 position where that batch starts. Example, base 100, last 102 at 4096: 00 00 00 02 00 00 10 00.
  *
- * The index of an active segment lives in memory and goes out through the vfs on flush, roll and close; a sealed one is
- * mapped read-only on first use. Indexes are hints: trailing zero entries are dropped on open, and a caller that finds
+ * An active index has its newest entries in memory. Its older entries, and all of a sealed index, are read through a
+ * map that the file cache bounds. Indexes are hints: trailing zero entries are dropped on open, and a caller that finds
  * an entry wrong rebuilds. */
 #ifndef STELE_STORAGE_OFFSET_INDEX_H
 #define STELE_STORAGE_OFFSET_INDEX_H
@@ -24,10 +24,11 @@ struct stele_index {
     int entry_bytes;
     int64_t capacity; /* entries that segment.index.bytes allows */
     int64_t count;    /* -1: sealed and not yet loaded */
-    uint8_t *memory;  /* active: count entries, grown by doubling */
+    int64_t spilled;  /* active: so many first entries are only in the file */
+    uint8_t *memory;  /* active: the others */
     int64_t memory_capacity;
     int64_t written;       /* active: entries that the file holds */
-    const uint8_t *mapped; /* sealed; mapped_bytes of it */
+    const uint8_t *mapped; /* mapped_bytes of the file */
     size_t mapped_bytes;
     struct stele_file_cache *cache; /* NULL: private use of a job */
     bool is_active, exists;
@@ -45,10 +46,16 @@ STELE_MUST_CHECK enum stele_err stele_index_open(struct stele_index *index, stru
                                                  int entry_bytes, int64_t index_bytes_max);
 void stele_index_attach(struct stele_index *index, struct stele_file_cache *cache);
 void stele_index_close(struct stele_index *index);
-/** Brings a sealed index's entries into memory so that it may be appended to (the last segment after a start). */
+/** Brings a sealed index's last entries into memory, so that it may be appended to. */
 STELE_MUST_CHECK enum stele_err stele_index_activate(struct stele_index *index);
 /** Writes entries not yet written. May be called for a job's sync right after. */
 STELE_MUST_CHECK enum stele_err stele_index_write(struct stele_index *index);
+/** If an active index has many entries in memory, writes them and keeps only the last. After an error they stay. */
+void stele_index_spill(struct stele_index *index);
+/** The CRC-32C of the last of the first `count` entries; 0 if `count` is. Errors: END (it has fewer), IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_index_crc_at(struct stele_index *index, int64_t count, uint32_t *out_crc);
+/** Keeps at most the first `count` entries; the index becomes active. Errors: IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_index_keep(struct stele_index *index, int64_t count);
 /** Writes, cuts the file to size (a 0-byte file when empty) and forgets the memory: the index is sealed. */
 STELE_MUST_CHECK enum stele_err stele_index_seal(struct stele_index *index);
 /** Makes sure that `more` appends need no memory. Errors: NO_MEMORY. */

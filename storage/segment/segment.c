@@ -279,6 +279,7 @@ void stele_segment_free(struct stele_segment *seg)
     stele_txn_index_close(&seg->txns);
     stele_cached_file_unref(seg->file);
     stele_mem_free(seg->env->mem, seg->joints);
+    stele_mem_free(seg->env->mem, seg->recent);
     stele_mem_free(seg->env->mem, seg->partial_sums.items);
     stele_mem_free(seg->env->mem, seg);
 }
@@ -311,12 +312,19 @@ enum stele_err stele_segment_activate(struct stele_segment *seg)
     return err;
 }
 
+void stele_segment_spill(struct stele_segment *seg)
+{
+    stele_index_spill(&seg->offsets);
+    stele_index_spill(&seg->times);
+}
+
 enum stele_err stele_segment_index_batch(struct stele_segment *seg, const struct stele_log_config *config, int64_t pos,
                                          int64_t bytes, const struct stele_batch_header *header)
 {
     int64_t last_offset = stele_batch_last_offset(header);
     enum stele_err err = STELE_OK;
     seg->index_interval_bytes = config->index_interval_bytes;
+    seg->last = stele_segment_last_of(pos, header);
     if (pos == 0) {
         seg->first_timestamp = header->max_timestamp;
         seg->is_first_known = true;
@@ -402,9 +410,13 @@ enum stele_err stele_segment_append(struct stele_segment *seg, const struct stel
     STELE_ASSERT(seg->offsets.is_active && seg->times.is_active);
     STELE_ASSERT(seg->bytes + (int64_t)count <= INT32_MAX);
     seg->is_unsynced = true;
-    enum stele_err err = stele_index_reserve(&seg->offsets, header_count);
+    if (seg->recent == NULL)
+        seg->recent = stele_mem_alloc(seg->env->mem, STELE_MEM_LOG, STELE_RECENT_MAX * sizeof(*seg->recent));
+    const int64_t entries =
+        stele_min_i64(header_count, (int64_t)count / stele_max_i64(config->index_interval_bytes, 1) + 1);
+    enum stele_err err = seg->recent == NULL ? STELE_NO_MEMORY : stele_index_reserve(&seg->offsets, entries);
     if (err == STELE_OK)
-        err = stele_index_reserve(&seg->times, header_count + 1);
+        err = stele_index_reserve(&seg->times, entries + 1);
     if (err == STELE_OK)
         err = stele_cached_file_pin(seg->file, &file);
     if (err != STELE_OK)
@@ -433,6 +445,7 @@ enum stele_err stele_segment_append(struct stele_segment *seg, const struct stel
         seg->bytes += batch_bytes;
     }
     STELE_ASSERT(seg->bytes == end);
+    stele_segment_spill(seg);
     return STELE_OK;
 }
 
@@ -571,7 +584,8 @@ enum stele_err stele_segment_truncate(struct stele_segment *seg, int64_t offset)
     seg->bytes = pos;
     seg->dense_pos = seg->dense_end = 0;
     stele_segment_truncate_sum(seg, pos);
-    memset(seg->recent, 0, sizeof(seg->recent));
+    if (seg->recent != NULL)
+        memset(seg->recent, 0, STELE_RECENT_MAX * sizeof(*seg->recent));
     while (seg->joint_count > 0 && seg->joints[seg->joint_count - 1].pos >= pos)
         seg->joint_count--;
     seg->bytes_since_entry = pos - last.pos;
@@ -610,8 +624,7 @@ enum stele_err stele_segment_sync_begin(struct stele_segment *seg, struct stele_
         return err;
     struct stele_segment_sync sync = {.dir = seg->dir,
                                       .cached = {seg->file, seg->offsets.file, seg->times.file, seg->txns.file}};
-    /* The indexes of an active segment are in memory and written when it is sealed: a start after a crash reads it
-     * whole and makes them anew, and a sync of each would cost as much as that of the log. */
+    /* Recovery rebuilds the entries after the stored recovery point, and each sync would cost as much as the log's. */
     if (seg->offsets.is_active)
         sync.cached[1] = sync.cached[2] = NULL;
     if (!seg->txns.exists)
@@ -632,6 +645,19 @@ enum stele_err stele_segment_sync_begin(struct stele_segment *seg, struct stele_
     }
     *out_sync = sync;
     return STELE_OK;
+}
+
+enum stele_err stele_segment_sync_indexes(struct stele_segment *seg, struct stele_segment_sync *sync)
+{
+    enum stele_err err = STELE_OK;
+    for (int i = 1; i <= 2 && err == STELE_OK; i++) {
+        struct stele_index *index = i == 1 ? &seg->offsets : &seg->times;
+        err = stele_index_write(index);
+        if (err == STELE_OK && sync->cached[i] == NULL &&
+            (err = stele_cached_file_pin(index->file, &sync->files[i])) == STELE_OK)
+            sync->cached[i] = index->file;
+    }
+    return err;
 }
 
 enum stele_err stele_segment_sync_run(struct stele_segment_sync *sync)

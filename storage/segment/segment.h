@@ -21,6 +21,18 @@ struct stele_segment_recent {
 };
 enum { STELE_RECENT_MAX = 8 };
 
+/** The batch that a segment has seen last. It is the segment's last batch if `end` is the segment's size. */
+struct stele_segment_last {
+    int32_t pos, end;
+    uint32_t crc;
+};
+
+static inline struct stele_segment_last stele_segment_last_of(int64_t pos, const struct stele_batch_header *header)
+{
+    return (struct stele_segment_last){(int32_t)pos, (int32_t)(pos + STELE_BATCH_PREFIX_BYTES + header->length),
+                                       header->crc};
+}
+
 struct stele_segment {
     struct stele_env *env;
     char *dir; /* of the partition; borrowed from the log */
@@ -33,7 +45,7 @@ struct stele_segment {
     struct stele_partial_sums partial_sums;
     int64_t max_timestamp; /* -1 none */
     int64_t offset_of_max_timestamp;
-    bool is_max_known;        /* a sealed segment learns it from the last time index entry at first use */
+    bool is_max_known;        /* from the manifest, or else from the last time index entry */
     int64_t hidden_timestamp; /* what damage in it may hide is not younger; -1: it hides nothing */
     int64_t first_timestamp;  /* max_timestamp of its first batch; -1 none or not read yet */
     bool is_first_known;
@@ -46,7 +58,9 @@ struct stele_segment {
     int64_t mtime_ms;                  /* of the .log when opened, or of the last append */
     struct stele_offset_entry *joints; /* first batches behind damage, ascending: a lookup may start there */
     int joint_count;
-    struct stele_segment_recent recent[STELE_RECENT_MAX]; /* the latest at recent_count - 1, modulo their number */
+    struct stele_segment_last last;
+    /* STELE_RECENT_MAX of them from the first append on; the latest at recent_count - 1, modulo their number. */
+    struct stele_segment_recent *recent;
     uint32_t recent_count;
     int32_t dense_pos, dense_end; /* a range of the file that is known to have nothing to prune (log_prune.h) */
     bool is_unsynced;             /* since a flush last took its files: a roll changes them behind the recovery point */
@@ -97,6 +111,9 @@ void stele_segment_free(struct stele_segment *seg);
 /** Makes the last segment ready for appends, after a start and after a roll that failed: indexes into memory, max
  * timestamp known. */
 STELE_MUST_CHECK enum stele_err stele_segment_activate(struct stele_segment *seg);
+
+/** stele_index_spill for both indexes. Not during a rebuild, whose first entries must not pass for the whole index. */
+void stele_segment_spill(struct stele_segment *seg);
 
 /** Writes one or more batches that lie in `bytes`, updates indexes by facts 3.4. `headers` are their decoded headers.
  * On failure `bytes` stands where it was, and the caller truncates the file to it before another append. */
@@ -208,7 +225,7 @@ STELE_MUST_CHECK enum stele_err stele_segment_time_in_batch(struct stele_mem *me
                                                             const struct stele_time_search *search,
                                                             struct stele_time_found *out_found);
 
-/** Syncs .log, .index, .timeindex, .txnindex in this order; of an active segment, whose indexes are in memory, only
+/** Syncs .log, .index, .timeindex, .txnindex in this order; of an active segment only
  * .log and .txnindex. The caller pinned the files; may run in a job (files only). */
 struct stele_segment_sync {
     const char *dir; /* the log's */
@@ -218,6 +235,8 @@ struct stele_segment_sync {
 /** On the loop: writes transactions out, pins what is there. release unpins, on the loop. */
 STELE_MUST_CHECK enum stele_err stele_segment_sync_begin(struct stele_segment *seg,
                                                          struct stele_segment_sync *out_sync);
+/** Writes the indexes of an active segment, and adds them to a sync that has begun. Errors: those of the vfs. */
+STELE_MUST_CHECK enum stele_err stele_segment_sync_indexes(struct stele_segment *seg, struct stele_segment_sync *sync);
 STELE_MUST_CHECK enum stele_err stele_segment_sync_run(struct stele_segment_sync *sync);
 void stele_segment_sync_release(struct stele_segment_sync *sync);
 

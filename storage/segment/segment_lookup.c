@@ -214,6 +214,7 @@ static enum stele_err heal(struct header_scan *scan)
     }
     if (err != STELE_OK)
         return err;
+    stele_segment_spill(seg);
     scan->has_healed = true;
     seg->is_index_rebuilt = true;
     STELE_METRIC_ADD(seg->env->metrics, log_index_rebuilds, 1);
@@ -402,7 +403,7 @@ enum stele_err stele_segment_end_before(struct stele_segment *seg, int64_t offse
 
 const struct stele_segment_recent *stele_segment_recent(const struct stele_segment *seg, int64_t offset)
 {
-    for (uint32_t i = 1; i <= STELE_RECENT_MAX; i++) {
+    for (uint32_t i = 1; i <= STELE_RECENT_MAX && seg->recent != NULL; i++) {
         const struct stele_segment_recent *recent = &seg->recent[(seg->recent_count - i) % STELE_RECENT_MAX];
         if (recent->length == 0 || recent->base_offset == offset)
             return recent->length == 0 ? NULL : recent;

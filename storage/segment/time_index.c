@@ -34,7 +34,7 @@ enum stele_err stele_time_index_append(struct stele_index *index, int64_t timest
     struct stele_time_entry last = {.timestamp = -1, .offset = index->base_offset};
     int64_t relative = offset - index->base_offset;
     if (index->count > 0)
-        last = decode(index, index->memory + (index->count - 1) * index->entry_bytes);
+        last = decode(index, stele_index__last(index));
     if (timestamp == last.timestamp || timestamp < 0)
         return STELE_OK;
     if (timestamp < last.timestamp || offset < last.offset || relative < 0 || relative > INT32_MAX)
@@ -48,15 +48,11 @@ enum stele_err stele_time_index_append(struct stele_index *index, int64_t timest
 
 enum stele_err stele_time_index_lookup(struct stele_index *index, int64_t timestamp, struct stele_time_entry *out_entry)
 {
-    const uint8_t *entries = NULL;
-    int64_t compared = 0;
-    enum stele_err err = stele_index__entries(index, &entries);
-    if (err != STELE_OK)
-        return err;
-    int64_t at = stele_index__search(index, entries, time_key, timestamp, &compared);
-    *out_entry = at < 0 ? (struct stele_time_entry){.timestamp = -1, .offset = index->base_offset}
-                        : decode(index, entries + at * index->entry_bytes);
-    return STELE_OK;
+    int64_t at = -1, compared = 0;
+    const enum stele_err err = stele_index__search(index, time_key, timestamp, &at, &compared);
+    if (err == STELE_OK && at < 0)
+        *out_entry = (struct stele_time_entry){.timestamp = -1, .offset = index->base_offset};
+    return at < 0 ? err : stele_time_index_entry(index, at, out_entry);
 }
 
 enum stele_err stele_time_index_entry(struct stele_index *index, int64_t at, struct stele_time_entry *out_entry)

@@ -10,12 +10,23 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count);
 
-static void check_entries(struct stele_manifest *manifest)
+/* Replaces the summaries by the input, with a valid CRC. */
+static void fill_summaries(uint8_t *file, size_t count, const uint8_t *input, size_t input_bytes)
+{
+    const size_t pos = stele_manifest_required_bytes(file) + 4;
+    for (size_t at = pos; at < count; at++)
+        file[at] = input[(at - pos) % input_bytes];
+    if (pos < count)
+        stele_put_u32(file + pos - 4, stele_crc32c(stele_get_u32(file), file + pos, count - pos));
+}
+
+static void check_entries(struct stele_manifest *manifest, const uint8_t *input, size_t input_bytes)
 {
     struct stele_manifest again = {.mem = manifest->mem};
     uint8_t *bytes = NULL;
     size_t count = 0;
     STELE_ASSERT(stele_manifest_encode(manifest, &bytes, &count) == STELE_OK);
+    fill_summaries(bytes, count, input, input_bytes);
     STELE_ASSERT(stele_manifest_parse(&again, bytes, count) == STELE_OK && again.count == manifest->count);
     for (int i = 0; i < manifest->count; i++) {
         const struct stele_manifest_entry *entry = &manifest->entries[i];
@@ -24,6 +35,8 @@ static void check_entries(struct stele_manifest *manifest)
         for (int k = 0; entry->layout != NULL && k < entry->layout->segment_count; k++) {
             const struct stele_layout_segment *segment = &entry->layout->segments[k];
             STELE_ASSERT(stele_log_layout_find(found->layout, segment->base_offset)->sum_crc == segment->sum_crc);
+            const int32_t delta = found->layout->segments[k].max_timestamp_delta;
+            STELE_ASSERT(delta >= 0 && delta <= segment->end_offset - segment->base_offset);
             for (int at = segment->first_partial; at < segment->first_partial + segment->partial_count; at++)
                 STELE_ASSERT(found->layout->partials[at].crc == entry->layout->partials[at].crc);
         }
@@ -46,7 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     memcpy(file + PREFIX_BYTES, bytes, count);
     stele_put_u32(file, stele_crc32c(0, file + 4, count + PREFIX_BYTES - 4));
     if (stele_manifest_parse(&manifest, file, count + PREFIX_BYTES) == STELE_OK)
-        check_entries(&manifest);
+        check_entries(&manifest, bytes, count);
     else
         STELE_ASSERT(manifest.count == 0 && manifest.generation == 0);
     stele_manifest_clear(&manifest);

@@ -331,8 +331,10 @@ static void test_read_allocates_nothing(void **state)
     stele_log_set_config(world.log, &world.config);
     for (int i = 0; i < 2000; i++)
         append();
-    int64_t before = world.test.mem.mem.calls, bytes = 0;
-    for (int i = 0; i < 3000; i++) {
+    int64_t before = 0, bytes = 0;
+    for (int i = -3000; i < 3000; i++) {
+        if (i == 0) /* the reads so far have opened the files */
+            before = world.test.mem.mem.calls;
         struct stele_slice slice;
         struct stele_read read = {.offset = stele_prng_range(&world.prng, 0, world.end - 1),
                                   .bound = world.end - 1,
@@ -342,7 +344,7 @@ static void test_read_allocates_nothing(void **state)
         bytes += (int64_t)slice.bytes;
         stele_slice_release(&slice);
     }
-    assert_true(bytes > 3000 * 10000);
+    assert_true(bytes > 6000 * 10000);
     assert_int_equal(world.test.mem.mem.calls - before, 0);
     end();
 }

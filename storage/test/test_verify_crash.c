@@ -222,6 +222,21 @@ static void test_metadata_point(void **state)
     }
 }
 
+/* The index of an active segment is written without a sync, so a power loss can keep only its later sectors. */
+static void test_torn_index(void **state)
+{
+    struct fixture *f = *state;
+    const uint8_t index[520] = {[515] = 99, [518] = 99};
+    disk_put(f->disk, LOG, f->bytes, f->ends[BATCHES - 1]);
+    disk_put(f->disk, DIR "/00000000000000000000.index", index, sizeof(index));
+    disk_put_text(f->disk, EPOCHS, "0\n2\n0 0\n1 4\n");
+    disk_put_text(f->disk, "/log/" STELE_RECOVERY_POINT_FILE, AT(0));
+    assert_int_equal(verify(f, "/log").damages, 0);
+    assert_int_equal(verify(f, "/log").crash_leftovers, 1);
+    disk_put_text(f->disk, "/log/" STELE_CLEAN_SHUTDOWN_FILE, "");
+    assert_true(verify(f, "/log").damages > 0);
+}
+
 /* An epoch above the recovery point need not be in the file yet; below it must. */
 static void test_epochs(void **state)
 {
@@ -431,6 +446,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_superseded_epoch, setup, teardown),
         cmocka_unit_test_setup_teardown(test_epochs_below_the_start, setup, teardown),
         cmocka_unit_test_setup_teardown(test_epochs_of_an_emptied_log, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_torn_index, setup, teardown),
         cmocka_unit_test_setup_teardown(test_log_state, setup, teardown),
         cmocka_unit_test_setup_teardown(test_memory_fails, setup, teardown),
         cmocka_unit_test_setup_teardown(test_disk_fails, setup, teardown),
