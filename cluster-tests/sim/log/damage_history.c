@@ -142,6 +142,8 @@ static void begin_cluster(enum damage_kind kind, enum damage_stop stop)
                                               {"log.retention.check.interval.ms", "500"},
                                               {"log.cleaner.dedupe.buffer.size", "4096"},
                                               {"log.cleaner.backoff.ms", "200"},
+                                              {"log.recovery.point.interval.bytes", "1"},
+                                              {"log.flush.offset.checkpoint.interval.ms", "500"},
                                               {"replica.high.watermark.checkpoint.interval.ms", "500"},
                                               {"transaction.state.log.num.partitions", "1"}};
     begin_nodes(1, NULL, NULL);

@@ -40,6 +40,7 @@
     P(OPEN_UNCLEAN)                                                                                                    \
     P(OPEN_RECORDED)                                                                                                   \
     P(OPEN_REPLICATED)                                                                                                 \
+    P(OPEN_RESUMED)                                                                                                    \
     P(OPEN_TWICE)                                                                                                      \
     P(FULL_DISK)                                                                                                       \
     P(FULL_DISK_AT_SYNC)                                                                                               \

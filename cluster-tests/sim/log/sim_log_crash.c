@@ -286,7 +286,7 @@ static void check_idempotent(struct crash_world *world)
 }
 
 /* Damage is below the point, and after a scan all that rotted where it read is known. */
-static void check_damage(struct crash_world *world, const struct crash_checkpoint *before)
+static void check_damage(struct crash_world *world, const struct crash_checkpoint *before, int64_t resumed_offset)
 {
     struct log_model *model = &world->model;
     struct stele_log *log = world->log;
@@ -302,6 +302,10 @@ static void check_damage(struct crash_world *world, const struct crash_checkpoin
         if (base_offset <= stele_max_i64(before->recovery_point, stele_log_start_offset(log)))
             from = stele_max_i64(base_offset, stele_log_start_offset(log));
     }
+    MODEL_CHECK(model, resumed_offset <= world->durable_end, "the scan began at %lld, which was not synced",
+                (long long)resumed_offset);
+    world->reached[POINT_OPEN_RESUMED] += resumed_offset > 0;
+    from = stele_max_i64(from, resumed_offset);
     for (int i = log_model_find(model, from); i < model->count && !before->is_clean; i++) {
         const struct model_batch *batch = &model->batches[i];
         bool is_known = !batch->is_rotten || batch->last_offset >= stele_log_end_offset(log);
@@ -344,7 +348,7 @@ static void check_start(struct crash_world *world, const struct crash_checkpoint
                 (long long)point, (long long)world->durable_end);
     world->reached[POINT_PENDING_APPEND_SURVIVED] += sound_end > world->model.end;
     log_model_adopt(&world->model, log, world->kept_end);
-    check_damage(world, before);
+    check_damage(world, before, report->resumed_offset);
     if (world->power_was_lost)
         log_model_clear_ghosts(&world->model);
     check_log(world);
@@ -547,6 +551,8 @@ static void draw_config(struct crash_world *world)
     config->cleanup_delete = true;
     world->is_gappy = crash_chance(world, 1, 8);
     world->is_lossy_mark = crash_chance(world, 1, 2);
+    /* Stored recovery points need what a node's manifest has: a high watermark that is synced. */
+    config->recovery_point_bytes = world->is_lossy_mark ? 0 : config->index_interval_bytes / 2;
 }
 
 static void run_begin(struct crash_world *world, uint64_t seed)

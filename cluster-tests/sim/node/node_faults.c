@@ -93,6 +93,8 @@ static void draw_node(struct run *run, struct stele_prng *prng)
     int64_t interval_ms = stele_prng_range(prng, 100, 6000);
     set_node(run, "replica.high.watermark.checkpoint.interval.ms", interval_ms);
     set_node(run, "log.flush.offset.checkpoint.interval.ms", interval_ms);
+    if (interval_ms % 3 == 0)
+        set_node(run, "log.recovery.point.interval.bytes", interval_ms / 10);
     set_node(run, "log.flush.start.offset.checkpoint.interval.ms", interval_ms);
     set_node(run, "log.retention.check.interval.ms", stele_prng_range(prng, 200, 20000));
     set_node(run, "log.segment.delete.delay.ms", stele_prng_range(prng, 0, 20000));
