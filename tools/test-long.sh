@@ -64,6 +64,9 @@ add year built dev cluster-tests/process/year.sh "$PWD/build/dev/bin" --days $((
 add chaos-plain make -s chaos
 add chaos-secure make -s chaos ARGS=--secure
 for shape in controllers 64-shards 128-mib; do add "chaos-$shape" env STELE_SHAPE=$shape make -s chaos; done
+for segments in 10000 100000; do
+    add "old-node-$segments" built dev env SEGMENTS=$segments cluster-tests/chaos/python.sh cluster-tests/chaos/old_node.py build/dev/bin
+done
 add chaos-guards cluster-tests/chaos/test_guards.sh
 for script in cluster-tests/compat/test_*.sh; do
     add "compat-$(basename "${script#*/test_}" .sh)" run_compat "$script"
