@@ -124,7 +124,7 @@ static void test_a_point_of_another_history_is_ignored(void **state)
 {
     struct log_world *w = *state;
     assert_ok(stele_log_truncate(w->log, 15));
-    world_append(w, POINT - 15, 1);
+    world_append(w, POINT, 1);
     assert_ok(stele_log_flush(w->log));
     crash(w, POINT, 0);
     world_check_readable(w, 13, POINT);
