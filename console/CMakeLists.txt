@@ -27,6 +27,7 @@ stele_module(console
         api_transactions.c
         api_users.c
         call.c
+        decoding.c
         download.c
         fold.c
         host_check.c

@@ -27,6 +27,7 @@ static const struct stele_console_route routes[] = {
     {.path = "/api/mirrors", .run = stele_console_mirrors},
     {.path = "/api/records", .shows_records = true, .run = stele_console_records},
     {.path = "/api/download", .shows_records = true, .run = stele_console_download},
+    {.path = "/api/schema", .shows_records = true, .run = stele_console_schema},
     {.path = "/api/ranges", .shows_records = true, .run = stele_console_ranges},
     {.path = "/api/search", .shows_records = true, .is_scan = true, .run = stele_console_search},
 };

@@ -21,7 +21,8 @@ struct stele_console_route {
 struct stele_console_request {
     const struct stele_console_route *route;
     struct stele_console_query query;
-    struct stele_client *client; /* borrowed */
+    struct stele_client *client;        /* borrowed */
+    struct stele_schema_cache *schemas; /* borrowed; NULL: the node has no schema registry */
     /* True once the request must not start another call to the cluster. */
     bool (*is_late)(struct stele_console_request *request);
     /* Runs the doctor. On success the caller owns *out_report. */

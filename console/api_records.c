@@ -1,7 +1,9 @@
 /* A page of a partition's records: from an offset or a time on, or the last ones before an offset or the end. Also one
- * record as a file. It reads as a read_committed consumer does, unless the request has uncommitted=1. */
+ * record as a file, and its schemas. It reads as a read_committed consumer does, unless the request has uncommitted=1.
+ */
 #include "client/consumer/consumer_internal.h"
 #include "console/call.h"
+#include "console/decoding.h"
 #include "console/record_list.h"
 
 enum {
@@ -78,15 +80,18 @@ static void add_records(struct reader *reader, int64_t start, int64_t end)
     struct stele_console_records list = {.field_bytes_max =
                                              call->limit == 1 ? SINGLE_FIELD_BYTES : STELE_RECORD_LIST_FIELD_BYTES};
     int64_t next_offset = start;
+    struct stele_record_decoder decoder;
+    stele_console_decoder_init(&decoder, call->request);
     reader->result = stele_consumer_assign(reader->consumer, reader->partition, start);
     while (!stele_console_records_is_full(&list, call->limit)) {
         if (!next(reader, end, &record)) {
             next_offset = end;
             break;
         }
-        stele_console_records_add(&list, call->query->topic, &record);
+        stele_console_records_add(&list, call->query->topic, &record, stele_console_decode(&decoder, &record));
         next_offset = record.offset + 1;
     }
+    stele_record_decoder_deinit(&decoder);
     stele_console_records_finish(&list, document);
     stele_document_number(document, document->root, "first_offset", start);
     stele_document_number(document, document->root, "next_offset", next_offset);
@@ -152,12 +157,12 @@ struct stele_result stele_console_records(struct stele_console_call *call)
     return reader.result;
 }
 
-struct stele_result stele_console_download(struct stele_console_call *call)
+/* Calls `use` for the record at the request's offset. */
+static struct stele_result with_record(struct stele_console_call *call,
+                                       struct stele_result (*use)(struct stele_console_call *,
+                                                                  const struct stele_record_view *))
 {
     const int64_t offset = call->query->offset;
-    const struct stele_result checked = stele_console_need_part(call);
-    if (checked.code != 0)
-        return checked;
     if (offset < 0)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "the parameter offset is required");
     struct reader reader = open_reader(call);
@@ -166,10 +171,34 @@ struct stele_result stele_console_download(struct stele_console_call *call)
     if (is_in_log)
         reader.result = stele_consumer_assign(reader.consumer, reader.partition, offset);
     if (is_in_log && next(&reader, offset + 1, &record) && record.offset == offset)
-        reader.result = stele_console_make_file(call, &record);
+        reader.result = use(call, &record);
     else if (reader.result.code == 0)
         reader.result = stele_client__failure(
             STELE_NOT_FOUND, "the partition has no record at offset %lld, or it is not committed", (long long)offset);
     stele_consumer_free(reader.consumer);
     return reader.result;
+}
+
+struct stele_result stele_console_download(struct stele_console_call *call)
+{
+    const struct stele_result checked = stele_console_need_part(call);
+    return checked.code != 0 ? checked : with_record(call, stele_console_make_file);
+}
+
+static struct stele_result add_schemas(struct stele_console_call *call, const struct stele_record_view *record)
+{
+    struct stele_record_decoder decoder;
+    stele_console_decoder_init(&decoder, call->request);
+    (void)stele_console_decode(&decoder, record);
+    const struct stele_schema *key = decoder.key.schema, *value = decoder.value.schema;
+    stele_document_text(call->document, call->document->root, "key", key != NULL ? key->text : NULL);
+    stele_document_text(call->document, call->document->root, "value", value != NULL ? value->text : NULL);
+    stele_record_decoder_deinit(&decoder);
+    return (struct stele_result){.code = 0};
+}
+
+/* A request names a record and not an id, so that a user sees only the schemas of what the ACLs let them read. */
+struct stele_result stele_console_schema(struct stele_console_call *call)
+{
+    return with_record(call, add_schemas);
 }

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "client/consumer/consumer_internal.h"
 #include "console/call.h"
+#include "console/decoding.h"
 #include "console/record_list.h"
 #include "console/record_match.h"
 
@@ -60,6 +61,8 @@ struct step {
     struct stele_consumer *consumer;
     struct stele_console_matcher matcher;
     struct stele_console_records matches;
+    struct stele_record_decoder decoder;
+    struct stele_error decode_error;                        /* the first of an undecoded record */
     int64_t next[STELE_CONSOLE_RANGES_MAX];                 /* for each range of the query; it never decreases */
     struct stele_result failures[STELE_CONSOLE_RANGES_MAX]; /* likewise; code 0: none */
     int64_t found[STELE_CONSOLE_RANGES_MAX];                /* likewise, the number of matches */
@@ -134,10 +137,15 @@ static void scan_record(struct step *step, const struct stele_record_view *recor
     if (record->offset >= step->next[index] && record->offset < query->ranges[index].end) {
         step->records++;
         step->bytes += (int64_t)(record->key_bytes + record->value_bytes);
-        const enum stele_console_match match = stele_console_record_matches(&step->matcher, record);
+        const struct stele_record_decoder *decoder = stele_console_decode(&step->decoder, record);
+        const enum stele_console_match match = decoder != NULL
+                                                   ? stele_console_decoded_matches(&step->matcher, record, decoder)
+                                                   : stele_console_record_matches(&step->matcher, record);
+        if (match == STELE_MATCH_UNDECODED && decoder != NULL && step->decode_error.err == STELE_OK)
+            step->decode_error = decoder->value.error.err != STELE_OK ? decoder->value.error : decoder->key.error;
         step->undecoded += match == STELE_MATCH_UNDECODED;
         if (match == STELE_MATCH_YES) {
-            stele_console_records_add(&step->matches, query->topic, record);
+            stele_console_records_add(&step->matches, query->topic, record, decoder);
             step->found[index]++;
         }
     }
@@ -182,6 +190,8 @@ static void add_progress(const struct step *step)
     stele_document_number(document, document->root, "scanned_records", step->records);
     stele_document_number(document, document->root, "scanned_bytes", step->bytes);
     stele_document_number(document, document->root, "undecoded_records", step->undecoded);
+    stele_document_text(document, document->root, "decode_error",
+                        step->decode_error.err != STELE_OK ? step->decode_error.text : NULL);
     stele_document_text(document, document->root, "stalled",
                         step->has_advanced ? NULL
                         : status.code != 0 ? status.text
@@ -202,6 +212,7 @@ struct stele_result stele_console_search(struct stele_console_call *call)
         return stele_client__failure(STELE_INVALID_ARGUMENT,
                                      "the parameters topic and ranges are required; /api/ranges lists the offsets");
     stele_console_matcher_init(&step.matcher, query);
+    stele_console_decoder_init(&step.decoder, call->request);
     struct stele_result result;
     step.consumer = stele_console_consumer(call, settings, &result);
     for (size_t i = 0; result.code == 0 && i < query->range_count; i++) {
@@ -213,6 +224,7 @@ struct stele_result stele_console_search(struct stele_console_call *call)
     stele_console_records_finish(&step.matches, call->document);
     if (result.code == 0)
         add_progress(&step);
+    stele_record_decoder_deinit(&step.decoder);
     stele_consumer_free(step.consumer);
     return result;
 }

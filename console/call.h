@@ -67,6 +67,7 @@ struct stele_result stele_console_transactions(struct stele_console_call *call);
 struct stele_result stele_console_blockers(struct stele_console_call *call);
 struct stele_result stele_console_mirrors(struct stele_console_call *call);
 struct stele_result stele_console_records(struct stele_console_call *call);
+struct stele_result stele_console_schema(struct stele_console_call *call);
 struct stele_result stele_console_ranges(struct stele_console_call *call);
 struct stele_result stele_console_search(struct stele_console_call *call);
 struct stele_result stele_console_settings(struct stele_console_call *call);

@@ -1,7 +1,5 @@
 #include "console/record_list.h"
 
-#include "json/record.h"
-
 #include <stdlib.h>
 #include <string.h>
 
@@ -29,10 +27,14 @@ bool stele_console_records_is_full(const struct stele_console_records *list, int
 }
 
 void stele_console_records_add(struct stele_console_records *list, const char *topic,
-                               const struct stele_record_view *record)
+                               const struct stele_record_view *record, const struct stele_record_decoder *decoder)
 {
-    const struct stele_json_writer writer = {
-        .put = put, .arg = list, .field_bytes_max = list->field_bytes_max, .headers_max = HEADERS_MAX};
+    const struct stele_json_writer writer = {.put = put,
+                                             .arg = list,
+                                             .field_bytes_max = list->field_bytes_max,
+                                             .headers_max = HEADERS_MAX,
+                                             .decoder = decoder,
+                                             .keeps_bytes = true};
     put(list, list->count++ == 0 ? "[" : ",", 1);
     stele_json_record(&writer, topic, record);
 }

@@ -124,22 +124,38 @@ static enum stele_console_match has_text(const struct stele_console_matcher *mat
     return needs_schema ? STELE_MATCH_UNDECODED : before;
 }
 
-enum stele_console_match stele_console_record_matches(const struct stele_console_matcher *matcher,
-                                                      const struct stele_record_view *record)
+static enum stele_console_match equals_key(const struct stele_record_view *record, bool is_json, const char *text)
+{
+    const char *key = record->key;
+    if (is_json && key[0] == '"' && equals(key + 1, record->key_bytes - 2, text) == STELE_MATCH_YES)
+        return STELE_MATCH_YES;
+    return equals(key, record->key_bytes, text);
+}
+
+/* With `decoder`, the record has its JSON. A part that it could not decode rules out nothing. */
+static enum stele_console_match matches(const struct stele_console_matcher *matcher,
+                                        const struct stele_record_view *record,
+                                        const struct stele_record_decoder *decoder)
 {
     const struct stele_console_query *query = matcher->query;
     if ((query->time >= 0 && record->timestamp < query->time) ||
         (query->until >= 0 && record->timestamp > query->until) || (query->field[0] != 0 && record->value == NULL))
         return STELE_MATCH_NO;
+    const enum stele_console_match key_least =
+        decoder != NULL && decoder->key.error.err != STELE_OK ? STELE_MATCH_UNDECODED : STELE_MATCH_NO;
+    const enum stele_console_match value_least =
+        decoder != NULL && decoder->value.error.err != STELE_OK ? STELE_MATCH_UNDECODED : STELE_MATCH_NO;
+    const bool is_key_json = decoder != NULL && decoder->key.json != NULL;
     enum stele_console_match others =
-        query->key[0] != 0 ? equals(record->key, record->key_bytes, query->key) : STELE_MATCH_YES;
-    if (others != STELE_MATCH_NO && query->field[0] != 0)
-        others = both(others, outcome(stele_json_field_matches(&matcher->field, record->value, record->value_bytes),
-                                      record->value, record->value_bytes));
+        query->key[0] != 0 ? either(key_least, equals_key(record, is_key_json, query->key)) : STELE_MATCH_YES;
+    if (others != STELE_MATCH_NO && query->field[0] != 0) {
+        const bool has_field = stele_json_field_matches(&matcher->field, record->value, record->value_bytes);
+        others = both(others, either(value_least, outcome(has_field, record->value, record->value_bytes)));
+    }
     if (others == STELE_MATCH_NO)
         return others;
     enum stele_console_match header = query->header[0] != 0 ? STELE_MATCH_NO : STELE_MATCH_YES;
-    enum stele_console_match text = query->text[0] != 0 ? STELE_MATCH_NO : STELE_MATCH_YES;
+    enum stele_console_match text = query->text[0] != 0 ? either(key_least, value_least) : STELE_MATCH_YES;
     text =
         has_text(matcher, has_text(matcher, text, record->key, record->key_bytes), record->value, record->value_bytes);
     const char *name;
@@ -148,7 +164,24 @@ enum stele_console_match stele_console_record_matches(const struct stele_console
     while (both(header, text) != STELE_MATCH_YES &&
            stele_client__next_header(record, &position, &name, &name_bytes, &value, &value_bytes)) {
         header = either(header, is_header(query->header, name, name_bytes, value, value_bytes));
-        text = has_text(matcher, has_text(matcher, text, name, name_bytes), value, value_bytes);
+        if (decoder == NULL ||
+            !(stele_schema_is_header(name, name_bytes, true) || stele_schema_is_header(name, name_bytes, false)))
+            text = has_text(matcher, has_text(matcher, text, name, name_bytes), value, value_bytes);
     }
     return both(others, both(header, text));
+}
+
+enum stele_console_match stele_console_record_matches(const struct stele_console_matcher *matcher,
+                                                      const struct stele_record_view *record)
+{
+    return matches(matcher, record, NULL);
+}
+
+enum stele_console_match stele_console_decoded_matches(const struct stele_console_matcher *matcher,
+                                                       const struct stele_record_view *record,
+                                                       const struct stele_record_decoder *decoder)
+{
+    const struct stele_record_view decoded = stele_record_decoded(decoder, record);
+    const enum stele_console_match match = matches(matcher, &decoded, decoder);
+    return match == STELE_MATCH_YES || matches(matcher, record, NULL) == STELE_MATCH_YES ? STELE_MATCH_YES : match;
 }

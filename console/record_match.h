@@ -5,6 +5,7 @@
 #include "client/stele.h"
 #include "console/json_field.h"
 #include "console/query.h"
+#include "schema/record_decoder.h"
 
 /** A text to search for. The members are private. */
 struct stele_console_text {
@@ -45,5 +46,10 @@ void stele_console_matcher_init(struct stele_console_matcher *matcher, const str
  * A key, a text or a header's VALUE also matches the integer that it spells. */
 enum stele_console_match stele_console_record_matches(const struct stele_console_matcher *matcher,
                                                       const struct stele_record_view *record);
+/** The same for a record that `decoder` has decoded. Its JSON or its bytes may match. A key that is a JSON string also
+ * matches without its quotes. */
+enum stele_console_match stele_console_decoded_matches(const struct stele_console_matcher *matcher,
+                                                       const struct stele_record_view *record,
+                                                       const struct stele_record_decoder *decoder);
 
 #endif

@@ -79,6 +79,7 @@ stele_module(host
         disk/sync_times.c
         disk/vfs_posix.c
         health.c
+        http/console_registry.c
         http/http.c
         http/http_console.c
         http/http_guesses.c

@@ -689,7 +689,7 @@ static bool start_threads(struct server *server)
     return is_good;
 }
 
-static enum stele_err make_console(struct server *server, const char *address)
+static enum stele_err make_console(struct server *server, const char *address, struct stele_error *error)
 {
     char host[STELE_HOST_BYTES];
     int32_t port = 0;
@@ -701,7 +701,8 @@ static enum stele_err make_console(struct server *server, const char *address)
     /* Only the addresses of the inter-broker listener are sure to be reachable from this node. */
     server->console = stele_http_console_new(server->envs[STELE_SHARD_CONTROL], server->options->settings, host,
                                              &server->listeners, stele_node_tls_of_peers(server->tls));
-    return server->console != NULL ? STELE_OK : STELE_NO_MEMORY;
+    return server->console != NULL ? stele_http_console_open_registry(server->console, server->options->settings, error)
+                                   : STELE_NO_MEMORY;
 }
 
 /* Debian's installer maps a machine's own name to 127.0.1.1, so a node that listens on that name looks reachable and is
@@ -745,7 +746,7 @@ static bool start_http(struct server *server)
         err = stele_tcp_bind_all(address, &server->http_sockets, &port, &error);
     if (err == STELE_OK) {
         (void)stele_error_set(&error, STELE_NO_MEMORY, "the http port cannot be served: no memory or descriptors");
-        err = make_console(server, address);
+        err = make_console(server, address, &error);
     }
     if (err == STELE_OK) {
         options.fd = server->http_sockets.fds[0];

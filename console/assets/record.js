@@ -7,11 +7,11 @@ import { decode, hexDump, indented, integer, unescaped } from './payload.js';
 import { hex } from './protobuf.js';
 import { href, hrefWith, queryString, route } from './route.js';
 import { stele } from './shell.js';
-import { badge, button, card, commands, empty, loaded, table } from './widgets.js';
+import { badge, button, card, commands, empty, loaded, notice, table } from './widgets.js';
 
 /** @import {Child} from './dom.js' */
 /** @import {Payload} from './payload.js' */
-/** @import {LogRecord, Pair} from './types.js' */
+/** @import {Decoded, LogRecord, Pair} from './types.js' */
 /** @import {Column} from './widgets.js' */
 
 const PREVIEW_CHARACTERS = 300;
@@ -55,6 +55,57 @@ function content(pair, name) {
     bytes && integer(bytes) && h('p.muted', {}, `As a ${8 * bytes.length}-bit integer: ${integer(bytes)}`),
     bytes && h('pre.hex', { tabindex: 0 }, hexDump(bytes)),
     size && h('p.muted', {}, `Truncated: the ${name} has ${format.bytes(size)}.`),
+  ];
+}
+
+/**
+ * A key or a value in a list. Decoded JSON stays text everywhere, because parsing would round large numbers.
+ * @param {LogRecord} record
+ * @param {'key' | 'value'} name
+ */
+function partPreview(record, name) {
+  const decoded = record.decoded?.[name];
+  if (!decoded?.json) return [decoded && [badge('not decoded', 'warning'), ' '], preview(record, name)];
+  return [
+    name === 'value' && [badge(decoded.format ?? '', 'info'), ' '],
+    exact(unescaped(decoded.json).slice(0, PREVIEW_CHARACTERS)),
+  ];
+}
+
+/** @param {Decoded} decoded */
+function schemaLine({ schema, format: kind = '', message }) {
+  const note = kind === 'JSON Schema' ? 'not validated' : message;
+  return h('p.muted', {}, badge(kind, 'info'), ` schema ${schema}`, note && ` · ${note}`);
+}
+
+/**
+ * @param {string} topic
+ * @param {LogRecord} record
+ * @param {'key' | 'value'} name
+ */
+function partContent(topic, record, name) {
+  const { partition, offset } = record;
+  const decoded = record.decoded?.[name];
+  if (!decoded) return content(record, name);
+  const { json, json_bytes: size, error, schema } = decoded;
+  const { uncommitted } = route().parameters;
+  const source = schema && watch('api/schema', { topic, partition, offset, uncommitted }, 0, `schema ${place(record)}`);
+  /**
+   * @param {string} label
+   * @param {Child} child
+   */
+  const folded = (label, child) => h('details', { 'data-key': `${name} ${label}` }, h('summary', {}, label), child);
+  return [
+    json
+      ? [schemaLine(decoded), h('pre', { tabindex: 0 }, unescaped(indented(json)))]
+      : [notice('warning', `Not decoded: ${error}.`), content(record, name)],
+    size && h('p.muted', {}, `Truncated: the JSON has ${format.bytes(size)}.`),
+    source &&
+      folded(
+        'Schema',
+        loaded(source, (texts) => h('pre', { tabindex: 0 }, indented(texts[name] ?? 'Not available.'))),
+      ),
+    json && folded('Bytes', content(record, name)),
   ];
 }
 
@@ -114,9 +165,9 @@ function recordView(topic, record) {
     h('dt', {}, 'Download'),
     h('dd.downloads', {}, downloads(topic, record)),
     h('dt', {}, 'Key'),
-    h('dd', {}, content(record, 'key')),
+    h('dd', {}, partContent(topic, record, 'key')),
     h('dt', {}, 'Value'),
-    h('dd', {}, content(record, 'value')),
+    h('dd', {}, partContent(topic, record, 'value')),
     record.headers.map((header) => [h('dt.mono', {}, preview(header, 'key')), h('dd', {}, content(header, 'value'))]),
     more > 0 && [h('dt'), h('dd.muted', {}, format.plural(more, 'more header'))],
   );
@@ -180,8 +231,8 @@ export function recordTable(records, none, isOnePartition = false) {
   const columns = [
     ['Offset', (record) => h('a', opener(record), record.offset), 'number'],
     ['Time (UTC)', timeCell, 'nowrap.time'],
-    ['Key', (record) => h('div.clip', {}, preview(record, 'key')), 'mono.key'],
-    ['Value', (record) => h('a.clip', { ...opener(record), tabindex: -1 }, preview(record, 'value')), 'mono.value'],
+    ['Key', (record) => h('div.clip', {}, partPreview(record, 'key')), 'mono.key'],
+    ['Value', (record) => h('a.clip', { ...opener(record), tabindex: -1 }, partPreview(record, 'value')), 'mono.value'],
   ];
   if (isOnePartition)
     columns.push(['Headers', (record) => (record.header_count ?? record.headers.length) || null, 'number']);

@@ -38,6 +38,7 @@ export class Scan extends Reader {
   bytes = 0;
   /** records that might match if their schema were known */
   undecoded = 0;
+  decodeError = '';
   isDownloading = false;
   downloadError = '';
 
@@ -96,6 +97,7 @@ export class Scan extends Reader {
     this.records += response.scanned_records;
     this.bytes += response.scanned_bytes;
     this.undecoded += response.undecoded_records ?? 0;
+    this.decodeError ||= response.decode_error ?? '';
     this.matches = [...this.matches, ...response.records].sort(byTime);
     return true;
   }
@@ -116,7 +118,7 @@ export class Scan extends Reader {
         Object.keys(part).some((name) => /_(bytes|count|digits)$/.test(name));
       const line = [record, ...record.headers].some(isPartial)
         ? await this.get('api/download', { partition, offset, part: 'record' }, signal)
-        : JSON.stringify(record);
+        : JSON.stringify({ ...record, decoded: undefined });
       if (line === undefined || (bytes += line.length) > FILE_BYTES_MAX) {
         const reason = line ? 'it would exceed 256 MiB; narrow the search' : this.failure.error;
         this.downloadError = signal.aborted

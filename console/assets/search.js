@@ -118,6 +118,7 @@ function results(scan) {
         'warning',
         `Not fully searched: ${format.plural(scan.undecoded, 'record')} with binary data, such as Avro or Protobuf. `,
         'Without a schema, only what this console shows of a record can match: no field names, enum names or Avro numbers.',
+        scan.decodeError && ` The first that could not be decoded: ${scan.decodeError}.`,
       ),
     scan.downloadError && notice('critical', scan.downloadError),
     coverage(scan),

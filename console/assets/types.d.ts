@@ -266,6 +266,15 @@ export interface Rebalance {
   duration_ms: Known;
 }
 
+export interface Decoded {
+  ok: boolean;
+  schema?: string;
+  format?: string;
+  message?: string;
+  json?: string;
+  json_bytes?: number;
+  error?: string;
+}
 export interface Pair {
   key?: string | null;
   key_base64?: string;
@@ -273,6 +282,7 @@ export interface Pair {
   value?: string | null;
   value_base64?: string;
   value_bytes?: number;
+  decoded?: { key: Decoded | null; value: Decoded | null }; // only of a record
 }
 export interface LogRecord extends Pair {
   partition: number;
@@ -359,6 +369,7 @@ export interface Responses {
   'api/ranges': {
     ranges: { partition: number; start: Known; end: Known; high_watermark: Known; error: string | null }[];
   };
+  'api/schema': { key: string | null; value: string | null };
   'api/search': {
     records: LogRecord[];
     next_offsets: number[];
@@ -367,6 +378,7 @@ export interface Responses {
     scanned_records: number;
     scanned_bytes: number;
     undecoded_records?: number;
+    decode_error?: string | null;
     stalled: string | null;
   };
   'api/settings': { settings: Setting[] };

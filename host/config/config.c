@@ -2,6 +2,7 @@
 
 #include "base/properties.h"
 #include "host/config/config_bucket.h"
+#include "host/http/console_registry.h"
 #include "host/http/http.h"
 #include "host/net/conn_limits.h"
 #include "host/remote/aws_profile.h"
@@ -233,6 +234,8 @@ void stele_config_finish(struct stele_node_config *config)
         stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
     stele_config__check_dirs(config);
     check_http(config);
+    if (stele_console_registry_check(config->settings, &error) != STELE_OK)
+        stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
     check_cordon(config);
     if (stele_config_bucket_check(config->settings, &error) != STELE_OK)
         stele_config_report(config, STELE_LEVEL_ERROR, stele_config__origin(config, "remote.storage.url"), "%s",

@@ -1,4 +1,4 @@
-/* A thread touches only its own request, and the console's constant fields and is_stopped. */
+/* A thread touches only its own request, and the console's constant fields, schemas and is_stopped. */
 #include "host/http/http_console.h"
 
 #include "base/crypto.h"
@@ -11,6 +11,7 @@
 #include "doctor/report_json.h"
 #include "host/client/client_host.h"
 #include "host/client/doctor_run.h"
+#include "host/http/console_registry.h"
 #include "host/http/http_guesses.h"
 #include "host/http/http_login.h"
 #include "host/system/clock.h"
@@ -45,6 +46,7 @@ struct stele_http_console {
     struct stele_http_login login;
     struct stele_http_guesses *guesses; /* NULL until the first login */
     uint8_t guess_key[32];
+    struct stele_schema_cache *schemas; /* NULL: there is no registry */
     atomic_bool is_stopped;
     struct stele_jobs *jobs; /* NULL until the first API request */
     struct stele_list pending;
@@ -140,6 +142,7 @@ static void serve(struct pending *pending)
     if (client != NULL && has_token)
         result = stele_client_set_token_callback(client, copy_token, pending);
     pending->request.client = client;
+    pending->request.schemas = pending->console->schemas;
     pending->response =
         result.code == 0 ? stele_console_serve(&pending->request) : stele_console_refusal(503, result.text);
     stele_client_free(client);
@@ -400,6 +403,12 @@ struct stele_http_console *stele_http_console_new(struct stele_env *env, const s
     return console;
 }
 
+enum stele_err stele_http_console_open_registry(struct stele_http_console *console,
+                                                const struct stele_settings *settings, struct stele_error *error)
+{
+    return stele_console_registry_open(console->env->mem, settings, &console->schemas, error);
+}
+
 void stele_http_console_limit(struct stele_http_console *console, int pending_max, int threads)
 {
     console->pending_max = pending_max;
@@ -419,6 +428,7 @@ void stele_http_console_free(struct stele_http_console *console)
     stele_jobs_free(console->jobs);
     while (!stele_list_is_empty(&console->pending))
         pending_free(STELE_CONTAINER_OF(console->pending.next, struct pending, link));
+    stele_registry_client_free(console->schemas);
     stele_mem_free(console->env->mem, console->guesses);
     stele_mem_free(console->env->mem, console);
 }

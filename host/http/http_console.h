@@ -28,6 +28,10 @@ typedef void stele_http_console_done(void *arg, int status, const char *type, st
 STELE_MUST_CHECK struct stele_http_console *
 stele_http_console_new(struct stele_env *env, const struct stele_settings *settings, const char *host,
                        const struct stele_listeners *listeners, struct stele_tls *tls);
+/** Call it before the first request. Errors: those of console_registry.h. */
+STELE_MUST_CHECK enum stele_err stele_http_console_open_registry(struct stele_http_console *console,
+                                                                 const struct stele_settings *settings,
+                                                                 struct stele_error *error);
 /** Sets how many API requests may be pending, and how many threads the first one starts. */
 void stele_http_console_limit(struct stele_http_console *console, int pending_max, int threads);
 /** Whether the path is one of the console's. */
