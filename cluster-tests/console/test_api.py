@@ -308,6 +308,7 @@ def checks_the_host_and_hides_records(cluster: Cluster) -> None:
         assert response.status == 200 or (response.status == 403 and "http.console.records" in body), body
         for other in ["search?topic=orders&ranges=0:0-1", "download?topic=orders&partition=0&offset=0&part=value"]:
             assert ("secret" in request(node, f"/api/{other}", **headers)[1]) == ("secret" in body)
+        assert request(node, "/api/schema?topic=orders&partition=0&offset=0", **headers)[0].status == response.status
         return "secret" in body
 
     for path in ["/", "/assets/app.js", "/api/topics", records]:

@@ -3,7 +3,7 @@
 #   test_console.sh [DIRECTORY OF THE PROGRAMS]
 set -e
 here=$(dirname "${BASH_SOURCE[0]}")
-for part in api pages records; do
+for part in api pages records schemas; do
     "$here/../chaos/python.sh" "$here/../console/test_$part.py" "$@"
 done
 command -v node >/dev/null || { echo "needs Node.js; run tools/deps.sh full" && exit 77; }
