@@ -25,12 +25,15 @@ static void report_cut(struct stele_survey *survey, const struct stele_member *f
     struct stele_finding *finding =
         stele_rule_finding(survey, STELE_CHECK_NODES, "link_cut", STELE_SEVERITY_WARNING, from->id,
                            "The link between node %d and node %d is cut", from_id, to_id);
-    stele_rule_cause(survey, finding,
-                     "Both run, but %s. Each is left out of the ISR of the other's partitions, and a node that is cut "
-                     "from the controller is fenced.",
-                     reports_silent(to, from)
-                         ? "neither gets a response from the other"
-                         : stele_rule_text(survey, "node %d gets no response from node %d", from_id, to_id));
+    if (reports_silent(to, from))
+        stele_rule_cause(survey, finding,
+                         "Both run, but neither gets a response from the other. Each is left out of the ISR of the "
+                         "other's partitions, and a node that is cut from the controller is fenced.");
+    else
+        stele_rule_cause(survey, finding, "Both run, but node %d gets no response from node %d. %s", from_id, to_id,
+                         stele_member_is_only_controller(from)
+                             ? "As the controller, it cannot compare that node's logs or learn of its faulty links."
+                             : "It cannot replicate the partitions that this node leads.");
     stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
                    stele_rule_text(survey,
                                    "On node %d, try the peer listener of node %d; the event link_silent in the log has "
@@ -41,15 +44,17 @@ static void report_cut(struct stele_survey *survey, const struct stele_member *f
 
 static bool is_missed_by(const struct stele_survey *survey, const struct stele_member *to, size_t reports_min)
 {
-    size_t others = 0, reports = 0;
+    size_t others = 0, reports = 0, brokers = 0, broker_reports = 0;
     for (size_t i = 0; i < survey->member_count; i++) {
         const struct stele_member *from = &survey->members[i];
         if (from != to && serves(from)) {
             others++;
             reports += reports_silent(from, to);
+            brokers += !stele_member_is_only_controller(from);
+            broker_reports += !stele_member_is_only_controller(from) && reports_silent(from, to);
         }
     }
-    return reports >= reports_min && reports > others / 2;
+    return reports >= reports_min && reports > others / 2 && (brokers == 0 || broker_reports > brokers / 2);
 }
 
 bool stele_link_is_missed(const struct stele_survey *survey, const struct stele_member *member)
@@ -85,7 +90,7 @@ static void report_unreachable(struct stele_survey *survey, const struct stele_m
     struct stele_finding *finding = stele_rule_finding(
         survey, STELE_CHECK_NODES, "link_cut", evidence != NULL ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING,
         member->id, "Most other nodes do not reach node %d", (int)member->id);
-    stele_rule_cause(survey, finding, "%s Other replicas take over its partitions, and it is left out of their ISRs.",
+    stele_rule_cause(survey, finding, "%s A partition that it leads moves if a healthy follower is in the ISR or ELR.",
                      evidence != NULL ? evidence
                                       : "It runs, but their connections to it fail, or its large packets are lost.");
     stele_rule_fix(

@@ -91,6 +91,7 @@ stele_module(node
         broker/reconcile.c
         broker/reconcile_open.c
         broker/removal.c
+        broker/resignation.c
         broker/setting_shadows.c
         broker/topic_change.c
         controller.c
@@ -113,6 +114,7 @@ stele_module(node
         controller/topic_make.c
         controller/topic_place.c
         controller/topic_remove.c
+        controller/unfit_nodes.c
         controller_life.c
         coordinator/group_markers.c
         coordinator/group_service.c

@@ -21,6 +21,7 @@ stele_module(replication
         quorum_role.c
         quorum_vote.c
         quorum_voters.c
+        reach.c
         reassignment.c
         registration.c
         registry.c
@@ -49,6 +50,7 @@ stele_test(test/test_node_life.c DEPS stele::replication)
 stele_test(test/test_leader.c DEPS stele::replication)
 stele_test(test/test_placement.c DEPS stele::replication)
 stele_test(test/test_quorum.c DEPS stele::replication)
+stele_test(test/test_reach.c DEPS stele::replication)
 stele_test(test/test_registry.c DEPS stele::replication)
 stele_test(test/test_types.c DEPS stele::replication)
 

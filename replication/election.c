@@ -39,8 +39,8 @@ bool stele_partition_view_accepts(const struct stele_partition_view *view, int32
 static bool is_fit(const struct stele_partition_view *view, int32_t node_id)
 {
     const struct stele_replica_view *node = stele_partition_view_find(view, node_id);
-    return node == NULL ||
-           ((!node->is_disk_full || !STELE_GUARD(115)) && (!node->is_unreachable || !STELE_GUARD(1574)));
+    return node == NULL || ((!node->is_disk_full || !STELE_GUARD(115)) &&
+                            (stele_fitness_is_electable(node->fitness) || !STELE_GUARD(1574)));
 }
 
 /* Adds those of `from` that are in `within` and not in `without`; the result never outgrows `within`. */
@@ -440,20 +440,20 @@ bool stele_partition_relies_on(const struct stele_partition_state *state, int32_
     return !is_sole && (stele_node_set_has(&state->isr, node_id) || stele_node_set_has(&state->elr, node_id));
 }
 
-struct stele_node_set stele_partition_reachable_successors(const struct stele_partition_state *state,
-                                                           const struct stele_partition_view *view)
+struct stele_node_set stele_partition_fitter(const struct stele_partition_state *state,
+                                             const struct stele_partition_view *view, int32_t node_id,
+                                             const struct stele_node_set *among)
 {
-    const struct stele_replica_view *leader = stele_partition_view_find(view, state->leader_id);
-    struct stele_node_set successors = {.count = 0};
-    for (int32_t i = 0; i < state->replicas.count && leader != NULL && leader->is_unreachable; i++) {
-        const int32_t node_id = state->replicas.ids[i];
-        if (node_id != state->leader_id && stele_node_set_has(&state->isr, node_id) &&
-            stele_partition_view_accepts(view, node_id) &&
-            (!stele_partition_view_find(view, node_id)->is_unreachable || !STELE_GUARD(1575))) {
-            successors.ids[successors.count++] = node_id;
+    const struct stele_replica_view *node = stele_partition_view_find(view, node_id);
+    struct stele_node_set fitter = {.count = 0};
+    for (int32_t i = 0; i < state->replicas.count && node != NULL; i++) {
+        const int32_t other = state->replicas.ids[i];
+        if (stele_node_set_has(among, other) && stele_partition_view_accepts(view, other) &&
+            stele_fitness_yields(node->fitness, stele_partition_view_find(view, other)->fitness)) {
+            fitter.ids[fitter.count++] = other;
         }
     }
-    return successors;
+    return fitter;
 }
 
 bool stele_partition_wants_preferred(const struct stele_partition_state *state, const struct stele_partition_view *view)

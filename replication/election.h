@@ -24,16 +24,17 @@
 
 #include "base/err.h"
 #include "replication/min_isr.h"
+#include "replication/reach.h"
 #include "replication/types.h"
 
 /** What the controller knows of a node, and of its replica of one partition. */
 struct stele_replica_view {
     int32_t node_id;
-    int64_t node_epoch;  /* of its registration */
-    bool is_active;      /* registered, not fenced, not in controlled shutdown (4.4.1) */
-    bool is_offline;     /* its directory, or this replica alone, failed */
-    bool is_disk_full;   /* a log directory of the node is full: it is elected only if no other replica may lead */
-    bool is_unreachable; /* for most other nodes; likewise */
+    int64_t node_epoch; /* of its registration */
+    bool is_active;     /* registered, not fenced, not in controlled shutdown (4.4.1) */
+    bool is_offline;    /* its directory, or this replica alone, failed */
+    bool is_disk_full;  /* a log directory of the node is full: it is elected only if no other replica may lead */
+    enum stele_fitness fitness;
 };
 
 /** All that a change looks at beside the state. A node that is not listed is not registered. */
@@ -114,7 +115,7 @@ STELE_MUST_CHECK enum stele_err stele_partition_change(const struct stele_partit
 /** An election that somebody asked for; mode ONLINE is not one. `leader_id` as unclean_leader_id above.
  * Errors:
  *   ELECTION_NOT_NEEDED             PREFERRED: it leads; UNCLEAN: somebody does
- *   PREFERRED_LEADER_NOT_AVAILABLE  it is not eligible, or its node has a full disk or is unreachable
+ *   PREFERRED_LEADER_NOT_AVAILABLE  it is not eligible, or its node has a full disk or is unfit
  *   ELIGIBLE_LEADERS_NOT_AVAILABLE  no replica, or not the named one, is there */
 STELE_MUST_CHECK enum stele_err stele_partition_elect(const struct stele_partition_state *state,
                                                       enum stele_elect_mode mode, int32_t leader_id,
@@ -122,7 +123,7 @@ STELE_MUST_CHECK enum stele_err stele_partition_elect(const struct stele_partiti
                                                       struct stele_partition_outcome *out_outcome);
 
 /** The first state of a partition (4.10.2, 4.10.3): its ISR are the replicas that are active, without
- * those on a node that is unreachable or has a full disk unless there are no others; the first of them leads. If they
+ * those on a node that is unfit or has a full disk unless there are no others; the first of them leads. If they
  * are fewer than min.insync.replicas, the others form the ELR. Errors: INVALID_REPLICA_ASSIGNMENT (none is, or there
  * are no replicas). */
 STELE_MUST_CHECK enum stele_err stele_partition_create(const struct stele_node_set *replicas,
@@ -137,9 +138,11 @@ bool stele_partition_view_accepts(const struct stele_partition_view *view, int32
 /** NULL: not registered. */
 const struct stele_replica_view *stele_partition_view_find(const struct stele_partition_view *view, int32_t node_id);
 
-/** If the leader's node is unreachable: the members of the ISR that are not, for change.successors. Otherwise empty. */
-struct stele_node_set stele_partition_reachable_successors(const struct stele_partition_state *state,
-                                                           const struct stele_partition_view *view);
+/** The replicas of `among` that may lead, and that node `node_id` would yield to (stele_fitness_yields), in order of
+ * preference. */
+struct stele_node_set stele_partition_fitter(const struct stele_partition_state *state,
+                                             const struct stele_partition_view *view, int32_t node_id,
+                                             const struct stele_node_set *among);
 /** True when the first replica does not lead but may (4.11.1). */
 bool stele_partition_wants_preferred(const struct stele_partition_state *state,
                                      const struct stele_partition_view *view);

@@ -90,10 +90,10 @@ static void note_log(struct stele_leader *leader, const struct stele_log_view *l
 static void set_status(struct stele_leader *leader, struct stele_leader_replica *replica,
                        const struct stele_node_status *status)
 {
-    if (status->is_silent && !replica->status.is_silent && STELE_GUARD(661)) {
+    if (stele_reach_is_silent(status->link) && !stele_reach_is_silent(replica->status.link) && STELE_GUARD(661)) {
         replica->has_fetched = false;
     }
-    if (replica->status.is_silent && !status->is_silent) {
+    if (stele_reach_is_silent(replica->status.link) && !stele_reach_is_silent(status->link)) {
         replica->returned_ms = leader->now_ms;
     }
     if (status->node_id == leader->node_id) {
@@ -515,7 +515,7 @@ bool stele_leader_is_stranded(const struct stele_leader *leader)
 {
     for (int32_t i = 0; i < leader->replicas.count && leader->standing == STELE_STANDING_ISOLATED; i++) {
         const struct stele_node_status *status = &leader->followers[i].status;
-        if ((status->is_silent || status->is_unreachable) && stele_leader_is_in_sync(leader, leader->replicas.ids[i])) {
+        if (!stele_reach_works(status->link) && stele_leader_is_in_sync(leader, leader->replicas.ids[i])) {
             return true;
         }
     }
@@ -652,7 +652,8 @@ int32_t stele_leader_read_replica(const struct stele_leader *leader, uint32_t ra
         }
         if (stele_node_set_has(&leader->isr, node_id) && replica->status.is_active && replica->start_offset >= 0 &&
             replica->start_offset <= offset && replica->damaged_offset < 0 && !replica->is_disk_full &&
-            replica->end_offset >= offset && replica->end_offset > best_offset) {
+            stele_reach_works(replica->status.link) && replica->end_offset >= offset &&
+            replica->end_offset > best_offset) {
             best_id = node_id;
             best_offset = replica->end_offset;
         }

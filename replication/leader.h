@@ -34,16 +34,17 @@
  *    full disk asks the controller to elect a member that has room and every record.
  *  - A silent follower leaves the ISR at once, unless fewer than min.insync.replicas members would be left. A leader
  *    that reaches too few replicas asks the controller to elect one of the silent members instead.
- *  - An unreachable follower leaves the ISR too, but not if it is the last one: the fault may be the leader's, and the
- *    controller then needs a successor. It joins only an ISR that needs it.
- *  - For the same reason, followers whose fetches fail may lag for STELE_HANDOVER_LAG_MS before the last of them leave,
- *    also if replica.lag.time.max.ms is shorter.
+ *  - A follower whose link has failed a test (replication/reach.h) leaves the ISR too, but not if it is the last one:
+ *    the fault may be the leader's, and the controller then needs a successor. It joins only an ISR that needs it.
+ *  - For the same reason, followers whose fetches fail may lag for `grace_ms` before the last of them leave, also if
+ *    replica.lag.time.max.ms is shorter. With min.insync.replicas=1 there would be no ELR to elect from.
  *  - A follower that was silent joins, or holds the high watermark, only after a new fetch: until then its connection
  *    may not work. */
 #ifndef STELE_REPLICATION_LEADER_H
 #define STELE_REPLICATION_LEADER_H
 
 #include "replication/fetch.h"
+#include "replication/reach.h"
 
 /** Whether a node can rely on its own metadata. */
 enum stele_standing {
@@ -59,10 +60,8 @@ struct stele_node_status {
     int64_t node_epoch;           /* of its present registration; -1: none */
     bool is_active;               /* registered and not fenced */
     bool is_leaving;              /* in controlled shutdown */
-    bool is_silent;               /* this node does not reach it */
-    bool is_unreachable;          /* this node's probes of it keep failing, although it may fetch */
-    bool cannot_fetch;            /* it reports that its fetches from this node fail; only with a short lag time */
-    bool is_unsteady;             /* its link flaps: it joins only an ISR that needs it */
+    enum stele_reach link;        /* from this node to it */
+    int32_t grace_ms;             /* while its fetches from this node fail: the time of a handover; otherwise 0 */
     enum stele_standing standing; /* of this node itself; CONNECTED for the others */
 };
 
@@ -75,7 +74,6 @@ struct stele_leader_settings {
 
 enum {
     STELE_JOIN_LAG_MS = 200,       /* the high watermark waits for a follower that was silent once it is this close */
-    STELE_HANDOVER_LAG_MS = 10000, /* enough for the controller to find that a leader is unreachable */
     STELE_ISR_RESEND_MS = 50,      /* after an answer that leaves the outcome open */
     STELE_ISR_BACKOFF_MS = 250,    /* before another try after INELIGIBLE_REPLICA */
     STELE_HANDOVER_RETRY_MS = 1000 /* between two requests for a successor; a 0.3 controller ignores them */

@@ -92,16 +92,26 @@ static int32_t missing_with_room(const struct stele_leader *leader)
     int32_t missing = stele_leader_min_isr(leader);
     for (int32_t i = 0; i < leader->replicas.count; i++) {
         missing -= stele_node_set_has(&leader->isr, leader->replicas.ids[i]) && !is_full(leader, i) &&
-                   !leader->followers[i].status.is_silent;
+                   !stele_reach_is_silent(leader->followers[i].status.link);
     }
     return missing;
+}
+
+/* Never WHILE_PROMPT. A node that probes do not reach may have a blocked shard, so each partition's work decides. */
+static enum stele_reach_isr isr_rule(const struct stele_leader *leader, const struct stele_leader_replica *replica)
+{
+    const enum stele_reach_isr rule = stele_reach_rule(replica->status.link)->isr;
+    if (rule != STELE_REACH_ISR_WHILE_PROMPT) {
+        return rule;
+    }
+    return is_within(leader, replica, stele_reach_limit_ms(0)) ? STELE_REACH_ISR_BY_LAG : STELE_REACH_ISR_LAST_RESORT;
 }
 
 /* Whether the follower's link lets it join the ISR. */
 static bool has_working_link(const struct stele_leader *leader, const struct stele_leader_replica *replica)
 {
-    const bool is_last_resort = replica->status.is_unsteady || (replica->status.is_unreachable && STELE_GUARD(1571));
-    return !replica->status.is_silent && (!is_last_resort || missing_with_room(leader) > 0);
+    const enum stele_reach_isr rule = isr_rule(leader, replica);
+    return rule == STELE_REACH_ISR_BY_LAG || (rule != STELE_REACH_ISR_LEAVES && missing_with_room(leader) > 0);
 }
 
 /* A full replica that the ISR needs stays: without it the high watermark would stop, and retention with it. */
@@ -363,36 +373,23 @@ static bool propose_expand(struct stele_leader *leader, int32_t fetcher_id, stru
     return false;
 }
 
-/* Below min.insync.replicas nothing commits without them either, and as members they can take over. */
-static void remove_silent(struct stele_leader *leader, struct stele_node_set *isr)
+/* Removes the followers with that rule or a stricter one, if `count_min` members are left. Below min.insync.replicas
+ * nothing commits without them either, and as members they can take over. */
+static void remove_by_link(struct stele_leader *leader, enum stele_reach_isr rule, int32_t count_min,
+                           struct stele_node_set *isr)
 {
     struct stele_node_set reached = {.count = 0};
     for (int32_t i = 0; i < isr->count; i++) {
-        if (!stele_leader__replica(leader, isr->ids[i])->status.is_silent) {
+        if (isr_rule(leader, stele_leader__replica(leader, isr->ids[i])) < rule) {
             reached.ids[reached.count++] = isr->ids[i];
         }
     }
-    if (STELE_GUARD(660) && (reached.count >= stele_leader_min_isr(leader) || !STELE_GUARD(663))) {
+    if (STELE_GUARD(660) && reached.count >= count_min &&
+        (reached.count >= stele_leader_min_isr(leader) || !STELE_GUARD(663))) {
         *isr = reached;
     }
 }
 
-static void remove_unreachable(struct stele_leader *leader, struct stele_node_set *isr)
-{
-    struct stele_node_set reached = {.count = 0};
-    for (int32_t i = 0; i < isr->count; i++) {
-        const struct stele_node_status *status = &stele_leader__replica(leader, isr->ids[i])->status;
-        if (!status->is_unreachable && (!status->is_silent || !STELE_GUARD(660))) {
-            reached.ids[reached.count++] = isr->ids[i];
-        }
-    }
-    if (STELE_GUARD(1572) && reached.count >= stele_leader_min_isr(leader) &&
-        (reached.count > 1 || !STELE_GUARD(1573))) {
-        *isr = reached;
-    }
-}
-
-/* The controller hands the partitions of an unreachable leader only to members of the ISR. */
 static void keep_successors(struct stele_leader *leader, struct stele_node_set *isr)
 {
     if (isr->count > 1 || !STELE_GUARD(1947)) {
@@ -402,7 +399,7 @@ static void keep_successors(struct stele_leader *leader, struct stele_node_set *
     for (int32_t i = 0; i < leader->isr.count; i++) {
         const struct stele_leader_replica *replica = stele_leader__replica(leader, leader->isr.ids[i]);
         if (leader->isr.ids[i] == leader->node_id ||
-            (replica->status.cannot_fetch && is_within(leader, replica, STELE_HANDOVER_LAG_MS) &&
+            (replica->status.grace_ms > 0 && is_within(leader, replica, replica->status.grace_ms) &&
              !is_dispensable(leader, (int32_t)(replica - leader->followers)))) {
             kept.ids[kept.count++] = leader->isr.ids[i];
         }
@@ -425,8 +422,8 @@ static bool propose_shrink(struct stele_leader *leader, bool is_scan, struct ste
         }
     }
     keep_successors(leader, &isr);
-    remove_silent(leader, &isr);
-    remove_unreachable(leader, &isr);
+    remove_by_link(leader, STELE_REACH_ISR_LEAVES, 1, &isr);
+    remove_by_link(leader, STELE_REACH_ISR_LAST_RESORT, STELE_GUARD(1573) ? 2 : 1, &isr);
     if (isr.count == leader->isr.count) {
         return false;
     }
@@ -445,7 +442,7 @@ static bool is_cut_off(const struct stele_leader *leader)
         if (leader->replicas.ids[i] != leader->node_id && replica->status.is_active &&
             replica->status.node_epoch != replica->offline_epoch) {
             others++;
-            reached += !replica->status.is_silent;
+            reached += !stele_reach_is_silent(replica->status.link);
         }
     }
     const int32_t min_isr = stele_leader_min_isr(leader);
@@ -456,7 +453,7 @@ static bool is_cut_off(const struct stele_leader *leader)
  * leader appends nothing, so its followers catch up. */
 static bool may_succeed_full(const struct stele_leader *leader, const struct stele_leader_replica *replica)
 {
-    return stele_leader__is_eligible(replica) && !replica->status.is_silent && !replica->status.is_unreachable &&
+    return stele_leader__is_eligible(replica) && stele_reach_works(replica->status.link) &&
            (!STELE_GUARD(113) || !replica->is_disk_full) &&
            (!STELE_GUARD(114) || stele_leader__counted(leader, replica) >= leader->log.end_offset);
 }
@@ -472,7 +469,7 @@ static bool propose_handover(struct stele_leader *leader, struct stele_leader_up
         const struct stele_leader_replica *replica = &leader->followers[i];
         const int32_t node_id = leader->replicas.ids[i];
         if (node_id != leader->node_id && stele_node_set_has(&leader->isr, node_id) &&
-            (cut_off ? replica->status.is_silent : may_succeed_full(leader, replica))) {
+            (cut_off ? stele_reach_is_silent(replica->status.link) : may_succeed_full(leader, replica))) {
             successors.ids[successors.count++] = node_id;
         }
     }

@@ -12,8 +12,11 @@
 #include "replication/registry.h"
 
 #include "base/check.h"
+#include "replication/guard.h"
 
 #include <string.h>
+
+enum { GUARD_FOLLOWERS_DECIDE = 2703, GUARD_STALE_IS_UNFIT = 2704 };
 
 struct stele_registry_entry {
     struct stele_node_registration node;
@@ -24,7 +27,7 @@ struct stele_registry_entry {
     int64_t contact_ms;     /* -1: this controller has not heard of it */
     int64_t connection;     /* the latest that carried a heartbeat */
     struct stele_disk_report disks;
-    bool is_unreachable;
+    struct stele_node_evidence evidence;
 };
 
 void stele_registry_init(struct stele_registry *registry, struct stele_mem *mem,
@@ -80,7 +83,7 @@ static void soft_reset(struct stele_registry_entry *entry)
     entry->metadata_offset = entry->shutdown_offset = -1;
     entry->request_number = entry->connection = 0;
     entry->disks = (struct stele_disk_report){.is_hung = false};
-    entry->is_unreachable = false;
+    entry->evidence = (struct stele_node_evidence){.is_unreachable = false};
     entry->contact_ms = -1;
 }
 
@@ -201,18 +204,43 @@ void stele_registry_suspect(struct stele_registry *registry, int32_t node_id, in
     }
 }
 
-void stele_registry_set_unreachable(struct stele_registry *registry, int32_t node_id, bool is_unreachable)
+struct stele_node_evidence *stele_registry_evidence(struct stele_registry *registry, int32_t node_id)
 {
     struct stele_registry_entry *entry = entry_of(registry, node_id);
-    if (entry != NULL) {
-        entry->is_unreachable = is_unreachable;
-    }
+    return entry != NULL ? &entry->evidence : NULL;
 }
 
-bool stele_registry_is_unreachable(const struct stele_registry *registry, int32_t node_id)
+static bool is_unreachable(const struct stele_registry *registry, const struct stele_registry_entry *entry,
+                           const struct stele_node_set *replicas)
+{
+    int32_t others = 0, reports = 0;
+    for (int32_t i = 0; replicas != NULL && i < replicas->count && STELE_GUARD(GUARD_FOLLOWERS_DECIDE); i++) {
+        const struct stele_registry_entry *other = entry_of(registry, replicas->ids[i]);
+        if (other != NULL && other != entry && is_active_entry(other)) {
+            others++;
+            reports += stele_node_set_has(&other->evidence.unreached, entry->node.node_id);
+        }
+    }
+    return others > 1 ? reports > others / 2 : reports == others && entry->evidence.is_unreachable;
+}
+
+enum stele_fitness stele_registry_fitness(const struct stele_registry *registry, int32_t node_id,
+                                          const struct stele_node_set *replicas)
 {
     const struct stele_registry_entry *entry = entry_of(registry, node_id);
-    return entry != NULL && entry->is_unreachable;
+    if (entry == NULL) {
+        return STELE_FIT;
+    }
+    if (is_unreachable(registry, entry, replicas)) {
+        return STELE_UNFIT_UNREACHABLE;
+    }
+    if (entry->disks.is_hung) {
+        return STELE_UNFIT_DISK_HUNG;
+    }
+    if (entry->evidence.metadata.is_stale && STELE_GUARD(GUARD_STALE_IS_UNFIT)) {
+        return STELE_UNFIT_STALE;
+    }
+    return entry->disks.is_slow ? STELE_FIT_DISK_SLOW : STELE_FIT;
 }
 
 void stele_registry_shutdown_written(struct stele_registry *registry, int32_t node_id, int64_t offset)
@@ -423,7 +451,7 @@ void stele_registry_view(const struct stele_registry *registry, const struct ste
                                             .node_epoch = entry->node.node_epoch,
                                             .is_active = is_active_entry(entry),
                                             .is_disk_full = entry->disks.full_directory_count > 0,
-                                            .is_unreachable = entry->is_unreachable};
+                                            .fitness = stele_registry_fitness(registry, set->ids[i], set)};
         }
     }
 }

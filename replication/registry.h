@@ -97,6 +97,15 @@ enum stele_node_state {
 struct stele_disk_report {
     int32_t full_directory_count;
     bool is_hung; /* an operation has not returned within log.dir.io.timeout.ms */
+    bool is_slow; /* one has recently taken half of that time */
+};
+
+/** What the controller has seen of a node's work. Like a session, it is not stored. */
+struct stele_node_evidence {
+    struct stele_node_set unreached; /* the nodes that it reports as unreachable */
+    bool is_unreachable;             /* for most other nodes */
+    bool has_left_isrs;              /* it was removed from them for the present hang of its disk */
+    struct stele_reach_progress metadata;
 };
 
 struct stele_heartbeat {
@@ -196,9 +205,13 @@ bool stele_registry_has_reconnected(const struct stele_registry *registry, int32
 /** A connection to that life of the node closed. */
 void stele_registry_suspect(struct stele_registry *registry, int32_t node_id, int64_t node_epoch, int64_t now_ms);
 
-/** Records whether most other nodes cannot reach the node, for the views. Like a session, it is not stored. */
-void stele_registry_set_unreachable(struct stele_registry *registry, int32_t node_id, bool is_unreachable);
-bool stele_registry_is_unreachable(const struct stele_registry *registry, int32_t node_id);
+/** For the owner to update. Valid until the next replay. NULL: the node is not registered. */
+struct stele_node_evidence *stele_registry_evidence(struct stele_registry *registry, int32_t node_id);
+/** The node's fitness as one of `replicas`: it is unreachable if most of the other active ones report that. Either end
+ * of a link may be at fault, so a single report also needs most of the cluster to agree. With NULL, the cluster alone
+ * decides. Never UNAWARE. */
+enum stele_fitness stele_registry_fitness(const struct stele_registry *registry, int32_t node_id,
+                                          const struct stele_node_set *replicas);
 
 /** When the next session ends; INT64_MAX: none does. */
 int64_t stele_registry_deadline(const struct stele_registry *registry);

@@ -36,9 +36,9 @@ bool stele_write_hold_is_drained(const struct stele_leader *leader, int32_t succ
     for (int32_t i = 0; i < leader->replicas.count && offset > leader->high_watermark; i++) {
         const struct stele_leader_replica *replica = &leader->followers[i];
         const int32_t node_id = leader->replicas.ids[i];
-        const bool may_succeed = successor_id != STELE_NO_NODE
-                                     ? node_id == successor_id
-                                     : stele_leader_is_in_sync(leader, node_id) && !replica->status.is_silent;
+        const bool may_succeed = successor_id != STELE_NO_NODE ? node_id == successor_id
+                                                               : stele_leader_is_in_sync(leader, node_id) &&
+                                                                     !stele_reach_is_silent(replica->status.link);
         if (may_succeed && node_id != leader->node_id && stele_leader__counted(leader, replica) < offset &&
             STELE_GUARD(GUARD_SUCCESSOR_CATCHES_UP))
             return false;
@@ -67,7 +67,7 @@ static bool misses_eligible_replica(const struct stele_leader *leader)
     if (leader->standing != STELE_STANDING_ISOLATED || leader->isr.count >= stele_leader_min_isr(leader))
         return false;
     for (int32_t i = 0; i < leader->replicas.count; i++) {
-        if (leader->followers[i].status.is_active && leader->followers[i].status.is_silent)
+        if (leader->followers[i].status.is_active && stele_reach_is_silent(leader->followers[i].status.link))
             return true;
     }
     return false;

@@ -28,6 +28,7 @@ CLUSTER_RUNS = {
     "steady_share_sim": ["--config", "cluster-tests/sim/shares-steady.conf"],
     "power_sim": ["--script", "cluster-tests/sim/scenarios/s65-commits-without-power.script"],
     "stall_sim": ["--script", "cluster-tests/sim/scenarios/s70-stalls.script"],
+    "gray_sim": ["--gray"],
     "flap_sim": ["--script", "cluster-tests/sim/scenarios/s71-flapping.script"],
     "handover_sim": ["--script", "cluster-tests/sim/scenarios/s72-cut-off-leader.script"],
     "txn_stall_sim": ["--script", "cluster-tests/sim/scenarios/s74-stalled-transactions.script"],

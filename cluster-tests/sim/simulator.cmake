@@ -20,6 +20,7 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_config.c
     sim/cluster/cluster_faults.c
     sim/cluster/cluster_file_loss.c
+    sim/cluster/cluster_gray.c
     sim/cluster/cluster_groups.c
     sim/cluster/cluster_groups_check.c
     sim/cluster/cluster_mixed.c

@@ -478,6 +478,40 @@ static void test_hung_leader_gives_up(void **state)
     }
 }
 
+/* The node has the only replica of one topic, and leads or follows another, whose sync hangs. */
+static void test_hung_node_keeps_what_nobody_else_can_lead(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        begin_with(i == 0 ? led_by_other : led_by_controller, 3, "2", "a");
+        const int32_t hung = others[0];
+        const struct stele_assigned_partition assigned = {.replicas = &hung, .replica_count = 1};
+        const struct stele_request create = {.header.api = STELE_API_CREATE_TOPIC,
+                                             .body.create_topic = {.name = "single",
+                                                                   .partition_count = 1,
+                                                                   .replication_factor = -1,
+                                                                   .timeout_ms = 10000,
+                                                                   .assignments = &assigned,
+                                                                   .assignment_count = 1}};
+        const struct stele_uuid single = ask(&create)->body.create_topic.topic_id;
+        assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.before.ack", "true"));
+        run_seconds(1);
+        delay(hung, SIM_DISK_SYNC, 40);
+        struct cluster_ask *stuck = start_put();
+        run_seconds(1);
+        sim_disk_mend(disk_of(hung), "*/t-0/*.log");
+        cluster_ask_end(stuck);
+        run_seconds(13);
+        assert_true(described(hung).is_disk_hung && !described(hung).is_fenced);
+        assert_false(is_in_isr(hung));
+        assert_ok(put(-1, 1));
+        assert_ok(put_to(&single, hung, -1, 1, 10));
+        assert_stable(15);
+        cluster_nodes_until(&cluster, is_whole, "the node is back");
+        end();
+    }
+}
+
 static void test_slow_disk_or_pause_is_no_hang(void **state)
 {
     (void)state;
@@ -599,6 +633,7 @@ int main(void)
         cmocka_unit_test(test_reassignment_frees_the_space),
         cmocka_unit_test(test_retention_passes_an_uncommitted_tail),
         cmocka_unit_test(test_hung_leader_gives_up),
+        cmocka_unit_test(test_hung_node_keeps_what_nobody_else_can_lead),
         cmocka_unit_test(test_slow_disk_or_pause_is_no_hang),
         cmocka_unit_test(test_first_directory_fails_at_the_registration),
         cmocka_unit_test(test_restart_without_inodes),

@@ -177,6 +177,36 @@ static void test_the_late_end_of_an_abandoned_connection_fences_no_node(void **s
     end();
 }
 
+static void test_a_node_on_a_slow_link_may_reconnect(void **state)
+{
+    (void)state;
+    begin(1, LED_BY_OTHER, 3, NULL);
+    sim_net_delay(&cluster.world, host_of(others[0]), host_of(controller), 300000);
+    sim_net_delay(&cluster.world, host_of(controller), host_of(others[0]), 300000);
+    run_seconds(5);
+    for (int which = 0; which < 32; which++)
+        (void)sim_net_reset(&cluster.world, host_of(others[0]), host_of(controller), which);
+    run_seconds(10);
+    assert_int_equal(partition()->leader_id, others[0]);
+    end();
+}
+
+static void test_a_controller_that_hears_nothing_is_fenced_despite_its_fetch(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 24; seed++) { /* its first fetch must happen to go to the new controller */
+        begin_nodes(seed, "broker.session.timeout.ms", "40000");
+        begin_topic(LED_BY_CONTROLLER, 3, NULL);
+        for (int i = 0; i < 2; i++)
+            sim_net_block(&cluster.world, host_of(others[i]), host_of(controller));
+        run_seconds(11);
+        assert_true(is_fenced(controller));
+        for (int i = 0; i < 2; i++)
+            sim_net_free(&cluster.world, host_of(others[i]), host_of(controller));
+        end();
+    }
+}
+
 static void begin_with_default_lag(const int *replicas, size_t count, const char *min_isr)
 {
     begin_nodes(1, "replica.lag.time.max.ms", "30000");
@@ -191,6 +221,16 @@ static void lose_large(int32_t from_id, bool is_on)
     }
 }
 
+static int led_by(const char *name, int32_t node_id)
+{
+    const struct stele_image_topic *topic =
+        stele_image_topic_named(&cluster_nodes_control(&cluster, controller)->broker.mlog->image, name);
+    int count = 0;
+    for (int32_t i = 0; i < topic->partition_count; i++)
+        count += topic->partitions[i].state.leader_id == node_id;
+    return count;
+}
+
 /* With automatic placement. Returns how many of its partitions the node leads. */
 static int create_led_by(const char *name, int32_t replication_factor, int32_t node_id)
 {
@@ -199,12 +239,7 @@ static int create_led_by(const char *name, int32_t replication_factor, int32_t n
         .body.create_topic = {
             .name = name, .partition_count = 6, .replication_factor = replication_factor, .timeout_ms = 10000}};
     assert_ok(ask(&request)->body.create_topic.err);
-    const struct stele_image_topic *topic =
-        stele_image_topic_named(&cluster_nodes_control(&cluster, controller)->broker.mlog->image, name);
-    int count = 0;
-    for (int32_t i = 0; i < topic->partition_count; i++)
-        count += topic->partitions[i].state.leader_id == node_id;
-    return count;
+    return led_by(name, node_id);
 }
 
 /* The follower's connections work again three seconds before those to it. */
@@ -225,7 +260,7 @@ static void test_a_short_cut_makes_no_node_unreachable(void **state)
     end();
 }
 
-/* The node fetches all the time, so it is not silent. */
+/* The node fetches all the time, so it is not silent, and stays in the ISR. */
 static void test_a_node_that_accepts_no_connections_gets_no_new_partition(void **state)
 {
     (void)state;
@@ -235,7 +270,8 @@ static void test_a_node_that_accepts_no_connections_gets_no_new_partition(void *
         assert_ok(put(-1, 1));
         cluster_nodes_run(&cluster, SECOND_US / 4);
     }
-    assert_true(lacks_second_other(&cluster));
+    run_seconds(10);
+    assert_true(is_whole(&cluster));
     assert_false(is_fenced(others[1]));
     assert_int_equal(reported_silent(controller, others[1]), 1);
     assert_int_equal(create_led_by("single", 1, others[1]), 0);
@@ -282,6 +318,89 @@ static void test_an_unreachable_leader_hands_over_despite_a_short_lag_time(void 
         cluster_nodes_until(&cluster, is_whole, "it is back");
         end();
     }
+}
+
+static void test_the_handover_time_follows_the_session_timeout(void **state)
+{
+    (void)state;
+    begin_nodes(1, "replica.lag.time.max.ms", "10000");
+    cluster_nodes_set(&cluster, "broker.session.timeout.ms", "45000");
+    begin_topic(LED_BY_OTHER, 3, "1");
+    lose_large(others[0], true);
+    assert_ok(put_sized(1, 1, 3000));
+    run_seconds(28);
+    assert_int_not_equal(partition()->leader_id, others[0]);
+    assert_ok(put_sized(-1, 1, 3000));
+    lose_large(others[0], false);
+    end();
+}
+
+/* The lag time is over before the followers notice that their fetches fail. */
+static void test_an_unreachable_leader_hands_over_to_the_elr(void **state)
+{
+    (void)state;
+    begin_nodes(1, "replica.fetch.wait.max.ms", "2000");
+    begin_topic(LED_BY_OTHER, 3, NULL);
+    run_seconds(15);
+    assert_ok(put(-1, 1));
+    lose_large(others[0], true);
+    assert_ok(put_sized(1, 1, 3000));
+    run_seconds(3);
+    assert_int_equal(partition()->elr.count, 2);
+    sim_net_firewall(&cluster.world, host_of(others[0]), true); /* so that no new fetch brings them back */
+    lose_large(others[0], false);
+    run_seconds(9);
+    assert_int_not_equal(partition()->leader_id, others[0]);
+    assert_ok(put_sized(-1, 1, 3000));
+    assert_int_equal(replica(partition()->leader_id)->replica.leader.high_watermark, 2);
+    sim_net_firewall(&cluster.world, host_of(others[0]), false);
+    cluster_nodes_until(&cluster, is_whole, "it is back");
+    end();
+}
+
+static void test_dedicated_controllers_alone_make_no_broker_unreachable(void **state)
+{
+    (void)state;
+    begin_with_default_lag(LED_BY_OTHER, 1, NULL);
+    const int32_t broker = others[0], dedicated[] = {controller, others[1]};
+    cluster_nodes_set(&cluster, "controller.listener.names", "PLAINTEXT");
+    for (int i = 0; i < 2; i++) {
+        struct stele_error error;
+        kill_node(dedicated[i], SIM_DEATH_KILL);
+        assert_ok(stele_settings_set(cluster.nodes[dedicated[i] - 1].settings, "process.roles", "controller", "test",
+                                     &error));
+        sim_net_close_port(&cluster.world, host_of(dedicated[i]), host_of(broker), true);
+    }
+    cluster_nodes_start(&cluster);
+    run_seconds(30);
+    for (int i = 0; i < 2; i++) {
+        const struct stele_link_monitor *links = &cluster_nodes_control(&cluster, dedicated[i])->broker.links;
+        assert_false(is_fenced(dedicated[i]) || is_fenced(broker));
+        assert_int_equal(stele_link_monitor_reported_by(links, dedicated[i]).count, 1);
+        assert_false(stele_link_monitor_is_unreachable_for_most(links, broker));
+    }
+    end();
+}
+
+/* The first topic's records are too large for the node to fetch. Its heartbeats are small. */
+static void test_a_node_that_gets_no_metadata_gets_no_leadership(void **state)
+{
+    (void)state;
+    const struct stele_request create = {
+        .header.api = STELE_API_CREATE_TOPIC,
+        .body.create_topic = {.name = "wide", .partition_count = 40, .replication_factor = 3, .timeout_ms = 100}};
+    begin_with_default_lag(LED_BY_OTHER, 3, NULL);
+    sim_net_lose_large(&cluster.world, host_of(controller), host_of(others[0]), true);
+    (void)ask(&create);
+    run_seconds(8);
+    assert_false(is_fenced(others[0]));
+    assert_int_equal(partition()->leader_id, others[0]); /* of this leadership it knows */
+    assert_int_equal(led_by("wide", others[0]), 0);
+    assert_int_equal(create_led_by("during", 1, others[0]), 0);
+    sim_net_lose_large(&cluster.world, host_of(controller), host_of(others[0]), false);
+    run_seconds(8);
+    assert_int_equal(create_led_by("later", 3, others[0]), 2);
+    end();
 }
 
 /* The new topic's records are too large for the old leader to fetch, so it does not learn of the handover. */
@@ -533,9 +652,15 @@ int main(void)
         cmocka_unit_test(test_a_distant_follower_is_not_silent),
         cmocka_unit_test(test_an_idle_cluster_replaces_no_connection),
         cmocka_unit_test(test_the_late_end_of_an_abandoned_connection_fences_no_node),
+        cmocka_unit_test(test_a_node_on_a_slow_link_may_reconnect),
+        cmocka_unit_test(test_a_controller_that_hears_nothing_is_fenced_despite_its_fetch),
         cmocka_unit_test(test_a_node_that_accepts_no_connections_gets_no_new_partition),
         cmocka_unit_test(test_a_leader_that_loses_large_packets_hands_over_to_its_only_follower),
         cmocka_unit_test(test_an_unreachable_leader_hands_over_despite_a_short_lag_time),
+        cmocka_unit_test(test_the_handover_time_follows_the_session_timeout),
+        cmocka_unit_test(test_an_unreachable_leader_hands_over_to_the_elr),
+        cmocka_unit_test(test_dedicated_controllers_alone_make_no_broker_unreachable),
+        cmocka_unit_test(test_a_node_that_gets_no_metadata_gets_no_leadership),
         cmocka_unit_test(test_a_leader_that_gets_no_large_packets_sends_writers_away),
         cmocka_unit_test(test_a_controller_that_gets_no_large_packets_resigns),
         cmocka_unit_test(test_the_controller_stays_if_no_node_gets_large_packets),

@@ -56,6 +56,8 @@ static bool is_needed(const struct elect *elect, const struct stele_image_topic 
     if (!topic->partitions[number].is_known)
         return false;
     stele_active_view(elect->base.services->active, topic, state, NULL, NULL, &view);
+    for (int32_t i = 0; i < view.count; i++) /* so that an unfit member of the ISR gets an error, and is not skipped */
+        view.nodes[i].fitness = STELE_FIT;
     return is_forced(elect) ? stele_partition_wants_unclean(state, &view)
                             : stele_partition_wants_preferred(state, &view);
 }
@@ -169,7 +171,8 @@ static const char *why(enum stele_err err)
     case STELE_ELECTION_NOT_NEEDED:
         return "no election is needed";
     case STELE_PREFERRED_LEADER_NOT_AVAILABLE:
-        return "the preferred leader is offline, unreachable or not in the ISR";
+        return "the preferred leader is offline, unreachable or not in the ISR, lacks metadata, or has a full or hung "
+               "disk";
     case STELE_ELIGIBLE_LEADERS_NOT_AVAILABLE:
         return "no online replica has reported its log";
     case STELE_REQUEST_TIMED_OUT:

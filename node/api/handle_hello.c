@@ -65,9 +65,9 @@ static void report_links(struct stele_server_call *call)
         const struct stele_node_status *status = &nodes->items[i].status;
         if (!status->is_active)
             continue;
-        if (status->is_silent)
+        if (stele_reach_is_silent(status->link))
             silent[response->silent_node_count++] = status->node_id;
-        if (status->is_unreachable)
+        if (stele_reach_rule(status->link)->is_reported)
             unreachable[response->unreachable_node_count++] = status->node_id;
         if (stele_nodes_has_failed_fetch(nodes, status->node_id, stele_env_mono_ms(call->shard->env)))
             failed[response->failed_leader_count++] = status->node_id;

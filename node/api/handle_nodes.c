@@ -28,8 +28,10 @@ static void life_closed(struct stele_task *task)
 {
     struct stele_session *session = STELE_CONTAINER_OF(task, struct stele_session, life_task);
     struct stele_shard *shard = &session->shard->node->shards[STELE_SHARD_CONTROL];
-    stele_active_nodes_suspect(stele_services_of(session)->active->nodes, session->life_node_id,
-                               session->life_node_epoch, session->order);
+    const struct stele_active *active = stele_services_of(session)->active;
+    /* On a slow link the node itself closes connections whose requests time out, and takes long to open another. */
+    if (active->links == NULL || !stele_link_monitor_is_slow(active->links, session->life_node_id))
+        stele_active_nodes_suspect(active->nodes, session->life_node_id, session->life_node_epoch, session->order);
     task->run = life_told;
     stele_shard_send(shard, session->shard, task);
 }
@@ -212,13 +214,14 @@ void stele_handle_node_heartbeat(struct stele_server_call *call)
     call->session->life_node_id = request->node_id;
     call->session->life_node_epoch = request->node_epoch;
     ask->kind = STELE_ASK_HEARTBEAT;
-    ask->heartbeat = (struct stele_heartbeat){
-        .node_id = request->node_id,
-        .node_epoch = request->node_epoch,
-        .metadata_offset = request->metadata_offset,
-        .wants_fence = request->wants_fence,
-        .wants_shutdown = request->wants_shutdown,
-        .disks = {.full_directory_count = request->full_directory_count, .is_hung = request->is_disk_hung}};
+    ask->heartbeat = (struct stele_heartbeat){.node_id = request->node_id,
+                                              .node_epoch = request->node_epoch,
+                                              .metadata_offset = request->metadata_offset,
+                                              .wants_fence = request->wants_fence,
+                                              .wants_shutdown = request->wants_shutdown,
+                                              .disks = {.full_directory_count = request->full_directory_count,
+                                                        .is_hung = request->is_disk_hung,
+                                                        .is_slow = request->is_disk_slow}};
     /* More than a node may have are none of its. */
     for (size_t i = 0; i < request->offline_directory_count && i < STELE_NODE_DIRECTORIES_MAX; i++)
         ask->offline[ask->offline_count++] = request->offline_directories[i].directory_id;

@@ -453,6 +453,20 @@ static void begin_next(struct stele_replica_session *session)
         stele_replica_session_end(session);
 }
 
+/* A follower also renews a streamed fetch when its own logs change. That does not show that responses reach it. */
+static void note_fetch(const struct stele_server_call *call, const struct stele_replica_session *session)
+{
+    const struct stele_fetch_request *request = &call->request.body.fetch;
+    const int64_t now_ms = stele_env_mono_ms(call->shard->env);
+    const int64_t acked_bytes =
+        session != NULL ? stele_max_i64(request->stream_acked_bytes, 0) - session->window.acked_bytes : 0;
+    if (session == NULL || request->stream_window_bytes == 0 || acked_bytes > 0 ||
+        request->partition_count + request->forgotten_count == 0)
+        stele_nodes_note_work(call->shard->nodes, request->replica_id, STELE_WORK_FETCHED, now_ms);
+    if (acked_bytes >= STELE_REACH_LARGE_BYTES)
+        stele_nodes_note_work(call->shard->nodes, request->replica_id, STELE_WORK_DELIVERED_LARGE, now_ms);
+}
+
 void stele_handle_replica_fetch(struct stele_server_call *call)
 {
     static const struct stele_replica_session_owner owner = {.replied = replied, .hurried = hurried};
@@ -468,10 +482,7 @@ void stele_handle_replica_fetch(struct stele_server_call *call)
         stele_server_call_done(call);
         return;
     }
-    /* A follower also renews a streamed fetch when its own logs change. That does not show that responses reach it. */
-    if (connection->replica == NULL || request->stream_window_bytes == 0 ||
-        request->stream_acked_bytes > connection->replica->window.acked_bytes)
-        stele_nodes_note_contact(call->shard->nodes, request->replica_id, stele_env_mono_ms(call->shard->env));
+    note_fetch(call, connection->replica);
     if (connection->replica == NULL)
         connection->replica = stele_replica_session_new(call->shard, connection->id);
     if (fetch == NULL || connection->replica == NULL) {

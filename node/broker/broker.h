@@ -8,6 +8,7 @@
 #include "node/broker/life.h"
 #include "node/broker/moves.h"
 #include "node/broker/reconcile.h"
+#include "node/broker/resignation.h"
 #include "node/controller/active_nodes.h"
 
 struct stele_round;
@@ -28,6 +29,7 @@ struct stele_broker {
     struct stele_reconcile reconcile;
     struct stele_moves moves;
     struct stele_disk_monitor disks;
+    struct stele_resignation resignation;
 
     /* broker_views.c */
     struct stele_nodes *nodes; /* NULL: not built yet */

@@ -50,7 +50,8 @@ static void fill(const struct stele_broker *broker, const struct stele_image_mem
                                            .rack = member->rack,
                                            .listeners = listeners,
                                            .listener_count = (int)member->listener_count};
-    out_known->fetch_failed_ms = stele_nodes_fetch_failed_ms(broker->nodes, member->node_id);
+    for (enum stele_node_work work = 0; work < STELE_WORK_COUNT; work++)
+        out_known->work_ms[work] = stele_nodes_work_ms(broker->nodes, member->node_id, work);
     out_known->stale_ms = stele_link_monitor_stale_ms(&broker->links, member->node_id);
     out_known->is_stranded = member->node_id == broker->node->node_id && broker->links.is_stranded;
     find_address(broker, member, out_known->peer_address);

@@ -5,7 +5,7 @@
 #include "node/broker/removal.h"
 #include "node/partition/partitions.h"
 
-enum { CHECK_MS = 1000, RESIGN_PAUSE_MS = 10000 };
+enum { CHECK_MS = 1000 };
 
 /* Free space. */
 
@@ -87,85 +87,21 @@ static void check_hang(struct stele_disk_monitor *monitor)
     const bool is_same = began_us >= 0 && began_us == monitor->oldest_io_us;
     monitor->oldest_io_us = began_us;
     monitor->stalled_ms = is_same ? monitor->stalled_ms + CHECK_MS : 0;
+    const int64_t now_ms = stele_env_mono_ms(broker->shard->env);
+    const bool is_late = began_us >= 0 && stele_env_mono_us(broker->shard->env) - began_us >= timeout_ms * 500;
+    if (is_late)
+        monitor->slow_until_ms = now_ms + timeout_ms;
+    const bool is_slow = now_ms < monitor->slow_until_ms;
     /* When the oldest operation returns, another may have been stuck for almost as long. */
-    const bool is_still_hung = monitor->report.is_hung && began_us >= 0 &&
-                               stele_env_mono_us(broker->shard->env) - began_us >= timeout_ms * 500;
-    const bool is_hung = is_still_hung || (is_same && monitor->stalled_ms >= timeout_ms);
-    if (is_hung == monitor->report.is_hung)
+    const bool is_hung = (monitor->report.is_hung && is_late) || (is_same && monitor->stalled_ms >= timeout_ms);
+    if (is_hung != monitor->report.is_hung)
+        stele_trace(broker->shard->env, is_hung ? STELE_TRACE_DISK_HUNG : STELE_TRACE_DISK_RESPONDS, NULL, NULL,
+                    monitor->stalled_ms, timeout_ms, 0);
+    else if (is_slow == monitor->report.is_slow)
         return;
     monitor->report.is_hung = broker->node->is_disk_hung = is_hung;
-    stele_trace(broker->shard->env, is_hung ? STELE_TRACE_DISK_HUNG : STELE_TRACE_DISK_RESPONDS, NULL, NULL,
-                monitor->stalled_ms, timeout_ms, 0);
+    monitor->report.is_slow = is_slow;
     stele_life_report_disks(&broker->life, monitor->report);
-}
-
-/* The controller. One that cannot write, or whose connections are served by a blocked shard, elects no leaders. One
- * that is unreachable gets no changes of ISRs. */
-
-static bool is_unreachable(const struct stele_broker *broker, int32_t node_id)
-{
-    return stele_link_monitor_is_unreachable_for_most(&broker->links, node_id);
-}
-
-/* Whether the voter would do better as the controller than this node, and so would not hand the lead back. */
-static bool is_healthier(const struct stele_disk_monitor *monitor, int32_t node_id)
-{
-    const struct stele_broker *broker = monitor->broker;
-    const struct stele_registry *registry = &broker->active->registry;
-    const struct stele_disk_report disks = stele_registry_disks(registry, node_id);
-    if (node_id == broker->node->node_id || disks.is_hung)
-        return false;
-    /* Heartbeats may wait behind a blocked shard, or behind a large request that is lost. */
-    if (monitor->report.is_hung)
-        return true;
-    if (disks.full_directory_count > 0 && broker->node->dirs[0].is_full)
-        return false;
-    if (is_unreachable(broker, node_id) && STELE_GUARD(1621))
-        return false;
-    return is_unreachable(broker, broker->node->node_id) ||
-           stele_registry_is_heard(registry, node_id, stele_env_mono_ms(broker->shard->env));
-}
-
-static bool has_healthy_majority(const struct stele_disk_monitor *monitor)
-{
-    const struct stele_voters *voters = stele_quorum_voters(&monitor->broker->mlog->quorum);
-    int32_t healthy = 0;
-    for (int32_t i = 0; i < voters->count; i++)
-        healthy += is_healthier(monitor, voters->keys[i].node_id);
-    return healthy > voters->count / 2;
-}
-
-/* NULL: there is none. */
-static const char *reason_to_resign(const struct stele_disk_monitor *monitor)
-{
-    const struct stele_broker *broker = monitor->broker;
-    if (monitor->report.is_hung)
-        return "its disk hangs";
-    if (broker->node->dirs[0].is_full)
-        return "the disk of its metadata log is full";
-    if (is_unreachable(broker, broker->node->node_id) && STELE_GUARD(1620))
-        return "most nodes cannot reach it: check its firewall and MTU";
-    return NULL;
-}
-
-static void resigned(struct stele_quorum_input *input, const struct stele_quorum_answer *answer)
-{
-    (void)answer;
-    STELE_CONTAINER_OF(input, struct stele_disk_monitor, resignation)->is_resigning = false;
-}
-
-static void check_controller(struct stele_disk_monitor *monitor)
-{
-    struct stele_broker *broker = monitor->broker;
-    const int64_t now_ms = stele_env_mono_ms(broker->shard->env);
-    const char *reason = broker->active->is_active ? reason_to_resign(monitor) : NULL;
-    if (reason == NULL || monitor->is_resigning || now_ms < monitor->resign_after_ms || !has_healthy_majority(monitor))
-        return;
-    stele_trace(broker->shard->env, STELE_TRACE_CONTROLLER_RESIGNS, NULL, reason, 0, 0, 0);
-    monitor->is_resigning = true;
-    monitor->resign_after_ms = now_ms + RESIGN_PAUSE_MS;
-    monitor->resignation = (struct stele_quorum_input){.event.kind = STELE_QUORUM_RESIGN, .done = resigned};
-    stele_metadata_log_feed(broker->mlog, &monitor->resignation);
 }
 
 static void check(struct stele_timer *timer)
@@ -174,13 +110,13 @@ static void check(struct stele_timer *timer)
     struct stele_shard *shard = monitor->broker->shard;
     stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + CHECK_MS);
     check_hang(monitor);
-    check_controller(monitor);
+    stele_resignation_check(monitor->broker);
     measure(monitor);
 }
 
 enum stele_err stele_disk_monitor_init(struct stele_disk_monitor *monitor, struct stele_broker *broker)
 {
-    *monitor = (struct stele_disk_monitor){.broker = broker, .oldest_io_us = -1, .resign_after_ms = INT64_MIN};
+    *monitor = (struct stele_disk_monitor){.broker = broker, .oldest_io_us = -1, .slow_until_ms = INT64_MIN};
     stele_timer_init(&monitor->timer, check);
     monitor->visit = (struct stele_visit){.home = broker->shard, .each = tell_shard};
     return stele_visit_make_parallel(&monitor->visit);

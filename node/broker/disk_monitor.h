@@ -1,6 +1,5 @@
 /* Checks the node's disks once a second, and tells the partitions and the controller when one is full or hangs.
- * Makes this node resign as the controller if its own disk is at fault, or if most nodes cannot reach it. Belongs to
- * the control shard.
+ * Belongs to the control shard.
  *
  * A disk hangs when one single operation has been in progress for log.dir.io.timeout.ms. The time is counted in checks,
  * so a pause of the whole process adds at most one. Many slow operations, or a long queue of jobs, are no hang. */
@@ -21,12 +20,9 @@ struct stele_disk_monitor {
     bool is_measuring;
     struct stele_visit visit; /* tells the data shards that the state of a log directory has changed */
 
-    int64_t oldest_io_us; /* when the oldest operation of the last check began; -1: there was none */
-    int64_t stalled_ms;   /* for how long checks have seen that operation */
-
-    struct stele_quorum_input resignation;
-    bool is_resigning;
-    int64_t resign_after_ms;
+    int64_t oldest_io_us;  /* when the oldest operation of the last check began; -1: there was none */
+    int64_t stalled_ms;    /* for how long checks have seen that operation */
+    int64_t slow_until_ms; /* the disks count as slow for log.dir.io.timeout.ms after an operation took half of it */
 };
 
 /** Errors: NO_MEMORY. */

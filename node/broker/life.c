@@ -163,7 +163,8 @@ static enum stele_err send_heartbeat(struct life_call *call, const struct stele_
                                 .offline_directories = offline,
                                 .offline_directory_count = offline_count,
                                 .full_directory_count = heartbeat->disks.full_directory_count,
-                                .is_disk_hung = heartbeat->disks.is_hung}};
+                                .is_disk_hung = heartbeat->disks.is_hung,
+                                .is_disk_slow = heartbeat->disks.is_slow}};
     return stele_peers_call(call->peer, &call->call, &request);
 }
 

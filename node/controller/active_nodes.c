@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/guard.h"
 #include "node/controller/cordon.h"
+#include "node/controller/unfit_nodes.h"
 #include "node/core/context.h"
 
 #include <stdio.h>
@@ -273,6 +274,8 @@ static enum stele_err judge(struct stele_active_nodes *nodes, struct stele_node_
     bool leads = heartbeat->wants_shutdown && leads_some(active, heartbeat->node_id);
     heartbeat->offline_directories =
         node == NULL ? 0 : stele_node_directory_bits(node, ask->offline, ask->offline_count);
+    if (heartbeat->wants_fence && stele_unfit_is_needed(active, heartbeat))
+        heartbeat->wants_fence = false;
     return stele_registry_heartbeat(&active->registry, heartbeat, leads, &ask->verdict);
 }
 
@@ -365,13 +368,7 @@ static enum stele_err settle_partition(struct stele_active_turn *turn, const str
     const struct stele_image_partition *partition = &topic->partitions[number];
     struct stele_partition_change change = {.mode = STELE_ELECT_ONLINE, .unclean_leader_id = STELE_NO_NODE};
     struct stele_partition_outcome outcome;
-    if (partition->is_known && stele_registry_is_unreachable(&turn->active->registry, partition->state.leader_id) &&
-        STELE_GUARD(1583)) {
-        struct stele_partition_view view;
-        stele_active_view(turn->active, topic, &partition->state, NULL, NULL, &view);
-        change.successors = stele_partition_reachable_successors(&partition->state, &view);
-    }
-    if (change.successors.count == 0 && is_settled(turn->active, partition))
+    if (!stele_unfit_plan(turn->active, topic, number, &change) && is_settled(turn->active, partition))
         return STELE_OK;
     return stele_active_change(turn, topic, number, &change, NULL, &outcome);
 }
@@ -397,6 +394,8 @@ static void settle_begin(struct stele_active_turn *turn)
     nodes->wants_settling = false;
     if (settle(turn, nodes) != STELE_OK)
         nodes->wants_settling = true;
+    if (!nodes->wants_settling)
+        stele_unfit_end_pass(nodes->active);
     stele_active_write(turn); /* each is a change of its own */
 }
 
@@ -516,6 +515,8 @@ void stele_active_nodes_ask(struct stele_active_nodes *nodes, struct stele_node_
     if (ask->kind == STELE_ASK_HEARTBEAT) /* heard now, whenever it is worked on */
         stele_registry_touch(&nodes->active->registry, ask->heartbeat.node_id, ask->heartbeat.node_epoch,
                              now_ms_of(nodes));
+    if (ask->kind == STELE_ASK_HEARTBEAT)
+        stele_unfit_note_heartbeat(nodes->active, &ask->heartbeat);
     if (ask->kind == STELE_ASK_HEARTBEAT && answer_at_once(nodes, ask))
         return;
     ask->turn.begin = begin_ask;
@@ -620,23 +621,14 @@ static void suspect(struct stele_node_watch *watch, const struct stele_node_regi
                                node->node_epoch, INT64_MAX);
 }
 
-/* Settling repeats while a node is unreachable, because its partitions may get a successor only later. */
+/* Settling repeats while a node is unfit, because its partitions may get a successor only later. */
 static void check_reach(struct stele_timer *timer)
 {
     struct stele_active_nodes *nodes = STELE_CONTAINER_OF(timer, struct stele_active_nodes, reach_timer);
     struct stele_active *active = nodes->active;
     if (!active->is_active || !active->registry.is_active || active->registry.count < 2)
         return;
-    for (int32_t i = 0; i < active->registry.count; i++) {
-        const struct stele_node_registration *node = stele_registry_at(&active->registry, i);
-        const bool is_unreachable =
-            !node->is_fenced && stele_link_monitor_is_unreachable_for_most(active->links, node->node_id);
-        if (is_unreachable != stele_registry_is_unreachable(&active->registry, node->node_id) && !node->is_fenced)
-            trace(active, is_unreachable ? STELE_TRACE_NODE_UNREACHABLE : STELE_TRACE_NODE_REACHABLE, NULL,
-                  node->node_id, node->node_epoch);
-        stele_registry_set_unreachable(&active->registry, node->node_id, is_unreachable);
-        nodes->wants_settling |= is_unreachable;
-    }
+    nodes->wants_settling |= stele_unfit_gather(active);
     stele_shard_arm(active->shard, timer, now_ms_of(nodes) + REACH_MS);
     settle_more(nodes);
 }

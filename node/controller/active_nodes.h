@@ -12,9 +12,7 @@
  * A session is cut short when node_watch.h suspects the node, and when the connection that carries its heartbeats
  * closes: a process that restarts at once can be reached, but is a new incarnation.
  *
- * A node that most others cannot reach (node/quorum/link_monitor.h) is not fenced for that, because it may be the last
- * replica of a partition, or a follower that min.insync.replicas needs. Its partitions are handed to other members of
- * their ISRs in the same turns, and it is elected only as a last resort. */
+ * The same turns move partitions away from nodes that run but cannot serve them (node/controller/unfit_nodes.h). */
 #ifndef STELE_NODE_ACTIVE_NODES_H
 #define STELE_NODE_ACTIVE_NODES_H
 

@@ -32,14 +32,18 @@ struct election {
 };
 
 /* A response counts if the replica had stopped fetching, and its node has not restarted since. */
-static void collect_logs(struct election *election)
+static void collect_logs(struct election *election, bool skips_unfit)
 {
     const struct stele_active *active = election->turn->active;
     const struct stele_asked_partition *asked = election->asked;
+    election->count = 0;
     for (int32_t i = 0; i < asked->nodes.count; i++) {
         const struct stele_asked_log *response = &asked->logs[i];
         const struct stele_node_registration *node = stele_registry_find(&active->registry, asked->nodes.ids[i]);
         if (node == NULL || stele_node_set_has(&election->state->offline, node->node_id))
+            continue;
+        if (skips_unfit &&
+            !stele_fitness_is_electable(stele_registry_fitness(&active->registry, node->node_id, &asked->nodes)))
             continue;
         if (response->is_there && response->node_epoch == node->node_epoch &&
             response->leader_epoch == election->state->leader_epoch &&
@@ -149,7 +153,10 @@ enum stele_err stele_active_elect_best_log(struct stele_active_turn *turn, const
     struct stele_partition_change change;
     struct stele_partition_outcome outcome;
     stele_active_view(active, topic, election.state, NULL, NULL, &election.view);
-    collect_logs(&election);
+    /* An unfit node is neither awaited nor elected if the others have every committed record. */
+    collect_logs(&election, true);
+    if (election.count == 0 || !stele_log_choose(election.state, election.logs, election.count, consent).is_clean)
+        collect_logs(&election, false);
     const bool is_overdue = partition->election_due_ms != 0 && now_ms(active) >= partition->election_due_ms;
     enum stele_err err = choose(&election, consent, is_overdue, &change);
     if (err != STELE_OK)

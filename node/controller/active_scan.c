@@ -31,7 +31,7 @@ static int64_t count_partitions(const struct stele_image *image)
 static bool has_flapping_link(const struct stele_active *active, int32_t node_id)
 {
     const struct stele_known_node *known = stele_nodes_find(active->shard->nodes, node_id);
-    return known != NULL && known->status.is_unsteady;
+    return known != NULL && !stele_reach_rule(known->status.link)->regains_preferred;
 }
 
 /* Errors: NO_MEMORY. */

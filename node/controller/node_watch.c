@@ -3,6 +3,8 @@
 #include "base/guard.h"
 #include "node/core/context.h"
 
+enum { GUARD_BLIND_FETCH_IS_NO_CONTACT = 2708 };
+
 enum {
     QUIET_MS = 750,           /* until a probe; an idle node fetches metadata every 500 ms */
     PREVIOUS_LEADER_MS = 300, /* that the previous controller has, at least, to respond to its successor */
@@ -61,12 +63,23 @@ static int64_t last_fetch_ms(const struct stele_quorum_progress *replicas, int32
     return last_ms;
 }
 
-/* For a voter, no earlier than this controller's election. */
+/* The previous controller looks for its successor with a fetch, which also arrives when only the way back is cut. */
+static bool may_fetch_blindly(const struct stele_node_watch *watch, const struct stele_peer *peer)
+{
+    const struct stele_quorum *quorum = &watch->active->mlog->quorum;
+    const int32_t at = stele_voters_find_node(stele_quorum_voters(quorum), peer->node_id);
+    return watch->probes[peer - peer->peers->items].was_controller && at >= 0 &&
+           quorum->voters[at].synced_offset <= quorum->epoch_start;
+}
+
+/* For a voter other than the previous controller, no earlier than this controller's election. */
 static int64_t last_heard_ms(const struct stele_node_watch *watch, const struct stele_peer *peer)
 {
     const struct stele_quorum *quorum = &watch->active->mlog->quorum;
     int64_t fetch_ms = stele_max_i64(last_fetch_ms(quorum->voters, stele_quorum_voters(quorum)->count, peer->node_id),
                                      last_fetch_ms(quorum->observers, quorum->observer_count, peer->node_id));
+    if (may_fetch_blindly(watch, peer) && STELE_GUARD(GUARD_BLIND_FETCH_IS_NO_CONTACT))
+        fetch_ms = -1;
     int64_t heartbeat_ms = stele_registry_contact_ms(&watch->active->registry, peer->node_id);
     if (STELE_GUARD(670)) /* a heartbeat still arrives when only the way back is cut */
         heartbeat_ms = stele_min_i64(heartbeat_ms, stele_link_monitor_contact_ms(watch->active->links, peer->node_id));
@@ -133,9 +146,10 @@ static void begin_epoch(struct stele_node_watch *watch)
         struct stele_node_probe *probe = &watch->probes[i];
         const struct stele_node_registration *node = stele_node_watch_find(watch, peer->node_id);
         probe->silent_since_ms = -1;
+        probe->was_controller = peer->node_id == watch->previous_leader_id;
         if (node == NULL)
             continue;
-        if (peer->node_id == watch->previous_leader_id) {
+        if (probe->was_controller) {
             probe->silent_since_ms = last_heard_ms(watch, peer);
             probe->left_ms =
                 stele_max_i64(PREVIOUS_LEADER_MS, peer->heard_ms + silence_limit_ms(watch) - watch->checked_ms);

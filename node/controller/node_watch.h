@@ -19,6 +19,7 @@ struct stele_node_probe {
     struct stele_call call;
     struct stele_peer *peer;
     bool is_in_flight;
+    bool was_controller;     /* directly before this one */
     int64_t silent_since_ms; /* when the node was last heard, if it is being probed for silence; otherwise -1 */
     int64_t left_ms;         /* of the controller's running time, until it is suspected */
 };

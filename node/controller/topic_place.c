@@ -24,13 +24,14 @@ static enum stele_err no_memory(struct stele_topic_make *make)
 
 static bool is_fit(const struct stele_topic_make *make, const struct stele_image_member *member)
 {
-    if (stele_registry_is_unreachable(&make->active->registry, member->node_id) && STELE_GUARD(1576))
+    if (!stele_fitness_is_electable(stele_registry_fitness(&make->active->registry, member->node_id, NULL)) &&
+        STELE_GUARD(1576))
         return false;
     const int32_t full = stele_registry_disks(&make->active->registry, member->node_id).full_directory_count;
     return full <= 0 || (size_t)full + member->offline_directory_count < member->directory_count;
 }
 
-/* A node that is unreachable, or whose log directories are all full, is then a last resort, like a fenced one. */
+/* A node that is unfit, or whose log directories are all full, is then a last resort, like a fenced one. */
 static bool is_any_fit(const struct stele_topic_make *make)
 {
     const struct stele_image *image = &make->active->mlog->image;

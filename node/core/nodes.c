@@ -86,40 +86,27 @@ const struct stele_known_node *stele_nodes_find(const struct stele_nodes *nodes,
 bool stele_nodes_is_silent(const struct stele_nodes *nodes, int32_t node_id)
 {
     const struct stele_known_node *known = stele_nodes_find(nodes, node_id);
-    return known != NULL && known->status.is_silent;
+    return known != NULL && (stele_reach_is_silent(known->status.link) || known->status.link == STELE_REACH_ONE_WAY);
 }
 
-void stele_nodes_note_contact(struct stele_nodes *nodes, int32_t node_id, int64_t now_ms)
+void stele_nodes_note_work(struct stele_nodes *nodes, int32_t node_id, enum stele_node_work work, int64_t at_ms)
 {
     enum { STEP_MS = 50 }; /* all shards read this memory, so it is written rarely */
     const struct stele_known_node *known = stele_nodes_find(nodes, node_id);
-    if (known != NULL && now_ms - known->contact_ms >= STEP_MS)
-        nodes->items[known - nodes->items].contact_ms = now_ms;
+    if (known != NULL && at_ms - known->work_ms[work] >= STEP_MS)
+        nodes->items[known - nodes->items].work_ms[work] = at_ms;
 }
 
-int64_t stele_nodes_contact_ms(const struct stele_nodes *nodes, int32_t node_id)
+int64_t stele_nodes_work_ms(const struct stele_nodes *nodes, int32_t node_id, enum stele_node_work work)
 {
     const struct stele_known_node *known = stele_nodes_find(nodes, node_id);
-    return known != NULL ? known->contact_ms : 0;
-}
-
-void stele_nodes_note_failed_fetch(struct stele_nodes *nodes, int32_t node_id, int64_t now_ms)
-{
-    const struct stele_known_node *known = stele_nodes_find(nodes, node_id);
-    if (known != NULL)
-        nodes->items[known - nodes->items].fetch_failed_ms = now_ms;
-}
-
-int64_t stele_nodes_fetch_failed_ms(const struct stele_nodes *nodes, int32_t node_id)
-{
-    const struct stele_known_node *known = stele_nodes_find(nodes, node_id);
-    return known != NULL ? known->fetch_failed_ms : 0;
+    return known != NULL ? known->work_ms[work] : 0;
 }
 
 bool stele_nodes_has_failed_fetch(const struct stele_nodes *nodes, int32_t node_id, int64_t now_ms)
 {
     enum { RECENT_MS = 1000 };
-    const int64_t failed_ms = stele_nodes_fetch_failed_ms(nodes, node_id);
+    const int64_t failed_ms = stele_nodes_work_ms(nodes, node_id, STELE_WORK_FETCH_FAILED);
     return failed_ms != 0 && now_ms - failed_ms <= RECENT_MS;
 }
 

@@ -22,16 +22,25 @@ struct stele_known_listener {
     int32_t port;
 };
 
+/** What replication with a node has done, as evidence for replication/reach.h. */
+enum stele_node_work {
+    STELE_WORK_FETCHED,         /* it fetched from this node, after a response */
+    STELE_WORK_DELIVERED_LARGE, /* and acknowledged STELE_REACH_LARGE_BYTES */
+    STELE_WORK_RECEIVED,        /* a fetch of this node received bytes from it */
+    STELE_WORK_RECEIVED_LARGE,  /* STELE_REACH_LARGE_BYTES of one response */
+    STELE_WORK_FETCH_FAILED,    /* a fetch connection to it stalled, closed, or could not be opened */
+    STELE_WORK_COUNT
+};
+
 struct stele_known_node {
     struct stele_node_status status;
     char peer_address[STELE_ADDRESS_BYTES]; /* "HOST:PORT" where other nodes reach it; "": not known */
     const char *rack;                       /* "": none */
     const struct stele_known_listener *listeners;
     int listener_count;
-    bool is_stranded;           /* only of this node: invariant 8 of node/quorum/link_monitor.h */
-    int64_t stale_ms;           /* monotonic: a connection to it that has received nothing since then counts as dead */
-    _Atomic int64_t contact_ms; /* monotonic: about when a data shard last had a round trip with it; 0: none has */
-    _Atomic int64_t fetch_failed_ms; /* monotonic: when a replica fetch connection to it last failed; 0: none has */
+    bool is_stranded; /* only of this node: invariant 4 of node/quorum/link_monitor.h */
+    int64_t stale_ms; /* monotonic: a connection to it that has received nothing since then counts as dead */
+    _Atomic int64_t work_ms[STELE_WORK_COUNT]; /* monotonic: about when that last happened; 0: never */
 };
 
 struct stele_nodes {
@@ -50,17 +59,14 @@ struct stele_nodes *stele_nodes_ref(struct stele_nodes *nodes);
 void stele_nodes_unref(struct stele_nodes *nodes);
 /** NULL when it is not there; `nodes` may be NULL. */
 const struct stele_known_node *stele_nodes_find(const struct stele_nodes *nodes, int32_t node_id);
-/** Whether this node does not reach that one (node/quorum/link_monitor.h). `nodes` may be NULL, here and below. */
+/** Whether this node's requests to that one get no response. `nodes` may be NULL, here and below. */
 bool stele_nodes_is_silent(const struct stele_nodes *nodes, int32_t node_id);
 /** Whether a node other than this one is registered. `nodes` may be NULL. */
 bool stele_nodes_has_others(const struct stele_nodes *nodes, int32_t node_id);
-/** From any shard: a round trip with that node has just succeeded. */
-void stele_nodes_note_contact(struct stele_nodes *nodes, int32_t node_id, int64_t now_ms);
-int64_t stele_nodes_contact_ms(const struct stele_nodes *nodes, int32_t node_id);
-/** From any shard: a replica fetch connection to that node has stalled, closed, or could not be opened. */
-void stele_nodes_note_failed_fetch(struct stele_nodes *nodes, int32_t node_id, int64_t now_ms);
-int64_t stele_nodes_fetch_failed_ms(const struct stele_nodes *nodes, int32_t node_id);
-/** Whether that was so recently that some node may not have probed this one since. */
+/** From any shard. `at_ms` is monotonic. */
+void stele_nodes_note_work(struct stele_nodes *nodes, int32_t node_id, enum stele_node_work work, int64_t at_ms);
+int64_t stele_nodes_work_ms(const struct stele_nodes *nodes, int32_t node_id, enum stele_node_work work);
+/** Whether a fetch from it failed so recently that some node may not have probed this one since. */
 bool stele_nodes_has_failed_fetch(const struct stele_nodes *nodes, int32_t node_id, int64_t now_ms);
 /** Its listener of that name, or NULL. */
 const struct stele_known_listener *stele_known_listener_of(const struct stele_known_node *known, const char *name);

@@ -40,7 +40,8 @@ bool stele_kafka_should_send_consumer_away(struct stele_session *session, bool h
 bool stele_kafka_reaches_node(const struct stele_shard *shard, int32_t node_id)
 {
     const struct stele_known_node *known = stele_nodes_find(shard->nodes, node_id);
-    return known == NULL || !(known->status.is_silent || (known->status.is_unreachable && STELE_GUARD(1541)));
+    return known == NULL || !(stele_reach_is_silent(known->status.link) ||
+                              (!stele_reach_works(known->status.link) && STELE_GUARD(1541)));
 }
 
 bool stele_kafka_misses_isr_member(struct stele_shard *shard, const struct stele_uuid *topic_id, int32_t partition)

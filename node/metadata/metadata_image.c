@@ -386,6 +386,8 @@ static enum stele_err apply_partition(struct stele_image *image, const struct st
     count(image, &topic->partitions[number], -1);
     state.unclean_epoch = unclean_epoch_of(&topic->partitions[number], record);
     topic->partitions[number].election_due_ms = 0;
+    if (!topic->partitions[number].is_known || topic->partitions[number].state.leader_id != state.leader_id)
+        topic->partitions[number].elected_offset = image->record_offset;
     topic->partitions[number].is_known = true;
     topic->partitions[number].state = state;
     count(image, &topic->partitions[number], 1);

@@ -37,6 +37,8 @@ struct stele_image_partition {
     int32_t next_touched;    /* of its topic; -1: none */
     int64_t election_due_ms; /* node/controller/active_recovery.h: monotonic time at which it stops waiting; 0: not
                                 waiting */
+    int64_t elected_offset;  /* `record_offset` when the present leader was named */
+    int64_t vacate_after_ms; /* node/controller/unfit_nodes.h: monotonic time of the next handover to the ELR */
     struct stele_partition_state state;
     const struct stele_tier_record *tier; /* holds a reference; NULL: it has no record */
 };
@@ -154,6 +156,7 @@ struct stele_image {
     int past_count;
     int64_t setting_bytes, past_bytes; /* the memory of `changes`, and of its part `past` */
     int64_t setting_records;  /* of cluster and nodes, applied so far: settings are others when it is another */
+    int64_t record_offset;    /* of the record that is being replayed, in its log or snapshot */
     int64_t member_records;   /* likewise members */
     int64_t next_producer_id; /* ids below it may have been given */
 

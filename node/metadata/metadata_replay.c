@@ -42,6 +42,7 @@ static enum stele_err replay_record(struct stele_metadata_replay *replay, const 
                                           "program's; choose another directory");
     if (err == STELE_OK && stele_metadata_is_too_new(&record))
         err = STELE_UNSUPPORTED_VERSION;
+    replay->image->record_offset = in->offset;
     if (err == STELE_OK)
         err = stele_image_apply(replay->image, &record, in->timestamp);
     if (err == STELE_UNSUPPORTED_VERSION)

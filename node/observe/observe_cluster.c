@@ -151,7 +151,7 @@ static void take_links(struct stele_observation *observation, const struct stele
         struct stele_peer_view *peer =
             status->node_id != shard->node->node_id ? peer_of(observation, status->node_id) : NULL;
         if (peer != NULL)
-            peer->is_silent = status->is_silent || status->is_unreachable;
+            peer->is_silent = !stele_reach_works(status->link);
     }
 }
 

@@ -280,8 +280,8 @@ void stele_replica__resign(struct stele_partition *partition)
 static bool is_same_status(const struct stele_node_status *a, const struct stele_node_status *b)
 {
     return a->rack == b->rack && a->node_epoch == b->node_epoch && a->is_active == b->is_active &&
-           a->is_leaving == b->is_leaving && a->is_silent == b->is_silent && a->is_unsteady == b->is_unsteady &&
-           a->is_unreachable == b->is_unreachable && a->cannot_fetch == b->cannot_fetch && a->standing == b->standing;
+           a->is_leaving == b->is_leaving && a->link == b->link && a->grace_ms == b->grace_ms &&
+           a->standing == b->standing;
 }
 
 void stele_replica__lead_nodes_changed(struct stele_partition *partition)
@@ -302,7 +302,8 @@ void stele_replica__lead_nodes_changed(struct stele_partition *partition)
         }
         if (!is_same_status(&known, &now))
             changed[event.node_count++] = now;
-        if (now.is_silent && !known.is_silent && STELE_GUARD(672)) /* an idle partition is not fetched by itself */
+        /* An idle partition is not fetched by itself. */
+        if (stele_reach_is_silent(now.link) && !stele_reach_is_silent(known.link) && STELE_GUARD(672))
             stele_replica_watchers_recall(partition, now.node_id);
         /* A process that registers again keeps its fetch session, but only a fetch in its new broker epoch counts. */
         const int64_t fetched_epoch = replica->leader.followers[i].node_epoch;

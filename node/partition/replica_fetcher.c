@@ -66,19 +66,30 @@ static void timer_fired(struct stele_timer *timer)
 
 /* Silence. */
 
+/* `bytes` of one response have arrived. */
+static void note_received(const struct stele_replica_fetcher *fetcher, size_t bytes)
+{
+    struct stele_nodes *nodes = fetcher->shard->nodes;
+    stele_nodes_note_work(nodes, fetcher->node_id, STELE_WORK_RECEIVED, fetcher->link.heard_ms);
+    if (bytes >= STELE_REACH_LARGE_BYTES)
+        stele_nodes_note_work(nodes, fetcher->node_id, STELE_WORK_RECEIVED_LARGE, fetcher->link.heard_ms);
+}
+
 static void watch_silence(struct stele_replica_fetcher *fetcher)
 {
     struct stele_shard *shard = fetcher->shard;
     const int64_t now_ms = stele_env_mono_ms(shard->env), active_ms = fetcher->link.active_ms;
     if (fetcher->under_way == 0 || !fetcher->link.is_ready || shard->fetchers.is_stopped || !STELE_GUARD(667))
         return;
+    if (fetcher->link.incoming != NULL)
+        note_received(fetcher, fetcher->link.incoming->count);
     if (now_ms - fetcher->replaced_ms > PATIENCE_MEMORY_MS)
         fetcher->doublings = 0;
     const int64_t due_ms =
         active_ms + shard->node->limits.replica_fetch_wait_ms + ((int64_t)PATIENCE_MS << fetcher->doublings);
     const int64_t late_ms = active_ms + shard->node->limits.replica_fetch_wait_ms + PATIENCE_MS;
     if (now_ms >= late_ms)
-        stele_nodes_note_failed_fetch(shard->nodes, fetcher->node_id, now_ms);
+        stele_nodes_note_work(shard->nodes, fetcher->node_id, STELE_WORK_FETCH_FAILED, now_ms);
     if (!stele_timer_is_armed(&fetcher->silence_timer)) {
         const int64_t next_ms = now_ms < late_ms ? late_ms : due_ms;
         fetcher->overdue_ms = now_ms >= due_ms ? active_ms : -1;
@@ -102,8 +113,8 @@ static void silence_fired(struct stele_timer *timer)
 static bool has_returned(const struct stele_known_node *before, const struct stele_known_node *now)
 {
     return before != NULL && now != NULL &&
-           ((before->status.is_silent && !now->status.is_silent) ||
-            (before->status.is_unreachable && !now->status.is_unreachable && STELE_GUARD(1585)));
+           ((stele_reach_is_silent(before->status.link) && !stele_reach_is_silent(now->status.link)) ||
+            (!stele_reach_works(before->status.link) && stele_reach_works(now->status.link) && STELE_GUARD(1585)));
 }
 
 /* An attempt from the time of the silence may wait seconds for the kernel's next SYN. */
@@ -173,7 +184,7 @@ static void link_changed(struct stele_link *link, enum stele_err err)
     publish_loss(fetcher, err);
     kick(fetcher);
     if (err != STELE_OK && err != STELE_CANCELLED)
-        stele_nodes_note_failed_fetch(shard->nodes, fetcher->node_id, stele_env_mono_ms(shard->env));
+        stele_nodes_note_work(shard->nodes, fetcher->node_id, STELE_WORK_FETCH_FAILED, stele_env_mono_ms(shard->env));
     if (err == STELE_OK || err == STELE_CANCELLED || fetcher->is_closed_told)
         return;
     fetcher->is_closed_told = true;
@@ -265,6 +276,7 @@ static bool take_answer(struct stele_replica_fetcher *fetcher, uint64_t number, 
     if (bytes != answer->records_bytes ||
         (number == fetcher->full_number && response->result_count < fetcher->full_line_count))
         return false;
+    note_received(fetcher, answer->records_bytes);
     fetcher->is_streamed = response->is_streamed;
     fetcher->received_bytes = response->stream_sent_bytes;
     /* The frame is this node's alone: batches are appended from it. */

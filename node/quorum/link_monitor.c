@@ -3,41 +3,32 @@
 #include "base/guard.h"
 #include "node/core/context.h"
 
+enum { GUARD_BROKERS_MUST_AGREE = 2705, GUARD_SLOW_LINK_IS_KNOWN = 2709 };
+
 enum {
-    PROBE_MS = 500,
+    PROBE_MS = STELE_REACH_PROBE_MS,
     HURRY_MS = 50, /* between probes while this node may be fenced at any moment */
     LATE_MS = 100, /* a timer that is later than this shows that the shard did not run */
-    LIMIT_MS_MIN = 2000,
-    RECENT_MS = 1000,
-    FLAP_MS = 60000,
-    STEADY_MS = 8000,
-    PADDING_BYTES = 10000, /* more than a jumbo frame, and less than TCP's initial window */
+    RECENT_MS = 2 * PROBE_MS,
 };
 
 struct probe {
     struct stele_link link;
     struct stele_call call;
     bool is_in_flight;
+    int64_t sent_ms;
 };
 
 struct probed_link {
     struct stele_list all;
     struct stele_link_monitor *monitor;
-    struct probe small, large; /* the large one is connected only while needs_large */
-    bool needs_large;
-    bool has_greeted_large; /* its connection has opened since the last large response */
+    struct probe small, large; /* the large one is connected only during a test */
     int32_t node_id;
     int64_t node_epoch;
-    int64_t contact_ms;
-    int64_t quiet_from_ms;   /* contact_ms, plus the time since then in which this shard did not run */
-    int64_t returned_ms;     /* when its last silence ended; INT64_MIN: there was none */
-    int64_t failing_from_ms; /* the last response that counts for invariant 4, moved on like quiet_from_ms */
-    int64_t stale_ms;        /* invariant 7; 0: no probe was lost */
-    int64_t complained_ms;   /* when it last reported that its fetches from this node fail; INT64_MIN: never */
-    bool is_silent, is_unsteady, is_unreachable, cannot_fetch;
-    bool was_excused; /* failing_from_ms was moved to the end of a silence */
-    bool loses_large; /* it is unreachable, although connections to it open */
-    /* From its last response. */
+    struct stele_reach_link reach;
+    int64_t stale_ms;     /* invariant 3; 0: no probe was lost */
+    int64_t grace_end_ms; /* it has reported that its fetches from this node fail; 0: not lately */
+    /* From its last response to a small probe. */
     int64_t responded_ms;
     struct stele_node_set unreached; /* a full set stands for all nodes */
     struct stele_node_set unreachable;
@@ -63,10 +54,30 @@ static int64_t now_of(const struct stele_link_monitor *monitor)
     return stele_env_mono_ms(monitor->shard->env);
 }
 
+static int64_t setting(const struct stele_link_monitor *monitor, const char *name)
+{
+    return stele_settings_int(monitor->shard->node->settings, name);
+}
+
 int64_t stele_link_monitor_limit_ms(const struct stele_link_monitor *monitor)
 {
-    const int64_t session_ms = stele_settings_int(monitor->shard->node->settings, "broker.session.timeout.ms");
-    return stele_max_i64(LIMIT_MS_MIN, session_ms / 4);
+    return stele_reach_limit_ms(setting(monitor, "broker.session.timeout.ms"));
+}
+
+static int64_t handover_ms(const struct stele_link_monitor *monitor)
+{
+    return stele_reach_handover_ms(setting(monitor, "broker.session.timeout.ms"),
+                                   setting(monitor, "replica.fetch.wait.max.ms"));
+}
+
+static void feed(struct probed_link *link, enum stele_reach_event event, int64_t ms)
+{
+    stele_reach_step(&link->reach, event, ms, now_of(link->monitor));
+}
+
+static bool is_silent(const struct probed_link *link)
+{
+    return stele_reach_is_silent(link->reach.state);
 }
 
 static void check_at(struct stele_link_monitor *monitor, int64_t due_ms)
@@ -79,12 +90,6 @@ static void check_at(struct stele_link_monitor *monitor, int64_t due_ms)
 
 /* Probes */
 
-static void note_contact(struct probed_link *link, int64_t at_ms)
-{
-    link->contact_ms = stele_max_i64(link->contact_ms, at_ms);
-    link->quiet_from_ms = stele_max_i64(link->quiet_from_ms, at_ms);
-}
-
 static struct stele_node_set set_of(const int32_t *ids, size_t count)
 {
     struct stele_node_set set = {.count = (int32_t)stele_min_size(count, STELE_REPLICAS_MAX)};
@@ -93,53 +98,70 @@ static struct stele_node_set set_of(const int32_t *ids, size_t count)
     return set;
 }
 
-/* Otherwise a leader keeps its followers for long enough anyway. */
-static bool has_short_lag_time(const struct stele_link_monitor *monitor)
+static void begin_grace(struct probed_link *follower)
 {
-    return stele_settings_int(monitor->shard->node->settings, "replica.lag.time.max.ms") < STELE_HANDOVER_LAG_MS;
+    struct stele_link_monitor *monitor = follower->monitor;
+    if (setting(monitor, "replica.lag.time.max.ms") >= handover_ms(monitor))
+        return; /* the leaders keep it for long enough anyway */
+    if (follower->grace_end_ms == 0) {
+        monitor->changes++;
+        check_at(monitor, now_of(monitor));
+    }
+    follower->grace_end_ms = now_of(monitor) + handover_ms(monitor);
 }
 
 static void take_failed_leaders(struct probed_link *follower, const struct stele_hello_response *hello)
 {
+    const struct stele_link_monitor *monitor = follower->monitor;
     for (size_t i = 0; i < hello->failed_leader_count && STELE_GUARD(1577); i++) {
-        struct probed_link *leader = find(follower->monitor, hello->failed_leaders[i]);
+        struct probed_link *leader = find(monitor, hello->failed_leaders[i]);
+        const bool is_this_node = hello->failed_leaders[i] == monitor->shard->node->node_id;
         if (leader != NULL)
-            leader->needs_large = true;
-        const bool is_this_node = hello->failed_leaders[i] == follower->monitor->shard->node->node_id;
-        if (is_this_node && has_short_lag_time(follower->monitor)) {
-            follower->complained_ms = follower->responded_ms;
-            if (!follower->cannot_fetch)
-                check_at(follower->monitor, follower->responded_ms);
-        }
+            feed(leader, STELE_REACH_FETCH_FAILED, 0);
+        if (is_this_node)
+            begin_grace(follower);
         /* The fault may be the follower's. That matters at once if it is the controller. */
-        if (is_this_node ||
-            (follower->node_id == follower->monitor->mlog->quorum.election.leader_id && STELE_GUARD(1622)))
-            follower->needs_large = true;
+        if (is_this_node || (follower->node_id == monitor->mlog->quorum.election.leader_id && STELE_GUARD(1622)))
+            feed(follower, STELE_REACH_FETCH_FAILED, 0);
     }
 }
 
-/* Also gets the response to the Hello that opens a connection. */
-static void take_response(const struct stele_link *from, const struct stele_hello_response *hello)
+static void take_response(struct probed_link *link, const struct stele_hello_response *hello)
 {
-    struct probed_link *link = find(from->group->owner, from->node_id);
-    if (hello->err != STELE_OK || hello->node_id != from->node_id)
+    const int64_t now_ms = now_of(link->monitor);
+    if (hello->err != STELE_OK || hello->node_id != link->node_id)
         return;
-    struct probe *probe = from == &link->small.link ? &link->small : &link->large;
-    link->has_greeted_large = link->needs_large && (link->has_greeted_large || probe == &link->large);
-    link->responded_ms = now_of(link->monitor);
-    note_contact(link, link->responded_ms);
-    if (!link->needs_large) {
-        link->failing_from_ms = link->responded_ms;
-        link->was_excused = false;
-    }
-    if (probe->is_in_flight) /* it is sent only now, and its time may have run since an earlier connection failed */
-        stele_link_set_deadline(&probe->link, &probe->call, link->contact_ms + from->group->request_timeout_ms);
-    if (link->is_silent || hello->fenced_offset != link->fenced_offset)
-        check_at(link->monitor, link->contact_ms);
+    feed(link, now_ms - link->small.sent_ms > PROBE_MS ? STELE_REACH_SLOW_PROBE : STELE_REACH_PROMPT_PROBE,
+         now_ms - link->responded_ms);
+    if (stele_reach_deadline(&link->reach, now_ms) == now_ms || hello->fenced_offset != link->fenced_offset)
+        check_at(link->monitor, now_ms);
+    link->responded_ms = now_ms;
     link->fenced_offset = hello->fenced_offset;
     link->unreached = set_of(hello->silent_nodes, hello->silent_node_count);
     link->unreachable = set_of(hello->unreachable_nodes, hello->unreachable_node_count);
     take_failed_leaders(link, hello);
+}
+
+static void start_timeout(struct probed_link *link, struct probe *probe)
+{
+    if (probe->is_in_flight)
+        stele_link_set_deadline(&probe->link, &probe->call,
+                                probe->sent_ms + stele_reach_probe_timeout_ms(&link->reach));
+}
+
+/* The response to the Hello that opens a connection. A probe that has waited for it is sent only now. */
+static void greeted(const struct stele_link *from, const struct stele_hello_response *hello)
+{
+    struct probed_link *link = find(from->group->owner, from->node_id);
+    struct probe *probe = from == &link->small.link ? &link->small : &link->large;
+    if (hello->err != STELE_OK || hello->node_id != from->node_id)
+        return;
+    if (probe == &link->small)
+        take_response(link, hello);
+    else
+        feed(link, STELE_REACH_TEST_OPENED, 0);
+    probe->sent_ms = now_of(link->monitor);
+    start_timeout(link, probe);
 }
 
 static void small_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
@@ -147,7 +169,7 @@ static void small_done(struct stele_call *call, enum stele_err err, const struct
     struct probed_link *link = STELE_CONTAINER_OF(call, struct probed_link, small.call);
     link->small.is_in_flight = false;
     if (err == STELE_OK)
-        take_response(&link->small.link, &answer->response->body.hello);
+        take_response(link, &answer->response->body.hello);
     if (err != STELE_REQUEST_TIMED_OUT || !call->is_sent)
         return;
     const int64_t now_ms = now_of(link->monitor);
@@ -161,16 +183,14 @@ static void large_done(struct stele_call *call, enum stele_err err, const struct
 {
     struct probed_link *link = STELE_CONTAINER_OF(call, struct probed_link, large.call);
     link->large.is_in_flight = false;
-    if (err != STELE_OK || answer->response->body.hello.err != STELE_OK)
-        return;
-    link->needs_large = !STELE_GUARD(1578);
-    take_response(&link->large.link, &answer->response->body.hello);
+    if (err == STELE_OK && answer->response->body.hello.err == STELE_OK)
+        feed(link, STELE_REACH_TEST_PASSED, 0);
 }
 
 /* A probe that times out closes its connection, and the next one opens another. */
-static void send_probe(struct probe *probe, stele_call_done done, size_t padding_bytes)
+static void send_probe(struct probed_link *link, struct probe *probe, stele_call_done done, size_t padding_bytes)
 {
-    static const uint8_t padding[PADDING_BYTES] = {0};
+    static const uint8_t padding[STELE_REACH_LARGE_BYTES] = {0};
     const struct stele_link_group *group = probe->link.group;
     if (probe->is_in_flight)
         return;
@@ -184,6 +204,9 @@ static void send_probe(struct probe *probe, stele_call_done done, size_t padding
                                                    .padding_bytes = padding_bytes}};
     probe->call = (struct stele_call){.done = done, .may_queue = true};
     probe->is_in_flight = stele_link_call(&probe->link, &probe->call, &request, NULL) == STELE_OK;
+    probe->sent_ms = now_of(link->monitor);
+    if (probe->call.is_sent)
+        start_timeout(link, probe);
 }
 
 static void close_probe(struct probe *probe)
@@ -197,11 +220,13 @@ static void close_probe(struct probe *probe)
 
 static void send_probes(struct probed_link *link)
 {
-    send_probe(&link->small, small_done, 0);
-    if (link->needs_large && !link->is_silent)
-        send_probe(&link->large, large_done, PADDING_BYTES);
+    send_probe(link, &link->small, small_done, 0);
+    if (link->reach.test != STELE_REACH_TEST_NONE && !is_silent(link))
+        send_probe(link, &link->large, large_done, STELE_REACH_LARGE_BYTES);
     else
         close_probe(&link->large);
+    if (link->large.link.is_ready) /* left open by the test before */
+        feed(link, STELE_REACH_TEST_OPENED, 0);
 }
 
 /* The set of links */
@@ -223,14 +248,12 @@ static bool add_link(struct stele_link_monitor *monitor, const struct stele_imag
     link->monitor = monitor;
     link->node_id = member->node_id;
     link->node_epoch = member->node_epoch;
-    link->failing_from_ms = now_of(monitor);
-    link->returned_ms = link->complained_ms = INT64_MIN;
-    note_contact(link, now_of(monitor));
+    stele_reach_init(&link->reach, stele_link_monitor_limit_ms(monitor), now_of(monitor));
     stele_peer_link_init(&link->small.link, monitor->shard, STELE_LANE_PROBE, member->node_id);
     stele_peer_link_init(&link->large.link, monitor->shard, STELE_LANE_PROBE, member->node_id);
     struct stele_link_group *group = link->small.link.group;
     group->owner = monitor;
-    group->greeted = take_response;
+    group->greeted = greeted;
     group->request_timeout_ms = stele_link_monitor_limit_ms(monitor);
     group->set_up_timeout_ms = 2 * group->request_timeout_ms; /* several round trips */
     stele_list_push(&monitor->links, &link->all);
@@ -254,64 +277,54 @@ static void match_image(struct stele_link_monitor *monitor)
     monitor->member_records = is_complete ? image->member_records : -1;
 }
 
-/* Judging */
+/* Verdicts */
 
-static void judge_link(struct probed_link *link, int64_t now_ms, int64_t limit_ms)
+static void trace_change(const struct probed_link *link, enum stele_reach before)
 {
-    const bool was_silent = link->is_silent, was_unsteady = link->is_unsteady;
-    link->is_silent = now_ms - link->quiet_from_ms >= limit_ms;
-    if (link->is_silent && !was_silent) {
-        link->is_unsteady = link->returned_ms > now_ms - FLAP_MS && STELE_GUARD(668);
-        link->fenced_offset = 0;
-        stele_trace(link->monitor->shard->env, STELE_TRACE_LINK_SILENT, link->small.link.address, NULL, link->node_id,
-                    now_ms - link->contact_ms, 0);
-    } else if (was_silent && !link->is_silent) {
-        link->returned_ms = now_ms;
-        /* After a short cut, a fetch may get through seconds before a probe. Only once, because a node that fetches
-         * now and then would never be unreachable. */
-        if (!link->is_unreachable && !link->was_excused && STELE_GUARD(1586))
-            link->failing_from_ms = now_ms;
-        link->was_excused = true;
-        stele_trace(link->monitor->shard->env, STELE_TRACE_LINK_RESTORED, link->small.link.address, NULL, link->node_id,
-                    0, 0);
-    } else if (!link->is_silent && link->returned_ms <= now_ms - STEADY_MS) {
-        link->is_unsteady = false;
-    }
-    link->monitor->changes += link->is_silent != was_silent || link->is_unsteady != was_unsteady;
-}
-
-/* After judge_link. Twice the limit leaves time for a second probe, on a new connection. */
-static void judge_reach(struct probed_link *link, int64_t now_ms, int64_t limit_ms)
-{
-    const bool is_unreachable = now_ms - link->failing_from_ms >= 2 * limit_ms && STELE_GUARD(1579);
-    link->is_unsteady |= is_unreachable && !link->is_unreachable && !link->is_silent;
-    if (is_unreachable && link->is_unsteady)
-        link->returned_ms = now_ms;
-    if (is_unreachable == link->is_unreachable)
-        return;
-    link->is_unreachable = is_unreachable;
-    link->loses_large = is_unreachable && !link->is_silent && link->has_greeted_large;
-    link->monitor->changes++;
-    if (is_unreachable && !link->is_silent)
-        stele_trace(link->monitor->shard->env, STELE_TRACE_LINK_UNUSABLE, link->small.link.address,
-                    link->loses_large ? "large packets to or from it are lost: check the MTU of both nodes"
-                                      : "new connections to it fail: check its firewall and its advertised "
-                                        "address",
+    struct stele_env *env = link->monitor->shard->env;
+    const char *address = link->small.link.address;
+    if (is_silent(link) != stele_reach_is_silent(before))
+        stele_trace(env, is_silent(link) ? STELE_TRACE_LINK_SILENT : STELE_TRACE_LINK_RESTORED, address, NULL,
+                    link->node_id, is_silent(link) ? now_of(link->monitor) - link->reach.contact_ms : 0, 0);
+    else if (stele_reach_works(before) && !stele_reach_works(link->reach.state))
+        stele_trace(env, STELE_TRACE_LINK_UNUSABLE, address,
+                    link->reach.state == STELE_REACH_LOSES_LARGE
+                        ? "large packets to or from it are lost: check the MTU of both nodes"
+                        : "new connections to it fail: check its firewall and its advertised address",
                     link->node_id, 0, 0);
 }
 
-/* After judge_link. A follower reports each failure only briefly, and retries with a backoff. */
-static void judge_fetches(struct probed_link *link, int64_t now_ms)
+static int64_t work_ms(const struct probed_link *link, enum stele_node_work work)
 {
-    const bool cannot_fetch = !link->is_silent && link->complained_ms > now_ms - STELE_HANDOVER_LAG_MS;
-    link->monitor->changes += cannot_fetch != link->cannot_fetch;
-    link->cannot_fetch = cannot_fetch;
+    return stele_nodes_work_ms(link->monitor->shard->nodes, link->node_id, work);
 }
 
-/* Without large packets, this node may not get the metadata that deposes it. */
+static void update_link(struct probed_link *link, bool must_test, int64_t now_ms)
+{
+    struct stele_link_monitor *monitor = link->monitor;
+    const enum stele_reach before = link->reach.state;
+    if (now_ms - monitor->due_ms > LATE_MS)
+        feed(link, STELE_REACH_PAUSED, now_ms - monitor->due_ms);
+    if (must_test || (stele_nodes_has_failed_fetch(monitor->shard->nodes, link->node_id, now_ms) && STELE_GUARD(1581)))
+        feed(link, STELE_REACH_FETCH_FAILED, 0);
+    feed(link, STELE_REACH_FETCHED, work_ms(link, STELE_WORK_FETCHED));
+    feed(link, STELE_REACH_RECEIVED, work_ms(link, STELE_WORK_RECEIVED));
+    feed(link, STELE_REACH_REPLICATED,
+         stele_min_i64(work_ms(link, STELE_WORK_RECEIVED_LARGE), work_ms(link, STELE_WORK_DELIVERED_LARGE)));
+    feed(link, STELE_REACH_TICK, 0);
+    trace_change(link, before);
+    monitor->changes += link->reach.state != before;
+    if (is_silent(link))
+        link->fenced_offset = 0;
+    if (link->grace_end_ms != 0 && (now_ms >= link->grace_end_ms || is_silent(link))) {
+        link->grace_end_ms = 0;
+        monitor->changes++;
+    }
+}
+
 static bool is_missed(const struct probed_link *link)
 {
-    return link->is_silent || (link->loses_large && STELE_GUARD(1584));
+    return !stele_reach_rule(link->reach.state)->carries_metadata;
 }
 
 static bool misses_a_broker(const struct stele_link_monitor *monitor)
@@ -387,10 +400,10 @@ static void publish(struct stele_link_monitor *monitor)
 }
 
 /* The controller fences a node at about the time at which that node finds a voter silent. */
-static bool may_be_fenced_soon(const struct probed_link *link, int64_t now_ms, int64_t limit_ms)
+static bool may_be_fenced_soon(const struct probed_link *link, int64_t now_ms)
 {
     const struct stele_link_monitor *monitor = link->monitor;
-    const int64_t past_ms = now_ms - link->quiet_from_ms - limit_ms;
+    const int64_t past_ms = now_ms - link->reach.contact_ms - link->reach.limit_ms;
     return past_ms > -PROBE_MS && past_ms < 4 * (int64_t)PROBE_MS && monitor->standing == STELE_STANDING_CONNECTED &&
            stele_voters_find_node(stele_quorum_voters(&monitor->mlog->quorum), link->node_id) >= 0;
 }
@@ -398,7 +411,7 @@ static bool may_be_fenced_soon(const struct probed_link *link, int64_t now_ms, i
 static bool loses_large_somewhere(const struct stele_link_monitor *monitor)
 {
     for (struct stele_list *at = monitor->links.next; at != &monitor->links; at = at->next) {
-        if (link_at(at)->loses_large && !link_at(at)->is_silent)
+        if (link_at(at)->reach.state == STELE_REACH_LOSES_LARGE)
             return true;
     }
     return false;
@@ -408,29 +421,17 @@ static bool loses_large_somewhere(const struct stele_link_monitor *monitor)
 static void timer_fired(struct stele_timer *timer)
 {
     struct stele_link_monitor *monitor = STELE_CONTAINER_OF(timer, struct stele_link_monitor, timer);
-    const int64_t now_ms = now_of(monitor), limit_ms = stele_link_monitor_limit_ms(monitor);
-    const bool was_stalled = now_ms - monitor->due_ms > LATE_MS && STELE_GUARD(669);
+    const int64_t now_ms = now_of(monitor);
     int64_t next_ms = now_ms + PROBE_MS;
     if (monitor->member_records != monitor->mlog->image.member_records)
         match_image(monitor);
     const bool tests_all = loses_large_somewhere(monitor) && STELE_GUARD(1543);
     for (struct stele_list *at = monitor->links.next; at != &monitor->links; at = at->next) {
         struct probed_link *link = link_at(at);
-        if (was_stalled && !link->is_silent)
-            link->quiet_from_ms = stele_min_i64(link->quiet_from_ms + now_ms - monitor->due_ms, now_ms);
-        if (was_stalled && !link->is_unreachable && STELE_GUARD(1580))
-            link->failing_from_ms = stele_min_i64(link->failing_from_ms + now_ms - monitor->due_ms, now_ms);
-        if (tests_all ||
-            (stele_nodes_has_failed_fetch(monitor->shard->nodes, link->node_id, now_ms) && STELE_GUARD(1581)))
-            link->needs_large = true;
-        note_contact(link, stele_nodes_contact_ms(monitor->shard->nodes, link->node_id));
-        judge_link(link, now_ms, limit_ms);
-        judge_reach(link, now_ms, limit_ms);
-        judge_fetches(link, now_ms);
+        update_link(link, tests_all, now_ms);
         send_probes(link);
-        if (!link->is_silent)
-            next_ms = stele_min_i64(next_ms, link->quiet_from_ms + limit_ms);
-        if (may_be_fenced_soon(link, now_ms, limit_ms))
+        next_ms = stele_min_i64(next_ms, stele_reach_deadline(&link->reach, now_ms));
+        if (may_be_fenced_soon(link, now_ms))
             next_ms = stele_min_i64(next_ms, now_ms + HURRY_MS);
     }
     judge_stranded(monitor);
@@ -453,10 +454,9 @@ void stele_link_monitor_describe(const struct stele_link_monitor *monitor, struc
 {
     const struct probed_link *link = find(monitor, status->node_id);
     const bool is_known = link != NULL && link->node_epoch == status->node_epoch;
-    status->is_silent = is_known && link->is_silent;
-    status->is_unreachable = is_known && link->is_unreachable;
-    status->cannot_fetch = is_known && link->cannot_fetch;
-    status->is_unsteady = is_known && link->is_unsteady;
+    status->link = is_known ? link->reach.state : STELE_REACH_UP;
+    status->grace_ms =
+        is_known && link->grace_end_ms != 0 ? (int32_t)stele_min_i64(handover_ms(monitor), INT32_MAX) : 0;
     status->standing = status->node_id == monitor->shard->node->node_id ? monitor->standing : STELE_STANDING_CONNECTED;
 }
 
@@ -469,35 +469,52 @@ int64_t stele_link_monitor_stale_ms(const struct stele_link_monitor *monitor, in
 int64_t stele_link_monitor_contact_ms(const struct stele_link_monitor *monitor, int32_t node_id)
 {
     const struct probed_link *link = find(monitor, node_id);
-    return link != NULL ? link->contact_ms : INT64_MAX;
+    return link != NULL ? link->reach.contact_ms : INT64_MAX;
+}
+
+bool stele_link_monitor_is_slow(const struct stele_link_monitor *monitor, int32_t node_id)
+{
+    const struct probed_link *link = find(monitor, node_id);
+    return link != NULL && link->reach.is_slow && STELE_GUARD(GUARD_SLOW_LINK_IS_KNOWN);
 }
 
 bool stele_link_monitor_reaches(const struct stele_link_monitor *monitor, int32_t from_id, int32_t to_id)
 {
     const struct probed_link *from = find(monitor, from_id), *to = find(monitor, to_id);
     if (from_id == monitor->shard->node->node_id)
-        return to == NULL || !to->is_silent;
-    return from != NULL && now_of(monitor) - from->contact_ms <= RECENT_MS &&
+        return to == NULL || !is_silent(to);
+    return from != NULL && now_of(monitor) - from->reach.contact_ms <= RECENT_MS &&
            from->unreached.count < STELE_REPLICAS_MAX && !stele_node_set_has(&from->unreached, to_id);
+}
+
+struct stele_node_set stele_link_monitor_reported_by(const struct stele_link_monitor *monitor, int32_t from_id)
+{
+    struct stele_node_set reported = {.count = 0};
+    if (from_id != monitor->shard->node->node_id) {
+        const struct probed_link *from = find(monitor, from_id);
+        return from != NULL && from->responded_ms > now_of(monitor) - from->reach.limit_ms ? from->unreachable
+                                                                                           : reported;
+    }
+    for (struct stele_list *at = monitor->links.next; at != &monitor->links; at = at->next) {
+        if (stele_reach_rule(link_at(at)->reach.state)->is_reported && reported.count < STELE_REPLICAS_MAX)
+            reported.ids[reported.count++] = link_at(at)->node_id;
+    }
+    return reported;
 }
 
 bool stele_link_monitor_is_unreachable_for_most(const struct stele_link_monitor *monitor, int32_t node_id)
 {
-    const struct probed_link *to = find(monitor, node_id);
-    const int64_t since_ms = now_of(monitor) - stele_link_monitor_limit_ms(monitor);
-    int32_t others = 0, reports = 0;
+    int32_t margin = 0, broker_margin = 0; /* of the nodes that report it over those that do not */
     for (const struct stele_image_member *member = monitor->mlog->image.members; member != NULL;
          member = member->next) {
         if (member->node_id == node_id || member->is_fenced)
             continue;
-        const struct probed_link *from = find(monitor, member->node_id);
-        others++;
-        if (member->node_id == monitor->shard->node->node_id)
-            reports += to != NULL && to->is_unreachable;
-        else
-            reports += from != NULL && from->responded_ms > since_ms && stele_node_set_has(&from->unreachable, node_id);
+        const struct stele_node_set reported = stele_link_monitor_reported_by(monitor, member->node_id);
+        const int32_t vote = stele_node_set_has(&reported, node_id) ? 1 : -1;
+        margin += vote;
+        broker_margin += member->level_min != STELE_FEATURE_DEDICATED_CONTROLLER ? vote : 0;
     }
-    return reports > (STELE_GUARD(1582) ? others / 2 : 0);
+    return margin > 0 && (broker_margin > 0 || !STELE_GUARD(GUARD_BROKERS_MUST_AGREE));
 }
 
 void stele_link_monitor_init(struct stele_link_monitor *monitor, struct stele_shard *shard,

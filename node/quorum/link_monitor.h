@@ -1,24 +1,15 @@
-/* Which other nodes this node can reach. It probes every registered node twice a second, on a connection of its own.
- * The probe is a Hello, which every release serves at once on the shard of the connection.
+/* Gathers the evidence that replication/reach.h judges, and publishes the verdicts. It probes every registered node
+ * twice a second, on a connection of its own. The probe is a Hello, which every release serves at once on the shard of
+ * the connection. The response lists the nodes that the other node does not reach.
  *
  * Invariants
- *  1. Only a round trip counts as contact: the response to a probe, or a replica fetch, which follows a response. A
- *     link that is cut in one direction is therefore silent at both ends, and a node that is slow is not.
- *  2. A node is silent after stele_link_monitor_limit_ms without contact. Time in which this shard did not run is not
- *     counted.
- *  3. A node that falls silent twice within a minute is unsteady until it has been in contact for 8 s.
- *  4. A node is unreachable after twice that time without a response to a probe, whether or not it fetches. If it
- *     was not silent then, it is also unsteady, until it has been reachable for 8 s.
- *  5. When a follower's fetches from a leader fail, every node tests that leader, and the leader tests the follower.
- *     Until a large probe gets through on a new connection, small ones do not count for invariant 4. So a node is
- *     unreachable if replication stops because it loses large packets or accepts no connections, and not if the cause
- *     is a slow disk, a throttle or load. A fetch of metadata that times out counts too. A node that loses large
- *     packets on one link tests all its links, because the fault may be its own. If the follower is the controller,
- *     every node tests it too.
- *  6. A new broker epoch starts without a history.
- *  7. When a probe gets no response on an open connection, the other connections to that node that were silent
+ *  1. When a follower's fetches from a leader fail, every node tests that leader, and the leader tests the follower.
+ *     A fetch of metadata that times out counts too. A node that loses large packets on one link tests all its links,
+ *     because the fault may be its own. If the follower is the controller, every node tests it too.
+ *  2. A new broker epoch starts without a history.
+ *  3. When a probe gets no response on an open connection, the other connections to that node that were silent
  *     meanwhile are stale, and stele_peer_link_check replaces them.
- *  8. This node is stranded if most others report it as unreachable, so that its clients' requests may be lost too. It
+ *  4. This node is stranded if most others report it as unreachable, so that its clients' requests may be lost too. It
  *     then closes silent Kafka connections. A node that still leads a partition is stranded only if it is isolated,
  *     which here means that it loses large packets: behind a firewall, its clients could not connect again.
  * Everything here runs on the control shard. The data shards get the result with the node list (node/core/nodes.h). */
@@ -58,10 +49,15 @@ void stele_link_monitor_describe(const struct stele_link_monitor *monitor, struc
 int64_t stele_link_monitor_stale_ms(const struct stele_link_monitor *monitor, int32_t node_id);
 /** The monotonic time of the last contact. INT64_MAX: the node is this one, or is not probed. */
 int64_t stele_link_monitor_contact_ms(const struct stele_link_monitor *monitor, int32_t node_id);
+/** Whether the last probe of the node that got a response was slow. */
+bool stele_link_monitor_is_slow(const struct stele_link_monitor *monitor, int32_t node_id);
 /** Whether `from_id` was in contact within the last second, and did not then report `to_id` as silent. */
 bool stele_link_monitor_reaches(const struct stele_link_monitor *monitor, int32_t from_id, int32_t to_id);
-/** Whether more than half of the other unfenced nodes, this one included, now report the node as unreachable. Nodes of
- * release 0.6 never do. */
+/** The first STELE_REPLICAS_MAX nodes that `from_id`, which may be this node, now reports as unreachable. Nodes of
+ * release 0.6 report none. */
+struct stele_node_set stele_link_monitor_reported_by(const struct stele_link_monitor *monitor, int32_t from_id);
+/** Whether more than half of the other unfenced nodes report the node, and also more than half of the brokers among
+ * them. A dedicated controller needs no connection to a broker. */
 bool stele_link_monitor_is_unreachable_for_most(const struct stele_link_monitor *monitor, int32_t node_id);
 
 #endif

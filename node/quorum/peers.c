@@ -283,7 +283,8 @@ static void call_done(struct stele_call *call, enum stele_err err, const struct 
     struct stele_peer *peer = ask->peer;
     struct stele_peers *peers = peer->peers;
     if (err == STELE_REQUEST_TIMED_OUT && call->is_sent && is_fetch(ask) && STELE_GUARD(1542))
-        stele_nodes_note_failed_fetch(peers->shard->nodes, peer->node_id, stele_env_mono_ms(peers->shard->env));
+        stele_nodes_note_work(peers->shard->nodes, peer->node_id, STELE_WORK_FETCH_FAILED,
+                              stele_env_mono_ms(peers->shard->env));
     if (err != STELE_OK || peers->is_ended || !peers->mlog->is_running) {
         drop_call(ask);
         if (err != STELE_OK)

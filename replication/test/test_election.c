@@ -482,18 +482,19 @@ static void test_an_unreachable_node_leads_only_as_a_last_resort(void **state)
     struct stele_partition_state partition = {.leader_id = 1, .replicas = all, .isr = all}, created;
     struct stele_partition_view view = {.count = 3, .min_isr = 2};
     for (int32_t i = 0; i < view.count; i++) {
-        view.nodes[i] = (struct stele_replica_view){.node_id = i + 1, .is_active = true, .is_unreachable = i < 2};
+        view.nodes[i] = (struct stele_replica_view){
+            .node_id = i + 1, .is_active = true, .fitness = i < 2 ? STELE_UNFIT_UNREACHABLE : STELE_FIT};
     }
-    const struct stele_node_set successors = stele_partition_reachable_successors(&partition, &view);
+    const struct stele_node_set successors = stele_partition_fitter(&partition, &view, partition.leader_id, &all);
     assert_int_equal(successors.count, 1);
     assert_int_equal(successors.ids[0], 3);
     assert_int_equal(stele_partition_create(&all, &view, &created), STELE_OK);
     assert_int_equal(created.leader_id, 3);
     partition.leader_id = 3;
     assert_false(stele_partition_wants_preferred(&partition, &view));
-    assert_int_equal(stele_partition_reachable_successors(&partition, &view).count, 0);
-    view.nodes[2].is_unreachable = true; /* so the lead is not passed around */
-    assert_int_equal(stele_partition_reachable_successors(&partition, &view).count, 0);
+    assert_int_equal(stele_partition_fitter(&partition, &view, partition.leader_id, &all).count, 0);
+    view.nodes[2].fitness = STELE_UNFIT_UNREACHABLE; /* so the lead is not passed around */
+    assert_int_equal(stele_partition_fitter(&partition, &view, partition.leader_id, &all).count, 0);
     assert_int_equal(stele_partition_create(&all, &view, &created), STELE_OK);
     assert_int_equal(created.leader_id, 1);
 }

@@ -968,7 +968,7 @@ static void test_nearest_replica(void **state)
 
 static void set_silent(struct fixture *fixture, int32_t node_id, bool is_silent)
 {
-    fixture->nodes[node_id - 1].is_silent = is_silent;
+    fixture->nodes[node_id - 1].link = is_silent ? STELE_REACH_SILENT : STELE_REACH_UP;
     step(fixture, (struct stele_leader_event){.kind = STELE_LEADER_NODES, .nodes = fixture->nodes, .node_count = 4});
 }
 
@@ -1042,23 +1042,43 @@ static void test_cut_off_leader_names_silent_successors(void **state)
     assert_true(outcome_of(&fixture, -1, 11).is_pending);
 }
 
+static void set_link(struct fixture *fixture, int32_t node_id, enum stele_reach link)
+{
+    fixture->nodes[node_id - 1].link = link;
+    step(fixture, (struct stele_leader_event){.kind = STELE_LEADER_NODES, .nodes = fixture->nodes, .node_count = 4});
+}
+
+static void test_follower_behind_a_firewall_stays_while_it_keeps_up(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    begin(&fixture, set_of(A, B, C), 10);
+    fetch(&fixture, B, 10);
+    fetch(&fixture, C, 10);
+    fixture.leader.settings.replica_lag_ms = 30000;
+    fixture.nodes[C - 1].rack = 7;
+    set_link(&fixture, C, STELE_REACH_UP);
+    assert_int_equal(stele_leader_read_replica(&fixture.leader, 7, 10), C);
+    set_link(&fixture, C, STELE_REACH_ONE_WAY);
+    assert_int_equal(stele_leader_read_replica(&fixture.leader, 7, 10), A);
+    append(&fixture, 1);
+    fetch(&fixture, B, 11);
+    tick(&fixture, 1900);
+    assert_int_equal(fixture.leader.isr_state, STELE_ISR_COMMITTED);
+    tick(&fixture, 200);
+    assert_int_equal(fixture.leader.isr_state, STELE_ISR_SHRINK);
+}
+
 static void test_unsteady_follower_joins_only_when_needed(void **state)
 {
     (void)state;
     struct fixture fixture;
     begin_without_silent(&fixture);
-    fixture.nodes[C - 1].is_unsteady = true;
-    set_silent(&fixture, C, false);
+    set_link(&fixture, C, STELE_REACH_UNSTEADY);
     fetch(&fixture, C, 10);
     assert_false(fixture.update.has_isr_change);
     set_silent(&fixture, B, true);
     assert_int_equal(fixture.leader.isr_state, STELE_ISR_EXPAND);
-}
-
-static void set_unreachable(struct fixture *fixture, int32_t node_id)
-{
-    fixture->nodes[node_id - 1].is_unreachable = true;
-    step(fixture, (struct stele_leader_event){.kind = STELE_LEADER_NODES, .nodes = fixture->nodes, .node_count = 4});
 }
 
 static void test_unreachable_follower_joins_only_when_needed(void **state)
@@ -1066,8 +1086,7 @@ static void test_unreachable_follower_joins_only_when_needed(void **state)
     (void)state;
     struct fixture fixture;
     begin_without_silent(&fixture);
-    set_unreachable(&fixture, C);
-    set_silent(&fixture, C, false);
+    set_link(&fixture, C, STELE_REACH_LOSES_LARGE);
     fetch(&fixture, C, 10);
     assert_false(fixture.update.has_isr_change);
     set_silent(&fixture, B, true);
@@ -1099,10 +1118,10 @@ static void test_last_unreachable_follower_stays_as_successor(void **state)
     fixture.leader.settings.min_insync_replicas = 1;
     fetch(&fixture, B, 10);
     fetch(&fixture, C, 10);
-    set_unreachable(&fixture, C);
+    set_link(&fixture, C, STELE_REACH_LOSES_LARGE);
     assert_true(fixture.update.has_isr_change && stele_node_set_equal(&fixture.update.isr_change.isr, &rest));
     answer(&fixture, STELE_OK, rest, 8);
-    set_unreachable(&fixture, B);
+    set_link(&fixture, B, STELE_REACH_LOSES_LARGE);
     assert_false(fixture.update.has_isr_change);
 }
 
@@ -1112,6 +1131,7 @@ int main(void)
         cmocka_unit_test(test_follower_that_was_silent_must_fetch_again),
         cmocka_unit_test(test_watermark_does_not_wait_for_a_backlog),
         cmocka_unit_test(test_cut_off_leader_names_silent_successors),
+        cmocka_unit_test(test_follower_behind_a_firewall_stays_while_it_keeps_up),
         cmocka_unit_test(test_unreachable_follower_joins_only_when_needed),
         cmocka_unit_test(test_follower_that_may_discard_its_log_does_not_join),
         cmocka_unit_test(test_last_unreachable_follower_stays_as_successor),

@@ -1,5 +1,6 @@
 #include "cluster-tests/sim/cluster/cluster_stalls.h"
 
+#include "cluster-tests/sim/cluster/cluster_gray.h"
 #include "cluster-tests/sim/cluster/cluster_kafka.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
@@ -12,6 +13,7 @@
 enum { STREAM = 1450, PARTITIONS = 5, GROUPS = 4, PROBES = PARTITIONS + GROUPS, TXN_WRITERS = 3, MS = 1000 };
 enum {
     PACE_MS = 40,
+    GRAY_PACE_MS = 120,
     BOUND_MS = 3000,
     CONTROLLER_BOUND_MS = 5000,
     UNREACHABLE_BOUND_MS = 10000,
@@ -41,6 +43,8 @@ struct cluster_stalls {
     struct stele_prng prng;
     struct stele_producer *producer;
     struct probe probes[PROBES];
+    int probe_count; /* without the groups, if the run has none */
+    int64_t pace_ms; /* between two requests of a probe */
     struct cluster_kafka kafka;
     struct sim_client txn_sim; /* runs once the script has named `transactions` */
     bool wants_transactions;
@@ -91,7 +95,7 @@ static void drive_probe(struct cluster_stalls *stalls, int number)
         sim_world_fail(&stalls->run->world, "L13: %s, %s: no %s %d for %lld ms", stalls->fault, stalls->phase,
                        probe->consumer != NULL ? "commit of group" : "write to partition", number,
                        (long long)stalls->bound_ms);
-    if (probe->is_waiting || now_us(stalls) < probe->sent_us + (int64_t)PACE_MS * MS)
+    if (probe->is_waiting || now_us(stalls) < probe->sent_us + stalls->pace_ms * MS)
         return;
     static const char value[LARGE_BYTES] = "x";
     const struct stele_message message = {.partition = number,
@@ -111,7 +115,7 @@ static void drive_probe(struct cluster_stalls *stalls, int number)
 static void work(struct cluster_stalls *stalls, int64_t ms)
 {
     for (const int64_t until_us = now_us(stalls) + ms * MS; now_us(stalls) < until_us;) {
-        for (int i = 0; i < PROBES; i++)
+        for (int i = 0; i < stalls->probe_count; i++)
             drive_probe(stalls, i);
         if (stalls->txn_us != 0 &&
             now_us(stalls) - stele_max_i64(stalls->txn_us, stalls->from_us) > stalls->bound_ms * MS)
@@ -591,6 +595,53 @@ static void overload(struct cluster_stalls *stalls)
     check_changes(stalls, "leaders", epochs(stalls, true) - before, 0);
 }
 
+static bool has_recovered(const struct cluster_stalls *stalls)
+{
+    for (int i = 0; i < stalls->probe_count; i++) {
+        if (stalls->probes[i].acknowledged_us < now_us(stalls) - (int64_t)HEALED_BOUND_MS * MS)
+            return false;
+    }
+    return is_whole(stalls);
+}
+
+/* A handover to the ELR takes two leader epochs. */
+static void check_outcome(const struct cluster_stalls *stalls, const struct gray_fault *fault,
+                          const struct stele_partition_state *before)
+{
+    for (int i = 0; i < PARTITIONS; i++) {
+        const struct stele_partition_state state = state_of(stalls, i);
+        const bool is_hit = fault->outcome == GRAY_LEADERS_MOVE && stele_node_set_has(&state.replicas, fault->node + 1);
+        const bool may_move = is_hit && before[i].leader_id == fault->node + 1;
+        check_changes(stalls, "a leader", state.leader_id != before[i].leader_id, may_move);
+        check_changes(stalls, "a leader epoch", state.leader_epoch - before[i].leader_epoch, is_hit + may_move);
+        if (fault->outcome == GRAY_ISRS_STAY)
+            check_changes(stalls, "an ISR", state.partition_epoch - before[i].partition_epoch, 0);
+    }
+}
+
+static void gray(struct cluster_stalls *stalls)
+{
+    await_whole(stalls);
+    const struct gray_fault fault = cluster_gray_draw(stalls->run, controller_log(stalls));
+    struct stele_partition_state before[PARTITIONS];
+    for (int i = 0; i < PARTITIONS; i++)
+        before[i] = state_of(stalls, i);
+    sim_world_log(&stalls->run->world, "STALLS %s at n%d: delay %lld ms, bound %lld ms", fault.name, fault.node + 1,
+                  (long long)fault.delay_ms, (long long)fault.bound_ms);
+    stalls->fault = fault.name;
+    stalls->wants_large_records = fault.needs_large_records;
+    cluster_gray_switch(stalls->run, &fault, true);
+    begin_phase(stalls, "while it lasts", fault.bound_ms > 0 ? fault.bound_ms : fault.lasts_ms + NO_BOUND_MS);
+    work(stalls, fault.lasts_ms);
+    check_outcome(stalls, &fault, before);
+    cluster_gray_switch(stalls->run, &fault, false);
+    stalls->wants_large_records = false;
+    begin_phase(stalls, "after it", fault.recovery_ms);
+    while (!has_recovered(stalls) && now_us(stalls) < stalls->from_us + fault.recovery_ms * MS)
+        work(stalls, PACE_MS);
+    await_whole(stalls);
+}
+
 static const struct {
     const char *name;
     void (*run)(struct cluster_stalls *stalls);
@@ -616,7 +667,16 @@ static const struct {
     {"mtu-controller", mtu_controller},
     {"overload", overload},
     {"forgotten-connections", forget_connections},
+    {"gray", gray},
 };
+
+uint32_t cluster_stall_gray(void)
+{
+    size_t bit = 0;
+    while (faults[bit].run != gray)
+        bit++;
+    return UINT32_C(1) << bit;
+}
 
 const char *cluster_stall_name(int bit)
 {
@@ -630,10 +690,14 @@ static void open_probes(struct cluster_stalls *stalls)
     struct sim_client *sim = &stalls->sim;
     struct stele_result result;
     sim->client = cluster_client_new(stalls->run, sim, &stalls->prng, "30000");
-    result = stele_topic_create_replicated(sim->client, TOPIC, PARTITIONS, 3, NULL);
+    const struct cluster_frame *frame = &stalls->run->plan.frame;
+    struct stele_setting topic_settings[CLUSTER_SETTINGS_MAX + 1] = {{NULL, NULL}};
+    for (int i = 0; i < frame->topic_setting_count; i++)
+        topic_settings[i] = (struct stele_setting){frame->topics[i].name, frame->topics[i].value};
+    result = stele_topic_create_replicated(sim->client, TOPIC, PARTITIONS, 3, topic_settings);
     if (result.code == 0)
         stalls->producer = stele_producer_new(sim->client, TOPIC, NULL, delivered, stalls, &result);
-    for (int i = 0; i < PROBES && result.code == 0; i++) {
+    for (int i = 0; i < stalls->probe_count && result.code == 0; i++) {
         const char group[] = {'s', (char)('0' + i), 0};
         const struct stele_setting settings[] = {{"group.id", group}, {"enable.auto.commit", "false"}, {NULL, NULL}};
         stalls->probes[i].stalls = stalls;
@@ -647,7 +711,7 @@ static void open_probes(struct cluster_stalls *stalls)
 /* The strict checker does not know the topic's records, so the topic goes. */
 static void close_probes(struct cluster_stalls *stalls)
 {
-    for (int i = PARTITIONS; i < PROBES; i++)
+    for (int i = PARTITIONS; i < stalls->probe_count; i++)
         stele_group_consumer_free(stalls->probes[i].consumer);
     stele_producer_free(stalls->producer);
     const struct stele_result result = stele_topic_delete(stalls->sim.client, TOPIC);
@@ -685,6 +749,8 @@ void cluster_stalls_start(struct cluster *run)
         return;
     struct cluster_stalls *stalls = run->stalls = sim_alloc(sizeof(*stalls));
     stalls->run = run;
+    stalls->probe_count = cluster_plan_has_groups(&run->plan) ? PROBES : PARTITIONS;
+    stalls->pace_ms = run->plan.frame.stalls == cluster_stall_gray() ? GRAY_PACE_MS : PACE_MS;
     stele_prng_init(&stalls->prng, run->plan.seed, STREAM);
     stalls->kafka.sim = &stalls->sim;
     stalls->sim.arg = stalls;

@@ -14,6 +14,8 @@ struct cluster;
 
 /** The name of the fault with that bit in cluster_frame.stalls; NULL: there are fewer. */
 const char *cluster_stall_name(int bit);
+/** cluster_frame.stalls for the one fault `gray`, which the seed draws (cluster_gray.h). */
+uint32_t cluster_stall_gray(void);
 /** Sets run->stalls if the script asks for it. */
 void cluster_stalls_start(struct cluster *run);
 /** True also for a run without the check. */

@@ -11,6 +11,7 @@
  * the exit code and the messages of a single run. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_config.h"
+#include "cluster-tests/sim/cluster/cluster_gray.h"
 #include "cluster-tests/sim/cluster/cluster_try.h"
 #include "cluster-tests/sim/cluster/fault_filter.h"
 #include "cluster-tests/sim/node/sim_node.h"
@@ -28,6 +29,7 @@ static const char USAGE[] =
     "usage: stele-sim [--seed S] [--seeds N] [--nodes N] [--config FILE] [--strict | --half-strict] [SERIES] [RUN]\n"
     "       stele-sim --seed S [--nodes N] [--config FILE] [--strict] [--script-out FILE] [--shrink [--seconds N]]\n"
     "       stele-sim --script FILE [--seeds N] [--failures N] [--strict] [--shrink [--seconds N]] [RUN]\n"
+    "       stele-sim --gray --seed S [--seeds N | --script-out FILE] [SERIES] [RUN]\n"
     "       stele-sim --mirror faults|unclean|collision|purged|deposed|crashes|cleaned\n"
     "                 --seed S [--seeds N | --faults LIST] [SERIES] [RUN]\n"
     "       stele-sim --tier faults|unclean|mirror|restore|history|clone|rollback --seed S\n"
@@ -49,7 +51,7 @@ struct wish {
     const char *script, *script_out, *config_path, *mirror, *faults;
     struct cluster_config config;
     int64_t acknowledged_min; /* by half of the seeds; -1: it is not looked at */
-    bool is_verbose, shrinks, checks_determinism, must_reach_all, is_strict, is_half_strict;
+    bool is_verbose, shrinks, checks_determinism, must_reach_all, is_strict, is_half_strict, is_gray;
     bool has_bucket; /* `mirror` is a case of --tier */
 };
 
@@ -71,6 +73,8 @@ static void plan_seed(const struct wish *wish, uint64_t seed, bool is_strict, st
     config.frame.is_strict = is_strict;
     if (wish->mirror != NULL)
         *out_plan = (struct cluster_plan){.seed = seed, .mirror = case_of(wish)};
+    else if (wish->is_gray)
+        cluster_gray_plan(out_plan, seed);
     else
         cluster_config_plan(&config, out_plan, seed, wish->node_count);
 }
@@ -84,6 +88,9 @@ static bool try_seed(const struct wish *wish, uint64_t seed, bool is_strict, boo
     if (!is_fine && wish->mirror != NULL)
         (void)fprintf(stderr, "seed %llu: %s\n  stele-sim --%s %s --seed %llu --verbose\n", (unsigned long long)seed,
                       try->failure, wish->has_bucket ? "tier" : "mirror", wish->mirror, (unsigned long long)seed);
+    else if (!is_fine && wish->is_gray)
+        (void)fprintf(stderr, "seed %llu: %s\n  stele-sim --gray --seed %llu --verbose\n", (unsigned long long)seed,
+                      try->failure, (unsigned long long)seed);
     else if (!is_fine)
         (void)fprintf(stderr, "seed %llu: %s\n  stele-sim%s --seed %llu%s%s --shrink\n", (unsigned long long)seed,
                       try->failure, is_strict ? " --strict" : "", (unsigned long long)seed,
@@ -369,6 +376,8 @@ static bool read_arguments(int argc, char **argv, struct wish *out_wish)
             out_wish->checks_determinism = true;
         else if (strcmp(argv[i], "--strict") == 0)
             out_wish->is_strict = true;
+        else if (strcmp(argv[i], "--gray") == 0)
+            out_wish->is_gray = out_wish->is_strict = true;
         else if (strcmp(argv[i], "--half-strict") == 0)
             out_wish->is_half_strict = true;
         else if (strcmp(argv[i], "--reach-all") == 0)
@@ -403,6 +412,9 @@ static bool read_arguments(int argc, char **argv, struct wish *out_wish)
             return false;
     }
     if (out_wish->faults != NULL && (out_wish->mirror == NULL || out_wish->seeds != 1))
+        return false;
+    if (out_wish->is_gray && (out_wish->seeds == 0 || out_wish->script != NULL || out_wish->config_path != NULL ||
+                              out_wish->node_count != 0))
         return false;
     if (out_wish->mirror != NULL) /* its faults are not a plan, and are always within the budget */
         return case_of(out_wish) != NULL && out_wish->seeds > 0 && out_wish->script == NULL &&

@@ -515,7 +515,7 @@ static void run_reach(struct sim_event *event)
     struct sim_link *link = STELE_CONTAINER_OF(event, struct sim_link, open);
     struct sim_listener *listener = find_listener(link->world, link->address);
     if (sim_conn_is_blocked(&link->ends[0]) || sim_conn_is_blocked(&link->ends[1]) ||
-        (link->world->net->firewalls[link->hosts[1]] > 0 && link->hosts[0] != link->hosts[1]) ||
+        link->world->net->firewalls[link->hosts[0]][link->hosts[1]] > 0 ||
         (listener != NULL && lacks_socket(&listener->nets[0]))) { /* it is tried again */
         sim_event_after(link->world, event,
                         1 + sim_draw_log(sim_stream(link->world, SIM_STREAM_CONNECT), RETRANSMIT_US_MAX));

@@ -87,6 +87,8 @@ void sim_net_free(struct sim_world *world, int from, int to);
 bool sim_net_is_blocked(const struct sim_world *world, int from, int to);
 /** `host` can connect to others, but other hosts cannot connect to it. Their connections to it are reset. Counted. */
 void sim_net_firewall(struct sim_world *world, int host, bool is_on);
+/** The same for the connections that `from` opens to `to`. Counted. */
+void sim_net_close_port(struct sim_world *world, int from, int to, bool is_on);
 /** An MTU black hole: a connection from `from` to `to` stalls once it has more than a small packet to send. Counted. */
 void sim_net_lose_large(struct sim_world *world, int from, int to, bool is_on);
 /** What `from` sends to `to` takes so much longer. */

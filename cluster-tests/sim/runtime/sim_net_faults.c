@@ -123,15 +123,30 @@ void sim_net_free(struct sim_world *world, int from, int to)
         retransmit(world->net, from, to);
 }
 
-void sim_net_firewall(struct sim_world *world, int host, bool is_on)
+static void reset_firewalled(struct sim_net_world *net, int to)
 {
-    struct sim_net_world *net = world->net;
-    net->firewalls[host] += is_on ? 1 : -1;
-    for (struct stele_list *at = net->links.next; at != &net->links && is_on; at = at->next) {
+    for (struct stele_list *at = net->links.next; at != &net->links; at = at->next) {
         struct sim_link *link = STELE_CONTAINER_OF(at, struct sim_link, link);
-        if (link->hosts[1] == host && link->hosts[0] != host && is_up(link))
+        if (link->hosts[1] == to && net->firewalls[link->hosts[0]][to] > 0 && is_up(link))
             sim_link_reset(link);
     }
+}
+
+void sim_net_firewall(struct sim_world *world, int host, bool is_on)
+{
+    for (int from = 0; from < SIM_HOSTS_MAX; from++) {
+        if (from != host)
+            world->net->firewalls[from][host] += is_on ? 1 : -1;
+    }
+    if (is_on)
+        reset_firewalled(world->net, host);
+}
+
+void sim_net_close_port(struct sim_world *world, int from, int to, bool is_on)
+{
+    world->net->firewalls[from][to] += is_on ? 1 : -1;
+    if (is_on)
+        reset_firewalled(world->net, to);
 }
 
 void sim_net_lose_large(struct sim_world *world, int from, int to, bool is_on)

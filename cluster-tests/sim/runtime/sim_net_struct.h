@@ -64,7 +64,7 @@ struct sim_net_world {
     int host_count;
     int blocked[SIM_HOSTS_MAX][SIM_HOSTS_MAX]; /* from, to */
     int loses_large[SIM_HOSTS_MAX][SIM_HOSTS_MAX];
-    int firewalls[SIM_HOSTS_MAX];
+    int firewalls[SIM_HOSTS_MAX][SIM_HOSTS_MAX];
     int64_t delay_us[SIM_HOSTS_MAX][SIM_HOSTS_MAX];
     struct stele_list links, graves, listeners;
     int link_count;
