@@ -96,6 +96,10 @@ foreach(name migration shares)
                        SAMPLE --seeds 4 WHOLE --seeds 8)
 endforeach()
 
+# One seed for each kind of gray fault.
+add_test(NAME sim_gray COMMAND sim_cluster --jobs 1 --gray --seeds 10)
+set_tests_properties(sim_gray PROPERTIES LABELS sim TIMEOUT 600)
+
 # Two clusters and a mirror.
 foreach(arguments "faults --seeds 12 --reach-all" "unclean --seeds 6" "collision --seeds 8" "deposed --seeds 2"
                   "purged --seeds 4" "crashes --seeds 6" "cleaned --seeds 2")

@@ -16,7 +16,8 @@ class Mode:
 
 MODES = {
     "strict": Mode(("--strict",), 35, has_script=True),
-    "non-strict": Mode((), 25, has_script=True),
+    "non-strict": Mode((), 20, has_script=True),
+    "gray": Mode(("--gray",), 5, has_script=True),
     "mirror": Mode(("--mirror", "faults"), 10),
     "tier": Mode(("--tier", "faults"), 10),
     "tier-mirror": Mode(("--tier", "mirror"), 4),

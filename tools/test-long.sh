@@ -87,6 +87,7 @@ add seeds-asan-one-node run_seeds asan 2000000 1000 --one-node
 add seeds-asan-mirror run_seeds asan 2000000 100 --mirror faults
 add seeds-asan-tier run_seeds asan 2000000 100 --tier faults
 add seeds-one-node run_seeds dev 1000000 20000 --one-node
+add seeds-gray run_seeds dev 1000000 1000 --gray
 add seeds-mirror run_seeds dev 1000000 2000 --mirror faults
 add seeds-tier run_seeds dev 1000000 1000 --tier faults
 add seeds-restore run_seeds dev 1000000 1000 --tier restore
