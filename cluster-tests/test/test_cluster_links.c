@@ -207,6 +207,23 @@ static void test_a_controller_that_hears_nothing_is_fenced_despite_its_fetch(voi
     }
 }
 
+static void test_a_leader_that_hears_nothing_leaves_a_successor(void **state)
+{
+    (void)state;
+    for (int phase = 0; phase < 16; phase++) { /* of the heartbeats */
+        begin(1, LED_BY_OTHER, 3, "1");
+        cluster_nodes_run(&cluster, (int64_t)(16 + phase) * SECOND_US / 8);
+        assert_ok(put(-1, 1));
+        sim_net_block(&cluster.world, host_of(controller), host_of(others[0]));
+        sim_net_block(&cluster.world, host_of(others[1]), host_of(others[0]));
+        run_seconds(4);
+        assert_true(is_led(&cluster) && partition()->leader_id != others[0]);
+        sim_net_free(&cluster.world, host_of(controller), host_of(others[0]));
+        sim_net_free(&cluster.world, host_of(others[1]), host_of(others[0]));
+        end();
+    }
+}
+
 static void begin_with_default_lag(const int *replicas, size_t count, const char *min_isr)
 {
     begin_nodes(1, "replica.lag.time.max.ms", "30000");
@@ -654,6 +671,7 @@ int main(void)
         cmocka_unit_test(test_the_late_end_of_an_abandoned_connection_fences_no_node),
         cmocka_unit_test(test_a_node_on_a_slow_link_may_reconnect),
         cmocka_unit_test(test_a_controller_that_hears_nothing_is_fenced_despite_its_fetch),
+        cmocka_unit_test(test_a_leader_that_hears_nothing_leaves_a_successor),
         cmocka_unit_test(test_a_node_that_accepts_no_connections_gets_no_new_partition),
         cmocka_unit_test(test_a_leader_that_loses_large_packets_hands_over_to_its_only_follower),
         cmocka_unit_test(test_an_unreachable_leader_hands_over_despite_a_short_lag_time),

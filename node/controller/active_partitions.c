@@ -4,6 +4,7 @@
 #include "replication/guard.h"
 
 #include "base/check.h"
+#include "node/controller/active_nodes.h"
 #include "node/controller/active_tiers.h"
 #include "node/controller/mirror_states.h"
 #include "node/core/context.h"
@@ -68,6 +69,17 @@ static struct stele_node_set able_successors(const struct stele_active *active,
     return able;
 }
 
+enum { GUARD_DEAF_LEADER_KEEPS_SUCCESSOR = 2710 };
+
+/* A leader that receives nothing finds all followers silent, just before it is fenced. Its request still arrives. */
+static bool drops_last_successor(const struct stele_active *active, const struct stele_partition_state *state,
+                                 const struct stele_partition_state *next)
+{
+    return state->isr.count > 1 && next->isr.count + next->elr.count == 1 && next->leader_id == state->leader_id &&
+           stele_node_watch_is_quiet(&active->nodes->watch, state->leader_id) &&
+           STELE_GUARD(GUARD_DEAF_LEADER_KEEPS_SUCCESSOR);
+}
+
 static enum stele_err change_one(struct stele_partition_alter *alter, const struct stele_image_topic *topic,
                                  struct stele_image_partition *partition, const struct stele_altered_partition *asked,
                                  struct stele_alter_partition_result *result)
@@ -102,6 +114,9 @@ static enum stele_err change_one(struct stele_partition_alter *alter, const stru
         request.successor_count = able.count;
     }
     result->err = stele_alter_partition(&partition->state, &request, &view, &outcome);
+    if (result->err == STELE_OK && asked->damaged_count == 0 &&
+        drops_last_successor(alter->turn.active, &partition->state, &outcome.next))
+        result->err = STELE_INELIGIBLE_REPLICA;
     if (result->err != STELE_OK && result->err != STELE_NEW_LEADER_ELECTED)
         return STELE_OK;
     if (outcome.changed != 0) {

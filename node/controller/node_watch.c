@@ -207,6 +207,12 @@ const char *stele_node_watch_cause(const struct stele_node_watch *watch, int32_t
     return "its connection to the controller closed";
 }
 
+bool stele_node_watch_is_quiet(const struct stele_node_watch *watch, int32_t node_id)
+{
+    const struct stele_peer *peer = is_watching(watch) ? stele_peers_find(watch->active->peers, node_id) : NULL;
+    return peer != NULL && watch->probes[peer - peer->peers->items].silent_since_ms >= 0;
+}
+
 void stele_node_watch_init(struct stele_node_watch *watch, struct stele_active *active,
                            void (*suspect)(struct stele_node_watch *, const struct stele_node_registration *))
 {
