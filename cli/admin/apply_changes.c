@@ -57,14 +57,14 @@ void stele_apply_change_acls(const struct stele_apply_changes *changes, const st
     }
 }
 
-void stele_apply_changes_print(const cJSON *items)
+void stele_apply_changes_print(const cJSON *items, FILE *out)
 {
     const char *separator = "\n";
     for (const cJSON *item = cJSON_GetArrayItem(items, 0); item != NULL; item = item->next) {
         const cJSON *change = cJSON_GetArrayItem(cJSON_GetObjectItemCaseSensitive(item, "changes"), 0);
         for (; change != NULL; change = change->next, separator = "") {
-            (void)fputs(separator, stdout);
-            stele_format_line(stdout, "%s %s: %s: %s -> %s%s", text_of(item, "kind"), text_of(item, "name"),
+            (void)fputs(separator, out);
+            stele_format_line(out, "%s %s: %s: %s -> %s%s", text_of(item, "kind"), text_of(item, "name"),
                               text_of(change, "name"), text_of(change, "old"), text_of(change, "new"),
                               strcmp(text_of(item, "result"), "failed") == 0 ? " (not confirmed)" : "");
         }

@@ -5,6 +5,8 @@
 #include "cli/admin/acl_line.h"
 #include "json/tree.h"
 
+#include <stdio.h>
+
 struct stele_apply_changes {
     struct stele_document *document;
     cJSON *list;
@@ -26,7 +28,7 @@ void stele_apply_change_count(const struct stele_apply_changes *changes, const c
 void stele_apply_change_acls(const struct stele_apply_changes *changes, const struct stele_apply_acls *before,
                              const struct stele_acl_set *set);
 /** Prints a line for each change of the document's items. */
-void stele_apply_changes_print(const cJSON *items);
+void stele_apply_changes_print(const cJSON *items, FILE *out);
 
 /** Polls, unless they are known. */
 struct stele_result stele_apply_acls_read(struct stele_apply_acls *acls, struct stele_client *client);

@@ -621,9 +621,13 @@ static void view(const struct stele_cli *cli, const cJSON *root)
                                                        {"name", "NAME", STELE_VIEW_TEXT},
                                                        {"result", "RESULT", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
-    stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "items"), columns, cli->is_exact);
-    stele_apply_changes_print(cJSON_GetObjectItemCaseSensitive(root, "items"));
-    if (cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "dry_run")))
+    const cJSON *items = cJSON_GetObjectItemCaseSensitive(root, "items");
+    const bool is_dry_run = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "dry_run"));
+    stele_view_table(stdout, items, columns, cli->is_exact);
+    (void)fflush(stdout);
+    /* Scripts take every line of a real run's output for a row of the table. */
+    stele_apply_changes_print(items, is_dry_run || isatty(STDOUT_FILENO) ? stdout : stderr);
+    if (is_dry_run)
         puts("\nDry run: nothing was changed.");
 }
 

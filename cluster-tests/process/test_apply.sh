@@ -104,7 +104,9 @@ echo '{"topics": [{"name": "fresh", "partitions": "2"}, {"name": "plain", "parti
        "acls": [{"deny": ["ann", "app"], "operation": "Write", "topic": "plain"}]}' >site/file.json
 "$stele" apply site/file.json --dry-run >planned
 settle
-"$stele" apply site/file.json >said
+"$stele" apply site/file.json >table 2>changed
+! grep -E -- '->|^$' table || die "the redirected output has more than the table"
+{ cat table && sed -n '/^$/,$p' changed; } >said
 printf '\nDry run: nothing was changed.\n' | cat said - | diff - planned || die "the dry run differs"
 says 'fresh: partitions: \(none\) -> 2$' 'plain: partitions: [0-9]+ -> 20$' 'retention.ms: 604800000 -> 2592000000$' \
     'ratio: 0.5 -> 0.1$' 'preallocate: false -> true$' 'ann: password: \(none\)' 'User:ann from \*: \(none\) -> deny$'
