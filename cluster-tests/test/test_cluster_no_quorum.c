@@ -186,15 +186,18 @@ static int count_closes(const char *topic, int seconds)
     return closes;
 }
 
-TEST(the_survivor_of_an_outage_closes_nothing)
+TEST(the_survivor_of_an_outage_closes_late)
 {
-    assert_int_equal(count_closes("wide", 40), 0);
+    assert_int_equal(count_closes("wide", 25), 0);
     assert_int_equal(response.metadata.topics[0].partitions[0].leader_id, survivor);
     assert_true(gets_metadata("unknown"));
     for (int type = GROUP; type <= TRANSACTION; type++) {
         assert_true(gets_coordinator(type, far_keys[type], 3));
         assert_true(response.find_coordinator.node_id == controller || response.find_coordinator.node_id == others[1]);
     }
+    /* The others may run behind a firewall that rejects this node's connections. */
+    assert_int_equal(count_closes("wide", 35), 1);
+    assert_in_range(count_closes("wide", 180), 2, 3);
 }
 
 static void isolate(bool is_cut)
@@ -629,7 +632,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_kafka_clients_find_what_runs),
-        cmocka_unit_test(test_the_survivor_of_an_outage_closes_nothing),
+        cmocka_unit_test(test_the_survivor_of_an_outage_closes_late),
         cmocka_unit_test(test_an_isolated_node_closes_rarely),
         cmocka_unit_test(test_an_isolated_coordinator_names_its_successor),
         cmocka_unit_test(test_a_deposed_node_responds_on_the_open_connection),

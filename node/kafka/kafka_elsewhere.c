@@ -11,6 +11,7 @@ enum { GUARD_SURVIVOR_KEEPS_CONSUMERS = 2758, GUARD_CLOSES_BECOME_RARE = 2759 };
 enum {
     KEPT_MS_MIN = 1000, /* for which a connection that was opened during the fault stays open */
     KEPT_MS_MAX = 30000,
+    CONSUMER_KEPT_MS_MAX = 300000,
     BEHIND_MS = 2000, /* longer than the pause between two fetches of metadata that fail */
 };
 
@@ -91,13 +92,14 @@ static bool is_close_due(const struct stele_session *session)
 {
     const struct stele_shard *shard = session->shard;
     const int64_t age_ms = stele_env_mono_ms(shard->env) - session->opened_ms;
-    /* A firewall can refuse connections too, so producers still get their chance. */
-    if (shard->node->quorum_loss.is_majority_down && !session->has_produced &&
-        STELE_GUARD(GUARD_SURVIVOR_KEEPS_CONSUMERS))
-        return false;
     if (shard->cut_off_ms == 0)
         return age_ms >= KEPT_MS_MAX;
     const int64_t late_ms = session->opened_ms - shard->cut_off_ms;
+    /* The voters have probably crashed, but a firewall or a missing route looks the same. */
+    if (shard->node->quorum_loss.is_majority_down && !session->has_produced &&
+        STELE_GUARD(GUARD_SURVIVOR_KEEPS_CONSUMERS))
+        return age_ms + stele_min_i64(late_ms, 0) >=
+               stele_min_i64(stele_max_i64(late_ms / 2, KEPT_MS_MAX), CONSUMER_KEPT_MS_MAX);
     return late_ms < 0 || age_ms >= stele_min_i64(stele_max_i64(late_ms / 2, KEPT_MS_MIN), KEPT_MS_MAX) ||
            !STELE_GUARD(GUARD_CLOSES_BECOME_RARE);
 }
