@@ -137,6 +137,8 @@ static void scan_record(struct step *step, const struct stele_record_view *recor
     if (record->offset >= step->next[index] && record->offset < query->ranges[index].end) {
         step->records++;
         step->bytes += (int64_t)(record->key_bytes + record->value_bytes);
+        /* Binary keys can look like many ids, each of which costs a request to the registry. */
+        step->decoder.skips_keys = query->key[0] == 0 && query->text[0] == 0;
         const struct stele_record_decoder *decoder = stele_console_decode(&step->decoder, record);
         const enum stele_console_match match = decoder != NULL
                                                    ? stele_console_decoded_matches(&step->matcher, record, decoder)
@@ -145,6 +147,10 @@ static void scan_record(struct step *step, const struct stele_record_view *recor
             step->decode_error = decoder->value.error.err != STELE_OK ? decoder->value.error : decoder->key.error;
         step->undecoded += match == STELE_MATCH_UNDECODED;
         if (match == STELE_MATCH_YES) {
+            if (step->decoder.skips_keys) {
+                step->decoder.skips_keys = false;
+                decoder = stele_console_decode(&step->decoder, record);
+            }
             stele_console_records_add(&step->matches, query->topic, record, decoder);
             step->found[index]++;
         }

@@ -124,12 +124,31 @@ static enum stele_console_match has_text(const struct stele_console_matcher *mat
     return needs_schema ? STELE_MATCH_UNDECODED : before;
 }
 
+/* Whether `text` is this compact JSON, apart from white space around its punctuation. */
+static bool equals_json(const char *json, size_t count, const char *text)
+{
+    static const char space[] = " \t\r\n", punctuation[] = "{}[]:,";
+    bool is_quoted = false, is_escaped = false;
+    for (size_t at = 0; at < count; at++, text++) {
+        if (!is_quoted &&
+            (at == 0 || strchr(punctuation, json[at - 1]) != NULL || strchr(punctuation, json[at]) != NULL))
+            text += strspn(text, space);
+        if (*text == 0 || *text != json[at])
+            return false;
+        if (*text == '"' && !is_escaped)
+            is_quoted = !is_quoted;
+        is_escaped = *text == '\\' && !is_escaped;
+    }
+    return text[strspn(text, space)] == 0;
+}
+
 static enum stele_console_match equals_key(const struct stele_record_view *record, bool is_json, const char *text)
 {
     const char *key = record->key;
     if (is_json && key[0] == '"' && equals(key + 1, record->key_bytes - 2, text) == STELE_MATCH_YES)
         return STELE_MATCH_YES;
-    return equals(key, record->key_bytes, text);
+    return is_json && equals_json(key, record->key_bytes, text) ? STELE_MATCH_YES
+                                                                : equals(key, record->key_bytes, text);
 }
 
 /* With `decoder`, the record has its JSON. A part that it could not decode rules out nothing. */

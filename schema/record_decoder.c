@@ -62,8 +62,8 @@ static struct stele_schema_id take_id(struct stele_conv_input *input)
 }
 
 /* `framing` has what follows the id, and may be `data` itself. It is NULL for a bare `message`. */
-static void convert(struct stele_decoded *part, const struct stele_pb_type *message, struct stele_conv_input *framing,
-                    const struct stele_conv_input *data)
+static void convert(struct stele_decoded *part, enum stele_pb_entries entries, const struct stele_pb_type *message,
+                    struct stele_conv_input *framing, const struct stele_conv_input *data)
 {
     const struct stele_schema *schema = part->schema;
     struct stele_conv *conv = &part->conv;
@@ -72,9 +72,12 @@ static void convert(struct stele_decoded *part, const struct stele_pb_type *mess
     } else if (schema->format == STELE_SCHEMA_JSON) {
         stele_value_compact(conv, (const char *)data->at, (size_t)(data->end - data->at));
     } else {
-        if (framing != NULL)
-            message = stele_pb_take_indexes(conv, &schema->protobuf, message, framing);
-        if (message != NULL && stele_pb_decode(conv, &schema->protobuf, message, *data))
+        if (framing != NULL) {
+            const struct stele_pb_readings readings = stele_pb_take_indexes(conv, &schema->protobuf, framing);
+            if (message == NULL)
+                message = stele_pb_choose(conv, &schema->protobuf, readings, entries, *data);
+        }
+        if (message != NULL && !conv->has_failed && stele_pb_decode(conv, &schema->protobuf, message, *data))
             part->message = message->name.text;
     }
     part->json = stele_conv_result(conv, &part->error) == STELE_OK ? conv->bytes : NULL;
@@ -91,13 +94,13 @@ static void decode_part(struct stele_record_decoder *decoder, struct stele_decod
     } else if (part == &decoder->value && decoder->descriptors != NULL && (id.count > 0 || decoder->message != NULL)) {
         part->schema = decoder->descriptors;
         part->schema_name = "descriptor";
-        convert(part, decoder->message, id.count > 0 ? framing : NULL, &data);
+        convert(part, decoder->map_entries, decoder->message, id.count > 0 ? framing : NULL, &data);
     } else if (id.count > 0 && decoder->cache != NULL) {
         part->entry = stele_schema_cache_get(decoder->cache, &id, &decoder->patience_ms, &part->error);
         if (part->entry != NULL) {
             part->schema = &part->entry->schema;
             part->schema_name = part->entry->name;
-            convert(part, NULL, framing, &data);
+            convert(part, decoder->map_entries, NULL, framing, &data);
         }
     }
     if (part->error.err != STELE_OK && id.count > 0) {

@@ -25,6 +25,7 @@ struct stele_record_decoder {
     const struct stele_schema *descriptors; /* replace the registry for values; NULL: none */
     const struct stele_pb_type *message;    /* of `descriptors`; NULL: a framing must name it */
     int64_t patience_ms;                    /* for all waits for the registry; no limit at first */
+    enum stele_pb_entries map_entries;
     bool skips_keys;
 
     struct stele_decoded key, value;

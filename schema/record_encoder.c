@@ -24,7 +24,7 @@ static bool encode_protobuf(struct stele_record_encoder *encoder, const char *me
         return stele_conv_fail(conv, "the schema has no message");
     const struct stele_pb_type *type =
         stele_pb_find(conv, pool, message != NULL ? message : pool->file->nested[0].name.text);
-    if (type == NULL || (encoder->id.count > 0 && !stele_pb_put_indexes(conv, pool, type)))
+    if (type == NULL || (encoder->id.count > 0 && !stele_pb_put_indexes(conv, pool, type, encoder->map_entries)))
         return false;
     encoder->framing_bytes = conv->count;
     return stele_pb_encode(conv, pool, type, value);
@@ -44,7 +44,7 @@ enum stele_err stele_record_encode(struct stele_record_encoder *encoder, const c
     }
     const struct stele_value *value = stele_value_parse(conv, &encoder->tree, json, count);
     if (value != NULL && encoder->schema->format == STELE_SCHEMA_AVRO)
-        stele_avro_encode(conv, encoder->schema->avro, value);
+        stele_avro_encode(conv, encoder->schema->avro, value, encoder->notation);
     else if (value != NULL)
         encode_protobuf(encoder, message, value);
     return stele_conv_result(conv, error);

@@ -5,9 +5,13 @@
 #include "schema/registry.h"
 
 struct stele_record_encoder {
+    /* The owner may change these between calls. */
+    enum stele_avro_notation notation;
+    enum stele_pb_entries map_entries;
     const struct stele_schema *schema; /* borrowed */
     struct stele_schema_id id;         /* with a count of 0, there is no framing */
-    struct stele_conv conv;            /* has the framing and then the data, until the next call */
+
+    struct stele_conv conv; /* has the framing and then the data, until the next call */
     size_t framing_bytes;
     struct stele_arena tree;
 };

@@ -221,13 +221,16 @@ enum stele_err stele_schema_registry_find(struct stele_schema_registry *registry
 {
     struct load load;
     begin(&load, registry, NULL);
-    const char *path = version_path(&load, subject, version, "");
+    const char *path = version_path(&load, subject, version, version > 0 ? "?deleted=true" : "");
     const struct stele_value *body = path != NULL ? get(&load, path) : NULL, *id = stele_value_member(body, "id");
     *out = (struct stele_subject_version){.id = {1 + sizeof(int32_t), {STELE_FRAMING_ID}}};
     if (id == NULL)
         stele_conv_fail(&load.conv, "the registry's response has no id");
     else if (read_format(&load, body, &out->format))
-        stele_put_u32(out->id.bytes + 1, (uint32_t)stele_scan_integer(&load.conv, id, 0, INT32_MAX));
+        stele_put_u32(out->id.bytes + 1, (uint32_t)stele_scan_integer(&load.conv, id, 1, INT32_MAX));
+    const struct stele_value *number = stele_value_member(body, "version");
+    if (number != NULL)
+        out->number = (int64_t)stele_scan_integer(&load.conv, number, 0, INT32_MAX);
     if (stele_value_string(body, "guid") != NULL && stele_conv_put_byte(&load.conv, STELE_FRAMING_GUID) &&
         stele_scan_guid(&load.conv, stele_value_member(body, "guid"))) {
         out->guid.count = sizeof(out->guid.bytes);

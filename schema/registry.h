@@ -52,9 +52,10 @@ STELE_MUST_CHECK enum stele_err stele_schema_registry_load(struct stele_schema_r
 struct stele_subject_version {
     struct stele_schema_id id, guid; /* older registries have no GUIDs */
     enum stele_schema_format format;
+    int64_t number; /* 0: the registry did not say */
 };
 
-/** A `version` below 1 means the latest. */
+/** A `version` below 1 means the latest. Another may be soft-deleted, because its records remain. */
 STELE_MUST_CHECK enum stele_err stele_schema_registry_find(struct stele_schema_registry *registry, const char *subject,
                                                            int64_t version, struct stele_subject_version *out,
                                                            struct stele_error *error);

@@ -76,6 +76,30 @@ static bool skips_blank_lines(const struct produce *produce)
            produce->delimiter.option == NULL;
 }
 
+/* The first separator, but none within the strings and brackets of a key that is JSON. NULL: there is none. */
+static const char *find_key_end(const struct produce *produce, const char *text, size_t bytes)
+{
+    const struct separator *separator = &produce->key_separator;
+    bool is_quoted = false;
+    int64_t depth = 0;
+    if (separator->count == 0)
+        return NULL;
+    if (!produce->parser.encodes_keys)
+        return memmem(text, bytes, separator->bytes, separator->count);
+    for (size_t at = 0; at + separator->count <= bytes; at++) {
+        if (!is_quoted && depth == 0 && memcmp(text + at, separator->bytes, separator->count) == 0)
+            return text + at;
+        if (text[at] == '"')
+            is_quoted = !is_quoted;
+        else if (is_quoted)
+            at += text[at] == '\\';
+        else
+            depth += (text[at] == '{' || text[at] == '[') - (text[at] == '}' || text[at] == ']');
+    }
+    /* A malformed key must fail as a key, and not become part of the value. */
+    return memmem(text, bytes, separator->bytes, separator->count);
+}
+
 static void send_text(struct produce *produce, const char *text, size_t bytes)
 {
     const struct separator *separator = &produce->key_separator;
@@ -84,7 +108,7 @@ static void send_text(struct produce *produce, const char *text, size_t bytes)
                                      .value_bytes = (int32_t)bytes,
                                      .headers = produce->headers,
                                      .header_count = (int32_t)produce->header_texts.count};
-    const char *at = separator->count == 0 ? NULL : memmem(text, bytes, separator->bytes, separator->count);
+    const char *at = find_key_end(produce, text, bytes);
     if (at == NULL && skips_blank_lines(produce) && stele_record_parser_is_blank(text, bytes)) {
         produce->blank_lines++;
         return;
@@ -424,11 +448,9 @@ static const struct stele_cli_option options[] = {
      .help = "the schema registry (the profile's schema.registry.url)"},
     {.name = "--schema-version",
      .value = "VERSION",
-     .kind = STELE_CLI_NUMBER,
+     .kind = STELE_CLI_TEXT,
      .at = offsetof(struct produce, encoding.value.version),
-     .min = 1,
-     .max = INT32_MAX,
-     .help = "the version of --subject (the latest)"},
+     .help = "the version of --subject, or latest (that of a decoded line, or else the latest)"},
     {.name = "--message",
      .value = "MESSAGE",
      .kind = STELE_CLI_TEXT,
@@ -446,11 +468,9 @@ static const struct stele_cli_option options[] = {
      .help = "like --subject, for the keys"},
     {.name = "--key-schema-version",
      .value = "VERSION",
-     .kind = STELE_CLI_NUMBER,
+     .kind = STELE_CLI_TEXT,
      .at = offsetof(struct produce, encoding.key.version),
-     .min = 1,
-     .max = INT32_MAX,
-     .help = "the version of --key-subject (the latest)"},
+     .help = "the version of --key-subject, or latest (that of a decoded line, or else the latest)"},
     {.name = "--key-message",
      .value = "MESSAGE",
      .kind = STELE_CLI_TEXT,
@@ -460,6 +480,16 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct produce, encoding.uses_headers),
      .help = "put the schema's GUID into a header, instead of its id before the data"},
+    {.name = "--map-entries",
+     .value = "counted|skipped",
+     .kind = STELE_CLI_CHOICE,
+     .at = offsetof(struct produce, encoding.source.map_entries),
+     .help = "whether the index of a nested Protobuf type counts the maps before it"},
+    {.name = "--avro-json",
+     .value = "plain|standard",
+     .kind = STELE_CLI_CHOICE,
+     .at = offsetof(struct produce, encoding.avro_json),
+     .help = "Avro is written as stele prints it, or as kafka-avro-console-consumer does"},
     {.name = "--acks",
      .value = "0|1|all|-1",
      .kind = STELE_CLI_CHOICE,

@@ -15,9 +15,10 @@ int stele_consume_open_decoder(struct stele_consume *consume)
     if (source->message_name != NULL && !has_file)
         return stele_cli_fail(consume->cli, STELE_CLI_USAGE, "--message needs --descriptor");
     if (!consume->decodes && !has_file)
-        return source->url == NULL && !consume->has_raw_keys
+        return source->url == NULL && source->map_entries == NULL && !consume->has_raw_keys
                    ? STELE_CLI_DONE
-                   : stele_cli_fail(consume->cli, STELE_CLI_USAGE, "--registry and --raw-keys need --decode");
+                   : stele_cli_fail(consume->cli, STELE_CLI_USAGE,
+                                    "--registry, --map-entries and --raw-keys need --decode");
     if (consume->exec != NULL)
         return stele_cli_fail(consume->cli, STELE_CLI_USAGE,
                               "--exec gives its program the value's bytes, and cannot decode them");
@@ -26,6 +27,7 @@ int stele_consume_open_decoder(struct stele_consume *consume)
     consume->decoder.cache = source->cache;
     consume->decoder.descriptors = has_file ? &source->descriptors : NULL;
     consume->decoder.message = source->message;
+    consume->decoder.map_entries = stele_schema_source_entries(source);
     consume->decoder.skips_keys = consume->has_raw_keys;
     consume->printer.decoder = &consume->decoder;
     return status;

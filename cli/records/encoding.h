@@ -8,9 +8,10 @@
 
 /** How keys, or values, are encoded. */
 struct stele_encoded_part {
-    const char *subject, *message; /* NULL: not given */
-    int64_t version;               /* 0: the latest */
+    const char *subject, *version, *message; /* NULL: not given */
 
+    struct stele_subject_version chosen; /* by the options */
+    struct stele_conv versions;          /* an array of those that were read to find the schemas of lines */
     struct stele_cached_schema *entry;
     struct stele_record_encoder encoder; /* without a schema, the bytes stay as they are */
 };
@@ -19,6 +20,7 @@ struct stele_encoded_part {
 struct stele_encoding {
     struct stele_schema_source source;
     struct stele_encoded_part key, value;
+    const char *avro_json; /* NULL: not given */
     bool uses_headers;
 
     struct stele_conv headers; /* an array of the last record's */

@@ -375,9 +375,12 @@ static bool take_schema_note(struct cursor *cursor, enum member member)
                     is_key ? "key" : "value", is_key ? "--key-subject" : "--subject", member_names[member]);
     if (!take_bytes(cursor, member, false, &text))
         return false;
-    if (member >= KEY_MESSAGE && text.at != NULL) {
+    if (text.at != NULL) {
         text.at[text.count] = 0; /* at most the closing quote is overwritten */
-        *(is_key ? &parser->key_message : &parser->value_message) = text.at;
+        if (member >= KEY_MESSAGE)
+            *(is_key ? &parser->key_message : &parser->value_message) = text.at;
+        else
+            *(is_key ? &parser->key_schema : &parser->value_schema) = text.at;
     }
     return true;
 }
@@ -437,7 +440,7 @@ bool stele_record_parser_read(struct stele_record_parser *parser, char *line, si
     parser->record = (struct stele_record_in){0};
     parser->has_timestamp = false;
     parser->partition = -1;
-    parser->key_message = parser->value_message = NULL;
+    parser->key_message = parser->value_message = parser->key_schema = parser->value_schema = NULL;
     if (!take(&cursor, "{"))
         return fail(&cursor, "want one JSON object per line%s",
                     cursor.at < cursor.end && *cursor.at == '[' ? "; jq -c '.[]' converts a list" : "");

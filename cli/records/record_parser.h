@@ -13,6 +13,7 @@ struct stele_record_parser {
     int32_t partition;                       /* -1: none */
     char error[256];                         /* names the column */
     const char *key_message, *value_message; /* the Protobuf types of a decoded record, or NULL */
+    const char *key_schema, *value_schema;   /* likewise its ids or GUIDs, or "descriptor" */
 
     /* Set by the owner: these stay JSON as it is written, strings too. Otherwise a decoded one is an error. */
     bool encodes_keys, encodes_values;

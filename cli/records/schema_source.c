@@ -57,6 +57,13 @@ int stele_schema_source_open(struct stele_schema_source *source, const struct st
     return source->message != NULL ? STELE_CLI_DONE : stele_cli_fail(cli, STELE_CLI_USAGE, "--message: %s", conv.cause);
 }
 
+enum stele_pb_entries stele_schema_source_entries(const struct stele_schema_source *source)
+{
+    if (source->map_entries == NULL)
+        return STELE_PB_ENTRIES_UNKNOWN;
+    return strcmp(source->map_entries, "counted") == 0 ? STELE_PB_ENTRIES_COUNTED : STELE_PB_ENTRIES_SKIPPED;
+}
+
 void stele_schema_source_close(struct stele_schema_source *source)
 {
     stele_registry_client_free(source->cache);

@@ -9,7 +9,7 @@
 enum { STELE_CLI_SCHEMA_BYTES_MAX = 64 << 20 };
 
 struct stele_schema_source {
-    const char *url, *descriptor_path, *message_name; /* the options; NULL: not given */
+    const char *url, *descriptor_path, *message_name, *map_entries; /* the options; NULL: not given */
 
     struct stele_mem mem;
     struct stele_schema_cache *cache;    /* NULL: there is no registry */
@@ -19,6 +19,8 @@ struct stele_schema_source {
 
 /** Sends no request. Returns the exit code; the reason is on stderr. Call close in either case. */
 int stele_schema_source_open(struct stele_schema_source *source, const struct stele_cli *cli, bool needs_registry);
+/** What --map-entries says. */
+enum stele_pb_entries stele_schema_source_entries(const struct stele_schema_source *source);
 /** One that was never opened is fine. */
 void stele_schema_source_close(struct stele_schema_source *source);
 

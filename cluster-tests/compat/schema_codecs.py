@@ -290,7 +290,8 @@ def compare(cluster, registry, codec):
         values = [schema.draw() for _ in range(VALUES)]
         cases += [(seed, schema, struct.pack(">bi", 0, schema.id) + codec.indexes, *value) for value in values]
         lines = "".join(json.dumps(shown, ensure_ascii=seed % 2 == 0) + "\n" for _, shown in values)
-        cluster.stele("produce", ours, "--registry", registry.url, "--subject", subject, stdin=lines)
+        options = ("--registry", registry.url, "--subject", subject, "--avro-json", "plain")
+        cluster.stele("produce", ours, *options, stdin=lines)
     write_bytes(cluster, theirs, [framing + data for _, _, framing, data, _ in cases])
     decoded = read_rows(cluster, theirs, "--decode", "--registry", registry.url)
     encoded = map(bytes_of, read_rows(cluster, ours))

@@ -1,10 +1,12 @@
 """Records with schemas in the console, against a mock registry. With SCREENSHOTS=DIRECTORY it saves its pages."""
 
+import base64
 import json
 import os
 import subprocess
 import tempfile
 from pathlib import Path
+from urllib.parse import quote
 
 from browser import browser
 from harness import run_test
@@ -26,11 +28,11 @@ def save(page, name):
         page.driver.save_screenshot(f"{os.environ['SCREENSHOTS']}/{name}.png")
 
 
-def search(node, condition, end=4):
+def search(node, condition, end=4, topic="orders"):
     """Returns the offsets of the matches, and the number of undecoded records."""
     start, found, undecoded = 0, [], 0
     while start < end:
-        step = json.loads(node.get(f"/api/search?topic=orders&ranges=0:{start}-{end}&{condition}")[1])
+        step = json.loads(node.get(f"/api/search?topic={topic}&ranges=0:{start}-{end}&{condition}")[1])
         start, undecoded = step["next_offsets"][0], undecoded + step["undecoded_records"]
         found += [record["offset"] for record in step["records"]]
     return found, undecoded
@@ -49,9 +51,23 @@ def fill(cluster, registry, directory):
     cluster.create_topic("orders")
     produce = ("produce", "orders", "--profile", file, "--registry", registry.url, "--subject")
     cluster.stele(*produce, "orders", "--key-subject", "keys", "-k", '"ann"', stdin=PAID)
-    cluster.stele(*produce, "orders", "--schema-header", "-k", "bob", stdin=NEW)
+    cluster.stele(*produce, "orders", "--schema-header", "-k", "bob", "--avro-json", "plain", stdin=NEW)
     cluster.stele(*produce, "refunds", stdin='{"orderId":7}')
     cluster.stele(*produce, "clicks", stdin='{"page":"/cart"}')
+
+
+def searches_keys(cluster, registry):
+    cluster.create_topic("keys")
+    keys = [b'\0\0\0\0\4{"id":17,"s":"\\", b"}', (1714564800000).to_bytes(8, "big")]
+    rows = [{"key_base64": base64.b64encode(key).decode(), "value": f'{{"n":{n}}}'} for n, key in enumerate(keys)]
+    cluster.stele("produce", "keys", "--input", "json", stdin="\n".join(map(json.dumps, rows)))
+    registry.requests.clear()
+    assert search(cluster[1], "field=n=0", 2, "keys") == ([0], 0)
+    assert registry.requests == ["/schemas/ids/4"], registry.requests
+    for key, offsets in {
+        r'{ "id": 17, "s": "\", b" }': [0], r'{"id":1 7,"s":"\", b"}': [], r'{"id":17,"s":"\" , b"}': [],
+    }.items():  # fmt: skip
+        assert search(cluster[1], f"key={quote(key)}", 1, "keys") == (offsets, 0), key
 
 
 def decodes_and_searches(cluster, page):
@@ -114,6 +130,7 @@ def schemas(cluster):
     with Registry() as registry, tempfile.TemporaryDirectory() as directory:
         refuses_bad_settings(cluster, directory)
         fill(cluster, registry, Path(directory))
+        searches_keys(cluster, registry)
         with browser(cluster) as page:
             decodes_and_searches(cluster, page)
             names_what_it_cannot_decode(cluster, registry, page)

@@ -12,6 +12,7 @@ from harness.certificates import Authority
 from harness.registry import Registry, avro_record, bytes_of, compile_proto, read_rows, write_bytes
 
 PROTO = 'syntax = "proto3"; package shop; message Order { int64 order_id = 1; message Line { string sku = 1; } }'
+LATEST = ("--schema-version", "latest", "--key-schema-version", "latest")
 
 
 def fails(cluster, code, text, *arguments, stdin=""):
@@ -39,7 +40,7 @@ def copies(cluster, registry, _):
         (b"\0\0\0\0\3\2b", b"\0\0\0\0\2\0"),
         (b"\0\0\0\0\3\2c", None),
     ]
-    for source, target, options in [("orders", "headers", ["--schema-header"]), ("headers", "back", [])]:
+    for source, target, options in [("orders", "headers", ["--schema-header"]), ("headers", "back", LATEST)]:
         registry.requests.clear()
         assert cluster.stele("consume", source, "-e", "--decode", *at, "-K|").stdout == lines
         assert len(registry.requests) == 3, registry.requests
@@ -71,7 +72,7 @@ def protobuf_and_json(cluster, registry, directory):
     cluster.stele("produce", "proto", *at, "--subject", "proto", stdin='{"order_id":7}')
     cluster.stele("produce", "proto", *at, "--subject", "proto", "--message", "Order.Line", stdin='{"sku":"x"}')
     printed = cluster.stele("consume", "proto", "-e", "--decode", *at, "-o", "json").stdout
-    cluster.stele("produce", "text", *at, *file, "--subject", "text", "--input", "json", stdin=printed)
+    cluster.stele("produce", "text", *at, *file, "--subject", "text", *LATEST[:2], "--input", "json", stdin=printed)
     assert [row[1] for row in contents(cluster, "text")] == [b"\0\0\0\0\2\0\x08\7", b"\0\0\0\0\2\4\0\0\x0a\1x"]
     fails(cluster, 1, "protoc --include_imports", "consume", "text", "-e", "--decode", *at)
     assert cluster.stele("consume", "text", "-e", *file).stdout == '{"orderId":"7"}\n{"sku":"x"}\n'
@@ -91,6 +92,57 @@ def protobuf_and_json(cluster, registry, directory):
     fails(cluster, 1, "line 2: field item: it is required", "produce", "proto", *at, "--subject", "cart", stdin=lines)
     assert contents(cluster, "proto")[3][1] == b"\0\0\0\0\4\0\x0b\x12\2\x08\7\x0c"
     assert read_rows(cluster, "proto", "--decode", *at)[3]["value"] == {"item": {"o": {"orderId": "7"}}}
+
+
+def map_entries(cluster, registry, directory):
+    proto = """syntax = "proto3"; message O { map<string, string> m = 1;
+        message Pay { int32 paid = 1; bool card = 2; } message Refund { int32 refunded = 1; bool whole = 3; } }"""
+    registry.add("o", proto, "PROTOBUF", serialized=compile_proto(directory, proto))
+    cluster.create_topic("nested")
+    at = ("--registry", registry.url)
+    produce = ("produce", "nested", *at, "--subject", "o", "--message")
+    fails(cluster, 1, "--map-entries counted", *produce, "O.Pay", stdin="{}")
+    rows = [
+        ("O.Pay", "skipped", "{}", 0), ("O.Refund", "counted", "{}", 2), ("O.Pay", "counted", '{"card":true}', 1),
+        ("O.Refund", "skipped", '{"whole":true}', 1), ("O.Pay", "counted", '{"paid":5}', 1),
+    ]  # fmt: skip
+    for message, entries, line, _ in rows:
+        cluster.stele(*produce, message, "--map-entries", entries, stdin=line)
+    assert [row[1][7] // 2 for row in contents(cluster, "nested")] == [row[3] for row in rows]
+    consume = ("consume", "nested", "-e", "--decode", *at)
+    printed = fails(cluster, 1, "O.Pay if its writer counted", *consume, "-o", "json").stdout.splitlines()
+    assert [json.loads(line).get("value_message") for line in printed] == ["O.Pay", "O.Refund"] * 2 + [None]
+    for entries, line in [("counted", '{"paid":5}\n'), ("skipped", '{"refunded":5}\n')]:
+        assert cluster.stele(*consume, "--last", 1, "--map-entries", entries).stdout == line
+
+
+def versions_and_notations(cluster, registry, _):
+    at = ("--registry", registry.url)
+    both = (*at, "--subject", "v", "--key-subject", "k")
+    for topic in ["old", "copy"]:
+        cluster.create_topic(topic)
+    line = r'{"id":"\"}:"}:"test"'
+    for options in [["standard"], ["plain", "--schema-header"], ["plain"]]:
+        registry.add("k", avro_record("K", id="string"))
+        registry.add("v", "bytes")
+        cluster.stele("produce", "old", *both, "-K:", "--avro-json", *options, stdin=line)
+    fails(cluster, 1, "two ways", "produce", "old", *both, "-K:", stdin=line)
+    old = contents(cluster, "old")
+    assert [row[:2] for row in old[:2]] == [(b'\0\0\0\0\1\6"}:', b"\0\0\0\0\2test"), (b'\6"}:', b"\xb5\xeb-")]
+
+    registry.next_failures = [429, 503]
+    rows = read_rows(cluster, "old", "--decode", *at) * 10
+    rows.append({"key_schema": "1", "key": rows[0]["key"], "value": None})
+    copy = ("produce", "copy", *both, "--input", "json")
+    registry.requests.clear()
+    cluster.stele(*copy, stdin="\n".join(map(json.dumps, rows)))
+    assert contents(cluster, "copy") == old * 10 + [(old[0][0], None, [])]
+    assert len(registry.requests) <= 16, registry.requests
+    foreign = json.dumps({**rows[0], "key_schema": "2"})
+    fails(cluster, 1, "give --key-schema-version", *copy, stdin=foreign)
+    cluster.stele(*copy, *LATEST, stdin=foreign)
+    assert contents(cluster, "copy")[-1][0] == old[2][0]
+    fails(cluster, 2, "or latest", *copy, "--schema-version", 0)
 
 
 def bad_records(cluster, registry, _):
@@ -157,6 +209,7 @@ def logins(cluster, _, directory):
         consume = ("consume", "jobs", "-n", 1, "--decode", "--profile", profile)
         profile.write_text(f"schema.registry.url={registry.url}\n")
         fails(cluster, 1, "is not trusted", *consume)
+        fails(cluster, 2, "@ after a slash", *consume, "--registry", f"{registry.url}/secret@127.0.0.1")
         trust = f"{profile.read_text()}schema.registry.ssl.truststore.location={authority.path}\n"
         basic = "Basic " + base64.b64encode(b"ann:se:cret").decode()
         for name, header in [
@@ -171,7 +224,7 @@ def logins(cluster, _, directory):
 
 
 def schemas(cluster):
-    for part in [copies, protobuf_and_json, bad_records, outages, logins]:
+    for part in [copies, protobuf_and_json, map_entries, versions_and_notations, bad_records, outages, logins]:
         with Registry() as registry, tempfile.TemporaryDirectory() as directory:
             part(cluster, registry, Path(directory))
 

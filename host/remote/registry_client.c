@@ -6,11 +6,12 @@
 #include "host/system/clock.h"
 #include "host/tls/tls_store.h"
 
+#include <poll.h>
 #include <stdio.h>
 
 #define PREFIX "schema.registry."
 
-enum { URLS_MAX = 8, URL_BYTES = 1024 };
+enum { URLS_MAX = 8, URL_BYTES = 1024, FIRST_PAUSE_MS = 200, LAST_PAUSE_MS = 800 };
 enum { URL, TRUSTSTORE, TRUSTSTORE_PASSWORD, BASIC_SOURCE, USER_INFO, BEARER_SOURCE, TOKEN, CLUSTER, POOL };
 
 /* From BASIC_SOURCE on, the prefix is optional. */
@@ -55,9 +56,14 @@ static int64_t now_ms(struct stele_schema_registry *registry)
     return stele_clock_mono_us() / 1000;
 }
 
+static bool is_temporary(int status)
+{
+    return status == 408 || status == 429 || status >= 500;
+}
+
 /* Each URL gets an equal share of the time. */
-static void get(struct stele_schema_registry *registry, const char *path, int64_t timeout_ms,
-                struct stele_http_response *out)
+static void try_urls(struct stele_schema_registry *registry, const char *path, int64_t timeout_ms,
+                     struct stele_http_response *out)
 {
     struct client *client = STELE_CONTAINER_OF(registry, struct client, registry);
     char url[URL_BYTES + STELE_REGISTRY_PATH_BYTES];
@@ -73,12 +79,26 @@ static void get(struct stele_schema_registry *registry, const char *path, int64_
     for (size_t i = first; i < first + client->url_count; i++) {
         stele_buf_unref(out->body);
         (void)snprintf(url, sizeof(url), "%s%s", client->urls[i % client->url_count], path);
-        if (stele_http_fetch(registry->mem, &request, out) == STELE_OK && out->status < 500) {
+        if (stele_http_fetch(registry->mem, &request, out) == STELE_OK && !is_temporary(out->status)) {
             client->preferred = i % client->url_count;
             break;
         }
     }
     stele_wipe(url, sizeof(url));
+}
+
+static void get(struct stele_schema_registry *registry, const char *path, int64_t timeout_ms,
+                struct stele_http_response *out)
+{
+    const int64_t deadline_ms = now_ms(registry) + timeout_ms;
+    for (int pause_ms = FIRST_PAUSE_MS;; pause_ms *= 2) {
+        try_urls(registry, path, timeout_ms, out);
+        timeout_ms = deadline_ms - now_ms(registry) - pause_ms;
+        if (out->body == NULL || !is_temporary(out->status) || pause_ms > LAST_PAUSE_MS || timeout_ms < pause_ms)
+            return;
+        stele_buf_unref(out->body);
+        (void)poll(NULL, 0, pause_ms);
+    }
 }
 
 /* Setting up. These return a problem, or NULL. */
@@ -103,6 +123,10 @@ static const char *take_urls(struct client *client, const char *list)
         if (client->url_count == URLS_MAX || count >= URL_BYTES || strpbrk(url, "?#") != NULL ||
             !stele_url_server(url, &server))
             return problem;
+        /* After a slash in a password, the user would be taken for the host, and get the rest as a path. */
+        const char *path = strchr(strchr(url, '/') + 2, '/');
+        if (path != NULL && strchr(path, '@') != NULL)
+            return "the registry's URL has @ after a slash; put USER:PASSWORD into basic.auth.user.info";
         client->urls[client->url_count++] = url;
         list += count;
     }

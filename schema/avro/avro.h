@@ -24,6 +24,13 @@ enum stele_avro_kind {
 
 enum stele_avro_logical { STELE_AVRO_PLAIN, STELE_AVRO_TIME, STELE_AVRO_DECIMAL, STELE_AVRO_UUID, STELE_AVRO_DURATION };
 
+enum stele_avro_notation {
+    STELE_AVRO_JSON_UNKNOWN,  /* plain, but JSON that has another value in the standard notation is a failure */
+    STELE_AVRO_JSON_PLAIN,    /* what the decoder prints */
+    STELE_AVRO_JSON_STANDARD, /* the specification's: a character stands for a byte, and a union names its branch */
+    STELE_AVRO_JSON_DEFAULT,  /* of a field's default: standard, but a union takes its first branch of that kind */
+};
+
 /** A record's field, a union's branch, or an enum's symbol, which has only a name. */
 struct stele_avro_member {
     const char *name;
@@ -54,6 +61,7 @@ const struct stele_avro_type *stele_avro_parse(struct stele_conv *conv, struct s
 
 /** The value must take the whole input. */
 bool stele_avro_decode(struct stele_conv *conv, const struct stele_avro_type *type, struct stele_conv_input input);
-bool stele_avro_encode(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value);
+bool stele_avro_encode(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value,
+                       enum stele_avro_notation notation);
 
 #endif

@@ -1,5 +1,3 @@
-/* With `is_default`, a value is in the notation of a schema's defaults: a character stands for a byte, and a union
- * takes its first branch of that kind. */
 #include "base/utf8.h"
 #include "schema/avro/avro_logical.h"
 #include "schema/text/scalars.h"
@@ -7,7 +5,7 @@
 #include <stdio.h>
 
 static bool encode(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value,
-                   bool is_default);
+                   enum stele_avro_notation notation);
 
 static bool put_size(struct stele_conv *conv, size_t size)
 {
@@ -41,6 +39,14 @@ static bool encode_string(struct stele_conv *conv, const struct stele_value *val
     return put_size(conv, value->count) && stele_conv_put(conv, value->text, value->count);
 }
 
+static bool check_uuid(struct stele_conv *conv, const struct stele_value *value)
+{
+    const size_t start = conv->count;
+    const bool is_valid = stele_scan_guid(conv, value);
+    conv->count = start;
+    return is_valid;
+}
+
 static bool put_latin1(struct stele_conv *conv, const struct stele_value *value)
 {
     const uint8_t *text = (const uint8_t *)value->text;
@@ -50,14 +56,25 @@ static bool put_latin1(struct stele_conv *conv, const struct stele_value *value)
         const uint32_t point = stele_utf8_point(text + at, count);
         is_valid = point <= UINT8_MAX && stele_conv_put_byte(conv, (uint8_t)point);
     }
-    return is_valid || stele_value_mismatch(conv, value, "a default of bytes");
+    return is_valid || stele_value_mismatch(conv, value, "a string with one character for each byte");
+}
+
+/* Without a length. */
+static bool put_bytes(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value,
+                      enum stele_avro_notation notation)
+{
+    const size_t start = conv->count;
+    if (notation == STELE_AVRO_JSON_PLAIN)
+        return stele_avro_scan_bytes(conv, type, value);
+    return put_latin1(conv, value) &&
+           (type->logical != STELE_AVRO_DECIMAL || stele_avro_check_decimal(conv, type, start));
 }
 
 static bool encode_bytes(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value,
-                         bool is_default)
+                         enum stele_avro_notation notation)
 {
     const size_t start = conv->count;
-    if (!(is_default ? put_latin1(conv, value) : stele_avro_scan_bytes(conv, type, value)))
+    if (!put_bytes(conv, type, value, notation))
         return false;
     const size_t count = conv->count - start;
     if (type->kind == STELE_AVRO_BYTES)
@@ -67,10 +84,10 @@ static bool encode_bytes(struct stele_conv *conv, const struct stele_avro_type *
 
 /* A field or an item. */
 static bool encode_child(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value,
-                         bool is_default)
+                         enum stele_avro_notation notation)
 {
     const size_t start = conv->count;
-    return encode(conv, type, value, is_default) && (conv->count > start || stele_conv_count_empty(conv));
+    return encode(conv, type, value, notation) && (conv->count > start || stele_conv_count_empty(conv));
 }
 
 static bool check_names(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *object)
@@ -87,7 +104,7 @@ static bool check_names(struct stele_conv *conv, const struct stele_avro_type *t
 }
 
 static bool encode_record(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *object,
-                          bool is_default)
+                          enum stele_avro_notation notation)
 {
     const struct stele_value *next = object->first; /* members mostly come in the schema's order */
     size_t used = 0;
@@ -98,11 +115,11 @@ static bool encode_record(struct stele_conv *conv, const struct stele_avro_type 
         const struct stele_value *value =
             next != NULL && stele_value_is(next->name, field->name) ? next : stele_value_member(object, field->name);
         if (value != NULL) {
-            encode_child(conv, field->type, value, is_default);
+            encode_child(conv, field->type, value, notation);
             next = value->next;
             used++;
         } else if (field->fallback != NULL) {
-            encode_child(conv, field->type, field->fallback, true);
+            encode_child(conv, field->type, field->fallback, STELE_AVRO_JSON_DEFAULT);
         } else if (check_names(conv, type, object)) { /* a misspelled name is the better explanation */
             stele_conv_fail(conv, "it is missing, and has no default");
         } else {
@@ -115,7 +132,7 @@ static bool encode_record(struct stele_conv *conv, const struct stele_avro_type 
 }
 
 static bool encode_block(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value,
-                         bool is_default)
+                         enum stele_avro_notation notation)
 {
     const bool is_map = type->kind == STELE_AVRO_MAP;
     size_t index = 0;
@@ -124,21 +141,22 @@ static bool encode_block(struct stele_conv *conv, const struct stele_avro_type *
     if (value->count > 0)
         put_size(conv, value->count);
     for (const struct stele_value *item = value->first; item != NULL; item = item->next, index++) {
-        if ((is_map && !encode_string(conv, item->name)) || !encode_child(conv, type->items, item, is_default))
+        if ((is_map && !encode_string(conv, item->name)) || !encode_child(conv, type->items, item, notation))
             return is_map ? stele_conv_in_field(conv, item->name->text) : stele_conv_in_item(conv, index);
     }
     return put_size(conv, 0);
 }
 
 /* The only branch whose JSON is of the value's kind, or the first for a default. type->count: there is none. */
-static size_t find_branch(const struct stele_avro_type *type, const struct stele_value *value, bool is_default)
+static size_t find_branch(const struct stele_avro_type *type, const struct stele_value *value,
+                          enum stele_avro_notation notation)
 {
     size_t found = type->count;
     for (size_t i = 0; i < type->count; i++) {
         if ((type->members[i].type->json_kinds & value->kind) == 0)
             continue;
         if (found < type->count)
-            return is_default ? found : type->count;
+            return notation == STELE_AVRO_JSON_DEFAULT ? found : type->count;
         found = i;
     }
     return found;
@@ -149,24 +167,38 @@ static bool may_have_member(const struct stele_avro_type *type, const struct ste
     return type->kind == STELE_AVRO_MAP || (type->kind == STELE_AVRO_RECORD && find_member(type, name) < type->count);
 }
 
-/* A tag is also accepted where none is printed, unless it could be a map's key or a record's field. */
-static bool encode_union(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value,
-                         bool is_default)
+/* The plain notation also accepts a tag where none is printed, unless it could be a map's key or a record's field, or
+ * suggests that a string has bytes in the standard notation. */
+static bool accepts_tag(const struct stele_avro_type *type, size_t bare, size_t tagged,
+                        const struct stele_value *member)
 {
-    const size_t bare = find_branch(type, value, is_default);
-    if (!is_default && value->kind == STELE_VALUE_OBJECT && value->count == 1) {
+    const enum stele_avro_kind kind = type->members[tagged].type->kind;
+    if (type->is_tagged)
+        return true;
+    if ((kind == STELE_AVRO_BYTES || kind == STELE_AVRO_FIXED) && member->kind == STELE_VALUE_STRING)
+        return false;
+    return bare == type->count || !may_have_member(type->members[bare].type, member->name);
+}
+
+static bool encode_union(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value,
+                         enum stele_avro_notation notation)
+{
+    const size_t bare = find_branch(type, value, notation);
+    if (notation != STELE_AVRO_JSON_DEFAULT && value->kind == STELE_VALUE_OBJECT && value->count == 1) {
         const size_t tagged = find_member(type, value->first->name);
         if (tagged < type->count &&
-            (type->is_tagged || bare == type->count || !may_have_member(type->members[bare].type, value->first->name)))
-            return put_size(conv, tagged) && encode(conv, type->members[tagged].type, value->first, false);
+            (notation == STELE_AVRO_JSON_STANDARD || accepts_tag(type, bare, tagged, value->first)))
+            return put_size(conv, tagged) && encode(conv, type->members[tagged].type, value->first, notation);
     }
+    if (notation == STELE_AVRO_JSON_STANDARD && value->kind != STELE_VALUE_NULL)
+        return stele_value_mismatch(conv, value, "{\"TYPE\": value} with the full name of a branch");
     if (bare == type->count)
         return fail_choice(conv, type, value);
-    return put_size(conv, bare) && encode(conv, type->members[bare].type, value, is_default);
+    return put_size(conv, bare) && encode(conv, type->members[bare].type, value, notation);
 }
 
 static bool encode(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value,
-                   bool is_default)
+                   enum stele_avro_notation notation)
 {
     switch (type->kind) {
     case STELE_AVRO_NULL:
@@ -175,6 +207,8 @@ static bool encode(struct stele_conv *conv, const struct stele_avro_type *type, 
         return stele_scan_bool(conv, value);
     case STELE_AVRO_INT:
     case STELE_AVRO_LONG:
+        if (notation == STELE_AVRO_JSON_STANDARD && value->kind != STELE_VALUE_NUMBER)
+            return stele_value_mismatch(conv, value, "a number");
         return stele_avro_scan_number(conv, type, value);
     case STELE_AVRO_FLOAT:
         return stele_scan_real(conv, value, 4);
@@ -182,16 +216,16 @@ static bool encode(struct stele_conv *conv, const struct stele_avro_type *type, 
         return stele_scan_real(conv, value, 8);
     case STELE_AVRO_BYTES:
     case STELE_AVRO_FIXED:
-        return encode_bytes(conv, type, value, is_default);
+        return encode_bytes(conv, type, value, notation);
     case STELE_AVRO_STRING:
-        return encode_string(conv, value);
+        return (type->logical != STELE_AVRO_UUID || check_uuid(conv, value)) && encode_string(conv, value);
     case STELE_AVRO_ARRAY:
     case STELE_AVRO_MAP:
-        return stele_conv_enter(conv) && encode_block(conv, type, value, is_default) && stele_conv_leave(conv);
+        return stele_conv_enter(conv) && encode_block(conv, type, value, notation) && stele_conv_leave(conv);
     case STELE_AVRO_RECORD:
-        return stele_conv_enter(conv) && encode_record(conv, type, value, is_default) && stele_conv_leave(conv);
+        return stele_conv_enter(conv) && encode_record(conv, type, value, notation) && stele_conv_leave(conv);
     case STELE_AVRO_UNION:
-        return encode_union(conv, type, value, is_default);
+        return encode_union(conv, type, value, notation);
     case STELE_AVRO_ENUM:
         break;
     }
@@ -199,7 +233,36 @@ static bool encode(struct stele_conv *conv, const struct stele_avro_type *type, 
     return symbol < type->count ? put_size(conv, symbol) : fail_choice(conv, type, value);
 }
 
-bool stele_avro_encode(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value)
+/* JSON that is valid only in the standard notation fails too, because it may be mistyped base64. */
+static bool encode_unambiguous(struct stele_conv *conv, const struct stele_avro_type *type,
+                               const struct stele_value *value)
 {
-    return type->kind == STELE_AVRO_BYTES ? stele_avro_scan_bytes(conv, type, value) : encode(conv, type, value, false);
+    struct stele_conv other = {.mem = conv->mem, .bytes_max = conv->bytes_max};
+    const size_t start = conv->count;
+    const bool is_plain = stele_avro_encode(conv, type, value, STELE_AVRO_JSON_PLAIN);
+    const bool is_standard = stele_avro_encode(&other, type, value, STELE_AVRO_JSON_STANDARD);
+    if (other.is_out_of_memory) {
+        conv->is_out_of_memory = true;
+        stele_conv_fail(conv, "out of memory");
+    } else if (is_standard && !is_plain) {
+        const size_t used = strlen(conv->cause);
+        (void)snprintf(conv->cause + used, sizeof(conv->cause) - used,
+                       "; for Avro's own JSON encoding, give --avro-json standard");
+    } else if (is_standard && (other.count != conv->count - start ||
+                               (other.count > 0 && memcmp(other.bytes, conv->bytes + start, other.count) != 0))) {
+        stele_conv_fail(conv,
+                        "its bytes, decimals or unions can be read in two ways; give --avro-json plain (base64 and "
+                        "\"12.50\", as stele prints) or --avro-json standard (as kafka-avro-console-consumer prints)");
+    }
+    stele_conv_deinit(&other);
+    return !conv->has_failed;
+}
+
+bool stele_avro_encode(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value,
+                       enum stele_avro_notation notation)
+{
+    if (notation == STELE_AVRO_JSON_UNKNOWN)
+        return encode_unambiguous(conv, type, value);
+    return type->kind == STELE_AVRO_BYTES ? put_bytes(conv, type, value, notation)
+                                          : encode(conv, type, value, notation);
 }

@@ -56,7 +56,8 @@ void stele_avro_annotate(struct stele_avro_type *type, const struct stele_value 
     }
     if (stele_value_is(name, "decimal") && (is_fixed || type->kind == STELE_AVRO_BYTES))
         annotate_decimal(type, schema);
-    if (stele_value_is(name, "uuid") && is_fixed && type->count == STELE_GUID_BYTES)
+    if (stele_value_is(name, "uuid") &&
+        (type->kind == STELE_AVRO_STRING || (is_fixed && type->count == STELE_GUID_BYTES)))
         type->logical = STELE_AVRO_UUID;
     if (stele_value_is(name, "duration") && is_fixed && type->count == DURATION_BYTES) {
         type->logical = STELE_AVRO_DURATION;
@@ -104,6 +105,8 @@ bool stele_avro_scan_number(struct stele_conv *conv, const struct stele_avro_typ
     const int64_t number = type->logical == STELE_AVRO_TIME && value->kind != STELE_VALUE_NUMBER
                                ? scan_time(conv, type, value)
                                : (int64_t)stele_scan_integer(conv, value, -max - 1, (uint64_t)max);
+    if (type->calendar_parts == STELE_CALENDAR_TIME && (number < 0 || number >= STELE_DAY_SECONDS * type->per_second))
+        return stele_value_mismatch(conv, value, "a time within a day");
     return stele_conv_put_varint(conv, stele_conv_zigzag(number));
 }
 
@@ -143,6 +146,21 @@ static bool print_decimal(struct stele_conv *conv, const struct stele_avro_type 
     if (bytes[0] >= 0x80)
         text[--at] = '-';
     return stele_print_string(conv, text + at, sizeof(text) - at);
+}
+
+/* The digits are printed after the bytes, counted and removed. print_decimal copies its input before it writes. */
+bool stele_avro_check_decimal(struct stele_conv *conv, const struct stele_avro_type *type, size_t start)
+{
+    const size_t end = conv->count;
+    int digits = 0;
+    if (end == start)
+        return stele_conv_fail(conv, "a decimal has no bytes");
+    if (!print_decimal(conv, type, (const uint8_t *)conv->bytes + start, end - start))
+        return false;
+    for (size_t at = end; at < conv->count; at++)
+        digits += conv->bytes[at] >= (digits > 0 ? '0' : '1');
+    conv->count = end;
+    return digits <= type->precision || stele_conv_fail(conv, "a decimal has more than %d digits", type->precision);
 }
 
 static bool scan_decimal(struct stele_conv *conv, const struct stele_avro_type *type, const struct stele_value *value)

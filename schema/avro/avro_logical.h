@@ -16,5 +16,7 @@ bool stele_avro_scan_number(struct stele_conv *conv, const struct stele_avro_typ
 /** Writes the bytes, without a length. */
 bool stele_avro_scan_bytes(struct stele_conv *conv, const struct stele_avro_type *type,
                            const struct stele_value *value);
+/** Checks that the output from `start` on is a decimal within the type's precision. */
+bool stele_avro_check_decimal(struct stele_conv *conv, const struct stele_avro_type *type, size_t start);
 
 #endif

@@ -100,10 +100,24 @@ static inline bool stele_pb_is_packable(const struct stele_pb_field *field)
     return field->is_repeated && field->wire != STELE_PB_LEN && field->wire != STELE_PB_START;
 }
 
-/** Reads the message indexes of a registry's framing, and returns their message. With `chosen`, it returns that. */
-const struct stele_pb_type *stele_pb_take_indexes(struct stele_conv *conv, const struct stele_pb_pool *pool,
-                                                  const struct stele_pb_type *chosen, struct stele_conv_input *input);
-bool stele_pb_put_indexes(struct stele_conv *conv, const struct stele_pb_pool *pool, const struct stele_pb_type *type);
+/** Whether message indexes count the implicit entry types of maps. Serializers differ. */
+enum stele_pb_entries { STELE_PB_ENTRIES_UNKNOWN, STELE_PB_ENTRIES_COUNTED, STELE_PB_ENTRIES_SKIPPED };
+
+/** What the same indexes name in either case. NULL: no message. */
+struct stele_pb_readings {
+    const struct stele_pb_type *counted, *skipped;
+};
+
+/** Reads the message indexes of a registry's framing. */
+struct stele_pb_readings stele_pb_take_indexes(struct stele_conv *conv, const struct stele_pb_pool *pool,
+                                               struct stele_conv_input *input);
+/** The reading that `entries` selects, or else the only one that exists or fits `data`. `conv` must have no output. */
+const struct stele_pb_type *stele_pb_choose(struct stele_conv *conv, const struct stele_pb_pool *pool,
+                                            struct stele_pb_readings readings, enum stele_pb_entries entries,
+                                            struct stele_conv_input data);
+/** Fails if the indexes depend on `entries`, and that is unknown. */
+bool stele_pb_put_indexes(struct stele_conv *conv, const struct stele_pb_pool *pool, const struct stele_pb_type *type,
+                          enum stele_pb_entries entries);
 
 /** A field that the type lacks is a failure, because the JSON would lose it. Takes up to conv->bytes_max of memory
  * besides the output. */

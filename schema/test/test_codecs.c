@@ -85,11 +85,17 @@ static void check_decoding(const struct row *row)
     finish(&f, stele_conv_result(&f.encoder.conv, &f.error), f.json, strlen(f.json));
 }
 
-static void check_encoding(const struct row *row)
+static void check_notation(const struct row *row, enum stele_avro_notation notation)
 {
     struct fixture f;
     set_up(&f, row);
+    f.encoder.notation = notation;
     finish(&f, stele_record_encode(&f.encoder, NULL, f.json, strlen(f.json), &f.error), row->data, row->count);
+}
+
+static void check_encoding(const struct row *row)
+{
+    check_notation(row, STELE_AVRO_JSON_PLAIN);
 }
 
 static void test_both_directions(void **state)
@@ -106,7 +112,6 @@ static void test_both_directions(void **state)
          DATA("\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01")},
         {LOGICAL("long", "local-timestamp-millis"), "'1969-12-31T23:59:59.999'", DATA("\1")},
         {LOGICAL("int", "date"), "2147483647", DATA("\xfe\xff\xff\xff\x0f")},
-        {LOGICAL("int", "time-millis"), "-1", DATA("\1")},
         {LOGICAL("long", "date"), "1", DATA("\2")},
         {MONEY, "'-0.01'", DATA("\xff\xff")},
         {FIXED(16, ",'logicalType':'uuid'"), "'61626364-6566-6768-696a-6b6c6d6e6f70'", DATA("abcdefghijklmnop")},
@@ -136,6 +141,7 @@ static void test_decoding(void **state)
         {"'int'", "!more than 32 bits", DATA("\x80\x80\x80\x80\x10")},
         {"'long'", "!more than 64 bits", DATA("\xff\xff\xff\xff\xff\xff\xff\xff\xff\x02")},
         {"'int'", "!longer than", DATA("\2\2")},
+        {LOGICAL("int", "time-millis"), "-1", DATA("\1")},
         {"'boolean'", "!neither 0 nor 1", DATA("\2")},
         {"['null']", "!union branch -1", DATA("\1")},
         {NULL, "{'m':{'n':[1,3]},'n':[2]}", DATA("\x0a\2\x10\1\x10\2\x0a\3\x12\1\3")},
@@ -165,6 +171,10 @@ static void test_encoding(void **state)
         {"'int'", "1.20e1", DATA("\x18")},
         {"'long'", "1e99999999999999999999", DATA("!a whole number")},
         {"'float'", "1e39", DATA("!fits a float")},
+        {LOGICAL("string", "uuid"), "'order-1'", DATA("!a UUID")},
+        {LOGICAL("int", "time-millis"), "-1", DATA("!within a day")},
+        {LOGICAL("long", "time-micros"), "86400000000", DATA("!within a day")},
+        {RECORD(MONEY ",'default':'00'"), "{}", DATA("!more than 4 digits")},
         {MONEY, "1.5", DATA("\0\x96")},
         {MONEY, "0.001", DATA("!2 after it")},
         {MONEY, "100", DATA("!2 digits before")},
@@ -186,6 +196,34 @@ static void test_encoding(void **state)
         check_encoding(&rows[i]);
 }
 
+static void test_notations(void **state)
+{
+    static const struct row unknown[] = {
+        {RECORD("'bytes'"), "{'a':'test'}", DATA("!two ways")},
+        {"['string','bytes']", "{'bytes':'test'}", DATA("!two ways")},
+        {"{'type':'bytes','logicalType':'decimal','precision':4}", "'2'", DATA("!two ways")},
+        {"['null',{'type':'map','values':{'type':'map','values':'int'}}]", "{'map':{}}", DATA("!two ways")},
+        {"['null','bytes']", "{'bytes':'test'}", DATA("!give --avro-json standard")},
+        {"['null','bytes']", "'YWI='", DATA("\2\4ab")},
+        {"['null','string']", "{'string':'a'}", DATA("\2\2a")},
+        {MONEY, "'10'", DATA("\3\xe8")},
+    };
+    static const struct row standard[] = {
+        {"['null','bytes']", "{'bytes':'test'}", DATA("\2\x08test")},
+        {"['null','bytes']", "null", DATA("\0")},
+        {"['null','bytes']", "'test'", DATA("!name of a branch")},
+        {"['null',{'type':'map','values':'int'}]", "{'map':{'a':1}}", DATA("\2\2\2a\2\0")},
+        {"'bytes'", "'\\u0100'", DATA("!one character for each byte")},
+        {MONEY, "'\\u0027\\u000f'", DATA("\x27\x0f")},
+        {MONEY, "'\\u0027\\u0010'", DATA("!more than 4 digits")},
+    };
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(unknown); i++)
+        check_notation(&unknown[i], STELE_AVRO_JSON_UNKNOWN);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(standard); i++)
+        check_notation(&standard[i], STELE_AVRO_JSON_STANDARD);
+}
+
 static void test_deep_nesting(void **state)
 {
     char json[STELE_VALUE_DEPTH_MAX + 2] = "", data[3 * STELE_CONV_DEPTH_MAX];
@@ -202,6 +240,7 @@ static void test_deep_nesting(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_both_directions), cmocka_unit_test(test_decoding),
-                                       cmocka_unit_test(test_encoding), cmocka_unit_test(test_deep_nesting)};
+                                       cmocka_unit_test(test_encoding), cmocka_unit_test(test_notations),
+                                       cmocka_unit_test(test_deep_nesting)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,6 +22,7 @@ class Registry(ThreadingHTTPServer):
         self.url = f"http{'s' if tls else ''}://127.0.0.1:{self.server_port}"
         self.authorization: str | None = None  # the header that a request must have
         self.failures: dict[str, int] = {}  # the status for a path
+        self.next_failures: list[int] = []  # the statuses for the next requests
         self.requests: list[str] = []
         self.responds = threading.Event()  # while it is clear, requests wait
         self.responds.set()
@@ -66,6 +67,8 @@ class _Handler(BaseHTTPRequestHandler):
         row, serialized = registry.paths.get(unquote(path), ({}, b""))
         if self.headers["Authorization"] != registry.authorization:
             self.respond(401, {"error_code": 401, "message": f"refused: {self.headers['Authorization']}"})
+        elif registry.next_failures:
+            self.respond(registry.next_failures.pop(0), {})
         elif path in registry.failures:
             self.respond(registry.failures[path], {"error_code": registry.failures[path]})
         elif not row:
