@@ -25,12 +25,13 @@ WEEK = 7
 SETTLED_DAY = 3 * WEEK  # a segment rolls after a week and is deleted after another
 
 # By how much a week's lowest figure may exceed the highest one up to SETTLED_DAY: at once, and for each later day.
-# The topic "keep" and the metadata log each gain a segment a week: four files, of which three may stay open.
+# The topic "keep" and the metadata log each gain a segment a week: four files. Three of "keep" may stay open, up to
+# open.files.max. The metadata log keeps 16 files open in all, and its segments until a snapshot is due by size.
 # "keep" also gains an object in the bucket each day.
 GROWTH = {
     "allocated KiB": (128, 4),
     "resident KiB": (8192, 8),  # so much freed memory may stay
-    "descriptors": (30, 6 / WEEK),
+    "descriptors": (30, 3 / WEEK),
     "mappings": (30, 0.5),
     "files": (50, 8 / WEEK),
     "disk KiB": (256, 16),

@@ -5,6 +5,7 @@
 #include "node/core/slowlog.h"
 
 enum { WHEEL_TICK_MS = 1, WHEEL_SLOTS = 20 };
+enum { CONTROL_FILES_MAX = 16 }; /* what the host's descriptor budget reserves for the metadata log */
 
 static const int64_t forever_ms = 3155760000000; /* a hundred years: no monotonic clock gets there */
 
@@ -31,8 +32,9 @@ enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node_con
     if (node->options.retry_window_ms > 0)
         shard->producers.pool.window_ms = node->options.retry_window_ms;
     shard->wheel = stele_timing_wheel_new(env->mem, WHEEL_TICK_MS, WHEEL_SLOTS, stele_env_mono_ms(env));
-    shard->cache = stele_file_cache_new(env, (int)stele_settings_int(node->settings, "open.files.max"),
-                                        stele_settings_int(node->settings, "index.map.bytes.max"));
+    const int files_max =
+        index == STELE_SHARD_CONTROL ? CONTROL_FILES_MAX : (int)stele_settings_int(node->settings, "open.files.max");
+    shard->cache = stele_file_cache_new(env, files_max, stele_settings_int(node->settings, "index.map.bytes.max"));
     if (shard->wheel == NULL || shard->cache == NULL)
         return STELE_NO_MEMORY;
     stele_file_cache_share_maps(shard->cache, node->shards[STELE_SHARD_CONTROL].cache, node->options.shard_count);

@@ -125,7 +125,7 @@ static void start_unlinking(struct stele_metadata_log *mlog)
     if (mlog->unlink_bases != NULL || stele_log_unlink_due(mlog->log) == INT64_MAX)
         return;
     if (stele_log_take_due(mlog->log, stele_env_mono_ms(env), &mlog->unlink_bases, &mlog->unlink_count) != STELE_OK)
-        return; /* the next snapshot takes them too */
+        return; /* the next change tries again */
     mlog->unlink_job = (struct stele_job){.work = unlink_work, .done = unlink_done};
     env->ops->job(env, &mlog->unlink_job);
 }
@@ -139,8 +139,6 @@ static enum stele_err trim(struct stele_metadata_log *mlog)
     if (err == STELE_OK)
         err = stele_log_retain(mlog->log, &deleted);
     mlog->shard->is_changed = true;
-    if (err == STELE_OK)
-        start_unlinking(mlog);
     return stele_log_is_failed(mlog->log) ? err : STELE_OK;
 }
 
@@ -226,6 +224,8 @@ static enum stele_err keep_short(struct stele_metadata_log *mlog)
         mlog->applied_offset < stele_log_end_offset(mlog->log))
         return STELE_OK;
     enum stele_err err = mlog->wants_trim ? trim(mlog) : STELE_OK;
+    if (err == STELE_OK)
+        start_unlinking(mlog); /* also what a truncation or a fetched snapshot has deleted */
     if (err == STELE_OK && mlog->bytes > mlog->snapshot_bytes_max && !mlog->is_snapshotting && !mlog->wants_trim &&
         mlog->bytes != mlog->tried_bytes)
         err = begin_snapshot(mlog);
