@@ -4,6 +4,7 @@ import contextlib
 import json
 import struct
 from pathlib import Path
+from subprocess import DEVNULL
 
 from harness import Cluster, Failure, Node, run_test, wait_for, wire
 
@@ -43,8 +44,9 @@ def limits_keep_out_only_clients(cluster: Cluster) -> None:
 def an_excluded_address_gets_no_reserve(cluster: Cluster) -> None:
     cluster[1].settings |= {"max.connections.per.ip": 0, "max.connections.per.ip.overrides": "127.0.0.2:1"}
     cluster[1].start()
-    cluster.stele("doctor", "--timeout", 200, check=False)
+    doctor = cluster.spawn([cluster[1].program.with_name("stele"), "-b", cluster[1].address, "doctor"], stdout=DEVNULL)
     wait_for("a refusal", lambda: cluster[1].metric("stele_connections_over_max_per_ip_total"))
+    doctor.kill()
     assert cluster[1].metric('stele_requests_total{api="hello"}') == 0
 
 
