@@ -20,12 +20,12 @@
 
 enum { STEP_RECORDS = 500, WAIT_MS = 20, WAITS_MAX = 30000 / WAIT_MS };
 enum { READ_ON_OFFSETS = 1000 }; /* up to this distance, reading on costs less than a new fetch */
-enum { CLOCK_SKEW_MS = 60000 };  /* by which a record may be newer than its letter */
+enum { CLOCK_SKEW_MS = 60000 };  /* by which a record may be newer than a letter with its topic id */
 
 struct line {
     struct stele_cli_words words;
     struct stele_cli_place from, to;
-    bool is_dry_run;
+    bool is_dry_run, trusts_offsets, discards_skipped;
 };
 
 struct reader {
@@ -43,7 +43,8 @@ struct requeue {
     struct stele_group_description *group;
     struct stele_producer *producer;
     struct reader letters, originals;
-    int64_t returned, skipped, others;
+    struct stele_places_topic source; /* of `originals`, looked up once in each step; without an id: not yet */
+    int64_t returned, skipped, others, expired;
 
     int32_t partition; /* of the dead letter topic */
     struct stele_offset_ranges done;
@@ -176,11 +177,44 @@ static bool is_read_by(const struct stele_group_description *group, const struct
     return false;
 }
 
+#define TRUST_ADVICE "; if the offset still has the failed record, as after a restore, add --trust-offsets"
+
+/* Why `original` may be another record than the one that failed; NULL: nothing suggests that. */
+static const char *mismatch_of(const struct requeue *requeue, const struct stele_letter *letter, int64_t letter_ms,
+                               const struct stele_record_view *original)
+{
+    const bool has_id = letter->topic_id[0] != 0;
+    if (has_id && strcmp(letter->topic_id, requeue->source.id) != 0)
+        return "it has no copy, and its topic was created again" TRUST_ADVICE;
+    if (stele_max_i64(original->timestamp, 0) - (has_id ? CLOCK_SKEW_MS : 0) > letter_ms)
+        return "it has no copy, and the record at its offset is newer than the letter" TRUST_ADVICE;
+    return NULL;
+}
+
+static struct stele_result return_original(struct requeue *requeue, const struct stele_letter *letter,
+                                           const struct stele_record_view *record)
+{
+    struct stele_record_view original = {.key = NULL};
+    struct stele_result result = ok;
+    if (requeue->source.id[0] == 0 || strcmp(requeue->originals.topic, letter->topic) != 0)
+        result = stele_places_topic(requeue->client, letter->topic, &requeue->source);
+    if (result.code == 0)
+        result = read_first(requeue, &requeue->originals, letter->topic, (int32_t)letter->partition,
+                            (struct stele_offset_range){letter->offset, letter->offset + 1}, &original);
+    if (result.code == STELE_END || result.code == STELE_OFFSET_OUT_OF_RANGE)
+        return skip(requeue, record->offset, "it has no copy, and its topic no longer has the record");
+    if (result.code != 0)
+        return result;
+    const char *mismatch =
+        requeue->line->trusts_offsets ? NULL : mismatch_of(requeue, letter, record->timestamp, &original);
+    return mismatch != NULL ? skip(requeue, record->offset, mismatch)
+                            : send_record(requeue, letter, record->offset, &original);
+}
+
 static struct stele_result return_letter(struct requeue *requeue, const struct stele_record_view *record)
 {
     struct stele_letter letter;
     struct stele_places_topic topic;
-    struct stele_record_view original = {.key = NULL};
     if (!stele_letter_is_of(record, requeue->group_id)) {
         requeue->others++;
         return ok;
@@ -189,20 +223,18 @@ static struct stele_result return_letter(struct requeue *requeue, const struct s
         return skip(requeue, record->offset, "its headers name no topic, partition and offset");
     if (!is_read_by(requeue->group, &letter)) { /* ACLs also hide a group's offsets */
         const struct stele_result found = stele_places_topic(requeue->client, letter.topic, &topic);
+        char why[400];
+        (void)snprintf(why, sizeof(why),
+                       "the group has no offset in %s/%d; if it should read that partition, %sstart a worker on it",
+                       letter.topic, (int)letter.partition,
+                       found.code != 0 || letter.partition >= topic.partitions ? "create it and " : "");
         return found.code == STELE_TOPIC_AUTHORIZATION_FAILED || found.is_retriable
                    ? found
-                   : skip(requeue, record->offset, "the group does not read the partition that it names");
+                   : skip(requeue, record->offset, why);
     }
     if (record->key != NULL || record->value != NULL)
         return send_record(requeue, &letter, record->offset, record);
-    const struct stele_result result =
-        read_first(requeue, &requeue->originals, letter.topic, (int32_t)letter.partition,
-                   (struct stele_offset_range){letter.offset, letter.offset + 1}, &original);
-    if (result.code == STELE_END || result.code == STELE_OFFSET_OUT_OF_RANGE)
-        return skip(requeue, record->offset, "it has no copy, and its topic no longer has the record");
-    if (result.code == 0 && stele_max_i64(original.timestamp, 0) - CLOCK_SKEW_MS > record->timestamp)
-        return skip(requeue, record->offset, "it has no copy, and the record at its offset is newer than the letter");
-    return result.code == 0 ? send_record(requeue, &letter, record->offset, &original) : result;
+    return return_original(requeue, &letter, record);
 }
 
 /* The progress. From here on, functions return an exit code. */
@@ -231,8 +263,8 @@ static int add_range(const struct requeue *requeue, struct stele_offset_ranges *
     return stele_offset_ranges_add(set, range)
                ? STELE_CLI_DONE
                : stele_cli_fail(requeue->cli, STELE_CLI_FAILED,
-                                "%d separate ranges of %s/%d were returned, which is the limit; leave out --from, or "
-                                "trim the older letters",
+                                "%d separate ranges of %s/%d were returned, which is the limit; leave out --from, and "
+                                "fix the cause of any skipped letters or add --discard-skipped",
                                 STELE_OFFSET_RANGES_MAX, requeue->topic, requeue->partition);
 }
 
@@ -256,13 +288,17 @@ static int save_progress(struct requeue *requeue, struct stele_offset_range rang
     return status;
 }
 
-/* Returns the first letters of a range that is not done. */
-static int step(struct requeue *requeue, struct stele_offset_range range)
+/* Returns the first letters of a range that is not done, up to one that is skipped and kept. `*out_next` is the offset
+ * after the last letter that it has read. */
+static int step(struct requeue *requeue, struct stele_offset_range range, int64_t *out_next)
 {
+    const int64_t returned = requeue->returned, skipped = requeue->skipped;
+    bool keeps_last = false;
     struct stele_offset_range left = range;
     struct stele_offset_ranges trial = requeue->done;
     if (add_range(requeue, &trial, (struct stele_offset_range){range.first, range.first + 1}) != STELE_CLI_DONE)
         return STELE_CLI_FAILED;
+    requeue->source.id[0] = 0;
     for (int i = 0; i < STEP_RECORDS && left.first < left.end && requeue->failure.code == 0 && !is_interrupted; i++) {
         struct stele_record_view record = {.key = NULL};
         struct stele_result result =
@@ -273,12 +309,17 @@ static int step(struct requeue *requeue, struct stele_offset_range range)
             result = return_letter(requeue, &record);
         if (result.code != 0 && result.code != STELE_END)
             note_failure(requeue, offset, &result);
+        keeps_last = requeue->skipped > skipped && !requeue->line->discards_skipped;
+        if (keeps_last)
+            break;
     }
     const struct stele_result flushed = stele_producer_flush(requeue->producer, -1);
     if (flushed.code != 0)
         note_failure(requeue, range.first, &flushed);
-    range.end = stele_min_i64(left.first, requeue->undone_offset);
-    const int status = save_progress(requeue, range);
+    *out_next = left.first;
+    range.end = stele_min_i64(left.first - keeps_last, requeue->undone_offset);
+    /* Other groups' letters between skipped ones must not use up the ranges. */
+    const int status = keeps_last && requeue->returned == returned ? STELE_CLI_DONE : save_progress(requeue, range);
     if (requeue->failure.code == 0)
         return status;
     return stele_cli_fail(
@@ -288,9 +329,24 @@ static int step(struct requeue *requeue, struct stele_offset_range range)
         (long long)requeue->failed_offset + 1);
 }
 
+static void report_expired(struct requeue *requeue, int64_t log_start)
+{
+    struct stele_offset_range gap = stele_offset_ranges_gap(&requeue->done, (struct stele_offset_range){0, log_start});
+    while (gap.first < gap.end) {
+        requeue->expired += gap.end - gap.first;
+        (void)stele_cli_fail(requeue->cli, STELE_CLI_FAILED,
+                             "offsets %lld to %lld of %s/%d were deleted before they were returned; to keep letters "
+                             "longer, raise that topic's retention",
+                             (long long)gap.first, (long long)gap.end - 1, requeue->topic, requeue->partition);
+        gap = stele_offset_ranges_gap(&requeue->done, (struct stele_offset_range){gap.end, log_start});
+    }
+}
+
 static int return_partition(struct requeue *requeue, int64_t log_start, struct stele_offset_range wanted)
 {
     int status = load_progress(requeue);
+    if (status == STELE_CLI_DONE)
+        report_expired(requeue, log_start);
     if (status == STELE_CLI_DONE) /* this also shows before the first record that the progress can be saved */
         status = save_progress(requeue, (struct stele_offset_range){0, log_start});
     while (status == STELE_CLI_DONE) {
@@ -299,7 +355,7 @@ static int return_partition(struct requeue *requeue, int64_t log_start, struct s
             break;
         status = is_interrupted
                      ? stele_cli_fail(requeue->cli, STELE_CLI_FAILED, "interrupted; run the command again to continue")
-                     : step(requeue, gap);
+                     : step(requeue, gap, &wanted.first);
     }
     return status;
 }
@@ -374,11 +430,15 @@ static int show(const struct requeue *requeue)
     stele_document_number(&document, document.root, "returned", requeue->returned);
     stele_document_number(&document, document.root, "skipped", requeue->skipped);
     stele_document_number(&document, document.root, "of_other_groups", requeue->others);
+    stele_document_number(&document, document.root, "expired", requeue->expired);
     const int status = stele_document_show(&document, requeue->cli, STELE_CLI_DONE, view);
-    return requeue->skipped == 0
-               ? status
-               : stele_cli_fail(requeue->cli, STELE_CLI_FAILED, "%lld dead letter%s cannot be returned",
-                                STELE_COUNTED(requeue->skipped));
+    if (requeue->skipped == 0)
+        return requeue->expired > 0 ? STELE_CLI_FAILED : status;
+    return stele_cli_fail(requeue->cli, STELE_CLI_FAILED, "%lld dead letter%s cannot be returned; %s",
+                          STELE_COUNTED(requeue->skipped),
+                          requeue->line->discards_skipped && !requeue->line->is_dry_run
+                              ? "later runs will not try again"
+                              : "run the command again after the fix, or give up with --discard-skipped");
 }
 
 static int requeue_letters(struct requeue *requeue)
@@ -440,6 +500,14 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_PLACE,
      .at = offsetof(struct line, to),
      .help = "only the letters before this time or offset"},
+    {.name = "--trust-offsets",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct line, trusts_offsets),
+     .help = "for a letter without a copy, take whichever record has its offset"},
+    {.name = "--discard-skipped",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct line, discards_skipped),
+     .help = "count the letters that cannot be returned as done"},
     {.name = "--dry-run",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct line, is_dry_run),

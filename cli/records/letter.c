@@ -48,6 +48,8 @@ bool stele_letter_is_of(const struct stele_record_view *record, const char *grou
 
 bool stele_letter_read(const struct stele_record_view *record, struct stele_letter *out_letter)
 {
+    if (!copy_text(record, PREFIX "topic.id", out_letter->topic_id, sizeof(out_letter->topic_id)))
+        out_letter->topic_id[0] = 0;
     return copy_text(record, PREFIX "topic", out_letter->topic, sizeof(out_letter->topic)) &&
            copy_number(record, PREFIX "partition", INT32_MAX, &out_letter->partition) &&
            copy_number(record, PREFIX "offset", INT64_MAX - 1, &out_letter->offset);

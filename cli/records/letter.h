@@ -7,6 +7,7 @@
 /** Where the failed record was. */
 struct stele_letter {
     char topic[256];
+    char topic_id[32]; /* "": the letter has a copy, or is from Kafka or release 0.7 */
     int64_t partition, offset;
 };
 

@@ -111,9 +111,9 @@ def requeue(cluster, *arguments, code=0):
     return json.loads(run(cluster, "group", "requeue", *arguments, "-ojson", code=code).stdout)
 
 
-def write_letters(cluster, to, group, topic, values):
+def write_letters(cluster, to, group, topic, values, *options):
     headers = {"group": group, "topic": topic, "partition": 0, "offset": 0}
-    run(cluster, "produce", to, *(f"-H__dlq.errors.{key}={value}" for key, value in headers.items()), stdin=values)
+    run(cluster, "produce", to, *options, *(f"-H__dlq.errors.{key}={value}" for key, value in headers.items()), stdin=values)
 
 
 def requeueing_ranges(cluster):
@@ -139,6 +139,32 @@ def requeueing_without_copies(cluster):
     assert b"offset 0 of dlq.bare/1: it has no copy" in run(cluster, "group", "requeue", "bare", code=FAILED).stderr
     read = run(cluster, "consume", "bare/1", "--from", 3, "-e", "-f", "%k %s %h\n").stdout
     assert read == b"k b trace=7\nk c trace=7\n", read
+
+
+def requeueing_into_a_recreated_topic(cluster):
+    """Partition 0 of the letters has one as from release 0.7 between two with copies. Partition 1 has two without copies."""
+
+    def counts(*arguments, code=FAILED):
+        report = requeue(cluster, "anew", *arguments, code=code)
+        return report["returned"], report["skipped"], report["expired"]
+
+    failed_queue(cluster, "anew", [b"a", b"b"])
+    write_letters(cluster, "dlq.anew/0", "anew", "anew", b"first\n")
+    write_letters(cluster, "dlq.anew/0", "anew", "anew", b"\n", "-Z")
+    write_letters(cluster, "dlq.anew/0", "anew", "anew", b"second\n")
+    run(cluster, "topic", "delete", "anew")
+    cluster.create_topic("anew", 2)
+    wait_for("the deletion of the offsets", lambda: counts("--dry-run") == (0, 5, 0))
+    assert b"start a worker" in run(cluster, "group", "requeue", "anew", code=FAILED).stderr
+    for partition in 0, 1:
+        run(cluster, "produce", f"anew/{partition}", stdin=b"new\n")
+    run(cluster, "consume", "anew", "--share-group", "anew", "-n", 2)
+    assert [counts(), counts()] == [(2, 3, 0), (0, 3, 0)]
+    assert run(cluster, "consume", "anew/0", "-e").stdout == b"new\nfirst\nsecond\n"
+    assert counts("--trust-offsets", "--to", 1, code=0) == (1, 0, 0)
+    run(cluster, "topic", "trim", "dlq.anew/0", "--before", 3)
+    assert counts("--to", 1) == (0, 0, 1)
+    assert [counts("--discard-skipped"), counts(code=0)] == [(0, 1, 0), (0, 0, 0)]
 
 
 def continuing_a_requeue(cluster):
@@ -303,7 +329,7 @@ def one_node(cluster):
     for part in (
         printing, dead_letters, failing_jobs, unwritten_letters, unusable_letter_topics, unwritable_output,
         bad_jobs_first, rejecting_and_running_letters_again,
-        requeueing_ranges, requeueing_without_copies, continuing_a_requeue,
+        requeueing_ranges, requeueing_without_copies, requeueing_into_a_recreated_topic, continuing_a_requeue,
         signalling_the_job_first, missing_programs, failing_pipeline,
         losing_the_lock, stopping_in_a_job, long_and_killed_jobs, fetching_ahead, at_the_budget, mistakes,
     ):  # fmt: skip

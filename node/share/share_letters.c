@@ -21,7 +21,7 @@
 
 enum {
     CHOSEN_MAX = 256,
-    OWN_HEADERS = 7,
+    OWN_HEADERS = 8,
     BATCH_BYTES = 256 << 10,       /* after which a batch takes no further letter */
     UNPACKED_BYTES_MAX = 32 << 20, /* of a batch from which a job copies letters */
     TIMEOUT_MS = 10000,
@@ -277,7 +277,7 @@ static enum stele_err add_letter(struct share_letters *letters, struct stele_bat
         stele_mem_array(shard->env->mem, STELE_MEM_REQUEST, (size_t)from->header_count + OWN_HEADERS, sizeof(*headers));
     if (headers == NULL)
         return STELE_NO_MEMORY;
-    char number_text[12], offset_text[21], count_text[4];
+    char number_text[12], offset_text[21], count_text[4], id_text[STELE_UUID_TEXT_BYTES];
     (void)snprintf(number_text, sizeof(number_text), "%" PRId32, partition->key.number);
     (void)snprintf(offset_text, sizeof(offset_text), "%" PRId64, letters->offsets[at]);
     (void)snprintf(count_text, sizeof(count_text), "%d", letters->delivery_counts[at]);
@@ -290,6 +290,10 @@ static enum stele_err add_letter(struct share_letters *letters, struct stele_bat
     headers[count++] = text_header(HEADER_PREFIX "message", letters->states[at] == STELE_SHARE_REJECTED
                                                                 ? "Offset rejected by client."
                                                                 : "Offset delivery count exceeded the threshold.");
+    if (from->key == NULL && from->value == NULL) { /* a later topic of this name has other records at the offset */
+        stele_uuid_text(&partition->key.topic_id, id_text);
+        headers[count++] = text_header(HEADER_PREFIX "topic.id", id_text);
+    }
     if (record == NULL && letters->draft.copies_record)
         headers[count++] = text_header(HEADER_PREFIX "copy.omitted",
                                        letters->size == SIZE_HEADERS
