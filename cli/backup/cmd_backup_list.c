@@ -264,14 +264,18 @@ static void add_points(struct stele_document *document, const struct stele_backu
     }
 }
 
-static void view_span(const cJSON *span, bool wants_all)
+/* `home` is what a restore needs for --cluster, or NULL. */
+static void view_span(const cJSON *span, const char *home, bool wants_all)
 {
     char before[STELE_FORMAT_BYTES], after[STELE_FORMAT_BYTES];
     const cJSON *row;
     int count = 0;
     stele_format_time(stele_document_get(span, "before_ms", 0), before);
     stele_format_time(stele_document_get(span, "after_ms", 0), after);
-    (void)printf("\nGone by %s; to get it back, restore --at %s\n", after, before);
+    (void)printf("\nGone by %s; to get it back, restore --at %s", after, before);
+    if (home != NULL)
+        (void)printf(" --cluster=%s", home);
+    (void)puts("");
     cJSON_ArrayForEach(row, cJSON_GetObjectItemCaseSensitive(span, "deleted"))
     {
         if (count++ < ROWS_SHOWN || wants_all)
@@ -288,7 +292,7 @@ static void view_span(const cJSON *span, bool wants_all)
     (void)printf("  That is before the retention changed. For later records too, use --keep-expired --at %s\n", before);
 }
 
-static void view(const struct stele_cli *cli, const cJSON *root, bool wants_all)
+static void view(const struct stele_cli *cli, const cJSON *root, const char *home, bool wants_all)
 {
     static const struct stele_view_column fields[] = {
         {"url", "bucket", STELE_VIEW_TEXT},          {"backup_cluster_id", "cluster", STELE_VIEW_TEXT},
@@ -309,7 +313,7 @@ static void view(const struct stele_cli *cli, const cJSON *root, bool wants_all)
     {
         int *count = has_only_trims(cJSON_GetObjectItemCaseSensitive(span, "deleted")) ? &trim_count : &other_count;
         if ((*count)++ < SPANS_SHOWN || wants_all)
-            view_span(span, wants_all);
+            view_span(span, home, wants_all);
         else
             hidden_count++;
     }
@@ -333,8 +337,11 @@ static int list(const struct stele_cli *cli, const struct line *line)
         add_points(document, &session.backup->source);
         status = add_deletions(&session, line->wants_all);
     }
-    if (status == STELE_CLI_DONE && !stele_document_print(document, cli, &status))
-        view(cli, document->root, line->wants_all);
+    if (status == STELE_CLI_DONE && !stele_document_print(document, cli, &status)) {
+        const struct stele_backup_source *source = &session.backup->source;
+        const bool is_chosen = line->backup.cluster_id != NULL && !line->backup.must_find;
+        view(cli, document->root, is_chosen || source->cluster_count > 1 ? source->home : NULL, line->wants_all);
+    }
     const int64_t corrupt_count = stele_document_get(document->root, "corrupt_snapshots", 0);
     if (status == STELE_CLI_DONE && corrupt_count > 0)
         status = stele_cli_fail(cli, STELE_CLI_FAILED, "%lld of the points %s corrupt, and cannot be restored",

@@ -13,7 +13,7 @@ enum { REPEAT_MS = 5000, EXPLAIN_MS = 3000, CHECK_WATCH_MS = 2000, REASON_BYTES 
 struct line {
     struct stele_cli_words words;
     int64_t timeout_ms;
-    bool checks;
+    bool checks, skips_audit;
 };
 
 /* What one poll has found. */
@@ -179,7 +179,7 @@ static int begin(struct command *command)
         command->goals[i] = log->code == 0 && command->backup->is_enabled ? log->log_end_offset : -1;
         command->tally.has_missing = command->tally.has_missing || lacks_objects(log);
     }
-    return request(command, command->line->checks, &command->metadata_offset);
+    return request(command, !command->line->skips_audit, &command->metadata_offset);
 }
 
 static int poll_once(struct command *command)
@@ -282,7 +282,14 @@ static void view(const struct stele_cli *cli, const cJSON *root)
         (void)printf(
             "The cluster has no backup, so this command has not waited for uploads (tiered partitions: %lld).\n",
             partition_count);
-    if (cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "check_started")))
+    if (!cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "check_started")))
+        (void)puts("The leaders were not asked whether the bucket still has their earlier uploads.");
+}
+
+static void view_check(const struct stele_cli *cli, const cJSON *root)
+{
+    view(cli, root);
+    if (cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "complete")))
         (void)puts("The leaders have looked for missing objects, and none is missing now. Leaders of release 0.7 "
                    "may\nstill be looking: stele doctor reports what they find later.");
 }
@@ -319,17 +326,21 @@ static int show(struct command *command, bool is_late)
                         is_complete(&command->tally) && backup->hidden_count == 0 &&
                             strcmp(backup->writer_state, "stopped") != 0);
     stele_document_flag(document, document->root, "enabled", backup->is_enabled);
-    stele_document_flag(document, document->root, "check_started", command->line->checks);
+    stele_document_flag(document, document->root, "check_started", !command->line->skips_audit);
     stele_document_text(document, document->root, "bucket_id", backup->bucket_id);
     stele_document_known(document, document->root, "snapshot_ms", backup->snapshot_ms);
     stele_document_number(document, document->root, "partitions", command->tally.partition_count);
-    const int status = stele_document_show(document, command->cli, STELE_CLI_DONE, view);
+    const int status =
+        stele_document_show(document, command->cli, STELE_CLI_DONE, command->line->checks ? view_check : view);
     (void)fflush(stdout);
     return status == STELE_CLI_DONE ? conclude(command, is_late) : status;
 }
 
-static int run(const struct stele_cli *cli, void *line)
+static int run(const struct stele_cli *cli, void *parsed)
 {
+    const struct line *line = parsed;
+    if (line->checks && line->skips_audit)
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "give either --check or --skip-audit");
     int status = STELE_CLI_DONE;
     bool is_late = false;
     struct command command = {.cli = cli, .line = line, .client = stele_cli_client(cli, &status)};
@@ -354,7 +365,11 @@ static const struct stele_cli_option options[] = {
     {.name = "--check",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct line, checks),
-     .help = "also make the leaders look for missing objects, and upload them again"},
+     .help = "audit even without a backup, and watch for at least 2 seconds"},
+    {.name = "--skip-audit",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct line, skips_audit),
+     .help = "only upload, and do not look for missing objects"},
     STELE_BACKUP_TIMEOUT_OPTION(struct line, "how long to wait for the uploads (10m)"),
     {.name = NULL},
 };
@@ -368,7 +383,7 @@ const struct stele_cli_command stele_cmd_backup_now = {
         "with 1, and names the partitions and the reason, on a timeout or after 5 seconds of a failure that needs an "
         "operator. An open transaction holds back its partitions. An offline partition, a missing object or a topic "
         "that you may not describe is a failure too. It needs Alter on the cluster, and feature level 8.\n\n"
-        "It also waits for an audit of the bucket, such as that of --check, and for the repair of what that finds. A "
+        "It also has the leaders audit the bucket for missing objects, and waits until they have replaced them. A "
         "cluster with tiered topics but no backup accepts only --check, which then waits for no other upload.",
     .options = options,
     .line_bytes = sizeof(struct line),

@@ -53,6 +53,18 @@ static const char *compare(struct stele_backup_session *session, const struct st
                : problem;
 }
 
+/* The cluster would otherwise report a current backup until its next audit. */
+static void request_audit(const struct stele_cli *cli, struct stele_client *client)
+{
+    const struct stele_result result = stele_backup_alter(client, STELE_ALTER_BACKUP_CHECK, NULL);
+    if (result.code == 0)
+        (void)stele_cli_fail(cli, STELE_CLI_DONE, "the cluster now looks for missing objects; see stele backup status");
+    else
+        (void)stele_cli_fail(cli, STELE_CLI_DONE,
+                             "warning: cannot start an audit, so the cluster may still report a current backup: %s",
+                             result.text);
+}
+
 static int verify(struct stele_backup_session *session, const struct line *line, const struct stele_backup_found *found)
 {
     const struct stele_cli *cli = session->cli;
@@ -75,6 +87,8 @@ static int verify(struct stele_backup_session *session, const struct line *line,
     stele_document_flag(document, document->root, "valid", problem == NULL);
     if (!stele_document_print(document, cli, &status))
         view_result(session, line, problem == NULL);
+    if (found->client != NULL && backup->damage_count > 0)
+        request_audit(cli, found->client);
     return problem == NULL ? status : stele_cli_fail(cli, STELE_CLI_FAILED, "%s", problem);
 }
 
@@ -116,7 +130,7 @@ const struct stele_cli_command stele_cmd_backup_verify = {
         "Without URL, it asks the cluster for its bucket, and searches that as a restore would. It then fails unless "
         "it "
         "finds the cluster's latest snapshot, or if the backup has none of the cluster's records. It lists what is not "
-        "uploaded yet.\n\n" STELE_CLI_TIME_HELP,
+        "uploaded yet. If objects are missing or corrupt, it starts the cluster's audit.\n\n" STELE_CLI_TIME_HELP,
     .options = options,
     .line_bytes = sizeof(struct line),
     .run = run,

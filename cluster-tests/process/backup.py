@@ -179,7 +179,7 @@ def refusals_and_damage(cluster: Cluster) -> None:
 
     (middle,) = bucket.glob(f"*/*/0/*/{10:020}.log")
     middle.unlink()
-    for words in (), (url, "--quick"):
+    for words in (url,), (url, "--quick"):  # without the URL, the cluster would repair it
         done = cluster.stele("backup", "verify", *words, check=False)
         assert done.returncode == 1 and "orders-0, offsets 10 to " in done.stdout and "is missing" in done.stdout, done
         assert "stele backup now --check" in done.stdout, done

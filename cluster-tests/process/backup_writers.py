@@ -209,6 +209,31 @@ def missing_objects(cluster: Cluster) -> None:
     assert restorable(cluster, bucket, bucket_id) == {"clicks": 10, "orders": 20}
 
 
+def an_idle_partition_loses_its_objects(cluster: Cluster) -> None:
+    bucket = start(cluster)
+    cluster.create_topic("orders")
+    produce(cluster, "orders", range(5))
+    bucket_id = cluster.json("backup", "now")["bucket_id"]
+    (folder,) = bucket.glob("*/*/0")
+    shutil.rmtree(folder)
+    assert "were not asked" in cluster.stele("backup", "now", "--skip-audit").stdout
+    cluster.stele("backup", "now")
+    assert cluster.json("backup", "verify")["valid"]
+
+    shutil.rmtree(folder)
+    assert "now looks for missing objects" in refused(cluster, "backup", "verify")
+    wait_for("the repair", lambda: cluster.json("backup", "verify", f"file://{bucket}")["valid"])
+
+    cluster.stele("topic", "delete", "orders")
+    cluster.stele("backup", "now")
+    cluster[1].kill()
+    cluster[1].wipe()
+    cluster.start()  # a second cluster with this URL
+    cluster.stele("backup", "now")
+    assert f"Z --cluster={bucket_id}\n" in cluster.stele("backup", "list", f"file://{bucket}", f"--cluster={bucket_id}").stdout
+
+
+run_test(an_idle_partition_loses_its_objects, size=1, settings=BACKUP, start=False)
 run_test(now_a_deletion_and_a_clean_stop, size=1, settings=BACKUP, start=False)
 run_test(a_cloned_disk_takes_a_new_identity, size=1, settings=BACKUP, start=False)
 run_test(a_rolled_back_disk_with_tiering_alone, size=1, settings=SETTINGS, start=False)
