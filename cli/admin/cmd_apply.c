@@ -107,6 +107,9 @@ static struct stele_result check_nodes(const struct applying *applying)
 static struct stele_result check_shape(const struct stele_apply_topic *topic,
                                        const struct stele_topic_description *found)
 {
+    if (topic->partitions > STELE_PARTITIONS_MAX && (size_t)topic->partitions > found->partition_count)
+        return failure(STELE_INVALID_PARTITIONS, false, "a topic has at most %d partitions, not %d",
+                       STELE_PARTITIONS_MAX, (int)topic->partitions);
     if (topic->partitions > 0 && (size_t)topic->partitions < found->partition_count)
         return failure(STELE_INVALID_PARTITIONS, false,
                        "it has %zu partitions, and the number cannot be reduced to %d; declare %zu, or use a new topic",

@@ -143,6 +143,8 @@ applies 1 '{"topics": [{"name": "orders", "partitions": 2, "config": {"retention
 says 'topic orders: it has 5 partitions, and the number cannot be reduced to 2' 'plain: .*replication factor 3, not 1' \
     'odd: .*retention.sm' 'wide: .*cannot be 4' 'later +created' 'admin: .*sasl.credentials.file' 'user new: .*missing' \
     '6 of 7 items failed'
+applies 1 '{"topics": [{"name": "orders", "partitions": 20000}]}' --dry-run
+says 'at most 10000 partitions'
 applies 5 '{"topics": [{"name": "orders"}, {"name": "early"}]}' --nodes 4 --timeout 0
 says 'orders +unchanged' 'only 3 of 4 nodes'
 applies 1 '{"topics": [{"name": "a", "config": {"message.format.version": "3.0"}},
