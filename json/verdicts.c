@@ -33,6 +33,7 @@ static void add_offset(struct stele_group_tally *tally, const struct stele_commi
                                                .deleted_records = from->window->deleted_records,
                                                .message = from->window->text};
     const struct stele_group_offset offset = {.offset = from->offset,
+                                              .high_watermark = from->high_watermark,
                                               .lag_records = from->lag_records,
                                               .lag_ms = from->lag_ms,
                                               .shares = &window,
@@ -88,6 +89,17 @@ static int code_of_topic(struct stele_client *client, const char *topic)
     return code;
 }
 
+static bool is_offline(struct stele_client *client, const char *topic)
+{
+    struct stele_topic_descriptions *topics = NULL;
+    bool lacks_leader = false;
+    (void)stele_topic_describe(client, (const char *[]){topic, NULL}, &topics);
+    for (size_t i = 0; topics != NULL && topics->topic_count == 1 && i < topics->topics[0]->partition_count; i++)
+        lacks_leader |= topics->topics[0]->partitions[i]->leader_id < 0;
+    stele_topic_descriptions_free(topics);
+    return lacks_leader;
+}
+
 enum stele_letters_cause stele_verdict_of_letter_topic(struct stele_client *client, const char *topic,
                                                        bool is_read_by_group)
 {
@@ -99,7 +111,8 @@ enum stele_letters_cause stele_verdict_of_letter_topic(struct stele_client *clie
                                               .exists = code == 0,
                                               .is_enabled = strcmp(value_of(config, names[0]), "true") == 0,
                                               .is_compacted = strstr(value_of(config, names[1]), "compact") != NULL,
-                                              .is_read_by_group = is_read_by_group};
+                                              .is_read_by_group = is_read_by_group,
+                                              .is_offline = config != NULL && is_offline(client, topic)};
     stele_config_free(config);
     const bool is_known =
         code == 0 || code == STELE_UNKNOWN_TOPIC_OR_PARTITION ||

@@ -23,6 +23,7 @@ void stele_group_tally_add(struct stele_group_tally *tally, const struct stele_g
         tally->uncommitted_count += !tally->is_share;
         return;
     }
+    tally->is_ahead |= !tally->is_share && offset->lag_records == 0 && offset->offset > offset->high_watermark;
     if (tally->records < 0 || offset->lag_records < 0 ||
         __builtin_add_overflow(tally->records, offset->lag_records, &tally->records))
         tally->records = -1;
@@ -32,6 +33,7 @@ void stele_group_tally_add(struct stele_group_tally *tally, const struct stele_g
 enum stele_lag_state stele_lag_judge(const struct stele_group_tally *tally)
 {
     return tally->records < 0             ? STELE_LAG_UNKNOWN
+           : tally->is_ahead              ? STELE_LAG_AHEAD
            : tally->uncommitted_count > 0 ? STELE_LAG_UNCOMMITTED
            : tally->records > 0           ? STELE_LAG_BEHIND
                                           : STELE_LAG_CURRENT;
@@ -39,6 +41,6 @@ enum stele_lag_state stele_lag_judge(const struct stele_group_tally *tally)
 
 const char *stele_lag_state_name(enum stele_lag_state state)
 {
-    static const char *const names[] = {"current", "behind", "uncommitted", "unknown"};
+    static const char *const names[] = {"current", "behind", "uncommitted", "ahead", "unknown"};
     return names[state];
 }

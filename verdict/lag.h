@@ -10,10 +10,11 @@ struct stele_group_tally {
     int64_t records, age_ms;   /* the sum and the maximum over the committed partitions; -1: unknown for one of them */
     int64_t uncommitted_count; /* a consumer group's assigned partitions without a commit */
     int64_t dropped, deleted, archiving; /* the sums over a share group's windows */
+    bool is_ahead;                       /* a commit is above its high watermark */
     bool has_letter_fault;               /* a leader's last attempt to write a dead letter failed */
 };
 
-enum stele_lag_state { STELE_LAG_CURRENT, STELE_LAG_BEHIND, STELE_LAG_UNCOMMITTED, STELE_LAG_UNKNOWN };
+enum stele_lag_state { STELE_LAG_CURRENT, STELE_LAG_BEHIND, STELE_LAG_UNCOMMITTED, STELE_LAG_AHEAD, STELE_LAG_UNKNOWN };
 
 /** The records that failed without a dead letter, and are not delivered again. */
 int64_t stele_window_dropped(const struct stele_share_progress *window);

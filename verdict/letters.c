@@ -17,6 +17,7 @@ static const struct stele_letters_words words[] = {
                                     "did not get the last letter; stele doctor names the cause"},
     [STELE_LETTERS_UNWRITTEN] = {"failing", "unwritten",
                                  "lacks letters that are written only while a member runs; start one"},
+    [STELE_LETTERS_OFFLINE] = {"failing", "offline", "has a partition without a leader; stele doctor names the cause"},
 };
 
 enum stele_letters_cause stele_letters_judge_topic(const struct stele_letters_topic *topic)
@@ -25,6 +26,7 @@ enum stele_letters_cause stele_letters_judge_topic(const struct stele_letters_to
            : !topic->exists          ? STELE_LETTERS_MISSING
            : !topic->is_enabled      ? STELE_LETTERS_NOT_ENABLED
            : topic->is_read_by_group ? STELE_LETTERS_OWN_TOPIC
+           : topic->is_offline       ? STELE_LETTERS_OFFLINE
            : topic->is_compacted     ? STELE_LETTERS_COMPACTED
                                      : STELE_LETTERS_WORK;
 }

@@ -15,11 +15,13 @@ enum stele_letters_cause {
     STELE_LETTERS_COMPACTED = 6,
     STELE_LETTERS_WRITE_FAILED = 7,
     STELE_LETTERS_UNWRITTEN = 8,
+    STELE_LETTERS_OFFLINE = 9,
 };
 
 struct stele_letters_topic {
     bool is_set; /* the group names one */
     bool exists, is_enabled, is_compacted, is_read_by_group;
+    bool is_offline; /* one of its partitions has no leader */
 };
 
 struct stele_letters_words {

@@ -6,7 +6,7 @@ import subprocess
 from collections.abc import Callable
 from typing import Any
 
-from confluent_kafka import Consumer
+from confluent_kafka import Consumer, TopicPartition
 from harness import Cluster, Failure, run_test, wait_for
 
 SETTINGS: dict[str, object] = {
@@ -160,10 +160,17 @@ def lags(cluster: Cluster) -> None:
     cluster.create_topic("t")
     member = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g", "enable.auto.commit": False})
     member.subscribe(["t"])
+
+    def commit_beyond_the_end() -> None:
+        other = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g"})
+        other.commit(offsets=[TopicPartition("t", 0, 500)], asynchronous=False)
+        other.close()
+
     run_table(cluster, [
         (lag, "uncommitted", [lambda: wait_for("the assignment", lambda: member.poll(0.1) or member.assignment())]),
         (lag, "current", [member.close, "group reset-offsets g t --to 0 --create"]),
         (lag, "behind", ["produce t"]),
+        (lag, "ahead", [commit_beyond_the_end]),
     ])  # fmt: skip
 
 
@@ -184,10 +191,15 @@ def a_node_stops(cluster: Cluster) -> None:
     cluster.stele("config", "set", "--cluster", "remote.backup.enable=true")
     run_table(cluster, [
         (letters, "none", ["produce t", "consume t --share-group g -n 1", "partition reassign t/0=3 --wait"]),
+        (letters, "none", [f"topic create dlq.far -p 1 -c {LETTERS}.group.enable=true", "partition reassign dlq.far/0=3 --wait"]),
         (letters, "unchecked", [cluster[3].stop]),
+        (letters, "offline", [f"config set --group g {LETTERS}.topic.name=dlq.far"]),
         (lag, "unknown", []),
         (backup, "unknown no_leader", []),
     ])  # fmt: skip
+    follower = next(node for node in cluster.nodes[:2] if "\nstele_quorum_leads 0" in node.get("/metrics")[1])
+    next(node for node in cluster.nodes[:2] if node is not follower).kill()  # the follower still remembers this leader
+    wait_for("the lost quorum", lambda: metrics(cluster, 'stele_backup_state{state="unknown",cause="no_controller"} 1'))
 
 
 run_test(backups, size=1, settings=SETTINGS, start=False)

@@ -109,7 +109,8 @@ void sample_init(struct sample *sample)
         init_node(sample, id);
     init_topics(sample);
     for (int32_t k = 0; k < SAMPLE_PARTITIONS; k++)
-        sample->offsets[k] = (struct stele_group_offset){.topic = "orders", .partition = k, .offset = 11000};
+        sample->offsets[k] =
+            (struct stele_group_offset){.topic = "orders", .partition = k, .offset = 11000, .high_watermark = 11000};
     sample->description = (struct stele_describe_group_response){
         .member_count = 1, .offsets = sample->offsets, .offset_count = SAMPLE_PARTITIONS};
     sample->group = (struct stele_doctor_group){.id = "billing", .description = &sample->description};

@@ -74,6 +74,8 @@ enum stele_letters_cause stele_share_letters_cause(struct stele_shard *shard, co
     facts.exists = true;
     facts.is_enabled = copy->takes_dead_letters;
     facts.is_compacted = copy->has_policy ? copy->is_compacted : shard->node->limits.compacts_by_default;
+    for (size_t i = 0; i < topic->partition_count; i++)
+        facts.is_offline |= topic->partitions[i].leader_id < 0;
     for (size_t i = 0; i < offset_count; i++)
         facts.is_read_by_group |= stele_uuid_equal(&offsets[i].topic_id, &topic->topic_id);
     return stele_letters_judge_topic(&facts);

@@ -161,7 +161,7 @@ static void take_backup(struct stele_observation *observation)
     const bool is_serving = active->node->phase == STELE_PHASE_SERVING;
     if (active->node->options.bucket == NULL || (is_serving && !stele_bucket_round_backs_up(active)))
         observation->backup.cause = STELE_RESTORE_NOT_ENABLED;
-    else if (!is_serving || observation->views.quorum_leader == STELE_NO_NODE)
+    else if (!is_serving || observation->views.quorum_lost || observation->views.quorum_leader == STELE_NO_NODE)
         observation->backup = stele_restore_judge_controller(NULL);
     else if (active->is_active && observation->uploader != NULL)
         observation->backup = stele_snapshot_uploader_judge(observation->uploader);
