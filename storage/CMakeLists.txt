@@ -55,6 +55,7 @@ stele_module(storage
         log/log_extent.c
         log/log_flush.c
         log/log_point.c
+        log/log_point_read.c
         log/log_prune.c
         log/log_read.c
         log/log_slice.c

@@ -4,6 +4,7 @@
 #include "base/guard.h"
 #include "base/vfs_dir.h"
 #include "storage/files/point_file.h"
+#include "storage/log/log_point_read.h"
 #include "storage/log/log_struct.h"
 
 #include <string.h>
@@ -59,10 +60,8 @@ static bool describe(const struct stele_log *log, struct stele_segment *seg, str
 
 static bool may_have_point(const struct stele_log *log, const struct stele_segment *seg)
 {
-    const bool is_intact = log->damaged_count == 0 && seg->joint_count == 0 && seg->hidden_timestamp < 0;
     const bool is_known = seg->last.end == seg->bytes && seg->is_max_known && seg->txns.is_loaded;
-    return is_intact && is_known && seg->base_offset >= log->compaction.state.gaps_below &&
-           stele_log__is_worth_a_point(log, seg->bytes);
+    return is_known && stele_point_is_allowed(log, seg);
 }
 
 void stele_log__take_point(struct stele_log *log, struct stele_segment_sync *sync, struct stele_point_write *out)

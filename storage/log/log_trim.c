@@ -5,6 +5,7 @@
 #include "storage/files/checkpoint.h"
 #include "storage/files/deletion_mark.h"
 #include "storage/files/resync.h"
+#include "storage/log/log_point_read.h"
 #include "storage/log/log_struct.h"
 #include "storage/log/log_tiered.h"
 #include "storage/log/log_warm.h"
@@ -86,7 +87,7 @@ static enum stele_err skip_corrupt(struct stele_log *log, struct stele_scan *sca
     return stele_scan_resync(scan, log->segments[at]->base_offset);
 }
 
-static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, int at, int64_t to)
+static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, int at, int64_t pos, int64_t to)
 {
     struct stele_segment *seg = log->segments[at];
     struct stele_file *file = NULL;
@@ -94,7 +95,7 @@ static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, int
     enum stele_err err = stele_cached_file_pin(seg->file, &file);
     if (err != STELE_OK)
         return err;
-    err = stele_scan_start(scan, file, 0, seg->bytes);
+    err = stele_scan_start(scan, file, pos, seg->bytes);
     while (err == STELE_OK) {
         err = stele_scan_next(scan, &batch);
         if (err == STELE_CORRUPT) {
@@ -124,27 +125,36 @@ bool stele_log__is_snapshot_stale(const struct stele_log *log, const struct stel
 }
 
 /* A snapshot below the log start offset counts too: that offset may fall back after a crash. */
+static enum stele_err replay_from_snapshot(struct stele_log *log, struct stele_scan *scan, int64_t snapshot, int64_t to)
+{
+    int64_t from = log->segments[0]->base_offset;
+    enum stele_err err = snapshot >= from ? stele_log__load_snapshot(log, log->producers, snapshot) : STELE_NOT_FOUND;
+    if (err != STELE_OK && err != STELE_CORRUPT && err != STELE_NOT_FOUND)
+        return err;
+    if (err == STELE_OK && !stele_log__is_snapshot_stale(log, log->producers, snapshot, log->log_start_offset))
+        from = snapshot;
+    else
+        stele_producers_clear(log->producers, from);
+    stele_producers_resume_epoch(log->producers, stele_epoch_cache_epoch_at(&log->epochs, from - 1));
+    err = STELE_OK;
+    for (int at = stele_log__floor(log, from); at < log->segment_count && err == STELE_OK; at++)
+        err = replay(log, scan, at, 0, to);
+    return err;
+}
+
+/* This runs on the event loop, often just after a start that has read nothing below the stored recovery point. */
 static enum stele_err rebuild_producers(struct stele_log *log, int64_t offset)
 {
     struct snapshot_search search = {.log = log, .target = offset, .best = -1};
     struct stele_scan scan;
     enum stele_err err = log->env->vfs->ops->list(log->env->vfs, log->dir, see_name, &search);
-    int64_t from = log->segments[0]->base_offset;
     if (err != STELE_OK)
         return err;
-    err = search.best >= from ? stele_log__load_snapshot(log, log->producers, search.best) : STELE_NOT_FOUND;
-    if (err != STELE_OK && err != STELE_CORRUPT && err != STELE_NOT_FOUND)
-        return err;
-    if (err == STELE_OK && !stele_log__is_snapshot_stale(log, log->producers, search.best, log->log_start_offset))
-        from = search.best;
-    else
-        stele_producers_clear(log->producers, from);
-    stele_producers_resume_epoch(log->producers, stele_epoch_cache_epoch_at(&log->epochs, from - 1));
     log->last_snapshot = search.best;
     stele_scan_init(&scan, log->env->mem);
-    err = STELE_OK;
-    for (int at = stele_log__floor(log, from); at < log->segment_count && err == STELE_OK; at++)
-        err = replay(log, &scan, at, offset);
+    const int64_t pos = stele_point_load_latest(log, &scan);
+    err = pos > 0 ? replay(log, &scan, log->segment_count - 1, pos, offset)
+                  : replay_from_snapshot(log, &scan, search.best, offset);
     stele_scan_deinit(&scan);
     stele_log__pass_deleted(log, log->producers, log->log_start_offset, offset);
     stele_producers_set_map_end(log->producers, offset);

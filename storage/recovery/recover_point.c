@@ -1,22 +1,13 @@
 /* Finds the stored recovery point from which a scan may resume. The invariants are in storage/log/log_point.h. */
 #include "base/crc32c.h"
 #include "base/guard.h"
-#include "storage/files/resync.h"
+#include "storage/log/log_point_read.h"
 #include "storage/recovery/recover.h"
 
 enum {
     GUARD_POINT_NEEDS_MANIFEST = 2804,
-    GUARD_POINT_NEEDS_ITS_BATCH = 2805,
     GUARD_POINT_NEEDS_ITS_INDEXES = 2806,
     GUARD_DAMAGE_IGNORES_POINT = 2807,
-};
-enum { FILE_BYTES_MAX = 1 << 30 };
-
-/* All zero: none. */
-struct found_point {
-    struct stele_stored_point point;
-    uint8_t *bytes; /* the whole file; owned */
-    size_t count;
 };
 
 /* A process reopens a log only after a fault. */
@@ -38,31 +29,6 @@ static bool is_confirmed(const struct stele_recovery *rec, const struct stele_st
     return point->offset > rec->start && point->salvage_id == rec->facts.known.salvage_id &&
            (point->offset <= stele_min_i64(synced, rec->bounds.durable_end) ||
             !STELE_GUARD(GUARD_POINT_NEEDS_MANIFEST));
-}
-
-/* Logs that have a batch with the same offset and leader epoch have the same batches before it. CORRUPT: another. */
-static enum stele_err check_batch(struct stele_recovery *rec, const struct stele_segment *seg,
-                                  const struct stele_stored_point *point)
-{
-    const struct stele_header_sum sum = {(int32_t)point->sum_bytes, (uint32_t)point->sum_crc};
-    struct stele_file *file = NULL;
-    struct stele_scanned batch;
-    if (point->pos > seg->bytes || stele_header_sum_differs(&sum, &seg->sum))
-        return STELE_CORRUPT;
-    enum stele_err err = stele_cached_file_pin(seg->file, &file);
-    if (err != STELE_OK)
-        return err;
-    err = stele_scan_start(&rec->scan, file, point->last_pos, point->pos);
-    if (err == STELE_OK)
-        err = stele_scan_next(&rec->scan, &batch);
-    stele_cached_file_unpin(seg->file);
-    if (err != STELE_OK)
-        return err;
-    const bool is_same = batch.pos + batch.bytes == point->pos && batch.header.crc == point->last_crc &&
-                         stele_batch_last_offset(&batch.header) + 1 == point->offset &&
-                         batch.header.partition_leader_epoch == point->last_epoch &&
-                         stele_epoch_cache_epoch_at(&rec->epochs, point->offset - 1) == point->last_epoch;
-    return is_same || !STELE_GUARD(GUARD_POINT_NEEDS_ITS_BATCH) ? STELE_OK : STELE_CORRUPT;
 }
 
 /* As in a sealed segment, a lookup verifies the other entries when it uses them. */
@@ -99,7 +65,7 @@ static enum stele_err judge(struct stele_recovery *rec, struct stele_segment *se
         [STELE_POINT_SUSPECT] = is_suspect(rec, seg), [STELE_POINT_UNCONFIRMED] = !is_confirmed(rec, point)};
     enum stele_err err = STELE_OK;
     if (stele_recovery_decide(STELE_SITE_POINT, facts)->action == STELE_ACTION_KEEP) {
-        err = check_batch(rec, seg, point);
+        err = stele_point_check_batch(point, seg, &rec->epochs, &rec->scan);
         facts[STELE_POINT_OTHER_BATCH] = err == STELE_CORRUPT;
         if (err == STELE_OK)
             err = check_indexes(seg, point);
@@ -108,29 +74,15 @@ static enum stele_err judge(struct stele_recovery *rec, struct stele_segment *se
     return stele_recovery_decide(STELE_SITE_POINT, facts)->action == STELE_ACTION_KEEP ? err : STELE_CORRUPT;
 }
 
-/* CORRUPT: the slot has no valid point. The caller frees the bytes after an error too. */
-static enum stele_err read_slot(const struct stele_recovery *rec, int slot, struct found_point *out)
-{
-    char path[STELE_PATH_BYTES];
-    int entries = 0;
-    enum stele_err err = stele_path_join(path, rec->open->dir, stele_point_file_name(slot));
-    if (err == STELE_OK)
-        err = stele_stored_read_whole(rec->env->vfs, rec->env->mem, STELE_MEM_LOG, path, FILE_BYTES_MAX, &out->bytes,
-                                      &out->count);
-    if (err != STELE_OK || !stele_point_file_parse(out->bytes, out->count, &out->point))
-        return err == STELE_NO_MEMORY ? err : STELE_CORRUPT;
-    return stele_snapshot_check(out->bytes + STELE_POINT_HEADER_BYTES, out->count - STELE_POINT_HEADER_BYTES, &entries);
-}
-
 /* The segment's latest point that counts, which the log's next one will spare. The caller frees the bytes. */
-static enum stele_err find(struct stele_recovery *rec, struct stele_segment *seg, struct found_point *best)
+static enum stele_err find(struct stele_recovery *rec, struct stele_segment *seg, struct stele_found_point *best)
 {
     enum stele_err err = STELE_OK;
     if (!stele_log__is_worth_a_point(rec->log, seg->bytes))
         return STELE_OK;
     for (int slot = 0; slot < STELE_POINT_SLOTS && (err == STELE_OK || err == STELE_CORRUPT); slot++) {
-        struct found_point found = {.bytes = NULL};
-        err = read_slot(rec, slot, &found);
+        struct stele_found_point found = {.bytes = NULL};
+        err = stele_point_read(rec->log, slot, &found);
         if (err == STELE_OK)
             err = found.point.segment_base == seg->base_offset && found.point.pos > best->point.pos
                       ? judge(rec, seg, &found.point)
@@ -145,21 +97,17 @@ static enum stele_err find(struct stele_recovery *rec, struct stele_segment *seg
 }
 
 /* CORRUPT: the snapshot is invalid, and the segment is unchanged. */
-static enum stele_err apply(struct stele_recovery *rec, struct stele_segment *seg, const struct found_point *found)
+static enum stele_err apply(struct stele_recovery *rec, struct stele_segment *seg,
+                            const struct stele_found_point *found)
 {
     const struct stele_stored_point *point = &found->point;
-    enum stele_err err = stele_producers_load(rec->log->producers, found->bytes + STELE_POINT_HEADER_BYTES,
-                                              found->count - STELE_POINT_HEADER_BYTES, point->offset);
+    enum stele_err err = stele_point_load(found, rec->log, seg);
     if (err == STELE_OK)
         err = stele_index_keep(&seg->offsets, point->offsets.count);
     if (err == STELE_OK)
         err = stele_index_keep(&seg->times, point->times.count);
     if (err != STELE_OK)
         return err;
-    stele_producers_resume_epoch(rec->log->producers, (int32_t)point->last_epoch);
-    if (seg->sum.bytes < point->sum_bytes)
-        seg->sum = (struct stele_header_sum){(int32_t)point->sum_bytes, (uint32_t)point->sum_crc};
-    seg->last = (struct stele_segment_last){(int32_t)point->last_pos, (int32_t)point->pos, (uint32_t)point->last_crc};
     seg->first_timestamp = point->first_timestamp;
     seg->max_timestamp = point->max_timestamp;
     seg->offset_of_max_timestamp = point->offset_of_max_timestamp;
@@ -171,7 +119,7 @@ static enum stele_err apply(struct stele_recovery *rec, struct stele_segment *se
 enum stele_err stele_recovery_resume(struct stele_recovery *rec, int at, struct stele_stored_point *out_point)
 {
     struct stele_segment *seg = rec->log->segments[at];
-    struct found_point found = {.bytes = NULL};
+    struct stele_found_point found = {.bytes = NULL};
     /* Any other scan is due to something that is wrong with the files. */
     const bool is_due_to_crash = !rec->open->was_clean && at == stele_log__floor(rec->log, rec->open->recovery_point);
     enum stele_err err = is_due_to_crash ? find(rec, seg, &found) : STELE_OK;
@@ -186,7 +134,7 @@ enum stele_err stele_recovery_resume(struct stele_recovery *rec, int at, struct 
 enum stele_err stele_recovery_plan_point(struct stele_recovery *rec)
 {
     struct stele_segment *seg = stele_log__active(rec->log);
-    struct found_point found = {.bytes = NULL};
+    struct stele_found_point found = {.bytes = NULL};
     const enum stele_err err = rec->is_clean ? find(rec, seg, &found) : STELE_OK;
     stele_mem_free(rec->env->mem, found.bytes);
     stele_log__count_for_point(rec->log, rec->is_clean ? seg->bytes - found.point.pos : rec->report.bytes_scanned);

@@ -206,6 +206,92 @@ static void test_a_failure_in_recovery_loses_nothing(void **state)
     world_leave(w, &before);
 }
 
+static const struct stele_vfs_ops *disk_ops;
+static size_t bytes_read;
+
+static enum stele_err count_read(struct stele_file *file, void *bytes, size_t count, int64_t pos, size_t *out_count)
+{
+    bytes_read += count;
+    return disk_ops->pread(file, bytes, count, pos, out_count);
+}
+
+static size_t bytes_read_to_truncate(struct log_world *w, int64_t offset)
+{
+    disk_ops = world_vfs(w)->ops;
+    struct stele_vfs_ops ops = *disk_ops;
+    ops.pread = count_read;
+    bytes_read = 0;
+    world_vfs(w)->ops = &ops;
+    const enum stele_err err = stele_log_truncate(w->log, offset);
+    world_vfs(w)->ops = disk_ops;
+    assert_ok(err);
+    return bytes_read;
+}
+
+/* A leader that was killed truncates its uncommitted tail as soon as it follows. */
+static void test_a_truncation_replays_from_the_point(void **state)
+{
+    enum { LATER = POINT + 5000 };
+    struct log_world *w = *state;
+    w->open.config.segment_index_bytes = 1 << 20;
+    crash(w, POINT, POINT);
+    world_append(w, LATER - POINT, 0);
+    store_point(w);
+    stele_log_set_high_watermark(w->log, LATER);
+    for (int kept = 0; kept < 2; kept++) {
+        struct world_standing before;
+        world_stand(w, &before);
+        const struct stele_segment was = *stele_log_segment(w->log, 0);
+        world_append_abort(w, 2);
+        world_append_txn(w, 3, 0);
+        crash(w, LATER, LATER);
+        assert_in_range(bytes_read_to_truncate(w, LATER + kept), 1, was.bytes / 10);
+        assert_memory_equal(&stele_log_segment(w->log, 0)->sum, &was.sum, sizeof(was.sum));
+        assert_memory_equal(&stele_log_segment(w->log, 0)->last, &was.last, sizeof(was.last));
+        check_standing(w, &before);
+        world_leave(w, &before);
+        world_append_txn(w, 2, 1 + kept);
+    }
+}
+
+static void test_a_truncation_keeps_an_uncommitted_marker_unstable(void **state)
+{
+    struct log_world *w = *state;
+    world_append(w, 1, 0);
+    stele_log_set_high_watermark(w->log, 11);
+    assert_ok(stele_log_truncate(w->log, POINT));
+    assert_int_equal(stele_producers_first_unstable(stele_log_producers(w->log)), 10);
+}
+
+static void test_a_truncation_ignores_a_point_of_another_history(void **state)
+{
+    struct log_world *w = *state;
+    assert_ok(stele_log_truncate(w->log, 12));
+    world_append(w, POINT, 1);
+    stele_log_set_high_watermark(w->log, POINT);
+    assert_ok(stele_log_truncate(w->log, POINT));
+    assert_false(stele_producers_has(stele_log_producers(w->log), 2));
+}
+
+/* The point has only each producer's last batch. */
+static void test_a_retry_from_below_the_point_is_not_stored_twice(void **state)
+{
+    struct log_world *w = *state;
+    for (int sequence = 1; sequence <= 10; sequence++)
+        world_append_txn(w, 2, sequence);
+    store_point(w);
+    crash(w, POINT + 10, POINT + 10);
+    for (int round = 0; round < 2; round++) {
+        for (int sequence = 6; sequence <= 10; sequence++) {
+            const struct stele_batch_options options = world_options(2, sequence, STELE_BATCH_TRANSACTIONAL);
+            assert_ok(world_put(w, world_build(w, &options, POINT + sequence - 1), STELE_ORIGIN_CLIENT, 0));
+        }
+        assert_int_equal(stele_log_end_offset(w->log), POINT + 10);
+        world_append(w, 1, 0);
+        assert_ok(stele_log_truncate(w->log, POINT + 10));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -221,6 +307,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_corruption_below_the_point_is_found_later_and_stays_known, set_up,
                                         world_tear_down),
         cmocka_unit_test_setup_teardown(test_a_failure_in_recovery_loses_nothing, set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_truncation_replays_from_the_point, set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_truncation_keeps_an_uncommitted_marker_unstable, set_up,
+                                        world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_truncation_ignores_a_point_of_another_history, set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_retry_from_below_the_point_is_not_stored_twice, set_up, world_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
