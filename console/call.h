@@ -48,7 +48,7 @@ static inline bool stele_console_is_offline(const struct stele_partition_descrip
 
 static inline bool stele_console_is_under_replicated(const struct stele_partition_description *partition)
 {
-    return stele_verdict_of_replicas(partition, false).is_under_replicated;
+    return stele_verdict_of_replicas(partition, false).lacks_replica;
 }
 
 /* The handlers. Each fills the document's root. */

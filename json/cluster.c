@@ -6,7 +6,7 @@
 
 /* Counts over all topics. */
 struct health {
-    int64_t topics, partitions, leaderless, lagging, moving;
+    int64_t topics, partitions, leaderless, lagging, under_replicated, moving;
 };
 
 static void count_partitions(struct health *health, const struct stele_topic_descriptions *topics)
@@ -18,7 +18,9 @@ static void count_partitions(struct health *health, const struct stele_topic_des
         for (size_t at = 0; at < topic->partition_count; at++) {
             const struct stele_partition_description *partition = topic->partitions[at];
             health->leaderless += partition->leader_id < 0;
-            health->lagging += stele_verdict_of_replicas(partition, false).is_under_replicated;
+            const struct stele_replicas_verdict verdict = stele_verdict_of_replicas(partition, false);
+            health->lagging += verdict.lacks_replica;
+            health->under_replicated += verdict.is_under_replicated;
             health->moving += partition->adding_count > 0 || partition->removing_count > 0;
         }
     }
@@ -72,6 +74,7 @@ void stele_json_cluster(struct stele_document *document, const struct stele_clus
     stele_document_number(document, root, "partitions", health.partitions);
     stele_document_number(document, root, "leaderless_partitions", health.leaderless);
     stele_document_number(document, root, "lagging_partitions", health.lagging);
+    stele_document_number(document, root, "under_replicated_online", health.under_replicated);
     stele_document_number(document, root, "moving_partitions", health.moving);
     cJSON *list = stele_document_list(document, root, "nodes");
     for (size_t i = 0; i < cluster->member_count; i++)

@@ -25,5 +25,6 @@ struct stele_replicas_verdict stele_replicas_judge(const struct stele_replicas_f
                         : lacks_any                                       ? "under_replicated"
                         : facts->adding_count + facts->removing_count > 0 ? "reassigning"
                                                                           : "online";
-    return (struct stele_replicas_verdict){.state = state, .is_under_replicated = lacks_any};
+    return (struct stele_replicas_verdict){
+        .state = state, .lacks_replica = lacks_any, .is_under_replicated = lacks_any && facts->has_leader};
 }

@@ -15,7 +15,8 @@ struct stele_replicas_facts {
 
 struct stele_replicas_verdict {
     const char *state; /* "offline", "unknown", "under_replicated", "reassigning" or "online": the first that applies */
-    bool is_under_replicated; /* a replica is missing; also in the first two states */
+    bool lacks_replica;       /* in any state */
+    bool is_under_replicated; /* it lacks one, and is not offline */
 };
 
 /** Whether `replicas[index]` should be in the ISR and is not. One that a reassignment adds need not be. */

@@ -35,7 +35,7 @@ static const struct stele_log_description *find_log(struct cursor *cursor, const
 static bool is_ailing(const struct stele_partition_description *partition, const struct stele_log_description *log)
 {
     return partition->code != 0 || partition->leader_id < 0 ||
-           stele_verdict_of_replicas(partition, false).is_under_replicated || partition->is_recovering ||
+           stele_verdict_of_replicas(partition, false).lacks_replica || partition->is_recovering ||
            partition->adding_count > 0 || log == NULL || log->code != 0;
 }
 
@@ -48,7 +48,7 @@ static bool matches(const struct describe *options, const struct stele_partition
                     const struct stele_log_description *log)
 {
     return (options->only_ailing && is_ailing(partition, log)) ||
-           (options->only_under_replicated && stele_verdict_of_replicas(partition, false).is_under_replicated) ||
+           (options->only_under_replicated && stele_verdict_of_replicas(partition, false).lacks_replica) ||
            (options->only_unavailable && (partition->leader_id < 0 || log == NULL || log->code != 0));
 }
 

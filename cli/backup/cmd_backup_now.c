@@ -91,6 +91,22 @@ static bool lacks_objects(const struct stele_log_description *log)
     return stele_verdict_of_log(NULL, log, -1).cause == STELE_RESTORE_OBJECTS_MISSING;
 }
 
+/* The offsets below `goal` that a restore would lose if it ended the log at `saved_end`. */
+static int64_t count_lost(int64_t start_offset, int64_t goal, int64_t saved_end)
+{
+    const struct stele_restore_partition facts = {
+        .has_leader = true, .start_offset = start_offset, .end_offset = goal, .saved_end = saved_end};
+    return stele_max_i64(stele_restore_judge_partition(NULL, &facts).lost_offsets, 0);
+}
+
+/* Whether the controller's end offsets tell what a restore would have. Hidden topics are reported at the end. */
+static bool has_known_ends(const struct stele_backup_description *backup)
+{
+    struct stele_backup_description visible = *backup;
+    visible.hidden_count = 0;
+    return stele_verdict_of_controller(&visible).lost_offsets >= 0;
+}
+
 /* `saved_end` is where a restore would end the log; -1: the backup lacks the partition. */
 static void judge_partition(struct command *command, cJSON *list, const struct stele_log_description *log,
                             int64_t *inout_goal, int64_t saved_end)
@@ -107,7 +123,7 @@ static void judge_partition(struct command *command, cJSON *list, const struct s
     const int64_t uploaded_end = log->tier != NULL ? log->tier->end_offset : 0;
     tally->has_lasting = explain(log, *inout_goal, reason) || tally->has_lasting;
     tally->waiting_count++;
-    tally->waiting_offsets += stele_max_i64(*inout_goal - stele_max_i64(uploaded_end, log->log_start_offset), 0);
+    tally->waiting_offsets += count_lost(stele_max_i64(log->log_start_offset, 0), *inout_goal, uploaded_end);
     tally->uploaded_offsets += stele_min_i64(uploaded_end, *inout_goal);
     cJSON *row = stele_document_row(&command->document, list);
     stele_document_text(&command->document, row, "topic", log->topic);
@@ -125,7 +141,7 @@ static void judge_all(struct command *command)
     stele_document_init(&command->document);
     cJSON *list = stele_document_list(&command->document, command->document.root, "waiting");
     command->tally =
-        (struct tally){.has_snapshot = backup->is_enabled ? backup->has_end_offsets && !backup->is_unverified &&
+        (struct tally){.has_snapshot = backup->is_enabled ? has_known_ends(backup) &&
                                                                 backup->snapshot_offset > command->metadata_offset
                                                           : strcmp(backup->writer_state, "unclaimed") != 0};
     for (size_t i = 0; i < command->first->log_count; i++) {

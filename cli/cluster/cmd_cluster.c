@@ -21,7 +21,7 @@ static void view_cluster(const struct stele_cli *cli, const cJSON *root)
         {"topics", "topics", STELE_VIEW_TEXT},
         {"partitions", "partitions", STELE_VIEW_TEXT},
         {"leaderless_partitions", "offline partitions", STELE_VIEW_TEXT},
-        {"lagging_partitions", "under-replicated partitions", STELE_VIEW_TEXT},
+        {"under_replicated_online", "under-replicated partitions", STELE_VIEW_TEXT},
         {"moving_partitions", "reassigning partitions", STELE_VIEW_TEXT},
         {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column columns[] = {{"node", "NODE", STELE_VIEW_COUNT},

@@ -72,8 +72,8 @@ def lag(cluster: Cluster) -> list[object]:
 def under_replicated(cluster: Cluster) -> list[object]:
     findings = [row for row in cli(cluster, "doctor")["findings"] if row["rule"] in ("under_replicated", "under_min_isr")]
     return [
-        cli(cluster, "cluster", "status")["lagging_partitions"],
-        sum(topic["under_replicated_partitions"] for topic in console(cluster, "topics")["topics"]),
+        int(re.findall(r"under-replicated partitions +(\d+)", cluster.stele("cluster", "status").stdout)[0]),
+        console(cluster, "cluster").get("under_replicated_online"),
         sum(row["subject_count"] for row in findings),
         sum(map(int, metrics(cluster, r"stele_under_replicated_partitions (\d+)"))),
     ]
@@ -131,6 +131,8 @@ def backups(cluster: Cluster) -> None:
         (backup, "current none", ["topic trim t/0 --before 1", "backup now"]),
         (backup, "failing snapshot_fails", [lose_snapshots]),
         (backup, "current none", [(home / "metadata").unlink, "backup now"]),
+        (backup, "current none", [cluster[1].stop, cluster.start]),  # snapshots no longer follow changes at once
+        (backup, "behind new_partition", ["topic create new -p 1"]),
         (backup, "failing other_writer", [(home / "writers" / f"stopped-{1:010}-{1:010}").touch, request]),
     ])  # fmt: skip
 
@@ -196,10 +198,18 @@ def a_node_stops(cluster: Cluster) -> None:
         (letters, "offline", [f"config set --group g {LETTERS}.topic.name=dlq.far"]),
         (lag, "unknown", []),
         (backup, "unknown no_leader", []),
+        (under_replicated, 3, []),  # not t and dlq.far, which are offline
     ])  # fmt: skip
-    follower = next(node for node in cluster.nodes[:2] if "\nstele_quorum_leads 0" in node.get("/metrics")[1])
-    next(node for node in cluster.nodes[:2] if node is not follower).kill()  # the follower still remembers this leader
-    wait_for("the lost quorum", lambda: metrics(cluster, 'stele_backup_state{state="unknown",cause="no_controller"} 1'))
+    assert cli(cluster, "cluster", "status")["lagging_partitions"] == 5
+    assert "t" in [row["name"] for row in cli(cluster, "topic", "describe", "--under-replicated")["topics"]]
+    run_table(cluster, [
+        (backup, "current none", [cluster.start, "backup now"]),
+        (backup, "superseded log_lost_records", [lambda: cluster.replace_disk(cluster[3])]),
+    ])  # fmt: skip
+    controller = cluster.controller()
+    for node in controller, cluster.others(controller)[0]:
+        node.kill()  # the last node still remembers the controller
+    wait_for("no_controller", lambda: metrics(cluster, r'stele_backup_state{state="unknown",cause="no_controller"} 1'))
 
 
 run_test(backups, size=1, settings=SETTINGS, start=False)

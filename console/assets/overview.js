@@ -26,7 +26,7 @@ const NODE_STATES = { well: ['Online', 'good'], leaving: ['Shutting down', 'warn
 /** @param {Cluster} cluster */
 function counts(cluster) {
   const online = cluster.nodes.filter((node) => node.state === 'well').length;
-  const { lagging_partitions: underReplicated, leaderless_partitions: offline } = cluster;
+  const { under_replicated_online: underReplicated, leaderless_partitions: offline } = cluster;
   return [
     cluster.local &&
       notice(

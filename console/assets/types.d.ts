@@ -25,6 +25,7 @@ export interface Cluster {
   local: boolean;
   leaderless_partitions: number;
   lagging_partitions: number;
+  under_replicated_online: number;
   moving_partitions: number;
   nodes: Member[];
 }
