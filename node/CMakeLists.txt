@@ -68,6 +68,7 @@ stele_module(node
         backup/broker_defaults.c
         backup/bucket_round.c
         backup/chain_walk.c
+        backup/deletion_upload.c
         backup/predecessor.c
         backup/read_ahead.c
         backup/restored_dir.c

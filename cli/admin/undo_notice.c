@@ -6,16 +6,14 @@
 #include "cli/common/options.h"
 #include "host/system/clock.h"
 
+#include <stdlib.h>
 #include <string.h>
-
-enum { UPLOAD_WAIT_MS = 10000, POLL_MS = 100 };
 
 void stele_undo_notice_init(struct stele_undo_notice *notice, const struct stele_cli *cli)
 {
     static const struct stele_setting settings[] = {
         {"client.id", "stele"}, {"request.timeout.ms", "3000"}, {NULL, NULL}};
-    *notice = (struct stele_undo_notice){.client = stele_cli_side_client(cli, cli->bootstrap, settings),
-                                         .wait_ms = UPLOAD_WAIT_MS};
+    *notice = (struct stele_undo_notice){.client = stele_cli_side_client(cli, cli->bootstrap, settings)};
     if (notice->client == NULL || stele_backup_describe(notice->client, &notice->backup).code != 0)
         return;
     if (!notice->backup->is_enabled || notice->backup->url[0] == 0 || notice->backup->history_ms <= 0) {
@@ -32,40 +30,6 @@ static const struct stele_backup_topic *find_topic(const struct stele_backup_des
             return backup->topics[i];
     }
     return NULL;
-}
-
-/* Whether an upload could add records of `logs` to the backup. */
-static bool lacks_records(const struct stele_backup_topic *topic, const struct stele_log_descriptions *logs)
-{
-    for (size_t i = 0; topic != NULL && i < logs->log_count && i < topic->partition_count; i++) {
-        struct stele_log_description log = *logs->logs[i];
-        log.tier = NULL;
-        log.high_watermark = log.last_stable_offset < log.high_watermark ? log.last_stable_offset : log.log_end_offset;
-        if (stele_verdict_of_log(NULL, &log, topic->end_offsets[i]).lost_offsets > 0)
-            return true;
-    }
-    return false;
-}
-
-/* Waits for the records of `logs` only, because producers may go on. */
-static void upload(struct stele_undo_notice *notice, const char *topic, const struct stele_log_descriptions *logs)
-{
-    const int64_t until_ms = stele_clock_mono_us() / 1000 + notice->wait_ms;
-    struct stele_result result = stele_backup_alter(notice->client, STELE_ALTER_BACKUP_UPLOAD, NULL);
-    while (result.code == 0 && notice->wait_ms > 0 && lacks_records(find_topic(notice->backup, topic), logs)) {
-        struct stele_backup_description *backup = NULL;
-        (void)stele_client_poll(notice->client, POLL_MS);
-        if (stele_backup_describe(notice->client, &backup).code == 0) {
-            stele_backup_description_free(notice->backup);
-            notice->backup = backup;
-        }
-        notice->wait_ms = until_ms - stele_clock_mono_us() / 1000;
-    }
-    if (lacks_records(find_topic(notice->backup, topic), logs))
-        (void)snprintf(notice->obstacle, sizeof(notice->obstacle), "%.390s",
-                       result.code != 0                  ? result.text
-                       : notice->backup->failure[0] != 0 ? notice->backup->failure
-                                                         : "the upload did not end in time");
 }
 
 /* Records that were acknowledged with acks=1 count too. */
@@ -86,24 +50,32 @@ void stele_undo_notice_look(struct stele_undo_notice *notice, const char *topic)
 {
     struct stele_log_descriptions *logs = NULL;
     const struct stele_backup_topic *saved = find_topic(notice->backup, topic);
-    notice->obstacle[0] = 0;
-    if (saved != NULL && stele_topic_logs(notice->client, topic, -1, 0, &logs).code == 0 &&
-        lacks_records(saved, logs)) {
-        upload(notice, topic, logs);
-        saved = find_topic(notice->backup, topic);
-        stele_log_descriptions_free(logs);
-        logs = NULL;
+    if (saved != NULL)
         (void)stele_topic_logs(notice->client, topic, -1, 0, &logs);
-    }
     notice->is_listed = saved != NULL;
     notice->is_in_backup = saved != NULL && saved->end_offsets[0] >= 0;
     notice->unsaved_offsets = notice->is_in_backup && logs != NULL ? count_unsaved(notice->backup, saved, logs) : -1;
     stele_log_descriptions_free(logs);
 }
 
-void stele_undo_notice_tell(const struct stele_undo_notice *notice, const struct stele_cli *cli, const char *topic,
+/* Takes the node's figure, which includes the last upload. Returns the rest of the note. */
+static const char *take_note(struct stele_undo_notice *notice)
+{
+    const size_t length = strlen(STELE_DELETION_NOTE_PREFIX);
+    char *rest = notice->note;
+    if (strncmp(notice->note, STELE_DELETION_NOTE_PREFIX, length) == 0) {
+        notice->is_in_backup = true;
+        notice->unsaved_offsets = strtoll(notice->note + length, &rest, 10);
+    }
+    return rest + strspn(rest, " ");
+}
+
+void stele_undo_notice_tell(struct stele_undo_notice *notice, const struct stele_cli *cli, const char *topic,
                             struct stele_document *document, cJSON *row)
 {
+    const char *obstacle = take_note(notice);
+    if (obstacle[0] != 0)
+        (void)stele_cli_fail(cli, STELE_CLI_DONE, "warning: the backup may lack records of '%s': %s", topic, obstacle);
     if (!notice->is_listed)
         return;
     const int64_t now_ms = stele_clock_wall_ms();
@@ -111,9 +83,6 @@ void stele_undo_notice_tell(const struct stele_undo_notice *notice, const struct
     char until[STELE_FORMAT_BYTES], lacks[100] = "";
     stele_document_known(document, row, "undo_until_ms", notice->is_in_backup ? until_ms : -1);
     stele_document_known(document, row, "unsaved_offsets", notice->unsaved_offsets);
-    if (notice->obstacle[0] != 0)
-        (void)stele_cli_fail(cli, STELE_CLI_DONE, "warning: the newest records of '%s' were not uploaded: %s", topic,
-                             notice->obstacle);
     if (!notice->is_in_backup) {
         (void)stele_cli_fail(cli, STELE_CLI_DONE,
                              notice->backup->has_end_offsets

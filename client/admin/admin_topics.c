@@ -2,7 +2,9 @@
 #include "base/sort.h"
 #include "client/admin/admin_internal.h"
 #include "client/admin/admin_topic_check.h"
+#include "client/admin/topic_deletion.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* Listing */
@@ -229,22 +231,32 @@ struct stele_result stele_topic_create(struct stele_client *client, const char *
     return stele_topic_create_replicated(client, topic, partitions, -1, settings);
 }
 
+struct deletion {
+    const char *topic;
+    char *note;
+};
+
 static void take_deleted(struct stele_waited *waited, const struct stele_response *response)
 {
     const struct stele_delete_topic_response *deleted = &response->body.delete_topic;
+    const struct deletion *deletion = waited->arg;
+    if (deleted->err == STELE_OK)
+        (void)snprintf(deletion->note, STELE_DELETION_NOTE_BYTES, "%s", deleted->message);
     stele_waited_end(waited, deleted->err, deleted->message);
     if (waited->err == STELE_UNKNOWN_TOPIC_OR_PARTITION && deleted->message[0] == 0)
-        (void)stele_client__no_topic(waited->error, waited->arg);
+        (void)stele_client__no_topic(waited->error, deletion->topic);
 }
 
-struct stele_result stele_topic_delete(struct stele_client *client, const char *topic)
+struct stele_result stele_client__delete_topic(struct stele_client *client, const char *topic,
+                                               char out_note[STELE_DELETION_NOTE_BYTES])
 {
     STELE_CALL(client);
-    STELE_REQUIRE(topic);
+    out_note[0] = 0;
+    struct deletion deletion = {.topic = topic, .note = out_note};
     struct stele_error error = {.text = ""};
     struct stele_waited waited = {.take = take_deleted,
                                   .error = &error,
-                                  .arg = (void *)(uintptr_t)topic,
+                                  .arg = &deletion,
                                   .is_change = true,
                                   .gone_err = STELE_UNKNOWN_TOPIC_OR_PARTITION};
     struct stele_request request = {
@@ -252,6 +264,14 @@ struct stele_result stele_topic_delete(struct stele_client *client, const char *
         .body.delete_topic = {.name = topic, .timeout_ms = stele_client__timeout_ms(client)}};
     enum stele_err err = stele_client__wait_for(client, &waited, &request);
     return stele_client__result(err, error.text);
+}
+
+struct stele_result stele_topic_delete(struct stele_client *client, const char *topic)
+{
+    STELE_CALL(client);
+    STELE_REQUIRE(topic);
+    char note[STELE_DELETION_NOTE_BYTES];
+    return stele_client__delete_topic(client, topic, note);
 }
 
 static void take_grown(struct stele_waited *waited, const struct stele_response *response)

@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+from confluent_kafka.admin import AdminClient
 from harness import Cluster, run_test, wait_for
 
 SETTINGS: dict[str, object] = {"log.retention.check.interval.ms": 100, "transaction.state.log.num.partitions": 1}
@@ -109,6 +110,16 @@ def now_a_deletion_and_a_clean_stop(cluster: Cluster) -> None:
     assert restorable(cluster, bucket, bucket_id) == {"orders": 150}
 
 
+def a_kafka_client_deletes_topics(cluster: Cluster) -> None:
+    start(cluster)
+    cluster.create_topic("orders", 3)
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+    produce(cluster, "orders", range(30))
+    admin.delete_topics(["orders"], operation_timeout=30)["orders"].result()
+    cluster.stele("backup", "now")
+    assert "topic orders: deleted; the backup has 30 offsets" in cluster.stele("backup", "list").stdout
+
+
 def a_cloned_disk_takes_a_new_identity(cluster: Cluster) -> None:
     bucket = start(cluster)
     cluster.create_topic("clicks", 1, TIERED)
@@ -133,7 +144,7 @@ def a_cloned_disk_takes_a_new_identity(cluster: Cluster) -> None:
         assert clone.stele("backup", "resume", "--yes", check=False).returncode == 2
         clone.create_topic("unsaved")
         produce(clone, "unsaved", range(3))
-        assert "records of 'unsaved' were not uploaded" in clone.stele("topic", "delete", "unsaved").stderr
+        assert "may lack records of 'unsaved'" in clone.stele("topic", "delete", "unsaved").stderr
         assert "nothing was changed" in refused(clone, "backup", "resume", "--new-identity", stdin="no\n")
         assert status(clone)["bucket_id"] == old_id
         pieces = set((bucket / old_id).rglob("*.log"))
@@ -235,6 +246,7 @@ def an_idle_partition_loses_its_objects(cluster: Cluster) -> None:
 
 run_test(an_idle_partition_loses_its_objects, size=1, settings=BACKUP, start=False)
 run_test(now_a_deletion_and_a_clean_stop, size=1, settings=BACKUP, start=False)
+run_test(a_kafka_client_deletes_topics, settings=BACKUP, start=False)
 run_test(a_cloned_disk_takes_a_new_identity, size=1, settings=BACKUP, start=False)
 run_test(a_rolled_back_disk_with_tiering_alone, size=1, settings=SETTINGS, start=False)
 run_test(missing_objects, size=1, settings=BACKUP, start=False)

@@ -1,6 +1,7 @@
 /* What a backup keeps and when it is complete: the history, a full bucket, missing objects, and uploads on request. */
 #include "base/test/support.h"
 #include "cluster-tests/test/uploaded_partition.h"
+#include "proto/deletion_note.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -551,6 +552,88 @@ static void test_nodes_that_stop_together_upload_what_waits(void **state)
     end_with_bucket();
 }
 
+/* The last upload of a deleted topic. */
+
+static void count_unsaved_deletion(struct sim_server *server, const struct stele_trace_event *event)
+{
+    (void)server;
+    warnings += event->kind == STELE_TRACE_TIER_FAILED && strstr(event->text, "the topic was deleted") != NULL;
+}
+
+static void test_a_deletion_waits_for_the_upload_within_its_timeout(void **state)
+{
+    static const struct {
+        bool is_refused;
+        int32_t timeout_ms, most_ms;
+        const char *note;
+    } cases[] = {{false, 30000, 2000, "unsaved_offsets=0 "},
+                 {true, 3000, 1500, "unsaved_offsets=4 "},
+                 {true, 0, 5500, "unsaved_offsets=4 "},
+                 {true, 60000, 10500, "unsaved_offsets=4 "},
+                 {true, STELE_DELETION_NO_WAIT, 500, "unsaved_offsets=-1 "}};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        const struct stele_request request = {.header.api = STELE_API_DELETE_TOPIC,
+                                              .body.delete_topic = {.name = "t", .timeout_ms = cases[i].timeout_ms}};
+        begin_with_long_interval();
+        put_batches(2);
+        if (cases[i].is_refused)
+            refuse(SIM_BUCKET_ALL_OPS, STELE_BUCKET_BUSY);
+        warnings = 0;
+        cluster.nodes[controller - 1].traced = count_unsaved_deletion;
+        const int64_t began_us = cluster.world.now_us;
+        const struct stele_delete_topic_response *response =
+            &cluster_nodes_ask(&cluster, others[1], &request)->body.delete_topic;
+        assert_ok(response->err);
+        assert_non_null(strstr(response->message, cases[i].note));
+        assert_in_range((cluster.world.now_us - began_us) / 1000, 0, cases[i].most_ms);
+        assert_int_equal(warnings, cases[i].is_refused);
+        assert_int_equal(piece_count(), cases[i].is_refused ? 1 : 2);
+        end_with_bucket();
+    }
+}
+
+static void test_deletions_that_wait_together_or_are_interrupted(void **state)
+{
+    enum { UNDISTURBED, QUEUED, STOPPED, KILLED, ENDINGS };
+    const struct stele_request request = {.header.api = STELE_API_DELETE_TOPIC,
+                                          .body.delete_topic = {.name = "t", .timeout_ms = 9000}};
+    (void)state;
+    for (int ending = 0; ending < ENDINGS; ending++) {
+        begin_with_long_interval();
+        put_batches(1);
+        refuse(SIM_BUCKET_ALL_OPS, STELE_BUCKET_BUSY);
+        const struct cluster_ask *asks[STELE_FORWARD_LINKS];
+        for (int i = 0; i < STELE_FORWARD_LINKS; i++)
+            asks[i] = cluster_nodes_send(&cluster, others[0], &request);
+        run_ms(1000);
+        assert_false(asks[0]->is_done);
+        if (ending == UNDISTURBED) { /* the leader's commit must not queue behind the requests that it forwarded */
+            refuse(0, STELE_BUCKET_OK);
+            run_ms(2500);
+            int saved_count = 0, gone_count = 0;
+            for (int i = 0; i < STELE_FORWARD_LINKS; i++) {
+                assert_true(asks[i]->is_done);
+                saved_count += strcmp(asks[i]->response.body.delete_topic.message, "unsaved_offsets=0 ") == 0;
+                gone_count += asks[i]->response.body.delete_topic.err == STELE_UNKNOWN_TOPIC_OR_PARTITION;
+            }
+            assert_true(saved_count == 1 && gone_count == STELE_FORWARD_LINKS - 1);
+        } else if (ending == QUEUED) {
+            const struct stele_request create = {
+                .header.api = STELE_API_CREATE_TOPIC,
+                .body.create_topic = {.name = "u", .partition_count = 1, .replication_factor = 1}};
+            const struct stele_request late = {.header.api = STELE_API_DELETE_TOPIC,
+                                               .body.delete_topic = {.name = "u", .timeout_ms = 3000}};
+            assert_ok(ask(&create)->body.create_topic.err);
+            assert_non_null(
+                strstr(cluster_nodes_ask(&cluster, others[0], &late)->body.delete_topic.message, "left no time"));
+        } else if (ending == KILLED) {
+            kill_node(controller, SIM_DEATH_KILL);
+        }
+        end_with_bucket();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -577,6 +660,8 @@ int main(void)
         cmocka_unit_test(test_a_power_loss_takes_no_backed_up_record),
         cmocka_unit_test(test_turning_the_backup_on_and_a_request_upload_at_once),
         cmocka_unit_test(test_nodes_that_stop_together_upload_what_waits),
+        cmocka_unit_test(test_a_deletion_waits_for_the_upload_within_its_timeout),
+        cmocka_unit_test(test_deletions_that_wait_together_or_are_interrupted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

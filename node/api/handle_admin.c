@@ -1,6 +1,7 @@
 /* Topics are created, grown and deleted: the call goes to the control shard, is carried out there
  * (node/broker/topic_change.h), and comes back. */
 #include "node/api/services.h"
+#include "node/backup/deletion_upload.h"
 #include "node/broker/topic_change.h"
 
 #include <string.h>
@@ -9,6 +10,7 @@ struct admin {
     struct stele_task task;
     struct stele_server_call *call; /* its arena is ours until the task goes home */
     struct stele_topic_change change;
+    struct stele_deletion_upload upload;
     char client[STELE_BUDGET_CLIENT_BYTES];
 };
 
@@ -28,6 +30,7 @@ static void send_home(struct admin *admin)
 static void release(struct stele_server_call *call)
 {
     struct admin *admin = call->state;
+    stele_deletion_upload_drop(&admin->upload);
     stele_topic_change_drop(&admin->change);
 }
 
@@ -134,19 +137,26 @@ void stele_handle_create_partitions(struct stele_server_call *call)
 static void deleted(struct stele_topic_change *change)
 {
     struct admin *admin = STELE_CONTAINER_OF(change, struct admin, change);
-    const struct stele_topic_remove *remove = &change->remove;
+    struct stele_topic_remove *remove = &change->remove;
+    if (remove->error.err == STELE_UNKNOWN_TOPIC_ID &&
+        stele_uuid_is_zero(&admin->call->request.body.delete_topic.topic_id))
+        (void)stele_error_set(&remove->error, STELE_UNKNOWN_TOPIC_OR_PARTITION,
+                              "another request has deleted the topic '%.249s'", remove->name);
+    if (remove->error.err == STELE_OK)
+        stele_deletion_upload_report(&admin->upload, remove->name);
     admin->call->response.body.delete_topic = (struct stele_delete_topic_response){
         .err = remove->error.err,
-        .message = text_of(&remove->error),
+        .message = remove->error.err == STELE_OK ? admin->upload.note : remove->error.text,
         .name = remove->name,
         .topic_id = remove->topic_id,
     };
     send_home(admin);
 }
 
-static void delete_arrived(struct stele_task *task)
+/* The id keeps it from deleting a topic that has taken the name during the wait. */
+static void uploaded(struct stele_deletion_upload *upload)
 {
-    struct admin *admin = STELE_CONTAINER_OF(task, struct admin, task);
+    struct admin *admin = STELE_CONTAINER_OF(upload, struct admin, upload);
     struct stele_server_call *call = admin->call;
     const struct stele_delete_topic_request *request = &call->request.body.delete_topic;
     admin->change = (struct stele_topic_change){
@@ -154,7 +164,19 @@ static void delete_arrived(struct stele_task *task)
         .remove = {.arena = &call->arena, .name = request->name, .topic_id = request->topic_id},
         .timeout_ms = request->timeout_ms,
         .done = deleted};
+    if (!stele_uuid_is_zero(&upload->topic_id)) {
+        admin->change.remove.topic_id = upload->topic_id;
+        admin->change.timeout_ms -= request->timeout_ms / 2;
+    }
     stele_topic_change_begin(&admin->change, stele_services_of(call->session)->broker);
+}
+
+static void delete_arrived(struct stele_task *task)
+{
+    struct admin *admin = STELE_CONTAINER_OF(task, struct admin, task);
+    struct stele_server_call *call = admin->call;
+    stele_deletion_upload_begin(&admin->upload, &stele_services_of(call->session)->snapshot_uploader,
+                                &call->request.body.delete_topic, call->came_us / 1000, uploaded);
 }
 
 void stele_handle_delete_topic(struct stele_server_call *call)

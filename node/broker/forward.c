@@ -4,6 +4,7 @@
 #include "base/guard.h"
 #include "node/core/context.h"
 #include "node/core/route.h"
+#include "proto/deletion_note.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -163,6 +164,10 @@ static void send_on(struct stele_forward_link *on, struct stele_forward_ask *ask
     on->ask = ask;
     ask->on = on;
     struct stele_request copy = *ask->request; /* the link has a header of its own */
+    /* Deletions that wait for uploads hold the links. Those behind them must not all wait as long again. */
+    if (copy.header.api == STELE_API_DELETE_TOPIC &&
+        ask->deadline_ms - now_ms_of(on->forward) < time_out_ms(ask) * 3 / 4)
+        copy.body.delete_topic.timeout_ms = STELE_DELETION_NO_WAIT;
     enum stele_err err = stele_link_call(&on->link, &ask->call, &copy, NULL);
     if (err != STELE_OK) {
         on->ask = NULL;
