@@ -81,7 +81,7 @@ static void add_records(struct reader *reader, int64_t start, int64_t end)
                                              call->limit == 1 ? SINGLE_FIELD_BYTES : STELE_RECORD_LIST_FIELD_BYTES};
     int64_t next_offset = start;
     struct stele_record_decoder decoder;
-    stele_console_decoder_init(&decoder, call->request);
+    stele_console_decoder_init(&decoder, call->request, call->query->topic);
     reader->result = stele_consumer_assign(reader->consumer, reader->partition, start);
     while (!stele_console_records_is_full(&list, call->limit)) {
         if (!next(reader, end, &record)) {
@@ -188,7 +188,7 @@ struct stele_result stele_console_download(struct stele_console_call *call)
 static struct stele_result add_schemas(struct stele_console_call *call, const struct stele_record_view *record)
 {
     struct stele_record_decoder decoder;
-    stele_console_decoder_init(&decoder, call->request);
+    stele_console_decoder_init(&decoder, call->request, call->query->topic);
     (void)stele_console_decode(&decoder, record);
     const struct stele_schema *key = decoder.key.schema, *value = decoder.value.schema;
     stele_document_text(call->document, call->document->root, "key", key != NULL ? key->text : NULL);

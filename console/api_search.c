@@ -218,7 +218,7 @@ struct stele_result stele_console_search(struct stele_console_call *call)
         return stele_client__failure(STELE_INVALID_ARGUMENT,
                                      "the parameters topic and ranges are required; /api/ranges lists the offsets");
     stele_console_matcher_init(&step.matcher, query);
-    stele_console_decoder_init(&step.decoder, call->request);
+    stele_console_decoder_init(&step.decoder, call->request, query->topic);
     struct stele_result result;
     step.consumer = stele_console_consumer(call, settings, &result);
     for (size_t i = 0; result.code == 0 && i < query->range_count; i++) {

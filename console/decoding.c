@@ -3,11 +3,13 @@
 /* The patience and one more timeout of the registry leave a request the time to show its records raw. */
 enum { JSON_BYTES_MAX = 8 << 20, PATIENCE_MS = 2000 };
 
-void stele_console_decoder_init(struct stele_record_decoder *decoder, const struct stele_console_request *request)
+void stele_console_decoder_init(struct stele_record_decoder *decoder, const struct stele_console_request *request,
+                                const char *topic)
 {
     stele_record_decoder_init(decoder, request->schemas != NULL ? request->schemas->registry->mem : NULL,
                               JSON_BYTES_MAX);
     decoder->cache = request->schemas;
+    decoder->topic = topic;
     decoder->patience_ms = PATIENCE_MS;
 }
 

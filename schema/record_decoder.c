@@ -3,6 +3,8 @@
 #include "base/cursor.h"
 #include "client/admin/admin_select.h"
 
+#include <stdio.h>
+
 void stele_record_decoder_init(struct stele_record_decoder *decoder, struct stele_mem *mem, size_t bytes_max)
 {
     *decoder = (struct stele_record_decoder){.patience_ms = INT64_MAX};
@@ -96,7 +98,11 @@ static void decode_part(struct stele_record_decoder *decoder, struct stele_decod
         part->schema_name = "descriptor";
         convert(part, decoder->map_entries, decoder->message, id.count > 0 ? framing : NULL, &data);
     } else if (id.count > 0 && decoder->cache != NULL) {
-        part->entry = stele_schema_cache_get(decoder->cache, &id, &decoder->patience_ms, &part->error);
+        char subject[STELE_SUBJECT_BYTES_MAX + 1] = "";
+        if (decoder->topic != NULL && id.bytes[0] == STELE_FRAMING_ID)
+            (void)snprintf(subject, sizeof(subject), "%.255s-%s", decoder->topic,
+                           part == &decoder->key ? "key" : "value");
+        part->entry = stele_schema_cache_get(decoder->cache, &id, subject, &decoder->patience_ms, &part->error);
         if (part->entry != NULL) {
             part->schema = &part->entry->schema;
             part->schema_name = part->entry->name;

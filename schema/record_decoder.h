@@ -24,6 +24,7 @@ struct stele_record_decoder {
     struct stele_schema_cache *cache;       /* NULL: only `descriptors` are used */
     const struct stele_schema *descriptors; /* replace the registry for values; NULL: none */
     const struct stele_pb_type *message;    /* of `descriptors`; NULL: a framing must name it */
+    const char *topic;                      /* whose subjects select the context of an id; NULL: none */
     int64_t patience_ms;                    /* for all waits for the registry; no limit at first */
     enum stele_pb_entries map_entries;
     bool skips_keys;

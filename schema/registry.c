@@ -7,7 +7,7 @@
 
 #define SERIALIZED "?format=serialized"
 
-enum { SUBJECT_BYTES_MAX = 300, RESPONSES_BYTES_MAX = 16 << 20 };
+enum { ESCAPED_BYTES = 3 * STELE_SUBJECT_BYTES_MAX + 1, RESPONSES_BYTES_MAX = 16 << 20 };
 
 struct load {
     struct stele_schema_registry *registry;
@@ -16,6 +16,8 @@ struct load {
     struct stele_conv conv;   /* has the failures of parsing */
     struct stele_error error; /* has the others */
     int status;               /* of the last response */
+    const struct stele_schema_id *id;
+    const char *subject; /* that is sent with the id; empty: none */
     struct stele_schema *schema;
     struct stele_type_names avro_names;
     const char *references[STELE_REGISTRY_REFERENCES_MAX]; /* the paths that were requested */
@@ -68,11 +70,12 @@ static void explain(struct load *load, const char *path, int status, const struc
                                   : "check that the URL is that of a Confluent-compatible API");
 }
 
-/* An object with the string "schema", or NULL. */
-static const struct stele_value *get(struct load *load, const char *path)
+/* The JSON of a response with any status, or NULL. Without a response, the status is 0. */
+static const struct stele_value *request(struct load *load, const char *path)
 {
     struct stele_http_response response = {.error = {STELE_REQUEST_TIMED_OUT, "it responds too slowly"}};
     const int64_t left_ms = load->deadline_ms - load->registry->now_ms(load->registry);
+    load->status = 0;
     if (left_ms > 0)
         load->registry->get(load->registry, path, left_ms, &response);
     if (response.body == NULL) {
@@ -84,25 +87,76 @@ static const struct stele_value *get(struct load *load, const char *path)
         stele_value_parse(&load->conv, &load->responses, (const char *)response.body->bytes, response.body->count);
     stele_buf_unref(response.body);
     load->status = response.status;
-    if (response.status == 200 && stele_value_string(body, "schema") != NULL)
+    return body;
+}
+
+/* An object with the string "schema", or NULL. NULL as `path` is fine. */
+static const struct stele_value *get(struct load *load, const char *path)
+{
+    if (path == NULL)
+        return NULL;
+    const struct stele_value *body = request(load, path);
+    if (load->status == 200 && stele_value_string(body, "schema") != NULL)
         return body;
-    explain(load, path, response.status, body);
+    if (load->status != 0)
+        explain(load, path, load->status, body);
     return NULL;
+}
+
+/* Forgets the last response's failure, unless the same request might succeed later. */
+static bool dismiss_refusal(struct load *load)
+{
+    const int status = load->status;
+    if (load->conv.is_out_of_memory || status == 0 || status == 408 || status == 429 ||
+        (status >= 500 && status != 501))
+        return false;
+    stele_conv_reset(&load->conv);
+    load->error = (struct stele_error){.err = STELE_OK};
+    return true;
+}
+
+/* The length of ":.prod:" in ":.prod:orders-value". 0: the subject names no context. */
+static int context_bytes(const char *subject)
+{
+    const char *colon = strncmp(subject, ":.", 2) == 0 ? strchr(subject + 1, ':') : NULL;
+    return colon != NULL ? (int)(colon + 1 - subject) : 0;
+}
+
+static bool escape(struct load *load, const char *subject, char out[ESCAPED_BYTES])
+{
+    if (subject[strspn(subject, ".")] == 0 || strlen(subject) > STELE_SUBJECT_BYTES_MAX)
+        return stele_conv_fail(&load->conv, "a subject must have 1 to %d bytes, and not only dots",
+                               STELE_SUBJECT_BYTES_MAX);
+    for (char *to = out; *subject != 0; subject++) {
+        const uint8_t byte = (uint8_t)*subject;
+        const bool is_plain = ((byte | 0x20) >= 'a' && (byte | 0x20) <= 'z') || strchr("0123456789-._", byte) != NULL;
+        to += snprintf(to, sizeof("%00"), is_plain ? "%c" : "%%%02X", byte);
+    }
+    return true;
+}
+
+/* `rest` follows the id, and may have a query. NULL: the conversion has failed. */
+static const char *id_path(struct load *load, const char *rest)
+{
+    char name[STELE_GUID_TEXT_BYTES], escaped[ESCAPED_BYTES] = "";
+    const char *parameter = strchr(rest, '?') != NULL ? "&subject=" : "?subject=";
+    if (load->subject[0] != 0 && !escape(load, load->subject, escaped))
+        return NULL;
+    stele_schema_id_text(load->id, name);
+    char *path = stele_conv_alloc(&load->conv, &load->responses, STELE_REGISTRY_PATH_BYTES);
+    if (path != NULL)
+        (void)snprintf(path, STELE_REGISTRY_PATH_BYTES, "/schemas/%s/%s%.40s%s%s",
+                       load->id->bytes[0] == STELE_FRAMING_GUID ? "guids" : "ids", name, rest,
+                       escaped[0] != 0 ? parameter : "", escaped);
+    return path;
 }
 
 /* NULL: the conversion has failed. */
 static const char *version_path(struct load *load, const char *subject, int64_t version, const char *query)
 {
-    char escaped[3 * SUBJECT_BYTES_MAX + 1] = "", number[24] = "latest";
-    if (subject[strspn(subject, ".")] == 0 || strlen(subject) > SUBJECT_BYTES_MAX) {
-        stele_conv_fail(&load->conv, "a subject must have 1 to %d bytes, and not only dots", SUBJECT_BYTES_MAX);
+    char escaped[ESCAPED_BYTES] = "", number[24] = "latest";
+    if (!escape(load, subject, escaped))
         return NULL;
-    }
-    for (char *to = escaped; *subject != 0; subject++) {
-        const uint8_t byte = (uint8_t)*subject;
-        const bool is_plain = ((byte | 0x20) >= 'a' && (byte | 0x20) <= 'z') || strchr("0123456789-._", byte) != NULL;
-        to += snprintf(to, sizeof("%00"), is_plain ? "%c" : "%%%02X", byte);
-    }
     if (version > 0)
         (void)snprintf(number, sizeof(number), "%lld", (long long)version);
     char *path = stele_conv_alloc(&load->conv, &load->responses, STELE_REGISTRY_PATH_BYTES);
@@ -125,17 +179,22 @@ static bool read_format(struct load *load, const struct stele_value *body, enum 
 
 /* Schemas */
 
-static bool add_schema(struct load *load, const struct stele_value *body);
+static bool add_schema(struct load *load, const struct stele_value *body, const char *subject);
 
-/* Each is requested once, which also ends a cycle. A version that is soft-deleted may still have records. */
-static bool add_reference(struct load *load, const struct stele_value *reference)
+/* Each is requested once, which also ends a cycle. A version that is soft-deleted may still have records.
+ * A reference that names no context is in that of the subject `parent`. */
+static bool add_reference(struct load *load, const struct stele_value *reference, const char *parent)
 {
     const char *subject = stele_value_string(reference, "subject");
     const struct stele_value *version = stele_value_member(reference, "version");
     if (subject == NULL || version == NULL)
         return stele_conv_fail(&load->conv, "a reference lacks its subject or version");
+    char qualified[STELE_SUBJECT_BYTES_MAX + 2]; /* what is cut off here is too long for version_path */
+    if (snprintf(qualified, sizeof(qualified), "%.*s%s", context_bytes(subject) > 0 ? 0 : context_bytes(parent), parent,
+                 subject) < 0)
+        qualified[0] = 0;
     const char *path =
-        version_path(load, subject, (int64_t)stele_scan_integer(&load->conv, version, -1, INT32_MAX),
+        version_path(load, qualified, (int64_t)stele_scan_integer(&load->conv, version, -1, INT32_MAX),
                      load->schema->format == STELE_SCHEMA_PROTOBUF ? SERIALIZED "&deleted=true" : "?deleted=true");
     if (path == NULL || load->conv.has_failed)
         return false;
@@ -146,17 +205,19 @@ static bool add_reference(struct load *load, const struct stele_value *reference
     if (load->reference_count == STELE_REGISTRY_REFERENCES_MAX)
         return stele_conv_fail(&load->conv, "it has more than %d references", STELE_REGISTRY_REFERENCES_MAX);
     load->references[load->reference_count++] = path;
-    return add_schema(load, get(load, path));
+    const struct stele_value *body = get(load, path);
+    const char *found = stele_value_string(body, "subject");
+    return add_schema(load, body, found != NULL && context_bytes(found) > 0 ? found : qualified);
 }
 
-static bool add_schema(struct load *load, const struct stele_value *body)
+static bool add_schema(struct load *load, const struct stele_value *body, const char *subject)
 {
     struct stele_schema *schema = load->schema;
     const struct stele_value *text = stele_value_member(body, "schema"), *list = stele_value_member(body, "references");
     if (text == NULL)
         return false;
     for (const struct stele_value *item = list != NULL ? list->first : NULL; item != NULL; item = item->next) {
-        if (!add_reference(load, item))
+        if (!add_reference(load, item, subject))
             return false;
     }
     if (schema->format == STELE_SCHEMA_AVRO) {
@@ -173,13 +234,36 @@ static bool add_schema(struct load *load, const struct stele_value *body)
     return false;
 }
 
-static const struct stele_value *get_by_id(struct load *load, const struct stele_schema_id *id, const char *query)
+/* A subject in the context of the schema, for its references. Older registries do not say where they found an id, and
+ * need another request. Empty: the URL's context. NULL: the load has failed. */
+static const char *find_context(struct load *load, const struct stele_value *body)
 {
-    char name[STELE_GUID_TEXT_BYTES], path[128];
-    stele_schema_id_text(id, name);
-    (void)snprintf(path, sizeof(path), "/schemas/%s/%s%.40s", id->bytes[0] == STELE_FRAMING_GUID ? "guids" : "ids",
-                   name, query);
-    return get(load, path);
+    const struct stele_value *references = stele_value_member(body, "references");
+    const bool is_guid = load->id->bytes[0] == STELE_FRAMING_GUID;
+    if (references == NULL || references->first == NULL || context_bytes(load->subject) > 0)
+        return load->subject;
+    if (stele_value_string(body, "subject") != NULL)
+        return stele_value_string(body, "subject");
+    if (!is_guid && load->subject[0] == 0)
+        return "";
+    const char *path = id_path(load, is_guid ? "/ids" : "/versions?deleted=true");
+    const struct stele_value *list = path != NULL ? request(load, path) : NULL;
+    if (path == NULL || load->status == 0)
+        return NULL;
+    if (!dismiss_refusal(load)) {
+        explain(load, path, load->status, list);
+        return NULL;
+    }
+    const struct stele_value *first = list != NULL && load->status == 200 ? list->first : NULL;
+    const char *name = first != NULL ? stele_value_string(first, is_guid ? "context" : "subject") : NULL;
+    if (name == NULL || (is_guid && (first->next != NULL || strcmp(name, ".") == 0)))
+        return "";
+    if (!is_guid)
+        return name;
+    char *subject = stele_conv_alloc(&load->conv, &load->responses, strlen(name) + sizeof("::"));
+    if (subject != NULL)
+        (void)stpcpy(stpcpy(stpcpy(subject, ":"), name), ":");
+    return subject;
 }
 
 /* A registry without GUIDs responds as a wrong URL does. Binary data that looks like a GUID must not stop a group for
@@ -199,19 +283,29 @@ static bool keep_text(struct load *load, const struct stele_value *text)
 }
 
 enum stele_err stele_schema_registry_load(struct stele_schema_registry *registry, const struct stele_schema_id *id,
-                                          struct stele_schema *schema, struct stele_error *error)
+                                          const char *subject, struct stele_schema *schema, struct stele_error *error)
 {
     struct load load;
     begin(&load, registry, schema);
-    const struct stele_value *body = get_by_id(&load, id, "");
+    load.id = id;
+    load.subject = id->bytes[0] == STELE_FRAMING_GUID ? "" : subject;
+    const struct stele_value *body = get(&load, id_path(&load, ""));
+    /* With another naming strategy, a topic's subject does not exist, and the user may have no right to it. */
+    if (body == NULL && load.subject[0] != 0 && context_bytes(subject) == 0 && dismiss_refusal(&load)) {
+        load.subject = "";
+        body = get(&load, id_path(&load, ""));
+    }
     if (id->bytes[0] == STELE_FRAMING_GUID && load.status == 404 && load.error.err == STELE_INVALID_CONFIG)
         check_guid_support(&load);
     if (body == NULL || !read_format(&load, body, &schema->format) ||
         !keep_text(&load, stele_value_member(body, "schema")))
         return end(&load, error);
+    const char *context = schema->format != STELE_SCHEMA_JSON ? find_context(&load, body) : NULL;
+    if (context == NULL)
+        return end(&load, error);
     if (schema->format == STELE_SCHEMA_AVRO)
-        add_schema(&load, body);
-    else if (schema->format == STELE_SCHEMA_PROTOBUF && add_schema(&load, get_by_id(&load, id, SERIALIZED)))
+        add_schema(&load, body, context);
+    else if (add_schema(&load, get(&load, id_path(&load, SERIALIZED)), context))
         stele_pb_link(&load.conv, &schema->protobuf);
     return end(&load, error);
 }
@@ -222,7 +316,7 @@ enum stele_err stele_schema_registry_find(struct stele_schema_registry *registry
     struct load load;
     begin(&load, registry, NULL);
     const char *path = version_path(&load, subject, version, version > 0 ? "?deleted=true" : "");
-    const struct stele_value *body = path != NULL ? get(&load, path) : NULL, *id = stele_value_member(body, "id");
+    const struct stele_value *body = get(&load, path), *id = stele_value_member(body, "id");
     *out = (struct stele_subject_version){.id = {1 + sizeof(int32_t), {STELE_FRAMING_ID}}};
     if (id == NULL)
         stele_conv_fail(&load.conv, "the registry's response has no id");

@@ -17,6 +17,7 @@
 enum {
     STELE_REGISTRY_RESPONSE_BYTES_MAX = 2 << 20,
     STELE_REGISTRY_REFERENCES_MAX = 100,
+    STELE_SUBJECT_BYTES_MAX = 300,
     STELE_REGISTRY_PATH_BYTES = 1024,
 };
 
@@ -44,9 +45,10 @@ static inline bool stele_schema_is_outage(enum stele_err err)
     return err != STELE_OK && err != STELE_NOT_FOUND && err != STELE_MALFORMED;
 }
 
-/** Builds `schema`, which is newly initialized. */
+/** Builds `schema`, which is newly initialized. An id is unique only within a context, which the registry finds by
+ * `subject`. That may be empty, and need not exist unless it names its context, as ":.prod:orders-value" does. */
 STELE_MUST_CHECK enum stele_err stele_schema_registry_load(struct stele_schema_registry *registry,
-                                                           const struct stele_schema_id *id,
+                                                           const struct stele_schema_id *id, const char *subject,
                                                            struct stele_schema *schema, struct stele_error *error);
 
 struct stele_subject_version {

@@ -12,6 +12,7 @@ enum {
     STELE_SCHEMA_BYTES_MAX = 8 << 20, /* of memory, with its references */
     STELE_SCHEMA_CACHE_BYTES_MAX = 16 << 20,
     STELE_SCHEMA_CACHE_ENTRIES_MAX = 1000,
+    STELE_SCHEMA_REFRESH_MS = 60000, /* until a schema is requested again: a registry that was reset reuses ids */
     STELE_SCHEMA_FAILURE_MS = 30000, /* until a missing or invalid schema is requested again */
     STELE_SCHEMA_OUTAGE_MS = 5000,   /* likewise after another failure; without a response, for all schemas */
 };
@@ -22,8 +23,9 @@ struct stele_cached_schema {
 
     /* Private. */
     struct stele_schema_id id;
+    char subject[STELE_SUBJECT_BYTES_MAX + 1];
     struct stele_error error;
-    int64_t expires_ms; /* of a failure */
+    int64_t expires_ms;
     struct stele_list link;
     atomic_int references;
 };
@@ -43,10 +45,11 @@ struct stele_schema_cache {
 void stele_schema_cache_init(struct stele_schema_cache *cache, struct stele_schema_registry *registry);
 void stele_schema_cache_deinit(struct stele_schema_cache *cache);
 /** The caller releases the result, which stays valid even if the cache drops it. The time spent on requests is
- * subtracted from *inout_patience_ms, and none is sent once that is used up. NULL: see the errors of registry.h. */
+ * subtracted from *inout_patience_ms, and none is sent once that is used up. NULL: see the errors of registry.h,
+ * also for `subject`, which has at most STELE_SUBJECT_BYTES_MAX. During an outage, an expired schema stays in use. */
 STELE_MUST_CHECK struct stele_cached_schema *stele_schema_cache_get(struct stele_schema_cache *cache,
                                                                     const struct stele_schema_id *id,
-                                                                    int64_t *inout_patience_ms,
+                                                                    const char *subject, int64_t *inout_patience_ms,
                                                                     struct stele_error *error);
 /** NULL is fine. */
 void stele_cached_schema_release(struct stele_cached_schema *entry);

@@ -60,11 +60,17 @@ static void send_record(struct produce *produce, int32_t partition, struct stele
     }
     if (produce->time != NULL)
         record->timestamp = produce->timestamp;
+    const bool encodes_null = produce->parser.value_schema != NULL && record->value_bytes == (int32_t)strlen("null") &&
+                              memcmp(record->value, "null", strlen("null")) == 0;
     struct stele_error error;
     if (!stele_encoding_apply(&produce->encoding, &produce->parser, record, &error)) {
         fail_at(produce, error.text);
         return;
     }
+    if (encodes_null)
+        (void)stele_cli_fail(produce->sender.cli, STELE_CLI_DONE,
+                             "warning: %s %llu: null is encoded as a value; for a tombstone, remove \"value_schema\"",
+                             produce->sender.outcomes.unit, (unsigned long long)produce->number);
     stele_sender_send(&produce->sender, produce->number,
                       produce->partition >= 0 ? (int32_t)produce->partition : partition, record);
 }

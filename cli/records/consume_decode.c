@@ -39,6 +39,7 @@ bool stele_consume_decode(struct stele_consume *consume, const char *topic, cons
     struct stele_error *key = &consume->decoder.key.error, *value = &consume->decoder.value.error;
     if (consume->printer.decoder == NULL)
         return true;
+    consume->decoder.topic = topic;
     stele_record_decode(&consume->decoder, record);
     /* Keys are often plain text beside values that have a schema. */
     if (record->value != NULL && consume->decoder.value.json == NULL && value->err == STELE_OK)

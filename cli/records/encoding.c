@@ -49,7 +49,7 @@ static enum stele_err find_schema(struct stele_encoding *encoding, struct stele_
     if (found.format != STELE_SCHEMA_PROTOBUF && (schema != NULL || part->message != NULL))
         return stele_error_set(error, STELE_INVALID_CONFIG, "it is not Protobuf, so it has no descriptor or message");
     if (schema == NULL) {
-        part->entry = stele_schema_cache_get(cache, &found.id, &(int64_t){INT64_MAX}, error);
+        part->entry = stele_schema_cache_get(cache, &found.id, part->subject, &(int64_t){INT64_MAX}, error);
         if (part->entry == NULL)
             return error->err;
         schema = &part->entry->schema;
@@ -186,7 +186,7 @@ static enum stele_err select_schema(struct stele_encoding *encoding, struct stel
     if (part->entry == NULL) /* --descriptor */
         return STELE_OK;
     struct stele_cached_schema *entry =
-        stele_schema_cache_get(encoding->source.cache, &version.id, &(int64_t){INT64_MAX}, error);
+        stele_schema_cache_get(encoding->source.cache, &version.id, part->subject, &(int64_t){INT64_MAX}, error);
     if (entry == NULL)
         return error->err;
     stele_cached_schema_release(part->entry);

@@ -70,6 +70,15 @@ def searches_keys(cluster, registry):
         assert search(cluster[1], f"key={quote(key)}", 1, "keys") == (offsets, 0), key
 
 
+def separates_contexts(cluster, registry):
+    for topic in ["prod", "test"]:
+        schema = json.dumps(avro_record("R", **{topic: "int"}))
+        registry.responses[f"/schemas/ids/1?subject={topic}-value"] = 200, {"schema": schema}
+        cluster.create_topic(topic)
+        write_bytes(cluster, topic, [b"\0\0\0\0\1\2"])
+        assert search(cluster[1], f"field={topic}=1", 1, topic) == ([0], 0)
+
+
 def decodes_and_searches(cluster, page):
     node = cluster[1]
     for condition, offsets in {
@@ -131,6 +140,7 @@ def schemas(cluster):
         refuses_bad_settings(cluster, directory)
         fill(cluster, registry, Path(directory))
         searches_keys(cluster, registry)
+        separates_contexts(cluster, registry)
         with browser(cluster) as page:
             decodes_and_searches(cluster, page)
             names_what_it_cannot_decode(cluster, registry, page)

@@ -84,6 +84,8 @@ def protobuf_and_json(cluster, registry, directory):
 
     fails(cluster, 0, "not validated", "produce", "proto", *at, "--subject", "json", stdin="[ 18446744073709551617 ]")
     assert read_rows(cluster, "proto", "--decode", *at)[2]["value"] == [2**64 + 1]
+    null = '{"value":null,"value_schema":"3"}'
+    fails(cluster, 0, "for a tombstone", "produce", "plain", *at, "--subject", "json", "--input", "json", stdin=null)
 
     (directory / "schema.proto").rename(directory / "order.proto")
     cart = 'syntax = "proto2"; import "order.proto"; message Cart { required group Item = 1 { optional shop.Order o = 2; } }'
@@ -145,6 +147,43 @@ def versions_and_notations(cluster, registry, _):
     fails(cluster, 2, "or latest", *copy, "--schema-version", 0)
 
 
+def contexts(cluster, registry, _):
+    at = ("--registry", registry.url)
+    registry.add("keys", "int")
+    registry.add("inner", avro_record("Inner", b="int", a="int"))
+    registry.add(":.prod:inner", avro_record("Inner", a="int", b="int"))
+    registry.add(":.prod:outer", avro_record("Outer", i="Inner"), uses=("inner",))
+    subject, guid = ":.prod:pay-value", "61616161-6161-6161-6161-616161616161"
+    pay = {"schema": json.dumps(avro_record("Pay", o="Outer")), "references": [{"subject": "outer", "version": 1}]}
+    responses = registry.responses = {
+        f"/subjects/{subject}/versions/latest": (200, {**pay, "id": 1, "guid": guid}),
+        f"/schemas/ids/1?subject={subject}": (200, pay),
+        f"/schemas/guids/{guid}": (200, pay),
+        f"/schemas/guids/{guid}/ids": (200, [{"context": ".prod", "id": 1}]),
+    }
+    cluster.create_topic("pay")
+    line = '7|{"o":{"i":{"a":1,"b":2}}}\n'
+    produce = ("produce", "pay", *at, "-K|", "--key-subject", "keys", "--subject", subject)
+    cluster.stele(*produce, stdin=line)
+    cluster.stele(*produce, "--schema-header", stdin=line)
+    assert contents(cluster, "pay")[0][:2] == (b"\0\0\0\0\1\x0e", b"\0\0\0\0\1\2\4")
+    responses[f"/schemas/ids/1?subject={subject}"] = 404, {"error_code": 40403}
+    fails(cluster, 3, "has no /schemas/ids/1", *produce, stdin=line)
+
+    consume = ("consume", "pay", "-e", "--decode", *at, "-K|")
+    versions = "/schemas/ids/1/versions?deleted=true&subject=pay-value"
+    for status, body in [(404, {**pay, "subject": subject}), (403, pay), (400, pay)]:
+        responses["/schemas/ids/1?subject=pay-key"] = status, {"error_code": 100 * status + 1}
+        responses["/schemas/ids/1?subject=pay-value"] = 200, body
+        assert cluster.stele(*consume).stdout == 2 * line
+        responses[versions] = 200, [{"subject": subject, "version": 1}]
+    responses[versions] = 503, {}
+    assert fails(cluster, 1, "stopped before offset 0", *consume).stdout == ""
+    del responses[versions]
+    registry.add("outer", avro_record("Outer", x="int", y="int"))
+    assert cluster.stele(*consume, "-n", 1).stdout == '7|{"o":{"x":1,"y":2}}\n'
+
+
 def bad_records(cluster, registry, _):
     registry.add("numbers", avro_record("N", n="int"))
     cluster.create_topic("bad")
@@ -157,7 +196,7 @@ def bad_records(cluster, registry, _):
     assert [row["value"] for row in rows] == ["\0\0\0\0\1", "plain", "\0\0\0\0\7a", "\0\0\0\0\7b", {"n": 1}]
     assert rows[0]["value_error"] == "schema 1: field n: the data ends too early"
     assert all(f"offset {row['offset']} of bad/0: {row['value_error']}" in done.stderr for row in rows[:4])
-    assert registry.requests == ["/schemas/ids/1", "/schemas/ids/7"]
+    assert registry.requests == ["/schemas/ids/1", "/schemas/ids/7", "/schemas/ids/7"]  # with and without a subject
     fails(
         cluster,
         1,
@@ -208,7 +247,8 @@ def logins(cluster, _, directory):
         profile = directory / "app.properties"
         consume = ("consume", "jobs", "-n", 1, "--decode", "--profile", profile)
         profile.write_text(f"schema.registry.url={registry.url}\n")
-        fails(cluster, 1, "is not trusted", *consume)
+        assert "schema.registry.ssl.ca.location" in fails(cluster, 1, "is not trusted", *consume).stderr
+        assert cluster.stele(*consume, "-X", f"schema.registry.ssl.ca.location={authority.path}").stdout == "1\n"
         fails(cluster, 2, "@ after a slash", *consume, "--registry", f"{registry.url}/secret@127.0.0.1")
         trust = f"{profile.read_text()}schema.registry.ssl.truststore.location={authority.path}\n"
         basic = "Basic " + base64.b64encode(b"ann:se:cret").decode()
@@ -224,7 +264,7 @@ def logins(cluster, _, directory):
 
 
 def schemas(cluster):
-    for part in [copies, protobuf_and_json, map_entries, versions_and_notations, bad_records, outages, logins]:
+    for part in [copies, protobuf_and_json, map_entries, versions_and_notations, contexts, bad_records, outages, logins]:
         with Registry() as registry, tempfile.TemporaryDirectory() as directory:
             part(cluster, registry, Path(directory))
 

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #define PREFIX "schema.registry."
+#define CA_PROPERTIES PREFIX "ssl.truststore.location or " PREFIX "ssl.ca.location"
 
 enum { URLS_MAX = 8, URL_BYTES = 1024, FIRST_PAUSE_MS = 200, LAST_PAUSE_MS = 800 };
 enum { URL, TRUSTSTORE, TRUSTSTORE_PASSWORD, BASIC_SOURCE, USER_INFO, BEARER_SOURCE, TOKEN, CLUSTER, POOL };
@@ -40,6 +41,8 @@ struct client {
 
 const char **stele_registry_property(struct stele_registry_properties *properties, const char *name)
 {
+    if (strcmp(name, PREFIX "ssl.ca.location") == 0)
+        return &properties->values[TRUSTSTORE];
     const bool has_prefix = strncmp(name, PREFIX, strlen(PREFIX)) == 0;
     for (size_t i = has_prefix ? URL : BASIC_SOURCE; i < STELE_ARRAY_LEN(names); i++) {
         if (strcmp(name + (has_prefix ? strlen(PREFIX) : 0), names[i]) == 0)
@@ -85,6 +88,10 @@ static void try_urls(struct stele_schema_registry *registry, const char *path, i
         }
     }
     stele_wipe(url, sizeof(url));
+    if (out->body == NULL && strstr(out->error.text, "the CA file") != NULL) {
+        const struct stele_error cause = out->error;
+        (void)stele_error_set(&out->error, cause.err, "%s (" CA_PROPERTIES ")", cause.text);
+    }
 }
 
 static void get(struct stele_schema_registry *registry, const char *path, int64_t timeout_ms,
@@ -182,9 +189,7 @@ static enum stele_err set_up(struct client *client, const struct stele_registry_
         problem = take_headers(client, properties);
     if (problem != NULL)
         return stele_error_set(error, problem == no_memory ? STELE_NO_MEMORY : STELE_INVALID_CONFIG, "%s", problem);
-    return cas.path[0] != 0
-               ? stele_tls_store_copy_as_pem(PREFIX "ssl.truststore.location", &cas, client->ca_file, error)
-               : STELE_OK;
+    return cas.path[0] != 0 ? stele_tls_store_copy_as_pem(CA_PROPERTIES, &cas, client->ca_file, error) : STELE_OK;
 }
 
 struct stele_schema_cache *stele_registry_client_new(struct stele_mem *mem,

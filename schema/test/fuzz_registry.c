@@ -13,9 +13,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     if (zero == NULL)
         return 0;
     fixed_registry_init(&fixed, (const char *)bytes);
+    fixed.decoder.topic = "t";
     stele_record_decode(&fixed.decoder, &(struct stele_record_view){.value = zero + 1,
                                                                     .value_bytes = count - (size_t)(zero + 1 - bytes)});
-    STELE_ASSERT(fixed.requests <= STELE_REGISTRY_REFERENCES_MAX + 2);
+    STELE_ASSERT(fixed.requests <= STELE_REGISTRY_REFERENCES_MAX + 3);
     STELE_ASSERT(fixed.requests == 0 ||
                  (fixed.decoder.value.json != NULL) == (fixed.decoder.value.error.err == STELE_OK));
     STELE_ASSERT(stele_schema_registry_find(&fixed.registry, "s", 0, &version, &error) == STELE_OK ||

@@ -85,6 +85,32 @@ static void test_failures_expire(void **state)
     }
 }
 
+static void test_schemas_expire_but_outlast_an_outage(void **state)
+{
+    struct fixed_registry f;
+    (void)state;
+    fixed_registry_init(&f, SCHEMA "}");
+    expect(&f, 1, STELE_OK, 1);
+    expect(&f, 2, STELE_OK, 1);
+    f.status = 503;
+    f.now_ms += STELE_SCHEMA_REFRESH_MS;
+    expect(&f, 1, STELE_OK, 1);
+    expect(&f, 1, STELE_OK, 0);
+    f.status = 0;
+    expect(&f, 3, STELE_UNREACHABLE, 1);
+    expect(&f, 2, STELE_OK, 0);
+    f.now_ms += STELE_SCHEMA_REFRESH_MS;
+    expect(&f, 1, STELE_OK, 1);
+    f.status = 200;
+    f.body = "{\"schema\":\"\\\"long\\\"\"}";
+    f.now_ms += STELE_SCHEMA_REFRESH_MS - 1;
+    expect(&f, 2, STELE_OK, 0);
+    f.now_ms++;
+    expect(&f, 2, STELE_OK, 1);
+    assert_string_equal(f.decoder.value.schema->text, "\"long\"");
+    fixed_registry_deinit(&f);
+}
+
 static void test_waiting_is_bounded(void **state)
 {
     struct fixed_registry f;
@@ -115,7 +141,9 @@ static void test_a_lack_of_memory_is_not_blamed_on_the_record(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_least_recently_used_is_dropped),
-                                       cmocka_unit_test(test_memory_is_bounded), cmocka_unit_test(test_failures_expire),
+                                       cmocka_unit_test(test_memory_is_bounded),
+                                       cmocka_unit_test(test_failures_expire),
+                                       cmocka_unit_test(test_schemas_expire_but_outlast_an_outage),
                                        cmocka_unit_test(test_waiting_is_bounded),
                                        cmocka_unit_test(test_a_lack_of_memory_is_not_blamed_on_the_record)};
     return cmocka_run_group_tests(tests, NULL, NULL);

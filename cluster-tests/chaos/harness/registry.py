@@ -23,6 +23,7 @@ class Registry(ThreadingHTTPServer):
         self.authorization: str | None = None  # the header that a request must have
         self.failures: dict[str, int] = {}  # the status for a path
         self.next_failures: list[int] = []  # the statuses for the next requests
+        self.responses: dict[str, tuple[int, object]] = {}  # the status and body for a path with its query
         self.requests: list[str] = []
         self.responds = threading.Event()  # while it is clear, requests wait
         self.responds.set()
@@ -69,6 +70,8 @@ class _Handler(BaseHTTPRequestHandler):
             self.respond(401, {"error_code": 401, "message": f"refused: {self.headers['Authorization']}"})
         elif registry.next_failures:
             self.respond(registry.next_failures.pop(0), {})
+        elif unquote(self.path) in registry.responses:
+            self.respond(*registry.responses[unquote(self.path)])
         elif path in registry.failures:
             self.respond(registry.failures[path], {"error_code": registry.failures[path]})
         elif not row:
