@@ -163,10 +163,12 @@ int stele_layout_list_moves(const struct stele_cli *cli, struct stele_layout *la
             memcmp(now->replicas, next->replicas, now->replica_count * sizeof(*now->replicas)) == 0)
             continue;
         if (now->leader_id < 0)
-            return stele_cli_fail(cli, STELE_CLI_FAILED,
-                                  "%s/%d has no leader to copy from; start its replicas, or see 'stele partition "
-                                  "elect --help'",
-                                  topic, (int)now->partition);
+            return stele_cli_fail(
+                cli, STELE_CLI_FAILED,
+                "%s/%d has no leader to copy from; start its replicas. If they are gone for good, give up "
+                "the records that only they have: run 'stele partition reassign %s/%d=NODE' with a running node if "
+                "none has a replica, then 'stele partition elect --unclean %s/%d'",
+                topic, (int)now->partition, topic, (int)now->partition, topic, (int)now->partition);
         const int64_t bytes = next->bytes * count_new_replicas(now, next);
         layout->bytes[layout->move_count] = bytes;
         layout->expectations[layout->move_count] =
