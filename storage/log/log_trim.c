@@ -12,6 +12,7 @@
 #include "storage/log/retention.h"
 #include "storage/segment/scan.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { GUARD_TRUNCATION_VERIFIES_ITS_BATCH = 2002 };
@@ -393,8 +394,18 @@ static enum stele_err verify_first_removed(struct stele_log *log, int64_t offset
     }
 }
 
+static void trace_cut(const struct stele_log *log, int64_t offset, int64_t end_offset)
+{
+    char why[160];
+    (void)snprintf(why, sizeof(why),
+                   "it diverges there from the log that it follows; offsets removed: %lld, up to %lld",
+                   (long long)(end_offset - offset), (long long)end_offset - 1);
+    stele_trace(log->env, STELE_TRACE_LOG_TRUNCATED, log->name, why, offset, end_offset, 0);
+}
+
 static enum stele_err cut(struct stele_log *log, int64_t offset)
 {
+    const int64_t end_offset = log->log_end_offset;
     bool ends_in_gap = false;
     enum stele_err err = verify_first_removed(log, offset);
     if (err == STELE_OK)
@@ -432,8 +443,7 @@ static enum stele_err cut(struct stele_log *log, int64_t offset)
     if (err == STELE_OK)
         err = stele_log__compaction_after_cut(log, offset);
     STELE_METRIC_ADD(log->env->metrics, log_truncations, 1);
-    stele_trace(log->env, STELE_TRACE_LOG_TRUNCATED, log->name, stele_reason_text(STELE_REASON_TRUNCATED), offset, 0,
-                0);
+    trace_cut(log, offset, end_offset);
     return err;
 }
 

@@ -220,8 +220,7 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
     bool is_metadata = event->subject != NULL && strstr(event->subject, "__cluster_metadata") != NULL;
     if (event->kind == STELE_TRACE_METADATA_SNAPSHOT_TAKEN)
         cluster_reach(node->run, CLUSTER_POINT_SNAPSHOT);
-    if (event->kind == STELE_TRACE_LOG_TRUNCATED && is_metadata &&
-        strcmp(event->text, stele_reason_text(STELE_REASON_TRUNCATED)) == 0)
+    if (event->kind == STELE_TRACE_LOG_TRUNCATED && is_metadata && event->b > event->a)
         cluster_reach(node->run, CLUSTER_POINT_METADATA_CUT);
     if (event->kind == STELE_TRACE_LOG_RECOVERED)
         cluster_reach(node->run, CLUSTER_POINT_RECOVERY);

@@ -144,6 +144,8 @@ static void crash_trace(struct stele_env *env, const struct stele_trace_event *e
         (void)printf("    %s\n", text);
     world->had_damage |= event->kind == STELE_TRACE_LOG_DAMAGED; /* later starts look there again */
     world->had_lost_line |= event->kind == STELE_TRACE_CHECKPOINT_BAD && strstr(event->text, "history") != NULL;
+    if (event->kind == STELE_TRACE_LOG_TRUNCATED && event->b > event->a)
+        world->reached[POINT_CUT_TRUNCATED]++;
     if (event->kind == STELE_TRACE_LOG_RESYNCED)
         world->reached[POINT_RESYNCED]++;
     if (event->kind == STELE_TRACE_LOG_SNAPSHOT_BAD)
