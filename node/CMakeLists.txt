@@ -315,6 +315,7 @@ stele_module(node
         partition/partition_waiters.c
         partition/partition_walk.c
         partition/partitions.c
+        partition/pause_watch.c
         partition/producer_budget.c
         partition/quarantine.c
         partition/refetch.c

@@ -12,6 +12,7 @@
 #include "node/net/own_call.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
+#include "node/partition/pause_watch.h"
 #include "node/share/share_op.h"
 #include "node/upload/uploader.h"
 
@@ -60,6 +61,8 @@ enum stele_err stele_node_new(const struct stele_node_options *options, struct s
             err = stele_mirror_fetchers_new(&node->context.shards[i]);
         if (err == STELE_OK && i >= STELE_SHARD_DATA)
             err = stele_uploader_new(&node->context.shards[i]);
+        if (err == STELE_OK && i >= STELE_SHARD_DATA)
+            err = stele_pause_watch_new(&node->context.shards[i]);
     }
     if (err == STELE_OK)
         err = stele_controller_init(&node->control, &node->context);

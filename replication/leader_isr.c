@@ -458,6 +458,17 @@ static bool may_succeed_full(const struct stele_leader *leader, const struct ste
            (!STELE_GUARD(114) || stele_leader__counted(leader, replica) >= leader->log.end_offset);
 }
 
+void stele_leader__request_successors(struct stele_leader *leader, const struct stele_node_set *successors)
+{
+    struct stele_leader_update unsent;
+    STELE_ASSERT(leader->isr_state == STELE_ISR_COMMITTED);
+    leader->change.damaged.count = 0;
+    leader->handover_after_ms = leader->now_ms + STELE_HANDOVER_RETRY_MS;
+    begin_change(leader, STELE_ISR_RECOVER, &leader->isr, &unsent);
+    leader->change.successors = *successors;
+    leader->resend_ms = leader->now_ms;
+}
+
 static bool propose_handover(struct stele_leader *leader, struct stele_leader_update *update)
 {
     const bool cut_off = is_cut_off(leader);
@@ -476,11 +487,9 @@ static bool propose_handover(struct stele_leader *leader, struct stele_leader_up
     if (successors.count == 0) {
         return false;
     }
-    leader->change.damaged.count = 0;
-    leader->handover_after_ms = leader->now_ms + STELE_HANDOVER_RETRY_MS;
-    begin_change(leader, STELE_ISR_RECOVER, &leader->isr, update);
-    leader->change.successors = update->isr_change.successors = successors;
-    leader->change.is_cut_off = update->isr_change.is_cut_off = cut_off;
+    stele_leader__request_successors(leader, &successors);
+    leader->change.is_cut_off = cut_off;
+    send_change(leader, update);
     return true;
 }
 

@@ -21,6 +21,8 @@ void stele_leader__isr_answer(struct stele_leader *leader, const struct stele_is
 void stele_leader__advance(struct stele_leader *leader, struct stele_leader_update *update);
 /** Proposes what is to be proposed. `fetcher_id`: whose fetch this is, NO_NODE otherwise. */
 void stele_leader__propose(struct stele_leader *leader, int32_t fetcher_id, struct stele_leader_update *update);
+/** The next step asks the controller to elect one of these ISR members. No change may be under way. */
+void stele_leader__request_successors(struct stele_leader *leader, const struct stele_node_set *successors);
 int64_t stele_leader__deadline(const struct stele_leader *leader);
 
 #endif

@@ -23,7 +23,7 @@ static enum stele_err write_one(void)
     const struct stele_produce_partition part = {.topic_id = topic_id, .records_bytes = (uint32_t)batch->count};
     const struct stele_request request = {
         .header.api = STELE_API_PRODUCE,
-        .body.produce = {.acks = 1, .timeout_ms = 30000, .partitions = &part, .partition_count = 1}};
+        .body.produce = {.acks = 1, .timeout_ms = 6900, .partitions = &part, .partition_count = 1}};
     writer = writer != NULL ? cluster_ask_send_next(writer, &request) : cluster_nodes_send(&cluster, leader, &request);
     writer->records = batch;
     for (int waited_ms = 0; !writer->is_done; waited_ms++) {
@@ -230,6 +230,121 @@ static void test_a_move_completes_although_a_kept_replica_is_down(void **state)
     end();
 }
 
+static bool is_replaced(struct cluster_nodes *nodes)
+{
+    return is_led(nodes) && partition()->leader_id != leader;
+}
+
+static void stop_and_expect_the_complete_follower(void)
+{
+    sim_server_stop(&cluster.nodes[leader - 1]);
+    cluster_nodes_until(&cluster, is_replaced, "another node leads");
+    assert_int_equal(partition()->leader_id, controller);
+    assert_int_equal(stele_log_end_offset(replica(controller)->log), acked);
+}
+
+static void test_a_stop_passes_over_a_slow_follower(void **state)
+{
+    (void)state;
+    begin_with(3, "3600");
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "min.insync.replicas", "3"));
+    delay_successor(5 * (int64_t)SECOND_US);
+    assert_ok(write_one());
+    stop_and_expect_the_complete_follower();
+    delay_successor(0);
+    end();
+}
+
+static void test_a_stop_passes_over_a_silent_follower(void **state)
+{
+    (void)state;
+    strand_a_record();
+    cluster_nodes_run(&cluster, 4 * (int64_t)SECOND_US);
+    stop_and_expect_the_complete_follower();
+    cut(leader, successor, false);
+    end();
+}
+
+/* Returns just before the leader wakes up. */
+static void freeze_leader(int64_t us)
+{
+    sim_process_pause(&cluster.nodes[leader - 1].process, us);
+    cluster_nodes_run(&cluster, us - 10000);
+}
+
+static bool is_write_prompt(void)
+{
+    const int64_t start_us = cluster.world.now_us;
+    assert_ok(write_one());
+    return cluster.world.now_us - start_us < DELAY_US;
+}
+
+static void test_a_frozen_leader_acknowledges_nothing(void **state)
+{
+    (void)state;
+    begin_with(3, "3600");
+    freeze_leader(15 * (int64_t)SECOND_US);
+    assert_true(is_replaced(&cluster));
+    assert_int_equal(write_one(), STELE_NOT_LEADER_OR_FOLLOWER);
+    end();
+}
+
+static void test_a_pause_delays_writes_only_for_a_while(void **state)
+{
+    (void)state;
+    begin_with(3, "3600");
+    freeze_leader(1100000);
+    assert_false(is_write_prompt());
+    cluster_nodes_run(&cluster, 10 * (int64_t)SECOND_US);
+    assert_true(is_write_prompt());
+    end();
+}
+
+static void test_a_frozen_only_replica_keeps_serving(void **state)
+{
+    (void)state;
+    begin_with(1, "3600");
+    freeze_leader(1100000);
+    assert_true(is_write_prompt());
+    end();
+}
+
+/* The stopping controller leaves its partition to two nodes that do not reach each other. */
+static void test_a_leader_with_a_silent_isr_acknowledges_nothing(void **state)
+{
+    (void)state;
+    begin(1, (const int[]){0, 1, 2}, 3, "2");
+    cut(others[0], others[1], true);
+    cluster_nodes_run(&cluster, 8 * (int64_t)SECOND_US);
+    sim_server_stop(&cluster.nodes[controller - 1]);
+    cluster_nodes_run(&cluster, SECOND_US / 2);
+    leader = others[0];
+    writer = NULL;
+    assert_true(replica(leader)->replica.leader.is_leading);
+    assert_int_equal(write_one(), STELE_NOT_LEADER_OR_FOLLOWER);
+    cut(others[0], others[1], false);
+    end();
+}
+
+static bool misses_controller(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return stele_nodes_is_silent(replica(leader)->shard->nodes, controller);
+}
+
+static void test_a_leader_without_its_controller_waits_for_followers(void **state)
+{
+    (void)state;
+    begin_with(2, "3600");
+    cut(leader, controller, true);
+    cluster_nodes_until(&cluster, misses_controller, "the controller is silent");
+    (void)write_one();
+    cluster_nodes_until(&cluster, is_replaced, "another node leads");
+    assert_true(stele_log_end_offset(replica(successor)->log) >= acked);
+    cut(leader, controller, false);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -244,6 +359,13 @@ int main(void)
         cmocka_unit_test(test_all_nodes_stop_during_a_hold),
         cmocka_unit_test(test_an_isolated_only_replica_keeps_serving),
         cmocka_unit_test(test_a_move_completes_although_a_kept_replica_is_down),
+        cmocka_unit_test(test_a_stop_passes_over_a_slow_follower),
+        cmocka_unit_test(test_a_frozen_leader_acknowledges_nothing),
+        cmocka_unit_test(test_a_leader_with_a_silent_isr_acknowledges_nothing),
+        cmocka_unit_test(test_a_leader_without_its_controller_waits_for_followers),
+        cmocka_unit_test(test_a_stop_passes_over_a_silent_follower),
+        cmocka_unit_test(test_a_pause_delays_writes_only_for_a_while),
+        cmocka_unit_test(test_a_frozen_only_replica_keeps_serving),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

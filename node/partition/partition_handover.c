@@ -3,6 +3,20 @@
 #include "node/partition/partition_struct.h"
 #include "replication/write_hold.h"
 
+/* Invariant 3 of replication/write_hold.h. Returns when to check the handover again. */
+static int64_t pass_over_laggards(struct stele_partition *partition, const struct stele_handover_op *handover,
+                                  int64_t now_ms)
+{
+    const int64_t due_ms = handover->deadline_ms - handover->wait_ms / 2;
+    if (handover->successor_id != STELE_NO_NODE)
+        return handover->deadline_ms;
+    if (now_ms < due_ms)
+        return due_ms;
+    if (stele_write_hold_name_successors(&partition->replica.leader, now_ms))
+        stele_shard_arm(partition->shard, &partition->replica.timer, now_ms);
+    return handover->deadline_ms;
+}
+
 /* Returns the first deadline of the operations that still wait; INT64_MAX: none does. */
 static int64_t finish_due(struct stele_partition *partition, int64_t now_ms)
 {
@@ -15,7 +29,7 @@ static int64_t finish_due(struct stele_partition *partition, int64_t now_ms)
         at = at->next;
         if (err == STELE_OK && !stele_write_hold_is_drained(leader, handover->successor_id)) {
             if (now_ms < handover->deadline_ms && !partition->shard->is_stopping) {
-                next_ms = stele_min_i64(next_ms, handover->deadline_ms);
+                next_ms = stele_min_i64(next_ms, pass_over_laggards(partition, handover, now_ms));
                 continue;
             }
             err = STELE_REQUEST_TIMED_OUT;

@@ -1,9 +1,12 @@
 /* Leading: the leader machine on the log, and the answers that wait for it. Invariants: partition_replica.h. */
+#include "node/metadata/metadata_view.h"
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_handover.h"
 #include "node/partition/partition_struct.h"
+#include "node/partition/pause_watch.h"
 #include "node/partition/replica_session.h"
 #include "replication/guard.h"
+#include "replication/write_hold.h"
 
 #include <string.h>
 
@@ -43,6 +46,43 @@ static enum stele_durability durability_of(const struct stele_partition *partiti
     return is_alone && level == STELE_ACK_REPLICATED ? STELE_DURABILITY_WRITTEN : (enum stele_durability)level;
 }
 
+/* While no controller is known, any silent node may be it. */
+static bool is_controller_silent(struct stele_shard *shard)
+{
+    for (int i = 0; shard->nodes != NULL && i < shard->nodes->count; i++) {
+        const struct stele_node_status *status = &shard->nodes->items[i].status;
+        if (!status->is_active || !stele_reach_is_silent(status->link))
+            continue;
+        /* Not stele_shard_view, which could free the view that a caller uses. */
+        const int32_t controller_id = shard->view != NULL ? shard->view->controller_id : STELE_NO_NODE;
+        if (controller_id == STELE_NO_NODE || controller_id == status->node_id)
+            return true;
+    }
+    return false;
+}
+
+/* Checks at the time of its response that an acks=1 write is not about to be lost with this leader. */
+static void confirm_lead(struct stele_partition *partition, int64_t offset, struct stele_produce_outcome *outcome)
+{
+    enum { RECHECK_MS = 100 };
+    struct stele_shard *shard = partition->shard;
+    struct stele_replica *replica = &partition->replica;
+    if (outcome->is_pending || outcome->err != STELE_OK || offset <= replica->leader.high_watermark)
+        return;
+    if (stele_write_hold_may_be_replaced(&replica->leader)) {
+        *outcome = (struct stele_produce_outcome){.err = STELE_NOT_LEADER_OR_FOLLOWER, .level = STELE_ACK_NONE};
+        return;
+    }
+    const int64_t now_ms = stele_env_mono_ms(shard->env);
+    const enum stele_lead_doubt doubt = stele_pause_watch_is_recent(shard, now_ms) ? STELE_LEAD_DOUBT_PAUSED
+                                        : is_controller_silent(shard)              ? STELE_LEAD_DOUBT_CONTROLLER
+                                                                                   : STELE_LEAD_DOUBT_NONE;
+    outcome->is_pending = stele_write_hold_delays_ack(&replica->leader, offset, doubt);
+    if (outcome->is_pending &&
+        (!stele_timer_is_armed(&replica->timer) || replica->timer.deadline_ms > now_ms + RECHECK_MS))
+        stele_shard_arm(shard, &replica->timer, now_ms + RECHECK_MS);
+}
+
 static void answer_acks(struct stele_partition *partition, struct stele_list *acks)
 {
     struct stele_log *log = partition->log;
@@ -50,6 +90,8 @@ static void answer_acks(struct stele_partition *partition, struct stele_list *ac
         struct stele_op *op = stele_op__at(acks->next);
         struct stele_produce_op *produce = STELE_CONTAINER_OF(op, struct stele_produce_op, op);
         struct stele_produce_outcome outcome = stele_leader_produce_outcome(&partition->replica.leader, &produce->wait);
+        if (produce->acks == 1)
+            confirm_lead(partition, produce->wait.required_offset, &outcome);
         if (outcome.is_pending || (outcome.err == STELE_OK && produce->acks != 0 &&
                                    stele_partition__await_flush(partition, produce->wait.required_offset)))
             return;
@@ -107,6 +149,8 @@ static void carry_out(struct stele_partition *partition, const struct stele_lead
     stele_partition__check_handover(partition);
     if (update->wakes_waiters)
         answer_waiters(partition);
+    else if (partition->state == STELE_PARTITION_OPEN)
+        answer_acks(partition, &partition->waiters.written_acks);
     if (update->wakes_fetches && (update->has_epoch_start || !replica->leader.is_leading))
         stele_replica_watchers_wake(partition);
     else if (update->wakes_fetches)

@@ -4,6 +4,7 @@
 #include "node/partition/file_check.h"
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_walk.h"
+#include "node/partition/pause_watch.h"
 #include "node/partition/producer_budget.h"
 #include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
@@ -92,6 +93,7 @@ void stele_partitions_deinit(struct stele_shard *shard)
 {
     stele_replica_fetchers_free(shard);
     stele_isr_wishes_free(shard);
+    stele_pause_watch_free(shard);
 }
 
 void stele_shard_begin_rounds(struct stele_shard *shard)
@@ -168,6 +170,7 @@ void stele_shard_take_nodes(struct stele_shard *shard)
     stele_replica_fetchers_reconnect(shard, nodes);
     stele_nodes_unref(shard->nodes);
     shard->nodes = nodes;
+    stele_pause_watch_update(shard);
     const struct stele_known_node *self = stele_nodes_find(nodes, shard->node->node_id);
     if (self == NULL || self->status.standing == STELE_STANDING_CONNECTED)
         shard->cut_off_ms = 0;
