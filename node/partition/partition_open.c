@@ -5,6 +5,7 @@
 #include "base/guard.h"
 #include "node/partition/clean_queue.h"
 #include "node/partition/partition_integrity.h"
+#include "node/partition/scrub_skipped.h"
 #include "storage/log/log_warm.h"
 
 #include <string.h>
@@ -240,6 +241,7 @@ static void take_opened(struct stele_partition *partition)
 {
     struct stele_shard *shard = partition->shard;
     stele_partition__take_log(partition, partition->opening.log);
+    stele_scrubber_add_skipped(partition);
     partition->opening.log = NULL;
     partition->opening.repeats = 0;
     partition->open.must_exist = false;

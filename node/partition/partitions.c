@@ -8,6 +8,7 @@
 #include "node/partition/producer_budget.h"
 #include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
+#include "node/partition/scrub_skipped.h"
 #include "node/partition/scrubber.h"
 #include "replication/guard.h"
 
@@ -102,6 +103,7 @@ void stele_shard_begin_rounds(struct stele_shard *shard)
     stele_shard_arm(shard, &shard->retain_timer, now_ms + shard->node->limits.retain_ms);
     stele_shard_arm(shard, &shard->expire_timer, now_ms + shard->node->limits.expire_ms);
     stele_shard_arm(shard, &shard->file_check_timer, now_ms + STELE_FILE_CHECK_MS);
+    stele_scrubber_wake(shard);
 }
 
 void stele_partitions_stop(struct stele_shard *shard)

@@ -1,7 +1,9 @@
 #include "node/partition/scrubber.h"
 
+#include "base/guard.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/partition_walk.h"
+#include "node/partition/scrub_skipped.h"
 #include "storage/log/log_scrub.h"
 #include "storage/log/log_warm.h"
 
@@ -12,8 +14,17 @@ enum {
     BUSY_TICKS_MAX = 60, /* for so long a pass waits for its last replicas, if they cannot be read */
 };
 
+enum { GUARD_SCRUBS_SKIPPED = 2810 };
+
+/* What recovery has skipped in one replica. It may outlive the partition. */
+struct skipped {
+    struct stele_scrub_part part;
+    struct stele_partition_key key;
+};
+
 struct stele_scrubber {
     struct stele_shard *shard;
+    struct stele_list skipped;        /* struct skipped, by part.link; owned */
     struct stele_list pending;        /* partitions, by scrub.link; the first is being verified */
     struct stele_partition_walk walk; /* fills that list before a pass */
     bool is_in_pass;
@@ -24,6 +35,7 @@ struct stele_scrubber {
     int64_t bytes_per_s;      /* by which the wait was computed */
 
     struct stele_partition *partition; /* of the job; NULL: none runs */
+    struct stele_scrub_part *part;     /* of the step: the partition's own, or a skipped range */
     struct stele_job job;
     const char *log_dir; /* this and the next: for the job before the first step in a segment */
     struct stele_log_place place;
@@ -95,8 +107,6 @@ static void add_to_pass(struct stele_partition_walk *walk, struct stele_partitio
         move_to_back(STELE_CONTAINER_OF(walk, struct stele_scrubber, walk), partition);
 }
 
-static void go_on(struct stele_scrubber *scrubber);
-
 static void begin_pass(struct stele_partition_walk *walk, struct stele_shard *shard)
 {
     struct stele_scrubber *scrubber = shard->scrubber;
@@ -105,7 +115,7 @@ static void begin_pass(struct stele_partition_walk *walk, struct stele_shard *sh
         begin_at_random(scrubber);
     scrubber->is_in_pass = true;
     scrubber->busy_ticks = 0;
-    go_on(scrubber);
+    stele_scrubber_wake(shard);
 }
 
 static void end_pass(struct stele_scrubber *scrubber)
@@ -137,7 +147,7 @@ static void wait_for_rate(struct stele_scrubber *scrubber)
 
 static void take_result(struct stele_scrubber *scrubber, struct stele_partition *partition, enum stele_err err)
 {
-    partition->scrub.offset = scrubber->step.offset;
+    scrubber->part->offset = scrubber->step.offset;
     if (err == STELE_DAMAGED_RANGE || err == STELE_IO)
         STELE_METRIC_ADD(scrubber->shard->env->metrics, scrub_errors, 1);
     stele_partition__check_log(partition);
@@ -200,11 +210,13 @@ static void step_done(struct stele_job *job)
 static void begin_step(struct stele_scrubber *scrubber, struct stele_partition *partition)
 {
     const int64_t bytes = scrubber->shard->node->limits.scrub.bytes_per_s / STEPS_PER_S;
-    partition->scrub.end = stele_min_i64(partition->scrub.end, stele_log_high_watermark(partition->log));
+    struct stele_scrub_part *part = scrubber->part;
+    if (part == &partition->scrub) /* a skipped range is committed, even if the high watermark is still lower */
+        part->end = stele_min_i64(part->end, stele_log_high_watermark(partition->log));
     scrubber->busy_ticks = 0;
     scrubber->step =
-        (struct stele_log_scrub){.offset = partition->scrub.offset,
-                                 .end_offset = partition->scrub.end,
+        (struct stele_log_scrub){.offset = part->offset,
+                                 .end_offset = part->end,
                                  .max_bytes = stele_min_i64(stele_max_i64(bytes, STEP_BYTES_MIN), STEP_BYTES_MAX)};
     const enum stele_err err = stele_log_scrub_begin(partition->log, &scrubber->step);
     if (err != STELE_OK) {
@@ -234,17 +246,19 @@ static void warm_done(struct stele_job *job)
     stele_partition__job_done(partition);
 }
 
-static void prepare_step(struct stele_scrubber *scrubber, struct stele_partition *partition)
+static void prepare_step(struct stele_scrubber *scrubber, struct stele_partition *partition,
+                         struct stele_scrub_part *part)
 {
     const struct stele_log *log = partition->log;
+    scrubber->part = part;
     scrubber->step_began_us = stele_env_mono_us(scrubber->shard->env);
-    if (stele_log_is_failed(log) || stele_log_scrub_continues(log, partition->scrub.offset)) {
+    if (stele_log_is_failed(log) || stele_log_scrub_continues(log, part->offset)) {
         begin_step(scrubber, partition);
         return;
     }
     scrubber->partition = partition;
     scrubber->log_dir = stele_log_dirs_path(scrubber->shard->node->log_dirs, partition->dir);
-    scrubber->place = stele_log_place_of(log, stele_max_i64(partition->scrub.offset, stele_log_start_offset(log)));
+    scrubber->place = stele_log_place_of(log, stele_max_i64(part->offset, stele_log_start_offset(log)));
     scrubber->job = (struct stele_job){.work = warm_work, .done = warm_done};
     stele_partition__run(partition, &scrubber->job);
 }
@@ -271,13 +285,42 @@ static struct stele_partition *choose(struct stele_scrubber *scrubber)
     return NULL;
 }
 
+static struct skipped *skipped_at(struct stele_list *link)
+{
+    return STELE_CONTAINER_OF(link, struct skipped, part.link);
+}
+
+static void drop_skipped(struct stele_scrubber *scrubber, struct skipped *skipped)
+{
+    stele_list_remove(&skipped->part.link);
+    stele_mem_free(scrubber->shard->env->mem, skipped);
+}
+
+/* False: no skipped range can be read now. */
+static bool step_in_skipped(struct stele_scrubber *scrubber)
+{
+    for (struct stele_list *at = scrubber->skipped.next; at != &scrubber->skipped;) {
+        struct skipped *skipped = skipped_at(at);
+        struct stele_partition *partition = stele_partition_find(scrubber->shard, &skipped->key);
+        at = at->next;
+        if (partition == NULL || partition->state >= STELE_PARTITION_OFFLINE ||
+            skipped->part.offset >= skipped->part.end) {
+            drop_skipped(scrubber, skipped);
+        } else if (is_ready(partition)) {
+            prepare_step(scrubber, partition, &skipped->part);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void go_on(struct stele_scrubber *scrubber)
 {
-    if (scrubber->shard->node->limits.scrub.bytes_per_s == 0)
+    if (scrubber->shard->node->limits.scrub.bytes_per_s == 0 || step_in_skipped(scrubber) || !scrubber->is_in_pass)
         return;
     struct stele_partition *partition = choose(scrubber);
     if (partition != NULL)
-        prepare_step(scrubber, partition);
+        prepare_step(scrubber, partition, &partition->scrub);
     else if (stele_list_is_empty(&scrubber->pending) || ++scrubber->busy_ticks > BUSY_TICKS_MAX)
         end_pass(scrubber);
 }
@@ -296,9 +339,39 @@ static struct stele_scrubber *scrubber_new(struct stele_shard *shard)
     scrubber->shard = shard;
     scrubber->walk = (struct stele_partition_walk){.each = add_to_pass, .done = begin_pass};
     scrubber->status.completed_us = shard->node->began_us;
+    stele_list_init(&scrubber->skipped);
     stele_list_init(&scrubber->pending);
     stele_timer_init(&scrubber->timer, timer_fired);
     return scrubber;
+}
+
+void stele_scrubber_add_skipped(struct stele_partition *partition)
+{
+    struct stele_shard *shard = partition->shard;
+    const int64_t end = partition->opening.report.resumed_offset;
+    if (partition->log == NULL || end == 0 || partition->open.was_open || !STELE_GUARD(GUARD_SCRUBS_SKIPPED))
+        return;
+    if (shard->scrubber == NULL && (shard->scrubber = scrubber_new(shard)) == NULL)
+        return;
+    struct skipped *skipped = stele_mem_alloc(shard->env->mem, STELE_MEM_NODE, sizeof(*skipped));
+    if (skipped == NULL)
+        return;
+    skipped->key = partition->key;
+    skipped->part.offset = stele_log_place_of(partition->log, end - 1).segment_base;
+    skipped->part.end = end;
+    stele_list_init(&skipped->part.link);
+    stele_list_push(&shard->scrubber->skipped, &skipped->part.link);
+}
+
+void stele_scrubber_wake(struct stele_shard *shard)
+{
+    struct stele_scrubber *scrubber = shard->scrubber;
+    if (scrubber == NULL || shard->is_stopping || shard->is_closed)
+        return;
+    if (scrubber->bytes_per_s != shard->node->limits.scrub.bytes_per_s)
+        stele_timer_cancel(shard->wheel, &scrubber->timer);
+    if (scrubber->partition == NULL && !stele_timer_is_armed(&scrubber->timer))
+        go_on(scrubber);
 }
 
 static bool is_pass_due(const struct stele_shard *shard)
@@ -315,17 +388,14 @@ void stele_scrubber_tick(struct stele_shard *shard)
     const int64_t bytes_per_s = shard->node->limits.scrub.bytes_per_s;
     if (bytes_per_s == 0 || shard->is_stopping || shard->is_closed)
         return;
-    if (scrubber == NULL || !scrubber->is_in_pass) {
-        if (!is_pass_due(shard) || (scrubber == NULL && (scrubber = scrubber_new(shard)) == NULL))
+    if ((scrubber == NULL || !scrubber->is_in_pass) && is_pass_due(shard)) {
+        if (scrubber == NULL && (scrubber = scrubber_new(shard)) == NULL)
             return;
         shard->scrubber = scrubber;
         stele_partition_walk_begin(&scrubber->walk, shard);
         return;
     }
-    if (scrubber->bytes_per_s != bytes_per_s)
-        stele_timer_cancel(shard->wheel, &scrubber->timer);
-    if (scrubber->partition == NULL && !stele_timer_is_armed(&scrubber->timer))
-        go_on(scrubber);
+    stele_scrubber_wake(shard);
 }
 
 void stele_scrubber_stop(struct stele_shard *shard)
@@ -342,6 +412,8 @@ void stele_scrubber_free(struct stele_shard *shard)
     if (shard->scrubber == NULL)
         return;
     stele_scrubber_stop(shard);
+    while (!stele_list_is_empty(&shard->scrubber->skipped))
+        drop_skipped(shard->scrubber, skipped_at(shard->scrubber->skipped.next));
     stele_slice_release(&shard->scrubber->step.doubt.slice);
     (void)stele_txn_check_end(shard->scrubber->check);
     stele_mem_free(shard->env->mem, shard->scrubber);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 enum { PARTITIONS = 4, BATCHES = 40, RECORDS = 2, VALUE_BYTES = 2000, DELAY_MS = 600000, FAR_MS = 100000 };
+enum { SKIPPED_OFFSET = (BATCHES + 2) * RECORDS };
 
 static struct node_world *world;
 static struct node_conn *conn;
@@ -206,6 +207,54 @@ static void test_short_runs_reach_the_end_of_every_partition(void **state)
     end();
 }
 
+/* Returns the bytes of the active segments. Each has a recovery point at its end, and a corrupt batch before it. */
+static int64_t crash_with_corruption(uint64_t seed, const char *delay_ms)
+{
+    char path[STELE_PATH_BYTES];
+    int64_t bytes = 0;
+    begin(seed);
+    assert_ok(node_world_stop(world));
+    node_world_set(world, "log.recovery.point.interval.bytes", "1000");
+    node_world_start(world);
+    conn = node_world_greet(world, STELE_SHARD_DATA);
+    for (int i = 0; i < PARTITIONS * 6; i++) {
+        (void)node_conn_put(conn, &topic_id, i % PARTITIONS,
+                            &(struct node_shape){.count = RECORDS, .value_bytes = VALUE_BYTES, .acks = -1});
+        node_world_run(world);
+        node_world_drain(world);
+    }
+    node_world_pass(world, 2 * FAR_MS);
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        const struct stele_slice last = batch_at(i, stele_log_end_offset(replica(i)->log) - 1, path);
+        bytes += last.pos + (int64_t)last.bytes;
+        flip(i, SKIPPED_OFFSET);
+    }
+    node_world_crash(world, SIM_DISK_KILL);
+    node_world_set(world, "log.scrub.io.max.bytes.per.second", "20000");
+    node_world_set(world, "log.scrub.initial.delay.ms", delay_ms);
+    node_world_start(world);
+    return bytes;
+}
+
+/* At this rate a pass takes 37 s. */
+static void test_what_recovery_skipped_is_verified_first(void **state)
+{
+    (void)state;
+    for (int has_pass = 0; has_pass <= 1; has_pass++) {
+        const int64_t skipped_bytes = crash_with_corruption(7, has_pass ? "0" : "600000");
+        node_world_pass(world, 500);
+        assert_in_range(METRIC(scrub_bytes), 1, skipped_bytes / 2);
+        node_world_pass(world, 15000);
+        assert_int_equal(METRIC(scrub_errors), PARTITIONS);
+        for (int32_t i = 0; i < PARTITIONS; i++)
+            assert_int_equal(stele_log_damage_end(replica(i)->log, SKIPPED_OFFSET), SKIPPED_OFFSET + RECORDS);
+        node_world_pass(world, FAR_MS);
+        assert_int_equal(passes(), has_pass);
+        assert_true(has_pass ? METRIC(scrub_bytes) > stored_bytes() : METRIC(scrub_bytes) <= skipped_bytes);
+        end();
+    }
+}
+
 static void test_empty_partitions_cause_no_job(void **state)
 {
     (void)state;
@@ -282,6 +331,24 @@ static void test_an_interruption_at_any_step_leaks_nothing_and_finds_nothing(voi
     }
 }
 
+static void test_skipped_ranges_survive_an_interruption(void **state)
+{
+    (void)state;
+    for (enum interruption how = STOP; how < INTERRUPTIONS; how++) {
+        (void)crash_with_corruption(8, "600000");
+        conn = node_world_greet(world, STELE_SHARD_DATA);
+        interrupt(how);
+        if (how != STOP && how != CRASH) {
+            node_world_pass(world, FAR_MS);
+            assert_int_equal(METRIC(scrub_errors), how == DELETE_TOPIC || how == TRUNCATE ? 0 : PARTITIONS);
+        }
+        if (how == CRASH)
+            node_world_free(world);
+        else
+            end();
+    }
+}
+
 static int16_t kafka_fetch(struct node_conn *from, int64_t offset)
 {
     union kafka_request request;
@@ -325,6 +392,8 @@ int main(void)
         cmocka_unit_test(test_corrupt_batches_are_recorded_once_and_the_rest_is_verified),
         cmocka_unit_test(test_the_only_replica_stays_online_with_an_unreadable_sector),
         cmocka_unit_test(test_short_runs_reach_the_end_of_every_partition),
+        cmocka_unit_test(test_what_recovery_skipped_is_verified_first),
+        cmocka_unit_test(test_skipped_ranges_survive_an_interruption),
         cmocka_unit_test(test_empty_partitions_cause_no_job),
         cmocka_unit_test(test_an_interruption_at_any_step_leaks_nothing_and_finds_nothing),
         cmocka_unit_test(test_a_repeated_kafka_fetch_verifies_its_batch),
