@@ -730,6 +730,15 @@ static bool offers_oauth(const struct server *server)
     return (mechanisms & 1U << STELE_SASL_OAUTHBEARER) != 0;
 }
 
+/* `source` tells the operator where to change the address. */
+static enum stele_err bind_address(const char *address, const char *source, struct stele_tcp_sockets *out_sockets,
+                                   int32_t *out_port, struct stele_error *error)
+{
+    struct stele_error cause = {.text = ""};
+    const enum stele_err err = stele_tcp_bind_all(address, out_sockets, out_port, &cause);
+    return err == STELE_OK ? err : stele_error_set(error, err, "%s: name another address with %s", cause.text, source);
+}
+
 /* The port for machines that watch. What is wrong with it is told, and ends the start. */
 static bool start_http(struct server *server)
 {
@@ -743,7 +752,7 @@ static bool start_http(struct server *server)
         return true;
     enum stele_err err = stele_http_address(setting, address);
     if (err == STELE_OK)
-        err = stele_tcp_bind_all(address, &server->http_sockets, &port, &error);
+        err = bind_address(address, "http.listener", &server->http_sockets, &port, &error);
     if (err == STELE_OK) {
         (void)stele_error_set(&error, STELE_NO_MEMORY, "the http port cannot be served: no memory or descriptors");
         err = make_console(server, address, &error);
@@ -780,7 +789,7 @@ static enum stele_err take_addresses(struct server *server)
     for (int i = 0; i < server->listeners.count && err == STELE_OK; i++) {
         struct stele_listener *listener = &server->listeners.items[i];
         stele_address_join(listener->host, listener->port, address);
-        err = stele_tcp_bind_all(address, &server->sockets[i], &listener->port, &error);
+        err = bind_address(address, "--listen or listeners", &server->sockets[i], &listener->port, &error);
     }
     if (err == STELE_OK)
         err = stele_node_tls_new(server->mem, server->options->settings, &server->listeners, &server->tls, &error);

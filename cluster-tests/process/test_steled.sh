@@ -65,6 +65,8 @@ exits 3 "bound only to the loopback address 127.0.0.1" "$bin/steled" --data "$wo
 
 start
 refused "in use by another process" "$bin/steled" --data "$work/data" --listen 127.0.0.1:0
+refused "another address with --listen" "$bin/steled" --data "$work/unbound" --listen "$STELE_BOOTSTRAP"
+refused "another address with http.listener" "$bin/steled" --data "$work/unbound" --listen 127.0.0.1:0 --set "http.listener=$STELE_BOOTSTRAP"
 refused "there is no topic" "$bin/stele" consume missing
 refused "invalid topic name" "$bin/stele" topic create 'a/b'
 refused "nearest is 'retention.ms'" "$bin/stele" topic create t --config retention.mss=1

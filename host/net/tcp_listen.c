@@ -59,8 +59,8 @@ static int bind_to(const struct addrinfo *info, bool is_both)
 
 static enum stele_err cannot_listen(const char *address, int why, struct stele_error *error)
 {
-    return stele_error_set(error, STELE_UNREACHABLE, "cannot listen on %s (%s): name another address with --listen",
-                           address, why == EADDRINUSE ? "it is in use" : strerror(why));
+    return stele_error_set(error, STELE_UNREACHABLE, "cannot listen on %s (%s)", address,
+                           why == EADDRINUSE ? "it is in use" : strerror(why));
 }
 
 enum stele_err stele_tcp_bind(const char *address, int *out_fd, int32_t *out_port, struct stele_error *error)
