@@ -2,6 +2,7 @@
 #include "base/budget.h"
 #include "doctor/rules.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -70,6 +71,43 @@ static void check_connections(struct stele_survey *survey, const struct stele_do
     if (used >= limit)
         stele_rule_fix(survey, finding, STELE_FIX_STELE, "If the node refuses that too, give another node after -b.",
                        "config set --cluster max.connections=%lld", doubled(limit));
+}
+
+/* Whether `used` connections can fill an entry of max.connections.per.ip.overrides. */
+static bool reaches_override(const struct stele_doctor_node *node, int64_t used)
+{
+    const struct stele_described_setting *setting = stele_survey_setting(node, "max.connections.per.ip.overrides");
+    const char *at = setting != NULL && setting->value != NULL ? setting->value : "";
+    while ((at = strchr(at, ':')) != NULL) {
+        at++;
+        if (at[strcspn(at, ":,")] != ':' && reaches(used, strtoll(at, NULL, 10), 100))
+            return true;
+    }
+    return false;
+}
+
+/* A node does not report its connections by address, so this cannot tell whether one is still at its limit. */
+static void check_addresses(struct stele_survey *survey, const struct stele_doctor_node *node)
+{
+    const long long refused = stele_survey_metric(node, "stele_connections_over_max_per_ip_total");
+    const long long used = stele_survey_metric(node, "stele_client_descriptors");
+    const int64_t limit = stele_survey_number(node, "max.connections.per.ip", 0);
+    const bool is_general = reaches(used, limit, 100), is_override = reaches_override(node, used);
+    if (refused <= 0 || (!is_general && !is_override))
+        return;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_LIMITS, "connections_per_ip", STELE_SEVERITY_WARNING, node->id,
+                           "Node %d has refused clients at max.connections.per.ip", (int)node->id);
+    stele_rule_cause(survey, finding,
+                     "Connections refused since its start: %lld. With %lld open, an address may still be at its limit. "
+                     "The node's log has the addresses and the times.",
+                     refused, used);
+    if (is_general)
+        stele_rule_fix_at(survey, finding, node, "Raise the limit, unless that client leaks connections.",
+                          stele_rule_text(survey, "config set --node max.connections.per.ip=%lld", doubled(limit)));
+    if (is_override)
+        stele_rule_fix_at(survey, finding, node, "If the address has a limit of its own, raise it in this list.",
+                          "config describe max.connections.per.ip.overrides");
 }
 
 static void check_shards(struct stele_survey *survey, const struct stele_doctor_node *node)
@@ -225,6 +263,7 @@ void stele_check_limits(struct stele_survey *survey)
             continue;
         check_descriptors(survey, node);
         check_connections(survey, node);
+        check_addresses(survey, node);
         check_shards(survey, node);
         check_memory(survey, node);
         for (enum stele_budget_kind kind = 0; kind < STELE_BUDGET_COUNT; kind++)

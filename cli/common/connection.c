@@ -9,6 +9,7 @@
 #include "host/net/tcp.h"
 #include "host/remote/registry_client.h"
 #include "host/system/clock.h"
+#include "proto/config_client.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -181,6 +182,8 @@ struct stele_client *stele_cli_connect(const struct stele_cli *cli, const struct
         *out_status = stele_cli_fail(cli, is_usage ? STELE_CLI_USAGE : STELE_CLI_FAILED, "%s", result.text);
         return NULL;
     }
+    if (cli->command != NULL && strncmp(cli->command->name, "config ", strlen("config ")) == 0)
+        client->group.software_name = STELE_CONFIG_SOFTWARE_NAME;
     stele_quorum_warning_watch(cli, client);
     watch_bootstrap(cli, client);
     return client;

@@ -37,8 +37,22 @@ def limits_keep_out_only_clients(cluster: Cluster) -> None:
     report = json.loads(cluster.stele("doctor", "-o", "json", via=cluster[1].address, check=False).stdout)
     rules = {finding["rule"] for finding in report["findings"]}
     assert "connections" in rules and "refuses_clients" not in rules, report
+    assert "connections_per_ip" in rules, report
     for connection in held:
         connection.call(wire.API_VERSIONS, 0, b"")
+
+    def change(node: Node, *words: object) -> None:
+        cluster.stele("config", "set", *words, via=node.address)
+
+    def blames_an_address() -> bool:
+        return "connections_per_ip" in cluster.stele("doctor", via=cluster[3].address, check=False).stdout
+
+    change(cluster[1], "--node", 2, "max.connections.per.ip=100", f"max.connections.per.ip.overrides=127.0.0.1:{LIMIT}")
+    wait_for("a finding for the override", blames_an_address)
+    change(cluster[2], "--node", "max.connections.per.ip.overrides=[fd00:1::1]:100,127.0.0.9:0")
+    change(cluster[1], "--cluster", "max.connections=100")
+    wait_for("room on both nodes", lambda: [greet(cluster[1]), greet(cluster[2])])
+    assert not blames_an_address()
 
 
 def an_excluded_address_gets_no_reserve(cluster: Cluster) -> None:

@@ -2,6 +2,7 @@
 #include "base/guard.h"
 #include "node/api/services.h"
 #include "node/metadata/metadata_view.h"
+#include "proto/config_client.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -20,7 +21,9 @@ static void tell_stranger(const struct stele_server_call *call)
 static enum stele_conn_admission admit(const struct stele_server_call *call, bool is_peer)
 {
     const struct stele_net_ops *ops = call->shard->net->ops;
-    const bool is_admin = call->request.body.hello.role == STELE_ROLE_ADMIN;
+    const struct stele_hello_request *hello = &call->request.body.hello;
+    const bool is_admin =
+        hello->role == STELE_ROLE_ADMIN || strcmp(hello->software_name, STELE_CONFIG_SOFTWARE_NAME) == 0;
     const enum stele_conn_role role = is_admin ? STELE_CONN_OF_ADMIN : STELE_CONN_OF_CLIENT;
     if (ops->admit == NULL || call->session->conn == NULL)
         return STELE_CONN_ADMITTED;
