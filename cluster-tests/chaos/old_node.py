@@ -110,7 +110,8 @@ def check_start(cluster: Cluster, deleted_days: int) -> None:
     process = Path(f"/proc/{node.pid}")
     print(f"  ready after {time.monotonic() - began:.1f} s")
     cluster.wait_healthy(900)
-    bound("bytes read by the start", figure(process / "io", "rchar"), (4 << 20) + SEGMENTS * 2048)
+    read_bytes = figure(process / "io", "rchar") - node.metric("stele_scrub_bytes_total")
+    bound("bytes read by the start", read_bytes, (4 << 20) + SEGMENTS * 2048)
     evict(node.data)
 
     def have_tasks_run() -> bool:
