@@ -17,6 +17,7 @@ stele_module(doctor
         check_rights.c
         check_segments.c
         check_shares.c
+        check_slow_links.c
         check_throttles.c
         check_oauth.c
         check_tls.c

@@ -106,6 +106,37 @@ static void report_unreachable(struct stele_survey *survey, const struct stele_m
                                "");
 }
 
+/* It reaches none of two or more nodes, which all reach it and are not unreachable themselves. */
+static bool cannot_connect_out(const struct stele_survey *survey, const struct stele_member *member)
+{
+    size_t others = 0;
+    for (size_t i = 0; i < survey->member_count && serves(member); i++) {
+        const struct stele_member *other = &survey->members[i];
+        if (other == member || !serves(other))
+            continue;
+        if (!reports_silent(member, other) || reports_silent(other, member) || stele_link_is_unreachable(survey, other))
+            return false;
+        others++;
+    }
+    return others > 1;
+}
+
+static void report_outbound(struct stele_survey *survey, const struct stele_member *member)
+{
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_NODES, "link_cut", STELE_SEVERITY_WARNING, member->id,
+                           "Node %d cannot connect to any other node", (int)member->id);
+    stele_rule_cause(survey, finding,
+                     "They all reach it, so its outbound connections are probably blocked. It can "
+                     "neither probe them nor replicate their partitions.");
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                   stele_rule_text(survey,
+                                   "Check the outbound firewall rules and the DNS of node %d, and try another node's "
+                                   "peer listener from there.",
+                                   (int)member->id),
+                   "stele -b HOST:PORT cluster status");
+}
+
 void stele_check_links(struct stele_survey *survey)
 {
     for (size_t i = 0; i < survey->member_count; i++) {
@@ -113,9 +144,13 @@ void stele_check_links(struct stele_survey *survey)
             report_unreachable(survey, &survey->members[i]);
             continue;
         }
+        if (cannot_connect_out(survey, &survey->members[i])) {
+            report_outbound(survey, &survey->members[i]);
+            continue;
+        }
         for (size_t k = i + 1; k < survey->member_count; k++) {
             const struct stele_member *a = &survey->members[i], *b = &survey->members[k];
-            if (!serves(a) || !serves(b) || stele_link_is_unreachable(survey, b))
+            if (!serves(a) || !serves(b) || stele_link_is_unreachable(survey, b) || cannot_connect_out(survey, b))
                 continue;
             if (reports_silent(a, b))
                 report_cut(survey, a, b);

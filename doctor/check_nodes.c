@@ -66,10 +66,16 @@ static void report_unresponsive(struct stele_survey *survey, const struct stele_
         stele_rule_finding(survey, STELE_CHECK_NODES, "stopped_responding",
                            has_timed_out ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING, member->id,
                            "Node %d runs and accepts connections, but did not respond to a request", (int)member->id);
-    stele_rule_cause(survey, finding,
-                     has_timed_out
-                         ? "One of its event loops is blocked, typically by a disk that hangs, or it is overloaded."
-                         : "It closed the connection: it is starting, stopping or short of memory.");
+    if (has_timed_out && stele_link_is_slow(survey, member->id)) {
+        stele_rule_cause(survey, finding, "Its network is slow, as the finding nodes.link_slow says.");
+        stele_rule_fix(survey, finding, STELE_FIX_STELE, "Give it more time.", "doctor --timeout 15000");
+        return;
+    }
+    stele_rule_cause(
+        survey, finding,
+        has_timed_out
+            ? "One of its event loops is blocked, typically by a disk that hangs, or it or its network is overloaded."
+            : "It closed the connection: it is starting, stopping or short of memory.");
     stele_rule_fix(survey, finding, STELE_FIX_STELE, "See whether it is only slow.", "doctor --timeout 15000");
     stele_rule_fix_restart(survey, finding, member->id, "If it stays blocked, kill it, check its disks and start it.",
                            "");

@@ -33,11 +33,12 @@ enum stele_err stele_report_init(struct stele_report *report, struct stele_mem *
                                  const struct stele_doctor_facts *facts, const char *bootstrap)
 {
     static void (*const checks[])(struct stele_survey *) = {
-        stele_check_quorum,    stele_check_links,  stele_check_nodes,   stele_check_addresses,
-        stele_check_disks,     stele_check_isr,    stele_check_losses,  stele_check_throttles,
-        stele_check_limits,    stele_check_clocks, stele_check_groups,  stele_check_segments,
-        stele_check_integrity, stele_check_tls,    stele_check_oauth,   stele_check_transactions,
-        stele_check_mirrors,   stele_check_racks,  stele_check_uploads, stele_check_backup};
+        stele_check_quorum,       stele_check_links,     stele_check_slow_links, stele_check_nodes,
+        stele_check_addresses,    stele_check_disks,     stele_check_isr,        stele_check_losses,
+        stele_check_throttles,    stele_check_limits,    stele_check_clocks,     stele_check_groups,
+        stele_check_segments,     stele_check_integrity, stele_check_tls,        stele_check_oauth,
+        stele_check_transactions, stele_check_mirrors,   stele_check_racks,      stele_check_uploads,
+        stele_check_backup};
     struct stele_survey survey = {.facts = facts, .report = report};
     *report = (struct stele_report){.finding_count = 0};
     stele_arena_init(&report->arena, mem, STELE_MEM_TOOL, 0);

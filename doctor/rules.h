@@ -163,6 +163,9 @@ void stele_check_links(struct stele_survey *survey);
 bool stele_link_is_missed(const struct stele_survey *survey, const struct stele_member *member);
 /** Whether the node runs and is missed by two or more. stele_check_links reports it. */
 bool stele_link_is_unreachable(const struct stele_survey *survey, const struct stele_member *member);
+void stele_check_slow_links(struct stele_survey *survey);
+/** Whether a follower reports that the link from this node is slow. */
+bool stele_link_is_slow(const struct stele_survey *survey, int32_t leader_id);
 void stele_check_addresses(struct stele_survey *survey);
 void stele_check_disks(struct stele_survey *survey);
 /** Whether the node says so of itself. `node` may be NULL. */

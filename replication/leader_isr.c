@@ -8,6 +8,8 @@
 #include "replication/guard.h"
 #include "replication/write_hold.h"
 
+enum { GUARD_LAST_FOLLOWER_LEAVES_AFTER_GRACE = 2712 };
+
 struct stele_leader_replica *stele_leader__replica(struct stele_leader *leader, int32_t node_id)
 {
     for (int32_t i = 0; i < leader->replicas.count; i++) {
@@ -101,6 +103,13 @@ static int32_t missing_with_room(const struct stele_leader *leader)
 static enum stele_reach_isr isr_rule(const struct stele_leader *leader, const struct stele_leader_replica *replica)
 {
     const enum stele_reach_isr rule = stele_reach_rule(replica->status.link)->isr;
+    if (rule == STELE_REACH_ISR_JOINS_IF_NEEDED && replica->status.grace_ms > 0) {
+        /* Its fetches fail too. If the fault is the leader's, the controller needs a successor within that time. */
+        return is_within(leader, replica, replica->status.grace_ms) ||
+                       !STELE_GUARD(GUARD_LAST_FOLLOWER_LEAVES_AFTER_GRACE)
+                   ? STELE_REACH_ISR_LAST_RESORT
+                   : STELE_REACH_ISR_LEAVES;
+    }
     if (rule != STELE_REACH_ISR_WHILE_PROMPT) {
         return rule;
     }

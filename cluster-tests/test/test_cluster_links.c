@@ -1,10 +1,12 @@
 /* What nodes do and report when the links between them are cut. Time is virtual. The gaps in writes are measured by
  * cluster-tests/sim/cluster/cluster_stalls.h. */
 #include "base/test/support.h"
+#include "cluster-tests/sim/runtime/sim_net_struct.h"
 #include "cluster-tests/test/one_partition.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { NOTICED_US = 2900000 };
 
@@ -296,6 +298,118 @@ static void test_a_node_that_accepts_no_connections_gets_no_new_partition(void *
     sim_net_firewall(&cluster.world, host_of(others[1]), false);
     run_seconds(6);
     assert_int_equal(create_led_by("later", 3, others[1]), 2);
+    end();
+}
+
+static char link_warning[512]; /* the last one */
+
+static void note_link_warning(struct sim_server *from, const struct stele_trace_event *event)
+{
+    (void)from;
+    if (event->kind == STELE_TRACE_LINK_UNUSABLE)
+        (void)stele_trace_text(event, link_warning, sizeof(link_warning));
+}
+
+static void watch_link_warnings(int32_t node_id)
+{
+    link_warning[0] = 0;
+    cluster.nodes[node_id - 1].traced = note_link_warning;
+}
+
+static void write_for(int seconds)
+{
+    for (int i = 0; i < 2 * seconds; i++) {
+        assert_ok(put_sized(1, 1, 20000));
+        cluster_nodes_run(&cluster, SECOND_US / 2);
+    }
+}
+
+static void test_a_controller_that_cannot_connect_out_leaves_the_isr(void **state)
+{
+    (void)state;
+    begin_with_default_lag(LED_BY_OTHER, 3, NULL);
+    assert_int_equal(create_led_by("spread", 3, controller), 2);
+    run_seconds(2);
+    watch_link_warnings(controller);
+    for (int i = 0; i < 2; i++)
+        sim_net_close_port(&cluster.world, host_of(controller), host_of(others[i]), true);
+    write_for(7);
+    assert_false(stele_node_set_has(&partition()->isr, controller));
+    assert_ok(put(-1, 1));
+    assert_non_null(strstr(link_warning, "this node cannot connect to any other node"));
+    run_seconds(15);
+    assert_int_equal(partition()->leader_id, others[0]);
+    assert_int_equal(led_by("spread", controller), 2);
+    for (int i = 0; i < 2; i++)
+        sim_net_close_port(&cluster.world, host_of(controller), host_of(others[i]), false);
+    cluster_nodes_until(&cluster, is_whole, "it is back");
+    end();
+}
+
+/* The only follower stays for the time of a handover. */
+static void test_a_follower_that_cannot_connect_to_its_leader_leaves_the_isr(void **state)
+{
+    (void)state;
+    for (size_t replicas = 2; replicas <= 3; replicas++) {
+        begin_with_default_lag(LED_BY_OTHER, replicas, "1");
+        assert_ok(put(-1, 1));
+        sim_net_close_port(&cluster.world, host_of(others[1]), host_of(others[0]), true);
+        write_for(7);
+        assert_int_equal(partition()->isr.count, 2);
+        write_for(4);
+        assert_false(stele_node_set_has(&partition()->isr, others[1]));
+        assert_int_equal(partition()->leader_id, others[0]);
+        assert_ok(put(-1, 1));
+        sim_net_close_port(&cluster.world, host_of(others[1]), host_of(others[0]), false);
+        cluster_nodes_until(&cluster, is_whole, "it is back");
+        end();
+    }
+}
+
+static void test_a_slow_link_is_reported_and_moves_no_leader(void **state)
+{
+    (void)state;
+    char name[64];
+    begin_with_default_lag(LED_BY_OTHER, 3, NULL);
+    (void)snprintf(name, sizeof(name), "stele_cluster_link_slow{node=\"%d\"}", (int)others[0]);
+    watch_link_warnings(others[1]);
+    write_for(12);
+    assert_int_equal(metric(others[1], name), 0);
+
+    struct sim_net_rates rates = cluster.world.net->rates;
+    rates.pipe_bytes_min = rates.pipe_bytes_max = 3000; /* for new connections */
+    sim_net_set_rates(&cluster.world, &rates);
+    sim_net_close_port(&cluster.world, host_of(others[1]), host_of(others[0]), true);
+    sim_net_close_port(&cluster.world, host_of(others[1]), host_of(others[0]), false);
+    sim_net_delay(&cluster.world, host_of(others[0]), host_of(others[1]), SECOND_US / 5);
+    write_for(15);
+    assert_int_equal(metric(others[1], name), 1);
+    assert_int_equal(metric(controller, name), 0);
+    assert_non_null(strstr(link_warning, "the link from it is slow"));
+    assert_int_equal(partition()->leader_id, others[0]);
+
+    sim_net_delay(&cluster.world, host_of(others[0]), host_of(others[1]), 0);
+    run_seconds(22);
+    assert_int_equal(metric(others[1], name), 0);
+    end();
+}
+
+static void test_an_election_of_all_partitions_names_an_unfit_preferred_leader(void **state)
+{
+    (void)state;
+    const struct stele_request elect = {.header.api = STELE_API_ELECT_LEADERS, .body.elect_leaders.timeout_ms = 10000};
+    begin_with_default_lag(LED_BY_OTHER, 3, NULL);
+    sim_net_firewall(&cluster.world, host_of(others[0]), true);
+    run_seconds(25);
+    assert_true(is_whole(&cluster));
+    const struct stele_elect_leaders_response *response = &ask(&elect)->body.elect_leaders;
+    assert_int_equal(response->result_count, 1);
+    assert_int_equal(response->results[0].err, STELE_PREFERRED_LEADER_NOT_AVAILABLE);
+    assert_int_not_equal(partition()->leader_id, others[0]);
+    sim_net_firewall(&cluster.world, host_of(others[0]), false);
+    run_seconds(10);
+    assert_ok(ask(&elect)->body.elect_leaders.err);
+    assert_int_equal(partition()->leader_id, others[0]);
     end();
 }
 
@@ -673,6 +787,10 @@ int main(void)
         cmocka_unit_test(test_a_controller_that_hears_nothing_is_fenced_despite_its_fetch),
         cmocka_unit_test(test_a_leader_that_hears_nothing_leaves_a_successor),
         cmocka_unit_test(test_a_node_that_accepts_no_connections_gets_no_new_partition),
+        cmocka_unit_test(test_a_controller_that_cannot_connect_out_leaves_the_isr),
+        cmocka_unit_test(test_a_follower_that_cannot_connect_to_its_leader_leaves_the_isr),
+        cmocka_unit_test(test_a_slow_link_is_reported_and_moves_no_leader),
+        cmocka_unit_test(test_an_election_of_all_partitions_names_an_unfit_preferred_leader),
         cmocka_unit_test(test_a_leader_that_loses_large_packets_hands_over_to_its_only_follower),
         cmocka_unit_test(test_an_unreachable_leader_hands_over_despite_a_short_lag_time),
         cmocka_unit_test(test_the_handover_time_follows_the_session_timeout),

@@ -2,6 +2,7 @@
 #include "base/bucket.h"
 #include "base/test/support.h"
 #include "doctor/report_json.h"
+#include "doctor/rules.h"
 #include "doctor/test/sample_facts.h"
 
 #include <stdio.h>
@@ -551,10 +552,67 @@ static void test_a_node_that_most_do_not_reach_is_named(void **state)
     sample_set_metric(&sample.of[1], "stele_cluster_link_silent{node=\"3\"}", 1);
     expect("w:nodes.link_cut@2");
     assert_contains(report.findings[0]->cause, "large packets");
+    assert_contains(report.findings[0]->cause, "ISR or ELR");
     sample.of[1].status.uptime_ms = 1000; /* it was down */
     sample_set_metric(&sample.of[1], "stele_cluster_link_silent{node=\"1\"}", 0);
     sample_set_metric(&sample.of[1], "stele_cluster_link_silent{node=\"3\"}", 0);
     expect("");
+}
+
+static void test_a_node_that_cannot_connect_out_is_named(void **state)
+{
+    (void)state;
+    sample_set_metric(&sample.of[1], "stele_cluster_link_silent{node=\"1\"}", 1);
+    sample_set_metric(&sample.of[1], "stele_cluster_link_silent{node=\"3\"}", 1);
+    expect("w:nodes.link_cut@2");
+    assert_contains(report.findings[0]->cause, "outbound");
+}
+
+static void test_a_dedicated_controller_that_cannot_connect(void **state)
+{
+    (void)state;
+    sample_set_metric(&sample.of[2], "stele_cluster_link_silent{node=\"1\"}", 1);
+    expect("w:nodes.link_cut@3");
+    assert_contains(report.findings[0]->cause, "cannot replicate");
+    sample_set_setting(&sample.of[2], "process.roles", "controller", STELE_SETTING_OF_DEFAULT);
+    expect("w:nodes.link_cut@3");
+    assert_contains(report.findings[0]->cause, "As the controller");
+
+    /* Two of three nodes report node 1, but the only other broker does not. */
+    struct stele_doctor_node broker = sample.nodes[0];
+    struct stele_member members[] = {{.id = 1, .node = &sample.nodes[0]},
+                                     {.id = 2, .node = &sample.nodes[1]},
+                                     {.id = 3, .node = &sample.nodes[2]},
+                                     {.id = 4, .node = &broker}};
+    const struct stele_survey survey = {.members = members, .member_count = 4};
+    sample_set_setting(&sample.of[1], "process.roles", "controller", STELE_SETTING_OF_DEFAULT);
+    sample_set_metric(&sample.of[1], "stele_cluster_link_silent{node=\"1\"}", 1);
+    assert_false(stele_link_is_unreachable(&survey, &members[0]));
+    broker.status = sample.nodes[1].status;
+    assert_true(stele_link_is_unreachable(&survey, &members[0]));
+}
+
+static void test_slow_link(void **state)
+{
+    (void)state;
+    sample_set_metric(&sample.of[1], "stele_cluster_link_slow{node=\"1\"}", 0);
+    expect("");
+    sample_set_metric(&sample.of[1], "stele_cluster_link_slow{node=\"1\"}", 1);
+    sample_set_metric(&sample.of[2], "stele_cluster_link_slow{node=\"1\"}", 1);
+    expect("w:nodes.link_slow@1");
+    assert_contains(report.findings[0]->summary, "from node 1 to node 2, node 3");
+    assert_fix(0, 1, "stele partition reassign logs/0=2,1,3 && stele partition elect logs/0");
+    assert_true(report.findings[0]->fixes[2].loses_data);
+
+    sample.nodes[0].err = STELE_REQUEST_TIMED_OUT;
+    expect("c:nodes.stopped_responding@1 w:nodes.link_slow@1");
+    assert_contains(report.findings[0]->cause, "network is slow");
+
+    sample.nodes[0].err = STELE_OK;
+    sample_set_metric(&sample.of[0], "stele_cluster_link_slow{node=\"2\"}", 1);
+    sample_set_metric(&sample.of[0], "stele_cluster_link_slow{node=\"3\"}", 1);
+    expect("w:nodes.link_slow@1 w:nodes.link_slow@2 w:nodes.link_slow@3");
+    assert_int_equal(report.findings[0]->fix_count, 1); /* no successor is better */
 }
 
 static void miss_node_3(void)
@@ -610,6 +668,9 @@ static void test_hung_disk(void **state)
     expect("w:nodes.fenced@2");
     sample.members[1].is_disk_hung = true;
     expect("c:disks.hung@2");
+    sample.members[1].is_fenced = false; /* a partition needs it */
+    expect("c:disks.hung@2");
+    assert_contains(report.findings[0]->cause, "that a healthy replica can lead");
 }
 
 static void test_full_and_offline_disks(void **state)
@@ -1843,6 +1904,9 @@ int main(void)
         TEST(test_diverged_offsets),
         TEST(test_advice_for_a_single_node),
         TEST(test_cut_link),
+        TEST(test_a_node_that_cannot_connect_out_is_named),
+        TEST(test_a_dedicated_controller_that_cannot_connect),
+        TEST(test_slow_link),
         TEST(test_a_node_that_most_do_not_reach_is_named),
         TEST(test_a_network_fault_that_also_hits_the_doctor),
         TEST(test_a_voter_that_was_not_tried),

@@ -214,6 +214,7 @@ static void take_data(struct stele_observation *observation, struct stele_shard 
     views->fetch_waiters += shard->idle_waiters;
     stele_observe__groups(observation, shard);
     stele_observe__transactions(observation, shard);
+    stele_observe__fetchers(observation, shard);
     stele_observe__mirrors(observation, shard);
     take_scrubber(views, shard);
     if (observation->with_slow)

@@ -32,7 +32,7 @@ enum { STELE_PEER_VIEWS_MAX = 64 };
 struct stele_peer_view {
     int32_t node_id;
     char name[12];
-    int64_t fetcher_lag, fetcher_partitions, quorum_lag, tombstones_held, is_silent;
+    int64_t fetcher_lag, fetcher_partitions, quorum_lag, tombstones_held, is_silent, is_slow;
 };
 
 struct stele_topic_view {
@@ -140,6 +140,7 @@ void stele_observe__replica(struct stele_observation *observation, const struct 
 void stele_observe__groups(struct stele_observation *observation, const struct stele_shard *shard);
 void stele_observe__transactions(struct stele_observation *observation, const struct stele_shard *shard);
 void stele_observe__mirrors(struct stele_observation *observation, struct stele_shard *shard);
+void stele_observe__fetchers(struct stele_observation *observation, const struct stele_shard *shard);
 /** Of the cluster and the metadata quorum; on the control shard. */
 void stele_observe__cluster(struct stele_observation *observation);
 

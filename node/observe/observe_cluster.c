@@ -1,6 +1,7 @@
 /* What a node tells of replication and of the cluster, as it knows it. */
 #include "node/backup/snapshot_uploader.h"
 #include "node/observe/observe.h"
+#include "node/partition/replica_fetcher.h"
 #include "verdict/replicas.h"
 
 #include <stdio.h>
@@ -20,7 +21,8 @@ static struct stele_peer_view *peer_of(struct stele_observation *observation, in
                                      .fetcher_partitions = -1,
                                      .quorum_lag = -1,
                                      .tombstones_held = -1,
-                                     .is_silent = -1};
+                                     .is_silent = -1,
+                                     .is_slow = -1};
     (void)snprintf(peer->name, sizeof(peer->name), "%d", (int)node_id);
     return peer;
 }
@@ -152,6 +154,16 @@ static void take_links(struct stele_observation *observation, const struct stele
             status->node_id != shard->node->node_id ? peer_of(observation, status->node_id) : NULL;
         if (peer != NULL)
             peer->is_silent = !stele_reach_works(status->link);
+    }
+}
+
+void stele_observe__fetchers(struct stele_observation *observation, const struct stele_shard *shard)
+{
+    for (int i = 0; shard->nodes != NULL && i < shard->nodes->count; i++) {
+        const int32_t node_id = shard->nodes->items[i].status.node_id;
+        struct stele_peer_view *peer = node_id != shard->node->node_id ? peer_of(observation, node_id) : NULL;
+        if (peer != NULL)
+            peer->is_slow = peer->is_slow > 0 || stele_replica_fetchers_is_slow(shard, node_id);
     }
 }
 

@@ -114,6 +114,7 @@ static const struct labelled all_labelled[] = {
     {"stele_replica_fetcher_lag_offsets", PEER(fetcher_lag)},
     {"stele_replica_fetcher_partitions", PEER(fetcher_partitions)},
     {"stele_cluster_link_silent", PEER(is_silent)},
+    {"stele_cluster_link_slow", PEER(is_slow)},
     {"stele_quorum_replica_lag_offsets", PEER(quorum_lag)},
     {"stele_cleaner_tombstones_held_partitions", PEER(tombstones_held)},
     {"stele_group_lag_records", FROM_GROUPS, offsetof(struct stele_group_view, lag_records)},

@@ -8,13 +8,18 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { GUARD_FETCH_SENDS_MAY_DISCARD = 2003 };
+enum { GUARD_FETCH_SENDS_MAY_DISCARD = 2003, GUARD_SLOW_LINK_IS_REPORTED = 2713 };
 enum { REST_MS = 20 }; /* after a loss, before the next request; connections have a back-off of their own */
 enum {
     PATIENCE_MS = 1200,         /* for a response, beyond replica.fetch.wait.max.ms */
     PATIENCE_DOUBLINGS = 10,    /* replica.socket.timeout.ms usually ends a request before that */
     PATIENCE_MEMORY_MS = 60000, /* after so long without a replacement, it is the first again */
     LAST_CHANCE_MS = 100,       /* after a stall of this shard, the response may wait in the socket */
+};
+enum {
+    SLOW_SAMPLES = 5,
+    SLOW_BYTES_PER_MS = 4000, /* above that, a link with room to spare is often in the middle of a response too */
+    SLOW_MEMORY_MS = 20000,
 };
 
 struct stele_replica_fetcher {
@@ -37,6 +42,12 @@ struct stele_replica_fetcher {
     int64_t overdue_ms; /* the link's active_ms when a response was last found overdue */
     int64_t replaced_ms;
     int doublings;
+
+    struct {
+        int samples;             /* in a row that found a response partly received */
+        int64_t since_ms, bytes; /* of the first sample, and of the responses that were completed after it */
+    } busy;
+    int64_t slow_until_ms;
 
     struct stele_task kick_task, closed_task;
     bool is_kicked, is_closed_told;
@@ -62,6 +73,53 @@ static void kick(struct stele_replica_fetcher *fetcher);
 static void timer_fired(struct stele_timer *timer)
 {
     kick(STELE_CONTAINER_OF(timer, struct stele_replica_fetcher, timer));
+}
+
+/* Slow links. */
+
+/* A leader sends a response in one go, so a connection that is always in the middle of one waits for the network. */
+static void sample_link(struct stele_replica_fetcher *fetcher)
+{
+    const struct stele_buf *incoming = fetcher->link.incoming;
+    const int64_t now_ms = stele_env_mono_ms(fetcher->shard->env);
+    if (incoming == NULL) {
+        fetcher->busy.samples = 0;
+        return;
+    }
+    if (now_ms - fetcher->link.heard_ms >= PATIENCE_MS) /* it has stalled, which the probes judge */
+        return;
+    if (fetcher->busy.samples++ == 0) {
+        fetcher->busy.since_ms = now_ms;
+        fetcher->busy.bytes = -(int64_t)incoming->count;
+    }
+    if (fetcher->busy.samples < SLOW_SAMPLES)
+        return;
+    fetcher->busy.samples = 0;
+    const int64_t bytes_per_ms =
+        (fetcher->busy.bytes + (int64_t)incoming->count) / stele_max_i64(now_ms - fetcher->busy.since_ms, 1);
+    if (bytes_per_ms >= SLOW_BYTES_PER_MS || !STELE_GUARD(GUARD_SLOW_LINK_IS_REPORTED))
+        return;
+    if (now_ms >= fetcher->slow_until_ms) {
+        char text[256];
+        (void)snprintf(text, sizeof(text),
+                       "the link from it is slow: records arrive at %d kB/s. Check the network, or move its "
+                       "leaderships with 'stele partition reassign' and 'stele partition elect'; see 'stele doctor'",
+                       (int)bytes_per_ms);
+        stele_trace(fetcher->shard->env, STELE_TRACE_LINK_UNUSABLE, fetcher->link.address, text, fetcher->node_id, 0,
+                    0);
+    }
+    fetcher->slow_until_ms = now_ms + SLOW_MEMORY_MS;
+}
+
+bool stele_replica_fetchers_is_slow(const struct stele_shard *shard, int32_t leader_id)
+{
+    const struct stele_list *all = &shard->fetchers.all;
+    for (struct stele_list *at = all->next; at != all; at = at->next) {
+        const struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(at, struct stele_replica_fetcher, all);
+        if (fetcher->node_id == leader_id)
+            return stele_env_mono_ms(shard->env) < fetcher->slow_until_ms;
+    }
+    return false;
 }
 
 /* Silence. */
@@ -100,6 +158,7 @@ static void watch_silence(struct stele_replica_fetcher *fetcher)
 static void silence_fired(struct stele_timer *timer)
 {
     struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(timer, struct stele_replica_fetcher, silence_timer);
+    sample_link(fetcher);
     if (!fetcher->link.is_ready || fetcher->overdue_ms != fetcher->link.active_ms) {
         watch_silence(fetcher);
         return;
@@ -182,6 +241,7 @@ static void link_changed(struct stele_link *link, enum stele_err err)
     struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(link, struct stele_replica_fetcher, link);
     struct stele_shard *shard = fetcher->shard;
     publish_loss(fetcher, err);
+    fetcher->busy.samples = 0;
     kick(fetcher);
     if (err != STELE_OK && err != STELE_CANCELLED)
         stele_nodes_note_work(shard->nodes, fetcher->node_id, STELE_WORK_FETCH_FAILED, stele_env_mono_ms(shard->env));
@@ -277,6 +337,7 @@ static bool take_answer(struct stele_replica_fetcher *fetcher, uint64_t number, 
         (number == fetcher->full_number && response->result_count < fetcher->full_line_count))
         return false;
     note_received(fetcher, answer->records_bytes);
+    fetcher->busy.bytes += (int64_t)answer->frame->count;
     fetcher->is_streamed = response->is_streamed;
     fetcher->received_bytes = response->stream_sent_bytes;
     /* The frame is this node's alone: batches are appended from it. */

@@ -3,7 +3,7 @@
 #include "base/guard.h"
 #include "node/core/context.h"
 
-enum { GUARD_BROKERS_MUST_AGREE = 2705, GUARD_SLOW_LINK_IS_KNOWN = 2709 };
+enum { GUARD_BROKERS_MUST_AGREE = 2705, GUARD_SLOW_LINK_IS_KNOWN = 2709, GUARD_LOCKED_OUT_FOLLOWER_LEAVES = 2711 };
 
 enum {
     PROBE_MS = STELE_REACH_PROBE_MS,
@@ -28,6 +28,7 @@ struct probed_link {
     struct stele_reach_link reach;
     int64_t stale_ms;     /* invariant 3; 0: no probe was lost */
     int64_t grace_end_ms; /* it has reported that its fetches from this node fail; 0: not lately */
+    bool is_locked_out;   /* at the last tick */
     /* From its last response to a small probe. */
     int64_t responded_ms;
     struct stele_node_set unreached; /* a full set stands for all nodes */
@@ -279,6 +280,22 @@ static void match_image(struct stele_link_monitor *monitor)
 
 /* Verdicts */
 
+static const char *why_unusable(const struct probed_link *link)
+{
+    const struct stele_link_monitor *monitor = link->monitor;
+    int32_t count = 0, failing = 0;
+    if (link->reach.state == STELE_REACH_LOSES_LARGE)
+        return "large packets to or from it are lost: check the MTU of both nodes";
+    for (struct stele_list *at = monitor->links.next; at != &monitor->links; at = at->next) {
+        count++;
+        failing += link_at(at)->responded_ms <= now_of(monitor) - link->reach.limit_ms;
+    }
+    return count > 1 && failing == count
+               ? "this node cannot connect to any other node: check this node's outbound firewall rules"
+               : "new connections to it fail: check its firewall, its advertised address and this node's outbound "
+                 "rules";
+}
+
 static void trace_change(const struct probed_link *link, enum stele_reach before)
 {
     struct stele_env *env = link->monitor->shard->env;
@@ -287,16 +304,24 @@ static void trace_change(const struct probed_link *link, enum stele_reach before
         stele_trace(env, is_silent(link) ? STELE_TRACE_LINK_SILENT : STELE_TRACE_LINK_RESTORED, address, NULL,
                     link->node_id, is_silent(link) ? now_of(link->monitor) - link->reach.contact_ms : 0, 0);
     else if (stele_reach_works(before) && !stele_reach_works(link->reach.state))
-        stele_trace(env, STELE_TRACE_LINK_UNUSABLE, address,
-                    link->reach.state == STELE_REACH_LOSES_LARGE
-                        ? "large packets to or from it are lost: check the MTU of both nodes"
-                        : "new connections to it fail: check its firewall and its advertised address",
-                    link->node_id, 0, 0);
+        stele_trace(env, STELE_TRACE_LINK_UNUSABLE, address, why_unusable(link), link->node_id, 0, 0);
 }
 
 static int64_t work_ms(const struct probed_link *link, enum stele_node_work work)
 {
     return stele_nodes_work_ms(link->monitor->shard->nodes, link->node_id, work);
+}
+
+/* It responds to probes, but says that it cannot reach this node, and indeed fetches nothing. If it is the controller,
+ * or reaches the controller, nothing else would take it out of the ISRs before replica.lag.time.max.ms. */
+static bool is_locked_out(const struct probed_link *link, int64_t now_ms)
+{
+    const struct stele_link_monitor *monitor = link->monitor;
+    return stele_reach_works(link->reach.state) &&
+           stele_node_set_has(&link->unreachable, monitor->shard->node->node_id) &&
+           now_ms - work_ms(link, STELE_WORK_FETCHED) >=
+               link->reach.limit_ms + setting(monitor, "replica.fetch.wait.max.ms") &&
+           STELE_GUARD(GUARD_LOCKED_OUT_FOLLOWER_LEAVES);
 }
 
 static void update_link(struct probed_link *link, bool must_test, int64_t now_ms)
@@ -313,7 +338,13 @@ static void update_link(struct probed_link *link, bool must_test, int64_t now_ms
          stele_min_i64(work_ms(link, STELE_WORK_RECEIVED_LARGE), work_ms(link, STELE_WORK_DELIVERED_LARGE)));
     feed(link, STELE_REACH_TICK, 0);
     trace_change(link, before);
-    monitor->changes += link->reach.state != before;
+    const bool was_locked_out = link->is_locked_out;
+    link->is_locked_out = is_locked_out(link, now_ms);
+    if (link->is_locked_out && !was_locked_out && stele_reach_works(before))
+        stele_trace(monitor->shard->env, STELE_TRACE_LINK_UNUSABLE, link->small.link.address,
+                    "it cannot reach this node: check its outbound firewall rules, and this node's inbound ones",
+                    link->node_id, 0, 0);
+    monitor->changes += link->reach.state != before || link->is_locked_out != was_locked_out;
     if (is_silent(link))
         link->fenced_offset = 0;
     if (link->grace_end_ms != 0 && (now_ms >= link->grace_end_ms || is_silent(link))) {
@@ -455,8 +486,11 @@ void stele_link_monitor_describe(const struct stele_link_monitor *monitor, struc
     const struct probed_link *link = find(monitor, status->node_id);
     const bool is_known = link != NULL && link->node_epoch == status->node_epoch;
     status->link = is_known ? link->reach.state : STELE_REACH_UP;
-    status->grace_ms =
-        is_known && link->grace_end_ms != 0 ? (int32_t)stele_min_i64(handover_ms(monitor), INT32_MAX) : 0;
+    if (is_known && link->is_locked_out) /* no reported state, because requests do reach it */
+        status->link = STELE_REACH_UNSTEADY;
+    status->grace_ms = is_known && (link->grace_end_ms != 0 || link->is_locked_out)
+                           ? (int32_t)stele_min_i64(handover_ms(monitor), INT32_MAX)
+                           : 0;
     status->standing = status->node_id == monitor->shard->node->node_id ? monitor->standing : STELE_STANDING_CONNECTED;
 }
 
