@@ -35,6 +35,7 @@ stele_module(cli
         backup/expiry.c
         backup/history_cost.c
         backup/leftovers.c
+        backup/listed_chains.c
         backup/superseded.c
         cluster/cluster_layout.c
         cluster/cmd_cluster.c

@@ -3,6 +3,7 @@
 #include "doctor/check_shares.h"
 #include "doctor/rules.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static const double near = 0.8;
@@ -171,7 +172,16 @@ static void report_deleted(struct stele_survey *survey, const struct reading *re
                            reading->may_have_gaps ? "up to " : "", reading->lost_records, reading->topic);
     finding->weight = (int64_t)reading->deleted.count;
     stele_rule_subjects(survey, finding, &reading->deleted);
-    if (reading->is_share) { /* a reset would repeat its finished records */
+    const char *suffix = strrchr(reading->group, '.');
+    if (reading->is_share && suffix != NULL &&
+        strcmp(suffix, ".requeue") == 0) { /* a member would use up the letters */
+        char owner[300];
+        (void)snprintf(owner, sizeof(owner), "%.*s", (int)(suffix - reading->group), reading->group);
+        stele_rule_cause(survey, finding, "These dead letters were deleted before stele group requeue returned them.");
+        stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                       "Return the letters that remain. This shows what would be returned.",
+                       "group requeue --dry-run %s", stele_rule_argument(survey, owner));
+    } else if (reading->is_share) { /* a reset would repeat its finished records */
         stele_rule_cause(survey, finding, "They were deleted before it finished them, and have no dead letters.");
         stele_rule_fix(survey, finding, STELE_FIX_STELE,
                        "Start a member, which continues at the oldest record that remains. This shows the backlog.",

@@ -211,8 +211,13 @@ void stele_json_group(struct stele_document *document, cJSON *list, const struct
         set_owners(group, i, member->assignment, member->assignment_count, owners);
         set_owners(group, i, member->revoking, member->revoking_count, owners);
     }
+    cJSON *unread = NULL; /* apart, because scripts expect an offset in each partition of a stopped group */
     for (size_t i = 0; i < group->offset_count; i++) {
-        if (is_wanted == NULL || is_wanted(arg, group->offsets[i]))
+        const struct stele_committed_offset *offset = group->offsets[i];
+        if (group->member_count == 0 && !group->is_share && offset->offset < 0 && offset->commit_time_ms < 0) {
+            unread = unread != NULL ? unread : stele_document_list(document, row, "unread_partitions");
+            add_partition(document, unread, offset, NULL);
+        } else if (is_wanted == NULL || is_wanted(arg, group->offsets[i]))
             add_partition(document, partitions, group->offsets[i],
                           owners[i] == 0 || group->is_share ? NULL : group->members[owners[i] - 1]);
     }

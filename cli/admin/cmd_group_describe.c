@@ -6,6 +6,8 @@
 #include "json/groups.h"
 #include "json/verdicts.h"
 
+#include <string.h>
+
 struct describe {
     struct stele_cli_words words;
 };
@@ -105,6 +107,13 @@ static void view_groups(const struct stele_cli *cli, const cJSON *list)
             view_windows(cli, group);
         else
             view_table(cli, group, "partitions", partitions);
+        const char *state = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(group, "lag_state"));
+        if (state != NULL && strcmp(state, stele_lag_state_name(STELE_LAG_AHEAD)) == 0) {
+            (void)fflush(stdout);
+            (void)stele_cli_fail(cli, STELE_CLI_DONE,
+                                 "warning: a committed offset is above its high watermark, so the group may skip "
+                                 "records; see stele doctor");
+        }
     }
 }
 

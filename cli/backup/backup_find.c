@@ -92,6 +92,32 @@ static int judge(const struct stele_cli *cli, const struct stele_backup_session 
     return STELE_CLI_DONE;
 }
 
+void stele_backup_request_audit(const struct stele_cli *cli, struct stele_client *client)
+{
+    const struct stele_result result = stele_backup_alter(client, STELE_ALTER_BACKUP_CHECK, NULL);
+    if (result.code == 0)
+        (void)stele_cli_fail(cli, STELE_CLI_DONE, "the cluster now looks for missing objects; see stele backup status");
+    else
+        (void)stele_cli_fail(cli, STELE_CLI_DONE,
+                             "warning: cannot start an audit, so the cluster may still report a current backup: %s",
+                             result.text);
+}
+
+static void list_objects(struct stele_backup_session *session, const struct stele_backup_line *line,
+                         struct stele_document *document, bool lists_all)
+{
+    struct stele_listed_chains lacking;
+    stele_history_cost_add(session, document, lists_all, &lacking);
+    if (lacking.count > 0) {
+        struct stele_backup_session later;
+        stele_backup_session_try(&later, session->cli, line, STELE_BACKUP_AT_NEWEST);
+        const struct stele_backup *newest = later.error.err == STELE_OK ? later.backup : session->backup;
+        stele_listed_chains_report(&lacking, &newest->source.image, document);
+        stele_backup_session_close(&later);
+    }
+    stele_listed_chains_free(&lacking);
+}
+
 int stele_backup_find_check(const struct stele_cli *cli, const struct stele_backup_description *described,
                             struct stele_document *document, bool lists_all)
 {
@@ -103,7 +129,7 @@ int stele_backup_find_check(const struct stele_cli *cli, const struct stele_back
     stele_backup_session_try(&session, cli, &line, STELE_BACKUP_AT_NEWEST);
     status = judge(cli, &session, described);
     if (status == STELE_CLI_DONE && session.error.err == STELE_OK)
-        stele_history_cost_add(&session, document, lists_all);
+        list_objects(&session, &line, document, lists_all);
     stele_backup_session_close(&session);
     return status;
 }

@@ -20,8 +20,11 @@ void stele_backup_found_free(struct stele_backup_found *found);
 const char *stele_backup_find_problem(const struct stele_backup_source *source,
                                       const struct stele_backup_description *described);
 /** All that, for a cluster that has uploaded a snapshot. Returns the exit code: DONE too, after a warning, if the
- * bucket cannot be read from here. If it can, the sizes of history_cost.h are added to the document. */
+ * bucket cannot be read from here. If it can, the sizes of history_cost.h and the report of listed_chains.h are added
+ * to the document. */
 int stele_backup_find_check(const struct stele_cli *cli, const struct stele_backup_description *described,
                             struct stele_document *document, bool lists_all);
+/** After a sign of loss, because the cluster would report a current backup until its next audit. Prints the result. */
+void stele_backup_request_audit(const struct stele_cli *cli, struct stele_client *client);
 
 #endif

@@ -265,6 +265,27 @@ static void read_bucket(const struct stele_cli *cli, struct command *command, bo
     command->facts.failure = stele_restore_cause_text(STELE_RESTORE_SNAPSHOT_LOST);
 }
 
+/* A loss that its leader already reports needs no further audit. */
+static void note_unreported_loss(const struct stele_cli *cli, struct command *command)
+{
+    const cJSON *row;
+    cJSON_ArrayForEach(row, cJSON_GetObjectItemCaseSensitive(command->document.root, "incomplete_partitions"))
+    {
+        const char *topic = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(row, "topic"));
+        const int32_t number = (int32_t)stele_document_get(row, "partition", 0);
+        if (topic == NULL ||
+            stele_verdict_of_log(&command->facts, stele_verdict_find_log(command->logs, topic, number), 0).cause >=
+                STELE_RESTORE_UNVERIFIED)
+            continue;
+        (void)stele_cli_fail(cli, STELE_CLI_DONE, "the bucket lacks objects of %s-%d that a restore needs", topic,
+                             (int)number);
+        if (!command->facts.is_unverified)
+            stele_backup_request_audit(cli, command->client);
+        command->facts.is_unverified = true;
+        return;
+    }
+}
+
 static int show(const struct stele_cli *cli, const cJSON *accepted, bool shows_all)
 {
     int status = STELE_CLI_DONE;
@@ -276,6 +297,7 @@ static int show(const struct stele_cli *cli, const cJSON *accepted, bool shows_a
         (void)stele_topic_logs(command.client, NULL, -1, 0, &command.logs);
         stele_document_init(&command.document);
         read_bucket(cli, &command, shows_all);
+        note_unreported_loss(cli, &command);
         add_backup(&command);
         if (!stele_cli_is_json(cli))
             summarize(&command, shows_all || !isatty(STDOUT_FILENO));

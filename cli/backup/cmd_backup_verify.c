@@ -53,18 +53,6 @@ static const char *compare(struct stele_backup_session *session, const struct st
                : problem;
 }
 
-/* The cluster would otherwise report a current backup until its next audit. */
-static void request_audit(const struct stele_cli *cli, struct stele_client *client)
-{
-    const struct stele_result result = stele_backup_alter(client, STELE_ALTER_BACKUP_CHECK, NULL);
-    if (result.code == 0)
-        (void)stele_cli_fail(cli, STELE_CLI_DONE, "the cluster now looks for missing objects; see stele backup status");
-    else
-        (void)stele_cli_fail(cli, STELE_CLI_DONE,
-                             "warning: cannot start an audit, so the cluster may still report a current backup: %s",
-                             result.text);
-}
-
 static int verify(struct stele_backup_session *session, const struct line *line, const struct stele_backup_found *found)
 {
     const struct stele_cli *cli = session->cli;
@@ -88,7 +76,7 @@ static int verify(struct stele_backup_session *session, const struct line *line,
     if (!stele_document_print(document, cli, &status))
         view_result(session, line, problem == NULL);
     if (found->client != NULL && backup->damage_count > 0)
-        request_audit(cli, found->client);
+        stele_backup_request_audit(cli, found->client);
     return problem == NULL ? status : stele_cli_fail(cli, STELE_CLI_FAILED, "%s", problem);
 }
 

@@ -11,6 +11,7 @@ struct cost {
     const struct stele_image *image;
     struct stele_document *document;
     cJSON *topics;
+    struct stele_listed_chains *chains;
     int64_t stored_bytes, history_bytes;
     struct stele_uuid topic_id; /* a topic's keys follow each other */
     int64_t topic_bytes;        /* of its history */
@@ -42,6 +43,7 @@ static void add_object(struct cost *cost, const struct stele_bucket_entry *entry
         end_topic(cost);
     cost->topic_id = owner.topic_id;
     cost->stored_bytes += entry->bytes;
+    stele_listed_chains_add(cost->chains, &owner, &ref, entry->bytes);
     const struct stele_image_topic *topic = stele_image_topic_of(cost->image, &owner.topic_id);
     const struct stele_image_partition *partition =
         topic != NULL && owner.partition < topic->partition_count ? &topic->partitions[owner.partition] : NULL;
@@ -75,21 +77,25 @@ static bool add_pieces(struct stele_backup_session *session, struct cost *cost, 
             memcpy(next.list.after, entries[page.list.count - 1].key, sizeof(next.list.after));
     }
     end_topic(cost);
+    stele_listed_chains_end(cost->chains, has_more ? next.list.after : NULL);
     free(entries);
     return !has_more;
 }
 
-void stele_history_cost_add(struct stele_backup_session *session, struct stele_document *document, bool lists_all)
+void stele_history_cost_add(struct stele_backup_session *session, struct stele_document *document, bool lists_all,
+                            struct stele_listed_chains *out_lacking)
 {
     const struct stele_backup_source *source = &session->backup->source;
     struct cost cost = {.image = &source->image,
                         .document = document,
+                        .chains = out_lacking,
                         .topics = stele_document_list(document, document->root, "history_topics")};
     for (int i = 0; i < source->snapshot_count; i++) {
         cost.stored_bytes += source->snapshots[i].bytes;
         cost.history_bytes += i != source->chosen ? source->snapshots[i].bytes : 0;
     }
-    stele_document_flag(document, document->root, "sizes_complete", add_pieces(session, &cost, lists_all));
+    stele_document_flag(document, document->root, "sizes_complete",
+                        stele_listed_chains_init(out_lacking, cost.image) && add_pieces(session, &cost, lists_all));
     stele_document_number(document, document->root, "stored_bytes", cost.stored_bytes);
     stele_document_number(document, document->root, "history_bytes", cost.history_bytes);
 }

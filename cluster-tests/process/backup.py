@@ -177,13 +177,13 @@ def refusals_and_damage(cluster: Cluster) -> None:
     done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=60)
     assert done.returncode == 3 and "interrupted stele backup restore" in done.stderr, done
 
+    old_id = cluster.json("backup", "status")["cluster_id"]
     (middle,) = bucket.glob(f"*/*/0/*/{10:020}.log")
     middle.unlink()
     for words in (url,), (url, "--quick"):  # without the URL, the cluster would repair it
         done = cluster.stele("backup", "verify", *words, check=False)
         assert done.returncode == 1 and "orders-0, offsets 10 to " in done.stdout and "is missing" in done.stdout, done
         assert "stele backup now --check" in done.stdout, done
-    old_id = cluster.json("backup", "status")["cluster_id"]
     cluster[1].kill()
     cluster[1].wipe()
     cluster.start()  # an empty cluster with the same URL

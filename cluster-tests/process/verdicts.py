@@ -137,6 +137,32 @@ def backups(cluster: Cluster) -> None:
     ])  # fmt: skip
 
 
+def status_notices_deleted_objects(cluster: Cluster) -> None:
+    start_with_bucket(cluster)
+    cluster.stele("config", "set", "--cluster", "remote.backup.enable=true")
+    for topic, lost in ("all", [0, 1, 2]), ("oldest", [0]), ("middle", [1]), ("newest", [2]):
+        cluster.create_topic(topic)
+        for _ in range(3):
+            cluster.stele("produce", topic, stdin="1\n")
+            cluster.stele("backup", "now")
+        run_table(cluster, [(backup, "current none", [])])
+        topic_id = cluster.json("topic", "describe", topic)["topics"][0]["id"]
+        objects = sorted(cluster.work.glob(f"bucket/*/{topic_id}/0/*/*.log"))
+        for number in lost:
+            objects[number].unlink()
+        if cli(cluster, "backup", "status")["state"] != "current":  # or else it has been repaired already
+            run_table(cluster, [(backup, "current none", [])])
+        cluster.stele("backup", "verify")
+
+
+def trimmed_letters(cluster: Cluster) -> None:
+    cluster.create_topic("dlq.t")
+    cluster.stele("config", "set", "--group", "g.requeue", "share.auto.offset.reset=earliest")
+    for step in "produce dlq.t", "consume dlq.t --share-group g.requeue -n 1", "produce dlq.t", "topic trim dlq.t --before latest":
+        cluster.stele(*step.split(), stdin="1\n")
+    wait_for("the advice", lambda: "group requeue --dry-run g\n" in cluster.stele("doctor", check=False).stdout)
+
+
 def dead_letters(cluster: Cluster) -> None:
     workers: list[subprocess.Popen[bytes]] = []
 
@@ -163,6 +189,13 @@ def lags(cluster: Cluster) -> None:
     member = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g", "enable.auto.commit": False})
     member.subscribe(["t"])
 
+    def check_unread() -> None:
+        def listed() -> list[list[int]]:
+            group = cluster.json("group", "describe", "g")["groups"][0]
+            return [[row["partition"] for row in group.get(key, [])] for key in ("partitions", "unread_partitions")]
+
+        wait_for("the unread partition", lambda: listed() == [[0], [2]])
+
     def commit_beyond_the_end() -> None:
         other = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g"})
         other.commit(offsets=[TopicPartition("t", 0, 500)], asynchronous=False)
@@ -171,9 +204,13 @@ def lags(cluster: Cluster) -> None:
     run_table(cluster, [
         (lag, "uncommitted", [lambda: wait_for("the assignment", lambda: member.poll(0.1) or member.assignment())]),
         (lag, "current", [member.close, "group reset-offsets g t --to 0 --create"]),
-        (lag, "behind", ["produce t"]),
+        (lag, "current", ["topic alter t --partitions 3"]),
+        (lag, "uncommitted", ["produce t --partition 2", check_unread]),
+        (lag, "current", ["topic trim t/2 --before 1"]),
+        (lag, "behind", ["produce t --partition 0"]),
         (lag, "ahead", [commit_beyond_the_end]),
     ])  # fmt: skip
+    assert "may skip records" in cluster.stele("group", "describe", "g").stderr
 
 
 def a_node_stops(cluster: Cluster) -> None:
@@ -212,6 +249,6 @@ def a_node_stops(cluster: Cluster) -> None:
     wait_for("no_controller", lambda: metrics(cluster, r'stele_backup_state{state="unknown",cause="no_controller"} 1'))
 
 
-run_test(backups, size=1, settings=SETTINGS, start=False)
-run_test(dead_letters, lags, size=1, settings=SETTINGS)
+run_test(backups, status_notices_deleted_objects, size=1, settings=SETTINGS, start=False)
+run_test(dead_letters, trimmed_letters, lags, size=1, settings=SETTINGS)
 run_test(a_node_stops, settings=SETTINGS, start=False)

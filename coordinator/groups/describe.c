@@ -2,6 +2,7 @@
 #include "base/guard.h"
 #include "base/sort.h"
 #include "base/utf8.h"
+#include "coordinator/groups/uncommitted.h"
 #include "coordinator/offsets/pending.h"
 #include "coordinator/share/backlog.h"
 #include "coordinator/share/window.h"
@@ -156,6 +157,51 @@ static void visit_added(const struct stele_groups *groups, const struct coord_gr
     }
 }
 
+static bool is_first_of_topic(const struct stele_groups *groups, const struct coord_group *group,
+                              const struct coord_offset *offset)
+{
+    if (stele_coord_offset_is_orphan(groups, offset) || (size_t)offset->key.partition >= offset->topic->partition_count)
+        return false;
+    for (int32_t i = (int32_t)offset->key.partition - 1; i >= 0; i--)
+        if (find_live(groups, group, offset->topic->name, i) != NULL)
+            return false;
+    return true;
+}
+
+size_t stele_groups_visit_unread(const struct stele_groups *groups, const char *group_id,
+                                 void (*visit)(void *arg, const char *group_id,
+                                               const struct stele_group_offset *offset),
+                                 void *arg)
+{
+    const struct coord_group *group = stele_coord_group_find(groups, group_id);
+    size_t count = 0;
+    if (group == NULL || group->is_share || !groups->is_loaded || stele_coord_member_count(group) > 0)
+        return 0;
+    for (const struct coord_offset *offset = group->offsets; offset != NULL; offset = offset->hh.next) {
+        const struct coord_topic *topic = offset->topic;
+        if (!is_first_of_topic(groups, group, offset))
+            continue;
+        for (int32_t i = 0; i < (int32_t)topic->partition_count; i++) {
+            if (find_live(groups, group, topic->name, i) != NULL)
+                continue;
+            struct stele_group_offset entry = no_offset(topic->name, i);
+            entry.topic_id = topic->id;
+            count++;
+            if (visit != NULL)
+                visit(arg, group->id, &entry);
+        }
+    }
+    return count;
+}
+
+size_t stele_groups_count_unread(const struct stele_groups *groups)
+{
+    size_t count = 0;
+    for (const struct coord_group *group = groups->groups; group != NULL; group = group->hh.next)
+        count += stele_groups_visit_unread(groups, group->id, NULL, NULL);
+    return count;
+}
+
 struct added_list {
     struct stele_group_offset *entries; /* NULL: they are only counted */
     size_t count;
@@ -183,13 +229,14 @@ size_t stele_groups_count_added(const struct stele_groups *groups)
 
 /** With `described`, the assigned partitions and a share group's added ones are listed too. */
 static struct stele_group_offset *list_offsets(struct stele_groups *groups, const struct coord_group *group,
-                                               const struct stele_describe_group_response *described,
+                                               const struct stele_describe_group_response *described, bool with_unread,
                                                bool requires_stable, size_t *out_count)
 {
     bool with_assigned = described != NULL;
     struct added_list added = {.entries = NULL};
     if (with_assigned)
         visit_added(groups, group, list_added, &added);
+    added.count += with_unread ? stele_groups_visit_unread(groups, group->id, NULL, NULL) : 0;
     size_t count = 0, capacity = HASH_COUNT(group->offsets) + added.count +
                                  (with_assigned ? HASH_COUNT(group->slots) : 0) +
                                  list_described(groups, group, described, NULL) +
@@ -213,6 +260,8 @@ static struct stele_group_offset *list_offsets(struct stele_groups *groups, cons
     added = (struct added_list){entries, count};
     if (with_assigned)
         visit_added(groups, group, list_added, &added);
+    if (with_unread)
+        (void)stele_groups_visit_unread(groups, group->id, list_added, &added);
     count = added.count;
     stele_sort(entries, count, sizeof *entries, compare_offsets);
     *out_count = 0;
@@ -289,6 +338,7 @@ static enum stele_err check_describe_size(const struct stele_groups *groups, con
                                           struct stele_error *error)
 {
     size_t bytes = all_offsets_bytes(group) + (size_t)HASH_COUNT(group->slots) * ENTRY_BYTES;
+    bytes += stele_groups_visit_unread(groups, group->id, NULL, NULL) * ENTRY_BYTES;
     for (const struct coord_member *member = group->members; member != NULL && bytes <= RESPONSE_BYTES_MAX;
          member = member->hh.next)
         bytes += member_bytes(groups, member);
@@ -382,7 +432,7 @@ enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct st
                 fetch_named(groups, group, request, out_response);
             else if (error.err == STELE_OK && group != NULL)
                 out_response->offsets =
-                    list_offsets(groups, group, NULL, request->require_stable, &out_response->offset_count);
+                    list_offsets(groups, group, NULL, false, request->require_stable, &out_response->offset_count);
         }
     }
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
@@ -416,7 +466,7 @@ static void describe_windows(struct stele_groups *groups, const struct coord_gro
     }
 }
 
-static void describe_group(struct stele_groups *groups, const struct coord_group *group,
+static void describe_group(struct stele_groups *groups, const struct coord_group *group, bool with_lag,
                            struct stele_describe_group_response *response)
 {
     response->state = group->type->state(group);
@@ -427,7 +477,8 @@ static void describe_group(struct stele_groups *groups, const struct coord_group
     group->type->describe(groups, group, members, response);
     stele_sort(members, response->member_count, sizeof *members, compare_members);
     response->members = members;
-    struct stele_group_offset *offsets = list_offsets(groups, group, response, false, &response->offset_count);
+    struct stele_group_offset *offsets =
+        list_offsets(groups, group, response, with_lag, false, &response->offset_count);
     response->offsets = offsets;
     response->is_share = group->is_share;
     if (group->is_share && offsets != NULL)
@@ -453,7 +504,7 @@ enum stele_err stele_groups_describe(struct stele_groups *groups, struct stele_g
     struct stele_error error = {0};
     const struct coord_group *group = stele_coord_group_require(groups, request->group_id, &error);
     if (group != NULL && check_describe_size(groups, group, &error) == STELE_OK)
-        describe_group(groups, group, out_response);
+        describe_group(groups, group, request->with_lag, out_response);
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
     return stele_coord_end(groups, stele_coord_group_end(groups, group));
 }

@@ -177,6 +177,17 @@ static enum stele_err run_describe(struct stele_coordinator_request *request, st
     return err;
 }
 
+/* Of the partitions of stele_groups_visit_unread, only those that may have records are shown. Returns the new count. */
+static size_t drop_empty_unread(struct stele_group_offset *offsets, size_t count)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (offsets[i].offset >= 0 || offsets[i].commit_time_ms >= 0 || !offsets[i].is_caught_up)
+            offsets[kept++] = offsets[i];
+    }
+    return kept;
+}
+
 /* If there is an ACL filter, that makes the sentences. */
 static void lag_measured(struct stele_lag_query *query)
 {
@@ -186,6 +197,9 @@ static void lag_measured(struct stele_lag_query *query)
         if (query->offsets[i].share_count > 0)
             stele_letter_fault_explain(stele_access_writable(query->offsets[i].shares), query->arena);
     }
+    struct stele_describe_group_response *response = &group->call->response.body.describe_group;
+    if (response->member_count == 0 && !response->is_share)
+        response->offset_count = drop_empty_unread(query->offsets, query->count);
     finish(&group->group.request);
 }
 

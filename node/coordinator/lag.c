@@ -26,8 +26,10 @@ static void set_lag(struct stele_group_offset *offset, const struct stele_offset
     if (result->err != STELE_OK || result->high_watermark < 0)
         return;
     offset->high_watermark = result->high_watermark;
-    if (offset->offset < 0)
+    if (offset->offset < 0) {
+        offset->is_caught_up = result->log_start_offset >= result->high_watermark;
         return;
+    }
     const int64_t finished = offset->share_count > 0 ? offset->shares->finished_records : 0;
     offset->lag_records = stele_max_i64(result->high_watermark - offset->offset - finished, 0);
     offset->is_caught_up = result->is_caught_up;

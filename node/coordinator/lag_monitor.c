@@ -20,6 +20,7 @@ struct collector {
     struct stele_lag_monitor *monitor;
     const struct stele_coordinator *coordinator;
     size_t groups_max, offsets_max, skip_count;
+    int64_t unread_room; /* what the slice has left for partitions without a commit */
     bool is_full;        /* nothing more is taken */
     const char *skipped; /* the id of the latest group whose offsets did not fit */
 };
@@ -90,6 +91,26 @@ static void take_offset(void *arg, const char *group_id, const struct stele_grou
     take_window(query, is_idle ? NULL : report->groups[report->count - 1].group_id, offset->shares);
 }
 
+/* A partition that is not measured may have records. */
+static void take_unread(void *arg, const char *group_id, const struct stele_group_offset *offset)
+{
+    struct collector *collector = arg;
+    struct stele_lag_report *report = &collector->monitor->next;
+    if (collector->unread_room-- > 0)
+        take_offset(collector, group_id, offset);
+    else if (!collector->is_full)
+        report->groups[report->count - 1].tally.uncommitted_count++;
+}
+
+static void take_committed(void *arg, const char *group_id, const struct stele_group_offset *offset)
+{
+    struct collector *collector = arg;
+    const size_t group_count = collector->monitor->next.count;
+    take_offset(collector, group_id, offset);
+    if (collector->monitor->next.count > group_count)
+        (void)stele_groups_visit_unread(collector->coordinator->machine, group_id, take_unread, collector);
+}
+
 static int64_t add_capped(int64_t sum, int64_t more)
 {
     return __builtin_add_overflow(sum, more, &sum) ? INT64_MAX : sum;
@@ -97,6 +118,8 @@ static int64_t add_capped(int64_t sum, int64_t more)
 
 static void add_lag(struct stele_group_lag *group, const struct stele_group_offset *offset)
 {
+    if (offset->offset < 0 && offset->is_caught_up) /* unread, but empty */
+        return;
     stele_group_tally_add(&group->tally, offset);
     if (offset->share_count == 0)
         return;
@@ -187,18 +210,23 @@ static int64_t offsets_max(const struct stele_shard *shard)
     return limit > 0 ? limit / BYTES_PER_OFFSET : INT64_MAX;
 }
 
-/* Returns the offsets of the next slice, which ends before the partition `*out_end`. */
-static int64_t plan_slice(const struct stele_lag_monitor *monitor, int64_t most, int32_t *out_end)
+/* Returns the offsets of the next slice, which ends before the partition `*out_end`. It needs `*out_committed` for all
+ * but the unread partitions. */
+static int64_t plan_slice(const struct stele_lag_monitor *monitor, int64_t most, int32_t *out_end,
+                          int64_t *out_committed)
 {
     int64_t groups = 0, offsets = 0;
     *out_end = monitor->next_partition;
+    *out_committed = 0;
     for (const struct stele_coordinator *at; (at = coordinator_from(monitor, *out_end)) != NULL;) {
         const struct stele_groups_counts counts = stele_groups_count(at->machine);
-        const int64_t more = counts.offsets + (int64_t)stele_groups_count_added(at->machine);
+        const int64_t committed = counts.offsets + (int64_t)stele_groups_count_added(at->machine);
+        const int64_t more = committed + stele_min_i64((int64_t)stele_groups_count_unread(at->machine), SLICE_ENTRIES);
         if (groups > 0 && (groups + counts.groups + offsets + more > SLICE_ENTRIES || offsets + more > most))
             break;
         groups += counts.groups;
         offsets += more;
+        *out_committed += committed;
         *out_end = at->key.number + 1;
     }
     return stele_min_i64(offsets, stele_min_i64(most, OFFSETS_MAX));
@@ -211,7 +239,8 @@ static void measure_slice(struct stele_timer *timer)
     if (stele_shard_is_stopped(shard))
         return;
     int32_t end = 0;
-    const int64_t most = offsets_max(shard), count = plan_slice(monitor, most, &end);
+    int64_t committed = 0;
+    const int64_t most = offsets_max(shard), count = plan_slice(monitor, most, &end, &committed);
     shard->claims[STELE_CLAIM_LAG_OFFSETS] = count;
     if (stele_claims_of_others(shard, STELE_CLAIM_LAG_OFFSETS) > most - count) {
         const int64_t wait_ms = 1 + (int64_t)(shard->env->ops->random(shard->env) % RETRY_MS);
@@ -221,7 +250,10 @@ static void measure_slice(struct stele_timer *timer)
     }
     if (count > 0)
         stele_lag_monitor_start(monitor);
-    struct collector collector = {.monitor = monitor, .groups_max = monitor->groups_max, .offsets_max = (size_t)count};
+    struct collector collector = {.monitor = monitor,
+                                  .groups_max = monitor->groups_max,
+                                  .offsets_max = (size_t)count,
+                                  .unread_room = count - committed};
     struct stele_lag_query *query = &monitor->query;
     *query = (struct stele_lag_query){.arena = &monitor->scratch, .done = measured};
     query->offsets = stele_arena_array(query->arena, collector.offsets_max, sizeof(*query->offsets));
@@ -231,7 +263,7 @@ static void measure_slice(struct stele_timer *timer)
         collector.coordinator = coordinator_from(monitor, monitor->next_partition);
         monitor->next_partition = collector.coordinator->key.number + 1;
         if (!collector.is_full)
-            stele_groups_visit_offsets(collector.coordinator->machine, take_offset, &collector);
+            stele_groups_visit_offsets(collector.coordinator->machine, take_committed, &collector);
         if (!collector.is_full)
             stele_groups_visit_without_offsets(collector.coordinator->machine, take_group, &collector);
     }

@@ -93,8 +93,12 @@ static struct kafka_describe_share_group_offsets_response_partitions partition_o
     if (in == NULL || in->offset < 0)
         return (struct kafka_describe_share_group_offsets_response_partitions){number, -1, 0, -1, 0, NULL};
     return (struct kafka_describe_share_group_offsets_response_partitions){
-        number, in->offset, (int32_t)stele_max_i64(in->leader_epoch, 0), in->is_caught_up ? 0 : in->lag_records,
-        0,      NULL};
+        number,
+        in->offset,
+        (int32_t)stele_max_i64(in->leader_epoch, 0),
+        in->is_caught_up && in->offset >= 0 ? 0 : in->lag_records,
+        0,
+        NULL};
 }
 
 /* The offsets are sorted by topic and partition. */
