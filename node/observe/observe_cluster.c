@@ -1,7 +1,7 @@
 /* What a node tells of replication and of the cluster, as it knows it. */
 #include "node/backup/snapshot_uploader.h"
 #include "node/observe/observe.h"
-#include "node/partition/replica_fetcher.h"
+#include "node/partition/slow_links.h"
 #include "verdict/replicas.h"
 
 #include <stdio.h>

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "node/core/context.h"
 #include "node/partition/partition_struct.h"
+#include "node/partition/slow_links.h"
 #include "replication/guard.h"
 
 #include <stdio.h>

@@ -34,9 +34,6 @@ void stele_replica_fetchers_stop(struct stele_shard *shard);
 /** Before `nodes` replaces the shard's list: connects at once to the leaders that are no longer silent or unreachable.
  */
 void stele_replica_fetchers_reconnect(struct stele_shard *shard, const struct stele_nodes *nodes);
-/** Whether the link from that leader has lately limited this shard's replication to a low rate. Overload looks the
- * same, so this is only reported. */
-bool stele_replica_fetchers_is_slow(const struct stele_shard *shard, int32_t leader_id);
 /** At the end of the node. */
 void stele_replica_fetchers_free(struct stele_shard *shard);
 
