@@ -257,7 +257,7 @@ static int run_delete(const struct stele_cli *cli, void *line)
     stele_undo_notice_init(&notice, cli);
     for (int i = 0; i < names->words.count; i++) {
         stele_undo_notice_look(&notice, names->words.items[i]);
-        struct stele_result result = stele_client__delete_topic(client, names->words.items[i], notice.note);
+        struct stele_result result = stele_client__delete_topic(client, names->words.items[i], &notice.note);
         bool was_gone = names->if_there && stele_cli_exit_of(result.code) == STELE_CLI_MISSING;
         int one = was_gone ? STELE_CLI_DONE : stele_cli_report(cli, &result);
         cJSON *row = stele_document_row(&document, list);

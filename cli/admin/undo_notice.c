@@ -6,7 +6,6 @@
 #include "cli/common/options.h"
 #include "host/system/clock.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 void stele_undo_notice_init(struct stele_undo_notice *notice, const struct stele_cli *cli)
@@ -58,22 +57,14 @@ void stele_undo_notice_look(struct stele_undo_notice *notice, const char *topic)
     stele_log_descriptions_free(logs);
 }
 
-/* Takes the node's figure, which includes the last upload. Returns the rest of the note. */
-static const char *take_note(struct stele_undo_notice *notice)
-{
-    const size_t length = strlen(STELE_DELETION_NOTE_PREFIX);
-    char *rest = notice->note;
-    if (strncmp(notice->note, STELE_DELETION_NOTE_PREFIX, length) == 0) {
-        notice->is_in_backup = true;
-        notice->unsaved_offsets = strtoll(notice->note + length, &rest, 10);
-    }
-    return rest + strspn(rest, " ");
-}
-
 void stele_undo_notice_tell(struct stele_undo_notice *notice, const struct stele_cli *cli, const char *topic,
                             struct stele_document *document, cJSON *row)
 {
-    const char *obstacle = take_note(notice);
+    const char *obstacle = notice->note.reason;
+    if (notice->note.is_in_backup) { /* the node's figure includes the last upload */
+        notice->is_in_backup = true;
+        notice->unsaved_offsets = notice->note.unsaved_offsets;
+    }
     if (obstacle[0] != 0)
         (void)stele_cli_fail(cli, STELE_CLI_DONE, "warning: the backup may lack records of '%s': %s", topic, obstacle);
     if (!notice->is_listed)

@@ -10,7 +10,7 @@ struct stele_undo_notice {
     struct stele_backup_description *backup; /* NULL: there is no history, or it could not be described */
     bool is_listed, is_in_backup;            /* of the topic that was last looked at, like the next */
     int64_t unsaved_offsets;                 /* -1: not known */
-    char note[STELE_DELETION_NOTE_BYTES];    /* of its deletion; the caller sets it */
+    struct stele_deletion_note note;         /* of its deletion; the caller sets it */
 };
 
 void stele_undo_notice_init(struct stele_undo_notice *notice, const struct stele_cli *cli);

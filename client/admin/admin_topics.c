@@ -233,25 +233,28 @@ struct stele_result stele_topic_create(struct stele_client *client, const char *
 
 struct deletion {
     const char *topic;
-    char *note;
+    struct stele_deletion_note *note;
 };
 
 static void take_deleted(struct stele_waited *waited, const struct stele_response *response)
 {
     const struct stele_delete_topic_response *deleted = &response->body.delete_topic;
     const struct deletion *deletion = waited->arg;
-    if (deleted->err == STELE_OK)
-        (void)snprintf(deletion->note, STELE_DELETION_NOTE_BYTES, "%s", deleted->message);
+    if (deleted->err == STELE_OK) {
+        deletion->note->is_in_backup = deleted->is_in_backup;
+        deletion->note->unsaved_offsets = deleted->unsaved_offsets;
+        (void)snprintf(deletion->note->reason, sizeof(deletion->note->reason), "%s", deleted->message);
+    }
     stele_waited_end(waited, deleted->err, deleted->message);
     if (waited->err == STELE_UNKNOWN_TOPIC_OR_PARTITION && deleted->message[0] == 0)
         (void)stele_client__no_topic(waited->error, deletion->topic);
 }
 
 struct stele_result stele_client__delete_topic(struct stele_client *client, const char *topic,
-                                               char out_note[STELE_DELETION_NOTE_BYTES])
+                                               struct stele_deletion_note *out_note)
 {
     STELE_CALL(client);
-    out_note[0] = 0;
+    *out_note = (struct stele_deletion_note){0};
     struct deletion deletion = {.topic = topic, .note = out_note};
     struct stele_error error = {.text = ""};
     struct stele_waited waited = {.take = take_deleted,
@@ -270,8 +273,8 @@ struct stele_result stele_topic_delete(struct stele_client *client, const char *
 {
     STELE_CALL(client);
     STELE_REQUIRE(topic);
-    char note[STELE_DELETION_NOTE_BYTES];
-    return stele_client__delete_topic(client, topic, note);
+    struct stele_deletion_note note;
+    return stele_client__delete_topic(client, topic, &note);
 }
 
 static void take_grown(struct stele_waited *waited, const struct stele_response *response)

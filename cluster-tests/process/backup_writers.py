@@ -105,6 +105,15 @@ def now_a_deletion_and_a_clean_stop(cluster: Cluster) -> None:
     assert ledger["topic"] == "ledger" and 0 < ledger["bytes"] < report["history_bytes"] < report["stored_bytes"], report
     assert "(ledger: " in cluster.stele("backup", "status").stdout
 
+    # The backup has the topic's records, and lacks only a commit.
+    cluster.stele("topic", "create", "jobs")
+    produce(cluster, "jobs", range(3))
+    cluster.stele("backup", "now")
+    cluster.stele("consume", "jobs", "--group", "workers", "--from", "beginning", "--to", "end")
+    assert "lack" not in cluster.stele("topic", "delete", "jobs").stderr
+    (offsets,) = (row for row in status(cluster)["topics"] if row["topic"] == "__consumer_offsets")
+    assert offsets["saved_offsets"] > 0, offsets
+
     produce(cluster, "orders", range(100, 150))
     cluster[1].stop()
     assert restorable(cluster, bucket, bucket_id) == {"orders": 150}

@@ -1,7 +1,6 @@
 /* What a backup keeps and when it is complete: the history, a full bucket, missing objects, and uploads on request. */
 #include "base/test/support.h"
 #include "cluster-tests/test/uploaded_partition.h"
-#include "proto/deletion_note.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -565,16 +564,18 @@ static void test_a_deletion_waits_for_the_upload_within_its_timeout(void **state
     static const struct {
         bool is_refused;
         int32_t timeout_ms, most_ms;
-        const char *note;
-    } cases[] = {{false, 30000, 2000, "unsaved_offsets=0 "},
-                 {true, 3000, 1500, "unsaved_offsets=4 "},
-                 {true, 0, 5500, "unsaved_offsets=4 "},
-                 {true, 60000, 10500, "unsaved_offsets=4 "},
-                 {true, STELE_DELETION_NO_WAIT, 500, "unsaved_offsets=-1 "}};
+        int64_t unsaved_offsets; /* -1: the request skips the upload */
+    } cases[] = {{false, 30000, 2000, 0},
+                 {true, 3000, 1500, 4},
+                 {true, 0, 5500, 4},
+                 {true, 60000, 10500, 4},
+                 {true, 30000, 500, -1}};
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
         const struct stele_request request = {.header.api = STELE_API_DELETE_TOPIC,
-                                              .body.delete_topic = {.name = "t", .timeout_ms = cases[i].timeout_ms}};
+                                              .body.delete_topic = {.name = "t",
+                                                                    .timeout_ms = cases[i].timeout_ms,
+                                                                    .skips_upload = cases[i].unsaved_offsets < 0}};
         begin_with_long_interval();
         put_batches(2);
         if (cases[i].is_refused)
@@ -585,7 +586,8 @@ static void test_a_deletion_waits_for_the_upload_within_its_timeout(void **state
         const struct stele_delete_topic_response *response =
             &cluster_nodes_ask(&cluster, others[1], &request)->body.delete_topic;
         assert_ok(response->err);
-        assert_non_null(strstr(response->message, cases[i].note));
+        assert_true(response->is_in_backup);
+        assert_int_equal(response->unsaved_offsets, cases[i].unsaved_offsets);
         assert_in_range((cluster.world.now_us - began_us) / 1000, 0, cases[i].most_ms);
         assert_int_equal(warnings, cases[i].is_refused);
         assert_int_equal(piece_count(), cases[i].is_refused ? 1 : 2);
@@ -614,8 +616,9 @@ static void test_deletions_that_wait_together_or_are_interrupted(void **state)
             int saved_count = 0, gone_count = 0;
             for (int i = 0; i < STELE_FORWARD_LINKS; i++) {
                 assert_true(asks[i]->is_done);
-                saved_count += strcmp(asks[i]->response.body.delete_topic.message, "unsaved_offsets=0 ") == 0;
-                gone_count += asks[i]->response.body.delete_topic.err == STELE_UNKNOWN_TOPIC_OR_PARTITION;
+                const struct stele_delete_topic_response *response = &asks[i]->response.body.delete_topic;
+                saved_count += response->err == STELE_OK && response->is_in_backup && response->unsaved_offsets == 0;
+                gone_count += response->err == STELE_UNKNOWN_TOPIC_OR_PARTITION;
             }
             assert_true(saved_count == 1 && gone_count == STELE_FORWARD_LINKS - 1);
         } else if (ending == QUEUED) {

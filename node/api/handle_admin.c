@@ -146,9 +146,11 @@ static void deleted(struct stele_topic_change *change)
         stele_deletion_upload_report(&admin->upload, remove->name);
     admin->call->response.body.delete_topic = (struct stele_delete_topic_response){
         .err = remove->error.err,
-        .message = remove->error.err == STELE_OK ? admin->upload.note : remove->error.text,
+        .message = remove->error.err == STELE_OK ? admin->upload.reason : remove->error.text,
         .name = remove->name,
         .topic_id = remove->topic_id,
+        .is_in_backup = admin->upload.is_in_backup,
+        .unsaved_offsets = admin->upload.unsaved_offsets,
     };
     send_home(admin);
 }

@@ -15,6 +15,8 @@ enum {
 };
 
 struct stele_deleted_log {
+    struct stele_uuid topic_id;
+    int32_t partition, leader_id;
     bool is_requested, is_described;
     bool is_in_doubt; /* the bucket may have lost some of its objects */
     int64_t start_offset, end_offset;
@@ -25,6 +27,7 @@ struct stele_deleted_log {
 struct sent {
     struct stele_deletion_upload *upload;
     struct stele_describe_log_partition partitions[CALL_PARTITIONS_MAX];
+    int32_t numbers[CALL_PARTITIONS_MAX]; /* in upload->logs */
 };
 
 static struct stele_active *active_of(const struct stele_deletion_upload *upload)
@@ -45,23 +48,25 @@ static void explain(struct stele_deletion_upload *upload, const char *reason)
         (void)snprintf(upload->reason, sizeof(upload->reason), "%.*s", (int)sizeof(upload->reason) - 1, reason);
 }
 
-static int64_t saved_end(const struct stele_deletion_upload *upload, int32_t number)
+static int64_t saved_end(const struct stele_deletion_upload *upload, const struct stele_uuid *topic_id,
+                         int32_t partition)
 {
-    return stele_backup_ends_find(upload->uploader->rounds.memory.uploaded, &upload->topic_id, number);
+    return stele_backup_ends_find(upload->uploader->rounds.memory.uploaded, topic_id, partition);
 }
 
 static struct stele_restore_verdict judge(const struct stele_deletion_upload *upload, int32_t number, int64_t end)
 {
-    const struct stele_restore_partition facts = {.has_leader = upload->logs[number].is_described,
-                                                  .start_offset = upload->logs[number].start_offset,
+    const struct stele_deleted_log *log = &upload->logs[number];
+    const struct stele_restore_partition facts = {.has_leader = log->is_described,
+                                                  .start_offset = log->start_offset,
                                                   .end_offset = end,
-                                                  .saved_end = saved_end(upload, number)};
+                                                  .saved_end = saved_end(upload, &log->topic_id, log->partition)};
     return stele_restore_judge_partition(NULL, &facts);
 }
 
-static bool lacks_goal(const struct stele_deletion_upload *upload)
+static bool lacks_goal(const struct stele_deletion_upload *upload, int32_t first)
 {
-    for (int32_t i = 0; i < upload->log_count; i++) {
+    for (int32_t i = first; i < upload->log_count; i++) {
         if (judge(upload, i, upload->logs[i].goal).lost_offsets > 0)
             return true;
     }
@@ -79,18 +84,15 @@ void stele_deletion_upload_drop(struct stele_deletion_upload *upload)
     upload->logs = NULL;
 }
 
-/* `reason` counts if offsets are unsaved and there is no earlier one. */
+/* `reason` counts if there is no earlier one. NULL: the backup lacks nothing. */
 static void finish(struct stele_deletion_upload *upload, int64_t unsaved_offsets, const char *reason)
 {
     upload->unsaved_offsets = unsaved_offsets;
-    explain(upload, reason);
-    if (unsaved_offsets == 0)
-        upload->reason[0] = 0;
-    if (saved_end(upload, 0) >= 0)
-        (void)snprintf(upload->note, sizeof(upload->note), STELE_DELETION_NOTE_PREFIX "%lld %s",
-                       (long long)unsaved_offsets, upload->reason);
+    upload->is_in_backup = saved_end(upload, &upload->topic_id, 0) >= 0;
+    if (reason != NULL)
+        explain(upload, reason);
     else
-        (void)snprintf(upload->note, sizeof(upload->note), "%s", upload->reason);
+        upload->reason[0] = 0;
     stele_deletion_upload_drop(upload);
     upload->done(upload);
 }
@@ -99,15 +101,21 @@ static void count_unsaved(struct stele_deletion_upload *upload)
 {
     const enum stele_bucket_cause cause = upload->uploader->last.cause;
     struct stele_restore_verdict verdict = {.cause = STELE_RESTORE_NO_CAUSE};
+    const bool is_late = stele_env_mono_ms(active_of(upload)->shard->env) >= upload->until_ms;
     bool is_in_doubt = cause == STELE_BUCKET_NO_OBJECT || cause == STELE_BUCKET_CORRUPT;
-    for (int32_t i = 0; i < upload->log_count; i++) {
+    for (int32_t i = 0; i < upload->partition_count; i++) {
         stele_restore_merge(&verdict, judge(upload, i, upload->logs[i].end_offset));
         is_in_doubt = is_in_doubt || upload->logs[i].is_in_doubt;
     }
     explain(upload, upload->uploader->last.failure);
     if (is_in_doubt || verdict.lost_offsets < 0)
         finish(upload, -1, stele_restore_cause_text(is_in_doubt ? STELE_RESTORE_UNVERIFIED : verdict.cause));
-    else if (stele_env_mono_ms(active_of(upload)->shard->env) >= upload->until_ms)
+    else if (verdict.lost_offsets == 0)
+        finish(upload, 0,
+               is_late && lacks_goal(upload, upload->partition_count)
+                   ? "the upload of the groups' newest commits did not end in time"
+                   : NULL);
+    else if (is_late)
         finish(upload, verdict.lost_offsets, "the upload did not end in time");
     else
         finish(upload, verdict.lost_offsets, "a producer was still writing, or a transaction was open");
@@ -125,7 +133,7 @@ static void send_call(struct stele_deletion_upload *upload, struct stele_routed_
 
 static void all_described(struct stele_deletion_upload *upload)
 {
-    if (upload->repeat_ms == 0 && lacks_goal(upload))
+    if (upload->repeat_ms == 0 && lacks_goal(upload, 0))
         stele_shard_arm(active_of(upload)->shard, &upload->timer, 0);
     else
         count_unsaved(upload);
@@ -134,7 +142,7 @@ static void all_described(struct stele_deletion_upload *upload)
 static void take_log(struct stele_deletion_upload *upload, int32_t number, const struct stele_described_log *from)
 {
     struct stele_deleted_log *log = &upload->logs[number];
-    if (from->err != STELE_OK || from->partition != number || from->replica_count == 0)
+    if (from->err != STELE_OK || from->partition != log->partition || from->replica_count == 0)
         return;
     log->is_described = true;
     log->start_offset = from->log_start_offset;
@@ -154,15 +162,15 @@ static void described(struct stele_routed_call *call, const struct stele_answer 
     const struct sent *sent = stele_routed_call_data(call);
     const size_t count = call->request.body.describe_log.partition_count;
     for (size_t i = 0; answer != NULL && i < count && i < answer->response->body.describe_log.log_count; i++)
-        take_log(sent->upload, sent->partitions[i].partition, &answer->response->body.describe_log.logs[i]);
+        take_log(sent->upload, sent->numbers[i], &answer->response->body.describe_log.logs[i]);
     if (sent->upload->calls.count == 0)
         all_described(sent->upload);
 }
 
 /* One call, for the partition `first` and later ones of its leader. */
-static void describe_from(struct stele_deletion_upload *upload, const struct stele_image_topic *topic, int32_t first)
+static void describe_from(struct stele_deletion_upload *upload, int32_t first)
 {
-    const int32_t leader_id = topic->partitions[first].state.leader_id;
+    const int32_t leader_id = upload->logs[first].leader_id;
     struct stele_routed_call *call =
         stele_routed_call_new(active_of(upload)->shard, STELE_MEM_METADATA, sizeof(struct sent));
     if (call == NULL) {
@@ -173,10 +181,13 @@ static void describe_from(struct stele_deletion_upload *upload, const struct ste
     size_t count = 0;
     sent->upload = upload;
     for (int32_t i = first; i < upload->log_count && count < CALL_PARTITIONS_MAX; i++) {
-        if (topic->partitions[i].state.leader_id != leader_id)
+        struct stele_deleted_log *log = &upload->logs[i];
+        if (log->leader_id != leader_id)
             continue;
-        upload->logs[i].is_requested = true;
-        sent->partitions[count++] = (struct stele_describe_log_partition){.topic_id = topic->topic_id, .partition = i};
+        log->is_requested = true;
+        sent->numbers[count] = i;
+        sent->partitions[count++] =
+            (struct stele_describe_log_partition){.topic_id = log->topic_id, .partition = log->partition};
     }
     call->request.header.api = STELE_API_DESCRIBE_LOG;
     call->request.body.describe_log =
@@ -185,20 +196,35 @@ static void describe_from(struct stele_deletion_upload *upload, const struct ste
     send_call(upload, call, leader_id);
 }
 
+static void list_logs(struct stele_deleted_log *logs, const struct stele_image_topic *topic)
+{
+    for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
+        const struct stele_image_partition *partition = &topic->partitions[i];
+        logs[i] =
+            (struct stele_deleted_log){.topic_id = topic->topic_id,
+                                       .partition = i,
+                                       .leader_id = partition->is_known ? partition->state.leader_id : STELE_NO_NODE};
+    }
+}
+
 static void describe_logs(struct stele_deletion_upload *upload, const struct stele_image_topic *topic)
 {
     struct stele_mem *mem = active_of(upload)->shard->env->mem;
+    const struct stele_image_topic *offsets =
+        stele_image_topic_named(&active_of(upload)->mlog->image, STELE_OFFSETS_TOPIC_NAME);
     stele_deletion_upload_drop(upload);
-    upload->log_count = topic->partition_count;
+    upload->partition_count = topic->partition_count;
+    upload->log_count = topic->partition_count + (offsets != NULL ? offsets->partition_count : 0);
     upload->logs = stele_mem_alloc(mem, STELE_MEM_METADATA, (size_t)upload->log_count * sizeof(*upload->logs));
     if (upload->logs == NULL) {
         finish(upload, -1, "memory ran out");
         return;
     }
+    list_logs(upload->logs, topic);
+    list_logs(upload->logs + upload->partition_count, offsets);
     for (int32_t i = 0; i < upload->log_count; i++) {
-        const struct stele_image_partition *partition = &topic->partitions[i];
-        if (!upload->logs[i].is_requested && partition->is_known && partition->state.leader_id != STELE_NO_NODE)
-            describe_from(upload, topic, i);
+        if (!upload->logs[i].is_requested && upload->logs[i].leader_id != STELE_NO_NODE)
+            describe_from(upload, i);
     }
     if (upload->calls.count == 0)
         all_described(upload);
@@ -240,7 +266,7 @@ static void poll_backup(struct stele_timer *timer)
         upload->repeat_ms = now_ms + REPEAT_MS;
     if (topic == NULL || !has_history(active)) {
         finish(upload, -1, "the controller or the backup's settings changed");
-    } else if (now_ms >= upload->until_ms || !lacks_goal(upload)) {
+    } else if (now_ms >= upload->until_ms || !lacks_goal(upload, 0)) {
         describe_logs(upload, topic);
     } else {
         if (is_due)
@@ -270,7 +296,7 @@ void stele_deletion_upload_begin(struct stele_deletion_upload *upload, const str
                                              .until_ms = came_ms + wait_ms,
                                              .call_timeout_ms = wait_ms / CALL_PARTS};
     stele_timer_init(&upload->timer, poll_backup);
-    if (upload->call_timeout_ms > 0 && request->timeout_ms != STELE_DELETION_NO_WAIT)
+    if (upload->call_timeout_ms > 0 && !request->skips_upload)
         describe_logs(upload, topic);
     else
         finish(upload, -1, "the request's timeout left no time for an upload");
@@ -279,7 +305,7 @@ void stele_deletion_upload_begin(struct stele_deletion_upload *upload, const str
 void stele_deletion_upload_report(const struct stele_deletion_upload *upload, const char *topic)
 {
     char text[sizeof(upload->reason) + 100];
-    if (upload->unsaved_offsets == 0)
+    if (upload->reason[0] == 0)
         return;
     if (upload->unsaved_offsets > 0)
         (void)snprintf(text, sizeof(text), "the topic was deleted, and the backup lacks %lld of its offsets: %s",

@@ -1,4 +1,4 @@
-/* Has a topic's newest records backed up before its deletion, so that the deletion can be undone.
+/* Has a topic's newest records and the groups' commits backed up before its deletion, so that it can be undone.
  *
  * The active controller reads the leaders' log ends, requests an upload, and waits until a snapshot reaches those ends.
  * Producers may go on, so it then reads the ends again to count what is left. No failure prevents the deletion.
@@ -8,24 +8,25 @@
 
 #include "node/backup/snapshot_uploader.h"
 #include "node/call/routed_call.h"
-#include "proto/deletion_note.h"
+
+enum { STELE_DELETION_TIMEOUT_MS = 15000 }; /* limits the wait for an upload if the request has no timeout */
 
 struct stele_deletion_upload {
     /* Results. */
     struct stele_uuid topic_id; /* zero: there was nothing to wait for */
-    char note[STELE_DELETION_NOTE_BYTES];
+    bool is_in_backup;
+    int64_t unsaved_offsets; /* -1: not known */
+    char reason[360];        /* why the backup may lack records or commits; empty if it lacks none */
 
     /* Private. */
     const struct stele_snapshot_uploader *uploader;
     void (*done)(struct stele_deletion_upload *upload);
-    struct stele_deleted_log *logs;
-    int32_t log_count;
+    struct stele_deleted_log *logs; /* the topic's partitions, and then those of __consumer_offsets */
+    int32_t log_count, partition_count;
     struct stele_routed_calls calls;
     struct stele_timer timer;
     int64_t until_ms, call_timeout_ms;
     int64_t repeat_ms; /* when to request the upload again; 0: it was not requested */
-    int64_t unsaved_offsets;
-    char reason[STELE_DELETION_NOTE_BYTES - 40];
 };
 
 /** `upload` is zeroed, and `came_ms` is the monotonic time of the request's arrival. `done` is called once, perhaps

@@ -4,7 +4,6 @@
 #include "base/guard.h"
 #include "node/core/context.h"
 #include "node/core/route.h"
-#include "proto/deletion_note.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -167,7 +166,7 @@ static void send_on(struct stele_forward_link *on, struct stele_forward_ask *ask
     /* Deletions that wait for uploads hold the links. Those behind them must not all wait as long again. */
     if (copy.header.api == STELE_API_DELETE_TOPIC &&
         ask->deadline_ms - now_ms_of(on->forward) < time_out_ms(ask) * 3 / 4)
-        copy.body.delete_topic.timeout_ms = STELE_DELETION_NO_WAIT;
+        copy.body.delete_topic.skips_upload = true;
     enum stele_err err = stele_link_call(&on->link, &ask->call, &copy, NULL);
     if (err != STELE_OK) {
         on->ask = NULL;

@@ -1,7 +1,7 @@
 /* CreateTopics, DeleteTopics, CreatePartitions and DeleteRecords. */
+#include "node/backup/deletion_upload.h"
 #include "node/core/fixed_configs.h"
 #include "node/kafka/kafka_configs.h"
-#include "proto/deletion_note.h"
 
 #include <string.h>
 
@@ -119,15 +119,21 @@ static struct kafka_key deleted_key(const void *item)
 }
 
 /* Each batch of topics may wait for uploads, so none does once a quarter of the request's time has passed. */
-static int32_t deletion_timeout_ms(const struct kafka_call *kafka)
+static struct stele_delete_topic_request deletion_of(const struct kafka_call *kafka,
+                                                     const struct kafka_delete_topics_request_topics *topic)
 {
     const struct stele_server_call *call = kafka->call;
-    const int32_t timeout_ms = kafka->request.delete_topics.timeout_ms;
+    struct stele_delete_topic_request request = {.name = topic->name != NULL ? topic->name : "",
+                                                 .topic_id = topic->topic_id,
+                                                 .timeout_ms = kafka->request.delete_topics.timeout_ms};
     if (call->shard->node->history_offset == 0)
-        return timeout_ms;
+        return request;
     const int64_t used_ms = stele_max_i64(stele_env_mono_ms(call->shard->env) - call->came_us / 1000, 0);
-    const int64_t whole_ms = timeout_ms > 0 ? timeout_ms : STELE_DELETION_TIMEOUT_MS;
-    return used_ms <= whole_ms / 4 ? (int32_t)(whole_ms - used_ms) : STELE_DELETION_NO_WAIT;
+    const int64_t whole_ms = request.timeout_ms > 0 ? request.timeout_ms : STELE_DELETION_TIMEOUT_MS;
+    request.skips_upload = used_ms > whole_ms / 4;
+    if (!request.skips_upload)
+        request.timeout_ms = (int32_t)(whole_ms - used_ms);
+    return request;
 }
 
 static bool delete_topic(struct kafka_call *kafka, struct kafka_item *item)
@@ -141,10 +147,7 @@ static bool delete_topic(struct kafka_call *kafka, struct kafka_item *item)
     if (item->subcall_count == 0) {
         struct stele_request *native = stele_kafka_item_request(kafka, item, STELE_API_DELETE_TOPIC);
         if (native != NULL)
-            native->body.delete_topic =
-                (struct stele_delete_topic_request){.name = topic->name != NULL ? topic->name : "",
-                                                    .topic_id = topic->topic_id,
-                                                    .timeout_ms = deletion_timeout_ms(kafka)};
+            native->body.delete_topic = deletion_of(kafka, topic);
         return native != NULL;
     }
     const struct stele_delete_topic_response *result = &item->subcalls[0]->response.body.delete_topic;
