@@ -8,6 +8,8 @@
 #include <string.h>
 
 enum { FIRST_NODE = 2, NODES = 4, PARTITIONS = 4 };
+/* The leaders never respond to HoldWrites, so an election goes on when that call has timed out. */
+enum { HANDOVER_WAIT_MS = 100, HANDOVER_MS = 700 };
 
 static const struct stele_uuid TOPIC_ID = {.bytes = {7, [15] = 7}};
 
@@ -39,6 +41,7 @@ static void write_records(struct test *test, const struct stele_metadata_record 
     stele_metadata_log_change(&test->world->node->control.mlog, &test->change);
     node_world_run(test->world);
     assert_true(test->is_changed);
+    test->world->node->context.limits.handover_wait_ms = HANDOVER_WAIT_MS; /* a changed setting resets it */
 }
 
 static struct stele_metadata_record node_record(int32_t node_id, bool is_fenced)
@@ -93,6 +96,7 @@ static void begin(struct test *test, uint64_t seed)
     *test = (struct test){.world = node_world_new(seed, 2)};
     node_world_set(test->world, "min.insync.replicas", "2");
     node_world_set(test->world, "leader.imbalance.check.interval.seconds", "2");
+    node_world_set(test->world, "broker.session.timeout.ms", "20000"); /* a silent node regains no partition */
     node_world_start(test->world);
     for (int i = 0; i < NODES; i++)
         records[i] = node_record(FIRST_NODE + i, false);
@@ -365,6 +369,8 @@ static const struct stele_elect_leaders_response *elect(struct test *test, enum 
     node_world_run(test->world);
     if (mode == STELE_ELECTION_UNCLEAN)
         node_world_pass(test->world, 2100); /* the other nodes do not describe their logs */
+    else if (test->conn->out_count == 0)
+        node_world_pass(test->world, HANDOVER_MS);
     node_conn_take(test->conn, answer);
     return &answer->response.body.elect_leaders;
 }
@@ -609,7 +615,7 @@ static void test_no_memory(void **state)
             node_world_run(test.world);
             is_over = !test.world->mem.has_failed;
             stele_test_mem_fail(&test.world->mem, 0, false);
-            node_world_pass(test.world, 300);
+            node_world_pass(test.world, HANDOVER_MS);
             static const int32_t epochs[] = {6, 6, 7, 6}; /* of the partition that each is about, when all went well */
             if (is_over)
                 assert_int_equal(state_of(&test, (int32_t)stele_min_i64((int64_t)kind, 2))->partition_epoch,
