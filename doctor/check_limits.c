@@ -2,7 +2,6 @@
 #include "base/budget.h"
 #include "doctor/rules.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -79,8 +78,10 @@ static bool reaches_override(const struct stele_doctor_node *node, int64_t used)
     const struct stele_described_setting *setting = stele_survey_setting(node, "max.connections.per.ip.overrides");
     const char *at = setting != NULL && setting->value != NULL ? setting->value : "";
     while ((at = strchr(at, ':')) != NULL) {
-        at++;
-        if (at[strcspn(at, ":,")] != ':' && reaches(used, strtoll(at, NULL, 10), 100))
+        int64_t limit = 0;
+        for (at += 1 + strspn(at + 1, " "); *at >= '0' && *at <= '9' && limit <= INT32_MAX; at++)
+            limit = limit * 10 + (*at - '0');
+        if (at[strcspn(at, ":,")] != ':' && reaches(used, limit, 100))
             return true;
     }
     return false;
