@@ -116,7 +116,8 @@ def now_a_deletion_and_a_clean_stop(cluster: Cluster) -> None:
 
     produce(cluster, "orders", range(100, 150))
     cluster[1].stop()
-    assert restorable(cluster, bucket, bucket_id) == {"orders": 150}
+    topics = restorable(cluster, bucket, bucket_id)
+    assert topics.pop("__consumer_offsets") > 0 and topics == {"orders": 150}, topics
 
 
 def a_kafka_client_deletes_topics(cluster: Cluster) -> None:
