@@ -248,6 +248,17 @@ static void count_roll(struct stele_log *log, enum stele_reason reason)
         STELE_METRIC_ADD(metrics, log_rolls_index, 1);
 }
 
+/* On a full disk the log goes on, and may next roll at another offset, so a partial file would stay. */
+static enum stele_err write_roll_snapshot(struct stele_log *log, int64_t base_offset)
+{
+    char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
+    const enum stele_err err = stele_log__write_snapshot(log, base_offset);
+    stele_segment_name(base_offset, ".snapshot", name);
+    if (err == STELE_NO_SPACE && stele_path_join(path, log->dir, name) == STELE_OK)
+        (void)log->env->vfs->ops->unlink(log->env->vfs, path);
+    return err;
+}
+
 /* A roll failed: the empty file of the new segment must not be there when the old one goes on. For want of memory the
  * old one stays sealed until the next append (roll_when_due). */
 static enum stele_err undo_roll(struct stele_log *log, struct stele_segment *seg, int64_t base_offset)
@@ -313,7 +324,7 @@ static enum stele_err roll_to(struct stele_log *log, int64_t base_offset, enum s
     if (err == STELE_OK)
         err = stele_segment_seal(old);
     if (err == STELE_OK)
-        err = stele_log__write_snapshot(log, base_offset);
+        err = write_roll_snapshot(log, base_offset);
     if (err == STELE_OK)
         err = stele_log__add_segment(log, seg);
     if (err != STELE_OK) {

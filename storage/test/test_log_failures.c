@@ -757,9 +757,21 @@ static void test_a_partial_flush_survives_power_loss(void **state)
     assert_int_equal(stele_log_recovery_point(w->log), stele_log_end_offset(w->log));
 }
 
+static void test_a_roll_on_a_full_disk_leaves_no_snapshot(void **state)
+{
+    struct log_world *w = *state;
+    world_open(w);
+    world_append(w, 1, 0);
+    sim_disk_break(w->disk, "*.snapshot", SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
+    assert_int_equal(stele_log_roll(w->log, STELE_REASON_TIME), STELE_NO_SPACE);
+    sim_disk_heal(w->disk);
+    assert_int_equal(world_size(w, world_file(stele_log_end_offset(w->log), ".snapshot")), -1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_roll_on_a_full_disk_leaves_no_snapshot, world_set_up, world_tear_down),
         cmocka_unit_test(test_every_call_fails),
         cmocka_unit_test(test_a_cut_without_memory_heals),
         cmocka_unit_test(test_a_close_does_what_is_needed),
