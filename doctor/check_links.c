@@ -93,13 +93,12 @@ static void report_unreachable(struct stele_survey *survey, const struct stele_m
     stele_rule_cause(survey, finding, "%s A partition that it leads moves if a healthy follower is in the ISR or ELR.",
                      evidence != NULL ? evidence
                                       : "It runs, but their connections to it fail, or its large packets are lost.");
-    stele_rule_fix(
-        survey, finding, STELE_FIX_ON_NODE,
-        stele_rule_text(survey,
-                        "Check the firewall and the routes of node %d, and compare its MTU with that of the "
-                        "other nodes. The events link_silent and link_unusable in their logs say what fails.",
-                        (int)member->id),
-        "ip link show");
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                   stele_rule_text(survey,
+                                   "Check the firewall and the routes of node %d, and compare its MTU with that of the "
+                                   "other nodes. The warnings about it in their logs say what fails.",
+                                   (int)member->id),
+                   "ip link show");
     if (evidence != NULL && (member->node != NULL || stele_member_hangs(member)))
         stele_rule_fix_restart(survey, finding, member->id,
                                "If the network is in order, an event loop is blocked. Check the disks and restart it.",

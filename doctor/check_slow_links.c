@@ -46,13 +46,12 @@ static void advise_move(struct stele_survey *survey, struct stele_finding *findi
                    "first: the election is refused until the successor has their records.",
                    "partition reassign %s && %s partition elect %s", stele_rule_argument(survey, plan), survey->stele,
                    stele_rule_argument(survey, name));
-    stele_rule_fix(
-        survey, finding, STELE_FIX_ON_NODE_LOSSY,
-        stele_rule_text(
-            survey,
-            "Stop node %d until its network is repaired. Records written with acks=1 that only it has are lost.",
-            (int)partition->leader_id),
-        "systemctl stop stele");
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE_LOSSY,
+                   stele_rule_text(survey,
+                                   "Stop node %d until its network is repaired. Records written with acks=1 that its "
+                                   "successor lacks are lost.",
+                                   (int)partition->leader_id),
+                   "systemctl stop stele");
 }
 
 static bool is_affected(const struct stele_survey *survey, const struct stele_described_partition *partition)
