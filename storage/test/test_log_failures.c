@@ -765,7 +765,9 @@ static void test_a_roll_on_a_full_disk_leaves_no_snapshot(void **state)
     sim_disk_break(w->disk, "*.snapshot", SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
     assert_int_equal(stele_log_roll(w->log, STELE_REASON_TIME), STELE_NO_SPACE);
     sim_disk_heal(w->disk);
-    assert_int_equal(world_size(w, world_file(stele_log_end_offset(w->log), ".snapshot")), -1);
+    const struct path path = world_file(stele_log_end_offset(w->log), ".snapshot");
+    struct stele_stat stat;
+    assert_int_equal(world_vfs(w)->ops->stat(world_vfs(w), path.text, &stat), STELE_NOT_FOUND);
 }
 
 int main(void)
