@@ -422,13 +422,14 @@ static void check_time_entries(struct stele_verifying *v, const char *path, cons
 }
 
 /* The size of an index without what a power loss has torn: it can end inside an entry, or have unwritten sectors.
- * Recovery rebuilds those entries, from the segment of the recovery point on. */
+ * Recovery rebuilds those entries, from the segment of the recovery point on. A log without a manifest entry may be
+ * Kafka's, whose zeros are preallocated. */
 static size_t untorn_bytes(struct stele_verifying *v, int64_t base, const char *path, const uint8_t *bytes,
                            size_t count, size_t entry)
 {
     enum { SECTOR_BYTES = 512 };
     size_t end = 0;
-    if (base < first_rebuilt_base(v))
+    if (v->entry == NULL || base < first_rebuilt_base(v))
         return count;
     while (end + entry <= count && !is_zero(bytes + end, entry))
         end += entry;
