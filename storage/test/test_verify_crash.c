@@ -3,6 +3,7 @@
 #include "proto/record_batch.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/log_state.h"
+#include "storage/files/manifest.h"
 #include "storage/inspect/verify.h"
 #include "storage/test/disk_files.h"
 
@@ -231,6 +232,10 @@ static void test_torn_index(void **state)
     disk_put(f->disk, DIR "/00000000000000000000.index", index, sizeof(index));
     disk_put_text(f->disk, EPOCHS, "0\n2\n0 0\n1 4\n");
     disk_put_text(f->disk, "/log/" STELE_RECOVERY_POINT_FILE, AT(0));
+    assert_true(verify(f, "/log").damages > 0); /* Kafka's */
+    struct stele_manifest_entry entry = {.topic = "t"};
+    struct stele_manifest manifest = {.mem = &f->env.mem.mem, .generation = 1, .entries = &entry, .count = 1};
+    assert_ok(stele_manifest_write(&manifest, sim_disk_vfs(f->disk), "/log", &(struct stele_manifest_files){0}));
     assert_int_equal(verify(f, "/log").damages, 0);
     assert_int_equal(verify(f, "/log").crash_leftovers, 1);
     disk_put_text(f->disk, "/log/" STELE_CLEAN_SHUTDOWN_FILE, "");
