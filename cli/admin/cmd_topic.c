@@ -94,7 +94,7 @@ static const struct stele_cli_option create_options[] = {
      .at = offsetof(struct change, replicas),
      .min = 1,
      .max = REPLICAS_MAX,
-     .help = "the replication factor (default.replication.factor: 3, or the number of voters if that is lower)"},
+     .help = "the replication factor (default.replication.factor: 1 with one voter, else up to 3)"},
     CONFIG_OPTION,
     {.name = "--if-missing",
      .synonym = "--if-not-exists",

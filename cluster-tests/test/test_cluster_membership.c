@@ -696,6 +696,11 @@ static void test_internal_topics_get_three_replicas_while_a_voter_is_removed(voi
     begin(1, everywhere, 3, "2");
     alter_voters(STELE_VOTER_REMOVE, others[0]);
     create_internal_topics(3);
+    assert_ok(
+        ask(&(struct stele_request){.header.api = STELE_API_CREATE_TOPIC,
+                                    .body.create_topic = {.name = "u", .partition_count = 3, .replication_factor = -1}})
+            ->body.create_topic.err);
+    expect_three_replicas("u", 3);
     end();
 }
 

@@ -201,8 +201,9 @@ static int32_t factor_of(const struct stele_topic_make *make, const struct stele
         return (int32_t)configured;
     const int32_t voters = count_voters(make);
     /* Nobody chooses the moment at which an internal topic is created: a voter may just be removed for a readmission.
-     */
-    const bool counts_nodes = make->is_internal && node_count > voters && STELE_GUARD(687);
+     * For any topic, two voters beside a third broker are a quorum of three that is being repaired. */
+    const bool counts_nodes =
+        node_count > voters && (make->is_internal ? STELE_GUARD(687) : voters == 2 && STELE_GUARD(1500));
     return stele_default_replication_factor(counts_nodes ? node_count : voters);
 }
 
