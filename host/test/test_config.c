@@ -422,7 +422,8 @@ static void test_failed_lookups(void **state)
     assert_accepted("peers=a:1,127.0.0.1:1");
     assert_refused("peers=192.0.2.1:1", "no entry of --peers is an address of this machine");
     assert_int_equal(config.lookup_errors, 1);
-    assert_refused(KRAFT "node.id=1\n" SERVERS "192.0.2.1:9093,192.0.2.2:9093", "not an address of this machine");
+    assert_refused(KRAFT "node.id=1\n" SERVERS "203.0.113.201:9093,203.0.113.202:9093",
+                   "not an address of this machine");
     assert_int_equal(config.lookup_errors, 1);
     assert_refused("peers=127.0.0.1:1,127.0.0.1:2", "several entries");
     assert_int_equal(config.lookup_errors, 0);
