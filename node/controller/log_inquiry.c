@@ -125,7 +125,11 @@ static void ask_node(struct stele_log_inquiry *inquiry, int32_t node_id, int64_t
         .partitions = ask->partitions, .partition_count = count, .with_epochs = true};
     call->target.node_id = node_id;
     call->lane = STELE_LANE_SHARED;
-    call->timeout_ms = TIMEOUT_MS;
+    /* A round ends with its slowest call, and an election can need several rounds. */
+    const bool is_unreachable = stele_nodes_is_silent(inquiry->active->shard->nodes, node_id) &&
+                                stele_registry_fitness(&inquiry->active->registry, node_id,
+                                                       &inquiry->partitions[first].nodes) == STELE_UNFIT_UNREACHABLE;
+    call->timeout_ms = is_unreachable ? STELE_REACH_PROBE_MS : TIMEOUT_MS;
     call->done = responded;
     stele_routed_call_send(call, &inquiry->calls);
 }
