@@ -241,7 +241,8 @@ static void test_one_of_two_copies_exits(void **state)
 {
     static struct sim_server copy;
     (void)state;
-    for (uint64_t seed = 0; seed < 4; seed++) {
+    for (uint64_t seed = 0; seed < 8; seed++) {
+        const bool is_late = seed % 4 >= 2;
         begin_with_records(seed);
         stop(3);
         sim_server_init(&copy, &cluster.world, "copy");
@@ -249,12 +250,12 @@ static void test_one_of_two_copies_exits(void **state)
         set(&copy, "node.id", "3");
         set(&copy, "log.dirs", "a,b");
         start(3, ORIGINAL);
-        if (seed >= 2)
+        if (is_late)
             await_all();
         sim_server_start(&copy);
         cluster_nodes_run(&cluster, 40 * SECOND_US);
         assert_true((copy.state == SIM_SERVER_DOWN) != (server_of(3)->state == SIM_SERVER_DOWN));
-        assert_true(seed < 2 || copy.state == SIM_SERVER_DOWN);
+        assert_true(!is_late || copy.state == SIM_SERVER_DOWN);
         if (partition()->isr.count != 3)
             assert_int_equal(partition()->isr.count, 3);
         if (copy.state != SIM_SERVER_DOWN)

@@ -398,6 +398,7 @@ static void play_deposed(struct mirror_run *run)
     struct stele_error error = {.text = ""};
     if (stele_settings_set(settings, "broker.session.timeout.ms", "120000", "run", &error) != STELE_OK)
         sim_world_fail(&run->world, "%s", error.text);
+    stele_link_monitor_end(&leader->server.node->control.broker.links);
     mirror_faults_isolate_for(leader, 20 * MIRROR_SECOND_US);
     pass(run, 5, 6);
     mirror_writer_open(&writer, run, &run->operator, 0, NULL);
