@@ -18,8 +18,12 @@ static void count_trace(struct stele_env *env, const struct stele_trace_event *e
 {
     struct log_world *w = STELE_CONTAINER_OF(env, struct log_world, test.env);
     w->test.traces[event->kind]++;
-    for (int i = 0; i < STELE_REASON_COUNT && event->text != NULL; i++)
-        w->traced[event->kind][i] += strcmp(event->text, stele_reason_text((enum stele_reason)i)) == 0;
+    for (int i = 0; i < STELE_REASON_COUNT && event->text != NULL; i++) {
+        const char *reason = stele_reason_text((enum stele_reason)i);
+        const size_t length = strlen(reason); /* details may follow a colon */
+        w->traced[event->kind][i] +=
+            strncmp(event->text, reason, length) == 0 && (event->text[length] == 0 || event->text[length] == ':');
+    }
 }
 
 void world_init(struct log_world *w, struct sim_disk *disk)
