@@ -715,7 +715,7 @@ static void count_stray(void *arg, const char *name)
     *(int *)arg += strstr(name, "-stray") != NULL;
 }
 
-static void test_directory_of_an_unknown_topic_makes_room(void **unused)
+static void recreate_topic(void)
 {
     const int32_t ids[] = {1, 2, 3};
     struct stele_assigned_partition assigned = {.replicas = ids, .replica_count = 3};
@@ -728,6 +728,26 @@ static void test_directory_of_an_unknown_topic_makes_room(void **unused)
                                                                .timeout_ms = 10000,
                                                                .assignments = &assigned,
                                                                .assignment_count = 1}};
+    assert_ok(ask(&remove)->body.delete_topic.err);
+    topic_id = ask(&create)->body.create_topic.topic_id;
+}
+
+static void test_corrupt_id_of_a_topic_that_was_recreated_twice(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    lose_records_of_the_id(victim);
+    cluster_nodes_run(&cluster, SECOND_US);
+    recreate_topic();
+    recreate_topic();
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_healed, "every replica is in the ISR");
+    assert_int_equal(stele_log_end_offset(replica(victim)->log), 0);
+    end();
+}
+
+static void test_directory_of_an_unknown_topic_makes_room(void **unused)
+{
     int stray_count = 0;
     (void)unused;
     set_up(3);
@@ -736,8 +756,7 @@ static void test_directory_of_an_unknown_topic_makes_room(void **unused)
     kill_node(victim, SIM_DEATH_KILL);
     unlink_file(victim, dir, STELE_PARTITION_METADATA_FILE);
     cluster_nodes_run(&cluster, SECOND_US);
-    assert_ok(ask(&remove)->body.delete_topic.err);
-    topic_id = ask(&create)->body.create_topic.topic_id;
+    recreate_topic();
     cluster_nodes_start(&cluster);
     cluster_nodes_until(&cluster, is_healed, "every replica is in the ISR");
     assert_int_equal(stele_log_end_offset(replica(victim)->log), 0);
@@ -871,6 +890,7 @@ int main(void)
         cmocka_unit_test(test_slow_read_of_the_id_delays_no_produce),
         cmocka_unit_test(test_corrupt_id_without_a_manifest_is_recognised),
         cmocka_unit_test(test_last_copy_without_an_id_is_kept),
+        cmocka_unit_test(test_corrupt_id_of_a_topic_that_was_recreated_twice),
         cmocka_unit_test(test_directory_of_an_unknown_topic_makes_room),
         cmocka_unit_test(test_two_directories_without_an_id_make_room),
         cmocka_unit_test(test_duplicate_is_offline_until_one_is_moved_away),

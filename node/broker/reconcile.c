@@ -414,6 +414,18 @@ static bool has_corrupt_id(const struct stele_found_log *found, const struct ste
     return stele_topic_id_is_corrupt(&found->topic_id, topic_id) && STELE_GUARD(866);
 }
 
+/* Several topics of that name may have been deleted while the node was down. */
+static const struct stele_image_removed *removed_with_corrupt_id(const struct stele_image *image,
+                                                                 const struct stele_found_log *found)
+{
+    for (struct stele_list *at = image->removed.next; at != &image->removed; at = at->next) {
+        const struct stele_image_removed *removed = STELE_CONTAINER_OF(at, struct stele_image_removed, link);
+        if (strcmp(removed->name, found->topic) == 0 && has_corrupt_id(found, &removed->topic_id))
+            return removed;
+    }
+    return NULL;
+}
+
 /* One that no record ever named is left alone: it is nobody's to delete. */
 static bool is_left(const struct stele_reconcile *reconcile, const struct stele_found_log *found,
                     const struct stele_image_topic *topic, struct stele_uuid *out_topic_id)
@@ -430,10 +442,8 @@ static bool is_left(const struct stele_reconcile *reconcile, const struct stele_
     const struct stele_image_removed *removed = NULL;
     if (has_id || topic == NULL)
         removed = stele_image_removed_of(image_of(reconcile), has_id ? &found->topic_id : NULL, found->topic);
-    if (removed == NULL && has_id) {
-        removed = stele_image_removed_of(image_of(reconcile), NULL, found->topic);
-        removed = removed != NULL && has_corrupt_id(found, &removed->topic_id) ? removed : NULL;
-    }
+    if (removed == NULL && has_id)
+        removed = removed_with_corrupt_id(image_of(reconcile), found);
     if (removed != NULL)
         *out_topic_id = removed->topic_id;
     return removed != NULL;
