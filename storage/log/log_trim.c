@@ -397,10 +397,9 @@ static enum stele_err verify_first_removed(struct stele_log *log, int64_t offset
 static void trace_cut(const struct stele_log *log, int64_t offset, int64_t end_offset)
 {
     char why[200];
-    (void)snprintf(why, sizeof(why),
-                   "%s: it diverges there from the log that it follows; offsets removed: %lld, up to %lld",
-                   stele_reason_text(STELE_REASON_TRUNCATED), (long long)(end_offset - offset),
-                   (long long)end_offset - 1);
+    (void)snprintf(
+        why, sizeof(why), "%s: it diverges there from the log that it follows; offsets removed: %lld, up to %lld",
+        stele_reason_text(STELE_REASON_TRUNCATED), (long long)(end_offset - offset), (long long)end_offset - 1);
     stele_trace(log->env, STELE_TRACE_LOG_TRUNCATED, log->name, why, offset, end_offset, 0);
 }
 
