@@ -59,7 +59,7 @@ foreach(scenario
     "s74-stalled-transactions 0 - 2"
     "s81-unreachable 1583 L13 2"
     "s83-newcomers 0 - 2"
-    "s84-newcomers-without-a-quorum 1530 L14 2"
+    "s84-newcomers-without-a-quorum 0 - 2"
     "s85-forgotten-connections 1558 L13 1"
     "self-busy-operator 0 - 2"
     "b07-read-in-the-rack 0 -"
