@@ -71,8 +71,8 @@ STELE_EXPORT void stele_topic_descriptions_free(struct stele_topic_descriptions 
 /** Creates a topic. With `partitions` -1, it gets the cluster's num.partitions. */
 STELE_EXPORT struct stele_result stele_topic_create(struct stele_client *client, const char *topic, int32_t partitions,
                                                     const struct stele_setting *settings);
-/** Like stele_topic_create, with a replication factor. -1 selects the cluster's default: 3, or the number of voters if
- * that is lower. */
+/** Like stele_topic_create, with a replication factor. -1 selects the cluster's default: 1 with one voter, and
+ * otherwise up to 3. */
 STELE_EXPORT struct stele_result stele_topic_create_replicated(struct stele_client *client, const char *topic,
                                                                int32_t partitions, int32_t replicas,
                                                                const struct stele_setting *settings);
