@@ -4,6 +4,7 @@ import base64
 import json
 import socket
 import ssl
+import subprocess
 import tempfile
 from pathlib import Path
 
@@ -94,6 +95,12 @@ def protobuf_and_json(cluster, registry, directory):
     fails(cluster, 1, "line 2: field item: it is required", "produce", "proto", *at, "--subject", "cart", stdin=lines)
     assert contents(cluster, "proto")[3][1] == b"\0\0\0\0\4\0\x0b\x12\2\x08\7\x0c"
     assert read_rows(cluster, "proto", "--decode", *at)[3]["value"] == {"item": {"o": {"orderId": "7"}}}
+    assert '{"item":' in cluster.stele("consume", "proto", "--from", 3, "-e", *file).stdout
+
+    (directory / "refund.proto").write_text('syntax = "proto3"; message Refund { int64 cents = 1; }')
+    subprocess.run(["protoc", "-oschema.desc", "order.proto", "refund.proto"], cwd=directory, check=True, timeout=60)
+    fails(cluster, 1, "several schemas", "consume", "text", "-e", *file)
+    fails(cluster, 1, "several schemas", "produce", "text", *at, *file, "--subject", "text", stdin='{"cents":1}')
 
 
 def map_entries(cluster, registry, directory):

@@ -73,6 +73,7 @@ struct stele_pb_pool {
     struct stele_type_names names;
     struct stele_pb_type *newest;
     const struct stele_pb_type *file; /* the last that was added, to which message indexes refer */
+    bool has_several_schemas;         /* so it is not known to which file they refer */
     bool needs_builtins;
 };
 

@@ -4,6 +4,7 @@
 #include "schema/protobuf/protobuf.h"
 
 #define WAY_OUT "give stele --map-entries counted (as in Python and Go) or skipped"
+#define SEVERAL "the descriptor file has several schemas; run protoc on only the .proto file of the subject"
 
 static const struct stele_pb_type *nested_at(const struct stele_pb_type *parent, int64_t index, bool counts_entries)
 {
@@ -46,6 +47,10 @@ const struct stele_pb_type *stele_pb_choose(struct stele_conv *conv, const struc
                                             struct stele_pb_readings readings, enum stele_pb_entries entries,
                                             struct stele_conv_input data)
 {
+    if (pool->has_several_schemas) {
+        stele_conv_fail(conv, SEVERAL ", or give --message");
+        return NULL;
+    }
     const struct stele_pb_type *type = entries != STELE_PB_ENTRIES_SKIPPED ? readings.counted : NULL;
     const struct stele_pb_type *other = entries != STELE_PB_ENTRIES_COUNTED ? readings.skipped : NULL;
     if (type != NULL && other != NULL && type != other) {
@@ -85,6 +90,8 @@ static size_t find_path(const struct stele_pb_type *parent, const char *name, bo
 bool stele_pb_put_indexes(struct stele_conv *conv, const struct stele_pb_pool *pool, const struct stele_pb_type *type,
                           enum stele_pb_entries entries)
 {
+    if (pool->has_several_schemas)
+        return stele_conv_fail(conv, SEVERAL);
     int64_t path[STELE_CONV_DEPTH_MAX] = {0}, counted[STELE_CONV_DEPTH_MAX] = {0}; /* the pool has no deeper message */
     size_t count = find_path(pool->file, type->name.text, entries == STELE_PB_ENTRIES_COUNTED, path);
     if (count == 0)

@@ -184,9 +184,9 @@ static bool add_messages(struct loader *loader, struct stele_pb_type *parent, co
     return stele_conv_leave(loader->conv);
 }
 
-static bool add_file(struct loader *loader, const void *bytes, size_t count)
+/* `file` is NULL if it could not be unpacked. */
+static bool add_file(struct loader *loader, const Desc__File *file)
 {
-    const Desc__File *file = unpack(loader, &desc__file__descriptor, bytes, count);
     struct stele_pb_type *root = allocate(loader, sizeof(*root));
     if (file == NULL || root == NULL)
         return false;
@@ -202,21 +202,40 @@ static bool add_file(struct loader *loader, const void *bytes, size_t count)
            add_messages(loader, root, file->messages, file->n_messages);
 }
 
+/* protoc writes a file after those that it imports. */
+static bool is_imported(const Desc__File *const *files, size_t count, size_t at)
+{
+    for (size_t i = at + 1; i < count; i++) {
+        for (size_t k = 0; k < files[i]->n_imports; k++) {
+            if (strcmp(files[i]->imports[k], files[at]->path) == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
 static bool add_set(struct loader *loader, const void *bytes, size_t count)
 {
     const Desc__Set *set = unpack(loader, &desc__set__descriptor, bytes, count);
     if (set == NULL || set->n_files == 0)
         return stele_conv_fail(loader->conv, "it describes no file");
+    const Desc__File **files = allocate(loader, set->n_files * sizeof(void *));
+    if (files == NULL)
+        return false;
     for (size_t i = 0; i < set->n_files; i++) {
-        if (!add_file(loader, set->files[i].data, set->files[i].len))
+        files[i] = unpack(loader, &desc__file__descriptor, set->files[i].data, set->files[i].len);
+        if (!add_file(loader, files[i]))
             return false;
     }
+    for (size_t i = 0; i + 1 < set->n_files && !loader->is_builtin && !loader->pool->has_several_schemas; i++)
+        loader->pool->has_several_schemas = !is_imported(files, set->n_files, i);
     return true;
 }
 
 bool stele_pb_add_file(struct stele_conv *conv, struct stele_pb_pool *pool, const void *bytes, size_t count)
 {
-    return add_file(&(struct loader){.conv = conv, .pool = pool}, bytes, count);
+    struct loader loader = {.conv = conv, .pool = pool};
+    return add_file(&loader, unpack(&loader, &desc__file__descriptor, bytes, count));
 }
 
 bool stele_pb_add_set(struct stele_conv *conv, struct stele_pb_pool *pool, const void *bytes, size_t count)
