@@ -8,6 +8,7 @@
 #include "storage/files/resync.h"
 #include "storage/journal/journal_scan.h"
 #include "storage/journal/lease.h"
+#include "storage/segment/scan.h"
 #include "storage/segment/segment.h"
 
 #include <stdio.h>
@@ -26,7 +27,8 @@ enum {
     GUARD_JOURNAL_GIVES_ROOM = 3053,
     GUARD_JOURNAL_IS_SET_ASIDE = 3055,
     GUARD_REPLAY_SEARCHES_SET_ASIDE = 3056,
-    GUARD_MISSING_SEGMENT_KEEPS_JOURNAL = 3057
+    GUARD_MISSING_SEGMENT_KEEPS_JOURNAL = 3057,
+    GUARD_REPLAY_PASSES_CORRUPTION = 3402
 };
 
 /* A partition's directory that has a lease file. */
@@ -36,6 +38,7 @@ struct target {
     int source;               /* the log directory that has its journal; its own until that is found */
     int64_t lacking_bytes;    /* for which there was no room */
     bool is_lost;
+    bool has_refused; /* an entry whose anchor differs for another reason than corruption */
     enum stele_err err;
 };
 
@@ -116,20 +119,38 @@ static bool has_room(struct stele_vfs *vfs, const char *dir)
            !STELE_GUARD(GUARD_REPLAY_LEAVES_ROOM);
 }
 
+/* Corruption of the anchor must not cost the records that follow it. The lease is lost even then, because recovery may
+ * take the corrupt batch for a torn tail. */
+static enum stele_err check_anchor(struct replay *replay, struct target *target, struct stele_file *file,
+                                   const struct stele_journal_entry *entry)
+{
+    const size_t count = stele_journal_anchor_bytes(entry->pos);
+    const int64_t from = entry->pos - (int64_t)count;
+    bool is_corrupt = false;
+    enum stele_err err = compare(file, from, count, entry->anchor_crc);
+    if (err != STELE_CORRUPT || target->has_refused || !STELE_GUARD(GUARD_REPLAY_PASSES_CORRUPTION))
+        return err;
+    err = stele_scan_finds_corruption(replay->env->mem, file, from, entry->pos, &is_corrupt);
+    if (err != STELE_OK)
+        return err;
+    target->is_lost = true;
+    target->has_refused = !is_corrupt;
+    return is_corrupt ? STELE_OK : STELE_CORRUPT;
+}
+
 /* Bytes that are there are written too: after a failed sync, only the page cache may have them. CORRUPT: the file is
  * not the one that the entry was copied from, or has lost what precedes it. */
-static enum stele_err restore(struct replay *replay, const char *dir, struct stele_file *file,
+static enum stele_err restore(struct replay *replay, struct target *target, struct stele_file *file,
                               const struct stele_journal_entry *entry)
 {
-    const size_t anchor = stele_journal_anchor_bytes(entry->pos), count = (size_t)entry->count;
+    const size_t count = (size_t)entry->count;
     enum stele_err err = compare(file, entry->pos, count, stele_crc32c(0, entry->bytes, count));
     if (err == STELE_CORRUPT) {
-        if (!replay->is_dry && !has_room(file->vfs, dir))
+        if (!replay->is_dry && !has_room(file->vfs, target->dir))
             return STELE_NO_SPACE;
         replay->need.missing_bytes += entry->count;
-        err = replay->is_dry || !STELE_GUARD(GUARD_ENTRY_NEEDS_ITS_ANCHOR)
-                  ? STELE_OK
-                  : compare(file, entry->pos - (int64_t)anchor, anchor, entry->anchor_crc);
+        err = replay->is_dry || !STELE_GUARD(GUARD_ENTRY_NEEDS_ITS_ANCHOR) ? STELE_OK
+                                                                           : check_anchor(replay, target, file, entry);
     }
     if (err != STELE_OK || replay->is_dry || !STELE_GUARD(GUARD_REPLAY_RESTORES_BYTES))
         return err;
@@ -147,7 +168,7 @@ static void restore_in(struct replay *replay, struct target *target, const struc
     enum stele_err err =
         stele_vfs_open_in(vfs, target->dir, name, replay->is_dry ? STELE_OPEN_READ : STELE_OPEN_WRITE, &file);
     if (err == STELE_OK) {
-        err = restore(replay, target->dir, file, entry);
+        err = restore(replay, target, file, entry);
         vfs->ops->close(file);
     }
     if (err == STELE_NOT_FOUND && STELE_GUARD(GUARD_MISSING_SEGMENT_KEEPS_JOURNAL)) {

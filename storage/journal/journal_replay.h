@@ -2,7 +2,8 @@
  * removes a segment. It may stop anywhere and run again, with the same result.
  *
  * A lease ends as lost (lease.h) if it is corrupt, if its journal is missing or lacks a frame between the tail and the
- * newest one, or if its segment does not continue into an entry. Valid entries are restored even then. A journal that
+ * newest one, or if its segment does not continue into an entry. Valid entries are restored even then, also
+ * after a corrupt batch, but not past the end of the segment or after other records than they followed. A journal that
  * has lost only its newest frames looks like a torn one: as with a shortened segment, the manifest reveals that.
  *
  * An entry without a lease is normally one whose segment was synced. That is not certain if no lease names the journal,

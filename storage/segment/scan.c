@@ -293,3 +293,28 @@ enum stele_err stele_scan_resync(struct stele_scan *scan, int64_t offset_min)
     err = search(scan, pos, is_sound ? behind : INT64_MAX, offset_min);
     return err == STELE_END && is_sound ? stele_scan_start(scan, scan->file, behind, scan->end) : err;
 }
+
+enum stele_err stele_scan_finds_corruption(struct stele_mem *mem, struct stele_file *file, int64_t from, int64_t to,
+                                           bool *out_is_corrupt)
+{
+    struct stele_scan scan;
+    struct stele_scanned batch;
+    int64_t bytes = 0;
+    bool is_found = false;
+    *out_is_corrupt = false;
+    enum stele_err err = file->vfs->ops->size(file, &bytes);
+    if (err != STELE_OK || bytes < to)
+        return err;
+    stele_scan_init(&scan, mem);
+    err = stele_scan_start(&scan, file, 0, bytes);
+    while (err == STELE_OK && !is_found && scan.pos < to) {
+        err = stele_scan_next(&scan, &batch);
+        if (err == STELE_CORRUPT) {
+            err = stele_scan_resync(&scan, 0);
+            is_found = err == STELE_END || (err == STELE_OK && scan.pos > from);
+        }
+    }
+    *out_is_corrupt = is_found && scan.unreadable_end <= from;
+    stele_scan_deinit(&scan);
+    return err == STELE_END ? STELE_OK : err;
+}

@@ -46,4 +46,9 @@ bool stele_scan_skip(struct stele_scan *scan);
  * holds a whole batch may then be taken for it). Errors: END (no such place), IO, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_scan_resync(struct stele_scan *scan, int64_t offset_min);
 
+/** Whether a byte of `file` in [`from`, `to`) is in no valid batch. It reads the file from its start. False if the file
+ * is shorter, or if an unreadable sector reaches into that range. Errors: IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_scan_finds_corruption(struct stele_mem *mem, struct stele_file *file,
+                                                            int64_t from, int64_t to, bool *out_is_corrupt);
+
 #endif

@@ -424,8 +424,11 @@ static void damage(struct world *w, enum damage kind, int64_t batch_bytes)
         assert_ok(sim_disk_spoil(w->disk, JOURNAL, (int64_t)5 * BLOCK, 5 * BLOCK + 1));
     if (kind == CORRUPT_LEASE)
         assert_ok(sim_disk_flip(w->disk, LEASE, 20, 1));
-    if (kind == OTHER_SEGMENT)
-        assert_ok(sim_disk_flip(w->disk, SEGMENT, batch_bytes - 5, 1));
+    if (kind == OTHER_SEGMENT) {
+        uint8_t bytes[8 * VALUE_BYTES];
+        (void)disk_read(w->disk, "/a/t-1/00000000000000000000.log", bytes, sizeof(bytes));
+        disk_put(w->disk, SEGMENT, bytes, (size_t)batch_bytes);
+    }
 }
 
 static void count_losses(void *arg, const struct stele_history_event *event)
@@ -456,6 +459,31 @@ static void test_damage_is_a_loss_until_it_is_reported(void **state)
             assert_int_equal(stat.bytes, batches[kind] * bytes);
             assert_int_equal(disk_has(w.disk, JOURNAL ".unreplayed-1"), kind != MISSING && kind != REPLACED);
         }
+        end(&w);
+    }
+}
+
+/* The segment keeps two batches. The end of the second is corrupt, and in turn also its length, or that of the first.
+ */
+static void test_entries_after_a_corrupt_batch_are_restored(void **state)
+{
+    struct world w;
+    (void)state;
+    for (int64_t batch = -1; batch < 2; batch++) {
+        begin(&w, 1);
+        assert_ok(run(&w, "C2L22"));
+        const int64_t bytes = stele_log_bytes(w.replicas[0].log) / 4;
+        crash(&w, SIM_DISK_ADVERSARIAL);
+        resize(&w, SEGMENT, 2 * bytes);
+        assert_ok(sim_disk_flip(w.disk, SEGMENT, 2 * bytes - 5, 1));
+        if (batch >= 0)
+            assert_ok(sim_disk_flip(w.disk, SEGMENT, batch * bytes + STELE_BATCH_POS_LENGTH, 1));
+        assert_ok(start(&w));
+        assert_int_equal(stele_log_damage_end(w.replicas[0].log, 1), 2);
+        assert_int_equal(stele_log_damage_end(w.replicas[0].log, 2), 0);
+        assert_int_equal(stele_log_end_offset(w.replicas[0].log), 4);
+        assert_int_equal(stele_log_bytes(w.replicas[0].log), 4 * bytes);
+        assert_true(w.replicas[0].has_lost_journal);
         end(&w);
     }
 }
@@ -615,6 +643,7 @@ int main(void)
         cmocka_unit_test(test_an_open_replays_what_the_start_could_not),
         cmocka_unit_test(test_a_shrunk_journal_loses_nothing),
         cmocka_unit_test(test_damage_is_a_loss_until_it_is_reported),
+        cmocka_unit_test(test_entries_after_a_corrupt_batch_are_restored),
         cmocka_unit_test(test_a_corrupt_frame_is_no_torn_tail),
         cmocka_unit_test(test_the_checkpoint_reveals_a_rollback),
         cmocka_unit_test(test_inspection_changes_nothing),
