@@ -527,8 +527,9 @@ static void run_life(struct crash_world *world)
     drop_log(world);
     bool is_clean = world->checkpoint.is_clean;
     disk_disarm(world);
-    /* A clean stop may be followed by a loss of power, or by nothing. */
-    if (!is_clean || crash_chance(world, 1, 2))
+    /* A clean stop may be followed by a loss of power, or by nothing. A crash in a call whose error the close ignores
+     * has stopped the disk all the same. */
+    if (!is_clean || crash_chance(world, 1, 2) || disk_is_crashed(world))
         crash(world, kind);
     if (!crash_chance(world, 1, 3))
         disk_free_space(world);
