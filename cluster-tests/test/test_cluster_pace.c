@@ -17,8 +17,8 @@ struct application {
     struct sim_client sim;
     void (*run)(struct application *app);
     char name[32]; /* also of its topic, group and transactional id */
-    bool has_thread;
     int64_t pause_us;
+    bool has_thread;
     int successes; /* that callbacks have reported */
 };
 
