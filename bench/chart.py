@@ -14,7 +14,7 @@ ROWS = [
     "End to end, 1 partition: records/s",
     "End to end, 1,000 partitions: records/s",
     "Produce: server CPU, s per GB",
-    "End to end, 1 partition, 200 records/s: p99, ms",
+    "End to end, 1 partition, 200 records/s: p50, ms",
 ]
 COLORS = {"Kafka": "#8c959f", "Stele": "#0969da"}
 WIDTH, BAR_LEFT, BAR_WIDTH, BAR_HEIGHT, ROW_HEIGHT = 720, 64, 540, 14, 64
