@@ -625,8 +625,6 @@ static void on_metadata(struct stele_conn *conn, const struct stele_request *req
     for (int32_t i = 0; i < filled && conn->node != NULL; i++) {
         partitions[i].leader_id = conn->node->leaders[i % PEER_PARTITIONS].node_id;
         partitions[i].leader_epoch = conn->node->leaders[i % PEER_PARTITIONS].epoch;
-        partitions[i].isr = peer->isr;
-        partitions[i].isr_count = peer->isr_count;
     }
     if (conn->node != NULL)
         conn->node->metadatas++;

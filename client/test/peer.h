@@ -70,8 +70,6 @@ struct peer {
     struct stele_list conns;
     struct peer_log logs[PEER_PARTITIONS];
     int32_t partition_count;
-    int32_t isr[PEER_NODES]; /* of every partition, in Metadata */
-    size_t isr_count;
     /* Fills in Metadata for a topic other than `topic`, as that node knows it. NULL: such a topic is unknown. */
     void (*other_topic)(const struct peer_node *node, struct stele_metadata_topic *topic);
     int32_t listed_count; /* if not 0, Metadata lists this many partitions; those without a log share leaders in turn */

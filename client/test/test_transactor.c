@@ -13,7 +13,7 @@ enum { PID = 500, NODES = 3 };
 enum cause { BY_INIT, BY_COMMIT, BY_ABORT, BY_TIMEOUT, BY_OWN_INIT };
 
 struct world {
-    struct stele_described_topic topic;
+    const char *mirror; /* of the topic t */
     struct peer_group *group;
     struct peer *peer;
     void (*coordinate_groups)(struct peer *peer, const struct stele_request *request, struct stele_response *response);
@@ -37,6 +37,9 @@ struct world {
     bool is_listed, has_hidden, lacks_partition, has_gap;
     bool is_deposed; /* node 3 alone knows that it has replaced node 1 as a coordinator */
     enum stele_err state_topic_err;
+    size_t isr_count, elr_count; /* of t-0, whose replicas are 1, 3 and 2 in that order */
+    int32_t successor;           /* this node alone knows that it has replaced node 1 as the leader of t-0 */
+    int32_t mute_node;           /* it loses its responses to DescribeTopic */
 };
 
 static struct world world;
@@ -193,6 +196,35 @@ static void on_producers(struct stele_describe_producers_response *response)
     *response = (struct stele_describe_producers_response){.results = &result, .result_count = 1};
 }
 
+static void on_topic(const char *name, struct stele_describe_topic_response *response)
+{
+    static const int32_t replicas[NODES] = {1, 3, 2};
+    static struct stele_described_partition partitions[NODES];
+    static struct stele_described_topic topic;
+    const int32_t node_id = world.peer->last_admin_node;
+    for (int32_t i = 0; i < NODES; i++)
+        partitions[i] = (struct stele_described_partition){.partition = i,
+                                                           .leader_id = i + 1,
+                                                           .replicas = replicas,
+                                                           .replica_count = NODES,
+                                                           .isr = replicas,
+                                                           .isr_count = NODES};
+    topic = (struct stele_described_topic){.name = name, .partitions = partitions, .partition_count = 1};
+    if (strcmp(name, "__transaction_state") == 0) {
+        partitions[0].leader_id = world.is_deposed && node_id == 3 ? 3 : 1;
+        topic.err = world.state_topic_err;
+        topic.partition_count = topic.err == STELE_OK ? NODES : 0;
+    } else {
+        topic.mirror = world.mirror;
+        partitions[0].leader_id = node_id == world.successor ? node_id : 1;
+        partitions[0].isr_count = world.isr_count;
+        partitions[0].elr = replicas + world.isr_count;
+        partitions[0].elr_count = world.elr_count;
+        world.peer->loses_response = node_id == world.mute_node;
+    }
+    *response = (struct stele_describe_topic_response){.topics = &topic, .topic_count = 1};
+}
+
 static void coordinate(struct peer *peer, const struct stele_request *request, struct stele_response *response)
 {
     const struct stele_abort_hanging_txn_request *hanging = &request->body.abort_hanging_txn;
@@ -206,8 +238,7 @@ static void coordinate(struct peer *peer, const struct stele_request *request, s
     else if (api == STELE_API_REPLICA_HEALTH)
         on_health(&response->body.replica_health);
     else if (api == STELE_API_DESCRIBE_TOPIC)
-        response->body.describe_topic =
-            (struct stele_describe_topic_response){.topics = &world.topic, .topic_count = 1};
+        on_topic(request->body.describe_topic.topics[0], &response->body.describe_topic);
     else if (api == STELE_API_LIST_TRANSACTIONS)
         on_list(&response->body.list_transactions);
     else if (api == STELE_API_DESCRIBE_TRANSACTION)
@@ -809,31 +840,15 @@ static void test_a_read_committed_consumer_ends_at_the_last_stable_offset(void *
 
 /* Administration */
 
-static void describe_state_topic(const struct peer_node *node, struct stele_metadata_topic *topic)
-{
-    static const int32_t isr[NODES] = {1, 2, 3};
-    static struct stele_metadata_partition partitions[NODES];
-    if (strcmp(topic->name, "__transaction_state") != 0)
-        return;
-    for (int32_t i = 0; i < NODES; i++)
-        partitions[i] =
-            (struct stele_metadata_partition){.partition = i, .leader_id = i + 1, .isr = isr, .isr_count = NODES};
-    if (world.is_deposed && node == peer_node(world.peer, 3))
-        partitions[0].leader_id = 3;
-    topic->err = world.state_topic_err;
-    topic->partitions = partitions;
-    topic->partition_count = topic->err == STELE_OK ? NODES : 0;
-}
-
 static void open_cluster(void)
 {
     peer_cluster(world.peer, NODES);
-    world.peer->other_topic = describe_state_topic;
     world.group->client = peer_client(world.peer, GROUP_SETTINGS({"request.timeout.ms", "2000"}));
     world.listed = (struct stele_listed_transaction){
         .transactional_id = "id", .state = STELE_TXN_ONGOING, .producer_id = PID, .producer_epoch = 4, .open_ms = 9500};
     world.is_listed = true;
     world.blocker_node = 1;
+    world.isr_count = 2;
 }
 
 /* `status` 0: there is no blocker. */
@@ -870,12 +885,11 @@ static void test_only_a_transaction_that_nobody_will_end_hangs(void **state)
     expect_blocker(2, STELE_BLOCKER_HANGING, "finished");
     world.is_listed = false;
     expect_blocker(2, STELE_BLOCKER_HANGING, "no coordinator knows");
-    world.topic = (struct stele_described_topic){.name = "t", .mirror = "old"};
+    world.mirror = "old";
     expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "it is mirrored");
-    world.topic.mirror = NULL;
-    world.peer->isr[0] = 1, world.peer->isr[1] = 3, world.peer->isr_count = 2;
+    world.mirror = NULL;
     expect_blocker(2, STELE_BLOCKER_HANGING, "no coordinator knows");
-    world.peer->nodes[2].leaders[0].node_id = 3; /* only the successor knows that node 1 is deposed */
+    world.successor = 3;
     expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "ISR is changing");
     world.blocker_node = 2;
     expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "ISR is changing");
@@ -904,6 +918,25 @@ static void test_a_deposed_coordinator_makes_no_transaction_hang(void **state)
     expect_blocker(2, STELE_BLOCKER_HANGING, "no coordinator knows");
     world.state_topic_err = STELE_TOPIC_AUTHORIZATION_FAILED;
     expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "may not describe the topic __transaction_state");
+}
+
+static void test_a_successor_from_outside_the_isr_makes_no_transaction_hang(void **state)
+{
+    (void)state;
+    open_cluster();
+    world.is_listed = false;
+    world.isr_count = world.elr_count = 1;
+    expect_blocker(2, STELE_BLOCKER_HANGING, "no coordinator knows");
+    world.successor = 3; /* from the ELR */
+    expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "ISR is changing");
+    world.mute_node = 3;
+    expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "ISR is changing");
+    world.mute_node = 0;
+    world.successor = 2; /* it has joined the ISR, and node 1 has not learned of that */
+    expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "ISR is changing");
+    world.successor = 0;
+    world.mute_node = 2; /* a stopped replica outside the ISR and the ELR prevents no verdict */
+    expect_blocker(2, STELE_BLOCKER_HANGING, "no coordinator knows");
 }
 
 static bool is_retried(struct stele_txn_result result)
@@ -992,6 +1025,7 @@ int main(void)
         TEST(test_a_read_committed_consumer_ends_at_the_last_stable_offset),
         TEST(test_only_a_transaction_that_nobody_will_end_hangs),
         TEST(test_a_deposed_coordinator_makes_no_transaction_hang),
+        TEST(test_a_successor_from_outside_the_isr_makes_no_transaction_hang),
         TEST(test_list_describe_and_abort),
         cmocka_unit_test(test_a_lack_of_memory_never_commits_a_part),
     };
