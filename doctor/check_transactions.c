@@ -224,13 +224,19 @@ static const char *doubt_of_lists(struct stele_survey *survey)
     if (facts->has_unlisted_blockers)
         return "there are too many blocked partitions to check";
     for (size_t number = 0; number < total; number++) {
+        const struct stele_described_partition *partition = partition_of(survey, STELE_TXN_TOPIC_NAME, (int32_t)number);
         size_t owners = 0;
+        bool has_deposed_owner = false; /* it lists old state, and its successor may still be loading */
         for (size_t i = 0; i < facts->node_count; i++) {
             const struct stele_list_transactions_response *list = facts->nodes[i].blocking;
-            for (size_t k = 0; list != NULL && k < list->partition_count; k++)
-                owners += (size_t)list->partitions[k] == number;
+            for (size_t k = 0; list != NULL && k < list->partition_count; k++) {
+                if ((size_t)list->partitions[k] != number)
+                    continue;
+                owners++;
+                has_deposed_owner |= partition != NULL && partition->leader_id != facts->nodes[i].id;
+            }
         }
-        if (owners != 1)
+        if (owners != 1 || has_deposed_owner)
             return stele_rule_text(survey, "the coordinator of " STELE_TXN_TOPIC_NAME "/%zu is not available", number);
     }
     return listed == 0 ? "no coordinator responded" : NULL;

@@ -1281,6 +1281,9 @@ static void test_no_transaction_hangs_without_proof(void **state)
     assert_skipped(STELE_CHECK_TRANSACTIONS, "1 of 2 partitions");
     txn.lists[1].partitions = &numbers[1];
     txn.lists[1].partition_count = 1;
+    txn.state_partitions[1].leader_id = 3; /* node 2 is deposed, and its successor lists nothing yet */
+    expect("i:transactions.unverified");
+    txn.state_partitions[1].leader_id = 2;
     sample.nodes[0].replicas_again = NULL;
     expect("i:transactions.unverified");
 
