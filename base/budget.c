@@ -212,7 +212,7 @@ void stele_budget_note(struct stele_env *env, enum stele_budget_kind kind, enum 
     static const char *const verbs[] = {"evicting entries", "refusing new entries", "pausing connections"};
     struct stele_budget *budget = &env->mem->budgets[kind];
     const int64_t now_ms = stele_env_mono_ms(env);
-    char printable[STELE_BUDGET_CLIENT_BYTES] = "", most[STELE_BUDGET_CLIENT_BYTES], text[200];
+    char printable[STELE_BUDGET_CLIENT_BYTES] = "", most[STELE_BUDGET_CLIENT_BYTES], text[280];
     int64_t unlogged = 0;
     atomic_fetch_add_explicit(&budget->actions[action], count, memory_order_relaxed);
     stele_utf8_printable(client != NULL ? client : "unknown", printable, sizeof(printable));
@@ -229,7 +229,11 @@ void stele_budget_note(struct stele_env *env, enum stele_budget_kind kind, enum 
     unlock(budget);
     if (!is_due)
         return;
-    (void)snprintf(text, sizeof(text), "%s, mostly because of %s", verbs[action], most);
+    char reserve[96] = "";
+    if (kinds[kind].role == STELE_BUDGET_LEDGER)
+        (void)snprintf(reserve, sizeof(reserve), "the last %lld bytes are kept for clients that hold little; ",
+                       (long long)stele_budget_reserve(env->mem, kind));
+    (void)snprintf(text, sizeof(text), "%s%s, mostly because of %s", reserve, verbs[action], most);
     stele_trace(env, STELE_TRACE_MEMORY_PRESSURE, kinds[kind].name, text, stele_budget_used(env->mem, kind),
                 stele_budget_limit(env->mem, kind), unlogged);
 }

@@ -184,6 +184,29 @@ static void test_the_most_frequent_client_is_named_and_the_log_has_a_rate(void *
     assert_int_equal(stele_budget_clients(&test.env, STELE_BUDGET_GROUPS, clients), 0);
 }
 
+static char logged[512];
+
+static void keep_trace(struct stele_env *env, const struct stele_trace_event *event)
+{
+    (void)env;
+    (void)stele_trace_text(event, logged, sizeof(logged));
+}
+
+static void test_the_log_explains_a_refusal_below_the_budget(void **state)
+{
+    (void)state;
+    struct stele_test_env test;
+    stele_test_env_init(&test, NULL);
+    struct stele_env_ops ops = *test.env.ops;
+    ops.trace = keep_trace;
+    test.env.ops = &ops;
+    stele_budget_set(test.env.mem, STELE_BUDGET_OFFSETS, 10000, 0);
+    stele_budget_note(&test.env, STELE_BUDGET_OFFSETS, STELE_BUDGET_REFUSED, 1, "greedy");
+    assert_non_null(strstr(logged, "of 10000 bytes): the last 3000 bytes are kept for clients that hold little"));
+    stele_budget_note(&test.env, STELE_BUDGET_METADATA, STELE_BUDGET_REFUSED, 1, "greedy");
+    assert_non_null(strstr(logged, "bytes): refusing new entries"));
+}
+
 static struct stele_mem_cache cache, *current_cache;
 
 static struct stele_mem_cache *thread_cache(struct stele_mem *mem)
@@ -269,6 +292,7 @@ int main(void)
         cmocka_unit_test(test_a_reserve_stays_when_another_kind_exceeds_its_budget),
         cmocka_unit_test(test_idle_producers_and_connections_give_way),
         cmocka_unit_test(test_the_most_frequent_client_is_named_and_the_log_has_a_rate),
+        cmocka_unit_test(test_the_log_explains_a_refusal_below_the_budget),
         cmocka_unit_test(test_a_cached_block_is_counted_and_reused_for_any_size_that_it_holds),
         cmocka_unit_test(test_a_cache_is_bounded_and_takes_no_odd_block),
     };
