@@ -46,13 +46,14 @@ static int fix_budgets(const char *const *names, size_t count, struct cluster_se
 }
 
 /* At the budget for a stored kind, docs/memory.md allows final refusals. So where the pool may be too small for the
- * workload's metadata and groups, those have fixed budgets, and crowd out the other kinds. Consumers also work without
- * sessions, and producers without their state. */
+ * workload's metadata and groups, those have fixed budgets, and crowd out the other kinds. On a machine without a
+ * limit, the share of offsets can be too small as well. Consumers also work without sessions, and producers without
+ * their state. */
 int cluster_limits_draw_node(const struct cluster *run, int number, struct cluster_setting *out_settings)
 {
     static const char *const crowding[] = {"memory.budget.metadata", "memory.budget.groups"};
-    static const char *const outside[] = {"memory.budget.requests", "memory.budget.connections",
-                                          "memory.budget.shares"};
+    static const char *const outside[] = {"memory.budget.requests", "memory.budget.connections", "memory.budget.shares",
+                                          "memory.budget.offsets"};
     const bool has_limit = cluster_frame_node_setting(&run->plan.frame, "memory.limit") != NULL;
     struct stele_prng prng;
     if (has_limit ? !run->plan.frame.is_strict : cluster_limits_draw_machine(&run->plan) > CROWDED_BYTES_MAX)
