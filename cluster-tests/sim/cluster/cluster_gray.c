@@ -3,11 +3,13 @@
 #include "cluster-tests/sim/cluster/cluster_stalls.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "cluster-tests/sim/runtime/sim_net_struct.h"
+#include "storage/journal/journal_format.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define SEGMENTS "*/stalls-*/*.log"
+/* The files that produce requests wait for. Most of their syncs are of the journal. */
+static const char *const data_files[] = {"*/stalls-*/*.log", "*/" STELE_JOURNAL_FILE};
 
 enum { STREAM_PLAN = 2700, STREAM_FAULT, MS = 1000 };
 
@@ -197,10 +199,12 @@ void cluster_gray_switch(struct cluster *run, const struct gray_fault *fault, bo
     }
     for (int from = 0; from < run->node_count; from++) {
         struct sim_disk *disk = run->nodes[from].server.disk;
-        if (!is_on)
-            sim_disk_mend(disk, SEGMENTS);
-        else if (kind == SLOW_DISKS || (kind == HUNG_DISK && from == fault->node))
-            sim_disk_break(disk, SEGMENTS, fault->disk_ops, STELE_OK, fault->delay_ms * MS);
+        for (size_t i = 0; i < STELE_ARRAY_LEN(data_files); i++) {
+            if (!is_on)
+                sim_disk_mend(disk, data_files[i]);
+            else if (kind == SLOW_DISKS || (kind == HUNG_DISK && from == fault->node))
+                sim_disk_break(disk, data_files[i], fault->disk_ops, STELE_OK, fault->delay_ms * MS);
+        }
         for (int to = 0; to < run->node_count; to++) {
             if (fault->is_hit[from][to])
                 switch_link(run, fault, from, to, is_on);
