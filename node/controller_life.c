@@ -504,6 +504,10 @@ static enum stele_err open_metadata(struct stele_controller *control)
         is_found
             ? stele_path_join(path, stele_log_dirs_path(control->node->log_dirs, 0), STELE_METADATA_TOPIC_NAME "-0")
             : stele_log_dirs_create(control->node->log_dirs, 0, STELE_METADATA_TOPIC_NAME, 0, &topic_id, path);
+    if (err == STELE_NOT_FOUND)
+        (void)stele_error_set(&control->error, err,
+                              "a new node cannot start while a log directory is offline; fix the directory that is "
+                              "named above, or remove it from log.dirs");
     stele_metadata_log_config(&open.config);
     if (err == STELE_OK && !is_named) /* before a recovery point says so */
         err = stele_partition_metadata_write(control->shard->env->vfs, path, &topic_id, true);

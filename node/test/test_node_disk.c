@@ -764,6 +764,25 @@ static void test_rounds(void **state)
     }
 }
 
+static void test_a_first_start_with_an_offline_directory_names_the_way_out(void **state)
+{
+    (void)state;
+    static const enum stele_err errors[] = {STELE_IO, STELE_NO_SPACE};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(errors); i++) {
+        struct node_world *world = node_world_new(1, 1);
+        node_world_set(world, "log.dirs", "a,b");
+        sim_disk_break(world->disk, "b*", SIM_DISK_BIT(SIM_DISK_MKDIR), errors[i], 0);
+        assert_ok(node_world_begin(world));
+        node_world_run(world);
+        assert_true(world->is_ready && world->ready != STELE_OK);
+        assert_non_null(strstr(world->ready_error.text, "remove it from log.dirs"));
+        node_world_drop(world);
+        sim_disk_mend(world->disk, "b*");
+        node_world_start(world);
+        node_world_free(world);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -774,6 +793,7 @@ int main(void)
         cmocka_unit_test(test_failed_dir),
         cmocka_unit_test(test_failed_dir_opening),
         cmocka_unit_test(test_failed_dir_crash),
+        cmocka_unit_test(test_a_first_start_with_an_offline_directory_names_the_way_out),
         cmocka_unit_test(test_flush_messages),
         cmocka_unit_test(test_retention_during_flush),
         cmocka_unit_test(test_failed_metadata),

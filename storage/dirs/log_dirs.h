@@ -93,7 +93,8 @@ bool stele_log_dirs_is_cordoned(const struct stele_log_dirs *dirs, int dir);
 bool stele_log_dirs_is_avoided(const struct stele_log_dirs *dirs, int dir);
 /** Makes DIR/topic-partition with partition.metadata and counts it. Nothing is synced: the file, its directory and DIR
  * are to be synced before the first flush of the log ends. Leaves nothing behind when it fails. Errors: EXISTS, IO,
- * NO_SPACE, OFFLINE, INVALID_ARGUMENT (the topic's name), TOO_LARGE (a name above 255 bytes). */
+ * NO_SPACE, OFFLINE, INVALID_ARGUMENT (the topic's name), TOO_LARGE (a name above 255 bytes), NOT_FOUND (DIR has no id
+ * yet, and another directory is offline). */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_create(struct stele_log_dirs *dirs, int dir, const char *topic,
                                                       int32_t partition, const struct stele_uuid *topic_id,
                                                       char out_path[STELE_PATH_BYTES]);

@@ -635,7 +635,10 @@ static enum stele_err each_dir(struct stele_log_dirs *dirs, dir_step *step, stru
         const char *text = own.text[0] == 0 ? stele_err_text(err) : own.text;
         if (i == 0 || (err != STELE_IO && err != STELE_NO_SPACE))
             return stele_error_set(error, err, "%s", text);
-        stele_log_dirs_fail(dirs, i, text);
+        struct stele_error reason;
+        (void)stele_error_set(&reason, err, "%s%s", text,
+                              err == STELE_NO_SPACE ? "; free some space and restart the node" : "");
+        stele_log_dirs_fail(dirs, i, reason.text);
     }
     return STELE_OK;
 }
