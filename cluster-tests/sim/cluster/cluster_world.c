@@ -228,6 +228,9 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
     node->run->reached[CLUSTER_POINT_JOURNAL_RESTORED] |= event->kind == STELE_TRACE_JOURNAL_REPLAYED && event->b > 0;
     if (event->kind == STELE_TRACE_DIR_FAILED && strcmp(event->subject, "a") != 0)
         cluster_reach(node->run, CLUSTER_POINT_DIR_FAILED);
+    /* The only effect of a full disk that needs a restart: a start cannot create a log directory (docs/disks.md). */
+    if (event->kind == STELE_TRACE_DIR_FAILED && node->had_full_disk && strstr(event->text, "cannot be used") != NULL)
+        node->has_disk_trouble = true;
     if (event->kind == STELE_TRACE_DIR_FULL && cluster_node_has_full_dir(node))
         cluster_reach(node->run, CLUSTER_POINT_DIR_FULL);
     if (event->kind == STELE_TRACE_LEADER_RECOVERED)
