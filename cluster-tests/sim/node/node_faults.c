@@ -341,6 +341,8 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
     run->reached[RUN_POINT_RECOVERY] += event->kind == STELE_TRACE_LOG_RECOVERED;
     run->reached[RUN_POINT_RECOVERY_CUT] += event->kind == STELE_TRACE_LOG_RECOVERED && event->c > 0;
     run->reached[RUN_POINT_LOG_OFFLINE] += event->kind == STELE_TRACE_LOG_FAILED;
+    if (event->kind == STELE_TRACE_JOURNAL_KEPT && strstr(event->text, "those replicas wait") != NULL)
+        memset(run->awaits_replay, true, sizeof(run->awaits_replay));
     if (event->kind == STELE_TRACE_LOG_OPENED)
         synced_opened(run, event);
     rot_traced(run, event);

@@ -19,6 +19,7 @@
 #include "client/producer/producer_internal.h"
 #include "cluster-tests/sim/node/node_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
+#include "cluster-tests/sim/runtime/sim_journal.h"
 #include "storage/files/checkpoint.h"
 #include "storage/segment/scan.h"
 
@@ -660,13 +661,20 @@ static enum stele_err survey_dir(void *arg, const char *name)
         return STELE_OK;
     }
     struct run_life *life = model_life(run, topic, &id);
-    struct scan scan = {.run = run, .place = place_of(run, life, number), .disk = survey->disk, .dir = path};
+    struct sim_disk *replayed =
+        run->awaits_replay[topic][number] ? sim_journal_replayed(survey->disk, &run->mem, path) : NULL;
+    struct scan scan = {.run = run,
+                        .place = place_of(run, life, number),
+                        .disk = replayed != NULL ? replayed : survey->disk,
+                        .dir = path};
     int at = life_number(run, life);
     scan.start = scan.end = -1;
     scan.durable_to = survey->why == SCAN_READY || model_may_be_gone(run, life) ? 0 : scan.place.partition->synced_end;
     stele_scan_init(&scan.reader, &run->mem);
-    (void)sim_disk_vfs(survey->disk)->ops->list(sim_disk_vfs(survey->disk), path, scan_segment, &scan);
+    (void)sim_disk_vfs(scan.disk)->ops->list(sim_disk_vfs(scan.disk), path, scan_segment, &scan);
     stele_scan_deinit(&scan.reader);
+    if (replayed != NULL)
+        sim_disk_free(replayed);
     sim_world_log(&run->world, "model: %s is of life %d, offsets %lld to %lld", path, at, (long long)scan.start,
                   (long long)scan.end);
     survey->starts[topic][at][number] = scan.start;

@@ -245,6 +245,8 @@ struct run {
     int64_t skew_min_ms, skew_max_ms; /* of the node's clock, ever */
     /* since the last start that succeeded */
     bool power_was_lost, sync_failed, all_failed;
+    /* A start had no room to replay a journal, and the log has not been opened since. */
+    bool awaits_replay[RUN_TOPICS_MAX][RUN_PARTITIONS_MAX];
     int64_t sync_failed_us[RUN_TOPICS_MAX][RUN_PARTITIONS_MAX]; /* of a log that was not opened anew since; 0: none */
     int64_t power_losses, power_lost_us;
     int64_t sync_failures_seen;

@@ -61,6 +61,7 @@ void synced_opened(struct run *run, const struct stele_trace_event *event)
     if (!run_parse_place(run, event->subject, &topic, &partition))
         return;
     run->sync_failed_us[topic][partition] = 0;
+    run->awaits_replay[topic][partition] = false;
     for (int i = 0; i < run->topics[topic].life_count; i++)
         was_deleted = was_deleted || run->topics[topic].lives[i]->partitions[partition].start > event->a;
     struct run_life *life = was_deleted ? life_on_disk(run, topic, partition) : NULL;
