@@ -80,7 +80,7 @@ static bool is_by_rot(const struct log_model *model, const struct stele_damaged_
         return true;
     if (at < model->count && model->batches[at].base_offset <= range->first_offset)
         return model->batches[at].is_rotten || (range->first_offset == start && is_bad(&model->batches[at]));
-    return has_rot_in(model, range->first_offset, range->last_offset);
+    return at < model->count && model->batches[at].base_offset <= range->last_offset && is_bad(&model->batches[at]);
 }
 
 int64_t log_model_sound_end(const struct log_model *model, const struct stele_log *log)
@@ -119,6 +119,22 @@ void log_model_shadow(struct log_model *model, int64_t base_offset)
         is_behind = is_behind || model->batches[i].is_rotten;
         model->batches[i].is_shadowed |= is_behind && !model->batches[i].is_rotten;
     }
+}
+
+void log_model_reject(struct log_model *model, int64_t first, int64_t last)
+{
+    if (!has_rot_in(model, first, last))
+        return;
+    for (int i = log_model_find(model, first); i < model->count && model->batches[i].base_offset <= last; i++)
+        model->batches[i].is_shadowed = !model->batches[i].is_rotten;
+}
+
+bool log_model_has_gap(const struct log_model *model, int64_t from, int64_t to)
+{
+    int64_t next = from;
+    for (int i = log_model_find(model, from); i < model->count && model->batches[i].base_offset <= next; i++)
+        next = model->batches[i].last_offset + 1;
+    return next < to;
 }
 
 void log_model_see(struct log_model *model, int64_t first, int64_t end)

@@ -271,11 +271,22 @@ void crash_rot_txn_index(struct crash_world *world)
     world->reached[POINT_ROT_TXN_INDEX]++;
 }
 
-/* A checkpoint that does not parse counts as absent. Not beside damage in the log: without it that would be cut. */
+/* What a power loss took below the log start offset is damage too, once that offset is lost. Above the checkpoints it
+ * looks like a lost tail. */
+static bool has_loss_below_start(const struct crash_world *world)
+{
+    const struct crash_checkpoint *checkpoint = &world->checkpoint;
+    const int64_t point = stele_max_i64(checkpoint->recovery_point, checkpoint->high_watermark);
+    return log_model_has_gap(&world->model, point, checkpoint->log_start_offset);
+}
+
+/* A checkpoint that does not parse counts as absent. Not beside damage in the log: without it that would be cut. Nor
+ * beside a corrupt file of epochs in a replica, whose import refetches a single batch that contradicts the file. */
 static void rot_checkpoint(struct crash_world *world)
 {
     struct crash_checkpoint *checkpoint = &world->checkpoint;
-    if (world->had_damage || log_model_has_rot(&world->model, 0, INT64_MAX))
+    if (world->had_damage || log_model_has_rot(&world->model, 0, INT64_MAX) || has_loss_below_start(world) ||
+        (world->is_replicated && world->had_bad_epochs))
         return;
     crash_record(world, -1); /* only an import reads those files */
     switch (stele_prng_below(&world->prng, 3)) {
@@ -312,7 +323,7 @@ void crash_rot(struct crash_world *world)
         break;
     case 2: /* No checksum is in it: only the batches tell, not all where some are missing. */
         if (!world->is_gappy && !log_model_has_rot(&world->model, 0, INT64_MAX) &&
-            rot_other(world, STELE_LEADER_EPOCH_FILE, &file)) {
+            (!world->is_replicated || world->layout != NULL) && rot_other(world, STELE_LEADER_EPOCH_FILE, &file)) {
             world->reached[POINT_ROT_EPOCHS]++;
             world->had_bad_epochs = true;
         }

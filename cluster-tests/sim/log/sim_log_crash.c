@@ -146,6 +146,10 @@ static void crash_trace(struct stele_env *env, const struct stele_trace_event *e
     world->had_lost_line |= event->kind == STELE_TRACE_CHECKPOINT_BAD && strstr(event->text, "history") != NULL;
     if (event->kind == STELE_TRACE_LOG_TRUNCATED && event->b > event->a)
         world->reached[POINT_CUT_TRUNCATED]++;
+    /* A replica refetches its whole active segment if the header sum of a compacted range differs (log_sums.c). */
+    if (event->kind == STELE_TRACE_LOG_ROTTED && world->is_replicated && world->is_gappy && event->c == 0 &&
+        world->log != NULL && event->b + 1 == stele_log_end_offset(world->log))
+        log_model_reject(&world->model, event->a, event->b);
     if (event->kind == STELE_TRACE_LOG_RESYNCED)
         world->reached[POINT_RESYNCED]++;
     if (event->kind == STELE_TRACE_LOG_SNAPSHOT_BAD)
