@@ -25,9 +25,20 @@ struct salvage {
     struct stele_salvage_range diverged[CLUSTER_NODES_MAX]; /* by node: the highest range of that kind; else zeros */
 };
 
+/* Below it, a replica has been cleaned. Salvage mixes no copies there that could bring a deleted key back. */
+static int64_t cleaned_to(const struct salvage *self)
+{
+    int64_t offset = self->partition->lost_gaps_below;
+    for (int i = 0; i < self->run->node_count; i++)
+        offset = stele_max_i64(
+            offset, self->run->nodes[i].replicas[self->topic - self->run->book.topics][self->number].gaps_below);
+    return offset;
+}
+
 /* Which committed batches a directory holds. */
 struct holdings {
     const struct cluster_partition *partition;
+    int64_t cleaned_to;
     bool *holds; /* by index in partition->batches */
     bool is_corrupt;
 };
@@ -40,14 +51,20 @@ static void note_batch(void *arg, const struct stele_batch_header *header, const
     (void)bytes;
     (void)count;
     holdings->is_corrupt = holdings->is_corrupt || header == NULL;
-    if (known != NULL && known->base_offset == header->base_offset && known->epoch == header->partition_leader_epoch)
+    if (known == NULL || known->base_offset != header->base_offset || known->epoch != header->partition_leader_epoch)
+        return;
+    /* A salvage may have put an ABORT marker at the offset and in the epoch of a lost batch. */
+    if ((header->attributes & STELE_BATCH_CONTROL) == 0 || header->crc == known->crc ||
+        header->base_offset < holdings->cleaned_to)
         holdings->holds[known - holdings->partition->batches] = true;
 }
 
 /* The caller frees `holds`. */
 static struct holdings holdings_of(const struct salvage *self, struct sim_disk *disk, const char *dir)
 {
-    struct holdings holdings = {.partition = self->partition, .holds = sim_alloc((size_t)self->partition->count + 1)};
+    struct holdings holdings = {.partition = self->partition,
+                                .cleaned_to = cleaned_to(self),
+                                .holds = sim_alloc((size_t)self->partition->count + 1)};
     cluster_log_each(disk, dir, note_batch, &holdings);
     return holdings;
 }
@@ -145,16 +162,6 @@ static struct stele_salvage_report run_salvage(struct salvage *self, struct sim_
                        error.text);
     sim_process_end(&process);
     return report;
-}
-
-/* Below it, a replica has been cleaned. Salvage mixes no copies there that could bring a deleted key back. */
-static int64_t cleaned_to(const struct salvage *self)
-{
-    int64_t offset = self->partition->lost_gaps_below;
-    for (int i = 0; i < self->run->node_count; i++)
-        offset = stele_max_i64(
-            offset, self->run->nodes[i].replicas[self->topic - self->run->book.topics][self->number].gaps_below);
-    return offset;
 }
 
 /* The leader epochs of a directory's valid batches from an offset on. Without any, `highest` is -1. */
