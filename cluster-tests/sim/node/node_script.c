@@ -328,7 +328,10 @@ static void pass_rot(struct run_client *self, int topic, const struct stele_resu
         sim_world_log(&run->world, "%s: %s", self->sim.process.name, result->text);
         run_reach(run, RUN_POINT_ROT_TOLD);
         run->rot_reports++;
-        assign(self, topic, i, rot->last_offset + 1);
+        int64_t next = rot->last_offset + 1;
+        while ((rot = rot_find(&consumer->life->partitions[i], next)) != NULL) /* each report takes seconds */
+            next = rot->last_offset + 1;
+        assign(self, topic, i, next);
         return;
     }
     sim_world_fail(&run->world, "%s is told of damage where none is: %s", self->sim.process.name, result->text);
