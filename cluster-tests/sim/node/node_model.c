@@ -614,7 +614,11 @@ static enum stele_err scan_segment(void *arg, const char *name)
     while ((err = next_batch(scan, &batch)) == STELE_OK)
         scan_batch(scan, &batch);
     STELE_ASSERT(err == STELE_END || err == STELE_CORRUPT);
-    scan->is_over = err != STELE_END && !is_unneeded_below(scan, scan->end + 1);
+    /* A partial write after a corrupt last batch stays in the corrupt range, and the log goes on in the next segment.
+     */
+    const struct run_rot *last = rot_find(scan->place.partition, scan->end - 1);
+    const bool ends_corrupt = last != NULL && last->segment_base == base;
+    scan->is_over = err != STELE_END && !ends_corrupt && !is_unneeded_below(scan, scan->end + 1);
     vfs->ops->close(file);
     return STELE_OK;
 }
