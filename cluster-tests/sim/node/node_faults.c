@@ -346,8 +346,11 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
     if (event->kind == STELE_TRACE_LOG_OPENED)
         synced_opened(run, event);
     rot_traced(run, event);
-    if (event->kind == STELE_TRACE_LOG_FAILED || event->kind == STELE_TRACE_DIR_FAILED)
-        run->must_restart = true;
+    if (event->kind != STELE_TRACE_LOG_FAILED && event->kind != STELE_TRACE_DIR_FAILED)
+        return;
+    run->must_restart = true;
+    if (run->is_calm && synced_awaits_restart(run, event->subject)) /* the sync failed just before the faults ended */
+        sim_event_after(&run->world, &run->calm, 1);
 }
 
 /* The disk */

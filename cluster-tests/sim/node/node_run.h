@@ -321,6 +321,8 @@ void rot_traced(struct run *run, const struct stele_trace_event *event);
 bool run_is_durable(struct run *run, const char *path, int64_t pos, int64_t end);
 /** The disk failed to sync a file of the node. */
 void synced_failed(struct sim_server *server, const char *path);
+/** Whether a sync of the log in `dir`, such as "a/t0-1", has failed, and the log was not opened since. */
+bool synced_awaits_restart(const struct run *run, const char *dir);
 /** A log was opened. */
 void synced_opened(struct run *run, const struct stele_trace_event *event);
 /** The node answers producers; what it calls synced is. */

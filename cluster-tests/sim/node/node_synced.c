@@ -37,6 +37,13 @@ void synced_failed(struct sim_server *server, const char *path)
         run->sync_failed_us[topic][partition] = run->world.now_us;
 }
 
+bool synced_awaits_restart(const struct run *run, const char *dir)
+{
+    int topic = -1, partition = -1;
+    return strlen(dir) > 2 && run_parse_place(run, dir + 2, &topic, &partition) &&
+           run->sync_failed_us[topic][partition] > 0;
+}
+
 /* Whichever topic of that name it is: the disk tells. */
 static struct run_life *life_on_disk(struct run *run, int topic, int partition)
 {
