@@ -325,8 +325,8 @@ STELE_MUST_CHECK enum stele_err stele_log_find_cut(struct stele_log *log, int64_
 /** True when the cut takes bytes of the range. */
 bool stele_slice_is_cut(const struct stele_slice *slice, const struct stele_log_cut *cut);
 /** Drops everything and goes on, empty, at `offset`; durably. Before the call the checkpointed recovery point, high
- * watermark and log start are lowered to the log start, or to `offset` when that is lower. If `offset` is the log end,
- * no failure or crash leaves a log that ends earlier. Errors: as truncate; EXISTS while a flush is under way. */
+ * watermark and log start are lowered to the log start, or to `offset` when that is lower. No failure or crash leaves
+ * a log that ends below both `offset` and its old end. Errors: as truncate; EXISTS while a flush is under way. */
 STELE_MUST_CHECK enum stele_err stele_log_restart_at(struct stele_log *log, int64_t offset);
 /** delete-records: moves the start offset up. Errors: OFFSET_OUT_OF_RANGE (below the start is a no-op, above the high
  * watermark refused). */

@@ -15,7 +15,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { GUARD_TRUNCATION_VERIFIES_ITS_BATCH = 2002, GUARD_TRUNCATION_ENDS_LEASE = 3017 };
+enum { GUARD_RESTART_KEEPS_END = 550, GUARD_TRUNCATION_VERIFIES_ITS_BATCH = 2002, GUARD_TRUNCATION_ENDS_LEASE = 3017 };
 
 /* The newest snapshot at or below `offset`, and the ones above it, which a truncation makes wrong. */
 struct snapshot_search {
@@ -173,46 +173,6 @@ enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offse
     return err;
 }
 
-static enum stele_err add_empty(struct stele_log *log, int64_t offset)
-{
-    struct stele_segment *seg = NULL;
-    enum stele_err err = stele_segment_create(log->env, log->cache, log->dir, offset, &log->config, &seg);
-    if (err == STELE_OK)
-        err = stele_log__add_segment(log, seg);
-    if (err != STELE_OK)
-        stele_segment_free(seg);
-    return err;
-}
-
-/* The replica may be in the ISR, so what is left at any time must end where the log did. The new segment comes first,
- * and the old ones go from the front. */
-static enum stele_err replace_at_end(struct stele_log *log)
-{
-    const enum stele_reason reasons[1] = {STELE_REASON_TRUNCATED};
-    enum stele_err err = STELE_OK;
-    if (stele_log__active(log)->base_offset < log->log_end_offset)
-        err = add_empty(log, log->log_end_offset);
-    while (log->segment_count > 1 && err == STELE_OK) {
-        err = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);
-        if (err == STELE_OK)
-            err = stele_log__drop_segments(log, 0, 1, reasons);
-    }
-    return err;
-}
-
-static enum stele_err replace_all(struct stele_log *log, int64_t offset)
-{
-    const enum stele_reason reasons[1] = {STELE_REASON_TRUNCATED};
-    const struct stele_segment *active = stele_log__active(log);
-    enum stele_err err = STELE_OK;
-    if (offset == log->log_end_offset && (active->base_offset < offset || active->bytes == 0) && STELE_GUARD(550))
-        return replace_at_end(log);
-    /* From the end, so that what is left at any time is a log; the new one may have the name of one of them. */
-    while (log->segment_count > 0 && err == STELE_OK)
-        err = stele_log__drop_segments(log, log->segment_count - 1, log->segment_count, reasons);
-    return err == STELE_OK ? add_empty(log, offset) : err;
-}
-
 int64_t stele_log_point_after_cut(const struct stele_log *log, int64_t offset)
 {
     if (log->segment_count == 0) /* it failed while it began anew */
@@ -240,6 +200,83 @@ static enum stele_err sync_state(struct stele_log *log)
 {
     const enum stele_err err = stele_log__write_state(log, true);
     return err == STELE_NO_SPACE && log->state.generation == 0 ? STELE_OK : err;
+}
+
+static enum stele_err sync_names(struct stele_log *log)
+{
+    return log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);
+}
+
+static enum stele_err drop_truncated(struct stele_log *log, int at)
+{
+    const enum stele_reason reason = STELE_REASON_TRUNCATED;
+    return stele_log__drop_segments(log, at, at + 1, &reason);
+}
+
+/* The old segments still take their space, so the new one may have to do without preallocation. */
+static enum stele_err create_empty(struct stele_log *log, int64_t offset, struct stele_segment **out_seg)
+{
+    struct stele_log_config config = log->config;
+    const enum stele_err err = stele_segment_create(log->env, log->cache, log->dir, offset, &config, out_seg);
+    if (err != STELE_NO_SPACE || !config.preallocate)
+        return err;
+    config.preallocate = false;
+    return stele_segment_create(log->env, log->cache, log->dir, offset, &config, out_seg);
+}
+
+/* No segment may outlive the first one: the log would start above records that nobody has deleted. */
+static enum stele_err drop_from(struct stele_log *log, int64_t offset)
+{
+    enum stele_err err = STELE_OK;
+    for (int last = log->segment_count - 1, at = last;
+         at >= 0 && log->segments[at]->base_offset >= offset && err == STELE_OK; at--) {
+        err = at == 0 && last > 0 ? sync_names(log) : STELE_OK;
+        if (err == STELE_OK)
+            err = drop_truncated(log, at);
+    }
+    return err;
+}
+
+/* Leaves the last `kept` segments. Unless recovery would finish the deletion, each rename is durable before the next,
+ * because recovery would truncate the log at a hole. */
+static enum stele_err drop_front(struct stele_log *log, int kept, bool is_recorded)
+{
+    enum stele_err err = STELE_OK;
+    for (bool syncs = true; log->segment_count > kept && err == STELE_OK; syncs = !is_recorded) {
+        err = syncs ? sync_names(log) : STELE_OK;
+        if (err == STELE_OK)
+            err = drop_truncated(log, 0);
+    }
+    return err;
+}
+
+/* The replica may be in the ISR, so the segments below `offset` stay until the new one exists. The state file names the
+ * new segment beforehand. Recovery ignores that name while it finds no such segment, and then deletes the old ones. */
+static enum stele_err replace_all(struct stele_log *log, int64_t offset)
+{
+    const bool exists = stele_log__active(log)->base_offset == offset && stele_log__active(log)->bytes == 0;
+    struct stele_segment *seg = NULL;
+    enum stele_err err = exists ? STELE_OK : drop_from(log, STELE_GUARD(GUARD_RESTART_KEEPS_END) ? offset : 0);
+    if (err == STELE_OK && log->segment_count > 0 && (err = sync_names(log)) == STELE_OK) {
+        log->state.first_base = offset;
+        err = sync_state(log);
+    }
+    if (err != STELE_OK)
+        return err;
+    if (exists)
+        return drop_front(log, 1, log->state.generation > 0);
+    err = create_empty(log, offset, &seg);
+    if (err == STELE_NO_SPACE) { /* as in retention, the other segments make room for the next attempt */
+        err = drop_front(log, 1, false);
+        return err == STELE_OK ? STELE_NO_SPACE : err;
+    }
+    if (err == STELE_OK)
+        err = drop_front(log, 0, log->state.generation > 0);
+    if (err == STELE_OK)
+        err = stele_log__add_segment(log, seg);
+    if (err != STELE_OK)
+        stele_segment_free(seg);
+    return err;
 }
 
 /* After a restart: every snapshot, and a deletion mark above the new first segment. */
@@ -281,7 +318,7 @@ enum stele_err stele_log_restart_at(struct stele_log *log, int64_t offset)
         err = log->env->vfs->ops->list(log->env->vfs, log->dir, remove_outdated, log);
     /* The recovery point is to be the new start: nothing from below it may come back. */
     if (err == STELE_OK)
-        err = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);
+        err = sync_names(log);
     if (err == STELE_OK)
         err = stele_log__compaction_after_restart(log);
     if (err == STELE_OK) {
@@ -360,7 +397,7 @@ static enum stele_err note_cut(struct stele_log *log, int64_t offset)
  * would ever hear: so the cut is durable before anything is appended, names and all. */
 static enum stele_err sync_cut(struct stele_log *log, bool has_dropped, bool has_cut)
 {
-    const enum stele_err err = has_dropped ? log->env->vfs->ops->sync_dir(log->env->vfs, log->dir) : STELE_OK;
+    const enum stele_err err = has_dropped ? sync_names(log) : STELE_OK;
     return err == STELE_OK && has_cut ? stele_log__sync_file(log, stele_log__active(log)->file) : err;
 }
 

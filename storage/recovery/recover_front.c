@@ -8,6 +8,8 @@
 
 #include <string.h>
 
+enum { GUARD_FORGETS_RESTART = 3405 };
+
 static enum stele_err load_state(struct stele_recovery *rec)
 {
     struct stele_log_facts *facts = &rec->facts;
@@ -229,5 +231,9 @@ enum stele_err stele_recovery_store_state(struct stele_recovery *rec)
         return err;
     /* The first start after an upgrade from release 0.4 creates thousands of these, and need not sync them. */
     err = stele_log__write_state(log, has_file || is_damaged || !(rec->facts.files.has_history || rec->open->is_new));
+    /* A restart has named a segment and not created it. If the other slot kept that offset, it could later delete the
+     * segments below it. */
+    if (err == STELE_OK && rec->facts.known.first_base > state->first_base && STELE_GUARD(GUARD_FORGETS_RESTART))
+        err = stele_log__write_state(log, true);
     return err == STELE_NO_SPACE && state->generation == 0 ? STELE_OK : err;
 }

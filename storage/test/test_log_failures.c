@@ -317,6 +317,16 @@ static void go_below(struct failing *f)
     f->cut = 2;
 }
 
+static void go_to_a_base(struct failing *f)
+{
+    f->cut = world_base(&f->w, 2);
+}
+
+static void go_to_the_first_base(struct failing *f)
+{
+    f->cut = 0;
+}
+
 static enum stele_err restart(struct failing *f)
 {
     return stele_log_restart_at(f->w.log, f->cut);
@@ -410,6 +420,9 @@ static const struct operation operations[] = {
     {"truncation in the active segment", cut_in_the_active, truncate_log, CUTS | NO_MEMORY_FAILS, true, true},
     {"truncation at the end", NULL, truncate_at_end, 0, false, false},
     {"restart above the end", go_above, restart, RESTARTS | NO_MEMORY_FAILS, true, true},
+    {"restart inside a segment", cut_in_the_middle, restart, RESTARTS | NO_MEMORY_FAILS, true, true},
+    {"restart at a segment's base", go_to_a_base, restart, RESTARTS | NO_MEMORY_FAILS, true, true},
+    {"restart at the first base", go_to_the_first_base, restart, RESTARTS | NO_MEMORY_FAILS, true, true},
     {"restart below the start", go_below, restart, RESTARTS | NO_MEMORY_FAILS, true, true},
     {"deletion of records", NULL, set_start, DROPS, true, false},
     {"retention of some", retain_some, retain, DROPS, true, true},
@@ -514,12 +527,13 @@ static void check_reopened(struct failing *f, const struct operation *op, const 
             stele_min_i64(point, 12); /* no more than the base of the segment that is cut: stele_log_point_after_cut */
     }
     w->open.log_start_offset = stele_min_i64(at->start, f->cut);
+    const int64_t kept_end = (op->flags & RESTARTS) != 0 ? stele_min_i64(mark, f->cut) : mark;
     if ((op->flags & RESTARTS) != 0)
         point = mark = w->open.log_start_offset;
     world_reopen(w, point, mark);
     world_stand(w, &now);
     CHECK(f, !w->report.found_damage);
-    CHECK(f, now.end >= mark);
+    CHECK(f, now.end >= kept_end);
     CHECK(f, (op->flags & (DROPS | RESTARTS)) != 0 || now.start == at->start);
     CHECK(f, (op->flags & DROPS) == 0 || now.start <= done->start);
     CHECK(f, world_has_only_known_names(w));

@@ -632,51 +632,118 @@ static void test_state_is_durable_after_the_first_roll(void **state)
     assert_true(sim_disk_is_durable(w->disk, world_path(STELE_LOG_STATE_FILE).text, 0, 1024));
 }
 
-static void try_restart(struct log_world *w)
-{
-    assert_true(stele_log_restart_at(w->log, 30) == STELE_OK || sim_disk_has_struck(w->disk));
-}
+static int64_t restart_offset;
 
-static void check_no_damage(struct log_world *w)
+/* As the caller of a restart does. */
+static void lower_checkpoints(struct log_world *w)
 {
-    /* The old segments go without a sync between them, so they may have holes. The new one must not. */
-    assert_false(world_has(w, world_file(30, ".log")) && stele_log_segment_count(w->log) == 2 &&
-                 world_size(w, world_file(0, ".log")) == 0);
-}
-
-static void test_crash_in_a_restart(void **state)
-{
-    struct log_world *w = *state;
-    fill(w);
     w->open.recovery_point = w->open.high_watermark = 0;
     w->open.expected = (struct stele_log_extent){.is_known = false};
-    crash_everywhere(w, try_restart, check_no_damage);
 }
 
-static void try_restart_at_the_end(struct log_world *w)
+static void try_restart(struct log_world *w)
 {
-    if (stele_log_restart_at(w->log, END) == STELE_OK)
-        check_short(w, END, END);
+    if (stele_log_restart_at(w->log, restart_offset) == STELE_OK)
+        check_short(w, restart_offset, restart_offset);
     else
         assert_true(sim_disk_has_struck(w->disk));
 }
 
-static void check_same_end(struct log_world *w)
+static void check_old_or_restarted(struct log_world *w)
 {
-    check_short(w, stele_log_start_offset(w->log), END);
+    const int64_t end = stele_log_end_offset(w->log);
+    if (stele_log_start_offset(w->log) > 0) {
+        check_short(w, restart_offset, restart_offset);
+        return;
+    }
+    assert_in_range(end, stele_min_i64(restart_offset, END), END);
+    check_short(w, 0, end);
 }
 
-/* A replica in the ISR restarts there when its leader has deleted every record. */
-static void test_a_restart_at_the_end_never_shortens_the_log(void **state)
+/* A replica in the ISR restarts when its leader has deleted all the records that they share. */
+static void test_a_restart_never_ends_the_log_below_its_offset(void **state)
+{
+    static const int64_t offsets[] = {3, 14, 17, END - 1, END, END + 6};
+    struct log_world *w = *state;
+    fill(w);
+    lower_checkpoints(w);
+    for (int round = 0; round < 2; round++) { /* the second has an empty active segment */
+        for (size_t i = 0; i < STELE_ARRAY_LEN(offsets); i++) {
+            restart_offset = offsets[i];
+            crash_everywhere(w, try_restart, check_old_or_restarted);
+        }
+        assert_ok(stele_log_roll(w->log, STELE_REASON_GAP));
+        assert_ok(stele_log_flush(w->log));
+    }
+}
+
+static void check_no_new_start(struct log_world *w)
+{
+    const int64_t end = stele_log_end_offset(w->log);
+    check_short(w, end > 14 ? 14 : restart_offset, end > 14 ? end : restart_offset);
+}
+
+/* A log that starts at any other offset would count as a replica of records that it never had. */
+static void test_crash_in_a_restart(void **state)
+{
+    struct log_world *w = *state;
+    int deleted = 0;
+    fill(w);
+    assert_ok(stele_log_set_start_offset(w->log, 14));
+    assert_ok(stele_log_retain(w->log, &deleted));
+    world_sync(w);
+    lower_checkpoints(w);
+    restart_offset = w->open.log_start_offset = 3;
+    world_lose_manifest(w);
+    crash_everywhere(w, try_restart, check_no_new_start);
+}
+
+/* Fails a restart at offset 35 when it creates its segment, and reopens the log. */
+static void fail_restart(struct log_world *w, enum stele_err err)
+{
+    fill(w);
+    lower_checkpoints(w);
+    sim_disk_break(w->disk, "*35.log", SIM_DISK_BIT(SIM_DISK_OPEN), err, 0);
+    assert_int_equal(stele_log_restart_at(w->log, 35), err);
+    sim_disk_heal(w->disk);
+    world_reopen(w, 0, 0);
+}
+
+static void test_a_restart_without_room_deletes_the_sealed_segments(void **state)
+{
+    struct log_world *w = *state;
+    fail_restart(w, STELE_NO_SPACE);
+    check_short(w, 21, END);
+    assert_false(world_has(w, world_file(0, ".log.deleted")));
+}
+
+static void test_a_restart_needs_no_room_to_preallocate(void **state)
 {
     struct log_world *w = *state;
     fill(w);
-    w->open.recovery_point = w->open.high_watermark = 0;
-    w->open.expected = (struct stele_log_extent){.is_known = false};
-    crash_everywhere(w, try_restart_at_the_end, check_same_end);
-    assert_ok(stele_log_roll(w->log, STELE_REASON_GAP));
-    assert_ok(stele_log_flush(w->log));
-    crash_everywhere(w, try_restart_at_the_end, check_same_end);
+    struct stele_log_config config = *stele_log_config(w->log);
+    config.preallocate = true;
+    stele_log_set_config(w->log, &config);
+    sim_disk_break(w->disk, "*.log", SIM_DISK_BIT(SIM_DISK_ALLOCATE), STELE_NO_SPACE, 0);
+    assert_ok(stele_log_restart_at(w->log, 35));
+    check_short(w, 35, 35);
+}
+
+/* The log grows past the offset of a restart that never happened, and then loses one slot of its state file. */
+static void test_an_abandoned_restart_deletes_nothing_later(void **state)
+{
+    struct log_world *w = *state;
+    fail_restart(w, STELE_NO_MEMORY);
+    refetch(w, 40);
+    world_drop(w);
+    for (int64_t slot = 0; slot < 2; slot++) {
+        struct log_world copy;
+        world_init(&copy, sim_disk_copy(w->disk));
+        world_flip(&copy, world_path(STELE_LOG_STATE_FILE), slot * STELE_LOG_STATE_SLOT_BYTES);
+        world_reopen(&copy, 0, 0);
+        check_short(&copy, 0, 40);
+        world_deinit(&copy);
+    }
 }
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, world_set_up, world_tear_down)
@@ -712,7 +779,10 @@ int main(void)
         TEST(test_torn_history_is_not_foreign),
         TEST(test_foreign_history_invents_no_lost_segment),
         TEST(test_crash_in_a_restart),
-        TEST(test_a_restart_at_the_end_never_shortens_the_log),
+        TEST(test_a_restart_never_ends_the_log_below_its_offset),
+        TEST(test_a_restart_without_room_deletes_the_sealed_segments),
+        TEST(test_a_restart_needs_no_room_to_preallocate),
+        TEST(test_an_abandoned_restart_deletes_nothing_later),
         TEST(test_an_old_splice_is_damage),
         TEST(test_state_is_durable_after_the_first_roll),
     };
