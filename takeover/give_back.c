@@ -73,12 +73,23 @@ static bool lacks_a_segment(struct stele_takeover *run, const char *path, const 
     return lacks && STELE_GUARD(901);
 }
 
+/* Damage does not count in the segments before that of the log start offset, which Kafka deletes. */
+static bool has_damage(const struct stele_log_state *state, const struct stele_manifest_entry *entry)
+{
+    int64_t from = 0;
+    for (int i = 0; entry != NULL && entry->layout != NULL && i < entry->layout->segment_count; i++) {
+        if (entry->layout->segments[i].base_offset <= entry->log_start_offset)
+            from = entry->layout->segments[i].base_offset;
+    }
+    return stele_log_state_is_damaged(state, from, INT64_MAX);
+}
+
 static void check_replica(struct stele_takeover *run, const char *path, const struct stele_manifest_entry *entry)
 {
     const struct takeover_names names = stele_takeover_list(run, path);
     struct stele_log_state state = STELE_LOG_STATE_NONE;
     (void)stele_takeover_check(run, stele_log_state_read(run->env->vfs, path, &state), "read", path);
-    bool is_damaged = state.damage_count > 0 || state.aside_copy != 0 || lacks_a_segment(run, path, entry);
+    bool is_damaged = has_damage(&state, entry) || state.aside_copy != 0 || lacks_a_segment(run, path, entry);
     for (size_t i = 0; i < names.count; i++)
         is_damaged = is_damaged || strstr(names.items[i], ".aside-") != NULL;
     if (is_damaged)

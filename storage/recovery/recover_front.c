@@ -185,6 +185,18 @@ static enum stele_err apply(struct stele_recovery *rec, const struct stele_recov
     return err == STELE_OK && row->action == STELE_ACTION_DAMAGE ? replace_lost(rec, row) : err;
 }
 
+/* Damage stays recorded in the segments below the log start offset, which need no scan. Scans find the rest again. */
+static void keep_deleted_damage(struct stele_recovery *rec)
+{
+    const struct stele_found_files *files = &rec->facts.files;
+    int64_t first = 0, end = 0;
+    for (int at = 1; at < files->count && files->segments[at].base_offset <= rec->start; at++) {
+        first = files->segments[0].base_offset;
+        end = files->segments[at].base_offset;
+    }
+    (void)stele_log_state_keep_damage(&rec->log->state, first, end);
+}
+
 /* Each action removes the fact that has led to it, so the loop ends. */
 enum stele_err stele_recovery_settle_front(struct stele_recovery *rec)
 {
@@ -204,7 +216,8 @@ enum stele_err stele_recovery_settle_front(struct stele_recovery *rec)
     }
     rec->log->aside = rec->facts.aside;
     rec->log->state = rec->facts.known;
-    (void)stele_log_state_keep_damage(&rec->log->state, 0, 0);
+    if (err == STELE_OK)
+        keep_deleted_damage(rec);
     return err;
 }
 

@@ -6,6 +6,8 @@
 
 #include "base/guard.h"
 
+enum { GUARD_RECORDS_DELETED_HOLE = 3406 };
+
 /* A truncation that did not become durable has left one of the two segments, and the newer epoch tells which. If they
  * hold committed records, files of two copies were mixed, and a replica that can refetch trusts none of them. */
 static enum stele_err settle_overlap(struct stele_recovery *rec, int at, enum stele_recovery_action *out_action)
@@ -67,6 +69,9 @@ static enum stele_err settle_break(const struct stele_segment_scan *scan)
                                               .last_offset = next_base - 1,
                                               .pos = is_invalid ? scan->bad_pos : scan->seg->bytes,
                                               .end_pos = INT64_MAX};
+    /* A later open may have lost the log start offset, and must not take this hole for a lost tail. */
+    if (facts[STELE_BREAK_MISSING] && facts[STELE_BREAK_BELOW_START] && STELE_GUARD(GUARD_RECORDS_DELETED_HOLE))
+        (void)stele_log_state_add_damage(&rec->log->state, scan->expected, next_base);
     if (row->action == STELE_ACTION_DAMAGE && is_last)
         rec->damage_pos = scan->bad_pos; /* the site END knows how far it reaches */
     else if (row->action == STELE_ACTION_DAMAGE)

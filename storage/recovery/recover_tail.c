@@ -181,11 +181,13 @@ enum stele_err stele_recovery_look_at(struct stele_recovery *rec, int at, const 
     const struct stele_layout_segment *entry = stele_log_layout_find(rec->open->layout, seg->base_offset);
     const bool is_last = at + 1 == rec->log->segment_count;
     const int64_t bound = is_last ? INT64_MAX : rec->log->segments[at + 1]->base_offset + 1;
+    const bool is_deleted = !is_last && rec->log->segments[at + 1]->base_offset <= rec->start;
     bool facts[STELE_FACTS_MAX] = {
         /* An earlier start may have been stopped while it wrote the indexes of a half-deleted segment again. */
         [STELE_SEGMENT_NO_INDEX] = !found->has[STELE_FILE_INDEX] || !found->has[STELE_FILE_TIMES] ||
                                    (found->was_being_deleted && !rec->open->was_clean),
-        [STELE_SEGMENT_KNOWN_DAMAGE] = stele_log_state_is_damaged(&rec->facts.known, seg->base_offset, bound),
+        [STELE_SEGMENT_KNOWN_DAMAGE] =
+            !is_deleted && stele_log_state_is_damaged(&rec->facts.known, seg->base_offset, bound),
         /* One that a swap has written since is not damaged for that, but only a scan gives it its sums. */
         [STELE_SEGMENT_UNLISTED] =
             is_last ? entry != NULL && entry->bytes != seg->bytes

@@ -577,6 +577,34 @@ static void test_rot_below_the_start_takes_nothing(void **state)
     }
 }
 
+/* A power loss takes the end of a deleted segment. Later the manifest and the checkpoints are lost too. */
+static void test_a_hole_below_a_lost_start_is_no_lost_tail(void **state)
+{
+    struct log_world *w = *state;
+    world_fill(w, 24);
+    const int64_t pos = world_pos(w, 4, 0);
+    world_drop(w);
+    for (int64_t torn_bytes = 0; torn_bytes <= 20; torn_bytes += 20) {
+        struct log_world copy;
+        world_init(&copy, sim_disk_copy(w->disk));
+        world_resize(&copy, world_file(0, ".log"), pos + torn_bytes);
+        copy.open.log_start_offset = 9;
+        world_reopen(&copy, 0, 0);
+        assert_int_equal(stele_log_damaged_count(copy.log), 0);
+        world_stop(&copy);
+        world_open(&copy);
+        assert_int_equal(copy.report.segments_scanned, 0);
+
+        world_lose_manifest(&copy);
+        copy.open.log_start_offset = 0;
+        world_reopen(&copy, 0, 0);
+        assert_int_equal(stele_log_end_offset(copy.log), 24);
+        world_check_damaged(&copy, 4, 6);
+        world_check_readable(&copy, 7, 24);
+        world_deinit(&copy);
+    }
+}
+
 /* After a clean stop nothing is scanned, and all is where it was. */
 static void test_clean_start_scans_nothing(void **state)
 {
@@ -885,6 +913,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_lost_first_segment_without_its_rolls, world_set_up, world_tear_down),
         cmocka_unit_test(test_truncation_then_a_loss_of_power),
         cmocka_unit_test_setup_teardown(test_rot_below_the_start_takes_nothing, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_hole_below_a_lost_start_is_no_lost_tail, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_clean_start_scans_nothing, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_unclean_start_scans_from_the_recovery_point, world_set_up,
                                         world_tear_down),

@@ -1,6 +1,7 @@
 /* What the takeover commands keep, and what they refuse. */
 #include "storage/files/checkpoint.h"
 #include "storage/files/compaction_file.h"
+#include "storage/files/log_state.h"
 #include "storage/files/manifest.h"
 #include "takeover/file_settings.h"
 #include "takeover/test/world.h"
@@ -59,15 +60,23 @@ static struct world *taken_over(int version)
 /* As a node leaves it in /b: orders-1 starts at offset 1, and its first segment ends at `end_offset`. */
 static void write_manifest(struct world *world, int64_t end_offset, int32_t bytes)
 {
-    struct stele_layout_segment segment = {.end_offset = end_offset, .bytes = bytes};
+    struct stele_layout_segment segments[] = {{.end_offset = end_offset, .bytes = bytes},
+                                              {.base_offset = end_offset, .end_offset = end_offset}};
     struct stele_log_layout layout = {
-        .high_watermark = end_offset, .end_offset = end_offset, .segment_count = 1, .segments = &segment};
+        .high_watermark = end_offset, .end_offset = end_offset, .segment_count = 2, .segments = segments};
     struct stele_manifest_entry entries[] = {
         {.topic = "__cluster_metadata"},
         {.topic = "orders", .partition = 1, .topic_id = orders, .log_start_offset = 1, .layout = &layout}};
     struct stele_manifest manifest = {.mem = world->env.env.mem, .generation = 1, .entries = entries, .count = 2};
     struct stele_manifest_files files = {.first = 0};
     assert_ok(stele_manifest_write(&manifest, sim_disk_vfs(world->disk), "/b", &files));
+}
+
+static void record_damage(struct world *world, int64_t end_offset)
+{
+    struct stele_log_state state = STELE_LOG_STATE_NONE;
+    assert_true(stele_log_state_add_damage(&state, 0, end_offset));
+    assert_ok(stele_log_state_write(sim_disk_vfs(world->disk), "/b/orders-1", &state, true));
 }
 
 static void rename_file(struct world *world, const char *from, const char *to)
@@ -461,8 +470,13 @@ static void test_give_back_refuses(void **state)
     write_manifest(world, 2, 1000);
     world_assert_refused(world, GIVE_BACK, "/b/orders-1 is damaged");
     write_manifest(world, 1, 1000); /* that segment is below the log start offset */
+    record_damage(world, 2);
+    world_assert_refused(world, GIVE_BACK, "/b/orders-1 is damaged");
+    record_damage(world, 1);
     assert_ok(sim_disk_flip(world->disk, "/b/__consumer_offsets-0" SEGMENT_0, 40, 1));
-    refused(world, GIVE_BACK, "has a corrupt record");
+    world_assert_refused(world, GIVE_BACK, "has a corrupt record");
+    assert_null(strstr(world->findings, "/b/orders-1 is damaged"));
+    world_free(world);
 }
 
 static void test_only_kafkas_group_configs_and_no_share_group_go_back(void **state)
