@@ -129,14 +129,6 @@ void log_model_reject(struct log_model *model, int64_t first, int64_t last)
         model->batches[i].is_shadowed = !model->batches[i].is_rotten;
 }
 
-bool log_model_has_gap(const struct log_model *model, int64_t from, int64_t to)
-{
-    int64_t next = from;
-    for (int i = log_model_find(model, from); i < model->count && model->batches[i].base_offset <= next; i++)
-        next = model->batches[i].last_offset + 1;
-    return next < to;
-}
-
 void log_model_see(struct log_model *model, int64_t first, int64_t end)
 {
     for (int i = log_model_find(model, first); i < model->count && model->batches[i].base_offset < end; i++)

@@ -87,8 +87,6 @@ size_t log_model_rotten_bytes(struct log_model *model, int64_t offset, int64_t *
 void log_model_shadow(struct log_model *model, int64_t base_offset);
 /** If a batch of [first, last] is corrupt, the log may refuse the valid ones too. */
 void log_model_reject(struct log_model *model, int64_t first, int64_t last);
-/** Whether an offset of [from, to) is in no batch. */
-bool log_model_has_gap(const struct log_model *model, int64_t from, int64_t to);
 /** Every batch of these offsets was read by a scan: the sound ones are found from now on. */
 void log_model_see(struct log_model *model, int64_t first, int64_t end);
 /** The indexes of this segment rotted. */

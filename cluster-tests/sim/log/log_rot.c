@@ -271,21 +271,12 @@ void crash_rot_txn_index(struct crash_world *world)
     world->reached[POINT_ROT_TXN_INDEX]++;
 }
 
-/* What a power loss took below the log start offset is damage too, once that offset is lost. Above the checkpoints it
- * looks like a lost tail. */
-static bool has_loss_below_start(const struct crash_world *world)
-{
-    const struct crash_checkpoint *checkpoint = &world->checkpoint;
-    const int64_t point = stele_max_i64(checkpoint->recovery_point, checkpoint->high_watermark);
-    return log_model_has_gap(&world->model, point, checkpoint->log_start_offset);
-}
-
 /* A checkpoint that does not parse counts as absent. Not beside damage in the log: without it that would be cut. Nor
  * beside a corrupt file of epochs in a replica, whose import refetches a single batch that contradicts the file. */
 static void rot_checkpoint(struct crash_world *world)
 {
     struct crash_checkpoint *checkpoint = &world->checkpoint;
-    if (world->had_damage || log_model_has_rot(&world->model, 0, INT64_MAX) || has_loss_below_start(world) ||
+    if (world->had_damage || log_model_has_rot(&world->model, 0, INT64_MAX) ||
         (world->is_replicated && world->had_bad_epochs))
         return;
     crash_record(world, -1); /* only an import reads those files */
