@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # librdkafka's integration tests, most in quick mode, against three nodes. The logs are in build/logs/librdkafka.
 # Left out: what needs TLS, SASL or RapidJSON, and what uses fixed ports or no broker.
+# Runs alone: tests such as 0115 fail if the broker responds while the test's thread waits for a core.
 # shellcheck source=cluster-tests/compat/compat_lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/compat_lib.sh"
 # shellcheck source=cluster-tests/kafka/java_lib.sh
@@ -11,7 +12,7 @@
 tests=(00{01,02,03,05,07,08,11,12,13,14,15,16,17,20,21,22,26,29,30,31,33,34,35,36,38,39,40,41,42,44,45,48}
     00{50,51,52,54,56,57,59,60,61,63,64,65,67,69,70,73,77,83,84,85,89,90,91,93,99}
     01{02,12,13,14,18,22,23,25,27,29,30,32,37,40}
-    0018/with_queue 0019/list_groups:
+    0019/list_groups:
     0081/do_test_{unclean_destroy,{Create,Delete,Describe}Topics,CreatePartitions,DescribeConfigs:,DeleteRecords}
     0081/do_test_{DescribeCluster,DeleteGroups,ListOffsets,ListConsumerGroups,DescribeConsumerGroups:}
     0081/do_test_{Alter,Delete,List}ConsumerGroupOffsets 0081/do_test_DescribeConfigs_groups)
@@ -20,8 +21,9 @@ tests=(00{01,02,03,05,07,08,11,12,13,14,15,16,17,20,21,22,26,29,30,31,33,34,35,3
 share_lanes=("0174 0175" "0170 0178" "0172 0181" "0184 0185" "0171 0173 0176" "0177 0179 0180")
 # These run against one node with an authorizer, one after another, because they delete each other's ACLs.
 with_acls=(0109 0115 0119 0081/do_test_{Create,Describe,Delete}Acls)
-# This runs after the others, because it gives one of the client's own threads only 1 ms to run.
-alone=(0103)
+# These run after the others. 0103 gives one of the client's own threads only 1 ms to run, and 0018 crashes if its
+# rebalance callback runs after the consumer has closed.
+alone=(0018/with_queue 0103)
 # Quick mode would skip all of these tests of groups, and parts of 0103 and 0137.
 in_full=(0018 0019 0026 0045 0050 0061 0089 0102 0103 0122 0132 0137 017{0..9} 018{0,1,4,5})
 if [ -n "${TESTS:-}" ]; then
@@ -29,7 +31,7 @@ if [ -n "${TESTS:-}" ]; then
     for one in $TESTS; do
         if [[ $known_acls == *" $one "* ]]; then
             with_acls+=("$one")
-        elif [ "${one%/*}" = 0103 ]; then
+        elif [[ $one == 0018* || $one == 0103* ]]; then
             alone+=("$one")
         else
             tests+=("$one")
