@@ -76,7 +76,8 @@ static enum stele_err see_mark(void *arg, const char *name)
     return STELE_OK;
 }
 
-enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir, struct stele_log_state *out_state)
+enum stele_err stele_log_state_read_slots(struct stele_vfs *vfs, const char *dir, struct stele_log_state *out_state,
+                                          int64_t *out_highest_first_base)
 {
     struct stele_log_state slots[2] = {STELE_LOG_STATE_NONE, STELE_LOG_STATE_NONE};
     struct stele_file *file = NULL;
@@ -91,6 +92,7 @@ enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir, stru
                                                   stele_log_state_parse(bytes + SLOT_BYTES, &slots[1]);
     const int newer = slots[1].generation > slots[0].generation;
     *out_state = slots[newer];
+    *out_highest_first_base = stele_max_i64(slots[0].first_base, slots[1].first_base);
     /* Even after a clean stop it may be in the page cache alone, so the next write must still spare the other slot. */
     if (valid_count == 2 && slots[newer].generation - slots[1 - newer].generation == UNSYNCED_LEAD && STELE_GUARD(1355))
         out_state->generation -= UNSYNCED_LEAD;
@@ -107,6 +109,12 @@ enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir, stru
         out_state->may_be_old = 1;
     }
     return err;
+}
+
+enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir, struct stele_log_state *out_state)
+{
+    int64_t highest_first_base = -1;
+    return stele_log_state_read_slots(vfs, dir, out_state, &highest_first_base);
 }
 
 enum stele_err stele_log_state_sync(struct stele_vfs *vfs, const char *dir)

@@ -58,6 +58,10 @@ void stele_log_state_encode(const struct stele_log_state *state, uint8_t out_slo
  * NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir,
                                                      struct stele_log_state *out_state);
+/** The same, and the higher `first_base` of the valid slots, or -1. */
+STELE_MUST_CHECK enum stele_err stele_log_state_read_slots(struct stele_vfs *vfs, const char *dir,
+                                                           struct stele_log_state *out_state,
+                                                           int64_t *out_highest_first_base);
 /** Syncs the file, but not its name. Errors: IO, NO_SPACE, NOT_FOUND, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_state_sync(struct stele_vfs *vfs, const char *dir);
 /** Writes the next generation, and with `syncs` makes it and its name durable. If a write finds no space, the file

@@ -15,7 +15,12 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { GUARD_RESTART_KEEPS_END = 550, GUARD_TRUNCATION_VERIFIES_ITS_BATCH = 2002, GUARD_TRUNCATION_ENDS_LEASE = 3017 };
+enum {
+    GUARD_RESTART_KEEPS_END = 550,
+    GUARD_TRUNCATION_VERIFIES_ITS_BATCH = 2002,
+    GUARD_TRUNCATION_ENDS_LEASE = 3017,
+    GUARD_FIRST_SEGMENT_GOES_LAST = 3407,
+};
 
 /* The newest snapshot at or below `offset`, and the ones above it, which a truncation makes wrong. */
 struct snapshot_search {
@@ -230,7 +235,7 @@ static enum stele_err drop_from(struct stele_log *log, int64_t offset)
     enum stele_err err = STELE_OK;
     for (int last = log->segment_count - 1, at = last;
          at >= 0 && log->segments[at]->base_offset >= offset && err == STELE_OK; at--) {
-        err = at == 0 && last > 0 ? sync_names(log) : STELE_OK;
+        err = at == 0 && last > 0 && STELE_GUARD(GUARD_FIRST_SEGMENT_GOES_LAST) ? sync_names(log) : STELE_OK;
         if (err == STELE_OK)
             err = drop_truncated(log, at);
     }

@@ -11,6 +11,7 @@ struct stele_log_facts {
     struct stele_log_open *open; /* the manifest or the checkpoints; a copy of the caller's */
     struct stele_found_files files;
     struct stele_log_state known; /* the state file */
+    int64_t highest_first_base;   /* in either of its slots; at most 0 without a valid one */
     bool may_lack_damage;         /* that file is lost */
     struct stele_log_aside aside;
 };

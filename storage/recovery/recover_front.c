@@ -14,8 +14,9 @@ static enum stele_err load_state(struct stele_recovery *rec)
 {
     struct stele_log_facts *facts = &rec->facts;
     const struct stele_log_state *known = &facts->known;
-    const enum stele_err err =
-        facts->files.has_state ? stele_log_state_read(rec->env->vfs, rec->open->dir, &facts->known) : STELE_OK;
+    enum stele_err err = STELE_OK;
+    if (facts->files.has_state)
+        err = stele_log_state_read_slots(rec->env->vfs, rec->open->dir, &facts->known, &facts->highest_first_base);
     if (rec->open->layout == NULL)
         stele_import_state(facts);
     /* Either slot has all known damage, and a mere power loss can tear one. */
@@ -237,16 +238,17 @@ enum stele_err stele_recovery_store_state(struct stele_recovery *rec)
     state->first_base = log->segments[0]->base_offset;
     const bool has_file = rec->facts.files.has_state, is_damaged = state->damage_count > 0;
     const bool is_needed = has_file || is_damaged || log->segment_count > 1 || state->first_base > 0;
+    /* A restart can name a segment and not create it. A slot that kept that offset would delete the segments below it
+     * once the other slot is corrupt. */
+    const bool writes_both = rec->facts.highest_first_base > state->first_base && STELE_GUARD(GUARD_FORGETS_RESTART);
     state->may_be_old = 0;
     enum stele_err err = remove_stale_mark(rec);
     if (err != STELE_OK || !is_needed ||
-        (state->generation > 0 && memcmp(state, &rec->facts.known, sizeof(*state)) == 0))
+        (!writes_both && state->generation > 0 && memcmp(state, &rec->facts.known, sizeof(*state)) == 0))
         return err;
     /* The first start after an upgrade from release 0.4 creates thousands of these, and need not sync them. */
     err = stele_log__write_state(log, has_file || is_damaged || !(rec->facts.files.has_history || rec->open->is_new));
-    /* A restart has named a segment and not created it. If the other slot kept that offset, it could later delete the
-     * segments below it. */
-    if (err == STELE_OK && rec->facts.known.first_base > state->first_base && STELE_GUARD(GUARD_FORGETS_RESTART))
+    if (err == STELE_OK && writes_both)
         err = stele_log__write_state(log, true);
     return err == STELE_NO_SPACE && state->generation == 0 ? STELE_OK : err;
 }

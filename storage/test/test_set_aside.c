@@ -160,7 +160,8 @@ static void test_lost_files_take_the_whole_log(void **state)
     assert_int_equal(stele_log_aside(w->log)->end_offset, END);
 }
 
-/* Runs `work` on copies of `w` with a crash at each call in turn, and `check` on what the next open finds. */
+/* Runs `work` on copies of `w` with a crash at each call in turn, and `check` on what the next open finds. A copy's
+ * log is open if that of `w` is. */
 static void crash_everywhere(struct log_world *w, void (*work)(struct log_world *w), void (*check)(struct log_world *w))
 {
     bool has_struck = true;
@@ -170,7 +171,8 @@ static void crash_everywhere(struct log_world *w, void (*work)(struct log_world 
             world_init(&copy, sim_disk_copy(w->disk));
             copy.open = w->open;
             copy.open.env = &copy.test.env;
-            world_open(&copy);
+            if (w->log != NULL)
+                world_open(&copy);
             sim_disk_seed(copy.disk, (uint64_t)(at * 6 + round));
             sim_disk_arm(copy.disk, at, &(struct sim_disk_fault){.is_crash = true});
             work(&copy);
@@ -698,7 +700,7 @@ static void test_crash_in_a_restart(void **state)
     crash_everywhere(w, try_restart, check_no_new_start);
 }
 
-/* Fails a restart at offset 35 when it creates its segment, and reopens the log. */
+/* Fails a restart at offset 35 when it creates its segment. */
 static void fail_restart(struct log_world *w, enum stele_err err)
 {
     fill(w);
@@ -706,13 +708,14 @@ static void fail_restart(struct log_world *w, enum stele_err err)
     sim_disk_break(w->disk, "*35.log", SIM_DISK_BIT(SIM_DISK_OPEN), err, 0);
     assert_int_equal(stele_log_restart_at(w->log, 35), err);
     sim_disk_heal(w->disk);
-    world_reopen(w, 0, 0);
+    world_drop(w);
 }
 
 static void test_a_restart_without_room_deletes_the_sealed_segments(void **state)
 {
     struct log_world *w = *state;
     fail_restart(w, STELE_NO_SPACE);
+    world_reopen(w, 0, 0);
     check_short(w, 21, END);
     assert_false(world_has(w, world_file(0, ".log.deleted")));
 }
@@ -729,11 +732,14 @@ static void test_a_restart_needs_no_room_to_preallocate(void **state)
     check_short(w, 35, 35);
 }
 
-/* The log grows past the offset of a restart that never happened, and then loses one slot of its state file. */
-static void test_an_abandoned_restart_deletes_nothing_later(void **state)
+static void try_open(struct log_world *w)
 {
-    struct log_world *w = *state;
-    fail_restart(w, STELE_NO_MEMORY);
+    assert_true(stele_log_open(&w->open, &w->log, &w->report, &w->error) == STELE_OK || sim_disk_has_struck(w->disk));
+}
+
+/* The log grows past the offset of a restart that never happened, and then loses one slot of its state file. */
+static void check_either_slot_keeps_all(struct log_world *w)
+{
     refetch(w, 40);
     world_drop(w);
     for (int64_t slot = 0; slot < 2; slot++) {
@@ -744,6 +750,14 @@ static void test_an_abandoned_restart_deletes_nothing_later(void **state)
         check_short(&copy, 0, 40);
         world_deinit(&copy);
     }
+}
+
+static void test_an_abandoned_restart_deletes_nothing_later(void **state)
+{
+    struct log_world *w = *state;
+    fail_restart(w, STELE_NO_MEMORY);
+    w->open.was_clean = false;
+    crash_everywhere(w, try_open, check_either_slot_keeps_all);
 }
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, world_set_up, world_tear_down)
