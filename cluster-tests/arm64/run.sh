@@ -39,9 +39,10 @@ check_golden() {
     local script cpu
     for script in cluster-tests/golden/test_*.sh; do isolated "$script" "$work"; done
     # ISA-L chooses its CRC code by the CPU.
-    tar -C "$work" --zstd -xf cluster-tests/golden/v0.6-level7.tar.zst
+    mkdir -p "$work/golden"
+    tar -C "$work/golden" --zstd -xf cluster-tests/golden/v0.6-level7.tar.zst
     for cpu in cortex-a53 cortex-a72 neoverse-n1; do
-        quietly "${emulator[@]}" -cpu "$cpu" "$programs/stele" dump --verify "$work/clean"
+        quietly "${emulator[@]}" -cpu "$cpu" "$programs/stele" dump --verify "$work/golden/clean"
     done
 }
 
