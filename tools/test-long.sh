@@ -41,13 +41,14 @@ for test in json.load(sys.stdin)["tests"]:
     if os.path.basename(test["command"][0]) == test["name"]:
         print("\t".join(test["command"]))' >"$work/units" || return 1
     export work STELE_TEST_STRIDE=5
-    # Our allocator's users are looked after by the tests; valgrind's look at leaks also sees the children of one, which end in the middle. The
-    # other one needs registers as they were at a fault: a handler mends a page, and the read goes on.
+    # host_vfs_posix forks children that exit without freeing. The tests of the map guard resume a read after SIGBUS,
+    # which needs the registers as they were at the fault.
     xargs -d '\n' -P "$jobs" -n 1 bash -c '
         IFS=$'"'\\t'"' read -r -a words <<<"$0"
         name=$(basename "${words[0]}") more=(--leak-check=full --errors-for-leak-kinds=definite)
         [ "$name" != host_vfs_posix ] || more=(--leak-check=no)
-        case $name in *_vfs*) more+=(--vex-iropt-register-updates=allregs-at-mem-access) ;; esac
+        case $name in *_vfs* | host_thread) more+=(--vex-iropt-register-updates=allregs-at-mem-access) ;; esac
+        more+=(--suppressions=tools/valgrind.supp)
         timeout 900 valgrind -q --error-exitcode=9 "${more[@]}" "${words[@]}" >"$work/$name" 2>&1 && exit 0
         echo "$name: $?"; tail -n 30 "$work/$name"; echo "$name" >>"$work/bad"; exit 1' <"$work/units" && return 0
     echo "failed under valgrind: $(paste -sd " " "$work/bad")"
