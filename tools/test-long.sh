@@ -19,7 +19,8 @@ import json, sys
 print(*(word for word in test["command"][1:] if not word.startswith("-")), sep="\n")' >"$work/corpora" || return 1
     mapfile -t corpora <"$work/corpora"
     seq "$jobs" | ASAN_OPTIONS=detect_leaks=1 xargs -P "$jobs" -I {} "build/fuzz/bin/$1" -verbosity=0 -timeout=10 \
-        -max_total_time=$(((6 * percent + jobs - 1) / jobs)) -rss_limit_mb=2048 -artifact_prefix=build/fuzz/ "${corpora[@]}"
+        -max_total_time=$(((6 * percent + jobs - 1) / jobs)) -rss_limit_mb=2048 -artifact_prefix=build/fuzz/ \
+        -print_final_stats=1 "${corpora[@]}"
 }
 
 # Ten stretches of seeds that `make test-full` does not reach, about 100,000 crashes each.
