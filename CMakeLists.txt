@@ -171,8 +171,9 @@ function(stele_fuzz source)
     add_dependencies(fuzzers ${name})
     set(corpus ${PROJECT_BINARY_DIR}/corpus/${name})
     file(MAKE_DIRECTORY ${corpus})
+    cmake_path(ABSOLUTE_PATH arg_CORPUS)
     add_test(NAME ${name} COMMAND ${name} -seed=1 -runs=10000 -max_total_time=3 -timeout=10 -rss_limit_mb=2048
-        ${corpus} ${CMAKE_CURRENT_SOURCE_DIR}/${arg_CORPUS})
+        ${corpus} ${arg_CORPUS})
     set_tests_properties(${name} PROPERTIES LABELS fuzz TIMEOUT 120)
 endfunction()
 

@@ -73,13 +73,22 @@ add_test(NAME proto_lz4_symbols COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test/test_lz
 add_test(NAME proto_generate_messages
     COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/test/test_generate_messages.py ${PROTOC_C} ${generator})
 set_tests_properties(proto_lz4_symbols proto_generate_messages PROPERTIES LABELS unit)
+
+# protobuf-c is not instrumented, so a fuzzer rarely finds a message type by itself. The golden messages have every type.
+set(golden_corpus ${proto_out}/golden_corpus)
+if(STELE_FUZZ)
+    file(GLOB_RECURSE golden_messages CONFIGURE_DEPENDS test/golden/*.hex)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${golden_messages} test/write_corpus.py)
+    execute_process(COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test/write_corpus.py ${golden_corpus}
+        ${golden_messages} COMMAND_ERROR_IS_FATAL ANY)
+endif()
 stele_fuzz(test/fuzz_acl_host.c DEPS stele::proto CORPUS test/corpus/acl_host)
 stele_fuzz(test/fuzz_bearer.c DEPS stele::proto CORPUS test/corpus/bearer)
 stele_fuzz(test/fuzz_frame.c DEPS stele::proto CORPUS test/corpus/frame)
 stele_fuzz(test/fuzz_kafka.c DEPS stele::proto CORPUS test/corpus/kafka)
-stele_fuzz(test/fuzz_metadata_record.c DEPS stele::proto CORPUS test/corpus/metadata_record)
+stele_fuzz(test/fuzz_metadata_record.c DEPS stele::proto CORPUS ${golden_corpus})
 stele_fuzz(test/fuzz_record_batch.c DEPS stele::proto CORPUS test/corpus/record_batch)
-stele_fuzz(test/fuzz_request.c DEPS stele::proto CORPUS test/corpus/request)
-stele_fuzz(test/fuzz_response.c DEPS stele::proto CORPUS test/corpus/response)
+stele_fuzz(test/fuzz_request.c DEPS stele::proto CORPUS ${golden_corpus})
+stele_fuzz(test/fuzz_response.c DEPS stele::proto CORPUS ${golden_corpus})
 stele_fuzz(test/fuzz_sasl.c DEPS stele::proto CORPUS test/corpus/sasl)
 stele_fuzz(test/fuzz_unpack.c DEPS stele::proto CORPUS test/corpus/unpack)

@@ -117,6 +117,26 @@ static void test_golden_responses(void **state)
     }
 }
 
+/* The samples are also the fuzzers' corpus. */
+static void test_every_api_has_samples(void **state)
+{
+    (void)state;
+    static const enum stele_api apis[] = {
+#define STELE_API(key, name, ...) STELE_API_##name,
+#include "proto/api.def"
+#undef STELE_API
+    };
+    for (size_t api = 0; api < STELE_ARRAY_LEN(apis); api++) {
+        bool has_request = false, has_response = false;
+        for (size_t i = 0; i < STELE_ARRAY_LEN(sample_requests); i++)
+            has_request |= sample_requests[i].request.header.api == apis[api];
+        for (size_t i = 0; i < STELE_ARRAY_LEN(sample_responses); i++)
+            has_response |= sample_responses[i].response.header.api == apis[api];
+        if (!has_request || !has_response)
+            fail_msg("API %d has no sample %s in samples.h", (int)apis[api], has_request ? "response" : "request");
+    }
+}
+
 /* What the controller tells a node in front of an answer; who says nothing leaves it out. */
 static void test_response_header(void **state)
 {
@@ -533,6 +553,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_golden_requests, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_golden_responses, set_up, tear_down),
+        cmocka_unit_test(test_every_api_has_samples),
         cmocka_unit_test_setup_teardown(test_response_header, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_golden_records, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_golden_of_v0_1, set_up, tear_down),
