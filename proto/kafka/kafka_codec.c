@@ -3,41 +3,15 @@
 
 #include "base/check.h"
 #include "base/cursor.h"
+#include "proto/kafka/kafka_fields.h"
 
 #include <string.h>
-
-enum kind {
-    KIND_BOOL,
-    KIND_I8,
-    KIND_I16,
-    KIND_U16,
-    KIND_I32,
-    KIND_I64,
-    KIND_F64, /* handled as its 64 bits */
-    KIND_UUID,
-    KIND_STR,
-    KIND_BYTES,
-    KIND_RECORDS,
-    KIND_STRUCT
-};
 
 enum {
     NEVER = 127, /* as a version */
     STRING_BYTES_MAX = INT16_MAX,
     DECODED_PER_BYTE = 32,
     DECODED_BYTES_MIN = 1024,
-};
-
-struct field {
-    uint8_t kind, is_array, is_null_by_default;
-    int8_t first, last, null_from; /* versions */
-    int16_t tag;                   /* -1: none */
-    uint16_t offset, type;
-    int64_t number; /* the default */
-};
-
-struct type {
-    uint16_t first_field, field_count, bytes;
 };
 
 #include "kafka_tables.h"
@@ -47,11 +21,6 @@ struct array {
     uint8_t *items;
     size_t count;
 };
-
-#define EACH_FIELD(one, type)                                                                                          \
-    for (const struct field *(one) = all_fields + all_types[type].first_field,                                         \
-                            *fields_end = (one) + all_types[type].field_count;                                         \
-         (one) < fields_end; (one)++)
 
 const struct kafka_api *stele_kafka_api(int16_t key)
 {
