@@ -211,7 +211,7 @@ static void write_number(struct stele_writer *writer, const ProtobufCFieldDescri
         write_unsigned(writer, (uint64_t)number);
 }
 
-/* Most requests should pass the first checks of their handler. */
+/* A timeout or a limit of 0 would end many requests at the first checks of their handler. */
 static int64_t likely_number(const ProtobufCFieldDescriptor *field)
 {
     return strstr(field->name, "timeout_ms") != NULL || strstr(field->name, "max_") != NULL ? 45000 : 0;
@@ -372,6 +372,8 @@ static void run_seed(uint64_t seed)
     }
     assert_true(answered > REQUESTS_PER_SEED / 2); /* so the requests do reach their handlers */
     node_world_pass(world, 60000);                 /* sessions, locks and transactions time out */
+    if (world->is_fatal)
+        fail_msg("the node stopped after the requests: %s", world->fatal_error.text);
     node_world_crash(world, SIM_DISK_KILL);
     node_world_start(world);
     node_world_pass(world, 1000);
