@@ -311,3 +311,8 @@ enum stele_err stele_response_encode(struct stele_arena *arena, const struct ste
     enum stele_err err = response_body_put(arena, response, &message);
     return err == STELE_OK ? frame_of(arena, &message.base, records_bytes, out_frame) : err;
 }
+
+const ProtobufCMessageDescriptor *stele_codec_request_schema(void)
+{
+    return &stele__wire__request__descriptor;
+}

@@ -22,6 +22,8 @@ void stele_codec_memory_init(struct stele_codec_memory *memory, struct stele_are
 STELE_MUST_CHECK enum stele_err stele_codec_unpack(struct stele_arena *arena,
                                                    const ProtobufCMessageDescriptor *descriptor, const uint8_t *bytes,
                                                    size_t count, ProtobufCMessage **out_message);
+/** The schema of a request's envelope, for tests that walk every field. It is static. */
+const ProtobufCMessageDescriptor *stele_codec_request_schema(void);
 
 /** Generated structs have no const; encoding only reads through them. */
 static inline void *stele_codec_borrow(const void *ptr)

@@ -4,10 +4,10 @@
 #include "base/cursor.h"
 #include "node/access/access.h"
 #include "node/test/node_world_kafka.h"
+#include "proto/codec_fields.h"
 #include "proto/kafka/kafka_fields.h"
 
 #include "kafka_tables.h"
-#include "stele.pb-c.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -260,7 +260,7 @@ static void write_native_item(struct run *run, struct stele_writer *writer, cons
 
 static const ProtobufCFieldDescriptor *envelope_field(const char *name)
 {
-    return protobuf_c_message_descriptor_get_field_by_name(&stele__wire__request__descriptor, name);
+    return protobuf_c_message_descriptor_get_field_by_name(stele_codec_request_schema(), name);
 }
 
 static void send_native(struct run *run, struct node_conn *conn, size_t api)
