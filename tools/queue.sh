@@ -12,6 +12,20 @@ declare -A commands last_turn last_result last_version last_pass
 # add NAME COMMAND...
 add() { names+=("$1") commands[$1]=$(printf '%q ' "${@:2}"); }
 
+# for_cpu_seconds TOTAL COMMAND...: runs the command, with the missing CPU seconds as its last argument, until it has
+# used the total. Fails if the command does, or if 20 rounds are not enough.
+for_cpu_seconds() (
+    local left=$1 self=$BASHPID
+    for _ in {1..20}; do
+        "${@:2}" "$left" || return
+        # Fields 16 and 17 are the user and system time of the children.
+        left=$(($1 - $(awk '{print $16 + $17}' "/proc/$self/stat") / $(getconf CLK_TCK)))
+        [ "$left" -gt 0 ] || return 0
+    done
+    echo "the check still lacks $left of its $1 CPU seconds; run it on a less busy machine"
+    return 1
+)
+
 # What a check would test now: the commit, with marks for a shortened run and for uncommitted changes.
 current_version() {
     local version

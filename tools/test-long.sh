@@ -18,8 +18,13 @@ import json, sys
 (test,) = json.load(sys.stdin)["tests"]
 print(*(word for word in test["command"][1:] if not word.startswith("-")), sep="\n")' >"$work/corpora" || return 1
     mapfile -t corpora <"$work/corpora"
+    for_cpu_seconds $((6 * percent)) fuzz_round "$1"
+}
+
+# fuzz_round PROGRAM CPU_SECONDS: on the caller's `corpora`. libFuzzer's limit is elapsed time, so it may get less.
+fuzz_round() {
     seq "$jobs" | ASAN_OPTIONS=detect_leaks=1 xargs -P "$jobs" -I {} "build/fuzz/bin/$1" -verbosity=0 -timeout=10 \
-        -max_total_time=$(((6 * percent + jobs - 1) / jobs)) -rss_limit_mb=2048 -artifact_prefix=build/fuzz/ \
+        -max_total_time=$((($2 + jobs - 1) / jobs)) -rss_limit_mb=2048 -artifact_prefix=build/fuzz/ \
         -print_final_stats=1 "${corpora[@]}"
 }
 

@@ -95,6 +95,21 @@ class Queue(unittest.TestCase):
         (self.root / "new").unlink()
         self.expect("a b-1 b-10", 0)
 
+    def test_repeats_a_command_until_it_has_used_its_cpu_time(self):
+        def run(command):
+            script = f'. tools/queue.sh; round() {{ echo "round $1"; {command}; }}; for_cpu_seconds 2 round'
+            done = subprocess.run(
+                ["bash", "-c", script], cwd=self.root, env=self.environment, capture_output=True, text=True, check=False
+            )
+            return done.returncode, done.stdout
+
+        spin = "python3 -c 'import time\nwhile time.process_time() < 1.1: pass'"
+        self.assertEqual(run(spin), (0, "round 2\nround 1\n"))
+        self.assertEqual(run("return 3"), (3, "round 2\n"))
+        status, output = run("true")
+        self.assertEqual(status, 1)
+        self.assertIn("less busy machine", output)
+
     def test_invalid_arguments(self):
         self.assertIn("no check 'c'", self.expect("", 2, "a", "c"))
         self.assertIn("1 to 100", self.expect("", 2, STELE_LONG_PERCENT="0"))
