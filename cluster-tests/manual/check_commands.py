@@ -16,7 +16,6 @@ On every page, the subcommand and the options of a `stele` command must be in it
 import fnmatch
 import os
 import re
-import shutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -24,6 +23,10 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = {"make", "stele", "steled", "stele-sim", "cc", "cmake", "ctest", "export", "kill", "apt-cache", "docker"}
 PROGRAMS |= {"helm", "kubectl"}
+# These count only with arguments. The list is fixed, so that the result does not depend on what a machine has installed.
+TOOLS = {"apt", "apt-get", "awk", "bash", "cat", "chmod", "chown", "clang", "cp", "curl", "df", "dpkg", "du", "gcc", "git"}
+TOOLS |= {"go", "grep", "ip", "java", "journalctl", "jq", "keytool", "ln", "ls", "mkdir", "mount", "mv", "nft", "npm"}
+TOOLS |= {"openssl", "pip", "pkg-config", "python3", "rm", "sed", "sh", "ss", "sysctl", "systemctl", "tar", "valgrind"}
 
 
 def starts_with_program(text: str, is_whole_line: bool) -> bool:
@@ -40,7 +43,7 @@ def starts_with_program(text: str, is_whole_line: bool) -> bool:
     if first in PROGRAMS:
         return is_whole_line or has_arguments
     # A word followed by a number is a row of figures, even if a program has that name.
-    return has_arguments and not words[1][0].isdigit() and first.islower() and shutil.which(first) is not None
+    return has_arguments and not words[1][0].isdigit() and first in TOOLS
 
 
 def commands(page: Path) -> Iterator[tuple[int, str, bool]]:

@@ -8,7 +8,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 die() { echo "test_readme: $*"; exit 1; }
 
-"$root/cluster-tests/manual/check_commands.py"
+# Without a PATH, so that it gives the same result on a machine that has nothing installed.
+env PATH=/nonexistent "$(python3 -c 'import sys; print(sys.executable)')" "$root/cluster-tests/manual/check_commands.py"
 
 # The tours, on installed programs. They use fixed ports, so only one runs at a time.
 make -s -C "$root" install PREFIX="$work/prefix" >"$work/log" 2>&1 || { cat "$work/log"; die "make install fails"; }
