@@ -81,6 +81,9 @@ struct stele_net_ops {
     /* Closes at once (drop) or after the queue has left (flush). `closed` is not called; the conn is invalid at once.
      */
     void (*close)(struct stele_conn *conn, bool flush);
+    /* Right before `close` without flush: the kernel stops sending what the peer has not acknowledged, and resets the
+     * connection if there is any. Otherwise those bytes may arrive minutes later. NULL: this net cannot. */
+    void (*discard_output)(struct stele_conn *conn);
     const char *(*peer)(struct stele_conn *conn); /* "HOST:PORT" for messages; borrowed */
     /* Gives it to another net of the same process. Everything that was sent has left. Its handler is not called any
      * more, and it is the taker's when that is called; what was received and not handed over goes along. Should the

@@ -26,7 +26,7 @@ enum {
     SET_UP_FRAME_BYTES_MAX = 1 << 20, /* until the other side is known */
 };
 
-enum { GUARD_PAUSE_IS_NO_TIMEOUT = 2404, GUARD_NO_STALE_REQUEST = 2406 };
+enum { GUARD_PAUSE_IS_NO_TIMEOUT = 2404, GUARD_NO_STALE_REQUEST = 2406, GUARD_NO_LATE_REQUEST = 3408 };
 
 /* Doubled with every attempt, 20 % more or less by chance so that many clients do not come at once. */
 void stele_backoff_next(struct stele_backoff *backoff, struct stele_env *env, int64_t first_ms, int64_t most_ms)
@@ -117,7 +117,7 @@ static void start_timeout(struct stele_link *link, struct stele_call *call)
 static void forget_connection(struct stele_link *link)
 {
     link->conn = NULL;
-    link->is_ready = link->is_relogin_due = link->awaits_token = false;
+    link->is_ready = link->is_relogin_due = link->awaits_token = link->has_sent_oneway = false;
     link->late_ticks = 0;
     link->relogin_ms = INT64_MAX;
     link->failure = STELE_OK;
@@ -186,10 +186,21 @@ static void conn_ended(struct stele_link *link, enum stele_err why)
     link_down_with(link, why, text != NULL ? text : stele_err_text(why));
 }
 
+/* A client's request that has failed must not arrive after its retry and the requests behind that. Oneway calls were
+ * reported as sent and have no retry, so their bytes must still leave. Nodes expect late requests from each other. */
+static void close_connection(struct stele_link *link)
+{
+    const struct stele_net_ops *ops = link->group->net->ops;
+    if (link->group->client != NULL && link->is_ready && !link->has_sent_oneway && ops->discard_output != NULL &&
+        STELE_GUARD(GUARD_NO_LATE_REQUEST))
+        ops->discard_output(link->conn);
+    ops->close(link->conn, false);
+}
+
 static void drop_link_with(struct stele_link *link, enum stele_err why, const char *text)
 {
     if (link->conn != NULL && !link->group->is_net_gone)
-        link->group->net->ops->close(link->conn, false);
+        close_connection(link);
     link_down_with(link, why, text);
 }
 
@@ -209,6 +220,7 @@ static enum stele_err send_call(struct stele_link *link, struct stele_call *call
         start_timeout(link, call);
     call->is_sent = true;
     link->sent_count++;
+    link->has_sent_oneway = link->has_sent_oneway || call->is_oneway;
     link->group->has_queued = true;
     for (int i = 0; i < count; i++)
         link->queued_bytes += pieces[i].bytes;

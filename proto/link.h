@@ -140,6 +140,7 @@ struct stele_link {
     bool is_ready;                     /* hello was answered, */
     bool is_unserved[STELE_API_COUNT]; /* and these APIs, in the order of api.def, are not served */
     bool may_refuse;                   /* one of the calls may be of another: looked for by the next tick */
+    bool has_sent_oneway;              /* on this connection */
     enum stele_err failure;            /* of a send, or see stele_link_expire; the next tick ends the connection */
     int64_t set_up_ms;                 /* when a connection that is not ready is given up */
     struct stele_backoff backoff;      /* no new connection before; reset by a hello that succeeds */

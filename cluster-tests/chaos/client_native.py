@@ -175,7 +175,6 @@ class Consumer:
             "auto.offset.reset": "earliest",
             "session.timeout.ms": 6000,
         }
-        # A request outlasts the session, so the coordinator refuses a commit that arrives after its own retry.
         self._consumer = create(lib.stele_group_consumer_new, new_client(bootstrap, name, 10000), settings(own))
         lib.stele_group_consumer_on_rebalance(self._consumer, self._callback, None)
         check(lib.stele_group_consumer_subscribe(self._consumer, topic_list(topics)))

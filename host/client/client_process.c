@@ -103,6 +103,7 @@ void stele_host__after_fork(struct host_driver *driver, bool claims)
 {
     struct fork_claim *claim = &driver->claim;
     const bool is_deciding = claims && claim->client.is_open, keeps = is_deciding && try_to_claim(&claim->client);
+    stele_tcp_set_shared(driver->tcp, is_deciding ? !keeps : claim->client.is_open);
     /* A daemon's own loop may already wait for stele_client_fd, so a child that keeps the client keeps that too. */
     if (claim->is_inherited && !keeps)
         stele_host__renew_outer(driver);
@@ -120,6 +121,7 @@ void stele_host__after_fork(struct host_driver *driver, bool claims)
     } else {
         stele_client__lose_to_fork(driver->client);
         stele_tcp_end_all(driver->tcp, STELE_CANCELLED);
+        stele_tcp_set_shared(driver->tcp, false);
     }
     if (claim->transactions.is_open && (claim->transactions.round == NULL || !has_living_parent(&claim->transactions)))
         stele_host__claim_transactions(&driver->driver);

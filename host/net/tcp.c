@@ -5,11 +5,13 @@
 #include "host/net/little_reads.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -186,6 +188,16 @@ static void tcp_close(struct stele_conn *conn, bool flushes)
     event_del(&conn->write_event); /* the next flush adds it again, with the linger time */
     conn->is_reading = false;
     stele_tcp__mark_dirty(conn);
+}
+
+/* Unlike SO_LINGER, AF_UNSPEC also works while a forked child still has the descriptor. */
+static void tcp_discard_output(struct stele_conn *conn)
+{
+    const struct sockaddr nobody = {.sa_family = AF_UNSPEC};
+    int unacknowledged_bytes = 0;
+    if (!conn->is_dead && !conn->tcp->is_shared && ioctl(conn->fd, SIOCOUTQ, &unacknowledged_bytes) == 0 &&
+        unacknowledged_bytes > 0)
+        (void)connect(conn->fd, &nobody, sizeof(nobody));
 }
 
 static const char *tcp_peer(struct stele_conn *conn)
@@ -446,6 +458,7 @@ static const struct stele_net_ops net_ops = {
     .send = tcp_send,
     .resume = tcp_resume,
     .close = tcp_close,
+    .discard_output = tcp_discard_output,
     .peer = tcp_peer,
     .move = stele_tcp__move,
     .admit = stele_tcp__admit,
@@ -505,6 +518,11 @@ int stele_tcp_count(const struct stele_tcp *tcp)
 }
 
 /* Backwards, because handlers may open new connections. Closed ones stay in the list until the next iteration. */
+void stele_tcp_set_shared(struct stele_tcp *tcp, bool is_shared)
+{
+    tcp->is_shared = is_shared;
+}
+
 void stele_tcp_end_all(struct stele_tcp *tcp, enum stele_err why)
 {
     for (struct stele_list *at = tcp->conns.prev; at != &tcp->conns; at = at->prev)

@@ -43,6 +43,8 @@ STELE_MUST_CHECK enum stele_err stele_tcp_connect_using(struct stele_net *net, s
 
 /** Makes a net that a child process has inherited safe to free. */
 void stele_tcp_after_fork(struct stele_tcp *tcp);
+/** Says whether another process may go on using the net's sockets. If so, `discard_output` does nothing. */
+void stele_tcp_set_shared(struct stele_tcp *tcp, bool is_shared);
 /** Closes every outgoing connection without writing to it, and tells its handler `why`. Not from a handler. */
 void stele_tcp_end_all(struct stele_tcp *tcp, enum stele_err why);
 /** A number that grows whenever a socket is opened or closed, or gets bytes to write. */

@@ -34,6 +34,7 @@ struct stele_tcp {
     uint64_t changes;
     struct stele_list pending; /* accepted connections without a slot, oldest first */
     int pending_count;
+    bool is_shared; /* see stele_tcp_set_shared */
 
     struct stele_tls *tls;                 /* of outgoing connections; NULL: they are plaintext */
     struct stele_tls_scratch *tls_scratch; /* NULL until it has a connection with TLS */

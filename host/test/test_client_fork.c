@@ -1,11 +1,16 @@
 /* A client that a process inherits, against a real steled. */
 #include "host/test/real_node.h"
 
+#include <linux/filter.h>
+#include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -284,6 +289,63 @@ static void test_a_fork_during_a_call_of_another_thread(void **state)
     end();
 }
 
+static int tcp_state(int fd)
+{
+    struct tcp_info info;
+    socklen_t bytes = sizeof(info);
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &bytes) == 0 ? info.tcpi_state : -1;
+}
+
+/* Sends a record whose TCP acknowledgement is lost. Returns a second descriptor of its socket, as a child has. */
+static int send_unacknowledged(const char *topic, const char *acks)
+{
+    enum { FDS_MAX = 256, VALUE_BYTES = 4000 };
+    static const char value[VALUE_BYTES];
+    struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+    const struct sock_fprog filter = {.len = 1, .filter = &drop};
+    struct stele_message message = STELE_MESSAGE_INIT;
+    message.value = value;
+    message.value_bytes = sizeof(value);
+    client = real_node_client(topic, 1, SETTINGS({"io.thread", "false"}));
+    producer = stele_producer_new(client, topic, SETTINGS({"acks", acks}, {"compression.type", "none"}), delivered,
+                                  NULL, NULL);
+    store_one();
+    for (int fd = 3; fd < FDS_MAX; fd++) {
+        if (tcp_state(fd) == TCP_ESTABLISHED)
+            assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)), 0);
+    }
+    assert_int_equal(stele_producer_send(producer, &message, 0).code, 0);
+    for (int round = 0;; round++) {
+        assert_true(round < PATIENCE_S * 100);
+        (void)stele_client_poll(client, 10);
+        for (int fd = 3, bytes = 0; fd < FDS_MAX; fd++) {
+            if (tcp_state(fd) == TCP_ESTABLISHED && ioctl(fd, SIOCOUTQ, &bytes) == 0 && bytes > VALUE_BYTES)
+                return dup(fd);
+        }
+    }
+}
+
+static void test_only_the_owner_of_a_socket_discards_its_request(void **state)
+{
+    (void)state;
+    const int fd = send_unacknowledged("discarded", "all");
+    await_child(start_child(end));
+    assert_int_equal(tcp_state(fd), TCP_ESTABLISHED);
+    count_pending(); /* the parent claims the client */
+    end();
+    assert_int_equal(tcp_state(fd), TCP_CLOSE);
+    close(fd);
+}
+
+static void test_records_without_acks_are_not_discarded(void **state)
+{
+    (void)state;
+    const int fd = send_unacknowledged("kept", "0");
+    end();
+    assert_int_equal(tcp_state(fd), TCP_ESTABLISHED);
+    close(fd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -295,6 +357,8 @@ int main(void)
         cmocka_unit_test(test_the_parent_goes_on_without_a_call),
         cmocka_unit_test(test_a_member_stays_with_the_parent),
         cmocka_unit_test(test_a_fork_during_a_call_of_another_thread),
+        cmocka_unit_test(test_only_the_owner_of_a_socket_discards_its_request),
+        cmocka_unit_test(test_records_without_acks_are_not_discarded),
     };
     return cmocka_run_group_tests(tests, real_node_start, real_node_stop);
 }
