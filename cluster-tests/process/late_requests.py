@@ -1,11 +1,12 @@
 """The kernel retransmits on a closed socket, so a request that libstele has given up could arrive after newer ones."""
 
 import contextlib
+import os
 import subprocess
 
 from client_api import ClientError
-from client_native import Consumer
 from harness import Feature, run_test, wait_for
+from workload import find_library
 
 
 def local_ports(state):
@@ -14,6 +15,9 @@ def local_ports(state):
 
 
 def a_retried_commit_does_not_replace_a_later_one(cluster):
+    os.environ["STELE_LIBRARY"] = str(find_library(cluster.programs))
+    from client_native import Consumer  # loads that library
+
     cluster.create_topic("t")
     partition, assigned = ("t", 0), []
     consumer = Consumer(cluster.bootstrap, "late", "g", ["t"], lambda partitions, _: assigned.extend(partitions))

@@ -2,5 +2,4 @@
 # A request that libstele has given up does not reach the node when the network heals.
 #   test_late_requests.sh [DIRECTORY OF THE PROGRAMS]
 here=$(dirname "${BASH_SOURCE[0]}")
-STELE_LIBRARY=$(realpath "${1:-$here/../../build/bin}")/../lib/libstele.so \
-    exec "$here/../chaos/python.sh" "$here/late_requests.py" "$@"
+exec "$here/../chaos/python.sh" "$here/late_requests.py" "$@"
