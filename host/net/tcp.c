@@ -517,12 +517,12 @@ int stele_tcp_count(const struct stele_tcp *tcp)
     return tcp->count;
 }
 
-/* Backwards, because handlers may open new connections. Closed ones stay in the list until the next iteration. */
 void stele_tcp_set_shared(struct stele_tcp *tcp, bool is_shared)
 {
     tcp->is_shared = is_shared;
 }
 
+/* Backwards, because handlers may open new connections. Closed ones stay in the list until the next iteration. */
 void stele_tcp_end_all(struct stele_tcp *tcp, enum stele_err why)
 {
     for (struct stele_list *at = tcp->conns.prev; at != &tcp->conns; at = at->prev)
