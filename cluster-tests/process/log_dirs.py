@@ -148,6 +148,30 @@ def a_salvage_ignores_the_manifest_of_an_earlier_topic(cluster):
     assert records(cluster) == ["c", "d", "e"]
 
 
+def the_log_state_of_an_earlier_topic_deletes_nothing(cluster):
+    node, directory = cluster[1], cluster[1].data / "t-0"
+    values = [letter * 10000 for letter in "abcd"]
+
+    def fill():
+        cluster.stele("topic", "create", "t", "-p", 1, "-c", "segment.bytes=16384")
+        for value in values:
+            cluster.stele("produce", "t", "--compression", "none", stdin=value + "\n")
+
+    node.settings["log.retention.check.interval.ms"] = "100"
+    cluster.start()
+    fill()
+    cluster.stele("topic", "trim", "t/0", "--before", 2)
+    wait_for("the deletion of two segments", lambda: len(list(directory.glob("*.log"))) == 2)
+    earlier = (directory / "stele-log-state").read_bytes()
+    cluster.stele("topic", "delete", "t")
+    fill()
+    node.stop()
+    (directory / "stele-log-state").write_bytes(earlier)
+    assert "an earlier topic" in run(cluster.programs / "stele", "dump", "--verify", node.data, check=False).stdout
+    node.start()
+    assert records(cluster) == values and "an earlier topic" in node.log_text()
+
+
 def the_first_directory_is_retired(cluster):
     node, second, new = cluster[1], cluster.work / "second", cluster.work / "new"
     node.settings["log.dirs"] = f"{node.data},{second}"
@@ -170,4 +194,5 @@ run_test(a_move_by_hand_keeps_records_deleted, size=1, start=False)
 run_test(a_move_finds_a_base_offset_in_a_gap, size=1, start=False)
 run_test(a_salvage_that_leaves_records_out_says_so, size=1)
 run_test(a_salvage_ignores_the_manifest_of_an_earlier_topic, size=1)
+run_test(the_log_state_of_an_earlier_topic_deletes_nothing, size=1, start=False)
 run_test(the_first_directory_is_retired, start=False)

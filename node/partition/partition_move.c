@@ -117,8 +117,12 @@ static enum stele_err why_over(const struct stele_mover *mover)
 
 static struct stele_log_open open_of(struct stele_mover *mover, const char *path, const char *name)
 {
-    return (struct stele_log_open){
-        .env = shard_of(mover)->env, .dir = path, .name = name, .config = mover->config, .high_watermark = -1};
+    return (struct stele_log_open){.env = shard_of(mover)->env,
+                                   .dir = path,
+                                   .name = name,
+                                   .owner = mover->partition->open.owner,
+                                   .config = mover->config,
+                                   .high_watermark = -1};
 }
 
 static enum stele_err open_empty(struct stele_mover *mover, int64_t start_offset)

@@ -67,7 +67,7 @@ static void open_work(struct stele_job *job)
     if (partition->opening.has_lost_files || partition->opening.sets_aside)
         err = stele_integrity_restore_directory(partition, job->env);
     if (err == STELE_OK && partition->opening.sets_aside)
-        err = stele_set_aside_run(job->env, partition->path, &partition->opening.aside);
+        err = stele_set_aside_run(job->env, partition->path, &partition->open.owner, &partition->opening.aside);
     partition->open.is_suspect = partition->open.is_suspect && !(err == STELE_OK && partition->opening.sets_aside);
     partition->opening.sets_aside = false; /* after an error, recovery completes it or finds the hole again */
     if ((err == STELE_OK || err == STELE_EXISTS) && !partition->open.was_open)
@@ -324,6 +324,7 @@ void stele_partition__begin_opening(struct stele_partition *partition, const str
     struct stele_shard *shard = partition->shard;
     partition->open = (struct stele_log_open){.dir = partition->path,
                                               .name = partition->name,
+                                              .owner = {partition->key.number, partition->key.topic_id},
                                               .is_new = setup->is_made,
                                               .is_unnamed = setup->is_new,
                                               .was_clean = setup->was_clean,

@@ -4,19 +4,23 @@
 #include "base/cursor.h"
 #include "base/guard.h"
 #include "base/vfs_dir.h"
+#include "storage/files/checkpoint.h"
 #include "storage/files/resync.h"
 #include "storage/files/text_scan.h"
 
 #include <stdio.h>
 #include <string.h>
 
-enum { SLOT_BYTES = STELE_LOG_STATE_SLOT_BYTES, FIELDS_POS = 8, FIELD_COUNT = 14 + 2 * STELE_LOG_STATE_DAMAGE_MAX };
+enum { SLOT_BYTES = STELE_LOG_STATE_SLOT_BYTES, FIELDS_POS = 8, FIELD_COUNT = 15 + 2 * STELE_LOG_STATE_DAMAGE_MAX };
+enum { TOPIC_ID_POS = FIELDS_POS + FIELD_COUNT * 8 };
+enum { GUARD_IGNORES_FOREIGN_STATE = 3409 };
 
 /* An unsynced slot is this many generations ahead of the other, which is how a later run tells it. The number is odd,
  * because the parity of a generation selects its slot. */
 enum { UNSYNCED_LEAD = 101 };
 
-_Static_assert(sizeof(struct stele_log_state) == FIELD_COUNT * sizeof(int64_t), "a slot stores every field");
+_Static_assert(sizeof(struct stele_log_state) == FIELD_COUNT * sizeof(int64_t) + sizeof(struct stele_uuid),
+               "a slot stores every field");
 
 bool stele_log_state_parse(const uint8_t slot[STELE_LOG_STATE_SLOT_BYTES], struct stele_log_state *out_state)
 {
@@ -24,7 +28,8 @@ bool stele_log_state_parse(const uint8_t slot[STELE_LOG_STATE_SLOT_BYTES], struc
     int64_t fields[FIELD_COUNT];
     for (size_t i = 0; i < FIELD_COUNT; i++)
         fields[i] = stele_get_i64(slot + FIELDS_POS + i * 8);
-    memcpy(&state, fields, sizeof(state));
+    memcpy(&state, fields, sizeof(fields));
+    memcpy(&state.owner.topic_id, slot + TOPIC_ID_POS, sizeof(state.owner.topic_id));
     bool is_valid = stele_get_u32(slot) == stele_crc32c(0, slot + 4, SLOT_BYTES - 4) && stele_get_i32(slot + 4) == 0 &&
                     state.generation > 0 && state.generation < INT64_MAX && state.first_base >= -1 &&
                     state.aside_copy >= 0 && state.damage_count >= 0 &&
@@ -43,6 +48,7 @@ void stele_log_state_encode(const struct stele_log_state *state, uint8_t out_slo
     memset(out_slot, 0, SLOT_BYTES);
     for (size_t i = 0; i < FIELD_COUNT; i++)
         stele_put_i64(out_slot + FIELDS_POS + i * 8, fields[i]);
+    memcpy(out_slot + TOPIC_ID_POS, &state->owner.topic_id, sizeof(state->owner.topic_id));
     stele_put_u32(out_slot, stele_crc32c(0, out_slot + 4, SLOT_BYTES - 4));
 }
 
@@ -115,6 +121,48 @@ enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir, stru
 {
     int64_t highest_first_base = -1;
     return stele_log_state_read_slots(vfs, dir, out_state, &highest_first_base);
+}
+
+/* The id of `owner` may be from partition.metadata, which has no checksum. */
+static bool may_be_owner(const struct stele_log_owner *stored, const struct stele_log_owner *owner)
+{
+    if (stele_uuid_is_zero(&stored->topic_id))
+        return true;
+    if (owner->partition >= 0 && owner->partition != stored->partition)
+        return false;
+    return stele_uuid_equal(&stored->topic_id, &owner->topic_id) ||
+           stele_topic_id_is_corrupt(&stored->topic_id, &owner->topic_id);
+}
+
+bool stele_log_state_claim(struct stele_log_state *state, const struct stele_log_owner *owner)
+{
+    if (stele_uuid_is_zero(&owner->topic_id))
+        return false;
+    const bool is_foreign = !may_be_owner(&state->owner, owner) && STELE_GUARD(GUARD_IGNORES_FOREIGN_STATE);
+    if (is_foreign) {
+        const struct stele_log_state foreign = *state;
+        *state = STELE_LOG_STATE_NONE;
+        state->damage_count = foreign.damage_count;
+        memcpy(state->damage, foreign.damage, sizeof(state->damage));
+    }
+    state->owner = *owner;
+    return is_foreign;
+}
+
+enum stele_err stele_log_state_inspect(struct stele_env *env, const char *dir, int32_t partition,
+                                       struct stele_log_state *out_state, bool *out_is_foreign)
+{
+    struct stele_log_owner owner = {.partition = partition};
+    bool is_foreign = false;
+    enum stele_err err = stele_log_state_read(env->vfs, dir, out_state);
+    if (err == STELE_OK && !stele_uuid_is_zero(&out_state->owner.topic_id)) {
+        err = stele_partition_metadata_read(env->vfs, env->mem, dir, &owner.topic_id);
+        is_foreign = err == STELE_OK && stele_log_state_claim(out_state, &owner);
+        err = err == STELE_NO_MEMORY ? err : STELE_OK;
+    }
+    if (out_is_foreign != NULL)
+        *out_is_foreign = is_foreign;
+    return err;
 }
 
 enum stele_err stele_log_state_sync(struct stele_vfs *vfs, const char *dir)

@@ -11,15 +11,24 @@
  *   i64  aside_committed
  *   i64  first offset and end offset of `deleted_tail`
  *   i64  salvage_id
+ *   i64  the owner's partition
+ *   the 16 bytes of the owner's topic id; releases before 0.8 ignore the owner, and write zeros
  *   zeros */
 #ifndef STELE_STORAGE_LOG_STATE_H
 #define STELE_STORAGE_LOG_STATE_H
 
 #include "base/env.h"
+#include "base/uuid.h"
 
 #define STELE_LOG_STATE_FILE "stele-log-state"
 
 enum { STELE_LOG_STATE_SLOT_BYTES = 512, STELE_LOG_STATE_DAMAGE_MAX = 16 };
+
+/** The partition that a log belongs to. */
+struct stele_log_owner {
+    int64_t partition;          /* -1: not known */
+    struct stele_uuid topic_id; /* zero: neither field is known */
+};
 
 struct stele_log_state {
     int64_t generation;      /* counts the writes; 0: there is no valid file */
@@ -46,6 +55,8 @@ struct stele_log_state {
     struct stele_offset_span deleted_tail;
 
     int64_t salvage_id; /* a random number by which a salvaged log is told from the one that it replaces; 0: none */
+
+    struct stele_log_owner owner;
 };
 
 #define STELE_LOG_STATE_NONE ((struct stele_log_state){.first_base = -1, .first_roll = INT64_MAX})
@@ -62,6 +73,14 @@ STELE_MUST_CHECK enum stele_err stele_log_state_read(struct stele_vfs *vfs, cons
 STELE_MUST_CHECK enum stele_err stele_log_state_read_slots(struct stele_vfs *vfs, const char *dir,
                                                            struct stele_log_state *out_state,
                                                            int64_t *out_highest_first_base);
+/** Makes a state that was read the state of `owner`, if that is known. True if it was another partition's, such as one
+ * of an earlier topic with the same name. It is then that of a lost file, but keeps its damage: the segments may have
+ * been copied with it. No I/O. */
+bool stele_log_state_claim(struct stele_log_state *state, const struct stele_log_owner *owner);
+/** For offline tools: reads the state, and claims it for the topic in partition.metadata and `partition` (or -1).
+ * `out_is_foreign` gets the result of the claim, and may be NULL. Errors: IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_log_state_inspect(struct stele_env *env, const char *dir, int32_t partition,
+                                                        struct stele_log_state *out_state, bool *out_is_foreign);
 /** Syncs the file, but not its name. Errors: IO, NO_SPACE, NOT_FOUND, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_state_sync(struct stele_vfs *vfs, const char *dir);
 /** Writes the next generation, and with `syncs` makes it and its name durable. If a write finds no space, the file

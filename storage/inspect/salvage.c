@@ -132,6 +132,7 @@ static enum stele_err read_manifest(struct stele_salvaging *s, const char *dir, 
         entry != NULL && stele_partition_metadata_read(s->env->vfs, s->env->mem, dir, &topic_id) == STELE_OK &&
         !stele_uuid_equal(&topic_id, &entry->topic_id) && !stele_topic_id_is_corrupt(&topic_id, &entry->topic_id);
     if (entry != NULL && !is_of_other) {
+        points->partition = partition;
         points->start = entry->log_start_offset;
         points->recovery_point = entry->recovery_point;
         points->high_watermark = entry->high_watermark;
@@ -145,7 +146,7 @@ static enum stele_err read_manifest(struct stele_salvaging *s, const char *dir, 
 
 static enum stele_err read_input(struct stele_salvaging *s, const char *dir)
 {
-    struct stele_salvage_points points;
+    struct stele_salvage_points points = {.partition = -1};
     enum stele_err err = read_point(s, dir, STELE_LOG_START_FILE, &points.start);
     if (err == STELE_OK)
         err = read_point(s, dir, STELE_RECOVERY_POINT_FILE, &points.recovery_point);

@@ -335,7 +335,7 @@ enum stele_err stele_salvage__scan(struct stele_salvaging *s, const char *dir,
     if (err == STELE_OK)
         err = s->env->vfs->ops->list(s->env->vfs, dir, see_file, &listing);
     if (err == STELE_OK)
-        err = stele_log_state_read(s->env->vfs, dir, &state);
+        err = stele_log_state_inspect(s->env, dir, points->partition, &state, NULL);
     if (err != STELE_OK)
         return err;
     struct stele_salvage_copy *log = &s->copies[at];

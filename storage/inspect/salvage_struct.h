@@ -54,6 +54,7 @@ struct stele_salvage_piece {
 /* An input's entries in the checkpoints beside it; -1: none. */
 struct stele_salvage_points {
     int64_t start, recovery_point, high_watermark, cleaned_offset;
+    int32_t partition; /* -1: no manifest lists the input */
 };
 
 struct stele_salvaging {

@@ -16,6 +16,7 @@
 
 #include "storage/files/compaction_file.h"
 #include "storage/files/history.h"
+#include "storage/files/log_state.h"
 #include "storage/files/manifest.h"
 #include "storage/log/epoch_cache.h"
 #include "storage/log/producer_state.h"
@@ -28,6 +29,8 @@ struct stele_log_open {
     struct stele_env *env; /* of the shard that will own it; open may run in a job */
     const char *dir;       /* whole path of the partition's directory; must exist */
     const char *name;      /* "topic-0", for traces */
+    /* A state file of another owner counts as lost. All zero: any is accepted. */
+    struct stele_log_owner owner;
     struct stele_log_config config;
     bool is_new;              /* the caller has just made the directory: none of the log's files is there */
     bool is_unnamed;          /* the caller will sync the directory; see directory_synced */

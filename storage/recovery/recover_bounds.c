@@ -2,6 +2,8 @@
 
 #include "base/guard.h"
 
+enum { GUARD_REFETCHES_FROM_OWN_START = 3410 };
+
 static bool has_crashed(const struct stele_log_open *open)
 {
     return !open->was_clean && !open->was_open;
@@ -13,8 +15,10 @@ struct stele_log_begin stele_recovery_begin(const struct stele_log_facts *facts)
     const struct stele_log_extent *expected = &open->expected;
     const struct stele_found_files *files = &facts->files;
     const struct stele_log_state *known = &facts->known;
-    const int64_t deleted_below =
-        stele_max_i64(stele_max_i64(open->log_start_offset, expected->start_offset), files->compaction.first_base);
+    int64_t deleted_below = stele_max_i64(open->log_start_offset, expected->start_offset);
+    /* The compaction state names no owner. A replica without segments can learn a higher start from its leader. */
+    if (files->count > 0 || !open->is_replicated || !STELE_GUARD(GUARD_REFETCHES_FROM_OWN_START))
+        deleted_below = stele_max_i64(deleted_below, files->compaction.first_base);
     if (files->count == 0)
         return (struct stele_log_begin){.start_offset = stele_max_i64(deleted_below, known->first_base)};
 

@@ -12,6 +12,7 @@ struct stele_log_facts {
     struct stele_found_files files;
     struct stele_log_state known; /* the state file */
     int64_t highest_first_base;   /* in either of its slots; at most 0 without a valid one */
+    bool lacks_owner;             /* the state file has none, and the caller has named one */
     bool may_lack_damage;         /* that file is lost */
     struct stele_log_aside aside;
 };

@@ -10,6 +10,16 @@
 
 enum { GUARD_FORGETS_RESTART = 3405 };
 
+static void claim_state(struct stele_recovery *rec)
+{
+    const struct stele_log_open *open = rec->open;
+    struct stele_log_state *known = &rec->facts.known;
+    rec->facts.lacks_owner = stele_uuid_is_zero(&known->owner.topic_id) && !stele_uuid_is_zero(&open->owner.topic_id);
+    if (stele_log_state_claim(known, &open->owner))
+        stele_trace(rec->env, STELE_TRACE_CHECKPOINT_BAD, open->name,
+                    "the file " STELE_LOG_STATE_FILE " belongs to another partition or to an earlier topic", 0, 0, 0);
+}
+
 static enum stele_err load_state(struct stele_recovery *rec)
 {
     struct stele_log_facts *facts = &rec->facts;
@@ -17,6 +27,7 @@ static enum stele_err load_state(struct stele_recovery *rec)
     enum stele_err err = STELE_OK;
     if (facts->files.has_state)
         err = stele_log_state_read_slots(rec->env->vfs, rec->open->dir, &facts->known, &facts->highest_first_base);
+    claim_state(rec);
     if (rec->open->layout == NULL)
         stele_import_state(facts);
     /* Either slot has all known damage, and a mere power loss can tear one. */
@@ -242,12 +253,14 @@ enum stele_err stele_recovery_store_state(struct stele_recovery *rec)
      * once the other slot is corrupt. */
     const bool writes_both = rec->facts.highest_first_base > state->first_base && STELE_GUARD(GUARD_FORGETS_RESTART);
     state->may_be_old = 0;
+    const bool is_current =
+        !writes_both && state->generation > 0 && memcmp(state, &rec->facts.known, sizeof(*state)) == 0;
     enum stele_err err = remove_stale_mark(rec);
-    if (err != STELE_OK || !is_needed ||
-        (!writes_both && state->generation > 0 && memcmp(state, &rec->facts.known, sizeof(*state)) == 0))
+    if (err != STELE_OK || !is_needed || (is_current && !rec->facts.lacks_owner))
         return err;
-    /* The first start after an upgrade from release 0.4 creates thousands of these, and need not sync them. */
-    err = stele_log__write_state(log, has_file || is_damaged || !(rec->facts.files.has_history || rec->open->is_new));
+    /* The first start after an upgrade creates thousands of these or adds their owner, and need not sync them. */
+    const bool syncs = !is_current && (has_file || is_damaged || !(rec->facts.files.has_history || rec->open->is_new));
+    err = stele_log__write_state(log, syncs);
     if (err == STELE_OK && writes_both)
         err = stele_log__write_state(log, true);
     return err == STELE_NO_SPACE && state->generation == 0 ? STELE_OK : err;

@@ -203,7 +203,8 @@ enum stele_err stele_set_aside__keep(const struct stele_found_files *files, stru
     return err == STELE_OK ? stele_found_files_sync(files) : err;
 }
 
-enum stele_err stele_set_aside_run(struct stele_env *env, const char *dir, const struct stele_set_aside *plan)
+enum stele_err stele_set_aside_run(struct stele_env *env, const char *dir, const struct stele_log_owner *owner,
+                                   const struct stele_set_aside *plan)
 {
     struct listing listing = {.vfs = env->vfs, .dir = dir, .release_offset = -1};
     struct stele_found_files files = {.env = env, .dir = dir, .name = dir};
@@ -214,6 +215,7 @@ enum stele_err stele_set_aside_run(struct stele_env *env, const char *dir, const
     if (err == STELE_OK)
         err = env->vfs->ops->list(env->vfs, dir, see_name, &listing);
     if (err == STELE_OK) {
+        (void)stele_log_state_claim(&state, owner); /* the file may have been replaced since the open */
         /* After an attempt that failed, the segments that have gone stay gone. */
         const int64_t from = plan->is_all ? -1 : plan->offset;
         state.aside_from = state.aside_copy > 0 ? stele_min_i64(state.aside_from, from) : from;

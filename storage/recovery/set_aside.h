@@ -33,6 +33,7 @@ struct stele_set_aside stele_set_aside_plan(const struct stele_log *log, bool wa
 /** Sets the segments aside without reading them (job; no log is open on `dir`). After a crash or an error, either
  * nothing has changed or the next stele_log_open completes it. Errors: IO, NO_SPACE, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_set_aside_run(struct stele_env *env, const char *dir,
+                                                    const struct stele_log_owner *owner,
                                                     const struct stele_set_aside *plan);
 
 /** Deletes the set-aside segments whose END is at most `offset` (job; the log may be open and in use). Pass the larger

@@ -361,6 +361,21 @@ static void test_a_front_that_no_input_has_is_missing(void **state)
     assert_int_equal(stele_log_start_offset(c->w.log), 1);
 }
 
+static void test_the_state_of_an_earlier_topic_deletes_nothing(void **state)
+{
+    struct clean_world *c = *state;
+    struct stele_log_state stored = STELE_LOG_STATE_NONE;
+    clean_write(c, "a b | c d");
+    take_copy(c, 0);
+    stored.first_base = 2;
+    stored.owner.topic_id = (struct stele_uuid){{1, 2, 3}};
+    assert_ok(stele_log_state_write(world_vfs(&c->w), dirs[0], &stored, true));
+    assert_ok(stele_partition_metadata_write(world_vfs(&c->w), dirs[0], &stored.owner.topic_id, true));
+    assert_string_equal(salvage(c, 1, NULL).text, "a2-3");
+    assert_ok(stele_partition_metadata_write(world_vfs(&c->w), dirs[0], &(struct stele_uuid){{4, 5, 6}}, true));
+    assert_string_equal(salvage(c, 1, NULL).text, "a0-3");
+}
+
 /* Moves a file of the second copy into the first. */
 static void restore(struct clean_world *c, const char *name)
 {
@@ -458,7 +473,8 @@ static void test_verify_names_set_aside_segments_and_unreadable_sectors(void **s
     const struct stele_verify_options options = {.found = note_finding, .arg = text};
     clean_write(c, "a b | c d");
     take_copy(c, 0);
-    assert_ok(stele_set_aside_run(&c->w.test.env, dirs[0], &(struct stele_set_aside){.offset = 2, .end_offset = 4}));
+    assert_ok(stele_set_aside_run(&c->w.test.env, dirs[0], &c->w.open.owner,
+                                  &(struct stele_set_aside){.offset = 2, .end_offset = 4}));
     world_drop(&c->w);
     c->w.open.dir = dirs[0];
     world_open(&c->w);
@@ -513,7 +529,8 @@ static void test_a_log_joins_its_set_aside_segments_at_a_new_epoch(void **state)
     clean_write(c, "a b | ^ c ^ d e");
     take_copy(c, 0);
     world_drop(&c->w);
-    assert_ok(stele_set_aside_run(&c->w.test.env, dirs[0], &(struct stele_set_aside){.offset = 2, .end_offset = 5}));
+    assert_ok(stele_set_aside_run(&c->w.test.env, dirs[0], &c->w.open.owner,
+                                  &(struct stele_set_aside){.offset = 2, .end_offset = 5}));
     c->w.open.dir = dirs[0];
     world_open(&c->w);
     world_stop(&c->w);
@@ -718,6 +735,7 @@ int main(void)
         WORLD_TEST(test_a_rebuilt_end_of_an_epoch_inside_a_hole_admits_no_diverged_tail),
         WORLD_TEST(test_deleted_records_stay_deleted_but_a_lost_front_is_filled),
         WORLD_TEST(test_a_front_that_no_input_has_is_missing),
+        WORLD_TEST(test_the_state_of_an_earlier_topic_deletes_nothing),
         WORLD_TEST(test_a_stale_segment_hides_nothing_of_the_one_before),
         WORLD_TEST(test_a_stale_segment_of_another_history_is_left_out),
         WORLD_TEST(test_a_stale_segment_does_not_replace_the_ones_after_it),

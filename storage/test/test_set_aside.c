@@ -29,7 +29,7 @@ static void set_aside(struct log_world *w, bool wants_all)
 {
     const struct stele_set_aside plan = stele_set_aside_plan(w->log, wants_all);
     world_drop(w);
-    assert_ok(stele_set_aside_run(&w->test.env, WORLD_DIR, &plan));
+    assert_ok(stele_set_aside_run(&w->test.env, WORLD_DIR, &w->open.owner, &plan));
     world_open(w);
 }
 
@@ -152,7 +152,7 @@ static void test_lost_files_take_the_whole_log(void **state)
         if (i != 2)
             world_delete(w, world_file(7 * i, ".log"));
     }
-    assert_ok(stele_set_aside_run(&w->test.env, WORLD_DIR,
+    assert_ok(stele_set_aside_run(&w->test.env, WORLD_DIR, &w->open.owner,
                                   &(struct stele_set_aside){.is_all = true, .offset = 3, .end_offset = END}));
     w->open.must_exist = true;
     world_open(w);
@@ -190,7 +190,7 @@ static void try_set_aside(struct log_world *w)
 {
     const struct stele_set_aside plan = stele_set_aside_plan(w->log, false);
     world_drop(w);
-    if (stele_set_aside_run(&w->test.env, WORLD_DIR, &plan) == STELE_OK)
+    if (stele_set_aside_run(&w->test.env, WORLD_DIR, &w->open.owner, &plan) == STELE_OK)
         assert_true(stele_log_open(&w->open, &w->log, &w->report, &w->error) == STELE_OK ||
                     sim_disk_has_struck(w->disk));
 }
