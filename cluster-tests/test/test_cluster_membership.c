@@ -782,6 +782,32 @@ static void test_internal_topics_wait_for_a_removed_voter_that_is_starting(void 
     end();
 }
 
+/* Two voters and two brokers, but three nodes. */
+static void test_topics_wait_for_an_unregistered_voter_while_another_is_removed(void **state)
+{
+    static bool is_held;
+    const struct stele_request create = {
+        .header.api = STELE_API_CREATE_TOPIC,
+        .body.create_topic = {.name = "u", .partition_count = 3, .replication_factor = -1}};
+    (void)state;
+    begin_with_removed_node();
+    sim_net_set_tap(&cluster.world, &(struct sim_net_tap){.sent = hold_registration, .arg = &is_held});
+    start(others[0], ORIGINAL);
+    cluster_nodes_run(&cluster, SECOND_US / 2);
+    alter_voters(STELE_VOTER_ADD, others[0]);
+    alter_voters(STELE_VOTER_REMOVE, others[1]);
+    assert_true(is_held);
+    assert_null(stele_image_member_of(&control_of(controller)->mlog.image, others[0]));
+    assert_null(offsets_topic_after_first_use());
+    assert_int_equal(ask(&create)->body.create_topic.err, STELE_BROKER_NOT_AVAILABLE);
+    sim_net_set_tap(&cluster.world, &(struct sim_net_tap){.sent = NULL});
+    await_unfenced(others[0]);
+    create_internal_topics(3);
+    assert_ok(ask(&create)->body.create_topic.err);
+    expect_three_replicas("u", 3);
+    end();
+}
+
 static void test_internal_topics_do_not_wait_for_a_node_that_has_left(void **state)
 {
     (void)state;
@@ -816,6 +842,7 @@ int main(void)
         cmocka_unit_test(test_internal_topics_get_three_replicas_while_a_voter_is_removed),
         cmocka_unit_test(test_topics_get_three_replicas_during_a_readmission),
         cmocka_unit_test(test_internal_topics_wait_for_a_removed_voter_that_is_starting),
+        cmocka_unit_test(test_topics_wait_for_an_unregistered_voter_while_another_is_removed),
         cmocka_unit_test(test_internal_topics_do_not_wait_for_a_node_that_has_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,6 +14,8 @@
 
 #define DEFAULT_FACTOR "default.replication.factor"
 
+enum { GUARD_COUNTS_UNREGISTERED_VOTERS = 3411 };
+
 struct candidates {
     struct stele_placement_node *nodes;
     int32_t count, active_count;
@@ -169,9 +171,9 @@ static bool was_voter(const struct stele_quorum *quorum, int32_t node_id)
     return false;
 }
 
-/* Counts the voters, with those that are only briefly none. A readmission removes the voter before it adds the new
+/* The voters, with those that are only briefly none. A readmission removes the voter before it adds the new
  * disk. A removed voter that runs but has not registered yet will be a broker soon, which internal topics count. */
-static int32_t count_voters(const struct stele_topic_make *make)
+static struct stele_voters find_voters(const struct stele_topic_make *make)
 {
     const struct stele_metadata_log *mlog = make->active->mlog;
     const struct stele_quorum *quorum = &mlog->quorum;
@@ -188,7 +190,23 @@ static int32_t count_voters(const struct stele_topic_make *make)
         if ((is_readmitted || is_starting) && stele_voters_find_node(&voters, id) < 0)
             voters.keys[voters.count++] = observer->key;
     }
-    return voters.count;
+    return voters;
+}
+
+static int32_t count_voters(const struct stele_topic_make *make)
+{
+    return find_voters(make).count;
+}
+
+/* The voters that are about to register. Together with the brokers they are the cluster's nodes, and either group may
+ * lack one of the other. Only a quorum of fewer than three shows that all its voters run. */
+static int32_t count_starting(const struct stele_topic_make *make)
+{
+    const struct stele_voters voters = find_voters(make);
+    int32_t count = 0;
+    for (int32_t i = 0; i < voters.count; i++)
+        count += stele_image_member_of(&make->active->mlog->image, voters.keys[i].node_id) == NULL;
+    return voters.count < 3 && STELE_GUARD(GUARD_COUNTS_UNREGISTERED_VOTERS) ? count : 0;
 }
 
 /* Of a topic that grows it is that of its first partition; who comes and goes in a reassignment does not count. */
@@ -261,7 +279,7 @@ static enum stele_err check_factor(struct stele_topic_make *make, const struct c
                                    const char *setting)
 {
     int32_t factor = make->replication_factor, voters = count_voters(make) - candidates->controller_count;
-    const int32_t known = candidates->count + candidates->cordoned_count;
+    const int32_t known = candidates->count + candidates->cordoned_count + count_starting(make);
     int32_t count = voters < known ? known : voters;
     if (make->source != NULL && make->source->may_lower_factor) {
         const int64_t most = stele_min_i64(count - candidates->cordoned_count, STELE_REPLICAS_MAX);
@@ -303,7 +321,7 @@ static enum stele_err stripe(struct stele_topic_make *make, const struct stele_i
         return err;
     const char *setting = factor_setting(make);
     const bool follows_brokers = make->is_internal && make->replication_factor == -1 && candidates.controller_count > 0;
-    make->replication_factor = factor_of(make, topic, candidates.count);
+    make->replication_factor = factor_of(make, topic, candidates.count + count_starting(make));
     err = check_factor(make, &candidates, setting);
     if (err != STELE_OK)
         return err;
