@@ -7,6 +7,7 @@
 #include "host/disk/vfs_posix.h"
 #include "host/system/heap.h"
 #include "host/system/loop.h"
+#include "storage/files/log_state.h"
 #include "storage/inspect/salvage.h"
 
 #include <errno.h>
@@ -53,6 +54,16 @@ static void show_progress(void *arg, const char *dir, int64_t bytes_read)
         return;
     stele_format_size(bytes_read, size);
     stele_progress_show(&command->progress, "%s read; in %s", size, dir);
+}
+
+static void warn_of_foreign_state(void *arg, const char *dir)
+{
+    struct command *command = arg;
+    stele_progress_wipe(&command->progress);
+    stele_format_line(stderr,
+                      "stele log salvage: warning: %s/" STELE_LOG_STATE_FILE " belongs to another partition or to an "
+                      "earlier topic, and is ignored; the segments beside it are used",
+                      dir);
 }
 
 static void view_ranges(const cJSON *list, const char *title)
@@ -105,6 +116,7 @@ static int salvage(struct command *command, struct stele_env *env)
                                                   .output = command->line->is_dry_run ? NULL : command->paths[count],
                                                   .found = add_range,
                                                   .progress = show_progress,
+                                                  .ignored_state = warn_of_foreign_state,
                                                   .arg = command};
     struct stele_salvage_report report;
     struct stele_error error;

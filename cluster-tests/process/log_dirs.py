@@ -4,6 +4,8 @@ import shutil
 from harness import run_test, wait_for
 from harness.common import run
 
+SEGMENT_VALUES = [letter * 10000 for letter in "abcd"]  # each fills a segment
+
 
 def start_with(node, *directories, wait=True):
     node.settings["log.dirs"] = ",".join(map(str, directories))
@@ -148,28 +150,63 @@ def a_salvage_ignores_the_manifest_of_an_earlier_topic(cluster):
     assert records(cluster) == ["c", "d", "e"]
 
 
-def the_log_state_of_an_earlier_topic_deletes_nothing(cluster):
-    node, directory = cluster[1], cluster[1].data / "t-0"
-    values = [letter * 10000 for letter in "abcd"]
+def start_with_segments(cluster, *directories):
+    cluster[1].settings["log.retention.check.interval.ms"] = "100"
+    start_with(cluster[1], cluster[1].data, *directories)
+    fill_segments(cluster)
 
-    def fill():
-        cluster.stele("topic", "create", "t", "-p", 1, "-c", "segment.bytes=16384")
-        for value in values:
-            cluster.stele("produce", "t", "--compression", "none", stdin=value + "\n")
 
-    node.settings["log.retention.check.interval.ms"] = "100"
-    cluster.start()
-    fill()
-    cluster.stele("topic", "trim", "t/0", "--before", 2)
+def fill_segments(cluster):
+    cluster.stele("topic", "create", "t", "-p", 2, "-c", "segment.bytes=16384")
+    for at in range(2):
+        for value in SEGMENT_VALUES:
+            cluster.stele("produce", "t", "-p", at, "--compression", "none", stdin=value + "\n")
+
+
+def state_after_trim(cluster, directory):
+    cluster.stele("topic", "trim", directory.name.replace("-", "/"), "--before", 2)
     wait_for("the deletion of two segments", lambda: len(list(directory.glob("*.log"))) == 2)
-    earlier = (directory / "stele-log-state").read_bytes()
-    cluster.stele("topic", "delete", "t")
-    fill()
+    return (directory / "stele-log-state").read_bytes()
+
+
+def check_salvage_ignores_state(cluster, *inputs):
+    done = run(cluster.programs / "stele", "log", "salvage", *inputs, "--dry-run", "-o", "json")
+    assert json.loads(done.stdout)["log_start_offset"] == 0 and f"{inputs[0]}/stele-log-state" in done.stderr, done
+
+
+def check_state_is_ignored(cluster, directory, state):
+    node, intact, copy = cluster[1], cluster.work / "intact", cluster.work / "copy"
     node.stop()
-    (directory / "stele-log-state").write_bytes(earlier)
-    assert "an earlier topic" in run(cluster.programs / "stele", "dump", "--verify", node.data, check=False).stdout
+    shutil.copytree(directory, intact)
+    (directory / "stele-log-state").write_bytes(state)
+    for _ in "with the topic id", "without it":
+        check_salvage_ignores_state(cluster, directory)
+        findings = run(cluster.programs / "stele", "dump", "--verify", directory.parent).stdout
+        assert f"leftover {directory}/stele-log-state" in findings, findings
+        (directory / "partition.metadata").unlink(missing_ok=True)
+    shutil.copytree(directory, copy)
     node.start()
-    assert records(cluster) == values and "an earlier topic" in node.log_text()
+    assert cluster.stele("consume", "t", "-p", 0, "--to", "end").stdout.split() == SEGMENT_VALUES
+    assert "an earlier topic" in node.log_text()
+    return copy, intact
+
+
+def the_log_state_of_an_earlier_topic_deletes_nothing(cluster):
+    directory = cluster[1].data / "t-0"
+    start_with_segments(cluster)
+    state = state_after_trim(cluster, directory)
+    cluster.stele("topic", "delete", "t")
+    fill_segments(cluster)
+    copy, intact = check_state_is_ignored(cluster, directory, state)
+    check_salvage_ignores_state(cluster, copy, intact)  # only the second input has the topic id
+
+
+def the_log_state_of_a_moved_partition_deletes_nothing_of_another(cluster):
+    node, second = cluster[1], cluster.work / "second"
+    start_with_segments(cluster, second)
+    move(cluster, node, node.data)
+    move(cluster, node, second)
+    check_state_is_ignored(cluster, second / "t-0", state_after_trim(cluster, second / "t-1"))
 
 
 def the_first_directory_is_retired(cluster):
@@ -195,4 +232,5 @@ run_test(a_move_finds_a_base_offset_in_a_gap, size=1, start=False)
 run_test(a_salvage_that_leaves_records_out_says_so, size=1)
 run_test(a_salvage_ignores_the_manifest_of_an_earlier_topic, size=1)
 run_test(the_log_state_of_an_earlier_topic_deletes_nothing, size=1, start=False)
+run_test(the_log_state_of_a_moved_partition_deletes_nothing_of_another, size=1, start=False)
 run_test(the_first_directory_is_retired, start=False)

@@ -149,15 +149,17 @@ bool stele_log_state_claim(struct stele_log_state *state, const struct stele_log
     return is_foreign;
 }
 
-enum stele_err stele_log_state_inspect(struct stele_env *env, const char *dir, int32_t partition,
+enum stele_err stele_log_state_inspect(struct stele_env *env, const char *dir, struct stele_log_owner owner,
                                        struct stele_log_state *out_state, bool *out_is_foreign)
 {
-    struct stele_log_owner owner = {.partition = partition};
     bool is_foreign = false;
     enum stele_err err = stele_log_state_read(env->vfs, dir, out_state);
     if (err == STELE_OK && !stele_uuid_is_zero(&out_state->owner.topic_id)) {
-        err = stele_partition_metadata_read(env->vfs, env->mem, dir, &owner.topic_id);
-        is_foreign = err == STELE_OK && stele_log_state_claim(out_state, &owner);
+        struct stele_uuid topic_id;
+        err = stele_partition_metadata_read(env->vfs, env->mem, dir, &topic_id);
+        if (err == STELE_OK)
+            owner.topic_id = topic_id;
+        is_foreign = stele_log_state_claim(out_state, &owner);
         err = err == STELE_NO_MEMORY ? err : STELE_OK;
     }
     if (out_is_foreign != NULL)

@@ -77,10 +77,11 @@ STELE_MUST_CHECK enum stele_err stele_log_state_read_slots(struct stele_vfs *vfs
  * of an earlier topic with the same name. It is then that of a lost file, but keeps its damage: the segments may have
  * been copied with it. No I/O. */
 bool stele_log_state_claim(struct stele_log_state *state, const struct stele_log_owner *owner);
-/** For offline tools: reads the state, and claims it for the topic in partition.metadata and `partition` (or -1).
+/** For offline tools: reads the state, and claims it for `owner`, whose topic id a valid partition.metadata overrides.
  * `out_is_foreign` gets the result of the claim, and may be NULL. Errors: IO, NO_MEMORY. */
-STELE_MUST_CHECK enum stele_err stele_log_state_inspect(struct stele_env *env, const char *dir, int32_t partition,
-                                                        struct stele_log_state *out_state, bool *out_is_foreign);
+STELE_MUST_CHECK enum stele_err stele_log_state_inspect(struct stele_env *env, const char *dir,
+                                                        struct stele_log_owner owner, struct stele_log_state *out_state,
+                                                        bool *out_is_foreign);
 /** Syncs the file, but not its name. Errors: IO, NO_SPACE, NOT_FOUND, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_state_sync(struct stele_vfs *vfs, const char *dir);
 /** Writes the next generation, and with `syncs` makes it and its name durable. If a write finds no space, the file

@@ -132,7 +132,9 @@ static enum stele_err read_manifest(struct stele_salvaging *s, const char *dir, 
         entry != NULL && stele_partition_metadata_read(s->env->vfs, s->env->mem, dir, &topic_id) == STELE_OK &&
         !stele_uuid_equal(&topic_id, &entry->topic_id) && !stele_topic_id_is_corrupt(&topic_id, &entry->topic_id);
     if (entry != NULL && !is_of_other) {
-        points->partition = partition;
+        points->owner.partition = partition;
+        if (!stele_uuid_is_zero(&entry->topic_id))
+            points->owner.topic_id = entry->topic_id;
         points->start = entry->log_start_offset;
         points->recovery_point = entry->recovery_point;
         points->high_watermark = entry->high_watermark;
@@ -144,9 +146,10 @@ static enum stele_err read_manifest(struct stele_salvaging *s, const char *dir, 
     return err == STELE_NO_MEMORY ? err : STELE_OK;
 }
 
-static enum stele_err read_input(struct stele_salvaging *s, const char *dir)
+static enum stele_err read_input(struct stele_salvaging *s, const char *dir, const struct identity *identity)
 {
-    struct stele_salvage_points points = {.partition = -1};
+    /* A name alone does not tell the partition: a copy may be called "backup-2024". */
+    struct stele_salvage_points points = {.owner = {.partition = -1, .topic_id = identity->topic_id}};
     enum stele_err err = read_point(s, dir, STELE_LOG_START_FILE, &points.start);
     if (err == STELE_OK)
         err = read_point(s, dir, STELE_RECOVERY_POINT_FILE, &points.recovery_point);
@@ -394,7 +397,7 @@ static enum stele_err salvage(struct stele_salvaging *s)
         err = check_input(s, options->inputs[i], &identity);
     for (int i = 0; i < options->input_count && err == STELE_OK; i++) {
         const int segment_count = s->segment_count;
-        err = read_input(s, options->inputs[i]);
+        err = read_input(s, options->inputs[i], &identity);
         if (err == STELE_OK && s->segment_count == segment_count)
             err = stele_error_set(s->error, STELE_NOT_FOUND,
                                   "%.300s has no segments: name a partition's directory, or leave it out",

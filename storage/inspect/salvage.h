@@ -42,6 +42,8 @@ struct stele_salvage_options {
     /* Called before anything is written. The COPIED and MISSING ranges ascend, and cover the log. */
     void (*found)(void *arg, const struct stele_salvage_range *range);
     void (*progress)(void *arg, const char *dir, int64_t bytes_read); /* may be NULL */
+    /* Called for an input whose state file is another partition's; may be NULL. */
+    void (*ignored_state)(void *arg, const char *dir);
     void *arg;
 };
 

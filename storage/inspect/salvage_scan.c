@@ -330,14 +330,17 @@ enum stele_err stele_salvage__scan(struct stele_salvaging *s, const char *dir,
     struct listing listing = {.s = s, .dir = dir, .first_copy = s->copy_count};
     const int first_segment = s->segment_count;
     struct stele_log_state state = STELE_LOG_STATE_NONE;
+    bool is_foreign = false;
     int at = 0;
     enum stele_err err = find_copy(&listing, 0, &at);
     if (err == STELE_OK)
         err = s->env->vfs->ops->list(s->env->vfs, dir, see_file, &listing);
     if (err == STELE_OK)
-        err = stele_log_state_inspect(s->env, dir, points->partition, &state, NULL);
+        err = stele_log_state_inspect(s->env, dir, points->owner, &state, &is_foreign);
     if (err != STELE_OK)
         return err;
+    if (is_foreign && s->options->ignored_state != NULL)
+        s->options->ignored_state(s->options->arg, dir);
     struct stele_salvage_copy *log = &s->copies[at];
     log->start = stele_max_i64(stele_max_i64(points->start, state.first_base), 0);
     log->recovery_point = points->recovery_point;

@@ -4,6 +4,7 @@
 #define STELE_STORAGE_SALVAGE_STRUCT_H
 
 #include "storage/files/compaction_file.h"
+#include "storage/files/log_state.h"
 #include "storage/inspect/salvage.h"
 #include "storage/log/epoch_cache.h"
 #include "storage/segment/scan.h"
@@ -54,7 +55,7 @@ struct stele_salvage_piece {
 /* An input's entries in the checkpoints beside it; -1: none. */
 struct stele_salvage_points {
     int64_t start, recovery_point, high_watermark, cleaned_offset;
-    int32_t partition; /* -1: no manifest lists the input */
+    struct stele_log_owner owner; /* by the manifest, or else by the other inputs */
 };
 
 struct stele_salvaging {

@@ -205,9 +205,9 @@ static enum stele_err check_log_state(struct stele_verifying *v)
     if (err != STELE_OK || stat.bytes == 0)
         return err == STELE_NOT_FOUND ? STELE_OK : err;
     bool is_foreign = false;
-    err = stele_log_state_inspect(v->env, v->dir, v->entry != NULL ? v->entry->partition : -1, &state, &is_foreign);
-    if (is_foreign)
-        stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1,
+    err = stele_log_state_inspect(v->env, v->dir, stele_verify__owner(v), &state, &is_foreign);
+    if (is_foreign) /* also in an intact directory that was given another topic's id, for example for Kafka */
+        stele_verify__found(v, STELE_FINDING_CRASH, path, -1,
                             "the file belongs to another partition or to an earlier topic; the next start rebuilds it");
     else if (err == STELE_OK && (state.generation == 0 || state.may_be_old))
         stele_verify__found(v, v->is_clean ? STELE_FINDING_DAMAGE : STELE_FINDING_CRASH, path, -1,

@@ -12,7 +12,7 @@ enum stele_err stele_verify__compaction_load(struct stele_verifying *v)
     v->compaction = (struct stele_compaction_file){.segments = NULL};
     enum stele_err err = stele_path_join(path, v->dir, STELE_COMPACTION_FILE);
     if (err == STELE_OK)
-        err = stele_log_state_inspect(v->env, v->dir, v->entry != NULL ? v->entry->partition : -1, &state, NULL);
+        err = stele_log_state_inspect(v->env, v->dir, stele_verify__owner(v), &state, NULL);
     if (err == STELE_OK)
         err = stele_compaction_file_read(v->env, v->dir, &v->compaction);
     if (err != STELE_OK && err != STELE_NOT_FOUND && err != STELE_CORRUPT)

@@ -68,6 +68,13 @@ void stele_verify__points_of(struct stele_verifying *v, const char *topic, int32
                                 v->entry != NULL ? v->entry->high_watermark : v->point[STELE_POINT_HIGH_WATERMARK]);
 }
 
+struct stele_log_owner stele_verify__owner(const struct stele_verifying *v)
+{
+    if (v->entry == NULL)
+        return (struct stele_log_owner){.partition = -1};
+    return (struct stele_log_owner){v->entry->partition, v->entry->topic_id};
+}
+
 static void tell(struct stele_verifying *v, enum stele_verify_point point, const char *what, int64_t other)
 {
     char path[STELE_PATH_BYTES];

@@ -6,6 +6,7 @@
 
 #include "storage/files/checkpoint.h"
 #include "storage/files/compaction_file.h"
+#include "storage/files/log_state.h"
 #include "storage/files/manifest.h"
 #include "storage/inspect/file_window.h"
 #include "storage/inspect/verify.h"
@@ -145,6 +146,8 @@ bool stele_verify__is_gap(const struct stele_verifying *v, int at);
 /* verify_points.c */
 STELE_MUST_CHECK enum stele_err stele_verify__points_load(struct stele_verifying *v, const char *dir);
 void stele_verify__points_of(struct stele_verifying *v, const char *topic, int32_t partition);
+/** The partition that is being read, as far as the manifest lists it. */
+struct stele_log_owner stele_verify__owner(const struct stele_verifying *v);
 void stele_verify__points_compare(struct stele_verifying *v);
 void stele_verify__points_missing(struct stele_verifying *v, const char *topic);
 /** Entries of partitions that are not in the directory. */

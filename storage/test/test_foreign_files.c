@@ -3,6 +3,7 @@
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/deletion_mark.h"
+#include "storage/inspect/verify.h"
 #include "storage/recovery/set_aside.h"
 #include "storage/test/compacted_world.h"
 
@@ -115,15 +116,30 @@ static void fill_with_foreign_state(struct log_world *w)
     sim_disk_free(other);
 }
 
+static void count_state_finding(void *arg, const struct stele_finding *finding)
+{
+    assert_int_equal(finding->kind, STELE_FINDING_CRASH);
+    *(int *)arg += strstr(finding->path, STELE_LOG_STATE_FILE) != NULL;
+}
+
+static int count_leftover_states(struct log_world *w)
+{
+    int count = 0;
+    const struct stele_verify_options options = {.found = count_state_finding, .arg = &count};
+    struct stele_verify_report report;
+    assert_ok(stele_verify(&w->test.env, WORLD_DIR, &options, &report));
+    return count;
+}
+
 static void test_verify_reports_the_state_until_a_start_replaces_it(void **state)
 {
     struct log_world *w = *state;
     fill_with_foreign_state(w);
     assert_ok(stele_partition_metadata_write(world_vfs(w), WORLD_DIR, &own.topic_id, true));
-    assert_int_equal(world_verify(w, false), 1);
+    assert_int_equal(count_leftover_states(w), 1);
     world_open(w);
     world_stop(w);
-    assert_int_equal(world_verify(w, true), 0);
+    assert_int_equal(count_leftover_states(w), 0);
 }
 
 static void test_a_set_aside_writes_a_state_of_its_own(void **state)
