@@ -5,9 +5,12 @@
 #include "replication/placement.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "base/sort.h"
 
 #include <string.h>
+
+enum { GUARD_COUNTS_BROKERS = 687, GUARD_COUNTS_UNREGISTERED_VOTERS = 3411 };
 
 static int node_compare(const void *left, const void *right)
 {
@@ -158,4 +161,25 @@ enum stele_err stele_placement_check(const struct stele_placement_node *nodes, i
 int32_t stele_default_replication_factor(int32_t voter_count)
 {
     return (int32_t)stele_max_i64(1, stele_min_i64(3, voter_count));
+}
+
+/* The nodes that can take a replica now or soon. Only a quorum of fewer than three shows that all its voters run. */
+static int32_t count_usable(const struct stele_node_counts *counts)
+{
+    const bool do_voters_run = counts->voters < 3 && STELE_GUARD(GUARD_COUNTS_UNREGISTERED_VOTERS);
+    return counts->brokers + (do_voters_run ? counts->unregistered : 0);
+}
+
+/* Nobody chooses the moment at which an internal topic is created. For any topic, two voters beside a third node are a
+ * quorum of three that is being repaired. */
+int32_t stele_node_counts_factor(const struct stele_node_counts *counts, bool is_internal)
+{
+    const bool counts_brokers = (is_internal || counts->voters > 1) && STELE_GUARD(GUARD_COUNTS_BROKERS);
+    const int32_t usable = counts_brokers ? count_usable(counts) : 0;
+    return stele_default_replication_factor((int32_t)stele_max_i64(counts->voters, usable));
+}
+
+int32_t stele_node_counts_expected(const struct stele_node_counts *counts)
+{
+    return (int32_t)stele_max_i64(counts->voters - counts->controllers, count_usable(counts) + counts->cordoned);
 }

@@ -59,4 +59,18 @@ STELE_MUST_CHECK enum stele_err stele_placement_check(const struct stele_placeme
 /** What a topic gets that does not say: three replicas, or as many as there are voters. */
 int32_t stele_default_replication_factor(int32_t voter_count);
 
+/** The nodes of a cluster. A voter need not have registered, and a registered node need not vote. */
+struct stele_node_counts {
+    int32_t voters;       /* at least 1 */
+    int32_t unregistered; /* of the voters; their roles are not known yet */
+    /* Each registered node is one of these. */
+    int32_t brokers, cordoned, controllers;
+};
+
+/** The default replication factor: the number of voters, or of brokers and unregistered voters if that is higher, and
+ * at most 3. With one voter, it is 1 unless the topic is internal. */
+int32_t stele_node_counts_factor(const struct stele_node_counts *counts, bool is_internal);
+/** How many brokers a topic may wait for, including cordoned ones. */
+int32_t stele_node_counts_expected(const struct stele_node_counts *counts);
+
 #endif

@@ -711,10 +711,8 @@ static bool is_readmitting(struct cluster_nodes *unused)
     return stele_quorum_voters(&control_of(controller)->mlog.quorum)->count == 2;
 }
 
-static void test_topics_get_three_replicas_during_a_readmission(void **state)
+static enum stele_err create_during_readmission(void)
 {
-    (void)state;
-    begin(1, everywhere, 3, "2");
     kill_node(others[0], SIM_DEATH_KILL);
     sim_server_wipe(server_of(others[0]));
     start(others[0], ORIGINAL);
@@ -727,11 +725,29 @@ static void test_topics_get_three_replicas_during_a_readmission(void **state)
         &(struct stele_request){.header.api = STELE_API_ALTER_VOTERS,
                                 .body.alter_voters = {.change = STELE_VOTER_READMIT, .node_id = others[0]}});
     cluster_nodes_until(&cluster, is_readmitting, "the old disk is removed");
-    assert_ok(
-        ask(&(struct stele_request){.header.api = STELE_API_CREATE_TOPIC,
-                                    .body.create_topic = {.name = "u", .partition_count = 3, .replication_factor = -1}})
-            ->body.create_topic.err);
+    const struct stele_request create = {
+        .header.api = STELE_API_CREATE_TOPIC,
+        .body.create_topic = {.name = "u", .partition_count = 3, .replication_factor = -1}};
+    return ask(&create)->body.create_topic.err;
+}
+
+static void test_topics_get_three_replicas_during_a_readmission(void **state)
+{
+    (void)state;
+    begin(1, everywhere, 3, "2");
+    assert_ok(create_during_readmission());
     expect_three_replicas("u", 3);
+    end();
+}
+
+static void test_a_readmission_does_not_lower_the_default_beside_a_cordon(void **state)
+{
+    char subject[16];
+    (void)state;
+    begin(1, everywhere, 3, "2");
+    (void)snprintf(subject, sizeof(subject), "%d", (int)others[1]);
+    assert_ok(alter(STELE_SUBJECT_NODE, subject, "cordoned.log.dirs", "*"));
+    assert_int_equal(create_during_readmission(), STELE_INVALID_REPLICATION_FACTOR);
     end();
 }
 
@@ -841,6 +857,7 @@ int main(void)
         cmocka_unit_test(test_topics_are_created_while_a_node_is_stopped),
         cmocka_unit_test(test_internal_topics_get_three_replicas_while_a_voter_is_removed),
         cmocka_unit_test(test_topics_get_three_replicas_during_a_readmission),
+        cmocka_unit_test(test_a_readmission_does_not_lower_the_default_beside_a_cordon),
         cmocka_unit_test(test_internal_topics_wait_for_a_removed_voter_that_is_starting),
         cmocka_unit_test(test_topics_wait_for_an_unregistered_voter_while_another_is_removed),
         cmocka_unit_test(test_internal_topics_do_not_wait_for_a_node_that_has_left),

@@ -14,8 +14,6 @@
 
 #define DEFAULT_FACTOR "default.replication.factor"
 
-enum { GUARD_COUNTS_UNREGISTERED_VOTERS = 3411 };
-
 struct candidates {
     struct stele_placement_node *nodes;
     int32_t count, active_count;
@@ -193,40 +191,35 @@ static struct stele_voters find_voters(const struct stele_topic_make *make)
     return voters;
 }
 
-static int32_t count_voters(const struct stele_topic_make *make)
-{
-    return find_voters(make).count;
-}
-
-/* The voters that are about to register. Together with the brokers they are the cluster's nodes, and either group may
- * lack one of the other. Only a quorum of fewer than three shows that all its voters run. */
-static int32_t count_starting(const struct stele_topic_make *make)
+static struct stele_node_counts count_nodes(const struct stele_topic_make *make, const struct candidates *candidates)
 {
     const struct stele_voters voters = find_voters(make);
-    int32_t count = 0;
+    struct stele_node_counts counts = {.voters = voters.count,
+                                       .brokers = candidates->count,
+                                       .cordoned = candidates->cordoned_count,
+                                       .controllers = candidates->controller_count};
     for (int32_t i = 0; i < voters.count; i++)
-        count += stele_image_member_of(&make->active->mlog->image, voters.keys[i].node_id) == NULL;
-    return voters.count < 3 && STELE_GUARD(GUARD_COUNTS_UNREGISTERED_VOTERS) ? count : 0;
+        counts.unregistered += stele_image_member_of(&make->active->mlog->image, voters.keys[i].node_id) == NULL;
+    return counts;
 }
 
-/* Of a topic that grows it is that of its first partition; who comes and goes in a reassignment does not count. */
-static int32_t factor_of(const struct stele_topic_make *make, const struct stele_image_topic *topic, int32_t node_count)
+/* A topic that grows keeps the factor of its first partition, without the replicas that a reassignment removes. */
+static void inherit_factor(struct stele_topic_make *make, const struct stele_image_topic *topic)
 {
     if (topic != NULL && topic->partition_count > 0) {
         const struct stele_partition_state *state = &topic->partitions[0].state;
-        return state->replicas.count - state->removing.count;
+        make->replication_factor = state->replicas.count - state->removing.count;
     }
+}
+
+static int32_t factor_of(const struct stele_topic_make *make, const struct stele_node_counts *counts)
+{
     if (make->replication_factor != -1)
         return make->replication_factor;
     int64_t configured = stele_settings_int(make->active->node->settings, DEFAULT_FACTOR);
     if (configured != -1 && !make->is_internal)
         return (int32_t)configured;
-    const int32_t voters = count_voters(make);
-    /* Nobody chooses the moment at which an internal topic is created: a voter may just be removed for a readmission.
-     * For any topic, two voters beside a third broker are a quorum of three that is being repaired. */
-    const bool counts_nodes =
-        node_count > voters && (make->is_internal ? STELE_GUARD(687) : voters == 2 && STELE_GUARD(1500));
-    return stele_default_replication_factor(counts_nodes ? node_count : voters);
+    return stele_node_counts_factor(counts, make->is_internal);
 }
 
 /* The setting behind the requested factor; NULL: none. For auto-creation, a broker sends the setting's value. */
@@ -251,7 +244,8 @@ static void list_lower_factors(const struct stele_topic_make *make, const char *
             continue;
         const char *name = kind != NULL ? kind->replicas_setting : DEFAULT_FACTOR;
         const int64_t configured = stele_settings_int(make->active->node->settings, name);
-        const int64_t factor = configured != -1 ? configured : stele_default_replication_factor(count_voters(make));
+        const int64_t factor =
+            configured != -1 ? configured : stele_default_replication_factor(find_voters(make).count);
         if (factor > brokers || strcmp(name, setting) == 0)
             at += (size_t)snprintf(out + at, STELE_ERROR_TEXT_BYTES - at, " %s=%d", name, (int)brokers);
     }
@@ -275,12 +269,10 @@ static enum stele_err refuse_factor(struct stele_topic_make *make, const struct 
 }
 
 /* A voter that has not registered yet will do so before long, so a retry helps. */
-static enum stele_err check_factor(struct stele_topic_make *make, const struct candidates *candidates,
+static enum stele_err check_factor(struct stele_topic_make *make, const struct candidates *candidates, int32_t count,
                                    const char *setting)
 {
-    int32_t factor = make->replication_factor, voters = count_voters(make) - candidates->controller_count;
-    const int32_t known = candidates->count + candidates->cordoned_count + count_starting(make);
-    int32_t count = voters < known ? known : voters;
+    int32_t factor = make->replication_factor;
     if (make->source != NULL && make->source->may_lower_factor) {
         const int64_t most = stele_min_i64(count - candidates->cordoned_count, STELE_REPLICAS_MAX);
         make->replication_factor = factor = (int32_t)stele_max_i64(1, stele_min_i64(factor, most));
@@ -321,8 +313,10 @@ static enum stele_err stripe(struct stele_topic_make *make, const struct stele_i
         return err;
     const char *setting = factor_setting(make);
     const bool follows_brokers = make->is_internal && make->replication_factor == -1 && candidates.controller_count > 0;
-    make->replication_factor = factor_of(make, topic, candidates.count + count_starting(make));
-    err = check_factor(make, &candidates, setting);
+    const struct stele_node_counts counts = count_nodes(make, &candidates);
+    inherit_factor(make, topic);
+    make->replication_factor = factor_of(make, &counts);
+    err = check_factor(make, &candidates, stele_node_counts_expected(&counts), setting);
     if (err != STELE_OK)
         return err;
     if (follows_brokers && !make->validate_only &&
@@ -344,7 +338,6 @@ enum stele_err stele_topic_place(struct stele_topic_make *make, const struct ste
 {
     if (make->assignment_count == 0)
         return stripe(make, topic);
-    if (topic != NULL)
-        make->replication_factor = factor_of(make, topic, 0);
+    inherit_factor(make, topic);
     return place_as_assigned(make);
 }

@@ -203,9 +203,45 @@ static void test_defaults(void **state)
     }
 }
 
+/* Each of six nodes is a voter, registered, both, or absent. */
+static void test_the_default_factor_counts_each_node_once(void **state)
+{
+    (void)state;
+    for (unsigned voters = 1; voters < 64; voters++) {
+        for (unsigned registered = 0; registered < 64; registered++) {
+            const struct stele_node_counts counts = {.voters = __builtin_popcount(voters),
+                                                     .unregistered = __builtin_popcount(voters & ~registered),
+                                                     .brokers = __builtin_popcount(registered)};
+            const int nodes = __builtin_popcount(voters | registered), factor = nodes < 3 ? nodes : 3;
+            assert_int_equal(stele_node_counts_factor(&counts, true), factor);
+            assert_int_equal(stele_node_counts_factor(&counts, false), counts.voters == 1 ? 1 : factor);
+            assert_in_range(stele_node_counts_expected(&counts), factor, nodes);
+        }
+    }
+}
+
+static void test_the_counts_of_controllers_and_cordoned_nodes(void **state)
+{
+    (void)state;
+    static const struct {
+        struct stele_node_counts counts;
+        int32_t factor, expected;
+    } cases[] = {
+        {{.voters = 1, .controllers = 1, .brokers = 1}, 1, 1},
+        {{.voters = 1, .controllers = 1, .brokers = 4}, 3, 4},
+        {{.voters = 3, .controllers = 3, .brokers = 2}, 3, 2},
+        {{.voters = 3, .controllers = 2, .unregistered = 1, .brokers = 2}, 3, 2}, /* that voter may be down for good */
+        {{.voters = 2, .brokers = 2, .cordoned = 1}, 2, 3},
+    };
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        assert_int_equal(stele_node_counts_factor(&cases[i].counts, true), cases[i].factor);
+        assert_int_equal(stele_node_counts_expected(&cases[i].counts), cases[i].expected);
+    }
+}
+
 int main(void)
 {
-    struct CMUnitTest tests[STELE_ARRAY_LEN(LAYOUTS) + 4];
+    struct CMUnitTest tests[STELE_ARRAY_LEN(LAYOUTS) + 6];
     size_t count = 0;
     for (; count < STELE_ARRAY_LEN(LAYOUTS); count++) {
         tests[count] = (struct CMUnitTest){
@@ -215,5 +251,7 @@ int main(void)
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_continues);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_manual);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_defaults);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_the_default_factor_counts_each_node_once);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_the_counts_of_controllers_and_cordoned_nodes);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
