@@ -52,7 +52,7 @@ struct stele_salvage_piece {
     const struct stele_salvage_run *run;
 };
 
-/* An input's entries in the checkpoints beside it; -1: none. */
+/* What other files say about an input. The offsets are from the checkpoints beside it; -1: none. */
 struct stele_salvage_points {
     int64_t start, recovery_point, high_watermark, cleaned_offset;
     struct stele_log_owner owner; /* by the manifest, or else by the other inputs */

@@ -14,7 +14,7 @@
 
 enum stele_finding_kind {
     STELE_FINDING_DAMAGE, /* wrong bytes: exit 1 */
-    STELE_FINDING_CRASH,  /* what an unclean stop leaves; recovery mends it */
+    STELE_FINDING_CRASH,  /* a leftover, such as that of an unclean stop or a foreign state file: exit 0 */
 };
 
 struct stele_finding {
