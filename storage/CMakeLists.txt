@@ -37,6 +37,7 @@ stele_module(storage
         inspect/recent_growth.c
         inspect/salvage.c
         inspect/salvage_plan.c
+        inspect/salvage_points.c
         inspect/salvage_scan.c
         inspect/verify.c
         inspect/verify_compaction.c

@@ -56,14 +56,23 @@ static void show_progress(void *arg, const char *dir, int64_t bytes_read)
     stele_progress_show(&command->progress, "%s read; in %s", size, dir);
 }
 
-static void warn_of_foreign_state(void *arg, const char *dir)
+static void warn_of_ignored(void *arg, const char *dir, enum stele_salvage_ignored what)
 {
+    static const char *const texts[] = {
+        [STELE_SALVAGE_FOREIGN_STATE] =
+            "/" STELE_LOG_STATE_FILE
+            " belongs to another partition or to an earlier topic, and is ignored; the segments beside it are used",
+        [STELE_SALVAGE_FOREIGN_MANIFEST] =
+            " has another topic id in the manifest beside it, so the manifest and the checkpoints are ignored, and "
+            "trimmed records may return; copy those files from the same node again",
+        [STELE_SALVAGE_CONFLICTING_IDS] =
+            "/" STELE_LOG_STATE_FILE
+            " and the manifest have different topic ids, so both and the checkpoints are ignored, and trimmed records "
+            "may return; add the partition.metadata of any replica",
+    };
     struct command *command = arg;
     stele_progress_wipe(&command->progress);
-    stele_format_line(stderr,
-                      "stele log salvage: warning: %s/" STELE_LOG_STATE_FILE " belongs to another partition or to an "
-                      "earlier topic, and is ignored; the segments beside it are used",
-                      dir);
+    stele_format_line(stderr, "stele log salvage: warning: %s%s", dir, texts[what]);
 }
 
 static void view_ranges(const cJSON *list, const char *title)
@@ -116,7 +125,7 @@ static int salvage(struct command *command, struct stele_env *env)
                                                   .output = command->line->is_dry_run ? NULL : command->paths[count],
                                                   .found = add_range,
                                                   .progress = show_progress,
-                                                  .ignored_state = warn_of_foreign_state,
+                                                  .ignored = warn_of_ignored,
                                                   .arg = command};
     struct stele_salvage_report report;
     struct stele_error error;

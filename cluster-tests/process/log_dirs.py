@@ -137,17 +137,21 @@ def a_salvage_ignores_the_manifest_of_an_earlier_topic(cluster):
     cluster.stele("topic", "trim", "t/0", "--before", 2)
     node.stop()
     copy.mkdir()
-    shutil.copy(node.data / "stele-manifest", copy)
+    for path in node.data / "stele-manifest", *node.data.glob("*-offset-checkpoint"):
+        shutil.copy(path, copy)
     node.start()
     cluster.stele("topic", "delete", "t")
-    cluster.create_topic("t", 1)
-    for value in "cde":
-        cluster.stele("produce", "t", stdin=value + "\n")
+    fill_segments(cluster)
     node.stop()
-    (node.data / "t-0").rename(copy / "t-0")
-    run(cluster.programs / "stele", "log", "salvage", copy / "t-0", "--to", node.data / "t-0")
+    directory = (node.data / "t-0").rename(copy / "t-0")
+    intact = shutil.copytree(directory, cluster.work / "intact")
+    run(cluster.programs / "stele", "log", "salvage", directory, "--to", node.data / "t-0")
     node.start()
-    assert records(cluster) == ["c", "d", "e"]
+    assert cluster.stele("consume", "t", "-p", 0, "--to", "end").stdout.split() == SEGMENT_VALUES
+    assert "another topic id in the manifest" in warning_of_whole_salvage(cluster, directory)
+    (directory / "partition.metadata").unlink()
+    assert "another topic id in the manifest" in warning_of_whole_salvage(cluster, directory, intact)
+    assert "add the partition.metadata" in warning_of_whole_salvage(cluster, directory)
 
 
 def start_with_segments(cluster, *directories):
@@ -169,9 +173,15 @@ def state_after_trim(cluster, directory):
     return (directory / "stele-log-state").read_bytes()
 
 
-def check_salvage_ignores_state(cluster, *inputs):
+def warning_of_whole_salvage(cluster, *inputs):
     done = run(cluster.programs / "stele", "log", "salvage", *inputs, "--dry-run", "-o", "json")
-    assert json.loads(done.stdout)["log_start_offset"] == 0 and f"{inputs[0]}/stele-log-state" in done.stderr, done
+    assert json.loads(done.stdout)["log_start_offset"] == 0, done
+    (warning,) = (line for line in done.stderr.splitlines() if "warning" in line)
+    return warning
+
+
+def check_salvage_ignores_state(cluster, *inputs):
+    assert f"{inputs[0]}/stele-log-state" in warning_of_whole_salvage(cluster, *inputs)
 
 
 def check_state_is_ignored(cluster, directory, state):

@@ -95,70 +95,13 @@ static enum stele_err check_output(const struct stele_salvaging *s, const char *
     return check_stopped(s, output);
 }
 
-/* The input's entry in a checkpoint beside it; -1: none. */
-static enum stele_err read_point(const struct stele_salvaging *s, const char *dir, const char *name, int64_t *out)
-{
-    char parent[STELE_PATH_BYTES], topic[STELE_TOPIC_NAME_MAX + 1];
-    struct stele_checkpoint checkpoint;
-    enum stele_dir_kind kind = STELE_DIR_LIVE;
-    int32_t partition = 0;
-    *out = -1;
-    if (stele_partition_dir_parse(split(dir, parent), topic, &partition, &kind) != STELE_OK || kind != STELE_DIR_LIVE)
-        return STELE_OK;
-    stele_checkpoint_init(&checkpoint, s->env->mem);
-    const enum stele_err err = stele_checkpoint_read(&checkpoint, s->env->vfs, parent, name, NULL);
-    if (err == STELE_OK)
-        (void)stele_checkpoint_get(&checkpoint, topic, partition, out);
-    stele_checkpoint_deinit(&checkpoint);
-    return err == STELE_NO_MEMORY ? err : STELE_OK;
-}
-
-/* Replaces the points by those of a manifest beside the input. Once one input has had a manifest, a log start offset
- * without a checksum deletes nothing. */
-static enum stele_err read_manifest(struct stele_salvaging *s, const char *dir, struct stele_salvage_points *points)
-{
-    char parent[STELE_PATH_BYTES], topic[STELE_TOPIC_NAME_MAX + 1];
-    struct stele_manifest manifest = {.mem = s->env->mem};
-    struct stele_manifest_files files;
-    struct stele_uuid topic_id;
-    enum stele_dir_kind kind = STELE_DIR_LIVE;
-    int32_t partition = 0;
-    if (stele_partition_dir_parse(split(dir, parent), topic, &partition, &kind) != STELE_OK || kind != STELE_DIR_LIVE)
-        return STELE_OK;
-    const enum stele_err err = stele_manifest_read(&manifest, s->env->vfs, parent, &files);
-    const struct stele_manifest_entry *entry = stele_manifest_find(&manifest, topic, partition);
-    /* The manifest is outdated if an older release has since created the topic again. */
-    const bool is_of_other =
-        entry != NULL && stele_partition_metadata_read(s->env->vfs, s->env->mem, dir, &topic_id) == STELE_OK &&
-        !stele_uuid_equal(&topic_id, &entry->topic_id) && !stele_topic_id_is_corrupt(&topic_id, &entry->topic_id);
-    if (entry != NULL && !is_of_other) {
-        points->owner.partition = partition;
-        if (!stele_uuid_is_zero(&entry->topic_id))
-            points->owner.topic_id = entry->topic_id;
-        points->start = entry->log_start_offset;
-        points->recovery_point = entry->recovery_point;
-        points->high_watermark = entry->high_watermark;
-        s->has_manifest = true;
-    } else if (s->has_manifest) {
-        points->start = -1;
-    }
-    stele_manifest_clear(&manifest);
-    return err == STELE_NO_MEMORY ? err : STELE_OK;
-}
-
 static enum stele_err read_input(struct stele_salvaging *s, const char *dir, const struct identity *identity)
 {
-    /* A name alone does not tell the partition: a copy may be called "backup-2024". */
-    struct stele_salvage_points points = {.owner = {.partition = -1, .topic_id = identity->topic_id}};
-    enum stele_err err = read_point(s, dir, STELE_LOG_START_FILE, &points.start);
-    if (err == STELE_OK)
-        err = read_point(s, dir, STELE_RECOVERY_POINT_FILE, &points.recovery_point);
-    if (err == STELE_OK)
-        err = read_point(s, dir, STELE_HIGH_WATERMARK_FILE, &points.high_watermark);
-    if (err == STELE_OK)
-        err = read_point(s, dir, STELE_CLEANER_OFFSET_FILE, &points.cleaned_offset);
-    if (err == STELE_OK)
-        err = read_manifest(s, dir, &points);
+    char parent[STELE_PATH_BYTES];
+    const struct stele_salvage_input input = {
+        .dir = dir, .parent = parent, .name = split(dir, parent), .topic_id = identity->topic_id};
+    struct stele_salvage_points points;
+    enum stele_err err = stele_salvage__read_points(s, &input, &points);
     if (err == STELE_OK)
         err = stele_salvage__scan(s, dir, &points);
     return fail(s, err, "read", dir);

@@ -35,15 +35,21 @@ struct stele_salvage_range {
     const char *dir; /* NULL for MISSING; borrowed until the call returns */
 };
 
+/** Files of an input whose offsets are not used, so that invariant 5 cannot rely on them. */
+enum stele_salvage_ignored {
+    STELE_SALVAGE_FOREIGN_STATE,    /* the state file is another partition's */
+    STELE_SALVAGE_FOREIGN_MANIFEST, /* the manifest has another topic id; the checkpoints are ignored with it */
+    STELE_SALVAGE_CONFLICTING_IDS,  /* all of those: the two ids differ, and no input has a partition.metadata */
+};
+
 struct stele_salvage_options {
     const char *const *inputs; /* partition directories, without a trailing slash */
     int input_count;           /* at least 1 */
     const char *output;        /* must not exist; NULL: only report */
     /* Called before anything is written. The COPIED and MISSING ranges ascend, and cover the log. */
     void (*found)(void *arg, const struct stele_salvage_range *range);
-    void (*progress)(void *arg, const char *dir, int64_t bytes_read); /* may be NULL */
-    /* Called for an input whose state file is another partition's; may be NULL. */
-    void (*ignored_state)(void *arg, const char *dir);
+    void (*progress)(void *arg, const char *dir, int64_t bytes_read);             /* may be NULL */
+    void (*ignored)(void *arg, const char *dir, enum stele_salvage_ignored what); /* may be NULL */
     void *arg;
 };
 

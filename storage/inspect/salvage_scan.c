@@ -329,20 +329,15 @@ enum stele_err stele_salvage__scan(struct stele_salvaging *s, const char *dir,
 {
     struct listing listing = {.s = s, .dir = dir, .first_copy = s->copy_count};
     const int first_segment = s->segment_count;
-    struct stele_log_state state = STELE_LOG_STATE_NONE;
-    bool is_foreign = false;
+    const struct stele_log_state *state = &points->state;
     int at = 0;
     enum stele_err err = find_copy(&listing, 0, &at);
     if (err == STELE_OK)
         err = s->env->vfs->ops->list(s->env->vfs, dir, see_file, &listing);
-    if (err == STELE_OK)
-        err = stele_log_state_inspect(s->env, dir, points->owner, &state, &is_foreign);
     if (err != STELE_OK)
         return err;
-    if (is_foreign && s->options->ignored_state != NULL)
-        s->options->ignored_state(s->options->arg, dir);
     struct stele_salvage_copy *log = &s->copies[at];
-    log->start = stele_max_i64(stele_max_i64(points->start, state.first_base), 0);
+    log->start = stele_max_i64(stele_max_i64(points->start, state->first_base), 0);
     log->recovery_point = points->recovery_point;
     if (at + 1 == s->copy_count) /* else it may be that of what is set aside */
         log->high_watermark = points->high_watermark;
@@ -353,8 +348,8 @@ enum stele_err stele_salvage__scan(struct stele_salvaging *s, const char *dir,
         err = STELE_OK;
     }
     for (int i = at; i < s->copy_count && s->copies[i].aside >= 0 && err == STELE_OK; i++)
-        err = scan_copy(s, i, first_segment, stele_max_i64(points->cleaned_offset, state.cleaned_to));
-    if (points->start >= 0 || (state.first_base >= 0 && !state.may_be_old && !stele_history_is_foreign(s->env, dir)))
+        err = scan_copy(s, i, first_segment, stele_max_i64(points->cleaned_offset, state->cleaned_to));
+    if (points->start >= 0 || (state->first_base >= 0 && !state->may_be_old && !stele_history_is_foreign(s->env, dir)))
         s->copies[at].first_base = stele_min_i64(s->copies[at].first_base, s->copies[at].start);
     return err;
 }

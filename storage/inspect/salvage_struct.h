@@ -1,5 +1,5 @@
-/* The inside of salvage: salvage_scan.c finds the valid batches, salvage_plan.c chooses among them without I/O, and
- * salvage.c checks the arguments and writes the log. */
+/* The inside of salvage: salvage_points.c reads the stored offsets of an input, salvage_scan.c finds its valid batches,
+ * salvage_plan.c chooses among them without I/O, and salvage.c checks the arguments and writes the log. */
 #ifndef STELE_STORAGE_SALVAGE_STRUCT_H
 #define STELE_STORAGE_SALVAGE_STRUCT_H
 
@@ -52,10 +52,15 @@ struct stele_salvage_piece {
     const struct stele_salvage_run *run;
 };
 
+struct stele_salvage_input {
+    const char *dir, *parent, *name; /* the path, and its two parts */
+    struct stele_uuid topic_id;      /* from the partition.metadata of any input; zero: none has one */
+};
+
 /* What other files say about an input. The offsets are from the checkpoints beside it; -1: none. */
 struct stele_salvage_points {
     int64_t start, recovery_point, high_watermark, cleaned_offset;
-    struct stele_log_owner owner; /* by the manifest, or else by the other inputs */
+    struct stele_log_state state;
 };
 
 struct stele_salvaging {
@@ -86,6 +91,10 @@ STELE_MUST_CHECK enum stele_err stele_salvage__open(struct stele_salvaging *s, i
 /** stele_scan_next, with progress. */
 STELE_MUST_CHECK enum stele_err stele_salvage__next(struct stele_salvaging *s, const char *dir,
                                                     struct stele_scanned *out);
+/** Calls options->ignored for files that may be another partition's. Errors: as the vfs. */
+STELE_MUST_CHECK enum stele_err stele_salvage__read_points(struct stele_salvaging *s,
+                                                           const struct stele_salvage_input *input,
+                                                           struct stele_salvage_points *out_points);
 /** Adds the copies of an input. Errors: as the vfs. */
 STELE_MUST_CHECK enum stele_err stele_salvage__scan(struct stele_salvaging *s, const char *dir,
                                                     const struct stele_salvage_points *points);

@@ -1,6 +1,7 @@
 /* Salvage: copies of one log are taken at different times, damaged, and put together again. */
 #include "storage/files/checkpoint.h"
 #include "storage/files/log_state.h"
+#include "storage/files/manifest.h"
 #include "storage/inspect/salvage.h"
 #include "storage/inspect/verify.h"
 #include "storage/recovery/set_aside.h"
@@ -376,6 +377,46 @@ static void test_the_state_of_an_earlier_topic_deletes_nothing(void **state)
     assert_string_equal(salvage(c, 1, NULL).text, "a0-3");
 }
 
+/* The state file says that the log starts at 2; the manifest and a checkpoint say 3. */
+static void test_only_the_files_of_this_topic_delete_records(void **state)
+{
+    enum { NONE, THIS, EARLIER };
+    static const struct stele_uuid ids[] = {{{0}}, {{1, 2, 3}}, {{4, 5, 6}}};
+    static const struct {
+        int metadata_in; /* the only input with a partition.metadata; -1: none */
+        int state_id, manifest_id;
+        int64_t start;
+    } cases[] = {{0, THIS, THIS, 3},  {0, THIS, EARLIER, 2},  {0, EARLIER, THIS, 3}, {0, EARLIER, EARLIER, 0},
+                 {1, THIS, THIS, 3},  {1, THIS, EARLIER, 2},  {1, EARLIER, THIS, 3}, {1, EARLIER, EARLIER, 0},
+                 {-1, THIS, THIS, 3}, {-1, THIS, EARLIER, 0}, {-1, NONE, THIS, 3},   {0, THIS, NONE, 3}};
+    struct clean_world *c = *state;
+    struct stele_vfs *vfs = world_vfs(&c->w);
+    clean_write(c, "a b | c d");
+    take_copy(c, 0);
+    take_copy(c, 1);
+    set_point(c, 0, STELE_LOG_START_FILE, 3);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct stele_log_state stored = STELE_LOG_STATE_NONE;
+        struct stele_manifest_entry entry = {.topic = "t",
+                                             .topic_id = ids[cases[i].manifest_id],
+                                             .recovery_point = 4,
+                                             .log_start_offset = 3,
+                                             .high_watermark = 4};
+        struct stele_manifest manifest = {.mem = c->w.test.env.mem, .generation = 1, .entries = &entry, .count = 1};
+        stored.first_base = 2;
+        stored.owner.topic_id = ids[cases[i].state_id];
+        assert_ok(stele_log_state_write(vfs, dirs[0], &stored, true));
+        assert_ok(stele_manifest_write(&manifest, vfs, "a", &(struct stele_manifest_files){.first = 0}));
+        if (cases[i].metadata_in >= 0)
+            assert_ok(stele_partition_metadata_write(vfs, dirs[cases[i].metadata_in], &ids[THIS], true));
+        const struct outcome outcome = salvage(c, 2, NULL);
+        if (outcome.err != STELE_OK || outcome.report.start_offset != cases[i].start)
+            fail_msg("case %zu: %s %s", i, outcome.text, outcome.error.text);
+        if (cases[i].metadata_in >= 0)
+            world_delete(&c->w, join(dirs[cases[i].metadata_in], STELE_PARTITION_METADATA_FILE));
+    }
+}
+
 /* Moves a file of the second copy into the first. */
 static void restore(struct clean_world *c, const char *name)
 {
@@ -736,6 +777,7 @@ int main(void)
         WORLD_TEST(test_deleted_records_stay_deleted_but_a_lost_front_is_filled),
         WORLD_TEST(test_a_front_that_no_input_has_is_missing),
         WORLD_TEST(test_the_state_of_an_earlier_topic_deletes_nothing),
+        WORLD_TEST(test_only_the_files_of_this_topic_delete_records),
         WORLD_TEST(test_a_stale_segment_hides_nothing_of_the_one_before),
         WORLD_TEST(test_a_stale_segment_of_another_history_is_left_out),
         WORLD_TEST(test_a_stale_segment_does_not_replace_the_ones_after_it),
