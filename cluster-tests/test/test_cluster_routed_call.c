@@ -118,22 +118,52 @@ static void test_every_shard_reaches_every_node(void **state)
     end();
 }
 
+static struct stele_routed_call *new_produce(int32_t from, int index, struct stele_produce_partition *part)
+{
+    struct stele_buf *batch = batch_of(2, 10);
+    *part = (struct stele_produce_partition){.topic_id = topic_id, .records_bytes = (uint32_t)batch->count};
+    struct stele_routed_call *call = new_call(from, index, leader());
+    call->request.header.api = STELE_API_PRODUCE;
+    call->request.body.produce =
+        (struct stele_produce_request){.acks = -1, .timeout_ms = 1000, .partitions = part, .partition_count = 1};
+    call->records = batch;
+    return call;
+}
+
 static void test_a_leader_takes_records_here_and_elsewhere(void **state)
 {
     (void)state;
     begin_test(2);
     for (int32_t from = 1; from <= CLUSTER_NODES; from++) {
-        struct stele_buf *batch = batch_of(2, 10);
-        const struct stele_produce_partition part = {.topic_id = topic_id, .records_bytes = (uint32_t)batch->count};
-        struct stele_routed_call *call = new_call(from, STELE_SHARD_DATA, leader());
-        call->request.header.api = STELE_API_PRODUCE;
-        call->request.body.produce =
-            (struct stele_produce_request){.acks = -1, .timeout_ms = 1000, .partitions = &part, .partition_count = 1};
-        call->records = batch;
-        run_call(call);
+        struct stele_produce_partition part;
+        run_call(new_produce(from, STELE_SHARD_DATA, &part));
         assert_ok(outcome.err);
     }
     assert_int_equal(stele_log_high_watermark(replica(others[0])->log), 2 * CLUSTER_NODES);
+    end();
+}
+
+/* The first produce waits for a sync. The second arrives just as that ends, so its append acknowledges the first. */
+static void test_no_call_ends_inside_the_send_of_another(void **state)
+{
+    struct stele_produce_partition parts[2];
+    (void)state;
+    begin_test(15);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.before.ack", "true"));
+    assert_ok(put(-1, 1));
+    const struct stele_log *log = replica(others[0])->log;
+    const int index = replica(others[0])->shard->index;
+    struct stele_routed_call *waiting = new_produce(others[0], index, &parts[0]);
+    waiting->request.body.produce.acks = 1;
+    send_call(waiting);
+    while (outcome.count == 0 && stele_log_recovery_point(log) < stele_log_end_offset(log))
+        assert_true(sim_world_step(&cluster.world));
+    assert_int_equal(outcome.count, 0);
+    assert_null(waiting->local_response);
+    send_call(new_produce(others[0], index, &parts[1]));
+    assert_non_null(waiting->local_response);
+    await_calls();
+    assert_int_equal(outcome.count, 2);
     end();
 }
 
@@ -469,6 +499,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_shard_reaches_every_node),
         cmocka_unit_test(test_a_leader_takes_records_here_and_elsewhere),
+        cmocka_unit_test(test_no_call_ends_inside_the_send_of_another),
         cmocka_unit_test(test_this_node_forwards_to_the_controller),
         cmocka_unit_test(test_a_call_follows_a_move),
         cmocka_unit_test(test_a_response_is_retried_until_the_deadline),

@@ -10,6 +10,7 @@
 #include "node/metadata/metadata_view.h"
 
 enum { POLL_MS = 10, SILENCE_MS = 500 };
+enum { GUARD_DEFERS_OTHER_CALLS = 3413 };
 
 static void abandon_attempts(struct stele_routed_call *call)
 {
@@ -35,11 +36,13 @@ static void leave_owner(struct stele_routed_call *call)
     call->owner = NULL;
 }
 
-/* `answer` is NULL after a failure. */
+/* `answer` is NULL after a failure. The handler of one local call can end another, for instance if its append advances
+ * the high watermark. */
 static void finish(struct stele_routed_call *call, const struct stele_answer *answer)
 {
     struct stele_shard *shard = call->shard;
-    if (call->is_sending) {
+    if (call->is_sending ||
+        (call->local != NULL && shard->routed_send_depth > 0 && STELE_GUARD(GUARD_DEFERS_OTHER_CALLS))) {
         call->is_posted = true;
         shard->env->ops->post(shard->env, &call->task);
         return;
@@ -291,10 +294,12 @@ void stele_routed_call_send(struct stele_routed_call *call, struct stele_routed_
     call->pending = (struct stele_pending){.stop = stop, .drop = drop, .is_awaited = true};
     stele_pending_add(shard, &call->pending);
     call->is_sending = true;
+    shard->routed_send_depth++;
     if (stele_shard_is_stopped(shard))
         stop(&call->pending);
     else
         advance(call);
+    shard->routed_send_depth--;
     call->is_sending = false;
 }
 

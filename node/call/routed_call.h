@@ -7,8 +7,8 @@
  *     stele_routed_call_send(call, &owner->calls);
  *
  * Guarantees
- *  1. `done` is called once, and never from inside send. It is not called after a cancellation, or when the node is
- *     freed. The call frees itself afterwards.
+ *  1. `done` is called once, and never from inside the send of this or another call. It is not called after a
+ *     cancellation, or when the node is freed. The call frees itself afterwards.
  *  2. A request for a node is sent once. A request for a leader or a coordinator is sent again after a failure, and to
  *     the new node within 10 ms of a change of the metadata, so it must be safe to repeat.
  *  3. A call for another node ends by its deadline, and at once when the shard stops. A handler of this node is hurried

@@ -322,7 +322,7 @@ static void timer_fired(struct stele_timer *timer)
         sender->pools[i].has_queue = false;
     for (struct stele_list *at = sender->sending.next; at != &sender->sending;) {
         struct job *job = job_at(at);
-        at = at->next; /* only this job can leave the list, or move to its end */
+        at = at->next; /* no copy ends inside a send, so only this job can leave the list or move to its end */
         if (!stele_coordinator_is_active(job->coordinator))
             continue;
         if (!job->is_logged && now_ms - job->began_ms >= DELAY_LOG_MS && now_ms >= sender->quiet_until_ms)

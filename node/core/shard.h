@@ -128,6 +128,7 @@ struct stele_shard {
     struct stele_peer_client peers;
     struct stele_list pending; /* node/core/pending.h */
     int awaited_count;
+    int routed_send_depth;                     /* calls of stele_routed_call_send on the stack */
     _Atomic int64_t claims[STELE_CLAIM_KINDS]; /* other shards read them */
     struct stele_shard_service *services;      /* constant once the shards run */
 
