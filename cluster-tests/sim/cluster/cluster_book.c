@@ -480,10 +480,14 @@ void cluster_book_asked(struct cluster *run)
     run->book.asking.is_on = false;
 }
 
-/* Retention sees only the records that compaction has left. */
+/* Retention sees only the records that compaction and salvages have left. */
 static bool is_expired(const struct cluster_topic *topic, const struct cluster_partition *partition, int64_t below,
                        int64_t limit_ms)
 {
+    while (cluster_book_is_gap(partition, below - 1)) {
+        if (--below <= partition->start_offset)
+            return true;
+    }
     const struct cluster_batch *last = cluster_book_batch(partition, below - 1);
     if (topic->keys.count == 0)
         return last != NULL && last->max_timestamp < limit_ms;
