@@ -192,8 +192,10 @@ static void cut(struct stele_session *session, const char *why)
     while (at != &session->calls) {
         struct stele_server_call *call = STELE_CONTAINER_OF(at, struct stele_server_call, link);
         at = at->next;
-        if (!call->is_done && !call->is_hurried)
+        if (!call->is_done && !call->is_hurried) {
             hurry(call);
+            at = session->calls.next; /* its response may have released the later ones, and freed their calls */
+        }
     }
     if (stele_list_is_empty(&session->calls))
         close_conn(session, why, true);

@@ -1,5 +1,6 @@
 /* Kafka's group APIs on one node with two data shards. */
 #include "node/core/context.h"
+#include "node/net/session.h"
 #include "node/test/node_world_kafka.h"
 
 #include <stdio.h>
@@ -248,6 +249,32 @@ static void test_a_new_member_waits_for_a_starting_coordinator(void **state)
         end();
     }
     assert_true(waited[0] > 0 && waited[1] > 0 && waited[2] > 0 && waited[3] > 0);
+}
+
+/* The joins wait because __consumer_offsets does not exist. Each holds up a response that is ready. */
+static void test_a_closing_connection_answers_the_requests_behind_a_waiting_join(void **state)
+{
+    (void)state;
+    for (int stops = 0; stops < 2; stops++) {
+        world = node_world_new(1, 2);
+        node_world_start(world);
+        conn = node_world_connect(world, STELE_SHARD_DATA);
+        for (int i = 0; i < 2; i++) {
+            send_join(conn, 4, "");
+            node_kafka_send(conn, KAFKA_API_VERSIONS, 0, &(union kafka_request){0});
+        }
+        assert_false(has_response(conn));
+        if (stops)
+            stele_session_stop(conn->arg);
+        else
+            node_conn_bytes(conn, (const uint8_t[8]){0x7f}, 8); /* the header of an oversized request */
+        for (int i = 0; i < 2; i++) {
+            assert_int_equal(take(conn, KAFKA_JOIN_GROUP, 4).join_group.error_code, STELE_NOT_COORDINATOR);
+            assert_ok(take(conn, KAFKA_API_VERSIONS, 0).api_versions.error_code);
+        }
+        assert_true(conn->is_closed);
+        end();
+    }
 }
 
 static void test_offsets_in_every_version(void **state)
@@ -589,6 +616,7 @@ int main(void)
         cmocka_unit_test(test_joins_are_held_and_assignments_wait_for_the_log),
         cmocka_unit_test(test_a_loading_coordinator_sends_errors_that_clients_retry),
         cmocka_unit_test(test_a_new_member_waits_for_a_starting_coordinator),
+        cmocka_unit_test(test_a_closing_connection_answers_the_requests_behind_a_waiting_join),
         cmocka_unit_test(test_offsets_in_every_version),
         cmocka_unit_test(test_the_empty_group_id_has_offsets_and_no_members),
         cmocka_unit_test(test_an_oversized_fetch_leaves_the_coordinator_loaded),
