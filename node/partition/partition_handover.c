@@ -23,6 +23,8 @@ static int64_t finish_due(struct stele_partition *partition, int64_t now_ms)
     struct stele_leader *leader = &partition->replica.leader;
     struct stele_list *waiting = &partition->waiters.handovers;
     int64_t next_ms = INT64_MAX;
+    struct stele_list ended;
+    stele_list_init(&ended);
     for (struct stele_list *at = waiting->next; at != waiting;) {
         struct stele_handover_op *handover = STELE_CONTAINER_OF(at, struct stele_handover_op, op.link);
         enum stele_err err = stele_op__check(&handover->op);
@@ -36,9 +38,9 @@ static int64_t finish_due(struct stele_partition *partition, int64_t now_ms)
             if (handover->successor_id != STELE_NO_NODE)
                 stele_write_hold_cancel(leader, handover->token);
         }
-        stele_list_remove(&handover->op.link);
-        stele_op__finish(&handover->op, err);
+        stele_op__collect(&handover->op, err, &ended);
     }
+    stele_op__finish_all(&ended);
     return next_ms;
 }
 

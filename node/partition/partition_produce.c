@@ -295,6 +295,8 @@ void stele_produce__internal(struct stele_partition *partition, struct stele_pro
     if (produce->is_marker || produce->ends_stall) /* a full follower may have the log up to here now */
         stele_replica_watchers_wake(partition);
     stele_replica__lead_advance(partition);
+    if (partition->shard->is_stopping)
+        stele_partition__hurry_acks(partition);
 }
 
 static void produce_now(struct stele_op *op)

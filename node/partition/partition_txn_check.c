@@ -14,15 +14,17 @@ static bool may_check(const struct stele_partition *partition)
 static void dismiss(struct stele_partition *partition, int64_t sent_by_us, enum stele_err err)
 {
     struct stele_txn_checking *checking = &partition->txn_checking;
+    struct stele_list ended;
+    stele_list_init(&ended);
     for (struct stele_list *at = checking->reads.next; at != &checking->reads;) {
         struct stele_op *op = stele_op__at(at);
         at = at->next;
         if (op->sent_us > sent_by_us)
             continue;
-        stele_list_remove(&op->link);
         checking->has_dismissed = true;
-        stele_op__finish(op, err);
+        stele_op__collect(op, err, &ended);
     }
+    stele_op__finish_all(&ended);
 }
 
 static void end(struct stele_partition *partition)

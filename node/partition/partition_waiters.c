@@ -19,6 +19,22 @@ void stele_op__finish(struct stele_op *op, enum stele_err err)
     stele_shard_send(op->shard, op->home, &op->task);
 }
 
+void stele_op__collect(struct stele_op *op, enum stele_err err, struct stele_list *ended)
+{
+    op->err = err;
+    stele_list_remove(&op->link);
+    stele_list_push(ended, &op->link);
+}
+
+void stele_op__finish_all(struct stele_list *ended)
+{
+    while (!stele_list_is_empty(ended)) {
+        struct stele_op *op = stele_op__at(ended->next);
+        stele_list_remove(&op->link);
+        stele_op__finish(op, op->err);
+    }
+}
+
 void stele_op__post(struct stele_op *op)
 {
     op->err = STELE_OK;
@@ -159,14 +175,17 @@ void stele_op__leave_acks(struct stele_produce_op *produce)
 
 static void refuse_beyond(struct stele_list *acks, int64_t offset, enum stele_err err)
 {
+    struct stele_list ended;
+    stele_list_init(&ended);
     for (struct stele_list *at = acks->next; at != acks;) {
         struct stele_produce_op *produce = STELE_CONTAINER_OF(at, struct stele_produce_op, op.link);
         at = at->next;
         if (produce->appended.last_offset < offset)
             continue;
         stele_op__leave_acks(produce);
-        stele_op__finish(&produce->op, err);
+        stele_op__collect(&produce->op, err, &ended);
     }
+    stele_op__finish_all(&ended);
 }
 
 void stele_partition__refuse_beyond(struct stele_partition *partition, int64_t offset)
@@ -193,6 +212,8 @@ void stele_partition__look_at_trims(struct stele_partition *partition)
     int64_t low_watermark = stele_leader_low_watermark(&partition->replica.leader);
     if (at != &partition->waiters.trims && stele_replica__leads(partition))
         low_watermark = stele_min_i64(low_watermark, stele_partition__start_offset(partition));
+    struct stele_list ended;
+    stele_list_init(&ended);
     while (at != &partition->waiters.trims) {
         struct stele_op *op = STELE_CONTAINER_OF(at, struct stele_op, link);
         struct stele_trim_op *waiting = STELE_CONTAINER_OF(op, struct stele_trim_op, op);
@@ -201,10 +222,10 @@ void stele_partition__look_at_trims(struct stele_partition *partition)
         if (err == STELE_OK && low_watermark < waiting->start_offset)
             continue;
         stele_timer_cancel(partition->shard->wheel, &waiting->timer);
-        stele_list_remove(&op->link);
         waiting->low_watermark = low_watermark;
-        stele_op__finish(op, err);
+        stele_op__collect(op, err, &ended);
     }
+    stele_op__finish_all(&ended);
 }
 
 /* Parked reads. */

@@ -28,8 +28,13 @@ static inline struct stele_op *stele_op__at(struct stele_list *link)
 STELE_MUST_CHECK enum stele_err stele_op__check(struct stele_op *op);
 /** The partition begins with an operation: its stage queue ends. */
 void stele_op__begin(struct stele_op *op);
-/** The operation goes home. */
+/** Sends the operation to its home shard. If that is this shard, `done` runs inside, and may start, end and free other
+ * operations of the partition. So a loop that keeps its position in a list uses the next two functions instead. */
 void stele_op__finish(struct stele_op *op, enum stele_err err);
+/** Moves the operation from its list to the caller's list `ended`, with its result. No callback runs inside. */
+void stele_op__collect(struct stele_op *op, enum stele_err err, struct stele_list *ended);
+/** Finishes the collected operations in order. */
+void stele_op__finish_all(struct stele_list *ended);
 /** The same, OK, always as a message: who waits is not called from the middle of an append. */
 void stele_op__post(struct stele_op *op);
 /** A produce leaves the list and the timer in which it waits for its answer. */

@@ -1047,6 +1047,44 @@ static void test_a_fetch_waits_for_a_lost_index(void **state)
     node_world_free(the.world);
 }
 
+/* The refusal of the first abort starts the last, which would acknowledge the duplicate that waits behind the first. */
+static void test_a_stop_refuses_a_marker_that_another_refusal_starts(void **state)
+{
+    enum { MARKERS = 33 }; /* one more than a request starts at once */
+    const struct batch plain = {.pid = OTHER_PID + 1, .is_plain = true, .has_no_id = true};
+    struct kafka_write_txn_markers_request_topics topic = {"t", (int32_t[]){0}, 1};
+    struct kafka_write_txn_markers_request_markers markers[MARKERS];
+    union kafka_response response;
+    (void)state;
+    for (int i = 0; i < MARKERS; i++) { /* the commits in between are refused at once */
+        markers[i] = (struct kafka_write_txn_markers_request_markers){
+            i == 0 ? PID : OTHER_PID, 0, i > 0 && i < MARKERS - 1, &topic, 1, -1, 0};
+    }
+    begin(42);
+    open_txn((struct batch){.pid = PID}, 10);
+    open_txn((struct batch){.pid = OTHER_PID}, 11);
+    struct node_conn *producer = node_world_greet(the.world, shard()->index);
+    struct node_conn *admin = node_world_connect(the.world, shard()->index);
+    put(producer, plain);
+    assert_ok(result_of(producer).err);
+    set_state(true, 0, true);
+    node_kafka_send(admin, KAFKA_WRITE_TXN_MARKERS, 1, &(union kafka_request){.write_txn_markers = {markers, MARKERS}});
+    run();
+    put(producer, plain);
+    assert_true(is_silent(producer));
+    assert_log(0, 4);
+
+    the.world->poster = shard()->index;
+    shard()->is_stopping = true;
+    stele_partition_hurry(partition());
+    shard()->is_stopping = false;
+    assert_int_equal(result_of(producer).err, STELE_NOT_LEADER_OR_FOLLOWER);
+    assert_true(node_kafka_poll(admin, KAFKA_WRITE_TXN_MARKERS, 1, &response));
+    assert_int_equal(response.write_txn_markers.markers[MARKERS - 1].topics->partitions->error_code,
+                     STELE_NOT_LEADER_OR_FOLLOWER);
+    node_world_free(the.world);
+}
+
 static void test_a_node_stops_during_a_check(void **state)
 {
     (void)state;
@@ -1123,6 +1161,7 @@ int main(void)
         cmocka_unit_test(test_describe_producers),
         cmocka_unit_test(test_budget),
         cmocka_unit_test(test_a_fetch_waits_for_a_lost_index),
+        cmocka_unit_test(test_a_stop_refuses_a_marker_that_another_refusal_starts),
         cmocka_unit_test(test_a_node_stops_during_a_check),
         cmocka_unit_test(test_the_scrubber_rebuilds_an_index),
         cmocka_unit_test(test_the_only_replica_loses_a_marker),
