@@ -3,8 +3,8 @@
  * alike. If the node limits the SASL session, the link re-authenticates before the first call that is sent near or
  * after its end, so an idle link costs nothing.
  *
- * `done` and `changed` are called by the net's handlers, by tick, by cancel and drop (for other calls), never from
- * inside stele_link_call. */
+ * `done` and `changed` are called by the net's handlers, by tick, by cancel and drop (for other calls). Inside
+ * stele_link_call only `changed` can be called: when a connection cannot be started, as without a free descriptor. */
 #ifndef STELE_PROTO_LINK_H
 #define STELE_PROTO_LINK_H
 
