@@ -26,7 +26,7 @@ struct command {
     const struct line *line;
     char paths[STELE_CLI_LIST_MAX + 1][STELE_PATH_BYTES]; /* the inputs and the output, resolved */
     struct stele_document document;
-    cJSON *copied, *missing, *left_out;
+    cJSON *copied, *missing, *left_out, *ignored;
     struct stele_progress progress;
 };
 
@@ -56,23 +56,34 @@ static void show_progress(void *arg, const char *dir, int64_t bytes_read)
     stele_progress_show(&command->progress, "%s read; in %s", size, dir);
 }
 
-static void warn_of_ignored(void *arg, const char *dir, enum stele_salvage_ignored what)
+static void add_ignored(void *arg, const char *dir, enum stele_salvage_ignored what)
 {
-    static const char *const texts[] = {
-        [STELE_SALVAGE_FOREIGN_STATE] =
-            "/" STELE_LOG_STATE_FILE
-            " belongs to another partition or to an earlier topic, and is ignored; the segments beside it are used",
+    static const struct {
+        const char *reason, *cause, *advice;
+    } texts[] = {
+        [STELE_SALVAGE_FOREIGN_STATE] = {"foreign_state",
+                                         "/" STELE_LOG_STATE_FILE
+                                         " belongs to another partition or to an earlier topic, and is ignored",
+                                         "add another replica, or check the log start and end offsets"},
         [STELE_SALVAGE_FOREIGN_MANIFEST] =
-            " has another topic id in the manifest beside it, so the manifest and the checkpoints are ignored, and "
-            "trimmed records may return; copy those files from the same node again",
+            {"foreign_manifest",
+             " has another topic id in the manifest beside it, so the manifest and the checkpoints are ignored",
+             "copy those files from the same node again"},
         [STELE_SALVAGE_CONFLICTING_IDS] =
-            "/" STELE_LOG_STATE_FILE
-            " and the manifest have different topic ids, so both and the checkpoints are ignored, and trimmed records "
-            "may return; add the partition.metadata of any replica",
+            {"conflicting_ids",
+             "/" STELE_LOG_STATE_FILE
+             " and the manifest have different topic ids, so both and the checkpoints are ignored",
+             "add the partition.metadata of any replica"},
     };
     struct command *command = arg;
+    cJSON *row = stele_document_row(&command->document, command->ignored);
+    stele_document_text(&command->document, row, "directory", dir);
+    stele_document_text(&command->document, row, "reason", texts[what].reason);
     stele_progress_wipe(&command->progress);
-    stele_format_line(stderr, "stele log salvage: warning: %s%s", dir, texts[what]);
+    stele_format_line(stderr,
+                      "stele log salvage: warning: %s%s. The segments are used, but trimmed records may return and a "
+                      "lost tail may go unreported; %s",
+                      dir, texts[what].cause, texts[what].advice);
 }
 
 static void view_ranges(const cJSON *list, const char *title)
@@ -125,7 +136,7 @@ static int salvage(struct command *command, struct stele_env *env)
                                                   .output = command->line->is_dry_run ? NULL : command->paths[count],
                                                   .found = add_range,
                                                   .progress = show_progress,
-                                                  .ignored = warn_of_ignored,
+                                                  .ignored = add_ignored,
                                                   .arg = command};
     struct stele_salvage_report report;
     struct stele_error error;
@@ -139,6 +150,7 @@ static int salvage(struct command *command, struct stele_env *env)
     command->copied = stele_document_list(document, document->root, "copied");
     command->missing = stele_document_list(document, document->root, "missing");
     command->left_out = stele_document_list(document, document->root, "left_out");
+    command->ignored = stele_document_list(document, document->root, "ignored");
     stele_progress_init(&command->progress);
     const enum stele_err err = stele_salvage(env, &options, &report, &error);
     stele_progress_end(&command->progress);
@@ -152,7 +164,8 @@ static int salvage(struct command *command, struct stele_env *env)
     stele_document_number(document, document->root, "aborted_transactions", report.aborted_txns);
     stele_document_number(document, document->root, "undecided_transactions", report.undecided_txns);
     const bool has_left_out = cJSON_GetArraySize(command->left_out) > 0;
-    int status = report.missing_offsets > 0 || has_left_out ? STELE_CLI_WARNINGS : STELE_CLI_DONE;
+    const bool has_ignored = cJSON_GetArraySize(command->ignored) > 0;
+    int status = report.missing_offsets > 0 || has_left_out || has_ignored ? STELE_CLI_WARNINGS : STELE_CLI_DONE;
     if (!stele_document_print(document, command->cli, &status))
         view(command, &report);
     (void)fflush(stdout);
@@ -253,10 +266,9 @@ const struct stele_cli_command stele_cmd_log_salvage = {
                "batches, including those of set-aside segments, are appended to a new log; no DIR is changed. If the "
                "copies diverge, it keeps the history with the highest leader epoch and lists what it leaves out. It "
                "reads the offset checkpoints beside each DIR if they are there.\n\n"
-               "It exits with 0 if the new log is complete, and with 6 if it was written but offsets are missing "
-               "or records are left out. Consumers skip missing offsets. 'stele doctor' prints the whole procedure for "
-               "a partition without an intact "
-               "replica.",
+               "It exits with 0 if the new log is complete, and with 6 if it was written but offsets are missing, "
+               "records are left out, or another partition's files were ignored. Consumers skip missing offsets. "
+               "'stele doctor' prints the whole procedure for a partition without an intact replica.",
     .options = options,
     .required = "--to",
     .line_bytes = sizeof(struct line),

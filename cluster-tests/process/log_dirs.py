@@ -145,13 +145,14 @@ def a_salvage_ignores_the_manifest_of_an_earlier_topic(cluster):
     node.stop()
     directory = (node.data / "t-0").rename(copy / "t-0")
     intact = shutil.copytree(directory, cluster.work / "intact")
-    run(cluster.programs / "stele", "log", "salvage", directory, "--to", node.data / "t-0")
+    done = run(cluster.programs / "stele", "log", "salvage", directory, "--to", node.data / "t-0", check=False)
+    assert done.returncode == 6, done
     node.start()
     assert cluster.stele("consume", "t", "-p", 0, "--to", "end").stdout.split() == SEGMENT_VALUES
-    assert "another topic id in the manifest" in warning_of_whole_salvage(cluster, directory)
+    assert "another topic id in the manifest" in warning_of_whole_salvage(cluster, "foreign_manifest", directory)
     (directory / "partition.metadata").unlink()
-    assert "another topic id in the manifest" in warning_of_whole_salvage(cluster, directory, intact)
-    assert "add the partition.metadata" in warning_of_whole_salvage(cluster, directory)
+    assert "a lost tail" in warning_of_whole_salvage(cluster, "foreign_manifest", directory, intact)
+    assert "add the partition.metadata" in warning_of_whole_salvage(cluster, "conflicting_ids", directory)
 
 
 def start_with_segments(cluster, *directories):
@@ -173,24 +174,26 @@ def state_after_trim(cluster, directory):
     return (directory / "stele-log-state").read_bytes()
 
 
-def warning_of_whole_salvage(cluster, *inputs):
-    done = run(cluster.programs / "stele", "log", "salvage", *inputs, "--dry-run", "-o", "json")
-    assert json.loads(done.stdout)["log_start_offset"] == 0, done
+def warning_of_whole_salvage(cluster, reason, *inputs):
+    done = run(cluster.programs / "stele", "log", "salvage", *inputs, "--dry-run", "-o", "json", check=False)
+    report = json.loads(done.stdout)
+    assert (report["log_start_offset"], report["missing"], report["left_out"]) == (0, [], []), done
+    assert done.returncode == 6 and report["ignored"] == [{"directory": str(inputs[0]), "reason": reason}], done
     (warning,) = (line for line in done.stderr.splitlines() if "warning" in line)
     return warning
 
 
-def check_salvage_ignores_state(cluster, *inputs):
-    assert f"{inputs[0]}/stele-log-state" in warning_of_whole_salvage(cluster, *inputs)
+def check_salvage_ignores_state(cluster, reason, *inputs):
+    assert f"{inputs[0]}/stele-log-state" in warning_of_whole_salvage(cluster, reason, *inputs)
 
 
-def check_state_is_ignored(cluster, directory, state):
+def check_state_is_ignored(cluster, directory, state, reason_without_id):
     node, intact, copy = cluster[1], cluster.work / "intact", cluster.work / "copy"
     node.stop()
     shutil.copytree(directory, intact)
     (directory / "stele-log-state").write_bytes(state)
-    for _ in "with the topic id", "without it":
-        check_salvage_ignores_state(cluster, directory)
+    for reason in "foreign_state", reason_without_id:
+        check_salvage_ignores_state(cluster, reason, directory)
         findings = run(cluster.programs / "stele", "dump", "--verify", directory.parent).stdout
         assert f"leftover {directory}/stele-log-state" in findings, findings
         (directory / "partition.metadata").unlink(missing_ok=True)
@@ -207,8 +210,8 @@ def the_log_state_of_an_earlier_topic_deletes_nothing(cluster):
     state = state_after_trim(cluster, directory)
     cluster.stele("topic", "delete", "t")
     fill_segments(cluster)
-    copy, intact = check_state_is_ignored(cluster, directory, state)
-    check_salvage_ignores_state(cluster, copy, intact)  # only the second input has the topic id
+    copy, intact = check_state_is_ignored(cluster, directory, state, "conflicting_ids")
+    check_salvage_ignores_state(cluster, "foreign_state", copy, intact)  # only the second input has the topic id
 
 
 def the_log_state_of_a_moved_partition_deletes_nothing_of_another(cluster):
@@ -216,7 +219,7 @@ def the_log_state_of_a_moved_partition_deletes_nothing_of_another(cluster):
     start_with_segments(cluster, second)
     move(cluster, node, node.data)
     move(cluster, node, second)
-    check_state_is_ignored(cluster, second / "t-0", state_after_trim(cluster, second / "t-1"))
+    check_state_is_ignored(cluster, second / "t-0", state_after_trim(cluster, second / "t-1"), "foreign_state")
 
 
 def the_first_directory_is_retired(cluster):
