@@ -56,6 +56,8 @@ STELE_MUST_CHECK enum stele_err stele_partition_metadata_read(struct stele_vfs *
                                                               const char *dir, struct stele_uuid *out_topic_id);
 /** Whether the ids differ in one character. Two random ids are never so alike: one is a corrupt copy of the other. */
 bool stele_topic_id_is_corrupt(const struct stele_uuid *one, const struct stele_uuid *other);
+/** Whether the ids certainly name two topics: neither is zero, nor a corrupt copy of the other. */
+bool stele_topic_ids_conflict(const struct stele_uuid *one, const struct stele_uuid *other);
 STELE_MUST_CHECK enum stele_err stele_partition_metadata_parse(const char *text, size_t count,
                                                                struct stele_uuid *out_topic_id);
 /** Writes it: as stele_vfs_replace (sync), or, in a directory that was just made, without any sync: that of file and

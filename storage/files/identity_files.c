@@ -50,6 +50,12 @@ bool stele_topic_id_is_corrupt(const struct stele_uuid *one, const struct stele_
     return differences == 1 && STELE_GUARD(607);
 }
 
+bool stele_topic_ids_conflict(const struct stele_uuid *one, const struct stele_uuid *other)
+{
+    return !stele_uuid_is_zero(one) && !stele_uuid_is_zero(other) && !stele_uuid_equal(one, other) &&
+           !stele_topic_id_is_corrupt(one, other);
+}
+
 /* Is this what a crash leaves of a file that was written but not synced: a beginning of one, then only zeros? */
 static bool is_unfinished(const char *text, size_t count)
 {

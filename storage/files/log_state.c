@@ -130,8 +130,7 @@ static bool may_be_owner(const struct stele_log_owner *stored, const struct stel
         return true;
     if (owner->partition >= 0 && owner->partition != stored->partition)
         return false;
-    return stele_uuid_equal(&stored->topic_id, &owner->topic_id) ||
-           stele_topic_id_is_corrupt(&stored->topic_id, &owner->topic_id);
+    return !stele_topic_ids_conflict(&stored->topic_id, &owner->topic_id);
 }
 
 bool stele_log_state_claim(struct stele_log_state *state, const struct stele_log_owner *owner)

@@ -36,12 +36,6 @@ static enum stele_err read_checkpoints(const struct stele_salvaging *s, const ch
     return STELE_OK;
 }
 
-static bool are_different_topics(const struct stele_uuid *one, const struct stele_uuid *other)
-{
-    return !stele_uuid_is_zero(one) && !stele_uuid_is_zero(other) && !stele_uuid_equal(one, other) &&
-           !stele_topic_id_is_corrupt(one, other);
-}
-
 /* Resets `state` if it may be another partition's. False if the manifest's `entry` may be another topic's; the
  * checkpoints have no topic id, so that applies to them too. `entry` may be NULL. */
 static bool check_owners(const struct stele_salvaging *s, const struct stele_salvage_input *input,
@@ -51,7 +45,8 @@ static bool check_owners(const struct stele_salvaging *s, const struct stele_sal
     struct stele_log_owner owner = {.partition = -1, .topic_id = input->topic_id};
     const bool has_id = !stele_uuid_is_zero(&input->topic_id);
     const bool is_foreign =
-        entry != NULL && are_different_topics(&entry->topic_id, has_id ? &input->topic_id : &state->owner.topic_id) &&
+        entry != NULL &&
+        stele_topic_ids_conflict(&entry->topic_id, has_id ? &input->topic_id : &state->owner.topic_id) &&
         STELE_GUARD(GUARD_IGNORES_FOREIGN_MANIFEST);
     if (entry != NULL)
         owner = (struct stele_log_owner){entry->partition, has_id ? input->topic_id : entry->topic_id};
