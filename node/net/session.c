@@ -22,6 +22,8 @@
 #include <stdio.h>
 #include <string.h>
 
+enum { GUARD_RESTARTS_AFTER_A_RESPONSE = 3414 };
+
 enum {
     CALLS_MAX = 64,                  /* without an answer, of one connection */
     PEER_CALLS_MAX = 1024,           /* the same for another node, which has one for each waiting transaction */
@@ -194,7 +196,8 @@ static void cut(struct stele_session *session, const char *why)
         at = at->next;
         if (!call->is_done && !call->is_hurried) {
             hurry(call);
-            at = session->calls.next; /* its response may have released the later ones, and freed their calls */
+            if (STELE_GUARD(GUARD_RESTARTS_AFTER_A_RESPONSE))
+                at = session->calls.next; /* its response may have released the later ones, and freed their calls */
         }
     }
     if (stele_list_is_empty(&session->calls))

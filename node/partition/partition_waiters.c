@@ -4,7 +4,7 @@
 #include "node/partition/partition_struct.h"
 #include "replication/write_hold.h"
 
-enum { GUARD_HANDOVER_HOLDS_WRITES = 2753 };
+enum { GUARD_HANDOVER_HOLDS_WRITES = 2753, GUARD_FINISHES_AFTER_THE_LOOP = 3415 };
 
 static void op_home(struct stele_task *task)
 {
@@ -23,7 +23,10 @@ void stele_op__collect(struct stele_op *op, enum stele_err err, struct stele_lis
 {
     op->err = err;
     stele_list_remove(&op->link);
-    stele_list_push(ended, &op->link);
+    if (STELE_GUARD(GUARD_FINISHES_AFTER_THE_LOOP))
+        stele_list_push(ended, &op->link);
+    else
+        stele_op__finish(op, err);
 }
 
 void stele_op__finish_all(struct stele_list *ended)

@@ -35,7 +35,7 @@ void stele_op__finish(struct stele_op *op, enum stele_err err);
 void stele_op__collect(struct stele_op *op, enum stele_err err, struct stele_list *ended);
 /** Finishes the collected operations in order. */
 void stele_op__finish_all(struct stele_list *ended);
-/** The same, OK, always as a message: who waits is not called from the middle of an append. */
+/** Finishes the operation with OK, always by a message, so that `done` does not run in the middle of an append. */
 void stele_op__post(struct stele_op *op);
 /** A produce leaves the list and the timer in which it waits for its answer. */
 void stele_op__leave_acks(struct stele_produce_op *produce);
