@@ -281,6 +281,44 @@ static void test_reachable_voter_keeps_its_address(void **state)
     end();
 }
 
+enum { FIRST_EXTRA_ID = 100, NEW_LEADER_ID = 200 };
+
+/* As BeginQuorumEpoch does. An event of the replaced peer would be overwritten in the queue, and never leave it. */
+static void learn_new_leader(struct stele_metadata_log *mlog, struct stele_quorum_input *input)
+{
+    (void)input;
+    stele_peers_learn_leader(&control_of(others[0])->peers, NEW_LEADER_ID, "new:7835");
+    assert_true(stele_list_is_empty(&mlog->inputs));
+}
+
+static void ignore_answer(struct stele_quorum_input *input, const struct stele_quorum_answer *answer)
+{
+    (void)input;
+    (void)answer;
+}
+
+static void test_a_connected_peer_is_replaced_during_a_quorum_step(void **state)
+{
+    struct stele_quorum_input input = {
+        .event.kind = STELE_QUORUM_TIMER, .prepare = learn_new_leader, .done = ignore_answer};
+    struct stele_call probe = {.done = NULL};
+    (void)state;
+    begin_with_records(0);
+    struct stele_controller *voter = control_of(others[0]);
+    for (int32_t id = FIRST_EXTRA_ID; voter->peers.count < (int)STELE_ARRAY_LEN(voter->peers.items); id++)
+        stele_peers_learn_leader(&voter->peers, id, server_of(others[1])->address);
+    struct stele_peer *peer = stele_peers_find(&voter->peers, FIRST_EXTRA_ID);
+    stele_list_init(&probe.link);
+    assert_ok(stele_peers_call(peer, &probe, &(struct stele_request){.header.api = STELE_API_DESCRIBE_QUORUM}));
+    stele_link_cancel(&peer->control, &probe);
+    assert_non_null(peer->control.conn);
+
+    stele_list_init(&input.link);
+    stele_metadata_log_feed(&voter->mlog, &input);
+    assert_int_equal(peer->node_id, NEW_LEADER_ID);
+    end();
+}
+
 /* Joining. */
 
 static void count_peer_warnings(struct sim_server *server, const struct stele_trace_event *event)
@@ -843,6 +881,7 @@ int main(void)
         cmocka_unit_test(test_advertised_address_is_unreachable),
         cmocka_unit_test(test_one_of_two_copies_exits),
         cmocka_unit_test(test_reachable_voter_keeps_its_address),
+        cmocka_unit_test(test_a_connected_peer_is_replaced_during_a_quorum_step),
         cmocka_unit_test(test_leader_replaces_a_corrupt_snapshot),
         cmocka_unit_test(test_joins_through_any_address),
         cmocka_unit_test(test_list_of_itself_forms_a_cluster),

@@ -17,6 +17,8 @@ enum {
     SNAPSHOT_BYTES = 1 << 20
 };
 
+enum { GUARD_REPLACED_PEER_HAS_NO_EVENT = 3416 };
+
 /* A request of the machine, then its answer. */
 struct peer_call {
     struct stele_list link;
@@ -127,7 +129,7 @@ static void link_changed(struct stele_link *link, enum stele_err err)
 {
     struct stele_peer *peer = peer_of(link);
     struct stele_peers *peers = peer->peers;
-    if (peers->is_ended)
+    if (peers->is_ended || (peer->node_id == STELE_NO_NODE && STELE_GUARD(GUARD_REPLACED_PEER_HAS_NO_EVENT)))
         return;
     trace_senseless(peer, link, err);
     if (err != STELE_CANCELLED && !(link == &peer->control ? peer->is_up : peer->is_fetch_up))
