@@ -27,6 +27,7 @@ enum {
 };
 
 enum { GUARD_PAUSE_IS_NO_TIMEOUT = 2404, GUARD_NO_STALE_REQUEST = 2406, GUARD_NO_LATE_REQUEST = 3408 };
+enum { GUARD_DEFERS_START_ERROR = 3417 };
 
 /* Doubled with every attempt, 20 % more or less by chance so that many clients do not come at once. */
 void stele_backoff_next(struct stele_backoff *backoff, struct stele_env *env, int64_t first_ms, int64_t most_ms)
@@ -172,7 +173,7 @@ static void link_down_with(struct stele_link *link, enum stele_err why, const ch
         (stele_sasl_is_refusal(why) || (why == STELE_TLS_FAILED && ++link->rejections >= group->rejections_max)))
         reject_waiting(link, why);
     schedule(link);
-    if (link->changed != NULL)
+    if (link->changed != NULL && link->start_error == STELE_OK)
         link->changed(link, why);
 }
 
@@ -575,13 +576,25 @@ static void start_connection(struct stele_link *link, int64_t now_ms)
     link->refusal = STELE_OK;
     stele_link_scout__arm(link, now_ms);
     enum stele_err err = net->ops->connect(net, link->address, &link_handler, link, &link->conn);
-    if (err != STELE_OK)
-        conn_ended(link, err);
+    if (err == STELE_OK)
+        return;
+    if (link->changed != NULL && STELE_GUARD(GUARD_DEFERS_START_ERROR))
+        link->start_error = err;
+    conn_ended(link, err);
+}
+
+static void report_start_error(struct stele_link *link)
+{
+    const enum stele_err err = link->start_error;
+    link->start_error = STELE_OK;
+    if (err != STELE_OK && link->changed != NULL)
+        link->changed(link, err);
 }
 
 static void connect_when_needed(struct stele_link *link, int64_t now_ms)
 {
-    if (link->conn != NULL || stele_list_is_empty(&link->calls) || now_ms < link->backoff.at_ms)
+    if (link->conn != NULL || link->start_error != STELE_OK || stele_list_is_empty(&link->calls) ||
+        now_ms < link->backoff.at_ms)
         return;
     if (link->rejections > 0) /* every address gets its attempt, also one whose turn a scout has taken */
         link->address_at = link->own_address_at;
@@ -659,7 +672,8 @@ static void expire_calls(struct stele_link *link, int64_t now_ms)
 int64_t stele_link_deadline(const struct stele_link *link)
 {
     const struct stele_call *first = first_call(link);
-    int64_t deadline = link->failure != STELE_OK || link->is_relogin_due ? 0 : INT64_MAX;
+    int64_t deadline =
+        link->failure != STELE_OK || link->start_error != STELE_OK || link->is_relogin_due ? 0 : INT64_MAX;
     if (is_connecting(link))
         deadline = stele_min_i64(deadline, stele_min_i64(link->set_up_ms, stele_link_scout__deadline(link)));
     if (first == NULL)
@@ -794,6 +808,7 @@ void stele_link_abandon(struct stele_link *link)
 
 void stele_link_drop(struct stele_link *link)
 {
+    link->start_error = STELE_OK;
     if (link->conn != NULL)
         drop_link(link, STELE_CANCELLED);
 }
@@ -808,6 +823,7 @@ void stele_link_expire(struct stele_link *link, int64_t since_ms)
 
 void stele_link_tick(struct stele_link *link, int64_t now_ms)
 {
+    report_start_error(link);
     if (link->failure != STELE_OK)
         drop_link(link, link->failure);
     const int32_t sent_count = link->sent_count;

@@ -3,8 +3,8 @@
  * alike. If the node limits the SASL session, the link re-authenticates before the first call that is sent near or
  * after its end, so an idle link costs nothing.
  *
- * `done` and `changed` are called by the net's handlers, by tick, by cancel and drop (for other calls). Inside
- * stele_link_call only `changed` can be called: when a connection cannot be started, as without a free descriptor. */
+ * `done` and `changed` are called by the net's handlers, by tick, by cancel and drop (for other calls), never from
+ * inside stele_link_call. */
 #ifndef STELE_PROTO_LINK_H
 #define STELE_PROTO_LINK_H
 
@@ -142,6 +142,7 @@ struct stele_link {
     bool may_refuse;                   /* one of the calls may be of another: looked for by the next tick */
     bool has_sent_oneway;              /* on this connection */
     enum stele_err failure;            /* of a send, or see stele_link_expire; the next tick ends the connection */
+    enum stele_err start_error;        /* why no connection could be started; the next tick passes it to `changed` */
     int64_t set_up_ms;                 /* when a connection that is not ready is given up */
     struct stele_backoff backoff;      /* no new connection before; reset by a hello that succeeds */
     char address[STELE_ADDRESS_BYTES]; /* of the connection */

@@ -37,8 +37,8 @@ static struct {
     int64_t lifetime_ms;
     enum script script;
     bool is_encrypted, has_frozen_node, is_done;
-    enum stele_err result;
-    int connects;
+    enum stele_err result, connect_error;
+    int connects, failures;
     char seen[64]; /* a letter for each request: SASL, hello, metadata */
 } w;
 
@@ -46,6 +46,8 @@ static enum stele_err net_connect(struct stele_net *net, const char *address, co
                                   void *arg, struct stele_conn **out_conn)
 {
     (void)net;
+    if (w.connect_error != STELE_OK)
+        return w.connect_error;
     *out_conn = &w.conns[w.conns[0].handler != NULL];
     **out_conn = (struct stele_conn){.handler = handler, .arg = arg, .is_frozen = strcmp(address, "10.0.0.0:1") == 0};
     w.connects++;
@@ -234,6 +236,41 @@ static void test_calls_wait_for_the_exchange(void **state)
     assert_ok(call());
     assert_int_equal(w.group.keys->next, 1); /* one derivation */
     end("sshmmsshm");
+}
+
+static void count_failure(struct stele_link *link, enum stele_err err)
+{
+    assert_int_equal(err, STELE_IO);
+    assert_null(link->conn);
+    w.failures++;
+}
+
+static void test_a_connection_that_cannot_start_is_reported_by_the_next_tick(void **state)
+{
+    struct stele_request request = {.header.api = STELE_API_METADATA};
+    (void)state;
+    for (int drops = 0; drops < 2; drops++) {
+        begin(STELE_SASL_SCRAM_SHA_256, PASSWORD);
+        w.link.changed = count_failure;
+        w.connect_error = STELE_IO;
+        for (int i = 0; i < 2; i++) { /* the second call comes after the backoff, and must not overtake the report */
+            w.call = (struct stele_call){.done = done};
+            stele_list_init(&w.call.link);
+            assert_ok(stele_link_call(&w.link, &w.call, &request, NULL));
+            stele_link_cancel(&w.link, &w.call);
+            w.connect_error = STELE_OK;
+            w.env.mono_us += 2000000;
+        }
+        assert_int_equal(w.failures, 0);
+        assert_int_equal(stele_link_deadline(&w.link), 0);
+        if (drops)
+            stele_link_drop(&w.link);
+        stele_link_tick(&w.link, w.env.mono_us / 1000);
+        assert_int_equal(w.failures, !drops);
+        w.link.changed = NULL;
+        assert_ok(call());
+        end("sshm");
+    }
 }
 
 static void cancel_other(struct stele_call *first, enum stele_err err, const struct stele_answer *answer)
@@ -465,6 +502,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_calls_wait_for_the_exchange),
+        cmocka_unit_test(test_a_connection_that_cannot_start_is_reported_by_the_next_tick),
         cmocka_unit_test(test_a_failed_call_may_cancel_another),
         cmocka_unit_test(test_a_wrong_password_fails_calls_until_the_next_attempt),
         cmocka_unit_test(test_nodes_and_starting_nodes_are_retried),
