@@ -147,7 +147,8 @@ static enum stele_err ask_nodes(struct search *search, struct stele_error *error
     enum stele_err err = client->node_count == 0 ? ask_node(search, &client->any, -1, error) : STELE_OK;
     for (struct stele_list *at = client->nodes.next; at != &client->nodes && err == STELE_OK; at = at->next) {
         struct stele_client_node *node = STELE_CONTAINER_OF(at, struct stele_client_node, link);
-        err = ask_node(search, client->is_cluster ? node : &client->any, node->node_id, error);
+        if (!node->is_absent)
+            err = ask_node(search, client->is_cluster ? node : &client->any, node->node_id, error);
     }
     return err;
 }

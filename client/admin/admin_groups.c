@@ -39,7 +39,7 @@ static void take_nodes(struct stele_waited *waited, const struct stele_response 
     const struct stele_metadata_response *metadata = &response->body.metadata;
     enum stele_err err = metadata->err;
     if (err == STELE_OK)
-        err = stele_client__take_nodes(waited->arg, metadata->nodes, metadata->node_count);
+        err = stele_client__take_all_nodes(waited->arg, metadata);
     stele_waited_end(waited, err, NULL);
 }
 

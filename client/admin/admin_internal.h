@@ -81,7 +81,7 @@ int32_t stele_client__timeout_ms(const struct stele_client *client);
 
 /* admin_groups.c */
 
-/** Learns the cluster's nodes. Polls. */
+/** Learns the cluster's nodes; a call that then asks them all skips those with `is_absent`. Polls. */
 STELE_MUST_CHECK enum stele_err stele_client__learn_nodes(struct stele_client *client, struct stele_error *error);
 /** Like wait_to_retry, with pauses that suit a coordinator's failover. A fenced request is not retried. */
 bool stele_client__wait_for_groups(struct stele_client *client, struct stele_backoff *backoff, enum stele_err err,

@@ -156,7 +156,8 @@ static enum stele_err run_round(struct round *round, int64_t until, struct stele
         err = ask_node(round, &client->any, -1, until);
     for (struct stele_list *at = client->nodes.next; at != &client->nodes && err == STELE_OK; at = at->next) {
         struct stele_client_node *node = STELE_CONTAINER_OF(at, struct stele_client_node, link);
-        err = ask_node(round, client->is_cluster ? node : &client->any, node->node_id, until);
+        if (!node->is_absent)
+            err = ask_node(round, client->is_cluster ? node : &client->any, node->node_id, until);
     }
     if (err == STELE_OK)
         return check_coverage(round, error);

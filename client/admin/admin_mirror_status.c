@@ -308,6 +308,8 @@ static enum stele_err add_partitions(struct stele_client *client, const char *na
     err = stele_client__learn_nodes(client, error);
     for (struct stele_list *at = client->nodes.next; at != &client->nodes && err == STELE_OK; at = at->next) {
         struct stele_client_node *node = STELE_CONTAINER_OF(at, struct stele_client_node, link);
+        if (node->is_absent)
+            continue;
         struct stele_error trouble = {.text = ""};
         struct stele_request request = {.header.api = STELE_API_MIRROR_PROGRESS, .body.mirror_progress.name = name};
         struct stele_waited waited = {

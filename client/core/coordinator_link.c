@@ -1,6 +1,7 @@
 #include "client/core/coordinator_link.h"
 
 #include "base/guard.h"
+#include "client/core/nodes.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -133,12 +134,26 @@ static bool is_address(const char *host, int32_t port)
     return host[0] != 0 && strlen(host) < STELE_HOST_BYTES && port > 0 && port <= UINT16_MAX;
 }
 
-/* False: no memory. */
-static bool note_node(struct coordinator_link *coordinator, const struct stele_metadata_node *from)
+/* In a full table, a node replaces one that `metadata` does not name. NODES_MAX: there is no room. */
+static int32_t index_for(const struct coordinator_link *coordinator, const struct stele_metadata_response *metadata,
+                         int32_t node_id)
 {
     int32_t index = 0;
-    while (index < coordinator->node_count && coordinator->nodes[index].node_id != from->node_id)
+    while (index < coordinator->node_count && coordinator->nodes[index].node_id != node_id)
         index++;
+    if (index < NODES_MAX)
+        return index;
+    index = 0;
+    while (index < NODES_MAX && stele_metadata__names_node(metadata, coordinator->nodes[index].node_id))
+        index++;
+    return index;
+}
+
+/* False: no memory. */
+static bool note_node(struct coordinator_link *coordinator, const struct stele_metadata_response *metadata,
+                      const struct stele_metadata_node *from)
+{
+    const int32_t index = index_for(coordinator, metadata, from->node_id);
     if (index == NODES_MAX || !is_address(from->host, from->port))
         return true;
     if (index == coordinator->node_count) {
@@ -161,7 +176,7 @@ static void metadata_done(struct stele_call *call, enum stele_err err, const str
         return;
     const struct stele_metadata_response *metadata = &answer->response->body.metadata;
     for (size_t i = 0; i < metadata->node_count; i++) {
-        if (!note_node(coordinator, &metadata->nodes[i]) && coordinator->state == COORDINATOR_FINDING)
+        if (!note_node(coordinator, metadata, &metadata->nodes[i]) && coordinator->state == COORDINATOR_FINDING)
             stele_coordinator__forget(coordinator);
     }
 }

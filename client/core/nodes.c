@@ -1,10 +1,13 @@
 /* The nodes of the cluster. One that was named once stays known: others hold pointers, and there are few. */
 #include "client/core/nodes.h"
 
+#include "base/guard.h"
+
 #include <stdio.h>
 #include <string.h>
 
 enum { NODES_MAX = 4096 };
+enum { GUARD_SKIPS_ABSENT_NODES = 3418 };
 
 static struct stele_client_node *node_of(struct stele_list *link)
 {
@@ -152,6 +155,7 @@ static enum stele_err take_node(struct stele_client *client, const struct stele_
         client->node_count++;
         client->is_cluster = client->is_cluster || client->node_count > 1;
     }
+    node->is_absent = false;
     stele_address_join(from->host, from->port, node->address);
     return STELE_OK;
 }
@@ -163,6 +167,25 @@ enum stele_err stele_client__take_nodes(struct stele_client *client, const struc
     for (size_t i = 0; i < count && err == STELE_OK; i++)
         err = take_node(client, &nodes[i]);
     return err;
+}
+
+enum stele_err stele_client__take_all_nodes(struct stele_client *client, const struct stele_metadata_response *metadata)
+{
+    const enum stele_err err = stele_client__take_nodes(client, metadata->nodes, metadata->node_count);
+    if (err != STELE_OK || metadata->is_cut_off || !STELE_GUARD(GUARD_SKIPS_ABSENT_NODES))
+        return err;
+    for (struct stele_list *at = client->nodes.next; at != &client->nodes; at = at->next)
+        node_of(at)->is_absent = !stele_metadata__names_node(metadata, node_of(at)->node_id);
+    return STELE_OK;
+}
+
+bool stele_metadata__names_node(const struct stele_metadata_response *metadata, int32_t node_id)
+{
+    for (size_t i = 0; i < metadata->node_count; i++) {
+        if (metadata->nodes[i].node_id == node_id)
+            return true;
+    }
+    return false;
 }
 
 static bool are_all_failing(struct stele_client *client)

@@ -28,6 +28,11 @@ void stele_client__nodes_deinit(struct stele_client *client);
 /** What a metadata answer or a hint says of nodes; those of before stay known. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_client__take_nodes(struct stele_client *client,
                                                          const struct stele_metadata_node *nodes, size_t count);
+/** The same, and marks the other known nodes as absent, unless the response may be stale. */
+STELE_MUST_CHECK enum stele_err stele_client__take_all_nodes(struct stele_client *client,
+                                                             const struct stele_metadata_response *metadata);
+/** A metadata response names the unfenced nodes. */
+bool stele_metadata__names_node(const struct stele_metadata_response *metadata, int32_t node_id);
 /** The one after that of the last call, so that all are asked by turns; NULL: none is known. While no known node
  * can be reached, every second turn goes to `any`: they may all have been replaced (KIP-899). */
 struct stele_client_node *stele_client__next_node(struct stele_client *client);

@@ -1,4 +1,5 @@
 /* Group administration against scripted nodes. */
+#include "client/core/coordinator_link.h"
 #include "client/test/peer_group.h"
 
 #include <string.h>
@@ -143,6 +144,35 @@ static void test_a_list_in_slices_is_whole(void **state)
     }
 }
 
+static void test_a_list_skips_a_node_that_has_left(void **state)
+{
+    struct peer_group *group = begin(state);
+    listed_partitions[4] = listed_partitions[1];
+    assert_int_equal(check_list(group->client).code, 0);
+    group->peer.nodes[0].id = 4; /* at the address of node 1 */
+    assert_int_equal(check_list(group->client).code, 0);
+    group->peer.nodes[0].id = 1;
+    assert_int_equal(check_list(group->client).code, 0);
+}
+
+static void test_a_coordinator_link_knows_the_nodes_after_many_replacements(void **state)
+{
+    struct peer_group *group = begin(state);
+    struct coordinator_link link = {0};
+    stele_coordinator__init(&link, group->client, group->client->env, &group->peer.net, "g", 1000);
+    assert_true(stele_coordinator__poke(&link));
+    for (int32_t id = 2; id < 100; id++) {
+        const struct stele_metadata_node nodes[] = {{1, "kept", 1, ""}, {id, "old", 1, ""}, {id + 1, "new", 1, ""}};
+        const struct stele_response response = {.body.metadata = {.nodes = nodes, .node_count = 3}};
+        int known = 0;
+        link.metadata_call.done(&link.metadata_call, STELE_OK, &(struct stele_answer){.response = &response});
+        for (int32_t i = 0; i < link.node_count; i++)
+            known += link.nodes[i].node_id == 1 || link.nodes[i].node_id >= id;
+        assert_int_equal(known, 3);
+    }
+    stele_coordinator__deinit(&link);
+}
+
 static struct stele_result check_describe(struct stele_client *client)
 {
     struct stele_group_description *found = NULL;
@@ -265,8 +295,12 @@ static void test_every_call_with_memory_failures(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        GROUP_TEST(test_the_list_is_complete_or_an_error), GROUP_TEST(test_a_list_in_slices_is_whole),
-        GROUP_TEST(test_deletion_with_a_lost_response),    GROUP_TEST(test_errors),
+        GROUP_TEST(test_the_list_is_complete_or_an_error),
+        GROUP_TEST(test_a_list_in_slices_is_whole),
+        GROUP_TEST(test_deletion_with_a_lost_response),
+        GROUP_TEST(test_errors),
+        GROUP_TEST(test_a_list_skips_a_node_that_has_left),
+        GROUP_TEST(test_a_coordinator_link_knows_the_nodes_after_many_replacements),
         GROUP_TEST(test_every_call_with_memory_failures),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -869,6 +869,17 @@ static void expect_blocker(int responses, int status, const char *reason)
     stele_txn_blockers_free(found);
 }
 
+static void test_a_node_that_has_left_is_not_searched_for_blockers(void **state)
+{
+    (void)state;
+    open_cluster();
+    peer_cluster(world.peer, NODES + 1);
+    expect_blocker(0, 0, "");
+    peer_down(world.peer, NODES + 1);
+    world.peer->node_count = NODES;
+    expect_blocker(2, STELE_BLOCKER_LIVE, "");
+}
+
 static void test_only_a_transaction_that_nobody_will_end_hangs(void **state)
 {
     (void)state;
@@ -1023,6 +1034,7 @@ int main(void)
         TEST(test_a_rewind_waits_for_stable_offsets),
         TEST(test_an_unstable_offset_holds_up_only_its_partition),
         TEST(test_a_read_committed_consumer_ends_at_the_last_stable_offset),
+        TEST(test_a_node_that_has_left_is_not_searched_for_blockers),
         TEST(test_only_a_transaction_that_nobody_will_end_hangs),
         TEST(test_a_deposed_coordinator_makes_no_transaction_hang),
         TEST(test_a_successor_from_outside_the_isr_makes_no_transaction_hang),
