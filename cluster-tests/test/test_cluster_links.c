@@ -251,21 +251,63 @@ static void test_a_controller_that_hears_nothing_is_fenced_despite_its_fetch(voi
     }
 }
 
-static void test_a_leader_that_hears_nothing_leaves_a_successor(void **state)
+/* As in a large cluster: the node does not vote, and busy peers have all of the controller's slots. */
+static void take_peer_slot(int32_t node_id)
 {
-    (void)state;
+    const struct stele_request request = {
+        .header.api = STELE_API_ALTER_VOTERS,
+        .body.alter_voters = {.change = STELE_VOTER_REMOVE, .node_id = node_id, .timeout_ms = 25000}};
+    struct stele_peers *peers = &cluster_nodes_control(&cluster, controller)->peers;
+    assert_ok(ask(&request)->body.alter_voters.err);
+    run_seconds(5);
+    for (int32_t id = 100; stele_peers_find(peers, node_id) != NULL; id++) {
+        stele_peers_learn_leader(peers, id, "other:7835");
+        stele_peers_find(peers, id)->is_closed_queued = true;
+    }
+}
+
+static void check_deaf_leader(bool is_probed)
+{
     for (int phase = 0; phase < 16; phase++) { /* of the heartbeats */
         begin(1, LED_BY_OTHER, 3, "1");
+        if (!is_probed)
+            take_peer_slot(others[0]);
         cluster_nodes_run(&cluster, (int64_t)(16 + phase) * SECOND_US / 8);
         assert_ok(put(-1, 1));
         sim_net_block(&cluster.world, host_of(controller), host_of(others[0]));
         sim_net_block(&cluster.world, host_of(others[1]), host_of(others[0]));
-        run_seconds(4);
+        run_seconds(is_probed ? 4 : 13);
         assert_true(is_led(&cluster) && partition()->leader_id != others[0]);
         sim_net_free(&cluster.world, host_of(controller), host_of(others[0]));
         sim_net_free(&cluster.world, host_of(others[1]), host_of(others[0]));
         end();
     }
+}
+
+static void test_a_leader_that_hears_nothing_leaves_a_successor(void **state)
+{
+    (void)state;
+    check_deaf_leader(true);
+}
+
+static void test_an_unprobed_leader_that_hears_nothing_leaves_a_successor(void **state)
+{
+    (void)state;
+    check_deaf_leader(false);
+}
+
+static void test_an_unprobed_leader_drops_its_last_follower(void **state)
+{
+    (void)state;
+    begin(1, (const int[]){1, 2}, 2, "1");
+    take_peer_slot(others[0]);
+    sim_net_block(&cluster.world, host_of(others[1]), host_of(others[0]));
+    assert_ok(put(1, 1));
+    run_seconds(5);
+    assert_int_equal(partition()->isr.count, 1);
+    assert_int_equal(partition()->leader_id, others[0]);
+    sim_net_free(&cluster.world, host_of(others[1]), host_of(others[0]));
+    end();
 }
 
 static void begin_with_default_lag(const int *replicas, size_t count, const char *min_isr)
@@ -829,6 +871,8 @@ int main(void)
         cmocka_unit_test(test_a_node_on_a_slow_link_may_reconnect),
         cmocka_unit_test(test_a_controller_that_hears_nothing_is_fenced_despite_its_fetch),
         cmocka_unit_test(test_a_leader_that_hears_nothing_leaves_a_successor),
+        cmocka_unit_test(test_an_unprobed_leader_that_hears_nothing_leaves_a_successor),
+        cmocka_unit_test(test_an_unprobed_leader_drops_its_last_follower),
         cmocka_unit_test(test_a_node_that_accepts_no_connections_gets_no_new_partition),
         cmocka_unit_test(test_a_controller_that_cannot_connect_out_leaves_the_isr),
         cmocka_unit_test(test_a_follower_that_cannot_connect_to_its_leader_leaves_the_isr),

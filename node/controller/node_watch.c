@@ -3,7 +3,7 @@
 #include "base/guard.h"
 #include "node/core/context.h"
 
-enum { GUARD_BLIND_FETCH_IS_NO_CONTACT = 2708 };
+enum { GUARD_BLIND_FETCH_IS_NO_CONTACT = 2708, GUARD_UNPROBED_NODE_IS_QUIET = 3419 };
 
 enum {
     QUIET_MS = 750,           /* until a probe; an idle node fetches metadata every 500 ms */
@@ -72,18 +72,23 @@ static bool may_fetch_blindly(const struct stele_node_watch *watch, const struct
            quorum->voters[at].synced_offset <= quorum->epoch_start;
 }
 
+/* The node's last metadata fetch or heartbeat. */
+static int64_t last_request_ms(const struct stele_node_watch *watch, int32_t node_id, bool ignores_fetches)
+{
+    const struct stele_quorum *quorum = &watch->active->mlog->quorum;
+    const int64_t fetch_ms = stele_max_i64(last_fetch_ms(quorum->voters, stele_quorum_voters(quorum)->count, node_id),
+                                           last_fetch_ms(quorum->observers, quorum->observer_count, node_id));
+    int64_t heartbeat_ms = stele_registry_contact_ms(&watch->active->registry, node_id);
+    if (STELE_GUARD(670)) /* a heartbeat still arrives when only the way back is cut */
+        heartbeat_ms = stele_min_i64(heartbeat_ms, stele_link_monitor_contact_ms(watch->active->links, node_id));
+    return ignores_fetches ? heartbeat_ms : stele_max_i64(fetch_ms, heartbeat_ms);
+}
+
 /* For a voter other than the previous controller, no earlier than this controller's election. */
 static int64_t last_heard_ms(const struct stele_node_watch *watch, const struct stele_peer *peer)
 {
-    const struct stele_quorum *quorum = &watch->active->mlog->quorum;
-    int64_t fetch_ms = stele_max_i64(last_fetch_ms(quorum->voters, stele_quorum_voters(quorum)->count, peer->node_id),
-                                     last_fetch_ms(quorum->observers, quorum->observer_count, peer->node_id));
-    if (may_fetch_blindly(watch, peer) && STELE_GUARD(GUARD_BLIND_FETCH_IS_NO_CONTACT))
-        fetch_ms = -1;
-    int64_t heartbeat_ms = stele_registry_contact_ms(&watch->active->registry, peer->node_id);
-    if (STELE_GUARD(670)) /* a heartbeat still arrives when only the way back is cut */
-        heartbeat_ms = stele_min_i64(heartbeat_ms, stele_link_monitor_contact_ms(watch->active->links, peer->node_id));
-    return stele_max_i64(0, stele_max_i64(peer->heard_ms, stele_max_i64(fetch_ms, heartbeat_ms)));
+    const bool is_blind = may_fetch_blindly(watch, peer) && STELE_GUARD(GUARD_BLIND_FETCH_IS_NO_CONTACT);
+    return stele_max_i64(0, stele_max_i64(peer->heard_ms, last_request_ms(watch, peer->node_id, is_blind)));
 }
 
 static int64_t silence_limit_ms(const struct stele_node_watch *watch)
@@ -209,8 +214,13 @@ const char *stele_node_watch_cause(const struct stele_node_watch *watch, int32_t
 
 bool stele_node_watch_is_quiet(const struct stele_node_watch *watch, int32_t node_id)
 {
-    const struct stele_peer *peer = is_watching(watch) ? stele_peers_find(watch->active->peers, node_id) : NULL;
-    return peer != NULL && watch->probes[peer - peer->peers->items].silent_since_ms >= 0;
+    if (!is_watching(watch) || node_id == watch->active->node->node_id)
+        return false;
+    const struct stele_peer *peer = stele_peers_find(watch->active->peers, node_id);
+    if (peer != NULL)
+        return watch->probes[peer - peer->peers->items].silent_since_ms >= 0;
+    return now_of(watch) >= last_request_ms(watch, node_id, false) + QUIET_MS &&
+           STELE_GUARD(GUARD_UNPROBED_NODE_IS_QUIET);
 }
 
 void stele_node_watch_init(struct stele_node_watch *watch, struct stele_active *active,

@@ -47,7 +47,7 @@ void stele_node_watch_peer_changed(struct stele_node_watch *watch, struct stele_
 void stele_node_watch_probe(struct stele_node_watch *watch, int32_t node_id);
 /** Why the node's session has ended, as a constant text for the log. Call it before the node is fenced. */
 const char *stele_node_watch_cause(const struct stele_node_watch *watch, int32_t node_id);
-/** Whether the node has been quiet for so long that it is being probed, and so may be fenced soon. */
+/** Whether the node has been quiet for so long that it may be fenced soon. Also for a node without a peer slot. */
 bool stele_node_watch_is_quiet(const struct stele_node_watch *watch, int32_t node_id);
 /** The node's registration if it is unfenced and this is the active controller; otherwise NULL. */
 const struct stele_node_registration *stele_node_watch_find(const struct stele_node_watch *watch, int32_t node_id);
