@@ -42,9 +42,9 @@
 #include "replication/quorum_event.h"
 
 enum {
-    STELE_VOTERS_HISTORY_MAX = 8, /* two would do: all but the last record are committed */
-    STELE_QUORUM_OBSERVERS_MAX = 64,
-    STELE_QUORUM_SLOW_MS = 200 /* a write that takes so long is SLOW_DISK, and a timer that is so late RESUMED */
+    STELE_VOTERS_HISTORY_MAX = 8,     /* two would do: all but the last record are committed */
+    STELE_QUORUM_OBSERVERS_MAX = 256, /* as STELE_NODES_MAX, so that no live node replaces another */
+    STELE_QUORUM_SLOW_MS = 200        /* a write that takes so long is SLOW_DISK, and a timer that is so late RESUMED */
 };
 
 enum stele_quorum_role {

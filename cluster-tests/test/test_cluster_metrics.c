@@ -1,6 +1,7 @@
 /* What nodes tell of replication and of the cluster, as an operator watches it: three nodes, one partition. */
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
+#include "node/observe/observe.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -178,10 +179,30 @@ static void test_reassigning(void **state)
     end();
 }
 
+static void test_every_node_of_the_largest_cluster_has_its_series(void **state)
+{
+    static struct stele_known_node known[STELE_NODES_MAX];
+    static struct stele_observation observation;
+    static struct stele_shard shard;
+    (void)state;
+    begin(1, (const int[]){0, 1, 2}, 3, "2");
+    const struct stele_shard *real = cluster_nodes_control(&cluster, controller)->mlog.shard;
+    for (int32_t i = 0; i < STELE_NODES_MAX; i++)
+        known[i] = (struct stele_known_node){.status.node_id = i + 1, .rack = ""};
+    shard.node = real->node;
+    shard.nodes = stele_nodes_new(real->env->mem, known, STELE_NODES_MAX);
+    stele_list_init(&shard.fetchers.all);
+    stele_observe__fetchers(&observation, &shard);
+    assert_int_equal(observation.peer_count, STELE_NODES_MAX - 1);
+    stele_nodes_unref(shard.nodes);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_replicas_come_and_go),
+        cmocka_unit_test(test_every_node_of_the_largest_cluster_has_its_series),
         cmocka_unit_test(test_under_min),
         cmocka_unit_test(test_offline_and_unclean),
         cmocka_unit_test(test_reassigning),

@@ -26,7 +26,7 @@ struct stele_directory_view {
     int64_t reserve_bytes, partitions, sync_us;
 };
 
-enum { STELE_PEER_VIEWS_MAX = 64 };
+enum { STELE_PEER_VIEWS_MAX = STELE_NODES_MAX };
 
 /* Of another node; -1: not known, and then not shown. */
 struct stele_peer_view {

@@ -2,6 +2,7 @@
  * it commits, what it asks its owner for, its bounds, and that no nonsense of a peer reaches an assertion. */
 #include "base/test/support.h"
 #include "replication/quorum.h"
+#include "replication/registry.h"
 
 #include <string.h>
 
@@ -15,7 +16,8 @@ struct fixture {
 
 static struct stele_replica_key key_of(int32_t node_id)
 {
-    return (struct stele_replica_key){.node_id = node_id, .directory_id = {{(uint8_t)((uint32_t)node_id + 1)}}};
+    const uint32_t number = (uint32_t)node_id + 1;
+    return (struct stele_replica_key){.node_id = node_id, .directory_id = {{(uint8_t)number, (uint8_t)(number >> 8)}}};
 }
 
 static const struct stele_uuid cluster = {{9}};
@@ -787,16 +789,16 @@ static void test_bounds(void **state)
     static struct fixture fixture;
     lead(&fixture);
     fetch(&fixture, 1, 7);
-    for (int32_t i = 3; i < 100; i++) {
+    for (int32_t i = 3; i < 300; i++) {
         fixture.now_ms++;
         fetch(&fixture, i, 7);
-        assert_true(fixture.quorum.observer_count <= STELE_QUORUM_OBSERVERS_MAX);
+        assert_int_equal(fixture.quorum.observer_count, stele_min_i64(i - 2, STELE_NODES_MAX));
     }
     assert_int_equal(fixture.quorum.observer_count, STELE_QUORUM_OBSERVERS_MAX);
     bool has_last = false;
     for (int32_t i = 0; i < fixture.quorum.observer_count; i++) {
         assert_int_not_equal(fixture.quorum.observers[i].key.node_id, 3);
-        has_last = has_last || fixture.quorum.observers[i].key.node_id == 99;
+        has_last = has_last || fixture.quorum.observers[i].key.node_id == 299;
     }
     assert_true(has_last);
     struct stele_voters voters = *stele_quorum_voters(&fixture.quorum);
@@ -816,7 +818,7 @@ static void test_bounds(void **state)
     fixture.now_ms += 299000;
     fetch(&fixture, 1, 7);
     fixture.now_ms += 2000;
-    fetch(&fixture, 200, 7);
+    fetch(&fixture, 400, 7);
     assert_int_equal(fixture.quorum.observer_count, 1);
 }
 
