@@ -122,8 +122,8 @@ static void fix_by_salvage(struct stele_survey *survey, struct stele_finding *fi
                                    (int)own->node->id, name),
                    "%sstele log salvage %s --to %s && %s", copying, inputs, salvaged, renames);
     stele_rule_fix(survey, finding, STELE_FIX_ON_NODE_LOSSY,
-                   "If the salvage lists records as missing or left out, it stops before the renames. To give them "
-                   "up, run this before you start the node.",
+                   "If the salvage lists records as missing or left out, or ignores files, it stops before the "
+                   "renames. To accept its log, run this before you start the node.",
                    "test -d %s && %s", salvaged, renames);
 }
 
