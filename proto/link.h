@@ -199,7 +199,7 @@ STELE_MUST_CHECK enum stele_err stele_link_renew(struct stele_link *link, struct
 void stele_link_set_deadline(struct stele_link *link, struct stele_call *call, int64_t deadline_ms);
 /** Forgets a call: `done` is not called any more. A sent one closes its connection, since its answer would come. */
 void stele_link_cancel(struct stele_link *link, struct stele_call *call);
-/** Ends the connection, if there is one: calls that were sent fail with CLOSED. */
+/** Ends the connection, if there is one: calls that were sent fail with CLOSED. Discards `start_error`. */
 void stele_link_drop(struct stele_link *link);
 /** If the link is ready and nothing has come since `since_ms`, the next tick ends the connection, and calls that were
  * sent fail with REQUEST_TIMED_OUT. Further calls wait for the next connection. No callback runs inside. */
