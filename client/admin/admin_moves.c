@@ -6,27 +6,30 @@
 
 /* The node. */
 
-static void take_places(struct stele_waited *waited, const struct stele_response *response)
+/* A fenced node may still respond, but not at an address that a current node has. */
+static bool is_replaced(const struct stele_client_node *node)
 {
-    const struct stele_metadata_response *metadata = &response->body.metadata;
-    struct stele_client *client = waited->arg;
-    stele_waited_end(waited, metadata->err, NULL);
-    if (waited->err == STELE_OK)
-        waited->err = stele_client__take_nodes(client, metadata->nodes, metadata->node_count);
+    const struct stele_list *nodes = &node->client->nodes;
+    for (struct stele_list *at = nodes->next; at != nodes && node->is_absent; at = at->next) {
+        const struct stele_client_node *other = STELE_CONTAINER_OF(at, struct stele_client_node, link);
+        if (!other->is_absent && strcmp(other->address, node->address) == 0)
+            return true;
+    }
+    return false;
 }
 
 enum stele_err stele_client__find_node(struct stele_client *client, int32_t node_id,
                                        struct stele_client_node **out_node, struct stele_error *error)
 {
-    struct stele_waited waited = {.take = take_places, .error = error, .arg = client};
-    struct stele_request request = {.header.api = STELE_API_METADATA};
     *out_node = NULL;
     if (node_id < 0)
         return STELE_OK;
-    enum stele_err err = stele_client__wait_for(client, &waited, &request);
+    enum stele_err err = stele_client__learn_nodes(client, error);
     if (err != STELE_OK)
         return err;
-    *out_node = stele_client__node(client, node_id);
+    struct stele_client_node *node = stele_client__node(client, node_id);
+    if (node != NULL && !is_replaced(node))
+        *out_node = node;
     return *out_node != NULL ? STELE_OK
                              : stele_error_set(error, STELE_BROKER_ID_NOT_REGISTERED,
                                                "there is no node %d online; see stele cluster status", (int)node_id);

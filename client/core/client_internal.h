@@ -67,7 +67,7 @@ struct stele_client_node {
     char address[STELE_ADDRESS_BYTES];
     struct stele_link links[STELE_PURPOSE_COUNT];
     int64_t silent_until_ms; /* a metadata request timed out: other nodes are preferred until then */
-    bool is_absent; /* fenced or removed at the last stele_client__learn_nodes; another node may have its address */
+    bool is_absent;          /* fenced or removed: from stele_client__take_all_nodes, until a response names it */
 };
 
 /** What a producer or consumer is to its client. Only `tick` and `deadline` are required. */

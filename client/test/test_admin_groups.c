@@ -1,4 +1,5 @@
 /* Group administration against scripted nodes. */
+#include "client/admin/admin_internal.h"
 #include "client/core/coordinator_link.h"
 #include "client/test/peer_group.h"
 
@@ -155,6 +156,25 @@ static void test_a_list_skips_a_node_that_has_left(void **state)
     assert_int_equal(check_list(group->client).code, 0);
 }
 
+static struct stele_result find_node(struct stele_client *client, int32_t node_id)
+{
+    STELE_CALL(client);
+    struct stele_client_node *node = NULL;
+    struct stele_error error = {.text = ""};
+    return stele_client__result(stele_client__find_node(client, node_id, &node, &error), "");
+}
+
+static void test_a_node_is_not_mistaken_for_its_replacement(void **state)
+{
+    struct peer_group *group = begin(state);
+    assert_int_equal(find_node(group->client, 1).code, 0);
+    group->peer.nodes[0].id = 4;
+    group->peer.node_count = 2; /* node 3 is fenced */
+    assert_int_equal(find_node(group->client, 1).code, STELE_BROKER_ID_NOT_REGISTERED);
+    assert_int_equal(find_node(group->client, 3).code, 0);
+    assert_int_equal(find_node(group->client, 4).code, 0);
+}
+
 static void test_a_coordinator_link_knows_the_nodes_after_many_replacements(void **state)
 {
     struct peer_group *group = begin(state);
@@ -300,6 +320,7 @@ int main(void)
         GROUP_TEST(test_deletion_with_a_lost_response),
         GROUP_TEST(test_errors),
         GROUP_TEST(test_a_list_skips_a_node_that_has_left),
+        GROUP_TEST(test_a_node_is_not_mistaken_for_its_replacement),
         GROUP_TEST(test_a_coordinator_link_knows_the_nodes_after_many_replacements),
         GROUP_TEST(test_every_call_with_memory_failures),
     };
