@@ -60,7 +60,8 @@ struct stele_result stele_console_blockers(struct stele_console_call *call)
     if (blockers == NULL)
         return result;
     add_blockers(call, blockers);
-    stele_document_flag(call->document, call->document->root, "all_partitions_checked", blockers->unchecked_count == 0);
+    stele_document_flag(call->document, call->document->root, "all_partitions_checked",
+                        blockers->unchecked_count == 0 && blockers->offline_count == 0);
     stele_console_add_page(call);
     stele_txn_blockers_free(blockers);
     return result;

@@ -29,10 +29,11 @@ void stele_json_txn_blocker(struct stele_document *document, cJSON *list, const 
     stele_document_text(document, row, "reason", blocker->reason);
 }
 
-/* False if some node or all of them could not be asked for blockers. */
+/* False if some node or all of them could not be asked for blockers, or a partition is offline. */
 static void add_completeness(struct stele_document *document, cJSON *to, const struct stele_txn_blockers *blockers)
 {
-    stele_document_flag(document, to, "all_partitions_checked", blockers != NULL && blockers->unchecked_count == 0);
+    stele_document_flag(document, to, "all_partitions_checked",
+                        blockers != NULL && blockers->unchecked_count == 0 && blockers->offline_count == 0);
 }
 
 void stele_json_transactions(struct stele_document *document, cJSON *to, const struct stele_txn_listings *listings,

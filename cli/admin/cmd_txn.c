@@ -1,5 +1,6 @@
 /* txn: list, describe, abort. */
 #include "base/err.h"
+#include "base/plural.h"
 #include "cli/common/document.h"
 #include "cli/common/format.h"
 #include "cli/common/options.h"
@@ -27,6 +28,9 @@ static struct stele_txn_blockers *find_blockers(const struct stele_cli *cli, str
         (void)stele_cli_fail(cli, STELE_CLI_DONE, "warning: the partitions of %zu node%s are not checked: %s",
                              blockers->unchecked_count, blockers->unchecked_count == 1 ? "" : "s",
                              blockers->unchecked_reason);
+    if (blockers != NULL && blockers->offline_count > 0)
+        (void)stele_cli_fail(cli, STELE_CLI_DONE, "warning: %lld offline partition%s not checked; see stele doctor",
+                             STELE_COUNTED_AS(blockers->offline_count, " is", "s are"));
     return blockers;
 }
 

@@ -147,7 +147,7 @@ static enum stele_err ask_nodes(struct search *search, struct stele_error *error
     enum stele_err err = client->node_count == 0 ? ask_node(search, &client->any, -1, error) : STELE_OK;
     for (struct stele_list *at = client->nodes.next; at != &client->nodes && err == STELE_OK; at = at->next) {
         struct stele_client_node *node = STELE_CONTAINER_OF(at, struct stele_client_node, link);
-        if (!node->is_absent)
+        if (!node->is_absent || search->answer->offline_count > 0) /* it may have led that partition */
             err = ask_node(search, client->is_cluster ? node : &client->any, node->node_id, error);
     }
     return err;
@@ -358,9 +358,28 @@ static enum stele_err confirm_suspects(struct search *search, struct stele_error
     return err;
 }
 
+static void take_metadata(struct stele_waited *waited, const struct stele_response *response)
+{
+    const struct stele_metadata_response *metadata = &response->body.metadata;
+    struct search *search = waited->arg;
+    stele_waited_end(waited,
+                     metadata->err != STELE_OK ? metadata->err : stele_client__take_all_nodes(search->client, metadata),
+                     NULL);
+    search->answer->offline_count = 0;
+    for (size_t i = 0; i < metadata->topic_count; i++) {
+        const struct stele_metadata_topic *topic = &metadata->topics[i];
+        if (!is_wanted(search, topic->name))
+            continue;
+        for (size_t k = 0; k < topic->partition_count; k++)
+            search->answer->offline_count += !stele_metadata__names_node(metadata, topic->partitions[k].leader_id);
+    }
+}
+
 static enum stele_err run(struct search *search, struct stele_error *error)
 {
-    enum stele_err err = stele_client__learn_nodes(search->client, error);
+    struct stele_waited waited = {.take = take_metadata, .error = error, .arg = search};
+    struct stele_request request = {.header.api = STELE_API_METADATA, .body.metadata.all_topics = true};
+    enum stele_err err = stele_client__wait_for(search->client, &waited, &request);
     search->answer->unchecked_reason = "";
     if (err == STELE_OK)
         err = ask_nodes(search, error);

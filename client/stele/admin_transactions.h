@@ -89,6 +89,7 @@ struct stele_txn_blockers {
     const struct stele_txn_blocker *const *blockers; /* by topic and partition */
     size_t unchecked_count;                          /* nodes that could not be asked, */
     const char *unchecked_reason;                    /* and why, for one of them; otherwise "" */
+    size_t offline_count;                            /* partitions that were not checked because they have no leader */
 };
 
 /** The blockers in the partitions of `topics`, which ends with NULL; NULL itself: every topic. A transaction

@@ -877,7 +877,14 @@ static void test_a_node_that_has_left_is_not_searched_for_blockers(void **state)
     expect_blocker(0, 0, "");
     peer_down(world.peer, NODES + 1);
     world.peer->node_count = NODES;
-    expect_blocker(2, STELE_BLOCKER_LIVE, "");
+    for (int is_offline = 0; is_offline < 2; is_offline++) {
+        struct stele_txn_blockers *found = NULL;
+        peer_move(world.peer, NODES, is_offline ? -1 : 1);
+        assert_int_equal(stele_txn_find_blockers(world.group->client, NULL, &found).code, 0);
+        assert_int_equal(found->offline_count, is_offline);
+        assert_int_equal(found->unchecked_count, is_offline);
+        stele_txn_blockers_free(found);
+    }
 }
 
 static void test_only_a_transaction_that_nobody_will_end_hangs(void **state)

@@ -587,6 +587,9 @@ def three_nodes(cluster: Cluster) -> None:
     cluster[3].stop()
     wait_for("an offline partition", lambda: described("--unavailable") == {"single": 1})
     wait_for("smaller ISRs", lambda: described("--under-replicated") == {"single": 1, "triple": 3, STATE_TOPIC: 1})
+    listed = cluster.stele("txn", "list", "-ojson", via=cluster[1].address)
+    assert "1 offline partition is not checked" in listed.stderr
+    assert json.loads(listed.stdout)["all_partitions_checked"] is False
 
     producer.stdin.close()
     wait_for("the decision", lambda: cluster.json("txn", "describe", "decided")["state"] == "PrepareCommit")

@@ -66,7 +66,7 @@ export function transactionsPage() {
       'Blocked partitions',
       [
         blockers.value?.all_partitions_checked === false &&
-          notice('warning', 'A node did not respond, so the partitions that it leads are missing.'),
+          notice('warning', 'Some partitions are missing: they are offline, or their leader did not respond.'),
         loaded(blockers, ({ blocks }) =>
           table(
             blocks,
