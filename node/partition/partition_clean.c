@@ -16,8 +16,11 @@ enum {
     SHORTAGE_RETRY_PASSES = 10,
     RESERVE_LEFT_DIVISOR = 8, /* a pass may use the rest of log.dir.reserve.bytes */
     MAP_HALVINGS_MAX = 6,
+    FLUSH_CHECK_MS = 50,
     THROTTLE_BURST_US = 100000 /* so that the time of the work itself counts */
 };
+
+enum { GUARD_SYNCS_ABORT_MARKERS = 3420 };
 
 /* Conditions. */
 
@@ -220,6 +223,23 @@ static bool is_throttled(struct stele_partition *partition)
     return true;
 }
 
+/* Invariant 6 of cleaner.h. True: the throttle's timer is armed. On a full disk the flush may need the space that the
+ * pass frees, so the pass does not wait. */
+static bool awaits_markers(struct stele_partition *partition)
+{
+    struct stele_cleaning *cleaning = &partition->cleaning;
+    struct stele_shard *shard = partition->shard;
+    if (cleaning->is_cancelled ||
+        stele_cleaner_stats(cleaning->pass)->markers_end <= stele_log_recovery_point(partition->log) ||
+        !STELE_GUARD(GUARD_SYNCS_ABORT_MARKERS))
+        return false;
+    stele_partition__flush(partition);
+    if (stele_log_dirs_is_full(shard->node->log_dirs, partition->dir))
+        return false;
+    stele_shard_arm(shard, &cleaning->throttle_timer, stele_env_mono_ms(shard->env) + FLUSH_CHECK_MS);
+    return true;
+}
+
 static void cancel_if_obstructed(struct stele_partition *partition)
 {
     if (stele_partition__clean_obstacle(partition).name != NULL)
@@ -241,7 +261,7 @@ static void work_done(struct stele_job *job)
 static void start_work(struct stele_partition *partition)
 {
     struct stele_env *env = partition->shard->env;
-    if (is_throttled(partition))
+    if (is_throttled(partition) || awaits_markers(partition))
         return;
     partition->cleaning.job = (struct stele_job){.work = work, .done = work_done};
     env->ops->job(env, &partition->cleaning.job);

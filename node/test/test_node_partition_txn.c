@@ -71,7 +71,7 @@ struct batch {
     int64_t pid;
     int16_t epoch;
     int32_t sequence;
-    bool is_v1, is_plain, has_no_id;
+    bool is_v1, is_plain, has_no_id, has_key;
     int acks;     /* 0: all; 2: none */
     size_t bytes; /* of its one record */
     int64_t tag;  /* added to its timestamp */
@@ -85,8 +85,11 @@ static void put(struct node_conn *conn, struct batch in)
                                                 .producer_id = in.pid,
                                                 .producer_epoch = in.epoch,
                                                 .base_sequence = in.sequence};
-    const struct stele_record_in record = {
-        .timestamp = the.world->wall_ms + in.tag, .value = value, .value_bytes = (int32_t)in.bytes};
+    const struct stele_record_in record = {.timestamp = the.world->wall_ms + in.tag,
+                                           .key = in.has_key ? "k" : NULL,
+                                           .key_bytes = in.has_key,
+                                           .value = value,
+                                           .value_bytes = (int32_t)in.bytes};
     struct stele_batch_builder *builder = stele_batch_builder_new(&the.world->own.mem, &options);
     struct stele_buf *batch = NULL;
     assert_ok(stele_batch_builder_add(builder, &record));
@@ -1047,6 +1050,33 @@ static void test_a_fetch_waits_for_a_lost_index(void **state)
     node_world_free(the.world);
 }
 
+static void test_compaction_waits_for_the_sync_of_an_abort_marker(void **state)
+{
+    (void)state;
+    the.world = node_world_new(43, 2);
+    node_world_set(the.world, "log.cleanup.policy", "compact");
+    node_world_set(the.world, "log.cleaner.backoff.ms", "100");
+    node_world_set(the.world, "log.segment.bytes", "5000");
+    start();
+    assert_ok(node_conn_create_topic(the.conn, "t", 1, &the.topic_id));
+    open_txn((struct batch){.pid = PID, .has_key = true, .bytes = 3000}, 10);
+    put(the.conn,
+        (struct batch){.pid = OTHER_PID, .is_plain = true, .has_no_id = true, .has_key = true, .bytes = 3000});
+    assert_ok(result_of(the.conn).err);
+    node_world_pass(the.world, 200);
+    assert_ok(mark(abort_of(PID, 1, 11)));
+    assert_true(stele_log_recovery_point(partition()->log) < 3);
+    for (int ms = 0; stele_log_segment(partition()->log, 0)->bytes > 3000; ms++) {
+        assert_true(ms < 1000);
+        node_world_pass(the.world, 1);
+    }
+    assert_int_equal(stele_log_recovery_point(partition()->log), 3);
+    node_world_crash(the.world, SIM_DISK_ORDERED);
+    start();
+    assert_log(3, 3);
+    node_world_free(the.world);
+}
+
 /* The refusal of the first abort starts the last, which would acknowledge the duplicate that waits behind the first. */
 static void test_a_stop_refuses_a_marker_that_another_refusal_starts(void **state)
 {
@@ -1161,6 +1191,7 @@ int main(void)
         cmocka_unit_test(test_describe_producers),
         cmocka_unit_test(test_budget),
         cmocka_unit_test(test_a_fetch_waits_for_a_lost_index),
+        cmocka_unit_test(test_compaction_waits_for_the_sync_of_an_abort_marker),
         cmocka_unit_test(test_a_stop_refuses_a_marker_that_another_refusal_starts),
         cmocka_unit_test(test_a_node_stops_during_a_check),
         cmocka_unit_test(test_the_scrubber_rebuilds_an_index),

@@ -520,6 +520,7 @@ bool stele_cleaner_step(struct stele_clean_pass *pass)
             wind_down(pass);
         is_due = step_phase(pass);
     }
+    pass->stats.markers_end = pass->err == STELE_OK ? pass->producers.markers_end : 0;
     pass->published = pass->stats;
     return is_due;
 }

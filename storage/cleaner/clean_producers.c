@@ -32,6 +32,8 @@ static enum stele_err copy_aborted(struct stele_clean_producers *producers, cons
             return STELE_NO_MEMORY;
         producers->aborted = aborted;
         aborted[producers->aborted_count++] = list->txns[i];
+        if (list->txns[i].first_offset < producers->end_offset)
+            producers->markers_end = stele_max_i64(producers->markers_end, list->txns[i].last_offset + 1);
     }
     return STELE_OK;
 }

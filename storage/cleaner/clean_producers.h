@@ -23,6 +23,7 @@ struct stele_clean_producers {
     int64_t expired_through_ms; /* an unknown producer with a later timestamp may have been evicted */
     int64_t evicted_from;       /* a batch of one that ends at or above this offset may still be retried */
     int64_t end_offset;         /* of the pass: a segment's base */
+    int64_t markers_end;        /* after the last marker of those in `aborted` that begin below end_offset */
     int64_t copied_end;         /* `aborted` has the entries of the segments that begin below it */
     bool has_aborted;           /* it has all */
     bool is_sorted;

@@ -13,7 +13,9 @@
  *  4. If the replacement of a segment does not fit on the disk, the pass goes on with the later segments, which may
  *     free the space. Such a pass is incomplete: it sets no delete horizon and does not raise the
  *     cleaned-through offset.
- *  5. A pass that fails or is cancelled leaves a valid log. Segments that it has already replaced stay replaced. */
+ *  5. A pass that fails or is cancelled leaves a valid log. Segments that it has already replaced stay replaced.
+ *  6. The caller syncs an ABORT marker before the pass removes its records. If a power loss took the marker, a producer
+ *     snapshot would reopen a transaction that the replicas which copy this log do not know, and so cannot abort. */
 #ifndef STELE_STORAGE_CLEANER_H
 #define STELE_STORAGE_CLEANER_H
 
@@ -96,7 +98,8 @@ struct stele_clean_stats {
     int64_t records_removed;           /* for any reason, the next two included */
     int64_t tombstones_removed, keyless_removed;
     int segments_replaced, segments_written, segments_skipped;
-    bool is_waiting; /* for another write of the compaction state: the next work is empty, so delay it a little */
+    bool is_waiting;     /* for another write of the compaction state: the next work is empty, so delay it a little */
+    int64_t markers_end; /* invariant 6: sync the log up to here before the next work; 0: no need */
     int64_t corrupt_offset; /* after CORRUPT: an offset for stele_log_doubt_begin; otherwise -1 */
 };
 
