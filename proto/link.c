@@ -27,7 +27,7 @@ enum {
 };
 
 enum { GUARD_PAUSE_IS_NO_TIMEOUT = 2404, GUARD_NO_STALE_REQUEST = 2406, GUARD_NO_LATE_REQUEST = 3408 };
-enum { GUARD_DEFERS_START_ERROR = 3417 };
+enum { GUARD_DEFERS_START_ERROR = 3417, GUARD_SENDS_AFTER_STALE_CALL = 3421 };
 
 /* Doubled with every attempt, 20 % more or less by chance so that many clients do not come at once. */
 void stele_backoff_next(struct stele_backoff *backoff, struct stele_env *env, int64_t first_ms, int64_t most_ms)
@@ -667,6 +667,8 @@ static void expire_calls(struct stele_link *link, int64_t now_ms)
         return;
     }
     link->due_ms = due_ms;
+    if (STELE_GUARD(GUARD_SENDS_AFTER_STALE_CALL)) /* a call past its send_by_ms held up those behind it until now */
+        send_waiting(link);
 }
 
 int64_t stele_link_deadline(const struct stele_link *link)

@@ -273,6 +273,29 @@ static void test_a_connection_that_cannot_start_is_reported_by_the_next_tick(voi
     }
 }
 
+static void test_a_call_behind_a_stale_one_is_sent(void **state)
+{
+    (void)state;
+    for (int cancels = 0; cancels < 2; cancels++) {
+        struct stele_call stale = {.done = done, .send_by_ms = 1}, *const calls[] = {&stale, &w.call};
+        begin(STELE_SASL_SCRAM_SHA_256, PASSWORD);
+        assert_ok(call());
+        w.call = (struct stele_call){.done = done, .may_queue = true};
+        for (size_t i = 0; i < STELE_ARRAY_LEN(calls); i++) {
+            stele_list_init(&calls[i]->link);
+            assert_ok(
+                stele_link_call(&w.link, calls[i], &(struct stele_request){.header.api = STELE_API_METADATA}, NULL));
+        }
+        if (cancels)
+            stele_link_cancel(&w.link, &stale);
+        assert_false(w.call.is_sent); /* its owner may cancel it too */
+        while (stele_link_deadline(&w.link) <= w.env.mono_us / 1000)
+            stele_link_tick(&w.link, w.env.mono_us / 1000);
+        assert_true(w.call.is_sent && !stale.is_sent);
+        end(NULL);
+    }
+}
+
 static void cancel_other(struct stele_call *first, enum stele_err err, const struct stele_answer *answer)
 {
     (void)first;
@@ -503,6 +526,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_calls_wait_for_the_exchange),
         cmocka_unit_test(test_a_connection_that_cannot_start_is_reported_by_the_next_tick),
+        cmocka_unit_test(test_a_call_behind_a_stale_one_is_sent),
         cmocka_unit_test(test_a_failed_call_may_cancel_another),
         cmocka_unit_test(test_a_wrong_password_fails_calls_until_the_next_attempt),
         cmocka_unit_test(test_nodes_and_starting_nodes_are_retried),
