@@ -263,6 +263,7 @@ static void start_work(struct stele_partition *partition)
     struct stele_env *env = partition->shard->env;
     if (is_throttled(partition) || awaits_markers(partition))
         return;
+    stele_cleaner_set_synced(partition->cleaning.pass, stele_log_recovery_point(partition->log));
     partition->cleaning.job = (struct stele_job){.work = work, .done = work_done};
     env->ops->job(env, &partition->cleaning.job);
 }

@@ -1050,30 +1050,71 @@ static void test_a_fetch_waits_for_a_lost_index(void **state)
     node_world_free(the.world);
 }
 
-static void test_compaction_waits_for_the_sync_of_an_abort_marker(void **state)
+enum { RESERVE_BYTES = 1 << 20, ABORTED_BYTES = 1500, MARKER_OFFSET = 3 };
+
+/* A compacted log whose first segment has the two batches of an open transaction. */
+static void begin_compacted(void)
 {
-    (void)state;
     the.world = node_world_new(43, 2);
+    node_world_set(the.world, "log.dir.reserve.bytes", "1MiB");
     node_world_set(the.world, "log.cleanup.policy", "compact");
     node_world_set(the.world, "log.cleaner.backoff.ms", "100");
     node_world_set(the.world, "log.segment.bytes", "5000");
     start();
     assert_ok(node_conn_create_topic(the.conn, "t", 1, &the.topic_id));
-    open_txn((struct batch){.pid = PID, .has_key = true, .bytes = 3000}, 10);
+    open_txn((struct batch){.pid = PID, .has_key = true, .bytes = ABORTED_BYTES}, 10);
+    put(the.conn, (struct batch){.pid = PID, .sequence = 1, .has_key = true, .bytes = ABORTED_BYTES});
+    assert_ok(result_of(the.conn).err);
     put(the.conn,
         (struct batch){.pid = OTHER_PID, .is_plain = true, .has_no_id = true, .has_key = true, .bytes = 3000});
     assert_ok(result_of(the.conn).err);
     node_world_pass(the.world, 200);
-    assert_ok(mark(abort_of(PID, 1, 11)));
-    assert_true(stele_log_recovery_point(partition()->log) < 3);
-    for (int ms = 0; stele_log_segment(partition()->log, 0)->bytes > 3000; ms++) {
-        assert_true(ms < 1000);
+}
+
+static int64_t aborted_batches(void)
+{
+    return stele_log_segment(partition()->log, 0)->bytes / ABORTED_BYTES;
+}
+
+static void await_fewer_aborted_batches(void)
+{
+    const int64_t before = aborted_batches();
+    for (int ms = 0; aborted_batches() == before; ms++) {
+        assert_true(ms < 30000);
         node_world_pass(the.world, 1);
     }
-    assert_int_equal(stele_log_recovery_point(partition()->log), 3);
+}
+
+static void test_compaction_waits_for_the_sync_of_an_abort_marker(void **state)
+{
+    (void)state;
+    begin_compacted();
+    assert_ok(mark(abort_of(PID, 1, 11)));
+    assert_true(stele_log_recovery_point(partition()->log) <= MARKER_OFFSET);
+    await_fewer_aborted_batches();
+    assert_int_equal(aborted_batches(), 0);
+    assert_int_equal(stele_log_recovery_point(partition()->log), MARKER_OFFSET + 1);
     node_world_crash(the.world, SIM_DISK_ORDERED);
     start();
-    assert_log(3, 3);
+    assert_log(MARKER_OFFSET + 1, MARKER_OFFSET + 1);
+    node_world_free(the.world);
+}
+
+static void test_compaction_on_a_full_disk_keeps_the_start_of_an_unsynced_abort(void **state)
+{
+    (void)state;
+    begin_compacted();
+    the.world->held_lane = partition();
+    assert_ok(mark(abort_of(PID, 1, 11)));
+    sim_disk_set_quota(the.world->disk, sim_disk_used_bytes(the.world->disk) + RESERVE_BYTES / 2);
+    await_fewer_aborted_batches();
+    node_world_pass(the.world, 1000);
+    assert_true(stele_log_recovery_point(partition()->log) <= MARKER_OFFSET);
+    assert_int_equal(aborted_batches(), 1);
+    assert_int_equal(stele_log_compaction(partition()->log)->cleaned_offset, 0);
+    the.world->held_lane = NULL;
+    await_fewer_aborted_batches();
+    assert_int_equal(stele_log_recovery_point(partition()->log), MARKER_OFFSET + 1);
     node_world_free(the.world);
 }
 
@@ -1192,6 +1233,7 @@ int main(void)
         cmocka_unit_test(test_budget),
         cmocka_unit_test(test_a_fetch_waits_for_a_lost_index),
         cmocka_unit_test(test_compaction_waits_for_the_sync_of_an_abort_marker),
+        cmocka_unit_test(test_compaction_on_a_full_disk_keeps_the_start_of_an_unsynced_abort),
         cmocka_unit_test(test_a_stop_refuses_a_marker_that_another_refusal_starts),
         cmocka_unit_test(test_a_node_stops_during_a_check),
         cmocka_unit_test(test_the_scrubber_rebuilds_an_index),

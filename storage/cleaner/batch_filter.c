@@ -265,7 +265,7 @@ enum shortcut { LOOK_AT_RECORDS, KEEP_ALL, REMOVE_ALL };
 static enum shortcut find_shortcut(const struct stele_filter_rules *rules, const struct stele_filter_batch *batch)
 {
     const struct stele_batch_header *header = &batch->header;
-    if (header->base_offset >= rules->end_offset)
+    if (header->base_offset >= rules->end_offset || batch->must_stay_whole)
         return KEEP_ALL;
     if (header->record_count == 0 || batch->is_aborted)
         return REMOVE_ALL;

@@ -40,6 +40,7 @@ struct stele_filter_batch {
     bool is_aborted;       /* data of an aborted transaction */
     bool is_marker_unused; /* a transaction marker whose data is gone */
     bool must_stay;        /* at least as an empty batch; a marker stays whole */
+    bool must_stay_whole;
 };
 
 enum stele_filter_verdict { STELE_FILTER_UNCHANGED, STELE_FILTER_REWRITTEN, STELE_FILTER_DROPPED };

@@ -190,6 +190,11 @@ enum stele_err stele_cleaner_end(struct stele_clean_pass *pass, struct stele_err
     return err;
 }
 
+void stele_cleaner_set_synced(struct stele_clean_pass *pass, int64_t end_offset)
+{
+    pass->producers.synced_end = end_offset;
+}
+
 void stele_cleaner_cancel(struct stele_clean_pass *pass)
 {
     pass->is_cancelled = true;

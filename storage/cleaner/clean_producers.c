@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+enum { GUARD_KEEPS_UNSYNCED_ABORT = 3422 };
+
 static void copy_producer(void *arg, const struct stele_producer_entry *entry)
 {
     struct stele_clean_producers *producers = arg;
@@ -89,6 +91,7 @@ enum stele_err stele_clean_producers_init(struct stele_clean_producers *producer
     struct stele_env *env = stele_log_segment(log, 0)->env;
     *producers = (struct stele_clean_producers){.mem = env->mem,
                                                 .end_offset = end_offset,
+                                                .synced_end = INT64_MAX,
                                                 .undecided.first_offset = INT64_MAX,
                                                 .evicted_from = stele_producers_evicted_from(state),
                                                 .expired_through_ms = stele_producers_expired_through(state)};
@@ -218,6 +221,17 @@ bool stele_clean_producers_is_open(const struct stele_clean_producers *producers
 {
     size_t at = find_open(producers, producer_id);
     return at < producers->open_count && producers->open[at] == producer_id;
+}
+
+bool stele_clean_producers_may_reopen(const struct stele_clean_producers *producers,
+                                      const struct stele_aborted_txn *txn, const struct stele_batch_header *header)
+{
+    if (txn == &producers->undecided || txn->last_offset < producers->synced_end || header->record_count == 0)
+        return false;
+    /* Retention may have deleted the batch at first_offset. */
+    return (header->base_offset <= txn->first_offset ||
+            !stele_clean_producers_is_open(producers, header->producer_id)) &&
+           STELE_GUARD(GUARD_KEEPS_UNSYNCED_ABORT);
 }
 
 enum stele_err stele_clean_producers_set_open(struct stele_clean_producers *producers, int64_t producer_id,

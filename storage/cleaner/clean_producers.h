@@ -24,6 +24,7 @@ struct stele_clean_producers {
     int64_t evicted_from;       /* a batch of one that ends at or above this offset may still be retried */
     int64_t end_offset;         /* of the pass: a segment's base */
     int64_t markers_end;        /* after the last marker of those in `aborted` that begin below end_offset */
+    int64_t synced_end;         /* a power loss may take a marker from this offset on */
     int64_t copied_end;         /* `aborted` has the entries of the segments that begin below it */
     bool has_aborted;           /* it has all */
     bool is_sorted;
@@ -52,6 +53,11 @@ const struct stele_aborted_txn *stele_clean_producers_aborted(const struct stele
 /** Whether a replica needs this batch to rebuild its producer's epoch and sequence. */
 bool stele_clean_producers_is_last(const struct stele_clean_producers *producers,
                                    const struct stele_batch_header *header);
+
+/** Whether this data batch of the aborted `txn` is the one from which a replica learns that the transaction is open,
+ * should a power loss take the marker. Ask before stele_clean_producers_set_open. */
+bool stele_clean_producers_may_reopen(const struct stele_clean_producers *producers,
+                                      const struct stele_aborted_txn *txn, const struct stele_batch_header *header);
 
 /** Whether a transactional data batch of the producer was seen since its last marker. */
 bool stele_clean_producers_is_open(const struct stele_clean_producers *producers, int64_t producer_id);

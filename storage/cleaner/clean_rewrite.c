@@ -150,16 +150,21 @@ static enum stele_err clean_batch(struct stele_clean_pass *pass, const struct st
     if (err != STELE_OK)
         return err;
     bool is_last = batch->pos + batch->bytes == source->segment.bytes && (is_probe || pass->at == pass->group_end - 1);
+    const struct stele_aborted_txn *aborted =
+        is_control ? NULL : stele_clean_producers_aborted(&pass->producers, header);
     struct stele_filter_batch in = {
         .bytes = batch->batch,
         .header = *header,
         .first_ordinal = ordinal,
         .is_plain = source->is_plain,
-        .is_aborted = !is_control && stele_clean_producers_aborted(&pass->producers, header) != NULL,
+        .is_aborted = aborted != NULL,
         .is_marker_unused = is_marker && !pass->is_short_of_space &&
                             !stele_clean_producers_is_open(&pass->producers, header->producer_id),
         .must_stay = is_last || bounds_epoch(pass, header) || stele_clean_producers_is_last(&pass->producers, header),
+        .must_stay_whole = aborted != NULL && stele_clean_producers_may_reopen(&pass->producers, aborted, header),
     };
+    if (in.must_stay_whole)
+        pass->filter.rules.is_incomplete = true;
     struct stele_filtered filtered;
     err = stele_filter_batch(&pass->filter, &in, &filtered);
     if (err != STELE_OK)

@@ -15,7 +15,8 @@
  *     cleaned-through offset.
  *  5. A pass that fails or is cancelled leaves a valid log. Segments that it has already replaced stay replaced.
  *  6. The caller syncs an ABORT marker before the pass removes its records. If a power loss took the marker, a producer
- *     snapshot would reopen a transaction that the replicas which copy this log do not know, and so cannot abort. */
+ *     snapshot would reopen a transaction that the replicas which copy this log do not know, and so cannot abort.
+ *     A caller that cannot wait for the sync uses stele_cleaner_set_synced. */
 #ifndef STELE_STORAGE_CLEANER_H
 #define STELE_STORAGE_CLEANER_H
 
@@ -117,6 +118,9 @@ STELE_MUST_CHECK enum stele_err stele_cleaner_begin(struct stele_log *log, const
                                                     struct stele_clean_pass **out_pass, struct stele_error *error);
 /** Commits the last work and plans the next. True: work is due. False: the pass is over, and end is due. */
 STELE_MUST_CHECK bool stele_cleaner_step(struct stele_clean_pass *pass);
+/** From the next work on, an aborted transaction keeps its first batch whole if its marker is not below `end_offset`.
+ * A pass that keeps such a batch is incomplete. `end_offset` never falls from one call to the next. */
+void stele_cleaner_set_synced(struct stele_clean_pass *pass, int64_t end_offset);
 /** Runs in a job. It does not touch the log object. */
 void stele_cleaner_work(struct stele_clean_pass *pass);
 /** May also be called during work. The remaining steps only finish a swap or delete temporary files. */
