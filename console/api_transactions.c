@@ -60,8 +60,7 @@ struct stele_result stele_console_blockers(struct stele_console_call *call)
     if (blockers == NULL)
         return result;
     add_blockers(call, blockers);
-    stele_document_flag(call->document, call->document->root, "all_partitions_checked",
-                        blockers->unchecked_count == 0 && blockers->offline_count == 0);
+    stele_json_txn_completeness(call->document, call->document->root, blockers);
     stele_console_add_page(call);
     stele_txn_blockers_free(blockers);
     return result;

@@ -29,8 +29,7 @@ void stele_json_txn_blocker(struct stele_document *document, cJSON *list, const 
     stele_document_text(document, row, "reason", blocker->reason);
 }
 
-/* False if some node or all of them could not be asked for blockers, or a partition is offline. */
-static void add_completeness(struct stele_document *document, cJSON *to, const struct stele_txn_blockers *blockers)
+void stele_json_txn_completeness(struct stele_document *document, cJSON *to, const struct stele_txn_blockers *blockers)
 {
     stele_document_flag(document, to, "all_partitions_checked",
                         blockers != NULL && blockers->unchecked_count == 0 && blockers->offline_count == 0);
@@ -49,7 +48,7 @@ void stele_json_transactions(struct stele_document *document, cJSON *to, const s
         if (blocker->status != STELE_BLOCKER_LIVE)
             stele_json_txn_blocker(document, blocker->status == STELE_BLOCKER_HANGING ? hanging : unverified, blocker);
     }
-    add_completeness(document, to, blockers);
+    stele_json_txn_completeness(document, to, blockers);
 }
 
 void stele_json_transaction(struct stele_document *document, cJSON *to, const struct stele_txn_description *transaction,
@@ -68,5 +67,5 @@ void stele_json_transaction(struct stele_document *document, cJSON *to, const st
         if (blockers->blockers[i]->producer_id == transaction->producer_id)
             stele_json_txn_blocker(document, blocks, blockers->blockers[i]);
     }
-    add_completeness(document, to, blockers);
+    stele_json_txn_completeness(document, to, blockers);
 }

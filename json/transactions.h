@@ -12,6 +12,8 @@ void stele_json_txn_blocker(struct stele_document *document, cJSON *list, const 
 
 /* `blockers` is NULL if they could not be looked for. */
 
+/** Adds "all_partitions_checked": false if a node could not be asked for blockers, or a partition is offline. */
+void stele_json_txn_completeness(struct stele_document *document, cJSON *to, const struct stele_txn_blockers *blockers);
 /** Adds "transactions", and the blockers that are "hanging" or "unverified", to the object `to`. */
 void stele_json_transactions(struct stele_document *document, cJSON *to, const struct stele_txn_listings *listings,
                              const struct stele_txn_blockers *blockers);

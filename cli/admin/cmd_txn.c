@@ -266,6 +266,11 @@ static int check_hanging(const struct stele_cli *cli, const struct txn_line *opt
     }
     if (blocker == NULL && (blockers == NULL || blockers->unchecked_count > 0))
         return stele_cli_fail(cli, STELE_CLI_DONE, "warning: it is not verified that this transaction hangs");
+    if (blocker == NULL && blockers->offline_count > 0)
+        return stele_cli_fail(cli, STELE_CLI_MISSING,
+                              "found no transaction that starts at offset %lld of %s-%lld; if that partition is "
+                              "offline, start one of its replicas and try again",
+                              (long long)options->start_offset, options->topic, (long long)options->partition);
     if (blocker == NULL)
         return stele_cli_fail(cli, STELE_CLI_MISSING,
                               "no transaction that starts at offset %lld blocks %s-%lld; see stele txn list",

@@ -590,6 +590,8 @@ def three_nodes(cluster: Cluster) -> None:
     listed = cluster.stele("txn", "list", "-ojson", via=cluster[1].address)
     assert "1 offline partition is not checked" in listed.stderr
     assert json.loads(listed.stdout)["all_partitions_checked"] is False
+    refused = run(cluster, "txn", "abort", "--topic=single", "--partition", lost, "--start-offset=0", "--yes", code=MISSING)
+    assert b"start one of its replicas" in refused.stderr
 
     producer.stdin.close()
     wait_for("the decision", lambda: cluster.json("txn", "describe", "decided")["state"] == "PrepareCommit")
