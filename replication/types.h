@@ -38,15 +38,15 @@ struct stele_partition_state {
     struct stele_node_set elr;            /* eligible to lead without being in sync (KIP-966) */
     struct stele_node_set last_known_elr; /* would be, had they not stopped uncleanly */
     struct stele_node_set adding, removing;
-    bool is_recovering;            /* after an unclean election, until its leader says otherwise */
     struct stele_node_set offline; /* their disk or log failed in the present life of their node */
+    bool is_recovering;            /* after an unclean election, until its leader says otherwise */
     bool is_unsynced; /* since flush.before.ack was switched on, until its leader says that what was committed by then
                          is on the disks of all that may lead */
     int32_t unclean_epoch;  /* no unclean election began a later leader epoch than this one */
     int32_t last_leader_id; /* while there is no leader: the node that led last; NO_NODE: not recorded */
-    int64_t start_offset;   /* records below are known to be deleted: a leader raises its log start offset to it */
     int32_t mirror_state;   /* the protocol's MirrorState; 0: producers write it. It changes with the leader epoch */
     int64_t mirror_offset;  /* while the mirror truncates it: the first offset that is given up */
+    int64_t start_offset;   /* records below are known to be deleted: a leader raises its log start offset to it */
 };
 
 /** A replica of the metadata quorum: a node with a disk. Another disk is another replica (KIP-853). */

@@ -6,15 +6,15 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Measured; node/test/test_node_stored_budgets.c compares the estimate with what a node holds. */
+/* Measured; node/test/test_node_stored_budgets.c compares the estimate with what a node holds. Do not raise it:
+ * an upgraded node would refuse topics that it accepted before. */
 enum {
     NODE_BYTES = 256 << 10,
     NODE_BYTES_PER_SHARD = 64 << 10, /* a node with few shards is charged only a part of NODE_BYTES */
-    OBSERVER_BYTES = 12 << 10,       /* the quorum's table of observers, as far as NODE_BYTES does not cover it */
     SHARD_BYTES = 40 << 10,
     TOPIC_BYTES = 400,
     PARTITION_BYTES = 700,   /* in the image and the views, on every node */
-    REPLICA_BYTES = 11600,   /* an open replica with one segment */
+    REPLICA_BYTES = 11500,   /* an open replica with one segment */
     REPLICA_NAME_COPIES = 9, /* in its names and paths */
     RESERVE_DIVISOR = 8      /* the part of the budget's scale that configs, ACLs, users and quotas always have */
 };
@@ -114,8 +114,8 @@ static int64_t total_of(const struct stele_active *active, const struct need *ne
     }
     *out_node_id = most.node_id;
     const int64_t shards = active->node->shard_count;
-    return stele_min_i64(NODE_BYTES, shards * NODE_BYTES_PER_SHARD) + OBSERVER_BYTES + shards * SHARD_BYTES +
-           need->topic_bytes + need->entry_bytes + most.bytes;
+    return stele_min_i64(NODE_BYTES, shards * NODE_BYTES_PER_SHARD) + shards * SHARD_BYTES + need->topic_bytes +
+           need->entry_bytes + most.bytes;
 }
 
 static enum stele_err refuse(const struct stele_active *active, int32_t node_id, int64_t bytes, const char *client,

@@ -39,10 +39,10 @@ struct stele_cleaning {
     /* earlier passes since the node started */
     struct stele_clean_stats last;
     int64_t last_ms, last_duration_ms; /* Unix time of the end of the last one that finished; -1: none */
-    int32_t failures;                  /* in a row */
     int64_t retry_ms;                  /* monotonic; no pass starts before it */
-    char *failure;                     /* the text of the last one; may be NULL */
+    char *failure;                     /* the text of the last failure; may be NULL */
     bool lacked_memory;                /* that was its cause */
+    int32_t failures;                  /* in a row */
     int64_t map_from;                  /* for the next pass (struct stele_clean_options) */
 };
 

@@ -9,8 +9,8 @@
 struct stele_flush {
     struct stele_log_flush *running; /* NULL: none is */
     bool is_wanted;                  /* another one */
-    struct stele_job job;
     enum stele_err err;
+    struct stele_job job;
     struct stele_timer timer;       /* flush.ms, or another try */
     struct stele_timer point_timer; /* stele_log_point_due */
     struct stele_list close_link;   /* in its shard's `unclosed` */

@@ -25,9 +25,9 @@ struct stele_mailbox {
 
     struct stele_task remove_task;
     enum stele_err remove_err; /* for what waits to be acknowledged */
+    bool is_leaving;           /* it is being removed and gets nothing any more */
     void (*removed)(struct stele_partition *partition, void *arg);
     void *remove_arg;
-    bool is_leaving; /* it is being removed and gets nothing any more */
 };
 
 /** Stopping: what waits for a later moment is tried now, and answered with an error when that fails. */

@@ -63,11 +63,11 @@ struct stele_replica {
 
     /* leading */
     struct stele_timer timer;   /* the machine's deadline */
-    bool has_no_epoch_start;    /* the index had no memory for it yet */
     struct stele_list watchers; /* entries of followers' sessions (node/partition/replica_session.h) */
     struct stele_visible_mark marks[STELE_VISIBLE_MARKS];
     int mark_count;
-    int64_t appended_bytes; /* since start */
+    bool has_no_epoch_start; /* the index had no memory for it yet */
+    int64_t appended_bytes;  /* since start */
 
     /* following (node/partition/replica_fetcher.h) */
     struct stele_replica_line *line; /* NULL: fetches from nobody */
@@ -84,8 +84,8 @@ struct stele_replica {
 
     /* a cut that waits */
     enum stele_replica_cut cut;
+    bool is_cutting; /* `truncate` is under way */
     int64_t cut_offset;
-    bool is_cutting;     /* `truncate` is under way */
     uint8_t *behind_cut; /* the batches that a restart or marks are for, to be taken afterwards; NULL: none */
     size_t behind_cut_bytes;
     struct stele_follower_update behind_update;

@@ -7,7 +7,6 @@
 #include "storage/log/retention.h"
 
 struct stele_retention {
-    bool is_due;              /* a check came during a flush or a compaction pass, and is repeated after it */
     struct stele_timer timer; /* a check ahead of the shard's next one */
     struct stele_job warm_job;
     const char *warm_log_dir; /* NULL: that job does not run */
@@ -15,9 +14,10 @@ struct stele_retention {
     struct stele_timer unlink_timer;
     struct stele_job unlink_job;
     int64_t *unlink_bases; /* NULL: the job does not run */
+    int64_t unlink_mark;   /* the deletion mark that the running job leaves first; 0: none */
     int unlink_count;
-    int64_t unlink_mark; /* the deletion mark that the running job leaves first; 0: none */
     enum stele_err unlink_err, mark_err;
+    bool is_due; /* a check came during a flush or a compaction pass, and is repeated after it */
 };
 
 void stele_partition__init_retention(struct stele_partition *partition);

@@ -383,6 +383,16 @@ static void the_estimate_is_close_to_what_topics_take(void **state)
     }
 }
 
+static void a_budget_admits_as_many_topics_as_in_0_7(void **state)
+{
+    enum { SHARD_BYTES = 104 << 10, FIXTURE_TOPIC_BYTES = 98074, TOPIC_BYTES = 12644 }; /* by the estimate of 0.7 */
+    (void)state;
+    struct fixture f = begin("memory.budget.metadata", METADATA_BUDGET);
+    const int admitted = (METADATA_BUDGET - f.world->shard_count * SHARD_BYTES - FIXTURE_TOPIC_BYTES) / TOPIC_BYTES;
+    assert_true(fill_with_topics(&f, 4, 1) >= admitted);
+    node_world_free(f.world);
+}
+
 static enum stele_err add_acl(struct fixture *f, int number)
 {
     char name[201];
@@ -555,6 +565,7 @@ int main(void)
         cmocka_unit_test(no_batch_of_an_unknown_producer_overtakes_a_refused_one),
         cmocka_unit_test(a_flood_of_producers_gives_way_to_topics),
         cmocka_unit_test(the_estimate_is_close_to_what_topics_take),
+        cmocka_unit_test(a_budget_admits_as_many_topics_as_in_0_7),
         cmocka_unit_test(a_full_budget_refuses_only_additions),
         cmocka_unit_test(a_node_above_its_limit_starts_and_lets_topics_be_deleted),
         cmocka_unit_test(the_history_of_configs_is_bounded_in_bytes),

@@ -32,18 +32,18 @@ struct stele_log_open {
     /* A state file of another owner counts as lost. All zero: any is accepted. */
     struct stele_log_owner owner;
     struct stele_log_config config;
-    bool is_new;              /* the caller has just made the directory: none of the log's files is there */
-    bool is_unnamed;          /* the caller will sync the directory; see directory_synced */
-    bool was_clean;           /* the log directory's clean-shutdown marker was there */
-    int64_t recovery_point;   /* of its checkpoint; 0 without */
+    bool is_new;     /* the caller has just made the directory: none of the log's files is there */
+    bool is_unnamed; /* the caller will sync the directory; see directory_synced */
+    bool was_clean;  /* the log directory's clean-shutdown marker was there */
+    bool was_open;   /* this process closed it, and recorded `expected` then */
+    bool is_suspect; /* scanned from the segment of suspect_offset on, wherever the recovery point is */
+    int64_t suspect_offset;
+    int64_t recovery_point;   /* of the log directory's checkpoint; 0 without */
     int64_t log_start_offset; /* of its checkpoint; 0 without */
     int64_t high_watermark;   /* of its checkpoint, synced up to there when it was written; -1 without: log start */
-    bool is_suspect;          /* scanned from the segment of suspect_offset on, wherever the recovery point is */
-    int64_t suspect_offset;
-    int64_t written_end; /* no crash can have torn what is below: the page cache has survived; 0: not known */
+    int64_t written_end;      /* no crash can have torn what is below: the page cache has survived; 0: not known */
     struct stele_log_extent expected;      /* what the node last recorded of it */
     const struct stele_log_layout *layout; /* the same; borrowed. NULL: the log is imported from its files */
-    bool was_open;                         /* this process closed it, and recorded `expected` then */
     /* Of a log without a compaction state, which Kafka may have compacted: gaps below it are no damage. With 0, that
      * holds for segments that Kafka rolled if cleanup.policy has compact and the log is not replicated, or was closed
      * by Kafka. */

@@ -15,7 +15,6 @@ struct stele_log_config {
     int64_t index_interval_bytes;         /* index.interval.bytes 4096 */
     int64_t flush_messages;               /* flush.messages */
     int64_t flush_ms;                     /* flush.ms */
-    bool flush_before_ack;                /* flush.before.ack (ours) */
     int64_t retention_bytes;              /* retention.bytes -1 */
     int64_t retention_ms;                 /* retention.ms 168 h; -1 unlimited */
     int64_t file_delete_delay_ms;         /* file.delete.delay.ms 60000 */
@@ -24,6 +23,7 @@ struct stele_log_config {
     int32_t max_record_bytes;             /* max.decompressed.message.bytes */
     bool is_max_unpacked_set;             /* it is not the default */
     bool cleanup_delete, cleanup_compact; /* cleanup.policy */
+    bool flush_before_ack;                /* flush.before.ack (ours) */
     int64_t delete_retention_ms;          /* delete.retention.ms */
     int64_t min_compaction_lag_ms, max_compaction_lag_ms;
     int32_t min_cleanable_dirty_percent; /* min.cleanable.dirty.ratio 0.5 as 50 */
@@ -32,8 +32,8 @@ struct stele_log_config {
     int gzip_level, lz4_level, zstd_level;
     bool preallocate;     /* preallocate */
     bool log_append_time; /* message.timestamp.type=LogAppendTime */
-    int64_t timestamp_before_max_ms, timestamp_after_max_ms;
     int32_t min_insync_replicas;
+    int64_t timestamp_before_max_ms, timestamp_after_max_ms;
     int64_t producer_id_expiration_ms; /* node: 86400000 */
     int64_t write_back_bytes; /* log.write.back.bytes (ours): start write-back every so many appended bytes; 0 never */
     int64_t recovery_point_bytes; /* node: log.recovery.point.interval.bytes; 0, as offline: no points (log_point.h) */
@@ -41,9 +41,9 @@ struct stele_log_config {
 
     bool remote_storage, remote_copy_disable, remote_delete_on_disable; /* remote.storage.enable, remote.log.* */
     bool remote_backup;                                                 /* node: remote.backup.enable */
+    int32_t upload_interval_ms, upload_bytes, remote_delete_delay_ms;   /* node: remote.* */
     int64_t local_retention_ms, local_retention_bytes;                  /* -2: as retention.* */
     int64_t copy_lag_ms, copy_lag_bytes;                                /* remote.copy.lag.* */
-    int32_t upload_interval_ms, upload_bytes, remote_delete_delay_ms;   /* node: remote.* */
 };
 
 /** Kafka's defaults. */
