@@ -4,6 +4,8 @@
 #include "base/check.h"
 #include "replication/guard.h"
 
+enum { GUARD_REJECTS_RAISED_EPOCH = 3423 };
+
 void stele_follower_init(struct stele_follower *follower, int32_t node_id,
                          const struct stele_follower_settings *settings)
 {
@@ -269,6 +271,14 @@ static void take_marks(const struct stele_follower_event *event, struct stele_fo
     update->has_marks = !stele_compaction_marks_equal(&update->marks, &log.marks);
 }
 
+/* The leader's next batch has a lower epoch than this log's last one, so one of the two is corrupt. It may be the
+ * leader's, so a replica that can be elected keeps its log, and so does one whose last batch came from a leader. */
+static bool has_raised_epoch(const struct stele_follower *follower, const struct stele_fetched_records *records)
+{
+    return records->is_older && !follower->is_relied_on && !follower->has_appended &&
+           STELE_GUARD(GUARD_REJECTS_RAISED_EPOCH);
+}
+
 /* Append, then the watermark, then the start (2.7.3). */
 static void take_records(struct stele_follower *follower, const struct stele_follower_event *event,
                          struct stele_follower_update *update)
@@ -284,11 +294,17 @@ static void take_records(struct stele_follower *follower, const struct stele_fol
     if (refill(follower, event, event->log.end_offset, update)) {
         return;
     }
+    if (has_raised_epoch(follower, records)) {
+        update->has_corrupt_epoch = true;
+        delay(follower, event->now_ms);
+        return;
+    }
     follower->all_cleaned_offset = event->answer.all_cleaned_offset;
     follower->has_agreed = true;
     follower->agreed_epoch = follower->leader_epoch;
     if (records->end_offset > event->log.end_offset) {
         update->append_end_offset = records->end_offset;
+        follower->has_appended = true;
         if (records->base_offset < event->log.end_offset) {
             begin_generation(follower); /* the log has the batch around its start, and starts where it did */
             update->has_restart = true;
@@ -495,9 +511,13 @@ bool stele_follower_takes(const struct stele_follower_ticket *ticket, const stru
     bool is_compacted_gap =
         batch->base_offset > records->end_offset && (batch->base_offset <= records->gaps_below || !STELE_GUARD(42));
     if (records->is_cut || (batch->base_offset != records->end_offset && !is_straddling && !is_compacted_gap) ||
-        batch->end_offset <= records->end_offset || batch->epoch < 0 || batch->epoch < records->last_epoch ||
-        batch->epoch > ticket->leader_epoch) {
+        batch->end_offset <= records->end_offset || batch->epoch < 0 || batch->epoch > ticket->leader_epoch) {
         records->is_cut = true;
+        return false;
+    }
+    if (batch->epoch < records->last_epoch) {
+        records->is_cut = true;
+        records->is_older = is_first;
         return false;
     }
     if (is_first) {

@@ -83,6 +83,7 @@ struct stele_follower {
     int64_t all_cleaned_offset; /* as the leader last sent it in this generation; 0: not known */
     bool is_relied_on;          /* the last metadata has it in the ISR or the ELR, and no mirror truncates it */
     bool has_agreed;            /* with this leader, on what is below the log's end: since the last cut or restart */
+    bool has_appended;          /* since init, so the log's last epoch came from a leader and not from recovery */
     uint64_t reached;           /* bits of enum stele_follower_reached, for tests */
 };
 
@@ -111,6 +112,7 @@ struct stele_fetched_records {
     int64_t end_offset;  /* after the last one */
     int32_t last_epoch;
     bool is_cut;        /* more followed that was not taken */
+    bool is_older;      /* the first batch offered was refused only because its epoch is below the log's last one */
     int64_t gaps_below; /* of the answer; set it before the first batch is offered */
 };
 
@@ -158,7 +160,7 @@ struct stele_follower_update {
     bool lost_committed; /* the cut goes below the high watermark (after an unclean election only): to be told */
     bool keeps_committed;   /* invariant 7 refused a truncation to cut_offset; the log stays as it is */
     bool reports_leader;    /* with it: the leader has committed nothing in their place, so ask for another election */
-    bool has_corrupt_epoch; /* the log's last epoch is above the leader's: its batches are damaged; no CRC covers it */
+    bool has_corrupt_epoch; /* the leader contradicts the log's last epoch: its batches are corrupt; no CRC covers it */
     bool stops;             /* it does not fetch any more */
     int64_t deadline_ms;    /* when a delayed fetch is due; INT64_MIN: at once; INT64_MAX: not before another event */
 };

@@ -306,6 +306,35 @@ static void test_corrupt_last_epoch(void **state)
     }
 }
 
+static void offer_next_batch(struct fixture *fixture, int32_t epoch)
+{
+    const int64_t end = fixture->log.end_offset;
+    assert_true(ask(fixture));
+    struct stele_follower_event event = answer_of(fixture);
+    const struct stele_fetched_batch batch = {.base_offset = end, .end_offset = end + 1, .epoch = epoch};
+    const bool is_taken = stele_follower_takes(&event.ticket, &fixture->log, &batch, &event.records);
+    step(fixture, event);
+    fixture->log.end_offset += is_taken;
+}
+
+static void test_a_recovered_epoch_above_the_next_batch_is_corrupt(void **state)
+{
+    enum { RECOVERED, IN_ISR, IN_ELR, APPENDED, CASES };
+    (void)state;
+    for (int kind = 0; kind < CASES; kind++) {
+        struct fixture fixture;
+        begin(&fixture, 10);
+        fixture.state.isr = (struct stele_node_set){.count = kind == IN_ISR, .ids = {SELF}};
+        fixture.state.elr = (struct stele_node_set){.count = kind == IN_ELR, .ids = {SELF}};
+        step(&fixture, (struct stele_follower_event){.kind = STELE_FOLLOWER_FOLLOW, .state = &fixture.state});
+        if (kind == APPENDED)
+            offer_next_batch(&fixture, fixture.log.last_epoch);
+        offer_next_batch(&fixture, fixture.log.last_epoch - 1);
+        assert_int_equal(fixture.update.append_end_offset, -1);
+        assert_int_equal(fixture.update.has_corrupt_epoch, kind == RECOVERED);
+    }
+}
+
 /* A log that begins behind the leader's end has nothing in common with it: cut to that end it would lack all that the
  * leader has before, and count as a replica of it. */
 static void test_log_behind_the_leader_begins_anew(void **state)
@@ -574,6 +603,7 @@ int main(void)
         cmocka_unit_test(test_nonsense_divergence),
         cmocka_unit_test(test_out_of_range),
         cmocka_unit_test(test_corrupt_last_epoch),
+        cmocka_unit_test(test_a_recovered_epoch_above_the_next_batch_is_corrupt),
         cmocka_unit_test(test_log_behind_the_leader_begins_anew),
         cmocka_unit_test(test_log_that_cannot_be_compared_begins_anew),
         cmocka_unit_test(test_empty_log_keeps_its_end),
