@@ -272,7 +272,8 @@ static void take_marks(const struct stele_follower_event *event, struct stele_fo
 }
 
 /* The leader's next batch has a lower epoch than this log's last one, so one of the two is corrupt. It may be the
- * leader's, so a replica that can be elected keeps its log, and so does one whose last batch came from a leader. */
+ * leader's, so a replica that can be elected keeps its log, and so does one whose last batch came from a leader.
+ * Outside its compacted range, the leader notices first and makes the follower truncate. */
 static bool has_raised_epoch(const struct stele_follower *follower, const struct stele_fetched_records *records)
 {
     return records->is_older && !follower->is_relied_on && !follower->has_appended &&

@@ -411,6 +411,7 @@ static void test_raised_epoch_at_the_end_is_truncated(void **unused)
     cluster_nodes_run(&cluster, CHECKPOINT_US);
     expect_healed(0);
     assert_int_equal(stele_epoch_cache_epoch_at(stele_log_epochs(replica(leader)->log), END - SEGMENT_RECORDS), 0);
+    assert_int_equal(traced[STELE_TRACE_REPLICA_SET_ASIDE], 0);
     end();
 }
 
