@@ -204,7 +204,7 @@ void stele_log_reject_segment(struct stele_log *log, int64_t base_offset);
 /** A pinned slice could not be read. Verifies its batches, which blocks, and records the damage. The log is FAILED only
  * if the disk takes no writes either. */
 void stele_log_slice_unreadable(struct stele_log *log, const struct stele_slice *slice);
-/** No leader has had the log's latest epoch. Records its batches as damaged, or forgets the epoch if they are deleted.
+/** The log's latest epoch is corrupt. Records its batches as damaged, or forgets the epoch if they are deleted.
  * After an error nothing has changed, or the log is FAILED. */
 void stele_log_reject_last_epoch(struct stele_log *log);
 /** To be asked after an append: true when log.write.back.bytes have come since the last time, with the range of the
