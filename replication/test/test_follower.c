@@ -335,6 +335,23 @@ static void test_a_recovered_epoch_above_the_next_batch_is_corrupt(void **state)
     }
 }
 
+static void test_a_lower_epoch_later_in_a_response_does_not_blame_the_log(void **state)
+{
+    struct fixture fixture;
+    (void)state;
+    begin(&fixture, 10);
+    assert_false(fixture.follower.is_relied_on);
+    assert_true(ask(&fixture));
+    struct stele_follower_event event = answer_of(&fixture);
+    const struct stele_fetched_batch first = {.base_offset = 10, .end_offset = 11, .epoch = fixture.log.last_epoch};
+    const struct stele_fetched_batch second = {.base_offset = 11, .end_offset = 12, .epoch = first.epoch - 1};
+    assert_true(stele_follower_takes(&event.ticket, &fixture.log, &first, &event.records));
+    assert_false(stele_follower_takes(&event.ticket, &fixture.log, &second, &event.records));
+    step(&fixture, event);
+    assert_false(fixture.update.has_corrupt_epoch);
+    assert_int_equal(fixture.update.append_end_offset, 11);
+}
+
 /* A log that begins behind the leader's end has nothing in common with it: cut to that end it would lack all that the
  * leader has before, and count as a replica of it. */
 static void test_log_behind_the_leader_begins_anew(void **state)
@@ -604,6 +621,7 @@ int main(void)
         cmocka_unit_test(test_out_of_range),
         cmocka_unit_test(test_corrupt_last_epoch),
         cmocka_unit_test(test_a_recovered_epoch_above_the_next_batch_is_corrupt),
+        cmocka_unit_test(test_a_lower_epoch_later_in_a_response_does_not_blame_the_log),
         cmocka_unit_test(test_log_behind_the_leader_begins_anew),
         cmocka_unit_test(test_log_that_cannot_be_compared_begins_anew),
         cmocka_unit_test(test_empty_log_keeps_its_end),

@@ -1,4 +1,5 @@
 /* What a pass of the cleaner keeps and removes, and when a log is chosen. */
+#include "storage/cleaner/clean_producers.h"
 #include "storage/log/log_compaction.h"
 #include "storage/log/producer_pool.h"
 #include "storage/test/clean_world.h"
@@ -300,6 +301,35 @@ static void aborted_records_supersede_nothing(void **state)
     clean_to(c, "0x 1a 2b 6c 7! [8] 9!");
 }
 
+static void an_unsynced_abort_keeps_the_first_batch_that_retention_left(void **state)
+{
+    struct clean_world *c = *state;
+    struct stele_clean_pass *pass;
+    int deleted;
+    clean_write(c, "3:a | x 3:b 3:c y | 3-");
+    stele_log_set_high_watermark(c->w.log, stele_log_end_offset(c->w.log));
+    assert_ok(stele_log_set_start_offset(c->w.log, 1));
+    assert_ok(stele_log_retain(c->w.log, &deleted));
+    assert_int_equal(deleted, 1);
+    assert_ok(clean_begin(c, &pass));
+    stele_cleaner_set_synced(pass, stele_log_recovery_point(c->w.log));
+    assert_int_equal(clean_finish(c, pass), STELE_NO_SPACE); /* the pass is incomplete */
+    clean_expect(c, "1x 2b [3] 4y 5!");
+}
+
+/* A pass that skips a segment for lack of space does not see the marker of the producer's previous transaction. */
+static void an_unsynced_abort_keeps_its_first_batch_after_an_unseen_marker(void **state)
+{
+    (void)state;
+    int64_t producer_id = 3;
+    const struct stele_clean_producers producers = {.open = &producer_id, .open_count = 1, .synced_end = 9};
+    const struct stele_aborted_txn txn = {.producer_id = producer_id, .first_offset = 5, .last_offset = 9};
+    struct stele_batch_header header = {.producer_id = producer_id, .base_offset = 5, .record_count = 1};
+    assert_true(stele_clean_producers_may_reopen(&producers, &txn, &header));
+    header.base_offset++;
+    assert_false(stele_clean_producers_may_reopen(&producers, &txn, &header));
+}
+
 static void stops_at_an_open_transaction(void **state)
 {
     struct clean_world *c = *state;
@@ -511,6 +541,8 @@ int main(void)
         TEST(an_untrusted_clock_neither_sets_nor_passes_a_horizon),
         TEST(a_tombstone_that_can_never_go_causes_no_pass),
         TEST(aborted_records_supersede_nothing),
+        TEST(an_unsynced_abort_keeps_the_first_batch_that_retention_left),
+        TEST(an_unsynced_abort_keeps_its_first_batch_after_an_unseen_marker),
         TEST(stops_at_an_open_transaction),
         TEST(a_marker_goes_after_its_data_and_its_horizon),
         TEST(indexes_aborts_beyond_a_full_map),
