@@ -250,6 +250,9 @@ void stele_producer__free_topics(struct stele_producer *producer);
 
 struct sealed *stele_producer__first(const struct part_queue *queue);
 void stele_producer__free_sealed(struct sealed *sealed);
+/** The log may have lost the producer's state. Withdraws the unsent requests behind the queue's first batch, and sends
+ * one batch at a time until one is acknowledged. */
+void stele_producer__stop_pipelining(struct part_queue *queue);
 /** Gives the first batch of a queue its outcome. It must not be under way. */
 void stele_producer__settle(struct part_queue *queue, enum stele_err err, const char *text);
 void stele_producer__tick(struct stele_client_part *part, int64_t now_ms);

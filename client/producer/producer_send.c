@@ -34,7 +34,7 @@
 
 #include <string.h>
 
-enum { GUARD_NO_LATE_RETRY = 2600 };
+enum { GUARD_NO_LATE_RETRY = 2600, GUARD_WITHDRAWS_PIPELINE = 3424 };
 enum {
     FOOTING_MS = 600000, /* well below producer.id.expiration.ms, after which a log forgets */
     SCANNED_PER_MS = 500,
@@ -254,6 +254,13 @@ static void call_back_unsent(struct part_queue *queue, struct stele_list *from)
     }
 }
 
+void stele_producer__stop_pipelining(struct part_queue *queue)
+{
+    if (queue->has_footing && queue->calling_count > 0 && STELE_GUARD(GUARD_WITHDRAWS_PIPELINE))
+        call_back_unsent(queue, queue->sealed.next);
+    queue->has_footing = false;
+}
+
 /* Another node leads: what was not sent yet goes there, and for the rest the old one has a little time. It may never
  * answer, and an idempotent producer can do without. Once the connection is stalled, any producer that may retry gives
  * up: the request timeout would only lead to the same retry. */
@@ -284,7 +291,7 @@ static bool follow_leader(struct part_queue *queue, int64_t now_ms)
         leave_node(queue, now_ms);
     if (stele_leaders__look(&queue->topic->leaders, queue->partition)) {
         queue->backoff.at_ms = 0;
-        queue->has_footing = false;
+        stele_producer__stop_pipelining(queue);
     }
     if (node == queue->node || node == NULL || queue->calling_count > 0)
         return node == queue->node && node != NULL;
@@ -524,7 +531,7 @@ static bool is_held_back(const struct part_queue *queue, int64_t now_ms)
 static void drive(struct part_queue *queue, int64_t now_ms)
 {
     if (now_ms - queue->acked_ms >= FOOTING_MS)
-        queue->has_footing = false;
+        stele_producer__stop_pipelining(queue);
     if (may_seal(queue) && now_ms >= queue->linger_ms && stele_producer__seal(queue) != STELE_OK) {
         stele_client__wait_before_retry(queue->producer->client, &queue->backoff); /* out of memory */
         queue->linger_ms = queue->backoff.at_ms;

@@ -74,7 +74,7 @@ static enum stele_err topic_changed(struct stele_refresh_topic *refresh)
         return err;
     if (!stele_uuid_equal(&topic->leaders.topic_id, &topic->id)) {
         for (int32_t i = 0; i < topic->queue_count; i++)
-            topic->queues[i]->has_footing = false; /* its logs know nothing of this producer */
+            stele_producer__stop_pipelining(topic->queues[i]); /* its logs know nothing of this producer */
     }
     topic->id = topic->leaders.topic_id;
     topic->partitions = partitions;
@@ -136,7 +136,7 @@ void stele_producer__cut_off(struct stele_client_part *part, const struct stele_
         for (int32_t i = 0; i < topic->queue_count; i++) {
             if (topic->queues[i]->node != node)
                 continue;
-            topic->queues[i]->has_footing = false;
+            stele_producer__stop_pipelining(topic->queues[i]);
             /* With acks=0 nothing else tells of a new leader. */
             stele_refresh__note_topic(&producer->refresh, &topic->refresh, STELE_CLOSED);
         }

@@ -186,6 +186,78 @@ static void test_forgotten_while_idle(void **state)
     stele_client_free(client);
 }
 
+enum state_loss { TOPIC_RECREATED, NODE_RESTARTED, LEADER_REELECTED };
+
+static void send_by_name(struct stele_producer *producer, int32_t partition, int from, int to)
+{
+    for (int i = from; i < to; i++) {
+        char value[32];
+        (void)snprintf(value, sizeof(value), "v%d", i);
+        const struct stele_message message = {
+            .partition = partition, .timestamp = -1, .value = value, .value_bytes = strlen(value)};
+        assert_int_equal(stele_producer_send_to(producer, "t", &message, (uint64_t)i).code, 0);
+    }
+}
+
+/* Partition 1 fills the connection, so the requests of partition 0 are unsent when its log loses the producer's state.
+ * The node then refuses the first of them. */
+static void check_order_of_unsent(struct producer_world *world, enum state_loss loss)
+{
+    enum { WINDOW = 5, UNSENT_FROM = 2 + WINDOW, COUNT = UNSENT_FROM + 10 };
+    struct peer *peer = &world->peer;
+    const struct stele_setting settings[] = {
+        ONCE, {"batch.size", "0"}, {"linger.ms", "0"}, {"metadata.max.age.ms", "1000"}, {NULL, NULL}};
+    const struct stele_setting client_settings[] = {{IN_FLIGHT, "5"}, {NULL, NULL}};
+    peer->partition_count = 2;
+    peer_cluster(peer, 2);
+    peer_move(peer, 1, 1);
+    struct stele_client *client = peer_client(peer, client_settings);
+    struct stele_producer *producer = stele_producer_open(client, settings, world_delivered, &world->told, NULL);
+    send_by_name(producer, 0, 0, 1);
+    send_by_name(producer, 1, 1, 2);
+    assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+    peer->checks_topic_id = peer->holds_produces = true;
+    send_by_name(producer, 1, 2, UNSENT_FROM);
+    world_background(peer, client, 10);
+    send_by_name(producer, 0, UNSENT_FROM, COUNT);
+    world_background(peer, client, 10);
+
+    peer_forget_producers(peer, 0, true);
+    if (loss == TOPIC_RECREATED) {
+        memset(peer->topic_id.bytes, 0x77, sizeof(peer->topic_id.bytes));
+    } else if (loss == NODE_RESTARTED) {
+        peer_drop(peer);
+        peer->produce_errs[peer->produce_err_count++] = STELE_NOT_ENOUGH_REPLICAS;
+    } else {
+        peer_move(peer, 0, 1);
+        peer->produce_err_count = WINDOW;
+        peer->produce_errs[peer->produce_err_count++] = STELE_NOT_ENOUGH_REPLICAS;
+    }
+    world_background(peer, client, 3000);
+    peer->holds_produces = false;
+    assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+    assert_int_equal(world->told.failed, 0);
+    assert_int_equal(peer->produce_err_count, 0);
+    peer_check_once(peer, COUNT);
+    stele_producer_free(producer);
+    stele_client_free(client);
+}
+
+static void test_unsent_batches_keep_their_order_in_a_recreated_topic(void **state)
+{
+    check_order_of_unsent(*state, TOPIC_RECREATED);
+}
+
+static void test_unsent_batches_keep_their_order_after_a_restart(void **state)
+{
+    check_order_of_unsent(*state, NODE_RESTARTED);
+}
+
+static void test_unsent_batches_keep_their_order_in_a_new_leader_epoch(void **state)
+{
+    check_order_of_unsent(*state, LEADER_REELECTED);
+}
+
 /* Five batches of a partition may be under way, or as many as the connection; but one before the first answer, since a
  * log that knows nothing of a producer takes any sequence; and without idempotence as many as were set, or else one. */
 static void test_window(void **state)
@@ -748,6 +820,9 @@ int main(void)
         WORLD_TEST(test_random_faults),
         WORLD_TEST(test_topic_made_anew),
         WORLD_TEST(test_forgotten_while_idle),
+        WORLD_TEST(test_unsent_batches_keep_their_order_in_a_recreated_topic),
+        WORLD_TEST(test_unsent_batches_keep_their_order_after_a_restart),
+        WORLD_TEST(test_unsent_batches_keep_their_order_in_a_new_leader_epoch),
         WORLD_TEST(test_window),
         WORLD_TEST(test_pipelined_order),
         WORLD_TEST(test_batches_behind_a_duplicate),
