@@ -4,6 +4,7 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 bin=$root/build/bin
 stele=$bin/stele
+. "$root/cluster-tests/process/pause_lib.sh"
 work=$(mktemp -d)
 node=
 trap '[ -z "$node" ] || kill -KILL "$node" 2>/dev/null || true; rm -rf "$work"' EXIT
@@ -190,7 +191,7 @@ json 'any(r["kind"] == "verified" and r["damages"] == 0 for r in (d if isinstanc
 for path in "$work/data" "$work/data/empty-0/" "$work/data/empty-0/00000000000000000000.log"; do
     gives 0 "warning: a running node" "$stele" dump --verify "$path"
 done
-mkdir "$work/stopped" && cp -r "$work/data/"{.lock,empty-0} "$work/stopped"
+mkdir "$work/stopped" && while_paused "$node" cp -r "$work/data/"{.lock,empty-0} "$work/stopped"
 gives 0 "" "$stele" dump --verify "$work/stopped/empty-0"
 gives 2 "FILE|DIR... is missing" "$stele" dump
 

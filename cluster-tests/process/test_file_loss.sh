@@ -7,6 +7,8 @@ bin=${1:-$root/build/bin}
 name=test_file_loss
 # shellcheck source=cluster-tests/process/cluster_lib.sh
 . "$root/cluster-tests/process/cluster_lib.sh"
+# shellcheck source=cluster-tests/process/pause_lib.sh
+. "$root/cluster-tests/process/pause_lib.sh"
 export STELE_BOOTSTRAP=$peers
 losses=(directory first-segment middle-segment half-segment older-copy)
 
@@ -34,7 +36,7 @@ create() { # TOPIC REPLICAS: with 3,000 records in several segments, and a copy 
     "$stele" partition reassign --wait "$1/0=$2" >/dev/null
     "$stele" partition elect "$1/0" >/dev/null
     produce "$1" 1 1000
-    cp -a "$work/data1/$1-0" "$work/copy-$1"
+    while_paused "${nodes[1]}" cp -a "$work/data1/$1-0" "$work/copy-$1"
     produce "$1" 1001 3000
 }
 
@@ -77,7 +79,7 @@ for loss in "${losses[@]}"; do expect_recovery "stopped-$loss"; done
 
 for loss in "${losses[@]}"; do
     create "running-$loss" 1,2,3
-    lose "running-$loss" "$loss"
+    while_paused "${nodes[1]}" lose "running-$loss" "$loss"
     expect_recovery "running-$loss"
 done
 

@@ -3,6 +3,7 @@
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 bin=$root/build/bin
+. "$root/cluster-tests/process/pause_lib.sh"
 work=$(mktemp -d)
 node=
 trap '[ -z "$node" ] || kill -KILL "$node" 2>/dev/null || true; rm -rf "$work"' EXIT
@@ -17,7 +18,7 @@ export STELE_BOOTSTRAP=$address
 "$bin/stele" topic create slow -p 1
 seq 1 300000 >"$work/numbers"
 "$bin/stele" produce numbers -l "$work/numbers"
-for copy in data-ä damaged; do cp -r "$work/data" "$work/$copy"; done
+for copy in data-ä damaged; do while_paused "$node" cp -r "$work/data" "$work/$copy"; done
 log=$(ls -S "$work"/damaged/numbers-*/*.log | sed -n 1p)
 printf 'xxxx' | dd of="$log" bs=1 seek=1000 conv=notrunc status=none
 
