@@ -506,22 +506,25 @@ def a_dedicated_controller(cluster: Cluster) -> None:
 
 
 def a_wrong_retention(cluster: Cluster) -> None:
-    cluster[1].settings["log.retention.check.interval.ms"] = 100
     _, url = start_with_bucket(cluster)
-    cluster.create_topic("orders")
-    produce(cluster, "orders", range(10))
+    cluster.stele("topic", "create", "orders", "-p", 1, "-r", 1)
+    cluster.stele("produce", "orders", "--timestamp", "-1h", stdin="7\n" * 10)
     cluster.stele("backup", "now")
-    for retention in 12000, 10000:  # a node applies it at once, so the records must be too young for it until then
+    leader = cluster.leader("orders")
+    leader.stop()  # it would delete the records before a snapshot has both them and the new retention
+    for retention in 12000, 10000:
         cluster.stele("config", "set", "--topic", "orders", f"retention.ms={retention}")
-        cluster.stele("backup", "now")
+        wait_for("a snapshot", lambda change=f" to {retention}": change in cluster.stele("backup", "list", url).stdout)
+    leader.start()
 
     def expired() -> list[dict[str, int]]:
         spans = cluster.json("backup", "list")["deletions"]
         return [span for span in spans if any(row["kind"] == "records" for row in span["deleted"])]
 
     (span,) = wait_for("the expiry", expired)
-    cluster[1].kill()
-    cluster[1].wipe()
+    for node in cluster.nodes:
+        node.kill()
+        node.wipe()
     report = cluster.json("backup", "restore", url, "--dry-run", "--at", f"@{span['before_ms']}")
     assert report["expiring"] == [] and report["topics"][0]["offsets"] == 10, report
     restore = "backup", "restore", url, "--at", f"@{span['last_ms']}"
@@ -555,8 +558,8 @@ def a_rolled_back_disk(cluster: Cluster) -> None:
 
 
 run_test(a_dedicated_controller, size=2, settings=SETTINGS, start=False)
-run_test(a_wrong_retention, a_rolled_back_disk, size=1, settings=SETTINGS, start=False)
-run_test(bringing_topics_back, settings=SETTINGS, start=False)
+run_test(a_rolled_back_disk, size=1, settings=SETTINGS, start=False)
+run_test(a_wrong_retention, bringing_topics_back, settings=SETTINGS, start=False)
 run_test(history_and_choices, a_backup_that_a_restore_could_not_use, size=1, settings=SETTINGS, start=False)
 run_test(a_log_that_lacks_backed_up_records, size=1, settings=SETTINGS, start=False)
 run_test(a_leader_without_the_bucket, size=1, settings=SETTINGS, start=False)
