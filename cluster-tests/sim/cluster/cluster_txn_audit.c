@@ -129,6 +129,16 @@ static bool fetch(struct cluster_peer *peer, int node, const struct cluster_topi
     return true;
 }
 
+/* ListOffsets has no topic id, and a node whose metadata is behind responds to Metadata with a peer's. Until it has
+ * led a recreated topic, it may return an offset of the deleted one. */
+static bool may_serve_deleted_topic(const struct cluster *run, const struct cluster_topic *life, int32_t number,
+                                    int32_t leader_epoch)
+{
+    const struct cluster_partition *partition = &life->partitions[number];
+    return life != &run->book.topics[life->first] &&
+           (leader_epoch >= partition->epoch_capacity || partition->epochs[leader_epoch].leader == 0);
+}
+
 static void look(struct cluster_auditor *self)
 {
     struct cluster_peer *peer = &self->peer;
@@ -139,11 +149,13 @@ static void look(struct cluster_auditor *self)
     if (!cluster_peer_find_leader(peer, topic, partition, &place))
         return;
     const struct cluster_topic *life = cluster_book_topic(run, &place.topic_id);
+    const bool is_same_topic = life != NULL && !may_serve_deleted_topic(run, life, partition, place.leader_epoch);
     const int64_t stable =
         cluster_peer_list_offset(peer, topic, partition, &place, STELE_OFFSET_LATEST, READ_COMMITTED);
     if (stable < 0 || life == NULL || life->is_gone)
         return;
-    check_stable(self, life, partition, (struct cluster_stable){place.leader_epoch, stable});
+    if (is_same_topic)
+        check_stable(self, life, partition, (struct cluster_stable){place.leader_epoch, stable});
     const int node = place.replicas.ids[cluster_peer_draw(peer, 0, place.replicas.count - 1)] - 1;
     int64_t offset = stele_max_i64(stable + 1 - sim_draw_log(&peer->prng, 500), 0);
     if (fetch(peer, node, life, partition, (int32_t)(1 + sim_draw_log(&peer->prng, 10000)), &offset) &&
