@@ -232,7 +232,7 @@ def has_ended(process):
 
 def losing_the_lock(cluster):
     """The lock of the record's last delivery expires, which ends the program and its child."""
-    configs = ["share.delivery.count.limit=1", "share.record.lock.duration.ms=1s", "share.renew.acknowledge.enable=false"]
+    configs = ["share.delivery.count.limit=1", "share.record.lock.duration.ms=5s", "share.renew.acknowledge.enable=false"]
     run(cluster, "config", "set", "--group", "expired", "share.auto.offset.reset=earliest", *configs)
     job = "sh -c 'sleep 100 & echo $!; wait'"
     done = run(cluster, "consume", "jobs", "--share-group", "expired", "--exec", job, "-n", 1, code=FAILED)
@@ -286,8 +286,8 @@ def failing_pipeline(cluster):
 
 def long_and_killed_jobs(cluster):
     """The first program outlasts its lock. The second kills its worker, whose record the next worker gets."""
-    run(cluster, "config", "set", "--group", "slow", "share.auto.offset.reset=earliest", "share.record.lock.duration.ms=2s")
-    run(cluster, "consume", "jobs", "--share-group", "slow", "--exec", "sleep 2.5", "-n", 1)
+    run(cluster, "config", "set", "--group", "slow", "share.auto.offset.reset=earliest", "share.record.lock.duration.ms=10s")
+    run(cluster, "consume", "jobs", "--share-group", "slow", "--exec", "sleep 11", "-n", 1)
     run(cluster, "config", "set", "--group", "slow", "share.record.lock.duration.ms=1h")
     run(cluster, "consume", "jobs", "--share-group", "slow", "--exec", "sh -c 'kill -9 $PPID'", code=-9)
     rest = run(cluster, "consume", "jobs", "--share-group", "slow", "-n", 2).stdout
