@@ -204,6 +204,16 @@ void stele_registry_suspect(struct stele_registry *registry, int32_t node_id, in
     }
 }
 
+void stele_registry_postpone(struct stele_registry *registry, int64_t stall_ms, int64_t now_ms)
+{
+    for (int32_t i = 0; i < registry->count; i++) {
+        int64_t *end_ms = &registry->entries[i].session_end_ms;
+        if (*end_ms != INT64_MAX) {
+            *end_ms = stele_min_i64(*end_ms + stall_ms, now_ms + registry->settings.session_ms);
+        }
+    }
+}
+
 struct stele_node_evidence *stele_registry_evidence(struct stele_registry *registry, int32_t node_id)
 {
     struct stele_registry_entry *entry = entry_of(registry, node_id);

@@ -204,6 +204,8 @@ bool stele_registry_all_have_applied(const struct stele_registry *registry, int6
 bool stele_registry_has_reconnected(const struct stele_registry *registry, int32_t node_id, int64_t connection);
 /** A connection to that life of the node closed. */
 void stele_registry_suspect(struct stele_registry *registry, int32_t node_id, int64_t node_epoch, int64_t now_ms);
+/** The controller has not run for `stall_ms`. Every session ends that much later, but within session_ms from now. */
+void stele_registry_postpone(struct stele_registry *registry, int64_t stall_ms, int64_t now_ms);
 
 /** For the owner to update. Valid until the next replay. NULL: the node is not registered. */
 struct stele_node_evidence *stele_registry_evidence(struct stele_registry *registry, int32_t node_id);

@@ -94,6 +94,33 @@ static void test_the_controller_does_not_count_its_own_stall(void **state)
     }
 }
 
+/* The controller is the first to run again, and no heartbeat waits for it. */
+static void test_a_stall_of_all_nodes_ends_no_session(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 2 * (uint64_t)SEEDS; seed++) {
+        const int32_t controller = begin(seed, "9000");
+        const int64_t stall_ms = seed < SEEDS ? 8500 : 20000;
+        for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+            freeze(id, id == controller ? stall_ms : stall_ms + 50);
+        end(0);
+    }
+}
+
+static void test_a_stall_does_not_delay_the_fencing_of_a_dead_node(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        const int32_t controller = begin(seed, "9000"), dead = next_to(controller);
+        freeze(controller, 20000);
+        freeze(next_to(dead), 20000);
+        sim_server_die(&nodes.nodes[dead - 1], SIM_DEATH_KILL);
+        cluster_nodes_run(&nodes, (int64_t)21000 * MS_US);
+        assert_int_equal(fencings[dead], 1);
+        end(dead);
+    }
+}
+
 /* One connection between the controller and a node drops everything; the others work. */
 static void test_one_silent_connection_fences_no_node(void **state)
 {
@@ -114,6 +141,8 @@ int main(void)
         cmocka_unit_test(test_a_short_freeze_fences_no_node),
         cmocka_unit_test(test_a_longer_session_tolerates_a_longer_freeze),
         cmocka_unit_test(test_the_controller_does_not_count_its_own_stall),
+        cmocka_unit_test(test_a_stall_of_all_nodes_ends_no_session),
+        cmocka_unit_test(test_a_stall_does_not_delay_the_fencing_of_a_dead_node),
         cmocka_unit_test(test_one_silent_connection_fences_no_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

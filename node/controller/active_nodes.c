@@ -558,6 +558,7 @@ static void fence_begin(struct stele_active_turn *turn)
 {
     struct stele_active_nodes *nodes = STELE_CONTAINER_OF(turn, struct stele_active_nodes, fencing);
     struct stele_heartbeat_verdict verdict;
+    stele_node_watch_discount_stall(&nodes->watch);
     int32_t node_id = stele_registry_expired(&nodes->active->registry, now_ms_of(nodes), &verdict);
     enum stele_err err = STELE_OK;
     if (node_id != STELE_NO_NODE) {
@@ -616,6 +617,7 @@ void stele_active_nodes_suspect(struct stele_active_nodes *nodes, int32_t node_i
     if (stele_node_watch_find(&nodes->watch, node_id) == NULL ||
         (stele_registry_has_reconnected(registry, node_id, connection) && STELE_GUARD(1570)))
         return;
+    stele_node_watch_discount_stall(&nodes->watch);
     stele_registry_suspect(&nodes->active->registry, node_id, node_epoch, now_ms_of(nodes));
     arm(nodes);
 }

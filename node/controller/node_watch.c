@@ -3,7 +3,11 @@
 #include "base/guard.h"
 #include "node/core/context.h"
 
-enum { GUARD_BLIND_FETCH_IS_NO_CONTACT = 2708, GUARD_UNPROBED_NODE_IS_QUIET = 3419 };
+enum {
+    GUARD_BLIND_FETCH_IS_NO_CONTACT = 2708,
+    GUARD_UNPROBED_NODE_IS_QUIET = 3419,
+    GUARD_STALL_ENDS_NO_SESSION = 3425
+};
 
 enum {
     QUIET_MS = 750,           /* until a probe; an idle node fetches metadata every 500 ms */
@@ -127,12 +131,23 @@ static int64_t check_peer(struct stele_node_watch *watch, struct stele_peer *pee
     return now_ms + CHECK_MS;
 }
 
+void stele_node_watch_discount_stall(struct stele_node_watch *watch)
+{
+    const int64_t now_ms = now_of(watch);
+    const int64_t stall_ms = now_ms - stele_max_i64(watch->timer.deadline_ms, watch->stall_end_ms);
+    if (!is_watching(watch) || stall_ms <= CHECK_MS_MAX || !STELE_GUARD(GUARD_STALL_ENDS_NO_SESSION))
+        return;
+    stele_registry_postpone(&watch->active->registry, stall_ms, now_ms);
+    watch->stall_end_ms = now_ms;
+}
+
 static void check(struct stele_timer *timer)
 {
     struct stele_node_watch *watch = STELE_CONTAINER_OF(timer, struct stele_node_watch, timer);
     struct stele_peers *peers = watch->active->peers;
     if (!is_watching(watch))
         return;
+    stele_node_watch_discount_stall(watch);
     const int64_t now_ms = now_of(watch);
     int64_t next_ms = now_ms + QUIET_MS;
     for (int i = 0; i < peers->count; i++)

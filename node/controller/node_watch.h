@@ -29,6 +29,7 @@ struct stele_node_watch {
     struct stele_node_probe probes[STELE_VOTERS_MAX]; /* by the peer's place */
     struct stele_timer timer;
     int64_t checked_ms;
+    int64_t stall_end_ms; /* of the last stall that was added to the sessions */
     int32_t previous_leader_id;
     /* Called for a registered, unfenced node, never after stele_node_watch_end. */
     void (*suspect)(struct stele_node_watch *watch, const struct stele_node_registration *node);
@@ -41,6 +42,9 @@ void stele_node_watch_end(struct stele_node_watch *watch);
 /** Call after each change of the metadata or of the quorum's leader. `is_new_epoch`: this node has just become the
  * active controller. */
 void stele_node_watch_update(struct stele_node_watch *watch, bool is_new_epoch);
+/** Extends the sessions by the time for which the watch's timer is overdue, since the controller read no heartbeat in
+ * it. Call before a session is shortened or found expired. Each stall counts once. */
+void stele_node_watch_discount_stall(struct stele_node_watch *watch);
 /** The control connection to a peer was established, closed, or could not be established. */
 void stele_node_watch_peer_changed(struct stele_node_watch *watch, struct stele_peer *peer, bool was_up);
 /** Something hints that the node is dead: checks that it can be reached. */

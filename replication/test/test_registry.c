@@ -597,6 +597,22 @@ static void test_suspicion(void **state)
     assert_int_equal(stele_registry_deadline(&f->registry), f->now_ms + SESSION_MS);
 }
 
+static void test_postponement(void **state)
+{
+    struct fixture *f = *state;
+    const struct stele_node_request fenced = request_of(2, 1);
+    join(f, 1);
+    (void)registered(f, &fenced);
+    stele_registry_postpone(&f->registry, 20000, f->now_ms + 21000);
+    assert_int_equal(stele_registry_deadline(&f->registry), f->now_ms + 20000 + SESSION_MS);
+    assert_false(stele_registry_has_session(&f->registry, 2, f->now_ms + 21000));
+    /* A heartbeat is read after the stall, before the stall is noticed. */
+    f->now_ms += 50000;
+    stele_registry_touch(&f->registry, 1, epoch_of(f, 1), f->now_ms);
+    stele_registry_postpone(&f->registry, 20000, f->now_ms);
+    assert_int_equal(stele_registry_deadline(&f->registry), f->now_ms + SESSION_MS);
+}
+
 /* Nodes are kept by id, removed, viewed once each, and copied without their sessions. */
 static void test_table(void **state)
 {
@@ -682,6 +698,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_touch, setup, teardown),
         cmocka_unit_test_setup_teardown(test_takeover, setup, teardown),
         cmocka_unit_test_setup_teardown(test_suspicion, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_postponement, setup, teardown),
         cmocka_unit_test_setup_teardown(test_older_copy, setup, teardown),
         cmocka_unit_test_setup_teardown(test_table, setup, teardown),
         cmocka_unit_test_setup_teardown(test_bound, setup, teardown),
