@@ -673,16 +673,6 @@ static void test_no_memory(void **state)
 
 int main(void)
 {
-    struct CMUnitTest tests[STELE_ARRAY_LEN(RESTARTS) + STELE_ARRAY_LEN(BEATS) + 18];
-    size_t count = 0;
-    for (size_t i = 0; i < STELE_ARRAY_LEN(RESTARTS); i++) {
-        tests[count++] = (struct CMUnitTest){
-            .name = RESTARTS[i].name, .test_func = test_restart, .initial_state = (void *)(uintptr_t)&RESTARTS[i]};
-    }
-    for (size_t i = 0; i < STELE_ARRAY_LEN(BEATS); i++) {
-        tests[count++] = (struct CMUnitTest){
-            .name = BEATS[i].name, .test_func = test_beat, .initial_state = (void *)(uintptr_t)&BEATS[i]};
-    }
     static const struct CMUnitTest others[] = {
         cmocka_unit_test_setup_teardown(test_register, setup, teardown),
         cmocka_unit_test_setup_teardown(test_register_refusals, setup, teardown),
@@ -704,6 +694,16 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_bound, setup, teardown),
         cmocka_unit_test_setup_teardown(test_no_memory, setup, teardown),
     };
+    struct CMUnitTest tests[STELE_ARRAY_LEN(RESTARTS) + STELE_ARRAY_LEN(BEATS) + STELE_ARRAY_LEN(others)];
+    size_t count = 0;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(RESTARTS); i++) {
+        tests[count++] = (struct CMUnitTest){
+            .name = RESTARTS[i].name, .test_func = test_restart, .initial_state = (void *)(uintptr_t)&RESTARTS[i]};
+    }
+    for (size_t i = 0; i < STELE_ARRAY_LEN(BEATS); i++) {
+        tests[count++] = (struct CMUnitTest){
+            .name = BEATS[i].name, .test_func = test_beat, .initial_state = (void *)(uintptr_t)&BEATS[i]};
+    }
     for (size_t i = 0; i < STELE_ARRAY_LEN(others); i++) {
         tests[count++] = others[i];
     }
