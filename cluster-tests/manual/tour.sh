@@ -63,9 +63,7 @@ expect() {
             silent
             awk '/^```/ { inside = $0 == "```c"; next } inside' "$page" | diff - docs/hello.c ||
                 die "compiles another program than the page shows" ;;
-        *" build/hello")
-            prints '^stored$'
-            stele consume greetings --to end | grep -x salve >/dev/null || die "stores no record" ;;
+        *" build/hello") [ "$(cat "$output")" = ciao ] || die "does not print only the first record" ;;
         "stele topic list" | "stele topic list  "*) prints '^greetings +3 ' ;;
         "stele consume greetings --group "*) prints '^ciao$' '^hallo$' '^buongiorno$' ;;
         "stele consume greetings "*)
