@@ -1,5 +1,6 @@
 /* The simulated disk does what it says: what a crash may take and what it may not, and every audit, each with a case
  * that shows it and one that does not. What is drawn is asked of many seeds: each outcome happens, and no other. */
+#include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/test/disk_support.h"
 
 #include <string.h>
@@ -471,6 +472,32 @@ static void test_audit_of_renames(void **state)
     disk_close(file);
 }
 
+/* Restoring or shortening a file from outside also syncs it. The audit then reports only later writes. */
+static void test_audit_of_renames_after_file_loss(void **state)
+{
+    (void)state;
+    audit();
+    disk_make_durable("/f", 'o', 2 * PAGE);
+    struct sim_disk *backup = sim_disk_copy(disk);
+    struct stele_file *file = disk_open("/f");
+    assert_ok(vfs->ops->truncate(file, 0));
+    sim_restore_file(disk, "/f", backup);
+    sim_disk_free(backup);
+    assert_true(sim_disk_is_durable(disk, "/f", 0, 2 * PAGE));
+    assert_ok(vfs->ops->rename(vfs, "/f", "/g"));
+    assert_violations(0, 0);
+    assert_ok(vfs->ops->sync_dir(vfs, "/"));
+    disk_fill(file, 'n', 0, 1);
+    sim_shorten_file(disk, "/g", PAGE);
+    assert_true(sim_disk_is_durable(disk, "/g", 0, PAGE));
+    assert_ok(vfs->ops->rename(vfs, "/g", "/h"));
+    assert_violations(0, 0);
+    disk_fill(file, 'm', 0, 1);
+    assert_ok(vfs->ops->rename(vfs, "/h", "/i"));
+    assert_violations(1, 0);
+    disk_close(file);
+}
+
 /* A read of bytes that a growth left, and nobody wrote, is told of; of written ones, of an allowed path, and of what a
  * crash left it is not. */
 static void test_audit_of_reads(void **state)
@@ -552,17 +579,12 @@ static void test_copy(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        CASE(test_kill_keeps_all),
-        CASE(test_power_loss_takes_pages),
-        CASE(test_crash_follows_the_seed),
-        CASE(test_rename_is_one_step),
-        CASE(test_order_of_lost_names),
-        CASE(test_power_loss_takes_truncations),
-        CASE(test_audit_of_durability),
-        CASE(test_what_is_durable_survives),
-        CASE(test_audit_of_renames),
-        CASE(test_audit_of_reads),
-        CASE(test_copy),
+        CASE(test_kill_keeps_all),         CASE(test_power_loss_takes_pages),
+        CASE(test_crash_follows_the_seed), CASE(test_rename_is_one_step),
+        CASE(test_order_of_lost_names),    CASE(test_power_loss_takes_truncations),
+        CASE(test_audit_of_durability),    CASE(test_what_is_durable_survives),
+        CASE(test_audit_of_renames),       CASE(test_audit_of_renames_after_file_loss),
+        CASE(test_audit_of_reads),         CASE(test_copy),
     };
     struct CMUnitTest names[STELE_ARRAY_LEN(name_cases)];
     for (size_t i = 0; i < STELE_ARRAY_LEN(name_cases); i++)

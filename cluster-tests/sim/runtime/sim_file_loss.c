@@ -43,6 +43,7 @@ static void resize(struct sim_disk *disk, struct sim_node *file, int64_t bytes)
 {
     sim_image_truncate(&file->image, bytes);
     sim_image_sync(&file->image);
+    file->is_unsynced = !sim_image_is_clean(&file->image);
     sim_node_charge(&disk->names, file, bytes);
     sim_node_note(&disk->names, file);
 }
