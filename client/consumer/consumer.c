@@ -200,8 +200,9 @@ static struct stele_result wait_for_record(struct stele_consumer *consumer, int 
             stele_consumer__note_served(consumer);
             return stele_client__result(err, "");
         }
-        if (consumer->failure.code != 0)
-            return consumer->failure;
+        const struct stele_result failure = stele_consumer__take_failure(consumer);
+        if (failure.code != 0)
+            return failure;
         if (stele_client__take_wake(client, &consumer->part))
             return stele_client__woken();
         const int64_t now_ms = stele_client__now_ms(client);

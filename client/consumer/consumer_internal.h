@@ -190,6 +190,7 @@ struct stele_consumer {
 
     struct stele_result failure; /* code 0: none */
     struct assigned *failed;     /* whose failure it is; NULL: the whole consumer's */
+    bool is_failure_reported;    /* next has returned the failure of `failed` */
 };
 
 /** `next` is about to return a record. Callbacks may have been queued while it had released the lock. */
@@ -205,6 +206,9 @@ static inline void stele_consumer__note_served(struct stele_consumer *consumer)
 /** No retry can mend it: told once what was read before is given out. */
 void stele_consumer__fail(struct stele_consumer *consumer, struct assigned *assigned, enum stele_err err,
                           const char *text);
+/** The failure for next to return; code 0: none. A partition's retriable failure is returned once, and the next call
+ * fetches the partition again after a backoff. Any other failure stays. */
+struct stele_result stele_consumer__take_failure(struct stele_consumer *consumer);
 /** The text for a partition's error that has no details. */
 const char *stele_consumer__err_text(const struct stele_consumer *consumer, enum stele_err err);
 /** Whether damage was met as often as it may be before it is told. */

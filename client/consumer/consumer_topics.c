@@ -8,7 +8,11 @@
  *     fails. */
 #include "client/consumer/consumer_internal.h"
 
+#include "base/guard.h"
+
 #include <string.h>
+
+enum { GUARD_RETRIABLE_FAILURE_IS_RETRIED = 3426 };
 
 /* Invariant 2. */
 void stele_consumer__restart(struct assigned *assigned, int64_t offset)
@@ -26,6 +30,7 @@ void stele_consumer__fail(struct stele_consumer *consumer, struct assigned *assi
     assigned->err = err;
     consumer->client->has_news = true;
     consumer->failed = assigned;
+    consumer->is_failure_reported = false;
     consumer->failure = stele_client__failure(err, "%.200s-%d at offset %lld: %.200s", assigned->topic->name,
                                               assigned->partition, (long long)assigned->position, text);
 }
@@ -163,6 +168,21 @@ void stele_consumer__stop(struct assigned *assigned)
     stele_consumer__restart(assigned, 0);
     if (consumer->failed == assigned)
         find_next_failure(consumer);
+}
+
+struct stele_result stele_consumer__take_failure(struct stele_consumer *consumer)
+{
+    struct assigned *assigned = consumer->failed;
+    if (assigned != NULL && consumer->is_failure_reported && consumer->failure.is_retriable &&
+        STELE_GUARD(GUARD_RETRIABLE_FAILURE_IS_RETRIED)) {
+        assigned->err = STELE_OK;
+        stop_walking(consumer, assigned);
+        stele_consumer__restart(assigned, assigned->position);
+        stele_client__wait_before_retry(consumer->client, &assigned->backoff);
+        find_next_failure(consumer);
+    }
+    consumer->is_failure_reported = true;
+    return consumer->failure;
 }
 
 /* What was fetched and not read is dropped, so that a paused partition holds none of the budget. */

@@ -302,7 +302,7 @@ static struct stele_result take_failure(struct stele_group_consumer *consumer)
     if (stele_client__take_wake(consumer->client, &consumer->part))
         return stele_client__woken();
     if (consumer->failure.err == STELE_OK)
-        return consumer->reader->failure;
+        return stele_consumer__take_failure(consumer->reader);
     struct stele_result result = stele_client__result(consumer->failure.err, consumer->failure.text);
     result.is_retriable = false; /* also when the member was fenced */
     return result;

@@ -70,8 +70,9 @@ STELE_EXPORT void stele_consumer_unassign(struct stele_consumer *consumer, int32
 STELE_EXPORT int64_t stele_consumer_position(const struct stele_consumer *consumer, int32_t partition);
 /** The next record, waiting up to wait_ms; polls. STELE_ERR_REQUEST_TIMED_OUT: none came in time. Records of one
  * partition come in offset order. An error of a partition that no retry can mend comes after the records read before
- * it, and again until the partition is assigned anew. STELE_ERR_CANCELLED: stele_client_wake was called, and no record
- * is ready. A negative wait_ms does not wait. Partitions take turns of about 500 records. */
+ * it, and again until the partition is assigned anew. STELE_ERR_CORRUPT_MESSAGE is retriable: it comes again after each
+ * further fetch, until the log is repaired. STELE_ERR_CANCELLED: stele_client_wake was called, and no record is ready.
+ * A negative wait_ms does not wait. Partitions take turns of about 500 records. */
 STELE_EXPORT struct stele_result stele_consumer_next(struct stele_consumer *consumer, int wait_ms,
                                                      struct stele_record_view *out_record);
 /** Why assigned partitions cannot be read now, which next does not report while it retries. A retriable result names a

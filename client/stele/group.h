@@ -92,7 +92,7 @@ STELE_EXPORT void stele_group_consumer_on_reset(struct stele_group_consumer *con
  *  - The coordinator refused the member, for example STELE_ERR_INVALID_SESSION_TIMEOUT, STELE_ERR_UNSUPPORTED_VERSION,
  *    STELE_ERR_GROUP_MAX_SIZE_REACHED, STELE_ERR_FENCED_INSTANCE_ID, STELE_ERR_UNRELEASED_INSTANCE_ID,
  *    STELE_ERR_UNSUPPORTED_ASSIGNOR or STELE_ERR_INVALID_REGULAR_EXPRESSION: repeated until the next subscribe.
- *  - An error of a partition, as for stele_consumer_next: repeated until a seek or its revocation.
+ *  - An error of a partition, as for stele_consumer_next: unless retriable, repeated until a seek or its revocation.
  *    STELE_ERR_OFFSET_OUT_OF_RANGE also means that there is no committed offset and auto.offset.reset is none. */
 STELE_EXPORT struct stele_result stele_group_consumer_next(struct stele_group_consumer *consumer, int wait_ms,
                                                            struct stele_record_view *out_record,

@@ -260,6 +260,29 @@ static void test_refused_damage(void **state)
     stele_client_free(client);
 }
 
+/* The error is retriable, so calling next again is enough once the log is repaired. */
+static void test_reading_continues_after_a_repair(void **state)
+{
+    struct peer *peer = *state;
+    struct stele_record_view view;
+    peer_append(peer, 0, 3, &plain);
+    peer->damaged_from = 0;
+    peer->damaged_to = 3;
+    struct stele_client *client = peer_client(peer, NULL);
+    struct stele_consumer *consumer = new_consumer(client, NULL);
+    assert_int_equal(stele_consumer_assign(consumer, 0, 0).code, 0);
+    for (int i = 0; i < 3; i++) {
+        const struct stele_result result = stele_consumer_next(consumer, 60000, &view);
+        assert_int_equal(result.code, STELE_CORRUPT_MESSAGE);
+        assert_true(result.is_retriable);
+    }
+    peer->damaged_to = 0;
+    for (int64_t offset = 0; offset < 3; offset++)
+        expect_record(consumer, 0, offset);
+    stele_consumer_free(consumer);
+    stele_client_free(client);
+}
+
 /* With check.crcs=false the checksum is not looked at. */
 static void test_unchecked(void **state)
 {
@@ -601,6 +624,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_damage, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_doubt, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_refused_damage, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_reading_continues_after_a_repair, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unchecked, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_out_of_range, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_reassign, set_up, tear_down),

@@ -36,6 +36,23 @@ static void test_join_resume_and_leave(void **state)
     assert_int_equal(stele_group_consumer_assignment(group->consumer, NULL, 0), 0);
 }
 
+static void test_a_member_continues_after_a_repair(void **state)
+{
+    struct peer_group *group = *state;
+    group_append(group, 0, 3);
+    group->committed[0] = 0;
+    group->assignment = 0x1;
+    group->peer.damaged_from = 0;
+    group->peer.damaged_to = 3;
+    group_open(group, MANUAL);
+    assert_int_equal(stele_group_consumer_subscribe(group->consumer, topics).code, 0);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(next(group, 60000).code, STELE_CORRUPT_MESSAGE);
+    group->peer.damaged_to = 0;
+    for (int64_t offset = 0; offset < 3; offset++)
+        group_expect_record(group, 0, offset);
+}
+
 static void test_steady_state_and_changed_subscription(void **state)
 {
     struct peer_group *group = *state;
@@ -454,6 +471,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         GROUP_TEST(test_join_resume_and_leave),
+        GROUP_TEST(test_a_member_continues_after_a_repair),
         GROUP_TEST(test_steady_state_and_changed_subscription),
         GROUP_TEST(test_revocation_waits_for_the_application_and_the_commit),
         GROUP_TEST(test_reconnects_during_a_revocation),
