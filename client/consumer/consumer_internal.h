@@ -203,7 +203,7 @@ static inline void stele_consumer__note_served(struct stele_consumer *consumer)
 
 /* consumer_topics.c */
 
-/** No retry can mend it: told once what was read before is given out. */
+/** Stops fetching the partition. Next returns the error after the records that were fetched before it. */
 void stele_consumer__fail(struct stele_consumer *consumer, struct assigned *assigned, enum stele_err err,
                           const char *text);
 /** The failure for next to return; code 0: none. A partition's retriable failure is returned once, and the next call

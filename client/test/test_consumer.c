@@ -283,6 +283,88 @@ static void test_reading_continues_after_a_repair(void **state)
     stele_client_free(client);
 }
 
+/* The same when the client finds the CRC mismatch, and the node does not know of it. */
+static void test_reading_continues_after_a_crc_mismatch_ends(void **state)
+{
+    struct peer *peer = *state;
+    struct stele_record_view view;
+    for (int i = 0; i < 3; i++)
+        peer_append(peer, 0, 3, &plain);
+    peer->logs[0].batches[1].bytes[70] ^= 0x10;
+    struct stele_client *client = peer_client(peer, NULL);
+    struct stele_consumer *consumer = new_consumer(client, NULL);
+    assert_int_equal(stele_consumer_assign(consumer, 0, 0).code, 0);
+    for (int64_t offset = 0; offset < 3; offset++)
+        expect_record(consumer, 0, offset);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(stele_consumer_next(consumer, 60000, &view).code, STELE_CORRUPT_MESSAGE);
+    peer->logs[0].batches[1].bytes[70] ^= 0x10;
+    for (int64_t offset = 3; offset < 9; offset++)
+        expect_record(consumer, 0, offset);
+    stele_consumer_free(consumer);
+    stele_client_free(client);
+}
+
+/* An application that retries at once costs the node one fetch for each retry.backoff.max.ms. */
+static void test_a_corrupt_range_is_fetched_after_a_backoff(void **state)
+{
+    struct peer *peer = *state;
+    struct stele_record_view view;
+    peer_append(peer, 0, 3, &plain);
+    peer->damaged_from = 0;
+    peer->damaged_to = 3;
+    struct stele_client *client = peer_client(peer, NULL);
+    struct stele_consumer *consumer = new_consumer(client, NULL);
+    assert_int_equal(stele_consumer_assign(consumer, 0, 0).code, 0);
+    assert_int_equal(stele_consumer_next(consumer, 60000, &view).code, STELE_CORRUPT_MESSAGE);
+    const int fetches = peer->fetches;
+    const int64_t began_us = peer->env.mono_us;
+    for (int i = 0; i < 60; i++)
+        assert_int_equal(stele_consumer_next(consumer, 60000, &view).code, STELE_CORRUPT_MESSAGE);
+    assert_int_equal(peer->fetches - fetches, 60);
+    assert_in_range((peer->env.mono_us - began_us) / 1000000, 48, 72); /* a backoff varies by 20 % */
+    stele_consumer_free(consumer);
+    stele_client_free(client);
+}
+
+/* Neither partition hides the other's error, and both are read after the repair. */
+static void test_two_corrupt_partitions(void **state)
+{
+    struct peer *peer = *state;
+    struct stele_record_view view;
+    int errors[2] = {0, 0};
+    int64_t offsets[2] = {0, 0};
+    peer->partition_count = 2;
+    peer->damaged_from = 0;
+    peer->damaged_to = 3;
+    struct stele_client *client = peer_client(peer, NULL);
+    struct stele_consumer *consumer = new_consumer(client, NULL);
+    for (int32_t partition = 0; partition < 2; partition++) {
+        peer_append(peer, partition, 3, &plain);
+        assert_int_equal(stele_consumer_assign(consumer, partition, 0).code, 0);
+    }
+    for (int i = 0; i < 20; i++) {
+        const struct stele_result result = stele_consumer_next(consumer, 60000, &view);
+        assert_int_equal(result.code, STELE_CORRUPT_MESSAGE);
+        errors[0] += strstr(result.text, "t-0 at offset 0") != NULL;
+        errors[1] += strstr(result.text, "t-1 at offset 0") != NULL;
+    }
+    assert_in_range(errors[0], 5, 15);
+    assert_int_equal(errors[1], 20 - errors[0]);
+    peer->damaged_to = 0;
+    int late_errors = 0; /* of a fetch from before the repair */
+    while (offsets[0] + offsets[1] < 6) {
+        const struct stele_result result = stele_consumer_next(consumer, 60000, &view);
+        if (result.code == STELE_CORRUPT_MESSAGE && ++late_errors <= 2)
+            continue;
+        assert_int_equal(result.code, 0);
+        assert_int_equal(view.offset, offsets[view.partition]++);
+    }
+    expect_nothing(consumer);
+    stele_consumer_free(consumer);
+    stele_client_free(client);
+}
+
 /* With check.crcs=false the checksum is not looked at. */
 static void test_unchecked(void **state)
 {
@@ -625,6 +707,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_doubt, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_refused_damage, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_reading_continues_after_a_repair, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_reading_continues_after_a_crc_mismatch_ends, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_corrupt_range_is_fetched_after_a_backoff, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_two_corrupt_partitions, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unchecked, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_out_of_range, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_reassign, set_up, tear_down),
