@@ -3,6 +3,9 @@
 #include "node/mirror/inventory/group_reader.h"
 #include "node/test/fake_source.h"
 
+/* Bits of the first byte. Its lowest two choose the authentication. */
+enum { CHECKS_LEADERS = 4, MISSES_GROUPS = 8, MOVES_GROUPS = 16 };
+
 struct run {
     struct fake_source *fake;
     struct stele_group_reader reader;
@@ -14,6 +17,14 @@ static void take_batch(struct stele_group_reader *reader, const struct stele_sou
     for (size_t i = 0; i < count; i++)
         STELE_ASSERT(groups[i].offsets->error_code == 0);
     stele_group_reader_next(reader);
+}
+
+static size_t missed(struct stele_group_reader *reader, const char *const **out_group_ids)
+{
+    static const char *const group_ids[] = {"g8", "g9"};
+    (void)reader;
+    *out_group_ids = group_ids;
+    return STELE_ARRAY_LEN(group_ids);
 }
 
 static void all_read(struct stele_group_reader *reader)
@@ -51,6 +62,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
                                             .bootstrap = "seed:1"};
     run.fake->file = &file;
     run.fake->group_count = 3;
+    run.fake->moves_groups = (bytes[0] & MOVES_GROUPS) != 0;
     run.fake->script = bytes + 1;
     run.fake->script_bytes = count - 1;
     const enum stele_err err = stele_source_call(source, &call, &request);
@@ -61,6 +73,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
                                              .pattern = "g.*",
                                              .brokers = &broker,
                                              .broker_count = 1,
+                                             .checks_leaders = (bytes[0] & CHECKS_LEADERS) != 0,
+                                             .missed = (bytes[0] & MISSES_GROUPS) != 0 ? missed : NULL,
                                              .batch = take_batch,
                                              .done = all_read};
     stele_group_reader_begin(&run.reader);
