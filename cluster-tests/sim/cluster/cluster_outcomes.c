@@ -144,7 +144,8 @@ void cluster_outcomes_renew(struct cluster_outcomes *outcomes, int session, int6
     if (!self->is_fenced || self->last_txn == 0 || outcomes->txns[self->last_txn].producer_id == producer_id)
         return;
     for (int i = 1; i <= outcomes->session_count; i++) {
-        if (outcomes->sessions[i].id == self->id && cluster_outcomes_idle_ms(outcomes, i) < expiry_ms)
+        const struct session *other = &outcomes->sessions[i];
+        if (other->id == self->id && other->producer_id >= 0 && cluster_outcomes_idle_ms(outcomes, i) < expiry_ms)
             return;
     }
     self->is_fenced = false;

@@ -40,7 +40,8 @@ void cluster_outcomes_fenced(struct cluster_outcomes *outcomes, int session, con
 /** The time since the session's last committed transaction began, or else since the session did. */
 int64_t cluster_outcomes_idle_ms(const struct cluster_outcomes *outcomes, int session);
 /** Before a transaction. A session that has a new producer id, after its transactional id was unused for `expiry_ms`,
- * has been initialized again and is no longer fenced. */
+ * has been initialized again and is no longer fenced. An InitProducerId that has not succeeded is no use of the id: it
+ * may never have reached the coordinator. */
 void cluster_outcomes_renew(struct cluster_outcomes *outcomes, int session, int64_t producer_id, int64_t expiry_ms);
 /** ST10: any other error that the producer does not survive. */
 void cluster_outcomes_fatal(struct cluster_outcomes *outcomes, int session, const char *error);

@@ -213,6 +213,36 @@ static void test_fencing(void **state)
     TXN_HISTORY("ST10", start(), cluster_outcomes_fatal(it->outcomes, 1, "48"));
 }
 
+/* The first session is fenced. After `idle_ms` and whatever `then` does, it appends with this producer id. */
+#define ZOMBIE_HISTORY(expected, idle_ms, then, producer_id)                                                           \
+    TXN_HISTORY(                                                                                                       \
+        expected, open_txn(1), start(), pass_time(idle_ms), then,                                                      \
+        cluster_outcomes_renew(it->outcomes, 1, producer_id, EXPIRY_MS),                                               \
+        cluster_outcomes_appended(it->outcomes, cluster_outcomes_begin(it->outcomes, 1, producer_id), 0, false))
+
+static void begin_to_start(void)
+{
+    (void)cluster_outcomes_start(it->outcomes, 0, 1000);
+}
+
+static void fail_to_start(void)
+{
+    cluster_outcomes_started(it->outcomes, cluster_outcomes_start(it->outcomes, 0, 1000), -1);
+}
+
+static void test_only_an_expired_id_ends_fencing(void **state)
+{
+    enum { EXPIRY_MS = 5000 };
+    (void)state;
+    ZOMBIE_HISTORY("", EXPIRY_MS, pass_time(0), 8);
+    ZOMBIE_HISTORY("ST7", EXPIRY_MS, pass_time(0), 7);
+    ZOMBIE_HISTORY("ST7", EXPIRY_MS / 2, pass_time(0), 8);
+    ZOMBIE_HISTORY("ST7", EXPIRY_MS / 2, fail_to_start(), 8);
+    ZOMBIE_HISTORY("ST7", EXPIRY_MS, start(), 8);
+    ZOMBIE_HISTORY("", EXPIRY_MS, fail_to_start(), 8);
+    ZOMBIE_HISTORY("", EXPIRY_MS, begin_to_start(), 8);
+}
+
 static void test_a_copier_copies_once(void **state)
 {
     (void)state;
@@ -482,6 +512,7 @@ int main(void)
         cmocka_unit_test(test_one_outcome),
         cmocka_unit_test(test_aborted_records_supersede_nothing),
         cmocka_unit_test(test_fencing),
+        cmocka_unit_test(test_only_an_expired_id_ends_fencing),
         cmocka_unit_test(test_a_copier_copies_once),
         cmocka_unit_test(test_last_stable_offset),
         cmocka_unit_test(test_an_excuse_covers_one_transaction),
