@@ -75,6 +75,16 @@ static bool is_running(const struct cluster_node *node)
            !sim_disk_is_stopped(node->server.disk);
 }
 
+/* The comparison begins at the highest start of any replica, but this one serves and verifies from its own. */
+static bool has_rot_below(struct cluster_node *node, const struct cluster_topic *topic, int number, int64_t start)
+{
+    if (cluster_target_is_internal(topic))
+        return false;
+    const struct cluster_rot *rot = &cluster_past_of(node, topic, number)->rot;
+    const int64_t own_start = node->replicas[topic - node->run->book.topics][number].start_offset;
+    return stele_max_i64(rot->from, own_start) < stele_min_i64(rot->to, start);
+}
+
 static bool has_intact_files(struct cluster_node *node, const struct stele_image *image, int target, int number)
 {
     struct cluster *run = node->run;
@@ -85,6 +95,8 @@ static bool has_intact_files(struct cluster_node *node, const struct stele_image
     const struct stele_node_set *isr = &it->partitions[number].state.isr;
     struct cluster_strict_files files = cluster_target_files(topic, number);
     files.doubts_start = true; /* in a compacted log, a corrupt first batch need not change any key's value */
+    if (has_rot_below(node, topic, number, files.start))
+        return false;
     for (int32_t i = 0; i < isr->count; i++) {
         if (isr->ids[i] != node->number + 1)
             return cluster_strict_compare(&files, node->server.disk, run->nodes[isr->ids[i] - 1].server.disk) == NULL;

@@ -2,8 +2,9 @@
  *
  * Kills, stops, pauses, full disks, clocks, memory, descriptors and the network have no limit. A fault that can lose or
  * corrupt data hits a node only while all other nodes are intact, and in the ISR of every partition that they share
- * with it. Otherwise it waits. The node is intact again when it is back in every ISR and its files equal another
- * replica's, so nothing here depends on how a replica recovers. Two more rules come from the same page:
+ * with it. Otherwise it waits. The node is intact again when it is back in every ISR, its files equal another
+ * replica's, and it has no rot in records that only others have deleted. So nothing here depends on how a replica
+ * recovers. Two more rules come from the same page:
  *
  *  - If all topics have flush.before.ack, any number of nodes may lose their page caches, unless files are damaged.
  *  - A loss that the node's last checkpoint does not reveal is covered only "if a complete replica is running". It
