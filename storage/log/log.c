@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+enum { GUARD_NO_SNAPSHOT_AT_ZERO = 3429 };
 enum { FIRST_CAPACITY = 4 };
 
 enum stele_err stele_log__new(const struct stele_log_open *open, struct stele_log **out_log)
@@ -21,6 +22,7 @@ enum stele_err stele_log__new(const struct stele_log_open *open, struct stele_lo
     log->is_replicated = open->is_replicated;
     log->is_as_created = open->is_new && !open->config.preallocate;
     log->last_snapshot = -1;
+    log->unsynced_snapshots_from = INT64_MAX;
     log->next_point.due_ms = log->unread_tail_from = INT64_MAX;
     log->state = STELE_LOG_STATE_NONE;
     log->lease = STELE_LEASE_NONE;
@@ -204,12 +206,15 @@ enum stele_err stele_log__write_snapshot(struct stele_log *log, int64_t offset)
     char path[STELE_PATH_BYTES];
     uint8_t *bytes = NULL;
     size_t count = 0;
+    if (offset == 0 && STELE_GUARD(GUARD_NO_SNAPSHOT_AT_ZERO)) /* recovery skips it, so a torn one would stay */
+        return STELE_OK;
     enum stele_err err = snapshot_path(log, offset, ".snapshot", path);
     if (err == STELE_OK)
         err = stele_producers_snapshot(log->producers, &bytes, &count);
     if (err != STELE_OK)
         return err;
     stele_log__touch(log);
+    log->unsynced_snapshots_from = stele_min_i64(log->unsynced_snapshots_from, offset);
     err = write_file(log->env->vfs, path, bytes, count);
     stele_mem_free(log->env->mem, bytes);
     if (err == STELE_OK)

@@ -9,6 +9,7 @@
 #include "storage/log/log_struct.h"
 
 enum { GUARD_JOURNAL_TAKES_ONLY_BYTES = 3015, GUARD_SWAP_WAITS_FOR_LEASE = 3016 };
+enum { GUARD_FIRST_SNAPSHOT_IS_SYNCED = 3427, GUARD_SNAPSHOT_NEEDS_FULL_FLUSH = 3428 };
 enum { SEGMENT_FILES = 4, UNCACHED_SEGMENTS_MAX = 2 };
 
 struct stele_log_flush {
@@ -18,7 +19,7 @@ struct stele_log_flush {
     int64_t first_base, last_base; /* of the pinned segments; a swap may change their indexes in the log */
     int segment_count;
     struct stele_segment_sync *segments;
-    int64_t *snapshots; /* of segments made since the last flush, and of a close; as many as segments at most */
+    int64_t *snapshots; /* at most one for each segment, and one for a close */
     int snapshot_count;
     char *epochs; /* text of the epoch file, when it changed */
     size_t epochs_bytes;
@@ -42,6 +43,13 @@ static void free_flush(struct stele_log_flush *flush)
     stele_mem_free(flush->env->mem, flush);
 }
 
+/* For the first segment of a flush. The unsynced one before it may have been compacted or deleted. */
+static bool has_unsynced_snapshot(const struct stele_log *log, const struct stele_segment *seg)
+{
+    return log->unsynced_snapshots_from <= seg->base_offset && seg->base_offset <= log->last_snapshot &&
+           STELE_GUARD(GUARD_FIRST_SNAPSHOT_IS_SYNCED);
+}
+
 static enum stele_err pin_segments(struct stele_log *log, struct stele_log_flush *flush, int segments_max)
 {
     int first = stele_log__floor(log, log->recovery_point);
@@ -50,14 +58,14 @@ static enum stele_err pin_segments(struct stele_log *log, struct stele_log_flush
         first--;
     size_t count = (size_t)(log->segment_count - first);
     flush->segments = stele_mem_array(log->env->mem, STELE_MEM_LOG, count, sizeof(*flush->segments));
-    flush->snapshots = stele_mem_array(log->env->mem, STELE_MEM_LOG, count, sizeof(*flush->snapshots));
+    flush->snapshots = stele_mem_array(log->env->mem, STELE_MEM_LOG, count + 1, sizeof(*flush->snapshots));
     if (flush->segments == NULL || flush->snapshots == NULL)
         return STELE_NO_MEMORY;
     flush->has_new_names = log->has_new_names;
     flush->sync_dir = log->has_new_names || count > 1;
     flush->first_base = log->segments[first]->base_offset;
     for (int at = first; at < log->segment_count; at++) {
-        if (at > first)
+        if (at > first || has_unsynced_snapshot(log, log->segments[at]))
             flush->snapshots[flush->snapshot_count++] = log->segments[at]->base_offset;
         if (flush->segment_count == segments_max) {
             flush->target = log->segments[at]->base_offset;
@@ -124,6 +132,7 @@ static enum stele_err begin(struct stele_log *log, int segments_max, struct stel
     log->epochs.is_dirty = false;
     mark_unsynced(log, flush, false);
     log->has_new_names = false;
+    log->unsynced_snapshots_from = flush->is_partial ? flush->target + 1 : INT64_MAX;
     log->is_flushing = true;
     *out_flush = flush;
     return STELE_OK;
@@ -191,7 +200,8 @@ void stele_log_flush_keep_lease(const struct stele_log *log, struct stele_log_fl
 static bool syncs_only_bytes(const struct stele_log *log, const struct stele_log_flush *flush)
 {
     return !flush->has_new_names && flush->epochs == NULL && flush->point.bytes == NULL &&
-           flush->segments[0].files[1] == NULL && flush->flushed.txn_count == log->flushed.txn_count;
+           flush->segments[0].files[1] == NULL && flush->flushed.txn_count == log->flushed.txn_count &&
+           (flush->snapshot_count == 0 || !STELE_GUARD(GUARD_SNAPSHOT_NEEDS_FULL_FLUSH));
 }
 
 struct stele_journal_write *stele_log_flush_as_write(const struct stele_log *log, struct stele_log_flush *flush)
@@ -326,7 +336,8 @@ void stele_log_flush_end(struct stele_log *log, struct stele_log_flush *flush, e
         }
     } else if (flush->lacks_room) { /* the old file is there still, and no sync failed but that of its successor */
         log->epochs.is_dirty = true;
-        mark_unsynced(log, flush, true); /* the next flush finds their snapshots by this */
+        mark_unsynced(log, flush, true);
+        log->unsynced_snapshots_from = stele_min_i64(log->unsynced_snapshots_from, flush->first_base);
         log->has_new_names = log->has_new_names || flush->sync_dir;
     } else {
         (void)stele_log__fail(log, result, "a sync that failed");

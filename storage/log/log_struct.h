@@ -67,6 +67,8 @@ struct stele_log {
     bool has_new_names;    /* a segment was made since the directory was synced */
     bool is_first_unnamed; /* the first and only segment's name is perhaps the page cache's alone */
     int64_t last_flush_ms; /* monotonic */
+    /* Producer snapshots below this offset are synced, or part of the running flush. */
+    int64_t unsynced_snapshots_from;
     struct stele_next_point next_point;
     struct stele_flushed flushed;
     struct stele_lease lease; /* its file may exist unless base_offset is -1, and is durable unless id is 0 */
@@ -106,7 +108,7 @@ STELE_MUST_CHECK enum stele_err stele_log__add_damaged(struct stele_log *log, co
 void stele_log__raise_checkpoint_point(struct stele_log *log);
 /** Begins a flush that also syncs the snapshot at the log end offset and the directory (log_flush.c). */
 STELE_MUST_CHECK enum stele_err stele_log__begin_last_flush(struct stele_log *log, struct stele_log_flush **out_flush);
-/** Writes OFFSET.snapshot of the producer state as it is, without a sync. */
+/** Writes OFFSET.snapshot of the producer state as it is, without a sync. Offset 0 needs none. */
 STELE_MUST_CHECK enum stele_err stele_log__write_snapshot(struct stele_log *log, int64_t offset);
 
 struct stele_segment *stele_log__active(const struct stele_log *log);

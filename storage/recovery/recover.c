@@ -13,6 +13,8 @@
 #include "storage/files/resync.h"
 #include "storage/log/log_journal.h"
 
+enum { GUARD_SNAPSHOTS_GO_WITH_ALL_SEGMENTS = 3430 };
+
 static enum stele_err resync_kind(const struct stele_recovery *rec, int64_t base_offset, enum stele_file_kind kind)
 {
     char name[STELE_SEGMENT_NAME_BYTES];
@@ -157,7 +159,10 @@ static enum stele_err settle_sealed(struct stele_recovery *rec)
         if (err != STELE_OK)
             return err;
         const bool rebuilds = row->action == STELE_ACTION_REBUILD;
-        if (row->action != STELE_ACTION_KEEP)
+        if (rebuilds)
+            err = stele_recovery_check(rec, stele_leftovers_mark_rebuild(&rec->facts.files, at), seg,
+                                       "cannot begin to rebuild the segment's indexes");
+        if (err == STELE_OK && row->action != STELE_ACTION_KEEP)
             err = stele_recovery_scan_one(rec, at, rebuilds);
         if (err == STELE_OK && rebuilds)
             err = sync_segment(rec, seg);
@@ -267,6 +272,22 @@ static enum stele_err create_first(struct stele_recovery *rec)
     return err;
 }
 
+/* Removes every segment as the row says. The snapshots that the scan has written are unsynced, and `store` does not
+ * know them, so they go first. */
+static enum stele_err remove_all(struct stele_recovery *rec, const struct stele_recovery_row *row)
+{
+    struct stele_log *log = rec->log;
+    enum stele_err err = STELE_OK;
+    for (int at = 1; at < log->segment_count && err == STELE_OK; at++) {
+        if (STELE_GUARD(GUARD_SNAPSHOTS_GO_WITH_ALL_SEGMENTS))
+            err = stele_found_files_unlink_kind(&rec->facts.files, log->segments[at]->base_offset, STELE_FILE_SNAPSHOT);
+    }
+    if (err != STELE_OK)
+        return stele_recovery_check(rec, err, NULL, "a producer snapshot cannot be deleted");
+    return row->action == STELE_ACTION_DELETE ? stele_recovery_delete_from(rec, row, 0, STELE_REASON_LOG_START)
+                                              : stele_set_aside__keep(&rec->facts.files, log, rec->end);
+}
+
 /* Each action removes the fact that has led to it, so the loop ends. */
 static enum stele_err settle_end(struct stele_recovery *rec)
 {
@@ -289,10 +310,8 @@ static enum stele_err settle_end(struct stele_recovery *rec)
                                              [STELE_END_BELOW_POINT] = rec->end < rec->bounds.point && !is_unused};
         const struct stele_recovery_row *row = stele_recovery_case(&rec->facts.files, STELE_SITE_END, facts, rec->end);
         has_rolled |= row->action == STELE_ACTION_ROLL;
-        if (row->action == STELE_ACTION_DELETE)
-            err = stele_recovery_delete_from(rec, row, 0, STELE_REASON_LOG_START);
-        else if (row->action == STELE_ACTION_SET_ASIDE)
-            err = stele_set_aside__keep(&rec->facts.files, log, rec->end);
+        if (row->action == STELE_ACTION_DELETE || row->action == STELE_ACTION_SET_ASIDE)
+            err = remove_all(rec, row);
         else if (row->action == STELE_ACTION_CREATE)
             err = create_first(rec);
         else if (row->action == STELE_ACTION_ROLL)
@@ -365,6 +384,8 @@ static enum stele_err settle_offsets(struct stele_recovery *rec)
         log->last_snapshot = stele_max_i64(log->last_snapshot, files->snapshots[files->snapshot_count - 1]);
     log->is_as_closed = rec->is_clean && is_as_closed(rec);
     log->has_new_names = !log->is_as_closed;
+    if (!rec->is_clean) /* a killed process may have left some in the page cache */
+        log->unsynced_snapshots_from = 0;
     stele_log__pass_deleted(log, log->producers, rec->start, rec->end);
     stele_producers_resume_epoch(log->producers, stele_epoch_cache_latest(&log->epochs));
     stele_producers_on_log_start(log->producers, rec->start);

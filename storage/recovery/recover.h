@@ -87,6 +87,9 @@ static inline int64_t stele_recovery_next_base(const struct stele_recovery *rec,
 STELE_MUST_CHECK enum stele_err stele_leftovers_settle(struct stele_found_files *files, struct stele_error *error);
 /** Restores the *.deleted files before the first segment that are wanted, and unlinks the others. */
 STELE_MUST_CHECK enum stele_err stele_leftovers_settle_front(const struct stele_found_files *files);
+/** Before the indexes of sealed segment `at` are rebuilt: creates an empty *.deleted file beside it, durably. While
+ * that exists, a start after a crash rebuilds them again. */
+STELE_MUST_CHECK enum stele_err stele_leftovers_mark_rebuild(struct stele_found_files *files, int at);
 /** Unlinks the *.deleted files beside live segments, once what may be missing of these was rebuilt. */
 STELE_MUST_CHECK enum stele_err stele_leftovers_finish_deletions(const struct stele_found_files *files);
 

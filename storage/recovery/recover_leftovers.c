@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { GUARD_RECOVERY_ENDS_LEASE = 3018 };
+enum { GUARD_RECOVERY_ENDS_LEASE = 3018, GUARD_REBUILD_IS_MARKED = 3435 };
 
 enum stele_err stele_found_files_unlink_kind(const struct stele_found_files *files, int64_t base_offset,
                                              enum stele_file_kind kind)
@@ -194,6 +194,23 @@ enum stele_err stele_leftovers_settle_front(const struct stele_found_files *file
             err = stele_found_files_make_live(files, file->name); /* no flush may have reached it before */
     }
     return err;
+}
+
+enum stele_err stele_leftovers_mark_rebuild(struct stele_found_files *files, int at)
+{
+    struct stele_found_segment *found = &files->segments[at];
+    struct stele_vfs *vfs = files->env->vfs;
+    struct stele_file *file = NULL;
+    char name[STELE_SEGMENT_NAME_BYTES];
+    if (found->was_being_deleted || !STELE_GUARD(GUARD_REBUILD_IS_MARKED))
+        return STELE_OK;
+    stele_segment_name(found->base_offset, ".index" STELE_SEGMENT_DELETED, name);
+    const enum stele_err err = stele_vfs_open_in(vfs, files->dir, name, STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file);
+    if (err != STELE_OK)
+        return err;
+    vfs->ops->close(file);
+    found->was_being_deleted = true;
+    return stele_found_files_sync(files);
 }
 
 enum stele_err stele_leftovers_finish_deletions(const struct stele_found_files *files)

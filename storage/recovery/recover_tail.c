@@ -183,7 +183,7 @@ enum stele_err stele_recovery_look_at(struct stele_recovery *rec, int at, const 
     const int64_t bound = is_last ? INT64_MAX : rec->log->segments[at + 1]->base_offset + 1;
     const bool is_deleted = !is_last && rec->log->segments[at + 1]->base_offset <= rec->start;
     bool facts[STELE_FACTS_MAX] = {
-        /* An earlier start may have been stopped while it wrote the indexes of a half-deleted segment again. */
+        /* An earlier start may have been stopped while it rebuilt the indexes (stele_leftovers_mark_rebuild). */
         [STELE_SEGMENT_NO_INDEX] = !found->has[STELE_FILE_INDEX] || !found->has[STELE_FILE_TIMES] ||
                                    (found->was_being_deleted && !rec->open->was_clean),
         [STELE_SEGMENT_KNOWN_DAMAGE] =

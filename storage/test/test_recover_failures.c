@@ -1,7 +1,7 @@
 /* Opening a log with each call to the disk and to memory failing in turn, whatever recovery has to do. A failed open
  * leaves nothing in memory, says where it failed, and the next one makes of the files what an undisturbed one makes:
  * recovery may stop anywhere, once by a kill, once by a loss of power. */
-#include "storage/test/log_world.h"
+#include "storage/test/compacted_world.h"
 
 #include <string.h>
 
@@ -277,10 +277,51 @@ static void test_every_call_of_an_open_fails(void **state)
     print_message("%d failing calls, %d failing allocations\n", (int)faults[0], (int)faults[1]);
 }
 
+/* The manifest has the segment's timestamps, so no later start reads its time index, and a torn one would stay. */
+static bool interrupt_rebuild(int64_t at, const struct world_fault *fault)
+{
+    struct log_world w;
+    struct stele_log *log = NULL;
+    world_init(&w, sim_disk_new((uint64_t)at));
+    assert_ok(world_vfs(&w)->ops->mkdir(world_vfs(&w), WORLD_DIR));
+    world_fill(&w, END);
+    world_checkpoint(&w);
+    world_restart(&w, false);
+    world_drop(&w);
+    world_delete(&w, world_file(7, ".timeindex"));
+    world_sync(&w);
+    world_arm(&w, fault, at);
+    const enum stele_err err = stele_log_open(&w.open, &log, &w.report, &w.error);
+    world_disarm(&w);
+    const bool has_struck = world_has_struck(&w, fault);
+    assert_true(err == STELE_OK || has_struck);
+    stele_log_free(log);
+    sim_disk_crash(w.disk, fault->crash);
+    world_open(&w);
+    world_stop(&w);
+    assert_true(world_has_only_known_names(&w));
+    assert_int_equal(world_verify(&w, true), 0);
+    assert_true(world_size(&w, world_file(7, ".timeindex")) > 0);
+    world_deinit(&w);
+    return has_struck;
+}
+
+static void test_an_interrupted_rebuild_is_repeated(void **state)
+{
+    (void)state;
+    for (int k = 0; k < WORLD_FAULTS; k++) {
+        int64_t at = 1;
+        while (interrupt_rebuild(at, &world_faults[k]))
+            at++;
+        assert_true(at > 1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_call_of_an_open_fails),
+        cmocka_unit_test(test_an_interrupted_rebuild_is_repeated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,196 @@
+/* A power loss leaves no torn producer snapshot that recovery would keep. Seven batches fill a segment. */
+#include "storage/journal/journal.h"
+#include "storage/log/log_journal.h"
+#include "storage/log/log_recheck.h"
+#include "storage/test/compacted_world.h"
+
+enum { END = 16 };
+
+static bool is_durable(struct log_world *w, int64_t offset)
+{
+    const struct path path = world_file(offset, ".snapshot");
+    assert_ok(world_vfs(w)->ops->sync_dir(world_vfs(w), "/")); /* the name of the partition's directory */
+    return sim_disk_is_durable(w->disk, path.text, 0, world_size(w, path));
+}
+
+/* The recovery point is then the base offset of the empty active segment. */
+static void flush_and_roll(struct log_world *w)
+{
+    world_fill(w, END);
+    world_checkpoint(w);
+    assert_ok(stele_log_roll(w->log, STELE_REASON_TIME));
+    assert_false(is_durable(w, END));
+}
+
+static void delete_below(struct log_world *w, int64_t offset)
+{
+    int deleted = 0;
+    stele_log_set_high_watermark(w->log, offset);
+    assert_ok(stele_log_set_start_offset(w->log, offset));
+    assert_ok(stele_log_retain(w->log, &deleted));
+    assert_int_equal(world_base(w, 0), offset);
+}
+
+static void test_a_flush_after_compaction(void **state)
+{
+    struct log_world *w = *state;
+    flush_and_roll(w);
+    world_clean(w, 0, END, BIT(2) | BIT(15));
+    world_append(w, 1, 0);
+    world_checkpoint(w);
+    assert_true(is_durable(w, END));
+}
+
+static void test_a_flush_after_deletion(void **state)
+{
+    struct log_world *w = *state;
+    flush_and_roll(w);
+    delete_below(w, END);
+    world_append(w, 1, 0);
+    world_checkpoint(w);
+    assert_true(is_durable(w, END));
+}
+
+static void test_a_flush_after_deletion_of_unsynced_segments(void **state)
+{
+    struct log_world *w = *state;
+    world_fill(w, 1);
+    world_append(w, END - 1, 0);
+    delete_below(w, 14);
+    assert_false(is_durable(w, 14));
+    world_checkpoint(w);
+    assert_true(is_durable(w, 14));
+}
+
+static void test_a_flush_after_deletion_and_a_kill(void **state)
+{
+    struct log_world *w = *state;
+    flush_and_roll(w);
+    delete_below(w, END);
+    w->open.log_start_offset = END;
+    world_restart(w, false);
+    assert_false(is_durable(w, END));
+    world_append(w, 1, 0);
+    world_checkpoint(w);
+    assert_true(is_durable(w, END));
+}
+
+/* The first flush has room for one segment, and syncs only the snapshot at 7. */
+static void test_a_flush_after_a_partial_one_and_deletion(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_log_flush *flush = NULL;
+    world_fill(w, 1);
+    world_append(w, END - 1, 0);
+    stele_file_cache_limit(w->cache, 4);
+    assert_ok(stele_log_flush_begin(w->log, &flush));
+    stele_log_flush_end(w->log, flush, stele_log_flush_run(flush));
+    delete_below(w, 14);
+    assert_false(is_durable(w, 14));
+    world_checkpoint(w);
+    assert_true(is_durable(w, 14));
+}
+
+static void test_a_flush_after_a_failed_one_and_deletion(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_log_flush *flush = NULL;
+    flush_and_roll(w);
+    assert_ok(stele_log_flush_begin(w->log, &flush));
+    sim_disk_break(w->disk, "*.snapshot", SIM_DISK_BIT(SIM_DISK_OPEN), STELE_NO_MEMORY, 0); /* no descriptor */
+    stele_log_flush_end(w->log, flush, stele_log_flush_run(flush));
+    sim_disk_heal(w->disk);
+    delete_below(w, END);
+    assert_false(is_durable(w, END));
+    world_checkpoint(w);
+    assert_true(is_durable(w, END));
+}
+
+/* Flushes the log, and returns whether a write to the journal could have replaced that flush. */
+static bool flush_with_lease(struct log_world *w, struct stele_journal *journal)
+{
+    struct stele_log_flush *flush = NULL;
+    assert_ok(stele_log_flush_begin(w->log, &flush));
+    stele_log_flush_keep_lease(w->log, flush, journal, true);
+    const bool fits_journal = stele_log_flush_as_write(w->log, flush) != NULL;
+    stele_log_flush_end(w->log, flush, stele_log_flush_run(flush));
+    return fits_journal;
+}
+
+/* A range that is readable again adds its producers to the snapshot of the empty active segment. */
+static void test_a_rewritten_snapshot_needs_a_full_flush(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_journal journal = {.id = 1};
+    struct stele_log_doubt doubt;
+    const struct stele_batch_options options = world_options(5, 0, 0);
+    world_fill(w, 7);
+    assert_ok(world_put(w, world_build(w, &options, 7), STELE_ORIGIN_CLIENT, 0));
+    world_append(w, END - 8, 0);
+    assert_ok(stele_log_roll(w->log, STELE_REASON_TIME));
+    assert_ok(sim_disk_spoil(w->disk, world_file(7, ".log").text, 0, WORLD_SEGMENT_BYTES));
+    world_reopen(w, 0, END);
+    world_check_damaged(w, 7, 13);
+    world_checkpoint(w);
+    assert_ok(sim_disk_spoil(w->disk, world_file(7, ".log").text, 0, 0));
+    assert_false(flush_with_lease(w, &journal));
+    assert_ok(stele_log_recheck_begin(w->log, 0, &doubt));
+    stele_log_recheck_work(&doubt);
+    assert_ok(stele_log_recheck_end(w->log, &doubt));
+    assert_int_equal(world_last_base(w), END);
+    world_append(w, 1, 0);
+    assert_false(flush_with_lease(w, &journal));
+    assert_true(is_durable(w, END));
+    world_append(w, 1, 0);
+    assert_true(flush_with_lease(w, &journal));
+}
+
+static void test_an_empty_log_has_no_snapshot(void **state)
+{
+    struct log_world *w = *state;
+    world_fill(w, 1);
+    assert_ok(stele_log_truncate(w->log, 0));
+    world_stop(w);
+    assert_false(world_has(w, world_file(0, ".snapshot")));
+}
+
+/* The scan writes the snapshots at 7 and 14 before it finds that the log ends below its start offset. */
+static void check_recovery_below_the_start(struct log_world *w, bool is_imported)
+{
+    world_fill(w, END);
+    w->open.log_start_offset = 90;
+    w->open.is_start_imported = is_imported;
+    world_reopen(w, 0, 0);
+    assert_int_equal(world_base(w, 0), 90);
+    assert_int_equal(stele_log_aside(w->log)->bytes > 0, is_imported);
+    assert_false(world_has(w, world_file(7, ".snapshot")));
+    assert_false(world_has(w, world_file(14, ".snapshot")));
+}
+
+static void test_recovery_deletes_every_segment(void **state)
+{
+    check_recovery_below_the_start(*state, false);
+}
+
+static void test_recovery_sets_every_segment_aside(void **state)
+{
+    check_recovery_below_the_start(*state, true);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_flush_after_compaction, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_flush_after_deletion, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_flush_after_deletion_of_unsynced_segments, world_set_up,
+                                        world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_flush_after_deletion_and_a_kill, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_flush_after_a_partial_one_and_deletion, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_flush_after_a_failed_one_and_deletion, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_rewritten_snapshot_needs_a_full_flush, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_an_empty_log_has_no_snapshot, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_recovery_deletes_every_segment, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_recovery_sets_every_segment_aside, world_set_up, world_tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
