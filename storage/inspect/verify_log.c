@@ -465,8 +465,10 @@ static void join(struct stele_verifying *v, const struct reading *reading, int a
 {
     if (is_unsettled(v, reading->base))
         v->expected = v->last_epoch = -1;
-    if (v->expected >= 0 && v->expected < reading->base && !stele_verify__is_gap(v, at) &&
-        v->point[STELE_POINT_START] < reading->base)
+    const bool has_hole = v->expected >= 0 && v->expected < reading->base && !stele_verify__is_gap(v, at);
+    if (has_hole && v->point[STELE_POINT_START] >= reading->base)
+        stele_verify__state_restart(v);
+    else if (has_hole)
         stele_verify__found(v, STELE_FINDING_DAMAGE, reading->path, 0, "offsets %lld to %lld are missing",
                             (long long)v->expected, (long long)reading->base - 1);
     if (v->expected < reading->base)

@@ -1,10 +1,17 @@
 /* Producers, transactions and epochs: replayed from the batches, compared with the files that keep them. */
 #include "base/check.h"
+#include "base/guard.h"
 #include "storage/inspect/verify_struct.h"
 #include "storage/log/evicted.h"
 #include "storage/segment/segment.h"
 
 #include <string.h>
+
+enum {
+    GUARD_VERIFY_RESTARTS_AT_DELETED_HOLE = 3432,
+    GUARD_VERIFY_ACCEPTS_BOUND = 3433,
+    GUARD_VERIFY_SKIPS_DELETED_EPOCHS = 3434,
+};
 
 /* Producers never expire here: nobody knows when a snapshot was taken. So a snapshot may lack a producer, and of one
  * that came back after it had expired it may lack what came before. */
@@ -28,6 +35,15 @@ enum stele_err stele_verify__state_begin(struct stele_verifying *v)
         return STELE_NO_MEMORY;
     stele_producers_clear(v->producers, 0);
     return STELE_OK;
+}
+
+void stele_verify__state_restart(struct stele_verifying *v)
+{
+    if (!STELE_GUARD(GUARD_VERIFY_RESTARTS_AT_DELETED_HOLE))
+        return;
+    stele_producers_clear(v->producers, 0);
+    if (v->state == STELE_STATE_KNOWN)
+        v->state = STELE_STATE_PARTIAL;
 }
 
 /* What a snapshot's entry says against the replay's of the same producer; NULL when they agree. */
@@ -95,6 +111,13 @@ static enum stele_err compare_snapshot(struct stele_verifying *v, const char *pa
     return err;
 }
 
+/* The entry for the producers that only the bucket knows has an exclusive bound as its offset. */
+static bool is_below(const struct stele_producer_entry *entry, int64_t offset)
+{
+    const bool is_bound = stele_evicted_is_entry(entry) && STELE_GUARD(GUARD_VERIFY_ACCEPTS_BOUND);
+    return (is_bound ? entry->last_offset <= offset : entry->last_offset < offset) && entry->txn_first_offset < offset;
+}
+
 static void check_entries(struct stele_verifying *v, const char *path, int64_t offset, const uint8_t *bytes,
                           size_t count)
 {
@@ -103,8 +126,7 @@ static void check_entries(struct stele_verifying *v, const char *path, int64_t o
         stele_verify__found(v, STELE_FINDING_DAMAGE, path, 0, "wrong version, checksum or length");
     for (int i = 0; i < entries; i++) {
         struct stele_producer_entry entry;
-        if (stele_snapshot_entry(bytes, count, i, &entry) != STELE_OK || entry.last_offset >= offset ||
-            entry.txn_first_offset >= offset)
+        if (stele_snapshot_entry(bytes, count, i, &entry) != STELE_OK || !is_below(&entry, offset))
             stele_verify__found(v, STELE_FINDING_DAMAGE, path,
                                 STELE_SNAPSHOT_HEADER_BYTES + (int64_t)i * STELE_SNAPSHOT_ENTRY_BYTES,
                                 "entry %d is invalid", i);
@@ -390,7 +412,8 @@ enum stele_err stele_verify__epochs(struct stele_verifying *v)
     /* The file is written with a flush and may be older than the start; a start after a crash cuts what it read. */
     if (!v->is_clean)
         stele_epoch_cache_truncate_from_start(&v->file_epochs, log_start_of(v));
-    if (!v->is_compacted)
+    /* Without a record from the log start offset on, the file needs none of the batches' epochs. */
+    if (!v->is_compacted && (start < v->end || !STELE_GUARD(GUARD_VERIFY_SKIPS_DELETED_EPOCHS)))
         compare_epochs(v, path);
     check_strange_epochs(v, path);
     return STELE_OK;

@@ -41,7 +41,7 @@ struct stele_seen_abort {
 /* How much is known of the producers at this place of the log. */
 enum stele_verify_state {
     STELE_STATE_KNOWN,
-    STELE_STATE_PARTIAL, /* what lies before the first segment is missing */
+    STELE_STATE_PARTIAL, /* what lies before the first segment, or before a deleted hole, is missing */
     STELE_STATE_LOST,    /* behind a batch that could not be read */
 };
 
@@ -124,6 +124,8 @@ STELE_MUST_CHECK enum stele_err stele_verify__batches(struct stele_verifying *v,
 
 /* verify_state.c */
 STELE_MUST_CHECK enum stele_err stele_verify__state_begin(struct stele_verifying *v);
+/** After deleted batches that are missing: forgets the producers, as recovery does. */
+void stele_verify__state_restart(struct stele_verifying *v);
 /** Compares the snapshots up to `offset` (included) with what was replayed. */
 STELE_MUST_CHECK enum stele_err stele_verify__snapshots(struct stele_verifying *v, int64_t offset);
 STELE_MUST_CHECK enum stele_err stele_verify__snapshots_end(struct stele_verifying *v);

@@ -6,7 +6,7 @@
 
 #include "base/guard.h"
 
-enum { GUARD_RECORDS_DELETED_HOLE = 3406 };
+enum { GUARD_RECORDS_DELETED_HOLE = 3406, GUARD_SNAPSHOT_AFTER_DELETED_HOLE = 3431 };
 
 /* A truncation that did not become durable has left one of the two segments, and the newer epoch tells which. If they
  * hold committed records, files of two copies were mixed, and a replica that can refetch trusts none of them. */
@@ -113,6 +113,14 @@ static enum stele_err scan_main(struct stele_recovery *rec, int at, const struct
     return settle_break(&scan);
 }
 
+/* After lost deleted batches, the producer state may have an open transaction whose marker was among them. */
+static enum stele_err write_snapshot(struct stele_recovery *rec, int64_t base_offset)
+{
+    if (STELE_GUARD(GUARD_SNAPSHOT_AFTER_DELETED_HOLE))
+        stele_log__pass_deleted(rec->log, rec->log->producers, rec->start, base_offset);
+    return stele_log__write_snapshot(rec->log, base_offset);
+}
+
 static enum stele_err scan_segments(struct stele_recovery *rec, int first, bool *out_is_void)
 {
     struct stele_log *log = rec->log;
@@ -127,7 +135,7 @@ static enum stele_err scan_segments(struct stele_recovery *rec, int first, bool 
     *out_is_void = false;
     for (int at = first; at < log->segment_count && err == STELE_OK && !*out_is_void; at++) {
         if (at > first)
-            err = stele_log__write_snapshot(log, log->segments[at]->base_offset);
+            err = write_snapshot(rec, log->segments[at]->base_offset);
         if (err == STELE_OK)
             err = scan_main(rec, at, at == first && point.pos > 0 ? &point : NULL, out_is_void);
     }

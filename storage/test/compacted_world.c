@@ -1,6 +1,9 @@
 #include "storage/test/compacted_world.h"
 
+#include "storage/files/checkpoint.h"
 #include "storage/inspect/verify.h"
+
+#include <stdio.h>
 
 static struct stele_buf *build_at(struct log_world *w, int64_t offset, int32_t epoch)
 {
@@ -122,6 +125,20 @@ int64_t world_verify(struct log_world *w, bool prints)
     const struct stele_verify_options options = {.found = print_finding, .arg = &prints};
     struct stele_verify_report report;
     assert_ok(stele_verify(&w->test.env, WORLD_DIR, &options, &report));
+    return report.damages;
+}
+
+int64_t world_verify_from(struct log_world *w, int64_t log_start_offset)
+{
+    struct stele_vfs *vfs = world_vfs(w);
+    const struct stele_verify_options options = {.found = print_finding, .arg = &(bool){true}};
+    struct stele_verify_report report;
+    char text[64];
+    const int bytes = snprintf(text, sizeof(text), "0\n1\nt 0 %lld\n", (long long)log_start_offset);
+    assert_ok(stele_vfs_replace(vfs, "/", STELE_LOG_START_FILE, text, (size_t)bytes));
+    assert_ok(vfs->ops->rename(vfs, WORLD_DIR, "t-0"));
+    assert_ok(stele_verify(&w->test.env, "/", &options, &report));
+    assert_ok(vfs->ops->rename(vfs, "t-0", WORLD_DIR));
     return report.damages;
 }
 

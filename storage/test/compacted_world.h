@@ -30,6 +30,8 @@ void world_checkpoint(struct log_world *w);
 void world_restart(struct log_world *w, bool is_clean);
 /** The number of damages that `stele dump --verify` finds. */
 int64_t world_verify(struct log_world *w, bool prints);
+/** The same for a closed log, beside a checkpoint with this log start offset. It prints them. */
+int64_t world_verify_from(struct log_world *w, int64_t log_start_offset);
 /** Puts a copy of `from` in place of `to`, as a restore from a backup does. */
 void world_restore(struct log_world *w, struct path from, struct path to);
 

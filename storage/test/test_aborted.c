@@ -1,7 +1,9 @@
 /* What read_committed readers are told when a transaction index, a marker or a snapshot is lost or corrupt. */
 #include "storage/log/log_aborted.h"
 #include "storage/log/log_scrub.h"
+#include "storage/log/log_tiered.h"
 #include "storage/test/clean_world.h"
+#include "storage/test/compacted_world.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -408,6 +410,37 @@ static void test_a_replay_notes_lost_deleted_batches_before_others(void **state)
     assert_int_equal(stele_producers_applied_from(stele_log_producers(c->w.log)), 3);
 }
 
+/* The second start takes the producers from the snapshot that the first one has written. */
+static void test_a_lost_deleted_marker_blocks_nobody_after_another_crash(void **state)
+{
+    struct clean_world *c = *state;
+    int deleted = 0;
+    lose_deleted_segment(c, "3:a | 3+ x | y z", 5);
+    assert_ok(stele_log_retain(c->w.log, &deleted));
+    assert_int_equal(deleted, 2);
+    world_reopen(&c->w, 4, 5);
+    assert_int_equal(stele_log_last_stable_offset(c->w.log), 5);
+}
+
+/* The aborted transaction begins at 3, although the log has no marker for that at 0. */
+static void test_verify_accepts_a_lost_deleted_marker(void **state)
+{
+    struct clean_world *c = *state;
+    lose_deleted_segment(c, "3:a | 3+ x | 3:b 3-", 5);
+    world_stop(&c->w);
+    assert_int_equal(world_verify_from(&c->w, 3), 0);
+}
+
+/* Its snapshot at 7 says that the producers below 7 are unknown. */
+static void test_verify_accepts_a_tiered_log_that_restarted(void **state)
+{
+    struct clean_world *c = *state;
+    stele_log_set_tiered(c->w.log, true, 7);
+    assert_ok(stele_log_restart_at(c->w.log, 7));
+    world_stop(&c->w);
+    assert_int_equal(world_verify(&c->w, true), 0);
+}
+
 /* The record at 1 has lost its marker. If it stayed, a replay of the cleaned log would find its transaction open. */
 static void a_corrupt_marker_among_deleted_records_does_not_stop_the_cleaner(void **state)
 {
@@ -667,6 +700,9 @@ int main(void)
         CASE(a_corrupt_marker_among_deleted_records_blocks_nobody),
         CASE(test_a_replay_notes_lost_deleted_batches_at_its_end),
         CASE(test_a_replay_notes_lost_deleted_batches_before_others),
+        CASE(test_a_lost_deleted_marker_blocks_nobody_after_another_crash),
+        CASE(test_verify_accepts_a_lost_deleted_marker),
+        CASE(test_verify_accepts_a_tiered_log_that_restarted),
         CASE(a_corrupt_marker_that_the_cleaner_has_passed_blocks_nobody),
         CASE(a_corrupt_marker_among_deleted_records_does_not_stop_the_cleaner),
         CASE(a_replica_begins_inside_a_transaction),

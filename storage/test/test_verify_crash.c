@@ -301,6 +301,24 @@ static void test_epochs_below_the_start(void **state)
     }
 }
 
+/* A truncation to the log start offset leaves no epoch. A leader that has written nothing leaves only its own. */
+static void test_epochs_when_every_record_is_deleted(void **state)
+{
+    struct fixture *f = *state;
+    static const struct {
+        const char *epochs;
+        int damages;
+    } cases[] = {{"0\n0\n", 0}, {"0\n1\n1 8\n", 0}, {"0\n1\n2 8\n", 0}, {"0\n1\n2 9\n", 1}};
+    disk_put(f->disk, LOG, f->bytes, f->ends[BATCHES - 1]);
+    disk_put_text(f->disk, "/log/" STELE_RECOVERY_POINT_FILE, AT(8));
+    disk_put_text(f->disk, "/log/" STELE_LOG_START_FILE, AT(8));
+    disk_put_text(f->disk, "/log/" STELE_CLEAN_SHUTDOWN_FILE, "");
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        disk_put_text(f->disk, EPOCHS, cases[i].epochs);
+        assert_int_equal(verify(f, "/log").damages, cases[i].damages);
+    }
+}
+
 /* A log whose records are all gone: the newest epoch has nowhere to start but below. */
 static void test_epochs_of_an_emptied_log(void **state)
 {
@@ -450,6 +468,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_epochs, setup, teardown),
         cmocka_unit_test_setup_teardown(test_superseded_epoch, setup, teardown),
         cmocka_unit_test_setup_teardown(test_epochs_below_the_start, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_epochs_when_every_record_is_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(test_epochs_of_an_emptied_log, setup, teardown),
         cmocka_unit_test_setup_teardown(test_torn_index, setup, teardown),
         cmocka_unit_test_setup_teardown(test_log_state, setup, teardown),
