@@ -49,6 +49,7 @@ add_executable(sim_log_crash
     sim/log/log_clean.c
     sim/log/log_model.c
     sim/log/log_rot.c
+    sim/log/log_verify.c
     sim/log/log_workload.c
     sim/log/sim_log_crash.c)
 target_link_libraries(sim_log_crash PRIVATE stele_flags stele_keyed_model stele::sim stele::storage)

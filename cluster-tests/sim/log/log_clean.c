@@ -202,5 +202,8 @@ void crash_run_compacted(struct crash_world *world, uint64_t seed)
             crash_rot_txn_index(world);
     }
     start(&run);
+    const enum stele_err err = crash_close(world);
+    MODEL_CHECK(&world->model, err == STELE_OK, "%s", stele_err_name(err));
+    crash_verify(world);
     keyed_deinit(&run.model);
 }

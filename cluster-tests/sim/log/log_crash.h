@@ -42,6 +42,7 @@
     P(OPEN_REPLICATED)                                                                                                 \
     P(OPEN_RESUMED)                                                                                                    \
     P(OPEN_TWICE)                                                                                                      \
+    P(VERIFIED)                                                                                                        \
     P(FULL_DISK)                                                                                                       \
     P(FULL_DISK_AT_SYNC)                                                                                               \
     P(FULL_DISK_IN_RECOVERY)                                                                                           \
@@ -176,6 +177,8 @@ void crash_rot(struct crash_world *world);
 void crash_rot_txn_index(struct crash_world *world);
 /** Rot that the point of the checkpoints has left behind since is cut away. */
 void crash_lower_for_rot(struct crash_world *world);
+/** Verifies the files of the log after a clean shutdown, unless the run has corrupted one (log_verify.c). */
+void crash_verify(struct crash_world *world);
 /** A whole run of a compacted log with its cleaner, in a fresh world (log_clean.c). */
 void crash_run_compacted(struct crash_world *world, uint64_t seed);
 /** Forgets the append that has not returned. */

@@ -537,6 +537,8 @@ static void run_life(struct crash_world *world)
         crash(world, kind);
     if (!crash_chance(world, 1, 3))
         disk_free_space(world);
+    if (is_clean)
+        crash_verify(world);
     if (crash_chance(world, 1, 8))
         crash_rot(world);
     if (crash_chance(world, 1, 4))
