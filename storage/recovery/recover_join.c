@@ -6,7 +6,11 @@
 
 #include "base/guard.h"
 
-enum { GUARD_RECORDS_DELETED_HOLE = 3406, GUARD_SNAPSHOT_AFTER_DELETED_HOLE = 3431 };
+enum {
+    GUARD_RECORDS_DELETED_HOLE = 3406,
+    GUARD_SNAPSHOT_AFTER_DELETED_HOLE = 3431,
+    GUARD_REWRITTEN_SNAPSHOT_IS_SYNCED = 3436,
+};
 
 /* A truncation that did not become durable has left one of the two segments, and the newer epoch tells which. If they
  * hold committed records, files of two copies were mixed, and a replica that can refetch trusts none of them. */
@@ -113,12 +117,18 @@ static enum stele_err scan_main(struct stele_recovery *rec, int at, const struct
     return settle_break(&scan);
 }
 
-/* After lost deleted batches, the producer state may have an open transaction whose marker was among them. */
 static enum stele_err write_snapshot(struct stele_recovery *rec, int64_t base_offset)
 {
+    char name[STELE_SEGMENT_NAME_BYTES];
+    /* After lost deleted batches, the producer state may have an open transaction whose marker was among them. */
     if (STELE_GUARD(GUARD_SNAPSHOT_AFTER_DELETED_HOLE))
         stele_log__pass_deleted(rec->log, rec->log->producers, rec->start, base_offset);
-    return stele_log__write_snapshot(rec->log, base_offset);
+    const enum stele_err err = stele_log__write_snapshot(rec->log, base_offset);
+    if (err != STELE_OK || base_offset >= rec->bounds.point || !STELE_GUARD(GUARD_REWRITTEN_SNAPSHOT_IS_SYNCED))
+        return err;
+    /* A later start may begin after this snapshot, and would not notice that a power loss has torn it. */
+    stele_segment_name(base_offset, ".snapshot", name);
+    return stele_log__sync_name(rec->env->vfs, rec->open->dir, name);
 }
 
 static enum stele_err scan_segments(struct stele_recovery *rec, int first, bool *out_is_void)

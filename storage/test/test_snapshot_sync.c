@@ -145,6 +145,20 @@ static void test_a_rewritten_snapshot_needs_a_full_flush(void **state)
     assert_true(flush_with_lease(w, &journal));
 }
 
+/* The scan begins in the first segment because that is suspect. The next start has no such reason. */
+static void test_recovery_rewrites_one_below_the_recovery_point(void **state)
+{
+    struct log_world *w = *state;
+    world_fill(w, END);
+    world_checkpoint(w);
+    w->open.is_suspect = true;
+    world_restart(w, false);
+    assert_int_equal(w->report.segments_scanned, 3);
+    assert_ok(world_vfs(w)->ops->sync_dir(world_vfs(w), WORLD_DIR));
+    assert_true(is_durable(w, 7));
+    assert_true(is_durable(w, 14));
+}
+
 static void test_an_empty_log_has_no_snapshot(void **state)
 {
     struct log_world *w = *state;
@@ -188,6 +202,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_flush_after_a_partial_one_and_deletion, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_a_flush_after_a_failed_one_and_deletion, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_a_rewritten_snapshot_needs_a_full_flush, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_recovery_rewrites_one_below_the_recovery_point, world_set_up,
+                                        world_tear_down),
         cmocka_unit_test_setup_teardown(test_an_empty_log_has_no_snapshot, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_recovery_deletes_every_segment, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_recovery_sets_every_segment_aside, world_set_up, world_tear_down),
