@@ -74,6 +74,8 @@ static bool is_by_rot(const struct log_model *model, const struct stele_damaged_
     int at = log_model_find(model, range->first_offset);
     if (range->last_offset < model->passed)
         return true;
+    if (range->first_offset >= model->end) /* the model has adopted this range as lost */
+        return false;
     /* Below the start, before a hole of a compacted log: nobody can tell how far it reached. */
     if (range->first_offset == start && at > 0 && model->batches[at - 1].base_offset >= range->segment_base &&
         model->batches[at - 1].is_rotten)

@@ -300,9 +300,12 @@ static void check_damage(struct crash_world *world, const struct crash_checkpoin
     if (world->is_replicated) /* it may report committed records that were not synced, since it can refetch them */
         point = stele_max_i64(point, world->extent.high_watermark);
     world->point_max = stele_max_i64(world->point_max, point);
-    for (int i = 0; i < stele_log_damaged_count(log); i++)
-        MODEL_CHECK(model, point <= 0 || stele_log_damaged(log, i)->first_offset < world->point_max,
-                    "damage at %lld, above the point", (long long)stele_log_damaged(log, i)->first_offset);
+    for (int i = 0; i < stele_log_damaged_count(log); i++) {
+        const struct stele_damaged_range *range = stele_log_damaged(log, i);
+        /* A recorded hole among deleted records becomes damage when the log start offset is lost. */
+        MODEL_CHECK(model, point <= 0 || range->first_offset < world->point_max || range->last_offset < model->passed,
+                    "damage at %lld, above the point", (long long)range->first_offset);
+    }
     for (int i = 0; i < stele_log_segment_count(log); i++) {
         int64_t base_offset = stele_log_segment(log, i)->base_offset;
         if (base_offset <= stele_max_i64(before->recovery_point, stele_log_start_offset(log)))
