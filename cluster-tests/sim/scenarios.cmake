@@ -4,7 +4,8 @@
 foreach(scenario
     "s01-watermark 15 D5|G1:.*loses.committed"
     "s02-power 36 D5"
-    "s03-two-elections 13 D11"
+    "s03-late-diverging-fetch 13 D11 2"
+    "s03-two-elections 0 -"
     "s04-rewound 15 D2"
     "s05-empty-joiner 10 it.is.so:.*B.in-sync"
     "s06-last-in-sync 25 D13:.the.ELR"
@@ -34,7 +35,7 @@ foreach(scenario
     "s46-remount 36 D5"
     "s47-away-past-tombstones 44 it.is.so:.*REPLICA_REFILLS"
     "s48-fill-over-gaps 0 -"
-    "s49-one-after-the-other 31 D5|D7|D21"
+    "s49-one-after-the-other 31 D5|D7|D21|L1:"
     "s50-back-first 36 D5"
     "s51-hole-at-the-end 0 -"
     "s52-backup-overlaps 0 -"
