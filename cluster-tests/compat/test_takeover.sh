@@ -44,7 +44,11 @@ run_applications() { # NAME
     eventually has_counts "$(written exact-words | wc -l)"
     echo "$1: the applications work at second $SECONDS"
 }
-note_brokers() { for k in 1 2 3; do started[10 + k]=$("$kafka" pid $k); done; }
+# A starting Kafka 3.3 can list no broker. librdkafka may then lose its group's Metadata request, and wait five minutes.
+await_brokers() {
+    for k in 1 2 3; do started[10 + k]=$("$kafka" pid $k); done
+    for k in 1 2 3; do eventually knows_all_brokers $k; done
+}
 is_gone() { ! grep -qs kafka.Kafka "/proc/$1/cmdline"; }
 stop_brokers() { # SIGNAL NODE...
     local k
@@ -101,9 +105,8 @@ round_trip() { # VERSION
     { cat "$work/common.conf" && { [ "$1" = 4.4.0 ] || echo controlled.shutdown.enable=false; }; } >"$KAFKA_PEER_CONF"
     peers=$("$kafka" start 3) || { "$kafka" stop && die "Kafka $1 does not start"; }
     export STELE_BOOTSTRAP=$peers
-    note_brokers
+    await_brokers
     truncate -s 0 "$work"/{written,librdkafka,log1,log2,log3}
-    for k in 1 2 3; do eventually knows_all_brokers $k; done
     "${load[@]}" "$peers" create 2>>"$work/create.errors" || die "cannot create the topics"
     run_applications kafka
     eventually is_compacted
@@ -138,7 +141,7 @@ round_trip() { # VERSION
     for k in 1 2 3; do takeover give-back "$work/back.bin" --config "$KAFKA_NODES/node$k/server.properties" --dry-run; done
     on_all give-back "$work/back.bin"
     "$kafka" restart 1 2 3 || { "$kafka" stop && die "Kafka $1 does not start again: $(tail -n 20 "$KAFKA_NODES"/node?/out.log)"; }
-    note_brokers
+    await_brokers
     run_applications again
     stop $LOAD
     check_results
