@@ -58,11 +58,11 @@ static const char leader_rate[] = "leader.replication.throttled.rate";
 static const char follower_rate[] = "follower.replication.throttled.rate";
 
 /* NULL removes a rate. */
-static void set_rates(struct cluster_operator *self, const char *leader, const char *follower, int64_t rate)
+static bool set_rates(struct cluster_operator *self, const char *leader, const char *follower, int64_t rate)
 {
     const struct stele_setting settings[] = {{leader_rate, leader}, {follower_rate, follower}, {NULL, NULL}};
     const struct stele_result result = stele_config_alter(self->sim.client, STELE_CONFIG_CLUSTER, "", settings, false);
-    (void)is_done(self, &result, "throttled rate", rate);
+    return is_done(self, &result, "throttled rate", rate);
 }
 
 /* The lists stay, so more and more topics are throttled whenever there is a rate. */
@@ -82,25 +82,23 @@ void cluster_change_throttle(struct cluster_operator *self, const struct cluster
         stele_config_alter(self->sim.client, STELE_CONFIG_TOPIC, topic->name, settings, false);
     (void)is_done(self, &result, "throttled replicas of topic", fault->a);
     (void)snprintf(rate, sizeof(rate), "%lld", (long long)fault->arg);
-    set_rates(self, (sides & 1) != 0 ? rate : NULL, (sides & 2) != 0 ? rate : NULL, fault->arg);
+    (void)set_rates(self, (sides & 1) != 0 ? rate : NULL, (sides & 2) != 0 ? rate : NULL, fault->arg);
 }
 
 void cluster_change_unthrottle(struct cluster_operator *self)
 {
     if (is_set(self->run, leader_rate) || is_set(self->run, follower_rate))
-        set_rates(self, NULL, NULL, -1);
+        (void)set_rates(self, NULL, NULL, -1);
 }
 
 /* Memory. */
 
 /* The budgets for requests and connections are then often smaller than the clients need, as under a larger workload. */
-bool cluster_change_memory_limit(struct cluster_operator *self, int64_t bytes)
+static bool set_memory_limit(struct cluster_operator *self, int64_t bytes)
 {
     struct stele_setting settings[] = {
         {"memory.limit", NULL}, {"memory.budget.requests", NULL}, {"memory.budget.connections", NULL}, {NULL, NULL}};
     char values[3][24];
-    if (bytes == 0 && !is_set(self->run, settings[0].name))
-        return true;
     for (size_t i = 0; i < STELE_ARRAY_LEN(values) && bytes > 0; i++) {
         const int64_t value = i == 0 ? bytes : stele_prng_range(&self->prng, 10000, 100000);
         (void)snprintf(values[i], sizeof(values[i]), "%lld", (long long)value);
@@ -108,6 +106,21 @@ bool cluster_change_memory_limit(struct cluster_operator *self, int64_t bytes)
     }
     const struct stele_result result = stele_config_alter(self->sim.client, STELE_CONFIG_CLUSTER, "", settings, false);
     return is_done(self, &result, settings[0].name, bytes);
+}
+
+void cluster_change_memory_limit(struct cluster_operator *self, int64_t bytes)
+{
+    if (bytes > 0 || is_set(self->run, "memory.limit"))
+        (void)set_memory_limit(self, bytes);
+}
+
+/* This does not ask is_set: a node that is starting, or has yet to apply a late request, does not show the setting. */
+void cluster_changes_remove_limits(struct cluster_operator *self)
+{
+    while (cluster_plan_has(&self->run->plan, CLUSTER_THROTTLE) && !set_rates(self, NULL, NULL, -1))
+        sim_client_pause(&self->sim, RETRY_US);
+    while (cluster_plan_has(&self->run->plan, CLUSTER_MEMORY_LIMIT) && !set_memory_limit(self, 0))
+        sim_client_pause(&self->sim, RETRY_US);
 }
 
 /* Partitions. The checker and the clients learn of a new one when the first node has applied it. */

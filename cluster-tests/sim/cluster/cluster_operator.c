@@ -265,7 +265,7 @@ static void run_later(struct cluster_operator *self, const struct cluster_fault 
         return;
     }
     if (fault->kind == CLUSTER_MEMORY_LIMIT) {
-        (void)cluster_change_memory_limit(self, 0);
+        cluster_change_memory_limit(self, 0);
         return;
     }
     if (fault->kind == CLUSTER_THROTTLE) {
@@ -314,7 +314,7 @@ static void end_moves(struct cluster_operator *self)
     if (run->has_changed_voters)
         add_missing_voters(self);
     cluster_change_unthrottle(self);
-    (void)cluster_change_memory_limit(self, 0);
+    cluster_change_memory_limit(self, 0);
     if (run->strict == NULL)
         cluster_salvage_look(self);
     sim_client_pause(&self->sim, LOOK_US);
@@ -359,7 +359,7 @@ static void run_next_order(struct cluster_operator *self)
         cluster_change_partitions(self, fault);
         break;
     case CLUSTER_MEMORY_LIMIT:
-        (void)cluster_change_memory_limit(self, fault->arg);
+        cluster_change_memory_limit(self, fault->arg);
         end_later(self, fault);
         break;
     case CLUSTER_READMIT:
@@ -412,8 +412,7 @@ static void end_own_faults(struct cluster_operator *self)
         add_missing_voters(self);
         sim_client_pause(&self->sim, LOOK_US);
     }
-    while (!cluster_change_memory_limit(self, 0))
-        sim_client_pause(&self->sim, LOOK_US);
+    cluster_changes_remove_limits(self);
 }
 
 static void script(struct sim_client *sim)

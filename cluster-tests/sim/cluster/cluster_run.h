@@ -691,8 +691,10 @@ void cluster_change_level(struct cluster_operator *self, const struct cluster_fa
 void cluster_change_throttle(struct cluster_operator *self, const struct cluster_fault *fault);
 /** Tries once to remove the rates, if there are any. */
 void cluster_change_unthrottle(struct cluster_operator *self);
-/** Tries once to set memory.limit and small budgets for the cluster, or with 0 to remove them. False: it failed. */
-bool cluster_change_memory_limit(struct cluster_operator *self, int64_t bytes);
+/** Tries once to set memory.limit and small budgets for the cluster, or with 0 to remove them. */
+void cluster_change_memory_limit(struct cluster_operator *self, int64_t bytes);
+/** Removes the rates and the memory limit that the plan may have set, and retries until that is acknowledged. */
+void cluster_changes_remove_limits(struct cluster_operator *self);
 /** Runs add-partition. */
 void cluster_change_partitions(struct cluster_operator *self, const struct cluster_fault *fault);
 /** At the end: every node has the feature level that was acknowledged last. */
