@@ -65,6 +65,7 @@ foreach(scenario
     "s100-journal 3014 REPLICA_INCOMPLETE|D5|D11 2"
     "s101-new-directory-full 0 - 2"
     "self-busy-operator 0 - 2"
+    "self-late-unthrottle 0 - 2"
     "self-rot-below-the-start 0 - 2"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2|D11")
