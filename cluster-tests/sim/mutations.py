@@ -33,6 +33,7 @@ CLUSTER_RUNS = {
     "handover_sim": ["--script", "cluster-tests/sim/scenarios/s72-cut-off-leader.script"],
     "txn_stall_sim": ["--script", "cluster-tests/sim/scenarios/s74-stalled-transactions.script"],
     "mirror_sim": ["--mirror", "deposed"],
+    "stale_source_sim": ["--mirror", "stale"],
     "failback_sim": ["--mirror", "cleaned"],
     "promotion_sim": ["--mirror", "collision"],
     "tier_sim": ["--tier", "faults"],

@@ -745,6 +745,21 @@ static void test_a_comparison_ends_at_any_step(void **unused)
     }
 }
 
+/* The broker that responds may be the one that is cut off. The other leads nothing, and no groups are compared. */
+static void test_one_broker_of_two_is_not_enough(void **unused)
+{
+    (void)unused;
+    struct test test = start(true);
+    assert_ok(ACT(&test, ALTER, .definition.groups = "", .definition.excluded_groups = "",
+                  .changed = NAMES("groups", "excluded_groups"), .changed_count = 2)
+                  .err);
+    pair_side_write_second_node(test.source, false);
+    expect(COMPARE(&test), STELE_OK, "unchecked:brokers", "because no other responds");
+    pair_side_write_second_node(test.source, true);
+    expect(COMPARE(&test), STELE_OK, "", "");
+    world_pair_free(test.pair);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -768,6 +783,7 @@ int main(void)
         cmocka_unit_test(test_unread_configs_of_an_excluded_group_do_not_count),
         cmocka_unit_test(test_unread_group_configs_count_until_the_promotion),
         cmocka_unit_test(test_groups_without_a_coordinator),
+        cmocka_unit_test(test_one_broker_of_two_is_not_enough),
         cmocka_unit_test(test_an_item_that_matches_nothing),
         cmocka_unit_test(test_a_fetch_reports_the_throttle_time),
         cmocka_unit_test(test_a_comparison_ends_at_any_step),

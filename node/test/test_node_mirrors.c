@@ -749,27 +749,6 @@ static void write_state(struct pair_side *side, const char *topic, const struct 
     node_world_run(side->world);
 }
 
-/* Registers node 2, which never responds. */
-static void write_second_node(struct pair_side *side, bool is_fenced)
-{
-    static const struct stele_listener_address listener = {.name = "PLAINTEXT", .host = "nobody", .port = 1};
-    const struct stele_metadata_record record = {.kind = STELE_METADATA_NODE,
-                                                 .u.node = {.node_id = 2,
-                                                            .node_epoch = log_of(side)->applied_offset,
-                                                            .incarnation_id = {{2}},
-                                                            .rack = "",
-                                                            .listeners = &listener,
-                                                            .listener_count = 1,
-                                                            .level_min = 1,
-                                                            .level_max = STELE_METADATA_LEVEL,
-                                                            .is_fenced = is_fenced,
-                                                            .software_version = ""}};
-    struct stele_metadata_change change = {.records = &record, .count = 1, .done = records_written};
-    side->world->poster = STELE_SHARD_CONTROL;
-    stele_metadata_log_change(log_of(side), &change);
-    node_world_run(side->world);
-}
-
 /* The broker that responds may be the one that is cut off, and the other may have the topic. */
 static void test_one_broker_of_two_does_not_stop_a_copy(void **unused)
 {
@@ -782,12 +761,12 @@ static void test_one_broker_of_two_does_not_stop_a_copy(void **unused)
         if (is_recreated)
             create_topic(test.old, "a", 2, NULL, 0);
         for (int i = 0; i < 8; i++) {
-            write_second_node(test.old, false);
+            pair_side_write_second_node(test.old, false);
             world_pair_pass(test.pair, 1000);
             assert_in_range(stop_of(test.new), STELE_MIRROR_RUNNING, STELE_MIRROR_DIVERGED - 1);
             assert_ok(describe(test.new).topics[0].err);
         }
-        write_second_node(test.old, true);
+        pair_side_write_second_node(test.old, true);
         world_pair_pass(test.pair, (int64_t)2 * POLL_MS);
         assert_int_equal(stop_of(test.new), is_recreated ? STELE_MIRROR_SOURCE_RECREATED : STELE_MIRROR_SOURCE_DELETED);
         assert_contains(describe(test.new).topics[0].message, "the source has deleted the topic");

@@ -1,5 +1,7 @@
 #include "node/test/world_pair.h"
 
+#include "node/node_struct.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -199,4 +201,31 @@ struct stele_response pair_side_ask(struct pair_side *side, struct stele_request
 {
     (void)node_conn_send(side->conn, &request, NULL, 0);
     return pair_side_take(side);
+}
+
+static void node_written(struct stele_metadata_change *change, enum stele_err err)
+{
+    (void)change;
+    assert_ok(err);
+}
+
+void pair_side_write_second_node(struct pair_side *side, bool is_fenced)
+{
+    struct stele_metadata_log *log = &side->world->node->control.mlog;
+    static const struct stele_listener_address listener = {.name = "PLAINTEXT", .host = "nobody", .port = 1};
+    const struct stele_metadata_record record = {.kind = STELE_METADATA_NODE,
+                                                 .u.node = {.node_id = 2,
+                                                            .node_epoch = log->applied_offset,
+                                                            .incarnation_id = {{2}},
+                                                            .rack = "",
+                                                            .listeners = &listener,
+                                                            .listener_count = 1,
+                                                            .level_min = 1,
+                                                            .level_max = STELE_METADATA_LEVEL,
+                                                            .is_fenced = is_fenced,
+                                                            .software_version = ""}};
+    struct stele_metadata_change change = {.records = &record, .count = 1, .done = node_written};
+    side->world->poster = STELE_SHARD_CONTROL;
+    stele_metadata_log_change(log, &change);
+    node_world_run(side->world);
 }

@@ -39,6 +39,8 @@ void pair_side_start(struct pair_side *side);
 void pair_side_kill(struct pair_side *side);
 /** The node stops in order. */
 void pair_side_stop(struct pair_side *side);
+/** Registers node 2 in the side's cluster. It never responds. */
+void pair_side_write_second_node(struct pair_side *side, bool is_fenced);
 
 /** One movement in either world; false when there is none to make. */
 bool world_pair_step(struct world_pair *pair);

@@ -383,6 +383,20 @@ static void play_purged(struct mirror_run *run)
     finish_era(run, 0, false);
 }
 
+/* A source that is cut off. */
+
+/* Like a Kafka broker, the node must not notice the cut. */
+static void isolate_unnoticed(struct mirror_run *run, struct mirror_node *node)
+{
+    struct stele_error error = {.text = ""};
+    if (stele_settings_set(node->server.node->context.settings, "broker.session.timeout.ms", "120000", "run", &error) !=
+        STELE_OK)
+        sim_world_fail(&run->world, "%s", error.text);
+    stele_link_monitor_end(&node->server.node->control.broker.links);
+    mirror_faults_isolate_for(node, 20 * MIRROR_SECOND_US);
+    pass(run, 5, 6);
+}
+
 /* The source's leader is cut off from its cluster, and still serves the mirror, while its successor takes records. */
 static void play_deposed(struct mirror_run *run)
 {
@@ -393,19 +407,64 @@ static void play_deposed(struct mirror_run *run)
     mirror_create(run, 0);
     await_copied(run, 3);
     struct mirror_writer writer;
-    /* Like a Kafka broker, the leader must not notice the cut. */
-    struct stele_settings *settings = leader->server.node->context.settings;
-    struct stele_error error = {.text = ""};
-    if (stele_settings_set(settings, "broker.session.timeout.ms", "120000", "run", &error) != STELE_OK)
-        sim_world_fail(&run->world, "%s", error.text);
-    stele_link_monitor_end(&leader->server.node->control.broker.links);
-    mirror_faults_isolate_for(leader, 20 * MIRROR_SECOND_US);
-    pass(run, 5, 6);
+    isolate_unnoticed(run, leader);
     mirror_writer_open(&writer, run, &run->operator, 0, NULL);
     must_write(&writer, 0, 0, 3);
     mirror_writer_close(&writer);
     mirror_promote(run, 0, -1, false);
     finish_era(run, 0, false);
+}
+
+static void set_segment_ms(struct mirror_run *run, const char *value)
+{
+    const struct stele_setting settings[] = {{"segment.ms", value}, {NULL, NULL}};
+    for (const int64_t since_us = run->world.now_us;;) {
+        const struct stele_result result =
+            stele_config_alter(run->admins[0], STELE_CONFIG_TOPIC, run->topics[0].name, settings, false);
+        if (result.code == 0)
+            return;
+        mirror_retry(run, &run->operator, since_us, "a config", result.text);
+    }
+}
+
+static void check_segment_ms(struct mirror_run *run, const char *value)
+{
+    struct stele_config *config = NULL;
+    const struct stele_result result = stele_config_describe(run->admins[1], STELE_CONFIG_TOPIC, run->topics[0].name,
+                                                             (const char *[]){"segment.ms", NULL}, 0, &config);
+    STELE_ASSERT(result.code == 0 && config->setting_count == 1);
+    const bool is_copied = strcmp(config->settings[0]->value, value) == 0;
+    stele_config_free(config);
+    if (!is_copied)
+        sim_world_fail(&run->world, "MR1: the copy was promoted with an old config of the source");
+}
+
+/* The mirror asks a node that leads nothing and is cut off, while the source gets a new topic or a new config. No group
+ * commits, because the node would coordinate some, and their leader epochs would give it away. */
+static void play_stale(struct mirror_run *run)
+{
+    static const char segment_ms[] = "7200000";
+    const bool adds_topic = run->world.seed % 2 == 1;
+    struct mirror_writer writer;
+    (void)mirror_topic_create(run, &(struct mirror_topic){.name = "plain", .partition_count = 1}, MIRROR_NODES);
+    struct mirror_node *stale = run->nodes[0];
+    while (stale == mirror_leader(run, 0, 0, 0) || stale == mirror_controller(run, 0))
+        stale++;
+    run->bootstrap = stale->server.address;
+    mirror_create(run, 0);
+    await_copied(run, 0);
+    isolate_unnoticed(run, stale);
+    if (adds_topic)
+        (void)mirror_topic_create(run, &(struct mirror_topic){.name = "new", .partition_count = 1}, MIRROR_NODES);
+    else
+        set_segment_ms(run, segment_ms);
+    mirror_writer_open(&writer, run, &run->operator, 0, NULL);
+    must_write(&writer, run->topic_count - 1, 0, 2);
+    mirror_writer_close(&writer);
+    mirror_promote(run, 0, -1, false);
+    finish_era(run, 0, false);
+    if (!adds_topic)
+        check_segment_ms(run, segment_ms);
 }
 
 /* A marker that the cleaner has relied on. */
@@ -504,7 +563,7 @@ const struct mirror_case *mirror_case_named(const char *name)
         {.name = "faults", .play = play_faults},       {.name = "unclean", .play = play_unclean},
         {.name = "collision", .play = play_collision}, {.name = "purged", .play = play_purged},
         {.name = "deposed", .play = play_deposed},     {.name = "crashes", .play = play_crashes},
-        {.name = "cleaned", .play = play_cleaned}};
+        {.name = "cleaned", .play = play_cleaned},     {.name = "stale", .play = play_stale}};
     for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
         if (strcmp(cases[i].name, name) == 0)
             return &cases[i];

@@ -1,11 +1,17 @@
 #include "node/mirror/actions/comparison.h"
 
+#include "base/guard.h"
 #include "node/mirror/actions/action_steps.h"
 #include "node/mirror/differences/differences.h"
 #include "node/mirror/inventory/local_offsets.h"
 #include "node/mirror/poll/poller_offsets.h"
 
 enum { PAUSE_MS = 400 };
+enum {
+    GUARD_A_SECOND_BROKER_CONFIRMS = 3437,
+    GUARD_ONE_BROKER_OF_SEVERAL_IS_NOT_ENOUGH = 3438,
+    GUARD_THE_TWO_BROKERS_DIFFER = 3439,
+};
 
 struct stele_mirror_comparison {
     struct stele_mirror_action_run *run;
@@ -14,6 +20,7 @@ struct stele_mirror_comparison {
     struct stele_arena arena;
     stele_mirror_step *next;
     bool is_finishing;
+    bool is_confirming; /* the first responder of `before` has shown no difference, so `now` is from the second */
     int64_t until_ms, wait_until_ms, round_ms; /* the last is when the round began */
 
     struct stele_bound_topics topics;
@@ -76,13 +83,23 @@ static void give_up_on_the_source(struct stele_mirror_task *task)
     source_read(task);
 }
 
+static int32_t broker_for_now(const struct stele_mirror_comparison *comparison)
+{
+    const struct stele_source_inventory *before = &comparison->before;
+    if (before->responder_count < STELE_INVENTORY_RESPONDERS || !STELE_GUARD(GUARD_THE_TWO_BROKERS_DIFFER))
+        return STELE_SOURCE_ANY_BROKER;
+    return before->responder_ids[comparison->is_confirming ? 1 : 0];
+}
+
 static void read_source(struct stele_mirror_comparison *comparison, struct stele_source_inventory *inventory)
 {
     const struct stele_mirror_definition *definition = &comparison->run->task.definition;
     const bool is_last = inventory == &comparison->now;
+    const int32_t broker_id = is_last ? broker_for_now(comparison) : STELE_SOURCE_ANY_BROKER;
     stele_source_inventory_deinit(inventory);
     *inventory = (struct stele_source_inventory){.task = &comparison->run->task,
                                                  .bound = &comparison->topics,
+                                                 .broker_id = broker_id,
                                                  .reads_groups = definition->groups[0] != 0,
                                                  .reads_configs = is_last,
                                                  .reads_acls = is_last && definition->copies_acls,
@@ -95,6 +112,7 @@ static void read_source(struct stele_mirror_comparison *comparison, struct stele
 static void read_before(struct stele_mirror_task *task)
 {
     struct stele_mirror_comparison *comparison = stele_action_of(task)->comparison;
+    comparison->is_confirming = false; /* the responders may change */
     read_source(comparison, &comparison->before);
 }
 
@@ -190,6 +208,25 @@ static void find_differences(struct stele_mirror_comparison *comparison, const c
     report_last_poll(run, &sides);
 }
 
+/* A broker that is cut off from its cluster still responds, but with old topics, configs and ACLs. So only a second
+ * broker shows that there is no difference. True: it is to be read now. */
+static bool needs_second_broker(struct stele_mirror_comparison *comparison, int64_t next_end_ms)
+{
+    struct stele_findings *findings = &comparison->run->findings;
+    const bool has_responded = comparison->before.responder_count == STELE_INVENTORY_RESPONDERS;
+    if (findings->unaccepted_count > 0 || comparison->is_confirming || comparison->now.error.err != STELE_OK ||
+        comparison->before.error.err != STELE_OK || comparison->before.metadata.brokers_count == 1)
+        return false;
+    if (has_responded && (comparison->options.limit_ms == 0 || next_end_ms <= comparison->until_ms))
+        return STELE_GUARD(GUARD_A_SECOND_BROKER_CONFIRMS);
+    if (STELE_GUARD(GUARD_ONE_BROKER_OF_SEVERAL_IS_NOT_ENOUGH))
+        stele_findings_differ(findings, (struct stele_finding_place){.kind = "unchecked", .subject = "brokers"},
+                              "only one of the source's brokers was compared, because %s; if it is cut off from its "
+                              "cluster, its topics, configs and ACLs may be old",
+                              has_responded ? "there was no time for another" : "no other responds");
+    return false;
+}
+
 static void judge(struct stele_mirror_task *task)
 {
     struct stele_mirror_action_run *run = stele_action_of(task);
@@ -198,6 +235,11 @@ static void judge(struct stele_mirror_task *task)
     const struct stele_error *error = before->error.err != STELE_OK ? &before->error : &now->error;
     const int64_t next_end_ms = 2 * now_ms(comparison) - comparison->round_ms + PAUSE_MS;
     find_differences(comparison, "source", error);
+    if (!run->findings.has_no_memory && needs_second_broker(comparison, next_end_ms)) {
+        comparison->is_confirming = true;
+        read_now(task);
+        return;
+    }
     const bool has_memory = !run->findings.has_no_memory && error->err != STELE_NO_MEMORY;
     if (has_memory && run->findings.may_pass && !run->task.definition.is_paused &&
         next_end_ms <= comparison->wait_until_ms) {

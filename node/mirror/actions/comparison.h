@@ -1,6 +1,6 @@
 /* Compares a mirror's two sides for an action: it reads the source, then this cluster, then the source again, and
- * applies node/mirror/differences/differences.h. A side that cannot be read is a difference, and does not fail the
- * task. */
+ * applies node/mirror/differences/differences.h. If that finds nothing, it repeats the last reading at another broker
+ * of the source. A side that cannot be read is a difference, and does not fail the task. */
 #ifndef STELE_NODE_MIRROR_COMPARISON_H
 #define STELE_NODE_MIRROR_COMPARISON_H
 

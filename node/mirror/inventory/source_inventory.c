@@ -83,7 +83,7 @@ static void describe_acls(struct stele_source_inventory *inventory)
     inventory->has_asked_for_acls = true;
     send_request(inventory,
                  (struct stele_source_call){.api = STELE_SOURCE_DESCRIBE_ACLS,
-                                            .broker_id = STELE_SOURCE_ANY_BROKER,
+                                            .broker_id = inventory->broker_id,
                                             .arena = &inventory->arena,
                                             .done = acls_described},
                  &request);
@@ -149,7 +149,7 @@ static void describe_configs(struct stele_source_inventory *inventory)
             .resource_name = inventory->bound->items[inventory->next_config++].local->topic.name};
     send_request(inventory,
                  (struct stele_source_call){.api = STELE_SOURCE_DESCRIBE_CONFIGS,
-                                            .broker_id = STELE_SOURCE_ANY_BROKER,
+                                            .broker_id = inventory->broker_id,
                                             .done = configs_described},
                  &(union kafka_request){.describe_configs = {.resources = resources, .resources_count = count}});
 }
@@ -227,7 +227,7 @@ static void describe_group_configs(struct stele_source_inventory *inventory)
             .resource_name = inventory->groups.groups[inventory->next_group_config++].id};
     send_request(inventory,
                  (struct stele_source_call){.api = STELE_SOURCE_DESCRIBE_CONFIGS,
-                                            .broker_id = STELE_SOURCE_ANY_BROKER,
+                                            .broker_id = inventory->broker_id,
                                             .done = group_configs_described},
                  &(union kafka_request){.describe_configs = {.resources = resources, .resources_count = count}});
 }
@@ -259,6 +259,8 @@ static void offsets_listed(struct stele_source_call *call, const struct stele_er
         take_listed(inventory, &reply->response->list_offsets.topics[i]);
     if (error != NULL) /* the partitions of this broker stay unknown */
         inventory->next_listing += inventory->next_listing % 2;
+    else if (inventory->next_listing % 2 == 0 && inventory->responder_count < STELE_INVENTORY_RESPONDERS)
+        inventory->responder_ids[inventory->responder_count++] = call->broker_id;
     go_on(inventory);
 }
 
@@ -470,7 +472,7 @@ void stele_source_inventory_begin(struct stele_source_inventory *inventory)
     const union kafka_request all_topics = {.metadata.topics = NULL};
     send_request(inventory,
                  (struct stele_source_call){.api = STELE_SOURCE_METADATA,
-                                            .broker_id = STELE_SOURCE_ANY_BROKER,
+                                            .broker_id = inventory->broker_id,
                                             .arena = &inventory->arena,
                                             .done = described},
                  inventory->topics != NULL && inventory->logs != NULL ? &all_topics : NULL);

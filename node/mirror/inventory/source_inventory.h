@@ -7,6 +7,8 @@
 #include "node/mirror/definition/topic_configs.h"
 #include "node/mirror/inventory/offset_inventory.h"
 
+enum { STELE_INVENTORY_RESPONDERS = 2 };
+
 struct stele_inventory_topic {
     const struct kafka_metadata_response_topics *remote; /* NULL: the source lacks it, or has it with another id */
     bool has_configs;
@@ -38,11 +40,14 @@ struct stele_source_inventory {
     /* Set by the caller, and borrowed until deinit; the rest is zero. */
     struct stele_mirror_task *task; /* which has its source */
     const struct stele_bound_topics *bound;
+    int32_t broker_id; /* which is asked for topics, configs and ACLs; may be STELE_SOURCE_ANY_BROKER */
     bool reads_groups, reads_configs, reads_acls;
     stele_mirror_step *next;
 
     struct stele_error error; /* not OK: nothing else is valid */
     struct kafka_metadata_response metadata;
+    int32_t responder_ids[STELE_INVENTORY_RESPONDERS]; /* the first brokers that have responded at their addresses */
+    size_t responder_count;
     struct stele_inventory_topic *topics; /* one for each bound topic */
     struct stele_inventory_log *logs;     /* from each bound topic's `first`; read after the groups */
     struct stele_offset_inventory groups;
