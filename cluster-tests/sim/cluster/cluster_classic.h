@@ -64,7 +64,19 @@ struct cluster_classic_snapshot {
     uint32_t digest;    /* of the leader, the members and their assignments */
     int64_t end_offset; /* of the log then */
     int64_t load;       /* 0: not of the newest coordinator */
+
+    uint32_t instance_digest; /* the same, with instance ids in place of the static members' ids */
+    bool has_unseen_ids;      /* a static member's id was written that the checker has not seen */
 };
+
+/** Whether a load has found the generation as `known` has it. */
+static inline bool cluster_classic_snapshot_matches(const struct cluster_classic_snapshot *loaded,
+                                                    const struct cluster_classic_snapshot *known)
+{
+    return loaded->generation == known->generation && loaded->plan == known->plan &&
+           (known->has_unseen_ids ? loaded->instance_digest == known->instance_digest
+                                  : loaded->digest == known->digest);
+}
 
 /** What the checker last saw of a node's coordinator. */
 struct cluster_classic_view {
@@ -72,6 +84,7 @@ struct cluster_classic_view {
     int state;
     int64_t load_began_ms, end_offset;
     uint32_t holders[CLUSTER_CLASSIC_INSTANCES]; /* hashes of the static members' ids; 0: none */
+    struct cluster_classic_snapshot latest;
 };
 
 struct cluster_classic {

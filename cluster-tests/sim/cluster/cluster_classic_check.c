@@ -50,26 +50,37 @@ static const struct coord_group *newest_group(const struct cluster *run)
 
 /* Generations across loads. */
 
+static uint32_t digest_of(const struct coord_classic *group, uint32_t (*hash_member)(const char *member_id))
+{
+    uint32_t digest = group->leader != NULL ? hash_member(group->leader->id) : 0;
+    for (const struct classic_member *member = group->members; member != NULL; member = member->hh.next) {
+        digest += 2 * hash_member(member->id);
+        if (group->state == STELE_GROUP_STABLE)
+            digest += hash_member(member->id) * hash_bytes(member->assignment, member->assignment_bytes);
+    }
+    return digest;
+}
+
 static struct cluster_classic_snapshot snapshot_of(const struct coord_classic *group)
 {
     struct cluster_classic_snapshot snapshot = {0};
     if (group == NULL)
         return snapshot;
     snapshot.generation = group->generation;
-    snapshot.digest = group->leader != NULL ? hash_id(group->leader->id) : 0;
+    snapshot.digest = digest_of(group, hash_id);
+    snapshot.instance_digest = digest_of(group, cluster_classic_key);
     for (const struct classic_member *member = group->members; member != NULL; member = member->hh.next) {
-        snapshot.digest += 2 * hash_id(member->id);
-        if (group->state != STELE_GROUP_STABLE)
-            continue;
-        snapshot.digest += hash_id(member->id) * hash_bytes(member->assignment, member->assignment_bytes);
-        snapshot.plan = (int32_t)stele_max_i64(snapshot.plan, assignment_of(member).plan);
+        if (group->state == STELE_GROUP_STABLE)
+            snapshot.plan = (int32_t)stele_max_i64(snapshot.plan, assignment_of(member).plan);
     }
     return snapshot;
 }
 
-static bool is_same(const struct cluster_classic_snapshot *a, const struct cluster_classic_snapshot *b)
+static void add_snapshot(struct cluster_classic *classic, struct cluster_classic_snapshot snapshot)
 {
-    return a->generation == b->generation && a->plan == b->plan && a->digest == b->digest;
+    classic->snapshots = sim_grow(classic->snapshots, &classic->snapshot_capacity, classic->snapshot_count + 1,
+                                  sizeof(*classic->snapshots));
+    classic->snapshots[classic->snapshot_count++] = snapshot;
 }
 
 /** A load finds the last committed generation or a later one. The checker misses one that begins and ends in one event.
@@ -80,10 +91,10 @@ static void check_loaded(struct cluster *run, const struct cluster_classic_snaps
     if (classic->durable_count == 0 || cluster_groups_are_confused(run))
         return;
     const struct cluster_classic_snapshot *durable = &classic->snapshots[classic->durable_count - 1];
-    if (is_same(loaded, durable) && loaded->plan != 0)
+    if (cluster_classic_snapshot_matches(loaded, durable) && loaded->plan != 0)
         cluster_reach(run, CLUSTER_POINT_CLASSIC_RESTORED);
     for (int64_t i = classic->durable_count - 1; i < classic->snapshot_count; i++) {
-        if (is_same(loaded, &classic->snapshots[i]))
+        if (cluster_classic_snapshot_matches(loaded, &classic->snapshots[i]))
             return;
     }
     if (loaded->generation <= durable->generation)
@@ -105,7 +116,8 @@ static void note_durable(struct cluster *run)
         const struct cluster_classic_snapshot *snapshot = &classic->snapshots[i];
         /* Loading the committed state again does not rule out a later one that only an absent replica has. */
         const bool is_repeated =
-            classic->durable_count > 0 && is_same(snapshot, &classic->snapshots[classic->durable_count - 1]);
+            classic->durable_count > 0 &&
+            cluster_classic_snapshot_matches(snapshot, &classic->snapshots[classic->durable_count - 1]);
         if (!is_repeated && snapshot->load == classic->loads && snapshot->end_offset <= run->groups->committed_offset)
             classic->durable_count = i + 1;
     }
@@ -142,8 +154,16 @@ void cluster_classic_observe(struct cluster_node *node, const struct stele_coord
     enum stele_group_state state = now != NULL ? now->state : STELE_GROUP_EMPTY;
     bool is_load = coordinator->leader_epoch != view->leader_epoch ||
                    coordinator->load_began_ms != view->load_began_ms || machine->end_offset < view->end_offset;
-    bool has_changed =
-        note_holders(classic, view, group, is_load) || generation != view->generation || (int)state != view->state;
+    bool has_new_holder = note_holders(classic, view, group, is_load);
+    bool has_changed = has_new_holder || generation != view->generation || (int)state != view->state;
+    /* In one event, a static member's new id may be written, and another request may then begin a rebalance. */
+    if (!is_load && has_new_holder && machine->end_offset > view->end_offset && view->state == STELE_GROUP_STABLE &&
+        state == STELE_GROUP_PREPARING_REBALANCE) {
+        struct cluster_classic_snapshot unseen = view->latest;
+        unseen.has_unseen_ids = true;
+        unseen.load = 0; /* so it never counts as committed */
+        add_snapshot(classic, unseen);
+    }
     bool was_deleted = is_newest && generation == 0 && (is_load || view->generation > 0);
     if (was_deleted || cluster_groups_are_confused(run))
         classic->joined_generation = classic->synced_generation = 0;
@@ -164,9 +184,8 @@ void cluster_classic_observe(struct cluster_node *node, const struct stele_coord
                       (long long)snapshot.end_offset);
         if (is_load && is_newest)
             check_loaded(run, &snapshot);
-        classic->snapshots = sim_grow(classic->snapshots, &classic->snapshot_capacity, classic->snapshot_count + 1,
-                                      sizeof(*classic->snapshots));
-        classic->snapshots[classic->snapshot_count++] = snapshot;
+        add_snapshot(classic, snapshot);
+        view->latest = snapshot;
     }
     if (is_newest)
         note_durable(run);

@@ -1,5 +1,6 @@
 /* Each rule of the strict checker must fail on a history or on files that break it. */
 #include "base/test/support.h"
+#include "cluster-tests/sim/cluster/cluster_classic.h"
 #include "cluster-tests/sim/cluster/cluster_ledger.h"
 #include "proto/record_batch.h"
 
@@ -501,6 +502,21 @@ static void test_the_ledger_believes_no_damaged_replica(void **state)
     HISTORY(0, "the latest value", commit("a0", true), commit("a-b", false), read_back("---", true));
 }
 
+static void test_an_unseen_id_excuses_only_the_ids_of_static_members(void **unused)
+{
+    (void)unused;
+    struct cluster_classic_snapshot known = {.generation = 4, .plan = 4, .digest = 1, .instance_digest = 2};
+    const struct cluster_classic_snapshot renamed = {.generation = 4, .plan = 4, .digest = 3, .instance_digest = 2};
+    const struct cluster_classic_snapshot others[] = {{.generation = 3, .plan = 4, .digest = 3, .instance_digest = 2},
+                                                      {.generation = 4, .plan = 3, .digest = 3, .instance_digest = 2},
+                                                      {.generation = 4, .plan = 4, .digest = 3, .instance_digest = 5}};
+    assert_false(cluster_classic_snapshot_matches(&renamed, &known));
+    known.has_unseen_ids = true;
+    assert_true(cluster_classic_snapshot_matches(&renamed, &known));
+    for (size_t i = 0; i < STELE_ARRAY_LEN(others); i++)
+        assert_false(cluster_classic_snapshot_matches(&others[i], &known));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -521,6 +537,7 @@ int main(void)
         cmocka_unit_test(test_internal_topics_lose_only_what_compaction_removes),
         cmocka_unit_test(test_the_ledger_believes_no_damaged_replica),
         cmocka_unit_test(test_compacted_replicas_have_the_same_committed_values),
+        cmocka_unit_test(test_an_unseen_id_excuses_only_the_ids_of_static_members),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
