@@ -773,6 +773,76 @@ static void test_lost_manifest_is_written_at_once(void **unused)
     tear_down();
 }
 
+static bool has_new_leader(struct cluster_nodes *nodes)
+{
+    return is_led(nodes) && partition()->leader_id == others[1];
+}
+
+/* The leader has deleted every record, so a follower in the ISR restarts its log. It lowers its checkpoints for that.
+ */
+static void test_files_are_lost_during_a_failed_restart(void **unused)
+{
+    (void)unused;
+    set_up(3, 2);
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    const struct stele_delete_records_partition part = {.topic_id = topic_id, .offset = acknowledged};
+    const struct stele_request request = {
+        .header.api = STELE_API_DELETE_RECORDS,
+        .body.delete_records = {.timeout_ms = 600, .partitions = &part, .partition_count = 1}};
+    cut(victim, others[0], true);
+    assert_int_equal(cluster_nodes_ask(&cluster, others[0], &request)->body.delete_records.results[0].err,
+                     STELE_REQUEST_TIMED_OUT);
+    sim_disk_break(server(victim)->disk, "a/t-0/*", 1U << SIM_DISK_OPEN, STELE_NO_MEMORY, 0);
+    kill_node(others[0], SIM_DEATH_KILL);
+    const struct stele_partition *it = replica(victim);
+    for (int i = 0; i < 20000 && !it->points.are_frozen; i++)
+        cluster_nodes_run(&cluster, 1000);
+    assert_true(it->points.are_frozen && has_new_leader(&cluster) && stele_node_set_has(&partition()->isr, victim));
+    assert_int_equal(it->open.expected.high_watermark, 0);
+    sim_disk_mend(server(victim)->disk, "a/t-0/*");
+    lose(SIM_LOSS_ALL_FILES);
+    cut(victim, others[0], false);
+    cluster_nodes_start(&cluster);
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    cluster_nodes_until(&cluster, is_whole, "the partition has recovered");
+    assert_true(incomplete_reports > 0);
+    assert_int_equal(stele_log_end_offset(replica(victim)->log), acknowledged);
+    tear_down();
+}
+
+/* The follower's last batch claims the leader's next epoch, and only the replica checkpoint knows better. */
+static void test_an_import_notices_a_raised_epoch(void **unused)
+{
+    (void)unused;
+    struct cluster_log_place place = {.is_known = false};
+    struct stele_batch_header header;
+    char path[STELE_PATH_BYTES + 32];
+    set_up(3, 1);
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    const int64_t last_base = acknowledged - BATCH_RECORDS;
+    struct sim_disk *disk = server(victim)->disk;
+    kill_node(victim, SIM_DEATH_KILL);
+    stop_node(others[0]);
+    sim_server_start(server(others[0]));
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    const int32_t epoch = partition()->leader_epoch;
+    produce(1);
+
+    assert_true(cluster_log_find(disk, victim_dir, &place, last_base, &header));
+    const int32_t true_epoch = header.partition_leader_epoch;
+    assert_true(true_epoch < epoch);
+    (void)snprintf(path, sizeof(path), "%s/%020lld.log", victim_dir, (long long)place.segment_base);
+    assert_ok(sim_disk_flip(disk, path, place.at + STELE_BATCH_POS_MAGIC - 1, (uint8_t)(true_epoch ^ epoch)));
+    sim_shorten_file(disk, "a/" STELE_MANIFEST_FILE, -1);
+    sim_shorten_file(disk, "a/" STELE_MANIFEST_COPY_FILE, -1);
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    place.is_known = false;
+    assert_true(cluster_log_find(disk, victim_dir, &place, last_base, &header));
+    assert_int_equal(header.partition_leader_epoch, true_epoch);
+    tear_down();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -797,6 +867,8 @@ int main(void)
         cmocka_unit_test(test_directory_with_a_replica_is_not_retired),
         cmocka_unit_test(test_clean_stop_outlasts_a_start_without_a_quorum),
         cmocka_unit_test(test_lost_manifest_is_written_at_once),
+        cmocka_unit_test(test_files_are_lost_during_a_failed_restart),
+        cmocka_unit_test(test_an_import_notices_a_raised_epoch),
         cmocka_unit_test(test_only_replica),
         cmocka_unit_test(test_every_loss),
     };

@@ -9,6 +9,8 @@ struct stele_points {
     bool are_frozen; /* they are those of `partition->open`, whatever the log holds */
     /* The highest that a checkpoint may hold. They are lowered, durably, before the log is cut below them. */
     int64_t told_recovery_point, told_log_start, told_high_watermark;
+    /* Where the log must reach when it is opened again after a failed restart, for which the others were lowered. */
+    int64_t restart_end_offset;
     struct stele_log_layout *layout; /* owned: `partition->open.layout`, unless that is the one of the start */
 };
 

@@ -10,7 +10,12 @@
 
 #include <stdio.h>
 
-enum { GUARD_LOST_JOURNAL_IS_INCOMPLETE = 3024, GUARD_LOST_JOURNAL_IS_REPORTED = 3054 };
+enum {
+    GUARD_LOST_JOURNAL_IS_INCOMPLETE = 3024,
+    GUARD_LOST_JOURNAL_IS_REPORTED = 3054,
+    GUARD_FAILED_RESTART_KEEPS_EVIDENCE = 3440,
+    GUARD_IMPORTED_EPOCH_IS_CHECKED = 3441,
+};
 enum { CAUSE_BYTES = 160 };
 
 bool stele_integrity_is_relied_on(const struct stele_partition *partition)
@@ -67,6 +72,11 @@ static bool falls_short(const struct stele_partition *partition, char cause[CAUS
         /* A follower acknowledges records before it learns that they are committed. */
         (void)snprintf(cause, CAUSE_BYTES, "it ends at offset %lld, and ended at %lld when the node stopped",
                        (long long)end_offset, (long long)expected->end_offset);
+    else if (partition->open.is_replicated && end_offset < partition->points.restart_end_offset &&
+             STELE_GUARD(GUARD_FAILED_RESTART_KEEPS_EVIDENCE))
+        (void)snprintf(cause, CAUSE_BYTES,
+                       "it ends at offset %lld, and reached %lld before a failed restart of its log",
+                       (long long)end_offset, (long long)partition->points.restart_end_offset);
     else if (partition->open.is_replicated && was_cut_at_a_hole(partition))
         (void)snprintf(cause, CAUSE_BYTES, "it was truncated at offset %lld, where records were missing or corrupt",
                        (long long)partition->opening.report.cut_offset);
@@ -88,6 +98,28 @@ static void forget_old_log(struct stele_partition *partition)
     partition->quarantine.distrusts_history = false;
 }
 
+/* Only an unclean election gives a committed offset to a later epoch. A lower epoch makes the leader truncate this
+ * replica, but a higher one can pass for an epoch of the leader. */
+void stele_integrity_check_imported_epoch(struct stele_partition *partition)
+{
+    const struct stele_log_extent *expected = &partition->open.expected;
+    struct stele_log *log = partition->log;
+    const int64_t last = expected->high_watermark - 1;
+    if (log == NULL || partition->open.layout != NULL || !partition->open.is_replicated || expected->epoch < 0 ||
+        partition->replica.state.unclean_epoch > expected->epoch || last >= stele_log_end_offset(log))
+        return;
+    /* A gap belongs to whichever epoch is next to it. */
+    const int64_t gaps_below = stele_max_i64(expected->gaps_below, stele_log_compaction(log)->gaps_below);
+    if (last < stele_max_i64(gaps_below, stele_log_start_offset(log)) || stele_partition__has_hole(partition) ||
+        stele_epoch_cache_epoch_at(stele_log_epochs(log), last) <= expected->epoch ||
+        !STELE_GUARD(GUARD_IMPORTED_EPOCH_IS_CHECKED))
+        return;
+    int at = stele_log_segment_count(log) - 1;
+    while (at > 0 && stele_log_segment(log, at)->base_offset > last)
+        at--;
+    stele_log_reject_segment(log, stele_log_segment(log, at)->base_offset);
+}
+
 void stele_integrity_check_opened(struct stele_partition *partition)
 {
     const struct stele_log_extent *expected = &partition->open.expected;
@@ -96,6 +128,7 @@ void stele_integrity_check_opened(struct stele_partition *partition)
     char cause[CAUSE_BYTES];
     if (log == NULL) {
         partition->opening.has_lost_files = quarantine->is_incomplete = true;
+        partition->points.restart_end_offset = 0;
         log_loss(partition, "its directory or all of its segments are missing", "it has no other replica");
         return;
     }
@@ -105,6 +138,7 @@ void stele_integrity_check_opened(struct stele_partition *partition)
         forget_old_log(partition);
     const bool is_short = falls_short(partition, cause);
     quarantine->is_incomplete |= is_short;
+    partition->points.restart_end_offset = 0;
     if (stele_log_end_offset(log) < expected->high_watermark)
         quarantine->lost_end_offset = stele_max_i64(quarantine->lost_end_offset, expected->high_watermark);
     if (stele_partition__has_hole(partition))

@@ -250,6 +250,7 @@ static void take_opened(struct stele_partition *partition)
     partition->opening.log = NULL;
     partition->opening.repeats = 0;
     partition->open.must_exist = false;
+    stele_integrity_check_imported_epoch(partition);
     partition->owner.has_hole = stele_partition__has_hole(partition);
     if (partition->log != NULL)
         stele_log_join_pool(partition->log, &shard->producers.pool);

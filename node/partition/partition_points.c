@@ -152,6 +152,10 @@ void stele_points_freeze(struct stele_partition *partition)
         points.log_start_offset = stele_max_i64(points.log_start_offset, partition->truncation.op->kept_start);
         stele_points_told(partition, &points);
     }
+    partition->points.restart_end_offset =
+        partition->truncation.op != NULL && begins_anew(partition)
+            ? stele_min_i64(partition->truncation.op->offset, stele_log_end_offset(partition->log))
+            : 0;
     open->was_clean = false;
     open->was_open = true;
     open->recovery_point = points.recovery_point;
