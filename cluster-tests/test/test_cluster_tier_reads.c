@@ -563,6 +563,28 @@ static void test_the_lag_of_an_offset_in_the_bucket(void **state)
     bucket.faults.held_ops = 0;
 }
 
+/* The simulator fails if the freed node still holds the block. */
+static void test_a_node_ends_while_it_searches_a_block_for_the_lag(void **state)
+{
+    (void)state;
+    begin_tiered(1);
+    assert_int_equal(lag_at(41).timestamp_ms, timestamps[41]);
+    const int32_t node_id = partition()->leader_id;
+    const struct stele_partition *searcher = leader();
+    const struct stele_offset_lag_partition part = {.topic_id = topic_id, .offset = 42};
+    const struct stele_request request = {.header.api = STELE_API_OFFSET_LAG,
+                                          .body.offset_lag = {.partitions = &part, .partition_count = 1}};
+    struct cluster_ask *asked = cluster_nodes_send(&cluster, node_id, &request);
+    while (searcher->owner.job_count == 0 && !asked->is_done)
+        assert_true(sim_world_step(&cluster.world));
+    assert_false(asked->is_done);
+    kill_node(node_id, SIM_DEATH_FAILED);
+    cluster_nodes_until(&cluster, all_answered, "the connection is closed");
+    assert_int_not_equal(asked->err, STELE_OK);
+    cluster_ask_end(asked);
+    cluster_nodes_start(&cluster);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_teardown(name, tear_down)
@@ -581,6 +603,7 @@ int main(void)
         TEST(test_a_retry_is_found_after_the_default_is_turned_off),
         TEST(test_a_restarted_node_takes_new_producers_without_the_bucket),
         TEST(test_the_lag_of_an_offset_in_the_bucket),
+        TEST(test_a_node_ends_while_it_searches_a_block_for_the_lag),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

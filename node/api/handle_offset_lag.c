@@ -233,9 +233,12 @@ static void arrived(struct stele_visit *visit, struct stele_shard *shard)
     go_on(&lookup->task);
 }
 
+/* Only when the node ends in the middle is anything still held. */
 static void release(struct stele_server_call *call)
 {
-    release_read(call->state);
+    struct lookup *lookup = call->state;
+    release_read(lookup);
+    stele_tier_time_drop(&lookup->date.remote);
 }
 
 void stele_handle_offset_lag(struct stele_server_call *call)
